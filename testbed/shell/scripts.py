@@ -13,7 +13,7 @@ import traceback
 from collections.abc import Sequence
 from pathlib import Path
 from types import ModuleType
-from typing import Any
+from typing import Any, ClassVar
 
 import mininet
 import mininet.clean
@@ -25,6 +25,7 @@ import mininet.nodelib
 
 from testbed import network, topology_files
 from testbed.errors import TestbedError, UsageError
+from testbed.shell import netem
 from testbed.shell.commands import Commands
 
 _MODULES = (mininet.clean, mininet.cli, mininet.link, mininet.net, mininet.node, mininet.nodelib)
@@ -81,6 +82,8 @@ class NoController(mininet.node.Controller):  # type: ignore[misc]
 class Mininet(network.Network):
     """A network with the defaults of Mininet's."""
 
+    plain_link: ClassVar[type[network.Link]] = network.Link
+
     def __init__(
         self,
         topo: Any = None,
@@ -90,6 +93,7 @@ class Mininet(network.Network):
         link: Any = network.Link,
         **params: Any,
     ) -> None:
+        link = self.plain_link if link is network.Link else link
         own = {"switch": switch, "host": host, "controller": controller, "link": link}
         super().__init__(topo=topo, **own, **params)
 
@@ -131,12 +135,17 @@ class Mininet(network.Network):
 def run(path: Path, arguments: Sequence[str]) -> int:
     """Runs a script with these arguments, in a lab. Returns its exit status."""
     _substitute()
+    source = path.read_bytes()
+    if netem.is_missing():
+        netem.install()
+        if b"netem" in source:  # only a TCLink can begin to lose packets later
+            Mininet.plain_link = network.TCLink
     main = ModuleType("__main__")
     main.__file__ = str(path)
     sys.modules["__main__"], sys.argv = main, [str(path), *arguments]
     sys.path.insert(0, str(path.parent))
     try:
-        exec(compile(path.read_bytes(), str(path), "exec"), main.__dict__)
+        exec(compile(source, str(path), "exec"), main.__dict__)
         if not _made:
             _open_topo(path, vars(main))
     except SystemExit as end:

@@ -145,6 +145,31 @@ def test_a_script_for_mininet_runs_unchanged(write: Callable[[str], str], end: s
     assert interfaces() == before
 
 
+BY_HAND = """
+from mininet.net import Mininet
+
+net = Mininet()
+h1, h2 = net.addHost("h1"), net.addHost("h2")
+net.addLink(h1, h2)
+net.start()
+net.staticArp()
+for verb, queue in [("add", "netem loss 100%"), ("change", "netem delay 300ms"), ("del", "")]:
+    h1.cmd("sudo tc qdisc", verb, "dev h1-eth0 root", queue)
+    print(h1.cmd("ping -c1 -W2", h2.IP()))
+h1.cmd("tc qdisc add dev h1-eth0 root netem corrupt 5%")
+print(h1.cmd("tc qdisc"))
+"""
+
+
+def test_a_script_s_own_netem_commands_hold_or_fail_aloud(write: Callable[[str], str]) -> None:
+    said = piped("", write(BY_HAND))
+    assert re.findall(r"(\d) received", said.stdout) == ["0", "1", "1"]
+    delayed_ms, plain_ms = map(float, re.findall(r"time=(\S+)", said.stdout))
+    assert plain_ms < 300 <= delayed_ms
+    refused, applied = "line 12: h1: `tc qdisc add", "qdisc netem"
+    assert (refused if said.returncode else applied) in said.stdout
+
+
 def interfaces() -> list[str]:
     return os.listdir("/sys/class/net")
 
