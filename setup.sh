@@ -152,6 +152,13 @@ is_sound() {
         [ "$root $(.venv/bin/python -c "$describe")" = "$place" ]
 }
 
+# uv compiles no library, and Python keeps nothing that it compiles if PYTHONDONTWRITEBYTECODE is set or
+# .venv is somebody else's. Then each command would take seconds longer. All libraries would take half a
+# minute, so only these modules and their imports are compiled.
+compile() {
+    PYTHONDONTWRITEBYTECODE='' .venv/bin/python -c "import $1"
+}
+
 make_environment() {
     if [ -e .venv ] && ! [ -w .venv ]; then
         fail ".venv: belongs to $(stat -c %U .venv); remove it first: sudo rm -rf '$root/.venv'"
@@ -172,7 +179,10 @@ make_environment() {
         [ -e .venv/.unfinished ] || fail "some libraries could not be fetched; .venv is unchanged; try again"
         fail "the libraries could not be installed, see above; try again"
     fi
-    .venv/bin/testbed --help >/dev/null
+    say "compiling the libraries"
+    compile "scipy.stats, numba.typed, matplotlib.backends.backend_svg" &
+    compile "testbed.cli, testbed.campaigns.validate, testbed.plots._style, pyarrow.dataset"
+    wait
     printf '%s\n' "$place" "$inputs" "$locks" >.venv/.setup
     rm -f .venv/.unfinished
     say "ready; to use the command testbed: . .venv/bin/activate"
