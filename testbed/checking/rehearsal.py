@@ -14,6 +14,7 @@ from testbed.checking.schedule import Schedule
 from testbed.checking.world import ROUND_S, World
 from testbed.errors import Notice, UsageError
 from testbed.experiment import Cell
+from testbed.programs import catalog
 
 NODES, ROUNDS = 16, 8
 
@@ -22,7 +23,7 @@ def rehearse(cells: Iterable[Cell]) -> None:
     """Warns if a user's protocol fails. Raises `UsageError` if it never returns from a call."""
     first = {cell.protocol_source: cell for cell in reversed([*cells])}
     for source, cell in first.items():
-        if source.endswith(".py"):
+        if source.endswith(".py") and not catalog.find(source):
             with printed.kept():
                 _play(cell)
 

@@ -9,6 +9,7 @@ import numpy as np
 
 from testbed.judging import rules, stats
 from testbed.judging.selection import Arm, dissemination
+from testbed.measures import black_boxes
 from testbed.records.tables import RunTables
 
 USUAL = {"fan_out": 2, "replacement": True, "retention": "forever"}
@@ -22,13 +23,12 @@ VAGUE = 0.5
 
 
 def protocols(tables: Sequence[RunTables]) -> list[str]:
-    """The protocols of these runs that a user wrote."""
+    """The protocols of these runs that a user wrote. A program in Python is no protocol."""
     cells = [
         cell for each in tables for cell in each.manifest.get("experiment", {}).get("cells", ())
     ]
-    return sorted(
-        {cell["protocol"] for cell in cells if str(cell.get("protocol_source")).endswith(".py")}
-    )
+    files = {cell["protocol"] for cell in cells if str(cell.get("protocol_source")).endswith(".py")}
+    return sorted(files.difference(*map(black_boxes.programs, tables)))
 
 
 def like_push(arm: Arm) -> Arm:
