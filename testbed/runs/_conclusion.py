@@ -179,6 +179,10 @@ def _counts(tables: RunTables) -> Iterator[str]:
     for boot in tables.manifest.get("boots", ()):
         if counts := boot.get("counts"):
             named = ", ".join(f"{count:,} {name}" for name, count in counts.items())
+            if late := boot.get("discarded_runs"):
+                named += (
+                    f"; this includes {late} late run{'s' * (late > 1)} that had to be repeated"
+                )
             yield f"network {boot['boot']}, {boot['nodes']} nodes: {named}"
 
 

@@ -16,6 +16,7 @@ import secrets
 import tempfile
 import time
 from collections import deque
+from collections import Counter
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from dataclasses import replace
@@ -152,6 +153,8 @@ class Emulation(Collection):
         """The pressure on the machine when the runs began that are not in the parts yet."""
         self._written: list[dict[str, pd.DataFrame]] = []
         """The tables `runs` and `batches` of the parts that the present network has already."""
+        self._discarded: Counter[int] = Counter()
+        """By cell, the number of late runs that were repeated. A program's totals include them."""
         self._heard = False
         """Whether a host of the present network has reported a multicast."""
 
@@ -284,6 +287,7 @@ class Emulation(Collection):
         if session.program is not None and session.program.counts:
             texts = (log.decode(errors="replace") for log in logs.values())
             report.facts["counts"] = session.program.counted(texts)
+            report.facts["discarded_runs"] = sum(self._discarded[cell.index] for cell in cells)
         self.add_network(boot, graph, **report.facts)
         self.complaints += [f"{graph.name} of {graph.nodes}: {text}" for text in report.complaints]
         self._judge_session(boot, report)
@@ -418,6 +422,7 @@ class Emulation(Collection):
             if mine.any():
                 self.events[place] = events[~mine]
         self.repeated += 1
+        self._discarded[cell.index] += len(runs)
         self.progress.note(
             f"{cell.protocol}, {cell.nodes} nodes: {len(runs)} runs repeated, because the machine "
             "was busy"

@@ -12,6 +12,7 @@ import pytest
 
 from testbed import experiment, metrics, programs
 from testbed.hosts.session import SessionError
+from testbed.judging import own
 from testbed.kernel import namespaces
 from testbed.progress import Progress
 from testbed.records import results
@@ -134,6 +135,14 @@ def test_a_node_for_maelstrom_needs_no_file_and_survives_a_kill(tmp_path: Path) 
     assert row["protocol"] == "glomers" and row["final_delivery_ratio"] == 1
 
 
+def test_a_node_for_maelstrom_in_python_is_not_taken_for_a_protocol(tmp_path: Path) -> None:
+    settings = [f"protocol=maelstrom:python3 {EXAMPLES}/glomers.py", "nodes=4"]
+    loaded = experiment.load("latency", settings=settings, repeats=2)
+    outcome = emulation.run(loaded, folder=tmp_path, progress=Progress(), seed=1)
+    assert outcome.headline.startswith("Glomers reached all 4 hosts")
+    assert own.protocols([results.load(outcome.run_dir)]) == []
+
+
 def test_a_node_for_maelstrom_that_prints_other_things_is_told_so(tmp_path: Path) -> None:
     with pytest.raises(SessionError) as raised:
         play(tmp_path, "maelstrom:echo hello", nodes=2)
@@ -163,6 +172,7 @@ def test_whoever_leaves_in_order_is_not_taken_for_dead(tmp_path, monkeypatch, se
     assert (rows["false_convictions"] == 0).all() and (rows["seconds_to_return"] < 4).all()
 
 
+@pytest.mark.quiet
 def test_every_article_gets_to_every_news_server_once(tmp_path, monkeypatch, inn) -> None:
     monkeypatch.setenv("PATH", str(inn), prepend=":")
     stream = {"kind": "stream", "sources": "all", "messages": 5, "interval_s": 0.1, "repeats": 1}
@@ -172,8 +182,9 @@ def test_every_article_gets_to_every_news_server_once(tmp_path, monkeypatch, inn
     assert tables.health["ok"], tables.health["reasons"]
     (row,) = metrics.per_run(tables).to_dict("records")
     assert row["delivery_ratio"] == 1 and row["duplicates_per_message"] == 0
-    counts = tables.manifest["boots"][0]["counts"]
-    assert counts["TAKETHIS"] == 2 * 15 <= counts["CHECK"]
+    (boot,) = tables.manifest["boots"]
+    counts, runs = boot["counts"], 1 + boot["discarded_runs"]
+    assert counts["TAKETHIS"] == runs * 2 * 15 <= counts["CHECK"]
 
 
 def test_a_silence_gets_to_every_alertmanager(tmp_path, monkeypatch, alertmanager) -> None:
