@@ -81,9 +81,14 @@ SUBJECTS = {
     "residue": Subject(
         share="residue",
         times={"rounds_to_all": "rounds", "seconds_to_all": "seconds"},
-        costs={"traffic": MESSAGES, "core_packets_per_round": "packets a round"},
+        costs={
+            "traffic": MESSAGES,
+            "added_core_packets": "packets a multicast through the core",
+            "core_packets_per_round": "packets a round",
+        },
         did="reached {} {}",
         failed="reach everybody",
+        load="packets through the core",
     ),
 }
 """By a metric that only this kind of runs has. A run belongs to the first kind that fits."""
@@ -284,11 +289,26 @@ def _shares(found: Compared) -> str:
 def _alone(found: Compared) -> str:
     """What a protocol did, and how long it took at the smallest size."""
     (way,) = found.ways
+    if found.subject.share == "noticed" and (way.share < 1 or "kill" not in way.row["faults"]):
+        return _reports(found, way)
     if way.share < 1:
         return f"{_did(found, way)}{_for(found, way)}"
     time = f"{_did(found, way)} in {_number(way.time.value)} {found.unit}{_interval(way.time)}"
     smaller = found.first.value < way.time.value
     return f"{time}; {found.fewest:,} hosts took {_number(found.first.value)}" if smaller else time
+
+
+def _reports(found: Compared, way: Way) -> str:
+    """How many absences the hosts reported, and when, if not all of them reported a death."""
+    said = f"{way.hosts} of {way.name} noticed {_percent(way.share)} of the absences"
+    last_s, back_s = (
+        _mean(way.row, f"seconds_to_{end}").value for end in ("last_notice", "return")
+    )
+    if math.isfinite(last_s):
+        said += f", the last one after {_number(last_s)} seconds"
+    if math.isfinite(back_s):
+        said += f", and all returns within {_number(back_s)} seconds"
+    return f"{said}{_for(found, way)}"
 
 
 def _contrast(found: Compared, one: Way, other: Way, gap: Mean) -> str:
@@ -352,7 +372,8 @@ def _times(found: Compared, one: Way, other: Way) -> str:
     if min(mine, theirs) == 0:
         return f", for {_number(mine)} {found.price} against {_number(theirs)}"
     load = "traffic" if found.price == MESSAGES else found.subject.load
-    return f", for {_number(mine / theirs)} times the {load}"
+    ratio = _number(mine / theirs)
+    return f", for about the same {load}" if ratio == "1" else f", for {ratio} times the {load}"
 
 
 def _more(gap: Mean, one: Way) -> str:

@@ -162,3 +162,24 @@ def test_runs_that_do_not_decide_say_how_many_more_would() -> None:
     more = int(re.search(r"some (\d+) more runs of each would decide", few)[1])
     assert "would decide" in said(10 + more // 2)
     assert said(11 + more).startswith("Pull reached all 8 hosts 0.1 rounds sooner than push")
+
+
+def row(name: str, **means: float | None) -> dict:
+    cell = {**dict.fromkeys(CELL, ""), "nodes": 8, "loss_ratio": 0.0, "options": {}}
+    figures = {key: dict.fromkeys(("mean", "low", "high"), each) for key, each in means.items()}
+    return {**cell, **figures, "protocol": name, "runs": 5, "voided": 0}
+
+
+def test_a_partition_is_not_called_a_death() -> None:
+    times = {"seconds_to_conviction": None, "seconds_to_last_notice": 3.1, "seconds_to_return": 0.3}
+    split = row("valkey", noticed=0.5, false_convictions=0, **times) | {"faults": "partition"}
+    assert headline.of([split]) == (
+        "8 hosts of valkey noticed 50% of the absences, the last one after 3.1 seconds, and all "
+        "returns within 0.3 seconds, for 0 false alarms a run."
+    )
+
+
+def test_programs_are_compared_by_the_packets_that_a_multicast_adds() -> None:
+    fast = row("fast", seconds_to_all=1, added_core_packets=20, core_packets_per_round=20)
+    slow = row("slow", seconds_to_all=8, added_core_packets=40, core_packets_per_round=5)
+    assert headline.of([fast, slow]).endswith("for 0.5 times the packets through the core.")
