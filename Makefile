@@ -9,8 +9,10 @@ validate: setup
 
 # tests/side_by_side.py says what runs beside what. Tests that measure times (`quiet`) come last, one at
 # a time, and with them those whose runs were late before. Tests start Python some thousand times, so
-# its compiled files are kept even where the environment forbids that.
+# its compiled files are kept even where the environment forbids that. All processors are busy, so
+# threads of OpenBLAS would only wait for each other.
 test: export PYTHONDONTWRITEBYTECODE =
+test: export OPENBLAS_NUM_THREADS = 1
 test: setup-all
 	$(bin)/ruff check .
 	$(bin)/ruff format --check .

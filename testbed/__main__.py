@@ -6,10 +6,15 @@ This comes before Python loads the rest, because `make` or `sudo` may be killed 
 
 from __future__ import annotations
 
+import gc
 import signal
 import sys
 
 from testbed.lab import ancestors
+
+GARBAGE = (20_000, 3, 3)
+"""When Python looks for garbage, see `gc.set_threshold`. With its own (700, 10, 10), that takes a
+tenth of the time of imports and simulations. Larger numbers keep garbage longer."""
 
 
 def main() -> int:
@@ -20,6 +25,7 @@ def main() -> int:
         message = "testbed: the program that started this command has ended; use nohup to run on"
         print(message, file=sys.stderr)
         return 128 + signal.SIGHUP
+    gc.set_threshold(*GARBAGE)
     from testbed.cli import main as run
 
     return run()

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import gc
 import os
 import signal
 
@@ -10,6 +11,7 @@ from hypothesis import settings
 from xdist.remote import Producer
 from xdist.scheduler import Scheduling
 
+from testbed.__main__ import GARBAGE
 from tests import side_by_side
 from tests.lateness import Repeats
 
@@ -27,14 +29,24 @@ WAITING = {
 
 def pytest_configure(config: pytest.Config) -> None:
     config.pluginmanager.register(Repeats(config))
-    worker = getattr(config, "workerinput", {}).get("workerid", "gw0")
-    if not side_by_side.for_networks(worker):
-        os.nice(19)
+    gc.set_threshold(*GARBAGE)
     # A shell without job control starts what is in the background with Ctrl-C ignored, nohup with
     # SIGHUP; commands rightly keep to that, and the tests that send these would wait for ever.
     for number, default in ((signal.SIGINT, signal.default_int_handler), (signal.SIGHUP, None)):
         if signal.getsignal(number) is signal.SIG_IGN:
             signal.signal(number, default or signal.SIG_DFL)
+
+
+def pytest_collection_finish() -> None:
+    gc.freeze()  # each full collection would look at all libraries and tests again
+
+
+@pytest.hookimpl(tryfirst=True)
+def pytest_runtest_setup(item: pytest.Item) -> None:
+    """A worker gives way from its first test without a network on. Otherwise those that began with
+    networks would leave the other workers no time at all."""
+    if hasattr(item.config, "workerinput") and not item.nodeid.startswith(side_by_side.FOLDER):
+        os.nice(19)
 
 
 def pytest_xdist_auto_num_workers() -> int:

@@ -109,11 +109,11 @@ def test_a_topology_a_column_and_a_kind_of_fault_are_added_where_the_page_says(t
         (tmp_path / name).write_text(new)
     (tmp_path / "mine.toml").write_text(EXPERIMENT)
 
-    command = [sys.executable, "-m", "testbed", "simulate", "./mine.toml"]
+    command = [sys.executable, "-m", "testbed", "simulate", "./mine.toml", "--seed", "1"]
     wide = {"COLUMNS": "200", "PATH": "", "HOME": str(tmp_path)}
     done = subprocess.run(command, cwd=tmp_path, env=wide, capture_output=True, text=True)
     assert done.returncode == 0, done.stderr
-    head, _, row = done.stdout.strip().splitlines()[:3]
+    head, _, row = done.stdout.splitlines()[2:5]  # below the headline
     assert re.search("correct nodes  +doubled  +rounds to half", head)
     assert re.search(r"push +12 +0 +2 +12 +24 ", row)
     said = [line for line in done.stderr.splitlines() if "left out" in line]

@@ -24,8 +24,9 @@ CASES = [
 ]
 
 
-@pytest.fixture(autouse=True)
+@pytest.fixture
 def impatient(monkeypatch: pytest.MonkeyPatch) -> None:
+    """For code that never ends. On a slow machine, other solutions may need over a second."""
     monkeypatch.setattr(limits, "PATIENCE_S", 1.0)
 
 
@@ -44,8 +45,10 @@ def test_there_are_thirty_wrong_solutions_of_ten_kinds_and_five_right_ones_of_pu
 
 @pytest.mark.parametrize(("name", "kind", "code"), CASES)
 def test_the_first_finding_names_the_mistake(
-    tmp_path: Path, name: str, kind: str | None, code: str
+    tmp_path: Path, name: str, kind: str | None, code: str, request: pytest.FixtureRequest
 ) -> None:
+    if kind == "hangs":
+        request.getfixturevalue("impatient")
     first = next(diagnosis.findings(task(tmp_path, name, code)), None)
     assert (first.kind if first else None) == kind, first
 
@@ -58,6 +61,7 @@ def test_a_model_answer_has_no_findings(tmp_path: Path, name: str) -> None:
     assert diagnosis.examined(Task(registry.load(str(file)), chosen.question)).findings == []
 
 
+@pytest.mark.usefixtures("impatient")
 def test_a_call_that_never_returns_is_named_with_its_line(tmp_path: Path) -> None:
     method = "def on_round(self, k, now):\n    while self.held:\n        pass\n    return []"
     (finding,) = diagnosis.findings(task(tmp_path, "push", method))
