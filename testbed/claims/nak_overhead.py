@@ -294,11 +294,17 @@ def assess_growth(part: str, arm: Arm, column: str) -> Finding:
     blocks = (*arm.blocks(LEAST[part]), *_too_few(arm, sizes=3, span=8))
     if blocks:
         return CLAIM.finding(part, arm, blocks=blocks)
+    predicted = predict({**arm.conditions, "sizes": arm.sizes})[part]
+    if predicted >= CLAIM.parts[part].margin.high:
+        small = (
+            f"sizes {arm.sizes}: N-1 itself has the exponent {predicted:.2f}; take larger groups"
+        )
+        return CLAIM.finding(part, arm, blocks=(small,))
     means = {n: stats.mean(arm.values(column, n)) for n in arm.sizes}
     return CLAIM.finding(
         part,
         arm,
-        predicted=predict({**arm.conditions, "sizes": arm.sizes})[part],
+        predicted=predicted,
         measured=stats.exponent(list(means), list(means.values())),
         unit="exponent in N of the messages for a multicast",
         notes=(", ".join(f"N={n}: {mean.value:.1f}" for n, mean in means.items()),),

@@ -121,8 +121,10 @@ def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Find
         return [CLAIM.finding(part, arms[1], blocks=blocks, **counts) for part in parts]
     residue = {k: stats.mean(arm.values("residue", size)) for k, arm in arms.items()}
     traffic = {k: stats.mean(arm.values("updates", size)) for k, arm in arms.items()}
-    if any(s.value <= 0 for s in residue.values()):
-        return CLAIM.not_run(*parts, because="no run left a node out; take more nodes or runs")
+    if whole := [k for k in PATIENCE if residue[k].value <= 0]:
+        because = "no run left a node out; take more nodes or runs"
+        unjudged = CLAIM.not_run(FREE_FORM, FREE_TRAFFIC, because=because)
+        return [_nobody_missed(arms[whole[0]], whole[0], size), *unjudged]
     ratios = {
         FREE_FORM: [_exponent(residue[k], k) for k in PATIENCE],
         FREE_CONSTANT: [residue[k].scaled(1 / feedback_coin_residue(k)) for k in PATIENCE],
@@ -143,6 +145,23 @@ def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Find
         options = {**finding.conditions["options"], "k_counter": PATIENCE}
         findings.append(replace(finding, conditions={**finding.conditions, "options": options}))
     return findings
+
+
+def _nobody_missed(arm: Arm, k: int, size: int) -> Finding:
+    """The finding if all runs with one patience reached every node. Then there is no logarithm.
+
+    A residue is at most 1. So if its mean is s, a run misses a node with probability s or more.
+    """
+    least = CLAIM.parts[FREE_CONSTANT].margin.low * feedback_coin_residue(k)
+    runs = len(arm.values("residue", size))
+    return CLAIM.finding(
+        FREE_CONSTANT,
+        arm,
+        predicted=1.0,
+        p_support=1.0,
+        p_refute=min(1.0, len(PATIENCE) * (1 - least) ** runs),
+        refutation=f"none of {runs} runs with k = {k} left a node out",
+    )
 
 
 def _is_of_the_claim(arm: Arm) -> bool:

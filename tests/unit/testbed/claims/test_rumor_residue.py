@@ -63,3 +63,10 @@ def test_each_patience_is_needed(patience: str) -> None:
     rows = judged(dataclasses.replace(tables, runs=tables.runs[kept]))
     assert {row.verdict for row in rows.values()} == {INCONCLUSIVE}
     assert "no runs of push, feedback and coin" in rows["free: form"].reasons[0]
+
+
+def test_a_rumor_that_never_misses_a_node_refutes_the_fractions() -> None:
+    tables = runs()
+    rows = judged(dataclasses.replace(tables, runs=tables.runs.assign(residue=0.0)))
+    assert rows["free: constant"].verdict == REFUTED
+    assert rows["free: constant"].reasons[0].startswith("none of 80 runs with k = 1")
