@@ -409,7 +409,8 @@ LABEL_GAP = 4.0
 def _thin_out(axis: Axis, along: str) -> None:
     """Hides labels of an axis that would be written over the one before."""
     end = -math.inf
-    for tick in sorted(axis.get_major_ticks(), key=lambda tick: tick.get_loc()):
+    ticks = sorted(axis.get_major_ticks(), key=lambda tick: tick.get_loc())
+    for tick in reversed(ticks) if axis.get_inverted() else ticks:
         box = tick.label1.get_window_extent()
         low, high = sorted((getattr(box, f"{along}0"), getattr(box, f"{along}1")))
         if low == high or not tick.label1.get_visible():

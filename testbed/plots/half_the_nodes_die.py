@@ -49,7 +49,8 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
     _style.size_axis(axes, sorted({*dead.sizes, *(lossy.sizes if lossy else ())}))
     axes.set_ylabel(_style.with_unit("time to the last survivor", "rounds_to_all"))
     axes.set_ylim(bottom=0)
-    _style.legend(axes, "lower right", entries)
+    _style.headroom(axes, len(entries))
+    _style.legend(axes, "upper left", entries)
     _style.title(figure, "C6", TITLE)
     runs = [len(dead.values("rounds_to_all", n)) for n in dead.sizes]
     _style.footnote(

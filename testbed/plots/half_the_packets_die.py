@@ -48,6 +48,7 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
     _style.size_axis(axes, clean.sizes)
     axes.set_ylabel(_style.with_unit("time to the last node", "rounds_to_all"))
     axes.set_ylim(bottom=0)
+    _style.headroom(axes, len(entries))
     _style.legend(axes, "upper left", entries)
     _style.title(figure, "C5", f"{TITLE}: twice the time, as with half the fan-out")
     _style.footnote(

@@ -80,3 +80,12 @@ def test_labels_of_an_axis_are_never_written_over_each_other(
 )
 def test_a_share_has_the_digits_that_it_needs(share: float, text: str) -> None:
     assert _style.percent(share) == text
+
+
+def test_rows_that_are_listed_from_the_top_keep_their_names(tmp_path: Path) -> None:
+    names = ["mail", "rumor", "both"]
+    figure, axes = _style.canvas()
+    axes.barh(names, [1, 2, 3])
+    axes.invert_yaxis()
+    _style.save(figure, tmp_path / "plot")
+    assert [label.get_text() for label in axes.get_yticklabels()] == names
