@@ -16,6 +16,8 @@ from dataclasses import replace
 from functools import cache
 from types import ModuleType
 
+import numpy as np
+
 from testbed.errors import UsageError, leave_out, near
 from testbed.judging import contacts, verdict
 from testbed.judging.claim import Claim
@@ -116,7 +118,8 @@ def on_runs(
     if program := next((new for new in (stand_in or {}).values() if new in programs(own)), ""):
         return _judge_programs(own, program, claim.id)
     try:
-        found: list[verdict.Finding] = module.judge(own, stand_in or {})
+        with np.errstate(invalid="ignore"):  # a run that never finishes has infinite times
+            found: list[verdict.Finding] = module.judge(own, stand_in or {})
     except Exception as error:
         return _failed(module, error)
     if contacts.CHECK in claim.parts and any(each.runs for each in found):

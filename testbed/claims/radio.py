@@ -20,6 +20,7 @@ from testbed.judging.verdict import Finding
 from testbed.records.tables import RunTables
 
 ALMOST, HUMPS, SAVED, AWAKE = "almost all", "two humps", "broadcasts", "awake"
+PATIENT = "next frame"
 GOSSIP, SLEEPING = "flood_gossip", "pbbf"
 FEW, MOST, NEARLY = 0.25, 0.75, 0.95
 """Shares of the nodes: between FEW and MOST are no humps, from NEARLY on almost all have it."""
@@ -32,7 +33,8 @@ CLAIM = Claim(
     statement=(
         "If nodes broadcast a multicast with a probability between 0.6 and 0.8, almost every node "
         "gets it in almost every run, for up to 35% fewer broadcasts than flooding. When it fails, "
-        "hardly any node gets it. Nodes that sleep reach more if they stay awake longer."
+        "hardly any node gets it. Nodes that sleep reach more if they stay awake longer, and "
+        "almost all if they wait until all are awake."
     ),
     source='lecture, "Some implementations": sensor networks; Haas, Halpern & Li, INFOCOM 2002 '
     "(arXiv cs/0209011); Miller, Sengul & Gupta, ICDCS 2005",
@@ -67,6 +69,12 @@ CLAIM = Claim(
             "awake did not help, it would be 0",
             plot="radio_sleep",
         ),
+        PATIENT: Part(
+            margin=Interval(0.75, math.inf),
+            reason="share of the runs that reach 95% of the nodes with p = 0, when every broadcast "
+            "waits until all are awake. It should be 1, and 20 runs can show this bound",
+            plot="radio_sleep",
+        ),
     },
     refuted_if="the interval of the share, or of the mean, lies outside its margin",
     evidence=("emulated", "simulated"),
@@ -81,18 +89,14 @@ CLAIM = Claim(
 
 
 def predict(conditions: Mapping[str, Any]) -> dict[str, float]:
-    return {ALMOST: 1.0, HUMPS: 0.0, SAVED: 1 - HIGH, AWAKE: 0.5}
+    return {ALMOST: 1.0, HUMPS: 0.0, SAVED: 1 - HIGH, AWAKE: 0.5, PATIENT: 1.0}
 
 
 def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Finding]:
     gossip = shares.arms(tables, stand_in.get(GOSSIP, GOSSIP))
     high = _with(gossip, p=HIGH, copies=0)
     found = [
-        *shares.findings(
-            *(CLAIM, ALMOST, high, lambda runs: runs["reach"] >= NEARLY),
-            predicted=1.0,
-            unit=f"share of the runs that reach {NEARLY:.0%} of the nodes",
-        ),
+        *_almost_all(ALMOST, high),
         *shares.findings(
             *(CLAIM, HUMPS, _with(gossip, p=MIDDLE, copies=0), _between),
             predicted=0.0,
@@ -109,6 +113,7 @@ def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Find
         *(AWAKE, _with(sleeping, p=0.75, q=0.75), _with(sleeping, p=0.75, q=0.25), "reach"),
         "further nodes reached, as a share of all",
     )
+    found += _almost_all(PATIENT, _with(sleeping, p=0.0))
     missing = [part for part in CLAIM.parts if part not in {finding.part for finding in found}]
     because = "no runs with these probabilities; see the experiments radio_flood and radio_sleep"
     return [*found, *CLAIM.not_run(*missing, because=because)]
@@ -122,6 +127,14 @@ def _with(arms: Sequence[Arm], **options: float) -> list[Arm]:
         if len(arm.healthy)
         and all(arm.options.get(name) == value for name, value in options.items())
     ]
+
+
+def _almost_all(part: str, arms: Sequence[Arm]) -> list[Finding]:
+    return shares.findings(
+        *(CLAIM, part, arms, lambda runs: runs["reach"] >= NEARLY),
+        predicted=1.0,
+        unit=f"share of the runs that reach {NEARLY:.0%} of the nodes",
+    )
 
 
 def _between(runs: pd.DataFrame) -> pd.Series[bool]:

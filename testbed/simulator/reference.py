@@ -56,9 +56,9 @@ def draw(
 
     Subnets are equal blocks of consecutive nodes. A node stops after `rounds` rounds of its own.
     `crashed` other nodes are dead from the start, and no node knows that. In each period, the share
-    `crash_ratio` of the nodes that are still up crashes, which may hit the source. The times are
-    the quantiles of the exponential law, and are assigned to the nodes at random. `sources` start
-    together.
+    `crash_ratio` of the nodes that are still up crashes, which may hit the source. Every epidemic
+    has its crashes at the same times; chance only decides which node is hit at each. `sources`
+    start together.
     """
     conditions = (
         _key(rng),

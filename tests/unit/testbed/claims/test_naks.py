@@ -189,6 +189,12 @@ def test_status_messages_grow_with_the_group(power: float, verdict: str) -> None
     assert row.notes[0].startswith("N=8: ")
 
 
+def test_groups_too_small_to_look_linear_refute_nothing() -> None:
+    parts = [synthetic.reporting(12, nodes, options="{}") for nodes in (4, 16, 32)]
+    row = judged("C15", joined(parts))["RMTP"]
+    assert row.verdict == INCONCLUSIVE and "N-1 itself has the exponent 1.13" in row.reasons[0]
+
+
 def test_switched_off_one_by_one_each_does_what_the_claim_says() -> None:
     rows = judged(
         "C16",

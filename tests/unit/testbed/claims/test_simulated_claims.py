@@ -48,6 +48,7 @@ JUDGED = {
         "broadcasts": 0.2,
     },
     ("radio_sleep", "nodes=49", "p=0.75", "q=0.25,0.75", "repeats=10"): {"awake": 0.4},
+    ("radio_sleep", "nodes=25", "p=0.0", "q=0.25", "repeats=10"): {"next frame": 1.0},
     ("most_nodes_die", "nodes=32", "repeats=2", "faults.0.nodes=0.5"): {
         "repair": 1.0,
         "one copy": 1.1,
