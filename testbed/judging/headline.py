@@ -305,9 +305,9 @@ def _reports(found: Compared, way: Way) -> str:
         _mean(way.row, f"seconds_to_{end}").value for end in ("last_notice", "return")
     )
     if math.isfinite(last_s):
-        said += f", the last one after {_number(last_s)} seconds"
+        said += f" after {_number(last_s)} seconds"
     if math.isfinite(back_s):
-        said += f", and all returns within {_number(back_s)} seconds"
+        said += f", and the returns after {_number(back_s)} seconds"
     return f"{said}{_for(found, way)}"
 
 

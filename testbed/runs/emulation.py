@@ -15,8 +15,7 @@ import pickle
 import secrets
 import tempfile
 import time
-from collections import deque
-from collections import Counter
+from collections import Counter, deque
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from dataclasses import replace

@@ -174,8 +174,8 @@ def test_a_partition_is_not_called_a_death() -> None:
     times = {"seconds_to_conviction": None, "seconds_to_last_notice": 3.1, "seconds_to_return": 0.3}
     split = row("valkey", noticed=0.5, false_convictions=0, **times) | {"faults": "partition"}
     assert headline.of([split]) == (
-        "8 hosts of valkey noticed 50% of the absences, the last one after 3.1 seconds, and all "
-        "returns within 0.3 seconds, for 0 false alarms a run."
+        "8 hosts of valkey noticed 50% of the absences after 3.1 seconds, and the "
+        "returns after 0.3 seconds, for 0 false alarms a run."
     )
 
 
