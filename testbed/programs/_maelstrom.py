@@ -185,6 +185,7 @@ class Bridge:
         """The type of each request that the node has not answered."""
         self._requests = 0
         self._known = known
+        self._listed: set[object] = set()
         self._waits = False
         self._stale = False
         """Whether something has reached the node since the last `read`."""
@@ -269,11 +270,22 @@ class Bridge:
             self.ready = True
         elif request == "read":
             self._reading_since_ns = None
-            for value in body.get("messages") or ():  # Go writes an empty list as null
+            for value in self._new(body.get("messages") or ()):  # Go writes an empty list as null
                 id = self._cluster.id(value)
                 if id is not None and id not in self._known:
                     self._known.add(id)
                     yield Said("delivered", id)
+
+    def _new(self, values: Any) -> set[object]:
+        """The values that the node has not listed before. Each answer lists all multicasts so far,
+        and a loop over them would keep the driver busy."""
+        try:
+            new = set(values) - self._listed
+        except TypeError:
+            said = printable(json.dumps(values))
+            raise ProtocolError(f"answered read with {said}; give a list of numbers") from None
+        self._listed.update(filter(self._cluster.id, new))
+        return new
 
     def _ask(self, kind: str, **fields: object) -> None:
         self._requests += 1

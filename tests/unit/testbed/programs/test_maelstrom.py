@@ -122,6 +122,17 @@ def test_each_delivery_is_reported_once(players) -> None:
         node.bridge.close()
 
 
+@pytest.mark.parametrize("messages", [7, [[0, 1]]])
+def test_an_answer_that_is_no_list_of_numbers_is_named(players, messages) -> None:
+    node = players[0]
+    node.answers()
+    node.bridge.introduce()
+    node.answers()
+    node.bridge.read(2 * IDLE_NS)
+    with pytest.raises(ProtocolError, match="give a list of numbers"):
+        node.answers(messages=messages)
+
+
 def test_a_node_is_asked_again_only_after_its_answer_or_some_time(players) -> None:
     node = players[0]
     node.answers()
