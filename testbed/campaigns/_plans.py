@@ -119,6 +119,10 @@ def make(
     names = list(dict.fromkeys(name for claim in wanted for name in claim.experiments))
     read = {name: document.read(name, variant) for name in names}
     planned = [name for name in names if variant in read[name].variants]
+    if variant == "default":  # a claim of full validations was named, so it is to be judged
+        known = {*planned, *(name for name in names if variant in read[name].simulated)}
+        unserved = [claim for claim in wanted if known.isdisjoint(claim.experiments)]
+        planned += dict.fromkeys(name for claim in unserved for name in claim.experiments)
     run = planned if hosts else []
     foreign = any(map(programs.find, stand_ins.values()))  # no simulator runs a program
     instead = [
@@ -134,6 +138,8 @@ def make(
     needed = {name: _protocols(name, wanted, read[name].names("protocol")) for name in names}
     protocols = {protocol for name in [*run, *instead] for protocol in needed[name]}
     if unknown := [old for old in stand_ins if old not in protocols]:
+        if any(unknown[0] in each for each in needed.values()):
+            raise UsageError(f"{unknown[0]}: only a longer validation runs it; give --full")
         raise UsageError(
             f"{unknown[0]}: no claim is about this protocol; {near(unknown[0], protocols)}"
         )

@@ -11,6 +11,7 @@ import pytest
 from testbed import claims, experiment
 from testbed.campaigns import _plans
 from testbed.campaigns.validate import validate
+from testbed.errors import UsageError
 from testbed.judging.engines import Engines
 from testbed.judging.verdict import INCONCLUSIVE, NOT_RUN, SUPPORTED, VERIFIED
 from testbed.progress import Progress
@@ -180,3 +181,10 @@ def test_the_first_look_of_a_full_validation_can_judge_every_size() -> None:
     looks = [{c.nodes: c.run.repeats for c in step.experiment.cells} for step in plan.steps]
     assert looks[0].keys() == wanted.keys() and min(looks[0].values()) == 10
     assert {n: sum(look.get(n, 0) for look in looks) for n in wanted} == wanted
+
+
+def test_a_claim_of_full_validations_is_judged_if_it_is_named() -> None:
+    plan = _plans.make(["refdbms"], "default", (), {})
+    assert [step.name for step in plan.steps] == ["dead_replica"]
+    with pytest.raises(UsageError, match="refdbms: only a longer validation runs it"):
+        _plans.make(["refdbms"], "quick", (), {"refdbms": "bayou"})
