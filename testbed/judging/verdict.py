@@ -256,6 +256,8 @@ def _word(
         return REFUTED, (f"{what}; p = {refute.p:.2g}",)
     if refute.rejected:
         what = finding.refutation or f"not {_bounds(finding.margin)}"
+        if finding.own:
+            return INCONCLUSIVE, (what,)
         return INCONCLUSIVE, (
             f"{what}: the agents or the network do not do what this check models, so they cannot "
             "support the claim",

@@ -9,6 +9,7 @@ from typing import Any
 from testbed.judging.selection import told_apart
 from testbed.judging.stats import Interval
 from testbed.judging.verdict import (
+    ALPHA,
     BOUND,
     INCONCLUSIVE,
     NOT_RUN,
@@ -209,6 +210,8 @@ def sum_up(rows: Sequence[Verdict]) -> str:
 def of_own(rows: Sequence[Verdict]) -> str:
     """One sentence on a user's protocol, judged by one claim: `your mine does what C1 says`."""
     first, found = rows[0], standing(rows)
+    if found == OPEN and any(row.check and row.p_refute <= ALPHA for row in rows):
+        return f"your {first.own} does not choose its targets as {first.claim} assumes"
     if found == OPEN:
         return f"it is still open whether your {first.own} does what {first.claim} says"
     if found == "was not run":

@@ -60,6 +60,7 @@ def test_the_verdict_is_about_the_users_code(
     assert [(row.claim, row.own, wording.word(row)) for row in rows] == [("C1", name, word)]
     summary = wording.sum_up(rows)
     assert f"your {name} does" in summary and "refuted" not in summary
+    assert ("does not choose its targets as C1" in wording.sum_up(found)) == (name == "twice")
 
 
 def test_three_runs_do_not_call_a_right_protocol_slow(tmp_path: Path) -> None:
