@@ -40,7 +40,8 @@ JUDGED = """
 These mutants are copies of protocols, with mistakes that a careless implementer or a student could
 make, and with random edits that a seeded tool draws. Each copy takes the protocol's place in the
 claims about it, in simulated runs, as with `testbed validate --replace`. It does not say how it
-chooses its targets. The same runs notice nothing about a copy without a mistake.
+chooses its targets. The same runs notice nothing about a copy without a mistake. No claim is about
+`buffered_push`, so it takes the place of push; `gossipsub` and `lpbcast` take that of HyParView.
 
 A claim notices a mutant if a part of it is refuted, or cannot be judged for another reason than too
 few runs. `python -m tests.mutants.trials` judges mutants that are new or changed.

@@ -79,7 +79,10 @@ PUSH = (
         "new = message.id not in self.rumours.known\n"
         "        done = [*self.rumours.hear(message)]\n"
         "        return [*done, *self.rumours.begin_round(0)] if new else done",
-        {"C11": "all nodes have the multicast from the start, so none gets a new copy"},
+        {
+            "C1": "it is faster, and the claim is an upper bound",
+            "C11": "all nodes have the multicast from the start, so none gets a new copy",
+        },
     ),
     Slip(
         "push",
@@ -551,12 +554,13 @@ STATE_GOSSIP = (
         "does not contradict a wrong state of its own",
         "        if self.mine is not None and entry.key == self.mine.key:\n",
         "        if False:\n",
+        {"state_gossip": "it still contradicts in its next round, so the traffic goes on"},
     ),
     Slip(
         "state_gossip",
-        "ignores the limit of its link",
+        "allows itself twice the limit of its link",
         "        number = min(self.options.fan_out, self.left)\n",
-        "        number = self.options.fan_out\n",
+        "        number = min(self.options.fan_out, self.left + self.options.news_limit)\n",
     ),
 )
 
@@ -726,16 +730,88 @@ FLOOD_GOSSIP = (
     ),
 )
 
+PBBF_AWAKE = "self.rng.random() < self.options.q"
+PBBF = (
+    Slip("pbbf", "never sleeps", PBBF_AWAKE, "True"),
+    Slip("pbbf", "sleeps with probability q", PBBF_AWAKE, "self.rng.random() > self.options.q"),
+    Slip("pbbf", "never wakes up", "[Radio(True), *self._begin", "[*self._begin"),
+    Slip("pbbf", "always waits for the next frame", "self.rng.random() >= self.options.p", "True"),
+    Slip("pbbf", "forgets to broadcast at once", "[Broadcast(self.soon.pop(name))]", "()"),
+)
+
+PBCAST = (
+    Slip("pbcast", "sends no digests", "        if told:\n", "        if False:\n"),
+    Slip("pbcast", "sends no first copy", 'self.options.first_phase == "none"', "True"),
+    Slip("pbcast", "drops a multicast a round early", "since >= oldest", "since > oldest"),
+    Slip("pbcast", "never drops a multicast", "kept.since >= oldest", "True"),
+    Slip(
+        "pbcast",
+        "gossips with the next node only",
+        "return self._others(options.fan_out)",
+        "return [(self.view.me + 1) % self.view.nodes]",
+    ),
+)
+
+BUNDLE_ROUND = "return self.buffer.begin_round(k)"
+BUFFERED_PUSH = (
+    Slip("buffered_push", "never sends anything", BUNDLE_ROUND, "return ()"),
+    Slip("buffered_push", "skips even rounds", BUNDLE_ROUND, f"{BUNDLE_ROUND} if k % 2 else ()"),
+    Slip("buffered_push", "draws one target too few", PUSH_DRAW, f"{PUSH_DRAW}[1:]"),
+    Slip("buffered_push", "sends both copies to one target", PUSH_DRAW, f"{PUSH_DRAW}[:1] * 2"),
+    Slip("buffered_push", "ignores bundles", "return self.buffer.hear(message, now)", "return ()"),
+)
+
+GOSSIP_FILLS = {"overlays": "gossip still brings nine of ten, so the claim stays inconclusive"}
+GOSSIPSUB = (
+    Slip("gossipsub", "delivers nothing", "[Deliver(copy.id), *sends]", "[*sends]"),
+    Slip("gossipsub", "never fills its mesh", "if size < options.low:", "if False:", GOSSIP_FILLS),
+    Slip("gossipsub", "keeps dead nodes in its mesh", "k - heard > SILENCE", "False", GOSSIP_FILLS),
+    Slip("gossipsub", "passes copies back to their sender", "node != sender)", "node == sender)"),
+    Slip(
+        "gossipsub",
+        "takes one multicast of each origin",
+        "if message.id in self.heard or",
+        "if any(id.origin == message.origin for id in self.heard) or",
+    ),
+)
+
+STILL_ARRIVES = {"overlays": "the other ways of lpbcast bring the multicasts; time is not judged"}
+LPBCAST = (
+    Slip("lpbcast", "ignores multicasts", "self._hear(bundles.unpack(message.body))", "()"),
+    Slip("lpbcast", "passes nothing on", "self.fresh.append(entry)", "return [Deliver(entry.id)]"),
+    Slip("lpbcast", "never changes its view", "self._meet(node)", "pass", STILL_ARRIVES),
+    Slip(
+        "lpbcast",
+        "never asks for missing multicasts",
+        "if missing else ()",
+        "if False else ()",
+    ),
+    Slip("lpbcast", "keeps only the last multicast", "KEPT = 60", "KEPT = 1"),
+    Slip(
+        "lpbcast",
+        "sends to one node",
+        "for node in chosen:",
+        "for node in chosen[:1]:",
+        STILL_ARRIVES,
+    ),
+    Slip("lpbcast", "never sends its own name", "            self.view.me,\n", "", STILL_ARRIVES),
+)
+
 SLIPS: tuple[Slip, ...] = (
     *(*PUSH, *TOPOLOGY_AWARE, *PULL, *PUSH_PULL, *RUMOR),
     *(*CENTRALIZED, *TREE, *SRM, *RMTP),
     *(*BAYOU, *REFDBMS, *CLEARINGHOUSE, *STATE_GOSSIP),
     *(*SWIM, *CASSANDRA, *HYPARVIEW, *PLUMTREE, *FLOOD_GOSSIP),
+    *(*PBBF, *PBCAST, *BUFFERED_PUSH, *GOSSIPSUB, *LPBCAST),
 )
 
 NOTHING = "the edit changes nothing here"
 SENDS = "nodes still send as before, and C11 counts packets"
+UNCOUNTED = dict.fromkeys(("C8", "C19"), "only the option `median_counter` uses this code")
 HARMLESS: Mapping[str, Mapping[str, str]] = {
+    "`medians.met()` is left out": UNCOUNTED,
+    "`done.append(Send(target, PushPullPoll(self.view.me, UNNAM...` is left out": UNCOUNTED,
+    "`0` became `1`": dict.fromkeys(("C8", "C19"), "the first round replaces this initial value"),
     "`self._cool(id, held)` is left out": dict.fromkeys(("C1", "C3", "C8", "C11", "C12"), NOTHING),
     "`len(body) < AGE.size` is negated": {"C11": SENDS},
     "`now + self.options.session_s * self.rng.random()` became "

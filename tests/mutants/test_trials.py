@@ -13,6 +13,11 @@ MUTANTS = {mutant.key: mutant for mutant in trials.all_mutants()}
 JUDGED = {key: found for key, found in trials.kept().items() if key in MUTANTS}
 
 
+def test_every_mutant_was_judged() -> None:
+    """`python -m tests.mutants.trials` judges those that are new or changed."""
+    assert [each.says for key, each in MUTANTS.items() if key not in JUDGED] == []
+
+
 def test_nothing_is_noticed_about_right_copies() -> None:
     right = {key for key, mutant in MUTANTS.items() if not mutant.says}
     assert not any(parts for key in right & JUDGED.keys() for parts in JUDGED[key].values())

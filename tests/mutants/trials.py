@@ -17,16 +17,14 @@ import tempfile
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from pathlib import Path
-from typing import Any
 
 from agents.registry import FOLDER
 from testbed import claims, experiment
-from testbed.fidelity import health
 from testbed.judging.verdict import NOT_RUN, REFUTED, SUPPORTED, VERIFIED, Verdict
 from testbed.progress import Progress
+from testbed.records import results
 from testbed.records.tables import RunTables
 from testbed.runs import simulation
-from testbed.runs._conclusion import message_types
 from tests.mutants.edits import edited, whole
 from tests.mutants.slips import HARMLESS, SLIPS
 
@@ -45,12 +43,16 @@ class Trial:
 
     claims: tuple[str, ...]
     experiments: tuple[Experiment, ...]
+    role: str = ""
+    """The protocol whose place it takes, if no claim is about this one."""
 
 
 LATENCY: Experiment = ("latency", ("nodes=8,16,32,64,128",), 12)
 LOAD: Experiment = ("core_load", ("nodes=16,32,64,128,256", "rounds=40", "concurrent=4"), None)
 IN_STEP: Experiment = ("in_step", ("nodes=8,16,32,64,128",), 12)
 AT_ONCE: Experiment = ("several_at_once", (), 10)
+DEATHS: Experiment = ("most_nodes_die", ("nodes=64",), 10)
+HALF_DIE: Experiment = ("most_nodes_die", ("nodes=64", "faults.0.nodes=0.5"), 10)
 TRIALS: dict[str, Trial] = {
     "push": Trial(("C1", "C3", "C8", "C11"), (LATENCY, LOAD, IN_STEP)),
     "topology_aware": Trial(("C12",), (LATENCY, LOAD)),
@@ -63,9 +65,9 @@ TRIALS: dict[str, Trial] = {
         (("interior_node_dies", (), None), ("ack_implosion", (), None), ("tree_repairs", (), None)),
     ),
     "srm": Trial(("C15",), (("nak_provoked", (), 2),)),
-    "rmtp": Trial(("C15",), (("rmtp_status", ("nodes=4,16,32",), 10),)),
+    "rmtp": Trial(("C15",), (("rmtp_status", ("nodes=8,16,64",), 10),)),
     "bayou": Trial(("bayou",), (("meeting_room", (), 20),)),
-    "refdbms": Trial(("refdbms",), (("dead_replica", ("messages=24",), 10),)),
+    "refdbms": Trial(("refdbms",), (("dead_replica", ("nodes=8",), 10),)),
     "clearinghouse": Trial(
         ("clearinghouse",),
         (
@@ -77,9 +79,14 @@ TRIALS: dict[str, Trial] = {
     "state_gossip": Trial(("state_gossip",), (("flipped_bit", (), 10),)),
     "swim": Trial(("membership",), (("membership", ("nodes=8,16",), 10),)),
     "cassandra": Trial(("membership",), (("membership", ("nodes=8,16",), 10),)),
-    "hyparview": Trial(("overlays",), (("most_nodes_die", ("nodes=64",), 5),)),
-    "plumtree": Trial(("overlays",), (("most_nodes_die", ("nodes=64",), 5),)),
+    "hyparview": Trial(("overlays",), (DEATHS,)),
+    "plumtree": Trial(("overlays",), (DEATHS,)),
     "flood_gossip": Trial(("radio",), (("radio_flood", ("nodes=100",), 40),)),
+    "pbbf": Trial(("radio",), (("radio_sleep", ("q=0.25,0.75",), None),)),
+    "pbcast": Trial(("pbcast",), (("pbcast_histogram", (), None),)),
+    "buffered_push": Trial(("C1",), (LATENCY,), role="push"),
+    "gossipsub": Trial(("overlays",), (DEATHS,), role="hyparview"),
+    "lpbcast": Trial(("overlays",), (HALF_DIE,), role="hyparview"),
 }
 
 
@@ -130,9 +137,10 @@ def judged(mutant: Mutant, folder: Path) -> dict[str, list[str]]:
     path = folder / f"{mutant.protocol}_{mutant.key}.py"
     path.write_text(code, encoding="utf-8")
     trial = TRIALS[mutant.protocol]
-    tables = [_tables(each, {mutant.protocol: str(path)}) for each in trial.experiments]
+    role = trial.role or mutant.protocol
+    tables = [_tables(each, {role: str(path)}, folder) for each in trial.experiments]
     found: dict[str, list[str]] = {claim: [] for claim in trial.claims}
-    for row in claims.judge(trial.claims, tables, {mutant.protocol: path.stem}):
+    for row in claims.judge(trial.claims, tables, {role: path.stem}):
         if _mine(row, path.stem) and _notices(row) and row.part not in found[row.claim]:
             found[row.claim].append(row.part)
     return found
@@ -151,7 +159,7 @@ def _notices(row: Verdict) -> bool:
     return row.verdict == REFUTED or bool(found)
 
 
-def _tables(each: Experiment, stand_ins: dict[str, str]) -> RunTables:
+def _tables(each: Experiment, stand_ins: dict[str, str], folder: Path) -> RunTables:
     name, settings, repeats = each
     loaded = experiment.load(
         name,
@@ -163,16 +171,7 @@ def _tables(each: Experiment, stand_ins: dict[str, str]) -> RunTables:
     (protocol,) = stand_ins.values()
     cells = [cell for cell in loaded.cells if cell.protocol_source == protocol]
     loaded = replace(loaded, cells=tuple(cells))
-    run = simulation.EventSimulation(loaded, 1, Progress())
-    run.run()
-    tables = run.tables()
-    manifest: dict[str, Any] = {
-        "evidence": "simulated",
-        "experiment": loaded.manifest(),
-        "timelines": run.timelines,
-        **message_types(loaded),
-    }
-    return RunTables(manifest, health.summarize(tables["runs"], [], {}), **tables)
+    return results.load(simulation.simulate(loaded, seed=1, folder=folder, progress=Progress()))
 
 
 def kept() -> dict[str, dict[str, list[str]]]:
