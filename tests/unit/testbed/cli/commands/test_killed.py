@@ -10,6 +10,7 @@ import pytest
 from testbed import experiment, lab
 from testbed.cli import commands
 from testbed.progress import Progress
+from testbed.records import unfinished
 from testbed.runs import simulation
 
 
@@ -19,6 +20,11 @@ def test_runs_that_were_complete_before_the_kill_are_named(
 ) -> None:
     """Judging and drawing may lack memory although the runs did not."""
     small = experiment.load("latency", settings=["nodes=8"], protocols=["push"], repeats=1)
+    older = tmp_path / "latency" / "unfinished-of-another-command"
+    older.mkdir(parents=True)
+    (older / "parts.jsonl").touch()
+    os.utime(older / "parts.jsonl", (0, 0))
+    monkeypatch.setattr(unfinished, "newest_first", lambda _: [older])
 
     def run(_: object) -> int:
         simulation.simulate(small, seed=1, folder=tmp_path, progress=Progress())
