@@ -41,14 +41,15 @@ def compared(tables: Sequence[RunTables]) -> Iterator[str]:
     """A sentence on each of them: whether it reaches everybody, and how fast, beside push."""
     for protocol in protocols(tables):
         for arm in map(like_push, dissemination(tables, protocol)):
-            if arm.conditions["timing"] == "free" and not arm.conditions["faults"]:
+            usual = arm.conditions["timing"] == "free" and not arm.conditions["faults"]
+            if usual and len(arm.healthy):
                 yield _compared(arm)
 
 
 def _compared(arm: Arm) -> str:
     times = [time for nodes in arm.sizes for time in arm.values("rounds_to_all", nodes)]
     missed = int(np.isinf(times).sum())
-    if missed or not times:
+    if missed:
         return f"your {arm.protocol} misses a host in {missed} of {len(times)} runs"
 
     def expected(nodes: int) -> stats.Estimate:

@@ -71,3 +71,11 @@ def test_three_runs_do_not_call_a_right_protocol_slow(tmp_path: Path) -> None:
         path = simulation.simulate(few, seed=seed, folder=tmp_path, progress=Progress())
         (sentence,) = own.compared([results.load(path)])
         assert "slower" not in sentence and "faster" not in sentence
+
+
+def test_a_protocol_whose_runs_all_failed_is_not_compared(tmp_path: Path) -> None:
+    file = tmp_path / "mine.py"
+    file.write_text(PUSH.replace("return sends", "return sent"))
+    few = experiment.load("latency", protocols=(str(file),), settings=("nodes=8",), repeats=2)
+    path = simulation.simulate(few, seed=1, folder=tmp_path, progress=Progress())
+    assert [*own.compared([results.load(path)])] == []
