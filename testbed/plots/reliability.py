@@ -60,7 +60,6 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
     axes.set_ylabel("residue: nodes never reached")
     axes.yaxis.set_major_formatter(_style.percents())
     axes.set_ylim(bottom=0)
-    _style.headroom(axes, len(entries))
     ordered = sorted(entries, key=lambda label: label == PREDICTED)
     _style.legend(axes, "upper left", [(entries[label], label) for label in ordered])
     _style.title(figure, "", TITLE)
