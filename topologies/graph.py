@@ -281,10 +281,19 @@ class Graph:
     # Indexes, made on first use
 
     @cached_property
+    def subnet_starts(self) -> list[int]:
+        """The first addresses of all subnets, sorted."""
+        return sorted(int(subnet.prefix.network_address) for subnet in self.subnets)
+
+    @cached_property
+    def link_starts(self) -> list[int]:
+        """The first addresses of all links, sorted."""
+        return sorted(int(link.prefix.network_address) for link in self.links)
+
+    @cached_property
     def starts(self) -> list[int]:
         """The first addresses of all subnets and links, sorted."""
-        prefixes = [subnet.prefix for subnet in self.subnets] + [link.prefix for link in self.links]
-        return sorted(int(prefix.network_address) for prefix in prefixes)
+        return sorted(self.subnet_starts + self.link_starts)
 
     @cached_property
     def _routers(self) -> dict[str, Router]:

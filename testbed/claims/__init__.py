@@ -123,7 +123,12 @@ def on_runs(
     except Exception as error:
         return _failed(module, error)
     if contacts.CHECK in claim.parts and any(each.runs for each in found):
-        found = contacts.guarded(found, contacts.assess(claim, own, stand_in or {}, checks))
+        if claim.parts[contacts.CHECK].choices:
+            checked = contacts.as_assumed(claim, own, stand_in or {}, checks)
+        else:
+            protocols = [str(each.conditions["protocol"]) for each in found if each.runs]
+            checked = contacts.assess(claim, own, protocols)
+        found = contacts.guarded(found, checked)
     if mine := [each for each in found if each.conditions.get("protocol") in users(own)]:
         # All other checks compare agents and network with a model of the claim's own protocol.
         asked = [each for each in mine if not each.check or each.part == contacts.CHECK]

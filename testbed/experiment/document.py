@@ -56,9 +56,9 @@ class Document:
     topology: dict[str, dict[str, Any]] = field(default_factory=dict)
     run: dict[str, Any] = field(default_factory=dict)
     faults: list[dict[str, Any]] = field(default_factory=list)
-    expect: tuple[Bound, ...] = ()
     folder: Path = Path()
     """The folder of the experiment file. Paths in `[[faults]]` start there."""
+    expect: tuple[Bound, ...] = ()
 
     def names(self, kind: str) -> list[str]:
         """The protocols or the topologies of the grid."""

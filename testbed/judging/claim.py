@@ -85,16 +85,15 @@ class Claim:
     """The experiments among them that are also simulated, with the number of simulated runs for
     each run on hosts."""
 
-    protocols: Mapping[str, tuple[str, ...]] = field(default_factory=dict)
-    """The protocols whose runs it needs, by experiment. Of an experiment that is not named here, it
-    needs all."""
-
     system: str = ""
     """The system whose gossip it judges, by the name that the lecture has for it."""
 
     looks: tuple[float, ...] = (1.0,)
     """A full validation judges the claim after these shares of its runs, and stops when its family
     is decided. All claims of a family have the same looks, see `testbed.judging.looks`."""
+    protocols: Mapping[str, tuple[str, ...]] = field(default_factory=dict)
+    """The protocols whose runs it needs, by experiment. Of an experiment that is not named here, it
+    needs all."""
 
     @property
     def tests(self) -> int:

@@ -9,7 +9,7 @@ whatever its messages are and whatever it declares.
 from __future__ import annotations
 
 import math
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import replace
 
 import pandas as pd
@@ -60,7 +60,19 @@ def part(**choices: Choice) -> Part:
     return replace(PART, choices=choices)
 
 
-def assess(
+def assess(claim: Claim, tables: Sequence[RunTables], protocols: Iterable[str]) -> list[Finding]:
+    """For a claim that assumes no law itself: a finding for each protocol that declares one,
+    separately for hosts and simulation."""
+    fits = [contacts.fits(one).assign(evidence=one.evidence) for one in tables]
+    if not fits:
+        return []
+    rows = pd.concat(fits, ignore_index=True)
+    rows = rows[rows["protocol"].isin({*protocols}) & (rows["draws"] > 0)]
+    groups = rows.groupby(["protocol", "evidence"])
+    return [_finding(claim, own, str(evidence), 1) for (_, evidence), own in groups]
+
+
+def as_assumed(
     claim: Claim, tables: Sequence[RunTables], stand_in: Mapping[str, str], among: int = 1
 ) -> list[Finding]:
     """A finding for each protocol of the check or what stands in for it, separately for hosts and

@@ -126,24 +126,10 @@ class Program:
     folders: tuple[str, ...] = ()
     """Folders of its commands that are not on the PATH."""
     join: tuple[str, ...] = ()
-    roles: Mapping[str, tuple[str, ...]] = field(default_factory=dict)
-    """Words that `start` has on some hosts only, by a key that chooses `HOSTS`."""
-    once_up: Mapping[str, tuple[str, ...]] = field(default_factory=dict)
-    """Commands that some hosts run once, when all programs are up, by a key that chooses
-    `HOSTS`."""
-    beside: tuple[str, ...] = ()
-    """A command that runs beside the program on each host, and starts again if it ends."""
-    ask: str | tuple[str, ...] = ()
-    """An address or a command whose answer is read like the program's output, every `ask_s`."""
-    ask_s: float = 0.5
     rejoin: tuple[str, ...] = ()
     """A command that runs on a host that does not know all others soon after they are up."""
     multicast: tuple[str, ...] = ()
     tell: str = "{id}"
-    speaks: str = ""
-    """The protocol of its standard streams: "" for ids and lines of JSON, or `MAELSTROM`."""
-    wires: str = "udp"
-    """How the testbed carries the messages of a program that `speaks`: "udp" or "tcp"."""
     stop: str = "SIGTERM"
     user: str = ""
     """A user to run as, for programs that refuse to run as root."""
@@ -160,14 +146,28 @@ class Program:
     waits for the end of the one before."""
     memory_mb: float = 1000.0
     """The testbed ends a host whose processes use more."""
-    options: Mapping[str, str | int | float] = field(default_factory=dict)
-    """Further placeholders, which an experiment may set: each with its default."""
     files: Mapping[str, str] = field(default_factory=dict)
     patterns: Mapping[str, str] = field(default_factory=dict)
-    events: Mapping[str, str] = field(default_factory=dict)
-    """Patterns for events that are counted and timed, by their name."""
     counts: Mapping[str, str] = field(default_factory=dict)
     """Patterns for totals that the program prints at its end, by the name of the total."""
+    roles: Mapping[str, tuple[str, ...]] = field(default_factory=dict)
+    """Words that `start` has on some hosts only, by a key that chooses `HOSTS`."""
+    once_up: Mapping[str, tuple[str, ...]] = field(default_factory=dict)
+    """Commands that some hosts run once, when all programs are up, by a key that chooses
+    `HOSTS`."""
+    beside: tuple[str, ...] = ()
+    """A command that runs beside the program on each host, and starts again if it ends."""
+    ask: str | tuple[str, ...] = ()
+    """An address or a command whose answer is read like the program's output, every `ask_s`."""
+    ask_s: float = 0.5
+    speaks: str = ""
+    """The protocol of its standard streams: "" for ids and lines of JSON, or `MAELSTROM`."""
+    wires: str = "udp"
+    """How the testbed carries the messages of a program that `speaks`: "udp" or "tcp"."""
+    options: Mapping[str, str | int | float] = field(default_factory=dict)
+    """Further placeholders, which an experiment may set: each with its default."""
+    events: Mapping[str, str] = field(default_factory=dict)
+    """Patterns for events that are counted and timed, by their name."""
 
     @property
     def name(self) -> str:
