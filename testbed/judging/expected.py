@@ -77,7 +77,8 @@ def _remedy(kept: Proportion, share: float) -> str:
     needed = runs_needed(kept, share)
     if needed is None:
         return f"about as many runs broke it as may; more than {MOST_RUNS:,} runs would decide"
-    return f"some {needed - kept.trials:,} more runs would decide"
+    more = needed - kept.trials
+    return f"some {more:,} more runs would decide" if more > 1 else "one more run would decide"
 
 
 def runs_needed(kept: Proportion, share: float) -> int | None:

@@ -233,7 +233,9 @@ def _more_runs(finding: Finding, level: float) -> int:
     if finding.measured is None or finding.margin is None or not finding.runs:
         return 0
     low, high = finding.measured.interval(level)
-    room = min(abs(finding.measured.value - bound) for bound in finding.margin)
+    value = finding.measured.value
+    bound = min(finding.margin, key=lambda bound: abs(value - bound))
+    room = abs(value - bound)
     if (
         finding.blocks
         or finding.doubts
@@ -241,7 +243,8 @@ def _more_runs(finding: Finding, level: float) -> int:
         or not 0 < high - low < math.inf > room > 0
     ):
         return 0
-    return stats.further(finding.runs, (high - low) / 2, room)
+    # The interval of a share near 0 or 1 lies almost wholly on one side of it.
+    return stats.further(finding.runs, high - value if bound > value else value - low, room)
 
 
 def _word(

@@ -8,7 +8,7 @@ import math
 import pytest
 
 from testbed.judging import verdict, wording
-from testbed.judging.stats import Estimate, Interval
+from testbed.judging.stats import Estimate, Interval, Proportion
 from testbed.judging.verdict import Finding, settle
 
 
@@ -173,3 +173,12 @@ def test_families_share_the_error_rate_of_refutation_and_not_of_support() -> Non
     for among, words in ((1, ["supported", "refuted"]), (8, ["supported", "inconclusive"])):
         rows = [settle([finding(**each)], {"C1": 1}, among=among)[0] for each in close]
         assert [row.verdict for row in rows] == words
+
+
+def test_further_runs_suffice_for_a_share_that_is_one() -> None:
+    def after(runs: int) -> verdict.Verdict:
+        share, margin = Proportion(runs, runs), Interval(0.85, math.inf)
+        return one(measured=share, margin=margin, runs=runs, p_support=share.p_above(0.85))
+
+    assert after(10).verdict == "inconclusive"
+    assert after(10 + after(10).more_runs).verdict == "supported"
