@@ -42,6 +42,11 @@ class Entry(NamedTuple):
     """Empty if it is not known yet."""
 
     @property
+    def order(self) -> tuple[str, str]:
+        """Within a minute, the name of a run directory says which is the newer."""
+        return self.made, self.path.rpartition("/")[2]
+
+    @property
     def address(self) -> str:
         return quote(self.path)
 
@@ -73,7 +78,7 @@ class Home(ThreadingHTTPServer):
         ]
         known = {path: self.listed.get(path) or self._entry(path) for path in paths}
         self.listed = {path: entry for path, entry in known.items() if entry is not None}
-        return sorted(self.listed.values(), key=lambda entry: entry.made, reverse=True)
+        return sorted(self.listed.values(), key=lambda entry: entry.order, reverse=True)
 
     def _entry(self, path: str) -> Entry | None:
         """The entry of a run or a sweep; None for anything else."""
