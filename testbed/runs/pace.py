@@ -31,6 +31,11 @@ even then, there are other reasons."""
 START = 10_000
 """Datagrams a second for the first cell. Two processors of 2020 can handle twice as many."""
 
+LIGHT = 4_000
+"""Datagrams a second that hardly load a machine. If runs are late even then, the machine probably
+pauses, as a virtual one does. Fewer datagrams would not help, and a validation would take an hour.
+So they only become fewer if rounds cannot become longer."""
+
 SHORTEST_S = 0.1
 """Shorter rounds would save little time, because most of the work is for datagrams. And more runs
 would be late, because other programs can delay agents by milliseconds."""
@@ -67,10 +72,13 @@ class Pace:
         """The shortest round that agents can keep up with at present."""
         self.crews_per_core = 1
         """Processes for each core that the next network gets for its agents."""
+        self._chooses_round = True
+        """Whether the present cell leaves the length of its rounds to the testbed."""
 
     def set(self, cell: Cell) -> Cell:
         """The cell, with its load reduced to what the machine can handle."""
         self.datagrams_per_s = min(self.datagrams_per_s, cell.run.datagrams_per_s)
+        self._chooses_round = cell.run.round_s is None
         most = int(self.datagrams_per_s)
         return replace(cell, run=replace(cell.run, datagrams_per_s=most))
 
@@ -96,9 +104,11 @@ class Pace:
         if late_share >= EARLY_SHARE:
             self.crews_per_core = 2
         if late_share >= MAX_LATE_SHARE:
-            self.most = BELOW * self.datagrams_per_s
-            self.datagrams_per_s *= SLOWER
-            pause_s = (late_share if timers is None else timers) * round_s
+            pauses = self.datagrams_per_s <= LIGHT and self._chooses_round and round_s < LONGEST_S
+            if not pauses:
+                self.most = BELOW * self.datagrams_per_s
+                self.datagrams_per_s *= SLOWER
+            pause_s = (late_share if pauses or timers is None else timers) * round_s
             needed_s = LONGER * pause_s / MAX_LATE_SHARE
             self.round_s = min(max(self.round_s, needed_s), LONGEST_S)
         elif late_share < EARLY_SHARE:

@@ -98,3 +98,21 @@ def test_no_lateness_leads_to_rounds_that_nobody_waits_for():
     for _ in range(10):
         pace.learn(5.0, pace.round_of(cell()))
     assert pace.round_s == LONGEST_S
+
+
+def after_six_late_cells(late_share, *settings):
+    pace = Pace()
+    for _ in range(6):
+        pace.learn(late_share, pace.round_of(pace.set(cell(*settings))), timers=ON_TIME)
+    return pace
+
+
+def test_a_machine_that_is_late_with_a_light_load_gets_longer_rounds_and_keeps_the_load():
+    pace = after_six_late_cells(LATE)
+    assert pace.datagrams_per_s == pytest.approx(SLOWER**2 * START)
+    assert pace.round_s > 2 * SHORTEST_S
+
+
+def test_the_load_falls_further_if_rounds_cannot_become_longer():
+    assert after_six_late_cells(LATE, "run.round_s=0.3").datagrams_per_s < 1000
+    assert after_six_late_cells(5.0).datagrams_per_s < 1000
