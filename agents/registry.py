@@ -103,6 +103,8 @@ def _execute(path: Path) -> ModuleType:
         exec(compile(path.read_bytes(), str(path), "exec"), module.__dict__)
     except Exception as error:
         sys.modules.pop(module.__name__, None)
+        if isinstance(error, MemoryError):  # callers have their own words for that
+            raise
         reason = str(error).splitlines() or [""]
         if "null bytes" in reason[0]:  # Python reads no UTF-16
             reason = ["it is not text, or it is UTF-16; save it as UTF-8"]

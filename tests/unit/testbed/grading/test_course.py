@@ -28,6 +28,7 @@ STRANGE = {
     "notes.txt": ("I could not do it", "is no Python file"),
     "binary.py": ("\0\1\2", "is not text"),
     "memory.py": (solution("self.held = {}", "self.held = {}; 'x' * 2**31"), "over 1 GB of memory"),
+    "table.py": (solution() + "\nTABLE = 'x' * 2**31\n", "over 1 GB of memory"),
     "forks.py": ("import os\nwhile True: os.fork()\n" + solution(), "starts a process"),
     "sleeps.py": ("while True: pass\n" + solution(), "loop that never ends? (sleeps.py, line 1)"),
     "raw.py": ("import os; os.write(1, b'no JSON')\n" + solution(), ""),
