@@ -11,6 +11,7 @@ Its fixtures are made outside. What it raises comes out, skips too; what it prin
 
 from __future__ import annotations
 
+from functools import cache
 from pathlib import Path
 
 import pytest
@@ -34,12 +35,14 @@ def pytest_configure(config: pytest.Config) -> None:
         session.AGENTS = dict.fromkeys(session.AGENTS, session.AGENTS[kind])
 
 
-@pytest.fixture(scope="session", autouse=True)
-def lab_or_skip() -> None:
-    """Skips every test below this directory where no lab can be made."""
-    problem = lab.problem()
-    if problem:
-        pytest.skip(problem)
+lab_problem = cache(lab.problem)
+
+
+def pytest_runtest_setup() -> None:
+    """Skips every test below this directory where no lab can be made. The summary then has one line
+    for all of them; a fixture would give each its own."""
+    if problem := lab_problem():
+        pytest.skip(f"tests on networks: {problem}")
 
 
 @pytest.fixture(scope="session")

@@ -20,8 +20,8 @@ def test_runs_that_were_complete_before_the_kill_are_named(
 ) -> None:
     """Judging and drawing may lack memory although the runs did not."""
     small = experiment.load("latency", settings=["nodes=8"], protocols=["push"], repeats=1)
-    older = tmp_path / "latency" / "unfinished-of-another-command"
-    older.mkdir(parents=True)
+    older = tmp_path / "unfinished-of-another-command"
+    older.mkdir()
     (older / "parts.jsonl").touch()
     os.utime(older / "parts.jsonl", (0, 0))
     monkeypatch.setattr(unfinished, "newest_first", lambda _: [older])
