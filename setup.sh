@@ -153,8 +153,8 @@ is_sound() {
 }
 
 # uv compiles no library, and Python keeps nothing that it compiles if PYTHONDONTWRITEBYTECODE is set or
-# .venv is somebody else's. Then each command would take seconds longer. All libraries would take half a
-# minute, so only these modules and their imports are compiled.
+# .venv is somebody else's. Then each command would take seconds longer. Most modules of the libraries
+# are never used, so only these modules and their imports are compiled.
 compile() {
     PYTHONDONTWRITEBYTECODE='' .venv/bin/python -c "import $1"
 }

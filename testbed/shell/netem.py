@@ -9,14 +9,13 @@ Left out: netem below another queue, correlations, and options that a `TCLink` d
 
 from __future__ import annotations
 
-import os
 import re
 from typing import Any
 
 from testbed import network
 from testbed.errors import ShapingError
-from testbed.kernel import namespaces
 from testbed.shaping.netem import Netem
+from testbed.shaping.pick import probed
 
 _TC = r"(?:sudo )?(?:\S*/)?tc qdisc"
 _ROOT = r"dev (?P<device>\S+) (?:handle \S+ )?root(?: handle \S+)?"
@@ -35,11 +34,7 @@ _MBIT = {"": 1e-6, "k": 1e-3, "m": 1.0, "g": 1e3}
 
 
 def is_missing() -> bool:
-    netns = namespaces.new_network()
-    try:
-        return Netem().probe(netns) is not None
-    finally:
-        os.close(netns)
+    return probed(Netem()) is not None
 
 
 def options(text: str) -> dict[str, Any] | None:
