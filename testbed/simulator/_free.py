@@ -1,11 +1,13 @@
-"""The loop of `testbed.simulator.reference`. Numba compiles it for large samples."""
+"""The loop of `testbed.simulator.reference`. Numba compiles it for large samples.
+
+It calls nothing of numpy, because Numba would compile each such function too, for seconds. So the
+caller makes the arrays, or lists if Python runs the loop.
+"""
 
 from __future__ import annotations
 
 from math import inf, log, log1p
 from typing import Any
-
-import numpy as np
 
 from testbed.simulator.compiling import uniform
 
@@ -23,21 +25,28 @@ def epidemic(
     crashed: int,
     crash_ratio: float,
     sources: int,
+    phase: Any,
+    in_order: Any,
+    infected_at: Any,
+    parent: Any,
+    scratch: tuple[Any, Any, Any, Any],
     times: Any,
     ends: Any,
-) -> tuple[Any, Any, Any, int]:
-    """One epidemic, see `reference.draw`. `key` is a key for `uniform`.
+) -> int:
+    """One epidemic, see `reference.draw`. `key` is a key for `uniform`, whose first numbers are
+    the phases. `in_order` has the nodes by their phases.
 
-    Returns when and by whom each node was infected, the phases, and the number of datagrams. Their
-    times, and senders with targets, are written to `times` and `ends` as far as these reach.
+    Fills `infected_at` and `parent`, and returns the number of datagrams. Their times, and senders
+    with targets, are written to `times` and `ends` as far as these reach.
     """
     blocks = subnets if topology_aware else 1
-    phase = np.empty(nodes)
+    dies_at, mortal, own_rounds, chosen = scratch
     for node in range(nodes):
-        phase[node] = uniform(key, node)
+        infected_at[node] = 0.0 if node < sources else inf
+        parent[node] = chosen[node] = -1
+        dies_at[node], mortal[node], own_rounds[node] = inf, node, 0
     drawn = nodes  # how many random numbers were used
 
-    dies_at = np.full(nodes, inf)
     if crash_ratio > 0:
         for i in range(nodes):
             dies_at[i] = log(1 - (i + 0.5) / nodes) / log1p(-crash_ratio)
@@ -45,25 +54,19 @@ def epidemic(
             other = int(uniform(key, drawn) * (i + 1))
             drawn += 1
             dies_at[i], dies_at[other] = dies_at[other], dies_at[i]
-    mortal = np.arange(sources, nodes)
-    for i in range(crashed):
-        other = i + int(uniform(key, drawn) * (len(mortal) - i))
+    for i in range(sources, sources + crashed):
+        other = i + int(uniform(key, drawn) * (nodes - i))
         drawn += 1
         mortal[i], mortal[other] = mortal[other], mortal[i]
         dies_at[mortal[i]] = 0.0
 
-    infected_at, parent = np.full(nodes, inf), np.full(nodes, -1)
-    infected_at[:sources] = 0.0
     left = nodes - crashed - sources
-    own_rounds, chosen = np.zeros(nodes), np.empty(fan_out, np.int64)
-    in_order = np.argsort(phase)
     sends, period, going = 0, 0, True
     while going and left > 0:
         going = False
-        for each in in_order:
-            me = int(each)
-            now = period + float(phase[me])
-            if infected_at[me] > now or now > min(horizon, dies_at[me]):
+        for me in in_order:
+            now = period + phase[me]
+            if infected_at[me] > now or now > horizon or now > dies_at[me]:
                 continue
             if own_rounds[me] + 1 > rounds:
                 continue
@@ -76,15 +79,16 @@ def epidemic(
             while count < fan_out and left > 0:
                 elsewhere = blocks > 1 and uniform(key, drawn) < 1 / size
                 choice = uniform(key, drawn + 1)
-                lost = uniform(key, drawn + 2) < loss_ratio
+                lost = loss_ratio > 0 and uniform(key, drawn + 2) < loss_ratio
                 drawn += 3
                 if elsewhere:
                     to = (start + size + int(choice * (nodes - size))) % nodes
                 else:
                     to = start + (me - start + 1 + int(choice * (size - 1))) % size
-                if not replacement and to in chosen[:count]:
-                    continue
-                chosen[count] = to
+                if not replacement:
+                    if chosen[to] >= sends - count:  # by a datagram of this round
+                        continue
+                    chosen[to] = sends
                 count += 1
                 if sends < len(times):
                     times[sends] = now
@@ -93,4 +97,4 @@ def epidemic(
                 if not lost and infected_at[to] == inf and now < dies_at[to]:
                     infected_at[to], parent[to], left = now, me, left - 1
         period += 1
-    return infected_at, parent, phase, sends
+    return sends

@@ -11,6 +11,7 @@ from functools import cache
 from typing import Any
 
 import numpy as np
+from numpy.typing import NDArray
 
 BITS_64 = 2**64 - 1
 
@@ -35,19 +36,24 @@ def uniform(key: Any, number: int) -> float:
     return ((z ^ (z >> 31)) >> 11) * 2.0**-53
 
 
+def uniforms(keys: NDArray[np.uint64], count: int) -> NDArray[np.float64]:
+    """The first numbers of `uniform`, with a row for each key."""
+    return np.asarray(_uniform(keys[:, None], np.arange(count)))
+
+
 @cache
 def _teach_uniform() -> None:
     """Tells Numba what to compile in the place of `uniform`: the same with integers of 64 bits."""
     from numba.extending import overload
 
-    @overload(uniform, inline="always")
+    @overload(uniform)
     def _(key: Any, number: Any) -> Any:
         return _uniform
 
 
-def _uniform(key: Any, number: Any) -> float:
+def _uniform(key: Any, number: Any) -> Any:
     z = key + np.uint64(number) * np.uint64(0x9E3779B97F4A7C15)
     z = (z ^ (z >> np.uint64(30))) * np.uint64(0xBF58476D1CE4E5B9)
     z = (z ^ (z >> np.uint64(27))) * np.uint64(0x94D049BB133111EB)
     # A signed number, because processors have one instruction that turns it into a float.
-    return float(np.int64((z ^ (z >> np.uint64(31))) >> np.uint64(11))) * 2.0**-53
+    return np.int64((z ^ (z >> np.uint64(31))) >> np.uint64(11)) * 2.0**-53

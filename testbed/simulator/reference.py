@@ -17,13 +17,16 @@ import numpy as np
 from numpy.typing import NDArray
 
 from testbed.simulator import _free
-from testbed.simulator.compiling import compiled
+from testbed.simulator.compiling import compiled, uniforms
 
 Floats = NDArray[np.float64]
 
 SHORT = 10_000
 """The most nodes of a sample, in all its runs, for which Python runs the loop itself. That takes
-0.13 s for 1,000 runs of 8 nodes. Loading Numba takes 1 s and 200 MB, and then 0.005 s."""
+0.04 s for 1,000 runs of 8 nodes. Loading Numba takes 1 s and 200 MB, and then 0.005 s."""
+
+SMALL = 8
+"""The same for a single epidemic. Callers may draw thousands of them, one by one."""
 
 
 class Epidemic(NamedTuple):
@@ -60,24 +63,15 @@ def draw(
     has its crashes at the same times; chance only decides which node is hit at each. `sources`
     start together.
     """
-    conditions = (
-        _key(rng),
-        nodes,
-        fan_out,
-        topology_aware,
-        subnets,
-        replacement,
-        loss_ratio,
-        rounds,
-        horizon,
-        crashed,
-        crash_ratio,
-        sources,
-    )
-    *_, count = _compiled()(*conditions, *_room(0))
-    times, ends = _room(count)  # the same key draws the same epidemic again
-    infected_at, parent, phase, _ = _compiled()(*conditions, times, ends)
-    sends = [(time, *pair) for time, pair in zip(times.tolist(), ends.tolist(), strict=True)]
+    group = nodes, fan_out, topology_aware, subnets, replacement
+    conditions = _typed(*group, loss_ratio, rounds, horizon, crashed, crash_ratio, sources)
+    (key,), (phase,), (in_order,) = _begin(rng, 1, nodes)
+    infected_at, (parent, *scratch) = np.empty(nodes), _scratch(nodes)
+    given = key, *conditions, phase, in_order, infected_at, parent, tuple(scratch)
+    epidemic: Any = _free.epidemic if nodes <= SMALL else _compiled()
+    times, ends = _room(epidemic(*given, *_room(0)))
+    epidemic(*given, times, ends)  # the same key draws the same epidemic again
+    sends = list(zip(times.tolist(), *ends.T.tolist(), strict=True))
     return Epidemic(infected_at.tolist(), parent.tolist(), sends, phase.tolist())
 
 
@@ -86,8 +80,22 @@ def _compiled() -> Any:
     return compiled(_free.epidemic)
 
 
-def _key(rng: Random) -> np.uint64:
-    return np.uint64(rng.getrandbits(64))
+def _typed(*conditions: Any) -> list[Any]:
+    """The conditions with the types of the loop. Numba would compile it again for 5 and for 5.0."""
+    kinds = int, int, bool, int, bool, float, float, float, int, float, int
+    return [kind(value) for kind, value in zip(kinds, conditions, strict=True)]
+
+
+def _begin(rng: Random, runs: int, nodes: int) -> list[Any]:
+    """For each run: its key, the phases of its nodes, and the nodes sorted by phase."""
+    keys = np.array([rng.getrandbits(64) for _ in range(runs)], np.uint64)
+    phases = uniforms(keys, nodes)
+    return [keys, phases, np.argsort(phases)]
+
+
+def _scratch(nodes: int) -> list[Any]:
+    """Arrays for `parent` and `scratch` of the loop."""
+    return [np.empty(nodes, kind) for kind in (np.int64, float, np.int64, np.int64, np.int64)]
 
 
 def _room(sends: int) -> tuple[Floats, NDArray[np.int64]]:
@@ -135,21 +143,15 @@ def sample(
 ) -> Sample:
     """Draws `runs` epidemics. The same arguments give the same epidemics."""
     rng = Random(f"{nodes} {fan_out} {seed} {topology_aware}")
-    conditions = (
-        nodes,
-        fan_out,
-        topology_aware,
-        subnets,
-        replacement,
-        loss_ratio,
-        rounds,
-        horizon,
-        crashed,
-        crash_ratio,
-        sources,
-    )
-    nothing = _room(0)
-    epidemic = _free.epidemic if runs * nodes <= SHORT else _compiled()
-    drawn = [epidemic(_key(rng), *conditions, *nothing) for _ in range(runs)]
-    times = np.sort(np.array([infected_at for infected_at, *_ in drawn]), axis=1)
-    return Sample(times, np.array([float(sends) for *_, sends in drawn]), nodes - crashed)
+    group = nodes, fan_out, topology_aware, subnets, replacement
+    conditions = _typed(*group, loss_ratio, rounds, horizon, crashed, crash_ratio, sources)
+    arrays = [*_begin(rng, runs, nodes), np.empty((runs, nodes)), *_scratch(nodes)]
+    if runs * nodes <= SHORT:
+        epidemic, arrays = _free.epidemic, [each.tolist() for each in arrays]
+    else:
+        epidemic = _compiled()
+    keys, phases, orders, infected_at, parent, *scratch = arrays
+    shared: list[Any] = [parent, tuple(scratch), *_room(0)]
+    rows = zip(keys, phases, orders, infected_at, strict=True)
+    sends = [epidemic(key, *conditions, *own, *shared) for key, *own in rows]
+    return Sample(np.sort(infected_at), np.array(sends, float), nodes - crashed)
