@@ -207,7 +207,7 @@ class Run:
                 reason=Reason.radio_off,
             )
             return
-        again = message.id in self.delivered
+        again = (message.origin, message.sequence) in self.delivered
         self.put(
             now_ns,
             lag_ns,

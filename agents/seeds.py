@@ -13,7 +13,7 @@ def derive(seed: int, *names: int | str) -> Random:
     `derive(7, 3, "targets")` is the target choice of node 3 in a run of seed 7. Python hashes the
     text with SHA-512, so neighbouring seeds and nodes have unrelated streams.
     """
-    return Random("/".join(str(part) for part in (seed, *names)))
+    return Random("/".join(map(str, (seed, *names))))
 
 
 def derive_seed(seed: int, *names: object) -> int:

@@ -79,7 +79,7 @@ class Link:
 
     @property
     def prefix(self) -> IPv4Network:
-        return IPv4Network((self.upper_address, self.length), strict=False)
+        return IPv4Network((int(self.upper_address), self.length), strict=False)
 
 
 def mac_of(address: IPv4Address) -> str:

@@ -31,7 +31,9 @@ def distinct(rng: np.random.Generator, balls: int, cells: int) -> int:
         if balls <= 1 or cells == 1:
             return hit + min(balls, 1)
         if balls <= _FEW:
-            return hit + len(np.unique(rng.integers(0, cells, size=balls)))
+            places = rng.integers(0, cells, size=balls)
+            places.sort()  # np.unique hashes, which takes several times as long
+            return hit + 1 + int(np.count_nonzero(places[1:] != places[:-1]))
         if cells <= _FEW:
             counts = rng.multinomial(balls, np.full(cells, 1.0 / cells))
             return hit + int(np.count_nonzero(counts))

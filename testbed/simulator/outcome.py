@@ -71,10 +71,10 @@ class Outcome:
 
 def join(alive: int, parts: list[Outcome]) -> Outcome:
     """Joins blocks of runs. The last values of a block with fewer rounds are repeated."""
-    length = max(part.infected.shape[1] for part in parts)
+    columns = np.arange(max(part.infected.shape[1] for part in parts))
 
     def stretch(curve: Ints) -> Ints:
-        return np.pad(curve, ((0, 0), (0, length - curve.shape[1])), mode="edge")
+        return curve.take(columns, axis=1, mode="clip")
 
     rounds = [part.infected_round for part in parts if part.infected_round is not None]
     return Outcome(

@@ -91,12 +91,12 @@ class Recorder:
         flat = self.flat
         size = len(flat) // WIDTH
         times, hosts, kinds, peers, rounds = (
-            np.array(flat[place::WIDTH], dtype=np.int64) for place in range(WIDTH - 1)
+            np.fromiter(flat[place::WIDTH], np.int64, size) for place in range(WIDTH - 1)
         )
         whats = flat[WIDTH - 1 :: WIDTH]
         identity = np.fromiter(map(id, whats), np.int64, size)
         _, first, which = np.unique(identity, return_index=True, return_inverse=True)
-        about = np.array([_about(whats[index]) for index in first], dtype=described)[which]
+        about = np.array([_about(whats[index]) for index in first.tolist()], described).take(which)
         records = np.zeros(size, dtype=record)
         for name in _COPIED:
             records[name] = about[name]
@@ -122,11 +122,12 @@ def _types() -> tuple[np.dtype[Any], np.dtype[Any]]:
 _COPIED = ("type", "origin", "sequence", "hop", "parent", "bytes", "reason", "value")
 
 
-def _about(what: Message | What) -> What:
+def _about(what: Message | What) -> tuple[float, ...]:
+    """The fields of `What`. A plain tuple is made in a quarter of the time."""
     if isinstance(what, What):
         return what
     size = HEADER_BYTES + len(what.body)
-    return What(what.TYPE, what.origin, what.sequence, what.hop, -1, size, what.round)
+    return what.TYPE, what.origin, what.sequence, what.hop, -1, size, what.round, 0, 0, 0.0
 
 
 START, TICK, SEND, RECEIVE = map(int, (Event.start, Event.tick, Event.send, Event.receive))
