@@ -181,7 +181,7 @@ make_environment() {
     fi
     say "compiling the libraries"
     compile "scipy.stats, numba.typed, matplotlib.backends.backend_svg" &
-    compile "testbed.cli, testbed.campaigns.validate, testbed.plots._style, pyarrow.dataset"
+    compile "testbed.cli, testbed.campaigns.validate, testbed.plots._style, pyarrow.parquet"
     wait
     printf '%s\n' "$place" "$inputs" "$locks" >.venv/.setup
     rm -f .venv/.unfinished

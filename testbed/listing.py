@@ -7,6 +7,7 @@ Only protocols and topologies are loaded, to show the domains and defaults of th
 from __future__ import annotations
 
 import ast
+import re
 import tomllib
 from collections.abc import Iterable, Iterator, Sequence
 from functools import cache
@@ -48,7 +49,8 @@ def check_claims(names: Sequence[str], *, checks: bool = True) -> tuple[str, ...
     Without `checks`, "all" means the claims of the lecture, which have numbers. Checks of the
     testbed itself (twins) or of a paper (pbcast) must then be named.
     """
-    listed = entries("claims")
+    listed = [{"name": path.stem, "id": _id(path)} for path in _plugins(HERE / "claims")]
+    listed.sort(key=lambda claim: _number(claim["id"]))
     known = {str(entry[key]).casefold(): str(entry["id"]) for entry in listed for key in KEYS}
     for name in names:
         if name.casefold() not in known:
@@ -195,6 +197,12 @@ def _claim(path: Path) -> dict[str, Any]:
     """The number and title of a claim are in its first line. Importing it would take a second."""
     about = first_sentence(path)
     return {"name": path.stem, "id": about.partition(":")[0], "about": about}
+
+
+def _id(path: Path) -> str:
+    """The number of a claim. Most files begin with it, and need not be parsed."""
+    found = re.match(rb'"""(\w+):', path.read_bytes())
+    return found[1].decode() if found else str(_claim(path)["id"])
 
 
 def _number(claim: str) -> tuple[int, str]:

@@ -124,10 +124,12 @@ def document(path: Path) -> dict[str, Any]:
 
 def table(path: Path, name: str) -> pd.DataFrame:
     """One of the tables of a run directory, with all its columns."""
-    import pandas as pd  # imported here, because folders are checked before pandas is loaded
+    import pyarrow.parquet as pq  # imported here, because folders are checked before it is loaded
 
     try:
-        found = pd.read_parquet(path)
+        # pandas.read_parquet would load Arrow's datasets, and take twice as long for a small table.
+        with path.open("rb") as file:
+            found: pd.DataFrame = pq.ParquetFile(file).read().to_pandas()
     except FileNotFoundError:
         raise RunError(f"{path}: missing; name another run, or run it again") from None
     except Exception as error:  # for a damaged file, Arrow and pandas may raise any exception

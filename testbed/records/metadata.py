@@ -9,7 +9,8 @@ import platform
 import shlex
 import subprocess
 import sys
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator
+from functools import cache
 from importlib import metadata
 from pathlib import Path
 from typing import Any
@@ -65,22 +66,33 @@ def code(more: Iterable[str | Path] = ()) -> str:
 
     The commit alone is not enough, because files may have been changed since.
     """
-    files = sources(".py", ".toml")
+    files: list[str | Path] = [*_sources((".py", ".toml"))]
     digest = hashlib.sha256()
     for path in [*files, commit.set_up_file("requirements.lock"), *sorted(set(map(Path, more)))]:
-        if path.is_file():
-            digest.update(f"{path.name}\n{path.stat().st_size}\n".encode() + path.read_bytes())
+        if os.path.isfile(path):
+            with open(path, "rb", buffering=0) as file:
+                text = file.read()
+            digest.update(f"{os.path.basename(path)}\n{len(text)}\n".encode() + text)
     return digest.hexdigest()[:16]
 
 
 def sources(*suffixes: str) -> list[Path]:
     """The files of the packages with these suffixes, sorted by `place`. A clone and a wheel have
     the same ones."""
+    return [*map(Path, _sources(suffixes))]
+
+
+def _sources(suffixes: tuple[str, ...]) -> Iterator[str]:
+    """`sources` as strings. Each run needs them, and pathlib would take ten times as long."""
     own = REPOSITORY / "testbed"
-    packed = own / "clone"
-    files = [path for path in own.rglob("*") if packed not in path.parents]
-    files += [path for name in commit.BESIDE for path in commit.set_up_file(name).rglob("*")]
-    return sorted((path for path in files if path.suffix in suffixes), key=place)
+    packages = {own.name: own} | {name: commit.set_up_file(name) for name in commit.BESIDE}
+    for _, package in sorted(packages.items()):
+        files = []
+        for folder, below, names in os.walk(package):
+            left_out = ("__pycache__", "clone") if folder == str(own) else ("__pycache__",)
+            below[:] = [name for name in below if name not in left_out]
+            files += [f"{folder}/{name}" for name in names if name.endswith(suffixes)]
+        yield from sorted(files)
 
 
 def place(source: Path) -> str:
@@ -102,6 +114,7 @@ def _caller() -> int:
     return user
 
 
+@cache
 def _version(package: str) -> str:
     try:
         return metadata.version(package)
