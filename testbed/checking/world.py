@@ -10,7 +10,6 @@ out: rates, queues, and losses that several receivers of a group share.
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
-from functools import partial
 from heapq import heappop, heappush
 from itertools import count
 from math import isfinite
@@ -96,38 +95,40 @@ class World:
         self._encoded: tuple[Message, Message] | None = None
         """The last message that was sent, and the same as its receivers decode it."""
         self._serials = count()
-        self._events: list[tuple[float, int, Callable[[], None]]] = []
+        self._events: list[tuple[float, int, Callable[..., None], tuple[Any, ...]]] = []
+        """Calls of the future: time, serial, method and arguments. A bound method would keep the
+        world and its long history until Python looks for garbage."""
         for node in range(schedule.nodes):
             self._start(node)
         for crash in schedule.crashes:
             node = crash.node % schedule.nodes
-            self._at(crash.at_s, partial(self._crash, node))
+            self._at(crash.at_s, World._crash, node)
             if crash.back_s is not None:
-                self._at(max(crash.back_s, crash.at_s), partial(self._start, node))
+                self._at(max(crash.back_s, crash.at_s), World._start, node)
         for step in schedule.clock_steps:
-            self._at(step.at_s, partial(self._step_clock, step.node % schedule.nodes, step.seconds))
+            self._at(step.at_s, World._step_clock, step.node % schedule.nodes, step.seconds)
         for number, (time_s, node) in enumerate(schedule.multicasts):
             payload = schedule.payloads[number % len(schedule.payloads)]
-            self._at(time_s, partial(self._multicast, node % schedule.nodes, payload))
+            self._at(time_s, World._multicast, node % schedule.nodes, payload)
 
     def advance(self, until_s: float) -> None:
         """Runs up to a time. A standstill is recorded as an error."""
         alike, last = 0, -1.0
         while self._events and self._events[0][0] <= until_s:
-            self.now, _, call = heappop(self._events)
+            self.now, _, call, arguments = heappop(self._events)
             alike = alike + 1 if self.now == last else 0
             last = self.now
             if alike > STANDSTILL:
                 self._tell(0, "error", text=f"{STANDSTILL} events at one instant and no end")
                 return
-            call()
+            call(self, *arguments)
         self.now = until_s
 
     def hear(self, node: NodeId, message: Message, sender: NodeId) -> None:
         """A message arrives at a node. It may be a strange one."""
         here = self.nodes[node]
         if here is not None and here.listening:
-            self._call(node, lambda: here.protocol.on_message(message, sender, self._clock(node)))
+            self._call(node, here.protocol.on_message, message, sender, self._clock(node))
 
     # The life of a node
 
@@ -145,8 +146,8 @@ class World:
         if life:
             for key, value in self.stored[me].items():
                 protocol.on_stored(key, value)
-        self._call(me, lambda: protocol.on_start(self._clock(me)))
-        self._tick(me, here, self.now)
+        self._call(me, protocol.on_start, self._clock(me))
+        self._at(self.now + timing.due, World._tick, me, here, self.now)
 
     def _crash(self, me: NodeId) -> None:
         if self.nodes[me] is not None:
@@ -154,12 +155,10 @@ class World:
             self.nodes[me] = None
 
     def _tick(self, me: NodeId, here: Node, since_s: float) -> None:
-        def tick() -> None:
+        if self.nodes[me] is here:
             k = here.timing.begin()
-            self._tick(me, here, since_s)
-            self._call(me, lambda: here.protocol.on_round(k, self._clock(me)))
-
-        self._at(since_s + here.timing.due, self._alive(me, here, tick))
+            self._at(since_s + here.timing.due, World._tick, me, here, since_s)
+            self._call(me, here.protocol.on_round, k, self._clock(me))
 
     def _clock(self, me: NodeId) -> float:
         """The time as a node's protocol sees it."""
@@ -186,18 +185,11 @@ class World:
 
         self._call(me, call)
 
-    def _alive(self, me: NodeId, here: Node, call: Callable[[], None]) -> Callable[[], None]:
-        def guarded() -> None:
-            if self.nodes[me] is here:
-                call()
-
-        return guarded
-
     # What a protocol wants done
 
-    def _call(self, me: NodeId, method: Callable[[], Actions]) -> None:
+    def _call(self, me: NodeId, method: Callable[..., Actions], *arguments: Any) -> None:
         try:
-            for action in method():
+            for action in method(*arguments):
                 self.actions.append((me, action))
                 self.times_s.append(self.now)
                 self._do(me, action)
@@ -237,15 +229,14 @@ class World:
         if not isfinite(action.at):
             raise ValueError(f"timer {action.name!r} at {action.at}; give a time in seconds")
         serial = here.timers[action.name] = next(self._serials)
-
-        def fire() -> None:
-            if here.timers.get(action.name) == serial:
-                del here.timers[action.name]
-                self._call(me, lambda: here.protocol.on_timer(action.name, self._clock(me)))
-
         late_s = self._chance.uniform(0.0, self.schedule.late_s)
         due_s = action.at - self._ahead_s[me]
-        self._at(max(due_s, self.now) + late_s, self._alive(me, here, fire))
+        self._at(max(due_s, self.now) + late_s, World._fire, me, here, action.name, serial)
+
+    def _fire(self, me: NodeId, here: Node, name: str, serial: int) -> None:
+        if self.nodes[me] is here and here.timers.get(name) == serial:
+            del here.timers[name]
+            self._call(me, here.protocol.on_timer, name, self._clock(me))
 
     def _receivers(self, me: NodeId, action: Send) -> Sequence[NodeId]:
         view, to = self._views[me], action.to
@@ -268,17 +259,17 @@ class World:
             self._encoded = message, self._over_the_wire(me, message)
         heard = self._encoded[1]
         if to == me:
-            self._at(self.now, lambda: self.hear(me, heard, me))
+            self._at(self.now, World.hear, me, heard, me)
             return
-        if self._parted(me, to):
+        if self.schedule.partitions and self._parted(me, to):
             return
         schedule, chance = self.schedule, self._chance
         calm = self.now >= schedule.calm_s
         copies = 1 + (not calm and chance.random() < schedule.duplicate_ratio)
         for _ in range(copies):
             if calm or chance.random() >= schedule.loss_ratio:
-                late_s = chance.uniform(0.0, schedule.delay_s)
-                self._at(self.now + late_s, lambda: self.hear(to, heard, me))
+                late_s = schedule.delay_s * chance.random()
+                self._at(self.now + late_s, World.hear, to, heard, me)
 
     def _over_the_wire(self, me: NodeId, message: Message) -> Message:
         protocol = self._dialect.protocol
@@ -294,8 +285,8 @@ class World:
             for cut in self.schedule.partitions
         )
 
-    def _at(self, time_s: float, call: Callable[[], None]) -> None:
-        heappush(self._events, (round(time_s * 1e9) / 1e9, next(self._serials), call))
+    def _at(self, time_s: float, call: Callable[..., None], *arguments: Any) -> None:
+        heappush(self._events, (round(time_s * 1e9) / 1e9, next(self._serials), call, arguments))
 
     def _tell(self, node: NodeId, kind: str, id: MessageId | None = None, text: str = "") -> None:
         life = self._lives[node] - 1
