@@ -7,7 +7,7 @@ from collections.abc import Sequence
 
 import pandas as pd
 
-from testbed.judging.selection import Arm, arms, marked
+from testbed.judging.selection import Arm, arms, having, marked
 from testbed.measures import srm_losses
 from testbed.records.tables import RunTables
 
@@ -16,7 +16,7 @@ SWITCHES = ("backoff", "suppression", "randomness")
 
 def lost_by_all(tables: Sequence[RunTables], protocol: str = srm_losses.PROTOCOL) -> list[Arm]:
     """Arms with one row for each loss that every receiver had."""
-    frames = [_of_runs(srm_losses.losses(one), one, place) for place, one in enumerate(tables)]
+    frames = [_of_runs(srm_losses.losses(one), one, i) for i, one in having(tables, protocol)]
     return arms([rows[rows["missed"] == rows["nodes"] - 1] for rows in frames], protocol)
 
 

@@ -9,9 +9,11 @@ from __future__ import annotations
 
 import json
 import math
-from collections.abc import Mapping, Sequence
-from dataclasses import dataclass, field
+from collections.abc import Callable, Mapping, Sequence
+from dataclasses import dataclass, field, replace
+from functools import wraps
 from typing import Any
+from weakref import WeakKeyDictionary
 
 import numpy as np
 import pandas as pd
@@ -65,7 +67,8 @@ class Arm:
 
     @property
     def healthy(self) -> pd.DataFrame:
-        return self.rows[~self.rows["voided"].astype(bool)]
+        voided = self.rows["voided"].to_numpy(bool)
+        return self.rows[~voided] if voided.any() else self.rows.copy(deep=False)
 
     @property
     def runs(self) -> int:
@@ -78,13 +81,18 @@ class Arm:
 
     def values(self, column: str, nodes: int) -> NDArray[np.float64]:
         """One number for each healthy row of a size."""
-        return self.healthy.loc[self.healthy["nodes"] == nodes, column].to_numpy(dtype=float)
+        return self._of_size(column, nodes).to_numpy(dtype=float)
+
+    def _of_size(self, column: str, nodes: int) -> pd.Series[Any]:
+        rows = self.rows
+        wanted = (rows["nodes"].to_numpy() == nodes) & ~rows["voided"].to_numpy(bool)
+        return rows[column].take(np.flatnonzero(wanted))
 
     def curves(self, nodes: int) -> NDArray[np.float64]:
         """A row for each healthy run of a size: when 1, 2, ... correct nodes had the multicast, in
         periods; infinite for those that never had it.
         """
-        found = self.healthy.loc[self.healthy["nodes"] == nodes, "infected_at"]
+        found = self._of_size("infected_at", nodes)
         return np.array(found.dropna().tolist(), dtype=float)
 
     def core_load(self, nodes: int | None = None) -> stats.Estimate:
@@ -118,6 +126,28 @@ def _example(cell: pd.DataFrame) -> str:
     return f", e.g. {reasons[0]}" if reasons else ", more than 5% allows no verdict"
 
 
+Select = Callable[[Sequence[RunTables], str], list[Arm]]
+
+
+def remembered(select: Select) -> Select:
+    """Caches the arms of a protocol in a single run directory, because a dozen claims and plots ask
+    for them. Each caller gets rows to which it may add columns."""
+    found: WeakKeyDictionary[RunTables, dict[str, list[Arm]]] = WeakKeyDictionary()
+
+    @wraps(select)
+    def known(tables: Sequence[RunTables], protocol: str) -> list[Arm]:
+        mine = found.setdefault(tables[0], {}) if len(tables) == 1 else {}
+        if protocol not in mine:
+            mine[protocol] = select(tables, protocol)
+        return [
+            replace(arm, conditions={**arm.conditions}, rows=arm.rows.copy(deep=False))
+            for arm in mine[protocol]
+        ]
+
+    return known
+
+
+@remembered
 def dissemination(tables: Sequence[RunTables], protocol: str) -> list[Arm]:
     """Arms of runs that start at one node. There is a row for each run, with its metrics and its
     curve."""

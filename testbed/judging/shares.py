@@ -19,6 +19,7 @@ from testbed.judging.verdict import Finding
 from testbed.records.tables import RunTables
 
 
+@selection.remembered
 def arms(tables: Sequence[RunTables], protocol: str) -> list[Arm]:
     """The arms of a protocol, for single multicasts and streams, with a row for each run."""
     frames = [

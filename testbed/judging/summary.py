@@ -51,9 +51,9 @@ def rows(tables: RunTables) -> list[dict[str, Any]]:
         if loss := path_loss(cells.get(row["cell"], {})):
             row["path_loss"] = loss
         for table, of in ((healthy, "run"), (batches, "batch")):
-            for name in names[of]:
-                values = table[name].dropna().to_numpy() if name in table else ()
-                if len(values):
+            present = [name for name in names[of] if name in table]
+            for name, column in zip(present, table[present].to_numpy(float).T, strict=True):
+                if len(values := column[~np.isnan(column)]):
                     row[name] = describe(values)
         found.append(row)
     return found

@@ -38,6 +38,8 @@ def idle(tables: RunTables) -> pd.Series[bool]:
 def in_periods(tables: RunTables, values: pd.Series[float]) -> pd.Series[float]:
     """Keeps values that count gossip periods. They are NaN for runs whose nodes have no period."""
     named = [name for name, program in programs(tables).items() if program["period_s"] is None]
+    if not named:
+        return values
     return values.where(~tables.runs.set_index("run")["protocol"].isin(named))
 
 

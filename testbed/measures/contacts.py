@@ -100,33 +100,43 @@ def _contacts(tables: RunTables) -> pd.DataFrame:
         return pd.DataFrame(columns=["protocol", "cell"])
     names = ("run", "host", "time_ns", "peer", "type", "sequence", "origin")
     table = {name: events[name].to_numpy()[wanted] for name in names}
-    kind = events["event"].to_numpy()[wanted]
+    tick, send = ((events["event"] == kind).to_numpy()[wanted] for kind in ("tick", "send"))
     node = table["run"].astype(np.int64) * (int(table["host"].max(initial=0)) + 1) + table["host"]
     order = np.argsort(node, kind="stable")
     table = {name: values[order] for name, values in table.items()}
-    node, tick, send = node[order], (kind == "tick")[order], (kind == "send")[order]
+    node, tick, send = node[order], tick[order], send[order]
     new = np.diff(node, prepend=-1) != 0
     begun, which = np.flatnonzero(new), np.cumsum(new) - 1  # the first event of each node
     place = np.arange(len(node))
     cause = np.maximum.accumulate(np.where(send & ~new, 0, place))
     made = send & tick[cause] & (table["time_ns"] == table["time_ns"][cause])
     made &= table["peer"] >= 0
-    ticks = np.cumsum(tick)
+    ticks: NDArray[np.int64] = np.cumsum(tick)
     k = ticks - (ticks - tick)[begun][which] - 1
-    last = np.append(begun[1:], len(node)) - 1
+    last = k[np.append(begun[1:], len(node)) - 1]
     chosen = np.flatnonzero(made)
     found = pd.DataFrame({name: values[chosen] for name, values in table.items()})
-    found = found.assign(k=k[chosen], last=k[last][which][chosen], call=cause[chosen])
+    found = found.assign(k=k[chosen], last=last[which][chosen], call=cause[chosen])
     again = (found["call"].diff() == 0) & (found["peer"].diff() == 0)
     other = found[["type", "origin", "sequence"]].diff().ne(0).any(axis=1)
-    found = found[~(again & other)]
-    about = ["cell", "protocol", "replacement", "fan_out", "retention", "faults"]
-    found = found.join(runs.set_index("run")[about], on="run")
+    kept: pd.DataFrame = found.loc[~(again & other)]
+    kept = kept.join(_about(runs.set_index("run"), kept), on="run")
+    return kept.assign(nth=kept.groupby(["run", "host"]).cumcount())
+
+
+def _about(runs: pd.DataFrame, made: pd.DataFrame) -> pd.DataFrame:
+    """The conditions of each run. Each contact gets a copy, so none of them is a text."""
     # A protocol without this option draws with replacement if contacts of a round are ever equal.
-    equal = found.duplicated(["run", "host", "k", "peer"]).groupby(found["protocol"]).any()
-    known = found["replacement"].notna()
-    replacement = found["replacement"].where(known, found["protocol"].map(equal)).astype(bool)
-    return found.assign(replacement=replacement, nth=found.groupby(["run", "host"]).cumcount())
+    known = runs["replacement"].notna()
+    made = made[made["run"].isin(runs.index[~known])]
+    twice = made.loc[made.duplicated(["run", "host", "k", "peer"]), "run"].unique()
+    equal = runs["protocol"].isin(runs["protocol"].reindex(twice))
+    forever = runs["retention"].isna() | (runs["retention"] == "forever")
+    return runs[["cell", "fan_out"]].assign(
+        protocol=runs["protocol"].astype("category"),
+        replacement=runs["replacement"].astype(object).where(known, equal).astype(bool),
+        undisturbed=forever & (runs["faults"] == ""),
+    )
 
 
 def _network(cell: Mapping[str, Any]) -> str:
@@ -200,8 +210,7 @@ def _rounds(made: pd.DataFrame, steady: bool) -> dict[str, draws.Fit]:
         return {}
     first = made[made["nth"] == 0]
     wanted = float(((first["last"] - first["k"] + 1) * first["fan_out"]).sum())
-    undisturbed = first["retention"].isna() | (first["retention"] == "forever")
-    steady &= bool((undisturbed & (first["faults"] == "")).all())
+    steady &= bool(first["undisturbed"].all())
     share = len(made) / wanted
     wrong = share > 1 + SAME_ROUNDS or (steady and share < 1 - SAME_ROUNDS)
     return {"rounds": draws.Fit(0.0, 1, len(made), round(abs(len(made) - wanted)) if wrong else 0)}

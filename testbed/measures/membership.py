@@ -16,7 +16,7 @@ import pandas as pd
 from agents.parts.members import FAILED, JOINED, LEFT
 from testbed.measures import notes, streams
 from testbed.measures.spread import of_correct
-from testbed.records.tables import RunTables
+from testbed.records.tables import RunTables, once
 
 LEAVES = {"leave": "restart", "kill": "restart", "pause": "resume", "down": "up", "cut": "join"}
 """The actions of a timeline that take a node away, and the actions that bring it back."""
@@ -82,6 +82,7 @@ def _hit(
         yield from ((node, everyone - side) for node in side)
 
 
+@once
 def opinions(tables: RunTables, name: str) -> pd.DataFrame:
     """Returns the notes of that name by correct nodes, with the columns run, host, other and
     time_ns."""

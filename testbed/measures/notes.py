@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from struct import Struct
 
+import numpy as np
 import pandas as pd
 
 from testbed.records.tables import RunTables
@@ -20,10 +21,10 @@ def some(tables: RunTables) -> bool:
 
 def named(events: pd.DataFrame, name: str) -> pd.DataFrame:
     """The rows of `events` that are notes of that name. A name has at most 20 bytes."""
-    notes = events[events["event"] == "note"]
-    for column, value in fields(name).items() if len(notes) else ():
-        notes = notes[notes[column] == value]
-    return notes
+    rows = np.flatnonzero(events["event"] == "note")
+    for column, value in fields(name).items() if len(rows) else ():
+        rows = rows[events[column].to_numpy()[rows] == value]
+    return events.iloc[rows]
 
 
 def fields(name: str) -> dict[str, int]:

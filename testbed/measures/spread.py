@@ -14,6 +14,7 @@ import pandas as pd
 from testbed.records.tables import RunTables, once
 
 
+@once
 def single_source(tables: RunTables) -> pd.DataFrame:
     """The runs with a single multicast, which one source sends."""
     runs = tables.runs
@@ -48,7 +49,7 @@ def curves(tables: RunTables) -> pd.DataFrame:
     survivors = tables.runs.set_index("run")["survivors"].reindex(runs).astype(int)
     times = np.split(found["delay"].to_numpy(), first[1:]) if len(runs) else []
     filled = [
-        np.pad(each, (0, nodes - len(each)), constant_values=math.inf)
+        np.append(each, np.full(nodes - len(each), math.inf))
         for each, nodes in zip(times, survivors, strict=True)
     ]
     return pd.DataFrame({"run": runs, "infected_at": pd.Series(filled, dtype=object)})
@@ -76,6 +77,7 @@ def reached(tables: RunTables) -> pd.Series[float]:
     return hosts.reindex(tables.runs["run"], fill_value=0).astype(float)
 
 
+@once
 def periods_to(tables: RunTables, share: float) -> pd.Series[float]:
     """Periods until `share` (0..1) of the correct nodes are infected, their number rounded up."""
     runs = single_source(tables).set_index("run")
@@ -98,6 +100,7 @@ def seconds_to(tables: RunTables, share: float) -> pd.Series[float]:
     return periods_to(tables, share) * tables.runs.set_index("run")["round_s"]
 
 
+@once
 def last_infection_ns(tables: RunTables) -> pd.Series[float]:
     """When the last correct node was infected, on the run's clock; infinite if one never was."""
     runs = single_source(tables).set_index("run")

@@ -8,6 +8,7 @@ of the first copies in a run, as measured, not as configured.
 from __future__ import annotations
 
 from collections.abc import Sequence
+from typing import Any
 
 import numpy as np
 import pandas as pd
@@ -45,22 +46,25 @@ def losses(tables: RunTables) -> pd.DataFrame:
     heard = _first_copies(events, sent, data)
     one_way_ns = heard.groupby("run")["took_ns"].median().to_dict()
     nodes = dict(zip(tables.runs["run"], tables.runs["nodes"], strict=True))
-    copies = heard.groupby(NAME).size()
-    repairs = sent[sent["type"].isin(repairing)].groupby(NAME).size()
+    copies = heard.groupby(NAME).size().to_dict()
+    repairs = sent[sent["type"].isin(repairing)].groupby(NAME).size().to_dict()
     delays = _delays(events)
     rows = []
-    for name, requests in asked.groupby(NAME):
-        run, origin, sequence = (int(str(each)) for each in name)
-        first = requests[requests["round"] == 0].sort_values("time_ns")
-        times = first["time_ns"].to_numpy()
+    time_ns, hosts, rounds = (asked[name].to_numpy() for name in ("time_ns", "host", "round"))
+    by_loss: dict[Any, Any] = asked.groupby(NAME).indices
+    for name, requests in sorted(by_loss.items()):
+        run, origin, sequence = map(int, name)
+        first = requests[rounds[requests] == 0]
+        first = first[time_ns[first].argsort()]
+        times = time_ns[first]
         late_ns = LATE * one_way_ns.get(run, np.nan)
-        began = (run, int(first["host"].iloc[0]), int(times[0])) if len(first) else (run, -1, 0)
+        began = (run, int(hosts[first[0]]), int(times[0])) if len(first) else (run, -1, 0)
         rows.append(
             (
                 *(run, origin, sequence),
                 nodes[run] - 1 - copies.get(name, 0),
                 len(first),
-                int((requests["time_ns"] > requests["time_ns"].min() + late_ns).sum()),
+                int((time_ns[requests] > time_ns[requests].min() + late_ns).sum()),
                 most_within(times, one_way_ns.get(run, np.nan)),
                 repairs.get(name, 0),
                 delays.get(began, np.nan),

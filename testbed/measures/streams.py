@@ -16,6 +16,7 @@ NAME = ["run", "origin", "sequence"]
 """The columns that identify a multicast."""
 
 
+@once
 def streams(tables: RunTables) -> pd.DataFrame:
     """The runs that are streams."""
     return tables.runs[tables.runs["kind"] == "stream"]
@@ -56,6 +57,7 @@ def pairs(tables: RunTables) -> pd.DataFrame:
     return of_correct(tables, found.drop(columns=["time_ns", "sent_ns"]))
 
 
+@once
 def delays(tables: RunTables) -> pd.DataFrame:
     """`pairs` with `delay`, in periods."""
     found = pairs(tables)
@@ -63,6 +65,7 @@ def delays(tables: RunTables) -> pd.DataFrame:
     return found.assign(delay=found["delay_s"] / found["run"].map(round_s))
 
 
+@once
 def wanted(tables: RunTables) -> pd.DataFrame:
     """`multicasts` with `hosts`, the number of correct nodes that should get each."""
     sent = multicasts(tables)
@@ -72,6 +75,7 @@ def wanted(tables: RunTables) -> pd.DataFrame:
     return sent.assign(hosts=sent["run"].map(runs["survivors"]) - correct.astype(int))
 
 
+@once
 def per_message(
     tables: RunTables,
     event: str,

@@ -45,7 +45,7 @@ def seconds_to_last(tables: RunTables) -> pd.Series[float]:
     return _to_last(tables).groupby("run").mean().reindex(tables.runs["run"]).astype(float)
 
 
-@metric(unit="seconds")
+@metric(unit="seconds", needs=streams.some)
 def median_to_last(tables: RunTables) -> pd.Series[float]:
     """Delay until the last node that it reaches has a multicast, for half of the multicasts.
 
@@ -54,7 +54,7 @@ def median_to_last(tables: RunTables) -> pd.Series[float]:
     return _to_last(tables).groupby("run").median().reindex(tables.runs["run"]).astype(float)
 
 
-@metric(unit="seconds")
+@metric(unit="seconds", needs=streams.some)
 def longest_to_last(tables: RunTables) -> pd.Series[float]:
     """Longest delay between a multicast and its arrival at a node."""
     return _to_last(tables).groupby("run").max().reindex(tables.runs["run"]).astype(float)

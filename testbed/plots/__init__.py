@@ -5,7 +5,8 @@ needs) and `draw(tables)`, which returns a figure, or None if there is no data f
 several figures returns a dict of them, whose keys are added to the plot's name. A plot may have
 `table(tables)`, which returns the numbers drawn as a DataFrame. They are written beside the figure
 as CSV. For more such tables it has `FURTHER`, a dict of functions whose keys are added to the name
-of the file.
+of the file. A plot that only shows one kind of run may name it, as in `KIND = "stream"`. It is not
+tried without such runs, which saves time.
 
 Plots load matplotlib, which takes half a second, so they are imported only when one is drawn.
 """
@@ -34,6 +35,16 @@ def load(name: str) -> ModuleType:
     return importlib.import_module(f"{__name__}.{name}")
 
 
+def every() -> dict[str, ModuleType]:
+    """All plots by their names."""
+    return {name: importlib.import_module(f"{__name__}.{name}") for name in names()}
+
+
+def _may_fit(plot: ModuleType, tables: Sequence[RunTables]) -> bool:
+    kind = getattr(plot, "KIND", None)
+    return any(kind is None or kind in each.runs["kind"].unique() for each in tables)
+
+
 def draw(
     tables: Sequence[RunTables],
     folder: Path,
@@ -49,7 +60,7 @@ def draw(
     """
     from testbed.plots import _style
 
-    modules = {name: load(name) for name in chosen or names()}
+    modules = {name: load(name) for name in chosen} or every()
     drawn = {}
     for name, module in modules.items():
         own = {name for claim in module.CLAIMS for name in (of or {}).get(claim, ())}
@@ -58,7 +69,7 @@ def draw(
         shown = [t for t in tables if t.manifest["experiment"]["name"] in own] if own else tables
         try:
             with _style.applied():
-                found = module.draw(shown) if shown else None
+                found = module.draw(shown) if _may_fit(module, shown) else None
         except Exception as error:
             if chosen:
                 raise

@@ -31,6 +31,7 @@ NEEDS = (
     "it needs streams without loss in three ways of acknowledging or more, at several sizes, such "
     "as the experiment ack_implosion"
 )
+KIND = "stream"
 CLAIMS = ("C15",)
 LEVEL = 0.95
 CENTRAL, EACH, GATHERED, NAK = (

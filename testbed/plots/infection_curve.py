@@ -103,7 +103,7 @@ def curves_of(tables: Sequence[RunTables], arm: Arm, nodes: int) -> Floats:
 
 def share_of(curves: Floats, times: Floats) -> Floats:
     """The share of infected nodes at each time, with one row for each run."""
-    infected = [np.searchsorted(row, times, side="right") for row in curves]
+    infected = [row.searchsorted(times, side="right") for row in curves]
     share: Floats = np.asarray(infected, dtype=float) / np.sum(~np.isnan(curves), 1, keepdims=True)
     return share
 

@@ -25,6 +25,7 @@ from testbed.records.tables import RunTables
 
 TITLE = "an interior node of the tree dies"
 NEEDS = "it needs streams of a tree in which a node is killed: the experiment interior_node_dies"
+KIND = "stream"
 CLAIMS = ("C14",)
 BELOW, OTHERS = "#D55E00", "#0072B2"
 WORDS = {"none": "tree, not mended", "ack": "tree that mends itself (ACK)", "nak": "tree (NAK)"}

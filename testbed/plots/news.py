@@ -16,6 +16,7 @@ from testbed.records.tables import RunTables
 
 TITLE = "articles reach every news server; lost packets only delay them"
 NEEDS = "it needs streams of news servers at several loss ratios: the experiment news"
+KIND = "stream"
 CLAIMS = ("usenet",)
 
 

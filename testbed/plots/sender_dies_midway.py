@@ -21,6 +21,7 @@ from testbed.records.tables import RunTables
 
 TITLE = "Who gets a dead sender's multicasts?"
 NEEDS = "it needs streams whose source is killed, such as the experiment sender_dies_midway"
+KIND = "stream"
 CLAIMS: tuple[str, ...] = ()
 FATES = {"all survivors": "#0072B2", "some of them": "#E69F00", "nobody": "#bdbdbd"}
 

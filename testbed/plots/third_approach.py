@@ -27,6 +27,7 @@ from testbed.records.tables import RunTables
 
 TITLE = "What does a multicast cost by each protocol, and what arrives?"
 NEEDS = "it needs streams of two protocols or more, such as the experiment third_approach"
+KIND = "stream"
 CLAIMS: tuple[str, ...] = ()
 NAME = "third_approach"
 NAMED = 4  # cells without a point

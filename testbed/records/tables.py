@@ -10,7 +10,7 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from functools import wraps
-from typing import TYPE_CHECKING, Any, ParamSpec
+from typing import TYPE_CHECKING, Any, ParamSpec, TypeVar
 from weakref import WeakKeyDictionary
 
 if TYPE_CHECKING:
@@ -21,6 +21,7 @@ FORMAT = 2
 refuses other versions."""
 
 P = ParamSpec("P")
+Rows = TypeVar("Rows", "pd.DataFrame", "pd.Series[float]")
 
 COLUMNS: dict[str, tuple[str, ...]] = {
     "runs": (
@@ -134,16 +135,16 @@ class RunTables:
         return self.runs[~self.runs["voided"].astype(bool)]
 
 
-def once(compute: Callable[P, pd.DataFrame]) -> Callable[P, pd.DataFrame]:
+def once(compute: Callable[P, Rows]) -> Callable[P, Rows]:
     """Caches the frame that a function computes from tables, because many metrics, claims and plots
     need it. The tables are its first argument; further arguments have results of their own.
 
     Each caller gets a frame to which it may add columns.
     """
-    found: WeakKeyDictionary[Any, dict[Any, pd.DataFrame]] = WeakKeyDictionary()
+    found: WeakKeyDictionary[Any, dict[Any, Rows]] = WeakKeyDictionary()
 
     @wraps(compute)
-    def known(*given: P.args, **named: P.kwargs) -> pd.DataFrame:
+    def known(*given: P.args, **named: P.kwargs) -> Rows:
         mine = found.setdefault(given[0], {})
         key = given[1:], tuple(named.items())
         if key not in mine:
