@@ -26,8 +26,10 @@ def main() -> int:
         print(message, file=sys.stderr)
         return 128 + signal.SIGHUP
     gc.set_threshold(*GARBAGE)
+    from testbed import beside
     from testbed.cli import main as run
 
+    beside.allowed = True
     return run()
 
 

@@ -11,8 +11,8 @@ from functools import partial
 from pathlib import Path
 from typing import Any
 
+from testbed import beside, metrics, plots
 from testbed import claims as claimed
-from testbed import metrics, plots
 from testbed.campaigns._plans import Plan
 from testbed.campaigns._workers import side_by_side
 from testbed.judging import wording
@@ -47,16 +47,14 @@ class Family:
     def look(self, tables: Sequence[RunTables], plan: Plan, level: float) -> list[str]:
         """Judges the runs so far at this error rate. Returns a sentence for each claim that this
         has decided."""
-        for each in tables:
-            metrics.per_run(each)  # once, before the fork
-        runs = {name: partial(_on_runs, [name], tables, plan) for name in self.claims}
-        drawing = samples(plan, self.seed, self.claims)
-        drawn = {f"{name}, drawn": task for name, task in drawing.items()}
-        answers = side_by_side({**runs, **drawn}, lambda *_: None)
-        found = [finding for name in runs for finding in answers[name]]
+        tasks = samples(plan, self.seed, self.claims).values()
+        with beside.begun(lambda: [task() for task in tasks]) as sampled:
+            # In this process, because other claims and the plots need much of it again.
+            found = _on_runs(self.claims, tables, plan)
+            answers = sampled()
         of_runs = len(found)
-        found += [finding for name in drawn for finding in answers[name][0]]
-        self.samples = [row for name in drawn for row in answers[name][1]]
+        found += [finding for findings, _ in answers for finding in findings]
+        self.samples = [row for _, rows in answers for row in rows]
         undecided = self._undecided() if self.rows else {finding.claim for finding in found}
         self.level, self.open = level, set()
         verdicts = claimed.settle(found, {self.name: level}, plan.families)

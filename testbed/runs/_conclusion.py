@@ -4,11 +4,12 @@ from __future__ import annotations
 
 import json
 from collections.abc import Collection, Iterator, Mapping, Sequence
-from dataclasses import asdict
+from dataclasses import asdict, replace
+from functools import partial
 from pathlib import Path
 from typing import Any
 
-from testbed import claims, plots
+from testbed import beside, claims, metrics, plots
 from testbed.checking import printed
 from testbed.experiment import Experiment
 from testbed.hosts import ports
@@ -96,8 +97,8 @@ def message_types(experiment: Experiment) -> dict[str, Any]:
     }
 
 
-def conclude(final: Path, engine: str = "") -> Outcome:
-    """Judges the claims that an experiment names and draws its plots, from a complete run
+def conclude(final: Path, engine: str = "", *, draws: bool = True) -> Outcome:
+    """Judges the claims that an experiment names and `draws` its plots, from a complete run
     directory.
 
     A claim that also needs runs of other experiments gets no verdict here. If this is interrupted,
@@ -105,7 +106,7 @@ def conclude(final: Path, engine: str = "") -> Outcome:
     """
     complete = f"the run itself is complete: testbed plot {final}"
     try:
-        return _concluded(final, engine)
+        return _concluded(final, engine, draws)
     except ResultsError as error:
         raise error.keeping(complete) from error
     except (KeyboardInterrupt, MemoryError) as error:
@@ -113,27 +114,38 @@ def conclude(final: Path, engine: str = "") -> Outcome:
         raise
 
 
-def _concluded(final: Path, engine: str) -> Outcome:
+def _concluded(final: Path, engine: str, draws: bool) -> Outcome:
     tables = results.load(final)
+    metrics.per_run(tables)  # once, for both processes
+    with beside.begun(partial(_judged, final, tables, engine)) as judged:
+        if draws:
+            plots.every()  # loading matplotlib takes about as long as judging a small run
+        outcome = judged()
+    document = {"verdicts": [row.row() for row in outcome.verdicts]}
+    disk.write_whole(final / "verdicts.json", json.dumps(document, indent=2) + "\n")
+    if draws:
+        with disk.drawing(final / "plots"):
+            outcome = replace(outcome, plots=plots.draw([tables], final / "plots"))
+    results.keep_headline(final, outcome.headline)
+    return outcome
+
+
+def _judged(final: Path, tables: RunTables, engine: str) -> Outcome:
+    """The outcome without its plots."""
     experiment = tables.manifest["experiment"]
     named = experiment.get("claims", [])
     chosen = claims.files(named) if named else []
     found = [finding for name in chosen for finding in claims.on_experiment(name, tables)]
     judged = claims.settle([*found, *claims.of_programs([tables])]) + expected.judge(tables)
     verdicts = [row for row in judged if row.runs]
-    document = {"verdicts": [row.row() for row in verdicts]}
     unfit = unjudged(experiment["cells"], chosen, {row.claim for row in verdicts})
-    disk.write_whole(final / "verdicts.json", json.dumps(document, indent=2) + "\n")
-    with disk.drawing(final / "plots"):
-        drawn = plots.draw([tables], final / "plots")
-    outcome = Outcome(
+    return Outcome(
         run_dir=final,
         experiment=experiment["name"],
         seed=tables.manifest["seed"],
         health=dict(tables.health),
         summary=summary.rows(tables),
         verdicts=verdicts,
-        plots=drawn,
         tables=claims.tables(verdicts),
         engine=engine,
         notes=(
@@ -146,8 +158,6 @@ def _concluded(final: Path, engine: str) -> Outcome:
             *_notes(final.parent),
         ),
     )
-    results.keep_headline(final, outcome.headline)
-    return outcome
 
 
 def unjudged(

@@ -408,8 +408,9 @@ def run(
     seed: int | None = None,
     engine: str = EVENT,
     resume: bool = False,
+    plots: bool = True,
 ) -> Outcome:
-    """Simulates an experiment, judges the claims that it names, and draws its plots.
+    """Simulates an experiment, judges the claims that it names, and draws its `plots`.
 
     The same seed gives the same results, bit for bit, even if the run was interrupted and `resume`
     continues it. Raises `UsageError` for an unknown engine,
@@ -430,5 +431,5 @@ def run(
         rehearse(experiment.cells)
         progress.expect(sum(map(expected_s, experiment.cells)))
         final = simulate(experiment, seed=seed, folder=folder, progress=progress, resume=resume)
-    progress.note("judging and drawing plots")
-    return _conclusion.conclude(final, engine)
+    progress.note("judging and drawing plots" if plots else "judging")
+    return _conclusion.conclude(final, engine, draws=plots)

@@ -35,6 +35,7 @@ them."""
     show_default=True,
     help="event runs the protocol's code; rounds and counts are simpler models for many nodes.",
 )
+@click.option("--no-plots", is_flag=True, help="Draw no plots; `testbed plot` draws them later.")
 def simulate(
     results: Path,
     as_json: bool,
@@ -42,6 +43,7 @@ def simulate(
     resume: bool,
     junit: Path | None,
     engine: str,
+    no_plots: bool,
     **asked: Any,
 ) -> int:
     """Runs an experiment in virtual time, without a network.
@@ -69,7 +71,13 @@ def simulate(
             )
 
             outcome = simulation.run(
-                loaded, folder=results, progress=bar, seed=seed, engine=engine, resume=resume
+                loaded,
+                folder=results,
+                progress=bar,
+                seed=seed,
+                engine=engine,
+                resume=resume,
+                plots=not no_plots,
             )
         return present(outcome, as_json, junit)
 

@@ -253,8 +253,13 @@ HEAVY = ("matplotlib", "mininet", "numba", "numpy", "pandas", "rich", "scipy")
             "topology_aware may be faster than push",
             [name for name in HEAVY if name not in ("mininet", "numba")],
         ),
+        (
+            "command('simulate', 'latency', '--set', 'nodes=8', '--repeats', '1', '--no-plots')",
+            "results: ",
+            ["numpy", "pandas", "rich", "scipy"],
+        ),
     ],
-    ids=["import", "help", "list", "check own", "check push", "simulate"],
+    ids=["import", "help", "list", "check own", "check push", "simulate", "no plots"],
 )
 def test_a_command_loads_only_the_libraries_that_it_needs(
     call: str, prints: str, needs: list[str], tmp_path: Path

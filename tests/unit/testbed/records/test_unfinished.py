@@ -61,8 +61,12 @@ def test_a_run_that_goes_on_has_the_files_of_one_in_one_go(tmp_path: Path, engin
     one, two = tmp_path / "one", tmp_path / "two"
     with pytest.raises(KeyboardInterrupt):
         simulation.run(settings, folder=one, progress=Stopped(16), seed=5, engine=engine)
-    resumed = simulation.run(settings, folder=one, progress=Progress(), engine=engine, resume=True)
-    whole = simulation.run(settings, folder=two, progress=Progress(), seed=5, engine=engine)
+    resumed = simulation.run(
+        settings, folder=one, progress=Progress(), plots=False, engine=engine, resume=True
+    )
+    whole = simulation.run(
+        settings, folder=two, progress=Progress(), plots=False, seed=5, engine=engine
+    )
     assert resumed.seed == 5
     for name in results.TABLES:
         files = [each.run_dir / f"{name}.parquet" for each in (resumed, whole)]
@@ -88,9 +92,11 @@ def test_finished_runs_of_a_long_cell_are_not_simulated_again(
     folder = tmp_path / "one"
     with pytest.raises(KeyboardInterrupt):
         simulation.run(loaded(), folder=folder, progress=Progress(), seed=5)
-    resumed = simulation.run(loaded(), folder=folder, progress=Progress(), resume=True)
+    resumed = simulation.run(loaded(), folder=folder, progress=Progress(), plots=False, resume=True)
     assert begun == [1, 2, 3, 4, 5, 6, 6, 7, 8, 9]
-    whole = simulation.run(loaded(), folder=tmp_path / "two", progress=Progress(), seed=5)
+    whole = simulation.run(
+        loaded(), folder=tmp_path / "two", progress=Progress(), plots=False, seed=5
+    )
     files = [each.run_dir / "events.parquet" for each in (resumed, whole)]
     assert files[0].read_bytes() == files[1].read_bytes()
 
@@ -118,7 +124,9 @@ def test_a_run_that_has_finished_nothing_says_so(tmp_path: Path) -> None:
 
 
 def test_a_whole_run_is_found_before_an_unfinished_one(tmp_path: Path) -> None:
-    whole = simulation.run(loaded(), folder=tmp_path, progress=Progress(), seed=1).run_dir
+    whole = simulation.run(
+        loaded(), folder=tmp_path, progress=Progress(), plots=False, seed=1
+    ).run_dir
     interrupted(tmp_path)
     assert results.find("latency", tmp_path) == whole
 
@@ -168,7 +176,9 @@ def test_a_run_that_lacks_memory_keeps_its_finished_cells(tmp_path: Path) -> Non
 
 def test_a_folder_that_was_left_beside_its_whole_run_is_cleared_away(tmp_path: Path) -> None:
     path = interrupted(tmp_path)
-    whole = simulation.run(loaded(), folder=tmp_path, progress=Progress(), seed=5).run_dir
+    whole = simulation.run(
+        loaded(), folder=tmp_path, progress=Progress(), plots=False, seed=5
+    ).run_dir
     whole.rename(path.with_name(path.name.removeprefix(unfinished.PREFIX)))
     assert results.remove_abandoned(tmp_path) == [path]
 
@@ -176,6 +186,8 @@ def test_a_folder_that_was_left_beside_its_whole_run_is_cleared_away(tmp_path: P
 def test_the_plan_is_the_manifest_without_options_of_the_command(tmp_path: Path) -> None:
     path = interrupted(tmp_path)
     manifest = results.load(path).manifest
-    whole = simulation.run(loaded(), folder=tmp_path, progress=Progress(), seed=5).run_dir
+    whole = simulation.run(
+        loaded(), folder=tmp_path, progress=Progress(), plots=False, seed=5
+    ).run_dir
     assert {*results.load(whole).manifest} == {*manifest}
     assert isinstance(results.load(path).events, pd.DataFrame)
