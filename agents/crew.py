@@ -31,6 +31,7 @@ from collections.abc import Sequence
 from heapq import heappop, heappush
 from pathlib import Path
 from select import EPOLLIN, epoll, select
+from struct import Struct
 from time import monotonic_ns, sleep
 from typing import Any, Protocol
 
@@ -50,10 +51,17 @@ from agents.watch import Hung
 CLONE_NEWNET = 0x40000000
 PR_SET_PDEATHSIG = 1
 MAX_DESCRIPTORS = 253  # SCM_MAX_FD: the most descriptors in one message
+SCHED_SETATTR = {"x86_64": 314, "aarch64": 274, "riscv64": 274}  # glibc has it only since 2.41
+SCHED_ATTR = Struct("IIQiIQQQ")  # size, policy, flags, nice, priority, runtime, deadline, period
 
 libc = ctypes.CDLL(None, use_errno=True)
 prctl = libc.prctl
 prctl.argtypes = [ctypes.c_int, ctypes.c_ulong]
+
+SLICE_NS = 700_000
+"""A process that wakes may interrupt one with longer turns (Linux's sched-eevdf.rst). Otherwise it
+may wait for the next tick of the kernel, up to 4 ms, even behind work of the lowest priority. Usual
+turns take 1.4 ms or more. With 0.1 ms, crews interrupt each other, and receipts are later."""
 
 FIRINGS = 64
 """The most timers that fire before the crew looks at the harness's socket again. They take 2 ms, so
@@ -390,6 +398,15 @@ def settle(niceness: int) -> None:
             return
 
 
+def ask_for_short_turns() -> None:
+    """Asks the kernel for turns of `SLICE_NS`. This needs no privilege, and gives no more processor
+    time. Kernels before 6.12 ignore it, and if it is refused, agents are only later."""
+    number = SCHED_SETATTR.get(os.uname().machine)
+    if number and sys.maxsize > 2**32 and os.sched_getscheduler(0) == os.SCHED_OTHER:
+        asked = SCHED_ATTR.pack(SCHED_ATTR.size, os.SCHED_OTHER, 0, os.nice(0), 0, SLICE_NS, 0, 0)
+        libc.syscall(number, 0, asked, 0)
+
+
 def enter(namespace: int) -> None:
     """Moves this process into a network namespace (os.setns came with Python 3.12)."""
     if libc.setns(namespace, CLONE_NEWNET):
@@ -407,6 +424,7 @@ def main(arguments: list[str], kind: type[Crew] = Crew) -> int:
     prctl(PR_SET_PDEATHSIG, signal.SIGKILL)
     signal.signal(signal.SIGINT, signal.SIG_IGN)  # Ctrl-C is for the harness, which ends us
     settle(os.nice(0))
+    ask_for_short_turns()
     _, most = resource.getrlimit(resource.RLIMIT_NOFILE)
     resource.setrlimit(resource.RLIMIT_NOFILE, (most, most))
     for name in options.protocols:
