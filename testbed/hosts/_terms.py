@@ -126,7 +126,7 @@ def datagrams(net: Nodes, graph: Graph) -> tuple[int, int]:
     with namespaces.at_home_again():
         for host in graph.hosts:
             namespaces.setns(net.get(host.name).netns, namespaces.CLONE_NEWNET)
-            udp = snmp.read("snmp")["Udp"]
+            udp = snmp.udp()
             sent += udp["OutDatagrams"]
             ended += udp["InDatagrams"] + udp["NoPorts"] + udp["InErrors"]
     return sent, ended
@@ -135,7 +135,7 @@ def datagrams(net: Nodes, graph: Graph) -> tuple[int, int]:
 def overflows(netns: int) -> int:
     """The datagrams so far that found their socket full, in a namespace."""
     with namespaces.entered(netns):
-        return snmp.read("snmp")["Udp"]["RcvbufErrors"]
+        return snmp.udp()["RcvbufErrors"]
 
 
 def host_terms(

@@ -21,6 +21,12 @@ def read(*files: str) -> Counts:
     return counts
 
 
+def udp() -> dict[str, int]:
+    """The counts of UDP alone, which are read in half the time."""
+    with open("/proc/thread-self/net/snmp") as opened:
+        return parse("".join(line for line in opened if line.startswith("Udp:")))["Udp"]
+
+
 def parse(text: str) -> Counts:
     """The pairs of lines "Udp: names", "Udp: numbers" of /proc/net/snmp and netstat."""
     found: Counts = {}

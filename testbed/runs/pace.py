@@ -16,7 +16,7 @@ each core has half a core on one of them, and two have two thirds.
 from __future__ import annotations
 
 from dataclasses import replace
-from math import inf
+from math import ceil, inf
 
 import pandas as pd
 
@@ -39,6 +39,10 @@ So they only become fewer if rounds cannot become longer."""
 SHORTEST_S = 0.1
 """Shorter rounds would save little time, because most of the work is for datagrams. And more runs
 would be late, because other programs can delay agents by milliseconds."""
+
+ROOMY_S = 0.3
+"""After runs that were nearly late, rounds grow up to this length. That costs the next cell a
+second or two. A repetition, and the slower pace after it, would cost ten times as much."""
 
 LONGEST_S = 2.0
 """The longest round that lateness leads to. A run of 256 nodes takes some 10 rounds."""
@@ -72,11 +76,15 @@ class Pace:
         """The shortest round that agents can keep up with at present."""
         self.crews_per_core = 1
         """Processes for each core that the next network gets for its agents."""
+        self._kind: str | None = None
         self._chooses_round = True
         """Whether the present cell leaves the length of its rounds to the testbed."""
 
     def set(self, cell: Cell) -> Cell:
         """The cell, with its load reduced to what the machine can handle."""
+        if self._kind not in (None, cell.run.kind):
+            self.most = inf  # a datagram of a saturated cell takes less work than others
+        self._kind = cell.run.kind
         self.datagrams_per_s = min(self.datagrams_per_s, cell.run.datagrams_per_s)
         self._chooses_round = cell.run.round_s is None
         most = int(self.datagrams_per_s)
@@ -87,7 +95,12 @@ class Pace:
         if cell.run.round_s is not None:
             return cell.run.round_s
         a_round = cell.nodes * int(cell.options.get("fan_out", 1))
-        return max(self.round_s, CALM * a_round / min(cell.run.datagrams_per_s, START))
+        round_s = max(self.round_s, CALM * a_round / min(cell.run.datagrams_per_s, START))
+        if cell.run.kind != "saturated" or cell.run.concurrent is not None:
+            return round_s
+        # With room for 2.9 multicasts at once, only 2 would run. So the round grows to hold 3.
+        each_s = a_round / cell.run.datagrams_per_s
+        return ceil(round(round_s / each_s, 6)) * each_s + 1e-9  # against rounding down
 
     def learn_from(self, runs: pd.DataFrame) -> None:
         """Learns from the lateness of a cell's runs, see `testbed.fidelity.health.void_runs`."""
@@ -115,3 +128,5 @@ class Pace:
             self.most *= AGAIN
             self.datagrams_per_s = min(FASTER * self.datagrams_per_s, self.most)
             self.round_s = max(SHORTEST_S, self.round_s / FASTER)
+        if late_share < MAX_LATE_SHARE:
+            self.round_s = max(self.round_s, min(late_share * round_s / EARLY_SHARE, ROOMY_S))

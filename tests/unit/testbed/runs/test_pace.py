@@ -5,8 +5,9 @@ from __future__ import annotations
 import pytest
 
 from testbed import experiment
+from testbed.experiment.replicates import concurrency
 from testbed.fidelity.health import MAX_LATE_SHARE
-from testbed.runs.pace import CALM, LONGEST_S, SHORTEST_S, SLOWER, START, Pace
+from testbed.runs.pace import CALM, LONGEST_S, ROOMY_S, SHORTEST_S, SLOWER, START, Pace
 
 ON_TIME, JUST, LATE = 0.01, 0.06, MAX_LATE_SHARE
 
@@ -37,7 +38,7 @@ def test_a_cell_that_was_late_is_asked_for_less_than_it_was():
     assert pace.set(cell()).run.datagrams_per_s < asked, "what was too much is remembered"
 
 
-def test_late_runs_make_it_slower_and_runs_that_are_just_in_time_change_nothing():
+def test_late_runs_make_it_slower_and_runs_that_are_just_in_time_keep_the_load():
     pace = Pace()
     pace.learn(JUST, SHORTEST_S)
     assert pace.datagrams_per_s == START
@@ -116,3 +117,38 @@ def test_a_machine_that_is_late_with_a_light_load_gets_longer_rounds_and_keeps_t
 def test_the_load_falls_further_if_rounds_cannot_become_longer():
     assert after_six_late_cells(LATE, "run.round_s=0.3").datagrams_per_s < 1000
     assert after_six_late_cells(5.0).datagrams_per_s < 1000
+
+
+def saturated(nodes):
+    (found,) = experiment.load("core_load", settings=["protocol=push", f"nodes={nodes}"]).cells
+    return found
+
+
+@pytest.mark.parametrize("nodes", [16, 256, 1024])
+@pytest.mark.parametrize("rate", [6000, 10_000, 14_500])
+def test_a_saturated_cell_sends_as_many_datagrams_as_the_pace_allows(nodes, rate):
+    pace = Pace()
+    pace.datagrams_per_s = rate
+    paced = pace.set(saturated(nodes))
+    round_s = pace.round_of(paced)
+    assert round_s >= SHORTEST_S
+    assert concurrency(paced, round_s) * nodes * 2 / round_s == pytest.approx(rate)
+
+
+def test_too_much_for_disseminations_is_no_limit_for_saturated_cells():
+    pace = Pace()
+    pace.set(cell())
+    pace.learn(LATE, SHORTEST_S)
+    for _ in range(2):
+        pace.set(saturated(16))
+        pace.learn(ON_TIME, SHORTEST_S)
+    assert pace.datagrams_per_s > START
+
+
+def test_runs_that_were_nearly_late_make_rounds_longer_but_not_without_end():
+    pace = Pace()
+    pace.learn(JUST, SHORTEST_S)
+    assert pace.round_of(cell()) == pytest.approx(1.8 * SHORTEST_S)
+    for _ in range(9):
+        pace.learn(JUST, pace.round_s)
+    assert pace.round_of(cell()) == ROOMY_S
