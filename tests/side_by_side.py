@@ -13,6 +13,8 @@ from xdist.workermanage import WorkerController
 NETWORKS = 3
 """With more of them at once, two processors are too busy for their agents to be on time."""
 FOLDER = "tests/network/"
+LONG = ("tests/unit/test_types.py", "tests/unit/test_lecture.py")
+"""Files with few and long tests. xdist would start them last, and the other workers would wait."""
 
 
 def for_networks(worker: str) -> bool:
@@ -32,7 +34,9 @@ class SideBySide(LoadScopeScheduling):
 
     def _next(self, node: WorkerController) -> str | None:
         """The key of the tests that a worker gets next; None if there are none for it."""
-        waiting = sorted(self.workqueue, key=lambda scope: not scope.startswith(FOLDER))
+        waiting = sorted(
+            self.workqueue, key=lambda scope: (not scope.startswith(FOLDER), scope not in LONG)
+        )
         replaced = not any(for_networks(each.gateway.id) for each in self.nodes)
         if for_networks(node.gateway.id) or replaced:  # a worker that crashed gets a new number
             return waiting[0] if waiting else None

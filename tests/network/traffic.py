@@ -66,8 +66,8 @@ class Sockets:
         start = time.monotonic()
         for turn in range(count):
             for source, target in pairs:
-                while time.monotonic() < start + sent * self._gap_s:
-                    self.read()
+                if (left_s := start + sent * self._gap_s - time.monotonic()) > 0:
+                    time.sleep(left_s)
                 self.send_one(self._hosts[source], self._hosts[target], payloads[turn % types])
                 sent += 1
                 if sent % BURST == 0:
@@ -97,6 +97,7 @@ class Sockets:
         while time.monotonic() < min(quiet, end):
             if self.read():
                 quiet = time.monotonic() + quiet_s
+            time.sleep(0.002)
 
     def close(self) -> None:
         for udp in self.sockets:

@@ -175,12 +175,10 @@ def test_a_claim_without_runs_or_engines_has_no_verdict_and_says_why(name: str) 
     assert all(v.reasons and v.reasons[0].startswith("not run: ") for v in verdicts)
 
 
-@pytest.mark.parametrize("name", metrics.names())
-def test_a_metric_has_a_unit_and_one_number_for_each_run_or_batch(name: str) -> None:
-    metric = metrics.load(name)
-    assert metric.__doc__ and metric.UNIT
-    assert metric.OF in ("run", "batch")
-    made = {
+@pytest.fixture(scope="module")
+def made() -> dict[str, list[RunTables]]:
+    """Tables of all kinds, for the metrics of runs and of batches."""
+    return {
         "run": [
             *(synthetic.latency((8,), 3), synthetic.recovery(), synthetic.reporting()),
             *(synthetic.stream(), synthetic.repaired((5, 4))),
@@ -205,6 +203,13 @@ def test_a_metric_has_a_unit_and_one_number_for_each_run_or_batch(name: str) -> 
             only(synthetic.program((8,), 2), idle=False),
         ],
     }
+
+
+@pytest.mark.parametrize("name", metrics.names())
+def test_a_metric_has_a_unit_and_one_number_for_each_run_or_batch(name: str, made) -> None:
+    metric = metrics.load(name)
+    assert metric.__doc__ and metric.UNIT
+    assert metric.OF in ("run", "batch")
     whole = []
     for tables in made[metric.OF]:
         values = metric.compute(tables)
