@@ -38,7 +38,7 @@ sys.path.insert(0, str(Path(__file__).resolve().parent.parent))
 from agents import registry
 from agents.api import Actions, Deliver, Message, Send
 from agents.wire import HEADER_BYTES
-from testbed.simulator.event import Node, Simulation
+from testbed.simulator.event import SimulatedNode, Simulation
 from testbed.simulator.paths import Network
 from testbed.simulator.recorder import DELIVER, DUPLICATE, NOTHING, RECEIVE, SEND, TICK, What
 from topologies import star
@@ -78,7 +78,7 @@ class Peer:
         self.act(source, source.protocol.multicast(bytes(64), 0.0), -1, None)
         self.env.run(until=self.done)
 
-    def rounds(self, node: Node) -> Generator[Any, Any, None]:
+    def rounds(self, node: SimulatedNode) -> Generator[Any, Any, None]:
         env, timing = self.env, node.timing
         while True:
             yield env.timeout(timing.due - env.now)
@@ -86,7 +86,7 @@ class Peer:
             self.write((round(env.now * 1e9), node.me, TICK, -1, k, NOTHING))
             self.act(node, node.protocol.on_round(k, env.now), -1, None)
 
-    def hear(self, node: Node) -> Generator[Any, Any, None]:
+    def hear(self, node: SimulatedNode) -> Generator[Any, Any, None]:
         store = self.stores[node.me]
         while True:
             sender, message = yield store.get()
@@ -96,14 +96,16 @@ class Peer:
         yield self.env.timeout(delay_s)
         self.stores[to].put((sender, message))
 
-    def take(self, node: Node, sender: int, message: Message) -> None:
+    def take(self, node: SimulatedNode, sender: int, message: Message) -> None:
         now = self.env.now
         again = (message.origin, message.sequence) in node.delivered
         kind = DUPLICATE if again else RECEIVE
         self.write((round(now * 1e9), node.me, kind, sender, 0, message))
         self.act(node, node.protocol.on_message(message, sender, now), sender, message)
 
-    def act(self, node: Node, actions: Actions, sender: int, cause: Message | None) -> None:
+    def act(
+        self, node: SimulatedNode, actions: Actions, sender: int, cause: Message | None
+    ) -> None:
         env, simulation = self.env, self.simulation
         for action in actions:
             if isinstance(action, Send):
@@ -119,7 +121,7 @@ class Peer:
                 if self.infected == len(simulation.nodes):
                     self.done.succeed()
 
-    def send(self, node: Node, action: Send) -> None:
+    def send(self, node: SimulatedNode, action: Send) -> None:
         to, message = action.to, action.message
         assert isinstance(to, int)
         self.write((round(self.env.now * 1e9), node.me, SEND, to, 0, message))

@@ -44,7 +44,7 @@ class ClusterError(TestbedError):
 
 
 @dataclass(frozen=True)
-class Crew:
+class ClusterCrew:
     """The workers that passed the check and may run jobs. They may come and go."""
 
     client: Any
@@ -73,7 +73,7 @@ class Crew:
         """The most workers that share a machine."""
         return max(Counter(each["machine"] for each in self.workers.values()).values(), default=1)
 
-    def apart(self) -> Crew:
+    def apart(self) -> ClusterCrew:
         """The same crew with one worker on each machine, so that runs do not disturb each other."""
         one = {each["machine"]: address for address, each in self.workers.items()}
         workers = {address: self.workers[address] for address in one.values()}
@@ -102,7 +102,9 @@ FACTS = ("kernel", "python", "backends")
 
 
 @contextmanager
-def joined(cluster: str | None, remote: str | None, *, simulated: bool) -> Iterator[Crew | None]:
+def joined(
+    cluster: str | None, remote: str | None, *, simulated: bool
+) -> Iterator[ClusterCrew | None]:
     """Yields the workers of a scheduler, or of machines that were added with `testbed remote add`.
 
     `cluster` and `remote` are the values of the options `--cluster` and `--remote`. Without either,
@@ -121,7 +123,7 @@ def joined(cluster: str | None, remote: str | None, *, simulated: bool) -> Itera
 
 
 @contextmanager
-def _hired(names: Sequence[str], simulated: bool) -> Iterator[Crew]:
+def _hired(names: Sequence[str], simulated: bool) -> Iterator[ClusterCrew]:
     """Starts a scheduler on this machine, and a worker on each remote one. They end with the
     context."""
     from testbed.remote import machines, tunnel
@@ -165,7 +167,9 @@ def _hired(names: Sequence[str], simulated: bool) -> Iterator[Crew]:
 
 
 @contextmanager
-def _connected(address: str, option: str, simulated: bool, starting: int = 0) -> Iterator[Crew]:
+def _connected(
+    address: str, option: str, simulated: bool, starting: int = 0
+) -> Iterator[ClusterCrew]:
     """Connects to a scheduler, and checks its workers. Raises `ClusterError`.
 
     `starting` is the number of workers to wait for.
@@ -180,7 +184,7 @@ def _connected(address: str, option: str, simulated: bool, starting: int = 0) ->
         if starting:
             with suppress(TimeoutError):
                 client.wait_for_workers(starting, timeout=EXAMINE_S)
-        crew = Crew(client, option, {}, simulated)
+        crew = ClusterCrew(client, option, {}, simulated)
         crew.renew()
         if not crew.seen:
             raise ClusterError(f"{option}: the scheduler has no workers; start some: dask worker")
@@ -243,7 +247,11 @@ class Cluster(Pool[Task]):
     """Runs tasks on the workers of a crew."""
 
     def __init__(
-        self, crew: Crew, job: Callable[[Task], Job], keep: Callable[[Task, Path], Any], to: Path
+        self,
+        crew: ClusterCrew,
+        job: Callable[[Task], Job],
+        keep: Callable[[Task, Path], Any],
+        to: Path,
     ) -> None:
         """`job` makes the job for a task. Run directories are written below the folder `to`, and
         `keep` computes a task's answer from its run directory."""
@@ -355,3 +363,6 @@ class Cluster(Pool[Task]):
     def _lost(self) -> ClusterError:
         again = "start them again, and repeat the command to continue"
         return ClusterError(f"{self._crew.option}: no scheduler or no worker is left; {again}")
+
+
+Crew = ClusterCrew  # its former name

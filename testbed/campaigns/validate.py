@@ -19,7 +19,7 @@ from testbed.campaigns._judging import Family
 from testbed.campaigns._plans import Plan, Step
 from testbed.campaigns._resumption import NAME, Ledger
 from testbed.campaigns._workers import side_by_side
-from testbed.campaigns.cluster import Cluster, Crew
+from testbed.campaigns.cluster import Cluster, ClusterCrew
 from testbed.checking.rehearsal import rehearse
 from testbed.experiment import replicates
 from testbed.fidelity import health
@@ -44,7 +44,7 @@ def validate(
     stand_ins: Mapping[str, str] | None = None,
     seed: int | None = None,
     resume: bool = False,
-    crew: Crew | None = None,
+    crew: ClusterCrew | None = None,
     hosts: bool = True,
 ) -> Outcome:
     """Runs the experiments that the claims need, and judges the claims.
@@ -87,7 +87,7 @@ def validate(
 
 
 def _validate(
-    plan: Plan, ledger: Ledger, folder: Path, progress: Progress, crew: Crew | None
+    plan: Plan, ledger: Ledger, folder: Path, progress: Progress, crew: ClusterCrew | None
 ) -> Outcome:
     work = Work(plan, ledger, folder, progress, crew)
     hosts = [step for step in plan.steps if not (step.look or step.simulated)]
@@ -150,7 +150,7 @@ class Work:
     ledger: Ledger
     folder: Path
     progress: Progress
-    crew: Crew | None = None
+    crew: ClusterCrew | None = None
     pace: Pace = field(default_factory=Pace)
     _read: dict[str, RunTables] = field(default_factory=dict)
 
@@ -162,7 +162,7 @@ class Work:
         for step in left:
             self._make(step)
 
-    def _hand_out(self, steps: Sequence[Step], crew: Crew) -> None:
+    def _hand_out(self, steps: Sequence[Step], crew: ClusterCrew) -> None:
         """Has all steps carried out by the workers of a cluster."""
 
         def job(step: Step) -> Job:

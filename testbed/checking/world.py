@@ -59,7 +59,7 @@ class Happening(NamedTuple):
     text: str = ""
 
 
-class Node:
+class Life:
     """A node from a start to its next crash."""
 
     def __init__(self, protocol: Protocol, timing: Timing, life: int) -> None:
@@ -84,7 +84,7 @@ class World:
         """When each of the actions was asked for."""
         self.now = 0.0
         self.stored: list[dict[str, bytes]] = [{} for _ in range(schedule.nodes)]
-        self.nodes: list[Node | None] = [None] * schedule.nodes
+        self.nodes: list[Life | None] = [None] * schedule.nodes
         self._lives = [0] * schedule.nodes
         self._made = [0] * schedule.nodes
         self._ahead_s = [0.0] * schedule.nodes
@@ -141,7 +141,7 @@ class World:
             self._views[me], self.options, derive(seed, me, "targets", life)
         )
         timing = Timing("free", ROUND_S, derive(seed, me, "phase", life))
-        here = self.nodes[me] = Node(protocol, timing, life)
+        here = self.nodes[me] = Life(protocol, timing, life)
         self._tell(me, "start")
         if life:
             for key, value in self.stored[me].items():
@@ -154,7 +154,7 @@ class World:
             self._tell(me, "crash")
             self.nodes[me] = None
 
-    def _tick(self, me: NodeId, here: Node, since_s: float) -> None:
+    def _tick(self, me: NodeId, here: Life, since_s: float) -> None:
         if self.nodes[me] is here:
             k = here.timing.begin()
             self._at(since_s + here.timing.due, World._tick, me, here, since_s)
@@ -225,7 +225,7 @@ class World:
         else:
             raise TypeError(f"{action!r} is not an action")
 
-    def _set(self, me: NodeId, here: Node, action: SetTimer) -> None:
+    def _set(self, me: NodeId, here: Life, action: SetTimer) -> None:
         if not isfinite(action.at):
             raise ValueError(f"timer {action.name!r} at {action.at}; give a time in seconds")
         serial = here.timers[action.name] = next(self._serials)
@@ -233,7 +233,7 @@ class World:
         due_s = action.at - self._ahead_s[me]
         self._at(max(due_s, self.now) + late_s, World._fire, me, here, action.name, serial)
 
-    def _fire(self, me: NodeId, here: Node, name: str, serial: int) -> None:
+    def _fire(self, me: NodeId, here: Life, name: str, serial: int) -> None:
         if self.nodes[me] is here and here.timers.get(name) == serial:
             del here.timers[name]
             self._call(me, here.protocol.on_timer, name, self._clock(me))
@@ -291,3 +291,6 @@ class World:
     def _tell(self, node: NodeId, kind: str, id: MessageId | None = None, text: str = "") -> None:
         life = self._lives[node] - 1
         self.history.append(Happening(self.now, node, life, kind, id, text))
+
+
+Node = Life  # its former name

@@ -9,7 +9,7 @@ The file has these tables:
   product of all axes.
 - `[protocol.NAME]` and `[topology.NAME]`: options and parameters. They may be axes too. The NAME
   `default` means all protocols or topologies that have the option.
-- `[run]`: how a cell is measured, see `testbed.experiment.settings.Run`. A value may be a list with
+- `[run]`: how a cell is measured, see `testbed.experiment.settings`. A value may be a list with
   a value for each of `nodes`, or a table by protocol. In the table, `program` stands for programs.
   A 0 among the repeats leaves out that protocol or size.
 - `[quick]`, `[default]` and `[full]` change single values for that variant. `full` first takes the
@@ -41,7 +41,7 @@ from testbed.errors import PluginWarning, UsageError
 from testbed.experiment import document
 from testbed.experiment.document import DEFAULT, Document, as_list
 from testbed.experiment.expectations import Bound
-from testbed.experiment.settings import Grid, Run, check_type, make_settings
+from testbed.experiment.settings import Grid, RunSettings, check_type, make_settings
 from testbed.faults import Fault, drawing
 from testbed.programs import catalog as programs
 from testbed.programs.description import Program, check_commands
@@ -68,7 +68,7 @@ class Cell:
     nodes: int
     loss_ratio: float
     timing: str
-    run: Run
+    run: RunSettings
     faults: tuple[Fault, ...] = ()
     network: str = ""
     """The network as a text, if the topology came from a user's file; see `topologies.stored`."""
@@ -355,7 +355,7 @@ def _cell(
         key: document.resolve(tables, key, plugin.name, grid.nodes, program=foreign)
         for key in tables.run
     }
-    settings = make_settings(Run, run)
+    settings = make_settings(RunSettings, run)
     if program is not None:
         settings = _of_program(program, settings, faults)
     name, filled = grid.topology, catalog.fill(grid.topology, parameters)
@@ -398,7 +398,7 @@ def _cell(
     return cell
 
 
-def _of_program(program: Program, run: Run, faults: Sequence[Fault]) -> Run:
+def _of_program(program: Program, run: RunSettings, faults: Sequence[Fault]) -> RunSettings:
     """The settings of a run with a program, which has its own gossip period.
 
     Raises `UsageError` for settings that do not work with programs.
@@ -424,3 +424,6 @@ def _graph(
     topology: str, nodes: int, loss_ratio: float, parameters: tuple[tuple[str, Any], ...]
 ) -> Graph:
     return catalog.build(topology, hosts=nodes, loss_ratio=loss_ratio, **dict(parameters))
+
+
+Run = RunSettings  # its former name

@@ -20,7 +20,7 @@ from testbed import faults
 from testbed.errors import UsageError, near
 from testbed.experiment import expectations
 from testbed.experiment.expectations import Bound
-from testbed.experiment.settings import WORDS, Grid, Run, check_type
+from testbed.experiment.settings import WORDS, Grid, RunSettings, check_type
 from testbed.faults import Fault
 from testbed.files import text, toml
 from testbed.programs import catalog
@@ -32,7 +32,7 @@ VARIANTS = ("quick", "default", "full")
 TABLES = ("experiment", "grid", "protocol", "topology", "run", "faults", "expect", *VARIANTS)
 HEAD = ("name", "description", "claims", "variants", "simulated")
 GRID = tuple(info.name for info in describe(Grid))
-RUN = tuple(info.name for info in describe(Run))
+RUN = tuple(info.name for info in describe(RunSettings))
 DEFAULT = "default"
 PROGRAM = "program"
 """In tables of [run], stands for all programs that the table does not name."""
@@ -98,7 +98,7 @@ class Document:
             return float if faults.number(option) else str
         infos: list[OptionInfo | Parameter] = []
         if table in ("grid", "run"):
-            infos += describe(Grid if table == "grid" else Run)
+            infos += describe(Grid if table == "grid" else RunSettings)
         else:
             infos += (info for name in self.names(table) for info in describe_owner(table, name))
         kind = next(info.kind for info in infos if info.name == option)

@@ -36,7 +36,7 @@ class Grid:
 
 
 @dataclass(frozen=True, slots=True)
-class Run:
+class RunSettings:
     """How a cell is measured. A value may be a list along `nodes`, or a table by protocol."""
 
     kind: str = option("dissemination", choices=KINDS, help="what is measured")
@@ -133,13 +133,13 @@ class Run:
 
 
 AUTO = ("round_s", "concurrent")
-"""Settings of a run that may be "auto". They are None in `Run`, and the harness finds the value."""
+"""Settings of a run that may be "auto". They are then None, and the harness finds the value."""
 
 WORDS = {int: "a whole number", float: "a number", bool: "true or false", str: "a text"}
 
 
 def make_settings(cls: type[T], values: Mapping[str, Any]) -> T:
-    """Makes a `Grid` or a `Run`. Raises `OptionError` for a wrong value."""
+    """Makes a `Grid` or a `RunSettings`. Raises `OptionError` for a wrong value."""
     auto = [name for name in AUTO if values.get(name) == "auto"]
     given = {name: value for name, value in values.items() if name not in auto}
     if isinstance(given.get("sources"), int) and not isinstance(given["sources"], bool):
@@ -164,3 +164,6 @@ def check_type(info: OptionInfo, value: Any) -> None:
             f"{info.name}={value!r}: wrong type; choose {kind}{also}: {info.domain}"
             f"{info.unit and ' ' + info.unit} (default {info.default_words})"
         )
+
+
+Run = RunSettings  # its former name

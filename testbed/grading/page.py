@@ -53,7 +53,7 @@ def of(grade: Grade, document: Mapping[str, Any], assignment: Assignment) -> str
 def drawn(example: Mapping[str, Any]) -> Markup:
     """The drawing of a small run, and how to read it."""
     template = _templates().get_template("run.html")
-    return Markup(template.render(run=Run(example), example=example, width=WIDTH))
+    return Markup(template.render(run=RunDrawing(example), example=example, width=WIDTH))
 
 
 def _line(curve: Sequence[float]) -> str:
@@ -75,7 +75,7 @@ class Mark(NamedTuple):
     wrong: bool
 
 
-class Run:
+class RunDrawing:
     """The drawing of a small run: a line for each host, and time from left to right."""
 
     def __init__(self, example: Mapping[str, Any]) -> None:

@@ -26,7 +26,7 @@ from testbed.hosts._fleet import BATCH, Death
 REPORT_BYTES = 1 << 18
 
 
-class Crew:
+class CrewProcess:
     """One process and the nodes that it drives."""
 
     def __init__(self, command: Sequence[str], log: Path) -> None:
@@ -199,8 +199,8 @@ class Crews:
         for crew in self._crews:
             crew.close()
 
-    def _crew(self) -> Crew:
-        return Crew([*self._command, str(next(self._numbers)), *self._protocols], self._log)
+    def _crew(self) -> CrewProcess:
+        return CrewProcess([*self._command, str(next(self._numbers)), *self._protocols], self._log)
 
     def _replace(self, place: int) -> None:
         """Notes the death of all nodes of a crew that has ended, and starts a new crew."""

@@ -18,7 +18,7 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from ipaddress import IPv4Address
-from typing import Any, Protocol
+from typing import Any
 
 from testbed.errors import TestbedError
 from testbed.faults import Fault
@@ -26,6 +26,7 @@ from testbed.faults.timeline import Timeline
 from testbed.fidelity import fanout
 from testbed.kernel.nft import Nft, NftError
 from testbed.kernel.nftset import SetSwitch
+from testbed.shaping.interface import Nodes
 from testbed.shaping.nftables import MODULUS, threshold
 from topologies.elements import router_port
 from topologies.graph import Graph
@@ -36,19 +37,6 @@ OUT_OF_RANGE = "ip daddr 224.0.0.0/4 oifname . ip saddr != @near"
 _IPV4 = b"\x08\x00"
 _PRIORITY = 0
 """After the counters (-300), before the loss of the link (300)."""
-
-
-class Node(Protocol):
-    """The part of a node that rules need: the descriptor of its network namespace."""
-
-    @property
-    def netns(self) -> int: ...
-
-
-class Nodes(Protocol):
-    """The part of a network that rules need: its nodes by name."""
-
-    def get(self, name: str) -> Node: ...
 
 
 @dataclass(frozen=True, slots=True)

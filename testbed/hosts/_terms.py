@@ -14,11 +14,12 @@ from typing import NamedTuple
 from testbed.fidelity.accounts import Fanned, HostTerms, Loss, PortTerms, RouterTerms, Terms
 from testbed.fidelity.fanout import device_names
 from testbed.hosts._rules import Cut
-from testbed.hosts.counters import Counters, Nodes, Offered
+from testbed.hosts.counters import Counters, Offered
 from testbed.kernel import namespaces, snmp
 from testbed.kernel.snmp import Counts
 from testbed.network.multicast import Multicast
 from testbed.shaping import Shaped, Shaping
+from testbed.shaping.interface import Nodes
 from topologies.elements import Host, Link, host_device, link_device, router_port
 from topologies.graph import Graph
 

@@ -13,7 +13,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
-from typing import Any, Protocol
+from typing import Any
 
 from agents.hosts import PORT
 from testbed.errors import TestbedError
@@ -21,6 +21,7 @@ from testbed.fidelity import fanout
 from testbed.fidelity.accounts import Count
 from testbed.fidelity.fanout import device_names
 from testbed.kernel.nft import Nft, NftError
+from testbed.shaping.interface import Nodes, WithNamespace
 from topologies.elements import router_port
 from topologies.graph import Graph
 
@@ -54,19 +55,6 @@ class Offered:
 
     udp: int
     other: int
-
-
-class Node(Protocol):
-    """The part of a node that counters need: the descriptor of its network namespace."""
-
-    @property
-    def netns(self) -> int: ...
-
-
-class Nodes(Protocol):
-    """The part of a network that counters need: its nodes by name."""
-
-    def get(self, name: str) -> Node: ...
 
 
 class Counters:
@@ -296,3 +284,6 @@ def _strange(what: str, error: Exception) -> CountersError:
         f"{what}: nftables lists it in a form that is not known ({error!r}); "
         "is libnftables older than 1.0 or newer than what this was written for?"
     )
+
+
+Node = WithNamespace  # its former name

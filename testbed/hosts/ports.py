@@ -13,8 +13,9 @@ from typing import Any
 
 from testbed.fidelity.accounts import Count
 from testbed.hosts import counters
-from testbed.hosts.counters import PROTOCOLS, TABLE, Counters, Nodes, Totals
+from testbed.hosts.counters import PROTOCOLS, TABLE, Counters, Totals
 from testbed.kernel.nft import Nft
+from testbed.shaping.interface import Nodes
 from topologies.graph import Graph
 
 OWN, REST, PIECES = 256, 512, 768

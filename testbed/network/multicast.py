@@ -49,7 +49,7 @@ _PRIORITY = -300
 """The same as in `testbed.hosts.counters`: before all rules that drop packets."""
 
 
-class Node(Protocol):
+class WithInterfaces(Protocol):
     """The parts of a node that this needs: the descriptor of its network namespace, and its
     interfaces."""
 
@@ -62,7 +62,7 @@ class Node(Protocol):
 class Nodes(Protocol):
     """The part of a network that this needs: its nodes by name."""
 
-    def get(self, name: str) -> Node: ...
+    def get(self, name: str) -> WithInterfaces: ...
 
 
 class Multicast:
@@ -158,7 +158,7 @@ class Multicast:
         nft = self._nft[router] = Nft(netns)
         nft.change(_text(self._graph, router))
 
-    def _aim(self, node: int, own: Node) -> None:
+    def _aim(self, node: int, own: WithInterfaces) -> None:
         """The routes of a host: direct for groups with its own subnet, through the gateway for all
         others."""
         host = self._graph.hosts[node]
@@ -249,3 +249,6 @@ def _parse(objects: list[dict[str, Any]]) -> dict[tuple[Any, str], int]:
             first, second = element["elem"]["val"]["concat"]
             found[first, second] = element["elem"]["counter"]["packets"]
     return found
+
+
+Node = WithInterfaces  # its former name

@@ -12,7 +12,7 @@ from typing import NamedTuple
 
 from testbed.programs import _place
 from testbed.programs._loop import Loop
-from testbed.programs._node import READ_BYTES, Node
+from testbed.programs._node import READ_BYTES, HostProgram
 from testbed.programs._speech import printable
 
 PATIENCE_NS = 10_000_000_000
@@ -60,7 +60,7 @@ class Commands:
 
     def run(
         self,
-        node: Node,
+        node: HostProgram,
         words: Sequence[str],
         then: Callable[[Result], None] = lambda result: None,
         hear: Callable[[bytes], None] | None = None,

@@ -17,7 +17,7 @@ from math import ceil, sqrt
 from select import EPOLLIN, EPOLLOUT, epoll
 from typing import Any
 
-from testbed.programs._node import READ_BYTES, Node
+from testbed.programs._node import READ_BYTES, HostProgram
 from testbed.programs._speech import Lines, Said, printable
 from testbed.programs._wires import WIRES, TooLong, Wires
 
@@ -72,7 +72,7 @@ class Cluster:
         return [self.names[place] for place in places if place < len(self.names)]
 
 
-class MaelstromNode(Node):
+class MaelstromNode(HostProgram):
     """A node that was written for Maelstrom, on one host.
 
     Its standard output is only for messages, so the log has its standard error alone.

@@ -59,7 +59,7 @@ class Group:
         return "\n".join(["127.0.0.1 localhost", *rows, ""])
 
 
-class Node:
+class HostProgram:
     """The program of one host, which may be started several times."""
 
     apart = False

@@ -33,7 +33,7 @@ class Multicast(NamedTuple):
 
 
 @dataclass
-class Run:
+class ProgramRun:
     """The multicasts that one order of the harness asks for."""
 
     number: int
@@ -67,7 +67,7 @@ class Runs:
         renames: bool = False,
     ) -> None:
         """`renames` says whether the system gives ids of its own to multicasts."""
-        self.active: dict[int, Run] = {}
+        self.active: dict[int, ProgramRun] = {}
         self._pages = [Pages(journal, node) for node in range(nodes)]
         self._report = report
         self._known: dict[str, Multicast] = {}
@@ -84,7 +84,7 @@ class Runs:
         run, sources, messages = order["run"], order["sources"], order["messages"]
         if run in self.active:  # the order is repeated for nodes that were restarted
             return
-        self.active[run] = Run(run, at_ns, order["settle"], len(sources) * messages)
+        self.active[run] = ProgramRun(run, at_ns, order["settle"], len(sources) * messages)
         for source in sources:
             for index in range(messages):
                 due = at_ns + due_ns(index, order["interval_s"], order["warm_up_s"])
@@ -162,7 +162,7 @@ class Runs:
                 self._known = {id: m for id, m in self._known.items() if m.run != number}
             self._report({"is": "stopped", "node": None, "run": number})
 
-    def _sent(self, run: Run, multicast: Multicast, at_ns: int) -> None:
+    def _sent(self, run: ProgramRun, multicast: Multicast, at_ns: int) -> None:
         del run.told[multicast.id]
         page = self._pages[multicast.source]
         name = {"origin": multicast.source, "sequence": multicast.sequence}

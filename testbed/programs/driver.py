@@ -40,7 +40,7 @@ from testbed.programs import _place, _usage, description
 from testbed.programs._commands import Commands, Result
 from testbed.programs._loop import Loop
 from testbed.programs._maelstrom import Cluster, MaelstromNode
-from testbed.programs._node import Group, Node
+from testbed.programs._node import Group, HostProgram
 from testbed.programs._questions import Get
 from testbed.programs._runs import Multicast, Runs
 from testbed.programs._speech import Said
@@ -73,7 +73,9 @@ AT_ONCE = 8
 class Driver:
     """The driver's process: its programs, its timers, and its connection to the harness."""
 
-    def __init__(self, channel: socket.socket, nodes: Sequence[Node], journal: Journal) -> None:
+    def __init__(
+        self, channel: socket.socket, nodes: Sequence[HostProgram], journal: Journal
+    ) -> None:
         self.nodes = nodes
         self.program = nodes[0].program
         self.over = False
@@ -83,7 +85,7 @@ class Driver:
         )
         self._loop = Loop()
         self._commands = Commands(self._loop)
-        self._waiting: deque[tuple[Node, int]] = deque()
+        self._waiting: deque[tuple[HostProgram, int]] = deque()
         """Programs to start, each with the descriptor of its host's network namespace."""
         self._stepping: set[int] = set()
         """Hosts that run their step `once_up`, or wait to try it again."""
@@ -168,7 +170,7 @@ class Driver:
                 self._stand_by(node)
             starting.append(node)
 
-    def _rejoin(self, node: Node, now_ns: int) -> None:
+    def _rejoin(self, node: HostProgram, now_ns: int) -> None:
         """Lets a host join again if it does not know all others some time after they are up. The
         reason is that gossip about new members may miss a host, which would then wait long for
         it."""
@@ -179,7 +181,7 @@ class Driver:
             self._joined_ns[node.number] = now_ns
             self._commands.run(node, self.program.filled(self.program.rejoin, node.values))
 
-    def _step(self, node: Node) -> None:
+    def _step(self, node: HostProgram) -> None:
         """Runs the next step `once_up` of a host if all programs are up, until it succeeds."""
         if self._waiting or not all(each.up for each in self.nodes if each.life is not None):
             return
@@ -188,14 +190,14 @@ class Driver:
             node.stumbled = "has not ended"
             self._commands.run(node, node.steps[0], partial(self._stepped, node), patient=True)
 
-    def _stepped(self, node: Node, result: Result) -> None:
+    def _stepped(self, node: HostProgram, result: Result) -> None:
         node.stumbled = str(result) if result.status else ""
         if not result.status:
             del node.steps[0]
         again_ns = monotonic_ns() + (AGAIN_NS if result.status else 0)
         self._loop.at(again_ns, lambda _due_ns: self._stepping.discard(node.number))
 
-    def _stand_by(self, node: Node, _due_ns: int = 0, life: object = None) -> None:
+    def _stand_by(self, node: HostProgram, _due_ns: int = 0, life: object = None) -> None:
         """Runs the command `beside` the program, and again whenever it ends."""
         if node.life is None or (life is not None and node.life is not life):
             return
@@ -213,7 +215,7 @@ class Driver:
         words = self.program.filled(self.program.beside, node.values)
         self._commands.run(node, words, ended, hear)
 
-    def _end(self, node: Node, why: str = "") -> None:
+    def _end(self, node: HostProgram, why: str = "") -> None:
         if node.life is not None:
             node.why = node.why or why
             os.kill(node.life.pid, signal.SIGKILL)
@@ -232,7 +234,7 @@ class Driver:
             if not self._commands.ended(pid, os.waitstatus_to_exitcode(status)) and pid in firsts:
                 self._gone(firsts[pid], now_ns)
 
-    def _gone(self, node: Node, now_ns: int) -> None:
+    def _gone(self, node: HostProgram, now_ns: int) -> None:
         assert node.life is not None
         for source in node.sources():
             self._loop.forget(source)
@@ -255,17 +257,17 @@ class Driver:
 
     # The output of the programs
 
-    def _hear(self, node: Node, hear: Callable[[int], Iterator[Said]], now_ns: int) -> None:
+    def _hear(self, node: HostProgram, hear: Callable[[int], Iterator[Said]], now_ns: int) -> None:
         for said in hear(now_ns):
             self._take(node, said, now_ns)
         if node.why:
             self._end(node)
 
-    def _hear_syslog(self, node: Node, now_ns: int) -> None:
+    def _hear_syslog(self, node: HostProgram, now_ns: int) -> None:
         for said in node.hear_syslog(now_ns):
             self._take(node, said, now_ns)
 
-    def _take(self, node: Node, said: Said, now_ns: int) -> None:
+    def _take(self, node: HostProgram, said: Said, now_ns: int) -> None:
         if said.kind == "ready":
             node.up = True
         elif said.kind == "delivered":
@@ -313,14 +315,14 @@ class Driver:
         self._asking.add(node.number)
         self._loop.read(request.fileno(), partial(self._get, node, request))
 
-    def _get(self, node: Node, request: Get, _now_ns: int) -> None:
+    def _get(self, node: HostProgram, request: Get, _now_ns: int) -> None:
         answer = request.read()
         if answer is not None:
             self._loop.forget(request.fileno())
             request.close()
             self._answered(node, answer)
 
-    def _answered(self, node: Node, answer: str) -> None:
+    def _answered(self, node: HostProgram, answer: str) -> None:
         self._asking.discard(node.number)
         now_ns = monotonic_ns()
         if node.life is None or not answer:
@@ -379,7 +381,7 @@ class Driver:
         elif why := node.tell(values):
             self._spoil(node, multicast, why)
 
-    def _told(self, node: Node, multicast: Multicast, result: Result) -> None:
+    def _told(self, node: HostProgram, multicast: Multicast, result: Result) -> None:
         """Checks whether a command that multicasts has succeeded."""
         if node.life is None or node.number in self._paused:
             return
@@ -393,7 +395,7 @@ class Driver:
                 why = f"could not multicast: no line of {command} matches the pattern sent"
                 self._spoil(node, multicast, why)
 
-    def _spoil(self, node: Node, multicast: Multicast, why: str) -> None:
+    def _spoil(self, node: HostProgram, multicast: Multicast, why: str) -> None:
         text = f"{self.program.name} on {node.name} {why}"
         self._report({"is": "error", "node": node.number, "run": multicast.run, "text": text})
 
@@ -451,7 +453,7 @@ class Driver:
         elif do == "exit":
             self._leave()
 
-    def _signal(self, node: Node, number: int) -> None:
+    def _signal(self, node: HostProgram, number: int) -> None:
         parting = node.number in self._parting
         if number == signal.SIGKILL:
             self._parting.discard(node.number)
@@ -516,7 +518,7 @@ def main(arguments: list[str]) -> int:
     group = Group([f"h{node + 1}" for node in range(len(hosts))], addresses)
     (options.control / "hosts").write_text(group.table())
     (options.control / "resolv.conf").write_text("")
-    make: Callable[..., Node] = Node
+    make: Callable[..., HostProgram] = HostProgram
     if program.speaks:
         make = partial(MaelstromNode, Cluster(addresses, program.ports[0], program.wires))
     nodes = [

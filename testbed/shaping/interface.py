@@ -174,7 +174,7 @@ class Backend(abc.ABC):
         """Closes the backend. The kernel's part ends with the namespaces."""
 
 
-class Node(Protocol):
+class WithNamespace(Protocol):
     """The part of a node that shaping needs: the descriptor of its network namespace."""
 
     @property
@@ -184,7 +184,7 @@ class Node(Protocol):
 class Nodes(Protocol):
     """The part of a network that shaping needs: its nodes by name."""
 
-    def get(self, name: str) -> Node: ...
+    def get(self, name: str) -> WithNamespace: ...
 
 
 def asked(impairment: Impairment) -> dict[str, float | str]:
@@ -225,3 +225,6 @@ def _all_ports(graph: Graph) -> Iterator[Port]:
     for link in graph.links:
         yield Port(link.upper, link_device(link, "upper"), link.lower, False, link.down)
         yield Port(link.lower, link_device(link, "lower"), link.upper, False, link.up)
+
+
+Node = WithNamespace  # its former name

@@ -78,7 +78,9 @@ libc = ctypes.CDLL(None, use_errno=True)
 class Link:
     """One direction of one link: its model, the socket for its copies, and its counts."""
 
-    def __init__(self, node: Node, about: dict[str, Any], seed: int, copies: list[int]) -> None:
+    def __init__(
+        self, node: QueuedNamespace, about: dict[str, Any], seed: int, copies: list[int]
+    ) -> None:
         self.node = node
         self.random = derive(seed, "link", about["name"])
         self.medium = Medium(Impairment(**about["impairment"]), self.random)
@@ -151,7 +153,12 @@ class Relayed(Link):
     """One direction of a cable: whole frames arrive at one end, and are sent from the other."""
 
     def __init__(
-        self, node: Node, about: dict[str, Any], seed: int, entry: socket.socket, exit: int
+        self,
+        node: QueuedNamespace,
+        about: dict[str, Any],
+        seed: int,
+        entry: socket.socket,
+        exit: int,
     ) -> None:
         super().__init__(node, about | {"device": 0, "mac": None}, seed, [exit])
         self.entry = entry
@@ -166,7 +173,7 @@ class Relayed(Link):
         self.copies.send(payload)
 
 
-class Node:
+class QueuedNamespace:
     """A namespace: its queue, and its links by hook and device."""
 
     def __init__(self, queue: socket.socket) -> None:
@@ -188,9 +195,9 @@ class Queues:
     """All queues of the lab, and the packets that are not due yet."""
 
     def __init__(self) -> None:
-        self.nodes: dict[str, Node] = {}
+        self.nodes: dict[str, QueuedNamespace] = {}
         self.poller = select.epoll()
-        self.by_descriptor: dict[int, Node] = {}
+        self.by_descriptor: dict[int, QueuedNamespace] = {}
         self.relayed: dict[int, Relayed] = {}
         self.waiting: list[tuple[int, int, Link, bool, bytes, bytes | None]] = []
         """release_ns, serial, link, whether it is UDP, and the kernel's id of the packet, or
@@ -202,7 +209,7 @@ class Queues:
         self.late = [0] * BUCKETS
         self.latest_ns = 0
 
-    def take(self, node: Node) -> None:
+    def take(self, node: QueuedNamespace) -> None:
         """Decides what happens to the packets that have arrived in one queue."""
         for _ in range(AT_ONCE):
             try:
@@ -288,7 +295,7 @@ class Queues:
         self.late[min(late_ns // BUCKET_NS, BUCKETS - 1)] += 1
         self.latest_ns = max(self.latest_ns, late_ns)
 
-    def release_due(self) -> set[Node]:
+    def release_due(self) -> set[QueuedNamespace]:
         """Releases the packets that are due. Returns the nodes that have verdicts for the
         kernel."""
         waiting = self.waiting
@@ -314,7 +321,7 @@ class Queues:
         except OSError:  # for any reason: one packet must not stop the network
             self.strand(link.node, link.ticket + udp)
 
-    def strand(self, node: Node, ticket: int) -> None:
+    def strand(self, node: QueuedNamespace, ticket: int) -> None:
         """Counts a packet that the kernel refused to release. That happens if the link is down."""
         link = node.tickets[ticket // 2]
         if link is not None:
@@ -325,7 +332,9 @@ class Queues:
 
     def obey(self, order: dict[str, Any], descriptors: list[int]) -> dict[str, Any]:
         if order["do"] == "shape":
-            node = self.nodes[order["node"]] = Node(socket.socket(fileno=descriptors.pop(0)))
+            node = self.nodes[order["node"]] = QueuedNamespace(
+                socket.socket(fileno=descriptors.pop(0))
+            )
             node.queue.setblocking(False)
             self.by_descriptor[node.queue.fileno()] = node
             self.poller.register(node.queue, select.EPOLLIN)
@@ -335,7 +344,7 @@ class Queues:
                 node.ways[about["way"]] = link
         elif order["do"] == "relay":
             entries = [socket.socket(fileno=descriptor) for descriptor in descriptors]
-            node = self.nodes[order["node"]] = Node(entries[0])
+            node = self.nodes[order["node"]] = QueuedNamespace(entries[0])
             for about, entry, exit in zip(order["links"], entries, reversed(entries), strict=True):
                 entry.setblocking(False)
                 relayed = Relayed(node, about, order["seed"], entry, os.dup(exit.fileno()))
@@ -441,3 +450,6 @@ if __name__ == "__main__":
     gc.freeze()
     gc.disable()  # nothing here makes cycles, and a collection would make packets late
     serve(socket.socket(fileno=0))
+
+
+Node = QueuedNamespace  # its former name

@@ -52,7 +52,7 @@ from agents.wire import HEADER_BYTES, MAX_BODY, Reason, encode
 from testbed.errors import TestbedError
 from testbed.fidelity.causes import FAILED, Why
 from testbed.simulator import recorder
-from testbed.simulator.node import Flight, InRounds, Node, Stepped, Wake
+from testbed.simulator.node import Flight, InRounds, SimulatedNode, Stepped, Wake
 from testbed.simulator.paths import Crossing, Network, Paths
 from testbed.simulator.recorder import (
     BLOCK,
@@ -309,7 +309,7 @@ class Simulation:
 
     def _act(
         self,
-        node: Node,
+        node: SimulatedNode,
         actions: Sequence[Action],
         sender: NodeId = -1,
         cause: Message | None = None,
@@ -325,7 +325,7 @@ class Simulation:
             else:
                 self._act_otherwise(node, action)
 
-    def _act_otherwise(self, node: Node, action: Action) -> None:
+    def _act_otherwise(self, node: SimulatedNode, action: Action) -> None:
         if isinstance(action, SetTimer):
             self._set_timer(node, action.name, round(action.at * 1e9))
         elif isinstance(action, CancelTimer):
@@ -346,13 +346,15 @@ class Simulation:
         else:
             raise ProtocolError(f"{type(action).__name__} is not an action")
 
-    def _set_timer(self, node: Node, name: str | int, due_ns: int) -> None:
+    def _set_timer(self, node: SimulatedNode, name: str | int, due_ns: int) -> None:
         if node.timers is None:
             node.timers = {}
         serial = node.timers[name] = next(self._serials)
         heappush(self._wakes, (due_ns, serial, node, name))
 
-    def _deliver(self, node: Node, action: Deliver, sender: NodeId, cause: Message | None) -> None:
+    def _deliver(
+        self, node: SimulatedNode, action: Deliver, sender: NodeId, cause: Message | None
+    ) -> None:
         id, hop = action.id, action.hop
         if id in node.delivered:
             raise ProtocolError(f"{id} is delivered twice")
@@ -375,7 +377,7 @@ class Simulation:
         if node.timing.infect(self._now):
             self._schedule_round(node)
 
-    def _settle(self, node: Node, id: MessageId) -> None:
+    def _settle(self, node: SimulatedNode, id: MessageId) -> None:
         if self._expected == 1:  # most runs have one multicast, and need no set for each node
             if node.settled is None:
                 node.settled = ONE
@@ -387,7 +389,7 @@ class Simulation:
             if before < len(settled) == self._expected:
                 self.unsettled -= 1
 
-    def _fail(self, node: Node, error: Exception) -> None:
+    def _fail(self, node: SimulatedNode, error: Exception) -> None:
         """An exception of the protocol ends the run at this node only."""
         reason = blame.worded(error, node.protocol)
         name = self.network.graph.hosts[node.me].name
@@ -396,12 +398,14 @@ class Simulation:
         self._record(node, STOP)
         node.over = True
 
-    def _schedule_round(self, node: Node) -> None:
+    def _schedule_round(self, node: SimulatedNode) -> None:
         if node.timing.due < inf:
             due_ns = round(node.timing.due * 1e9)
             heappush(self._wakes, (due_ns, next(self._serials), node, None))
 
-    def _record(self, node: Node, kind: int, what: What = NOTHING, k: int | None = None) -> None:
+    def _record(
+        self, node: SimulatedNode, kind: int, what: What = NOTHING, k: int | None = None
+    ) -> None:
         own_round = node.timing.k if k is None else k
         self._write((self.now_ns, node.me, kind, -1, own_round, what))
 
@@ -454,7 +458,7 @@ class Simulation:
             return
         node.over = False
         for each in held:
-            if isinstance(each[2], Node):
+            if isinstance(each[2], SimulatedNode):
                 heappush(self._wakes, each)
             else:
                 self._arrived.append(each[2:])
@@ -485,31 +489,31 @@ class Simulation:
                 self._fail(node, error)
             node.over = True
 
-    def _set_clock(self, node: Node) -> None:
+    def _set_clock(self, node: SimulatedNode) -> None:
         if node.me in self._ahead_s:
             protocol = node.protocol
             inner = protocol.inner if isinstance(protocol, Stepped) else protocol
             node.protocol = cast(Protocol, Stepped(inner, self._ahead_s[node.me]))
 
-    def _living(self, me: NodeId, what: str) -> Node:
+    def _living(self, me: NodeId, what: str) -> SimulatedNode:
         node = self.nodes[me]
         if node.down:
             raise TestbedError(f"node {me} is down; restart it before you {what} it")
         return node
 
-    def _count(self, node: Node, number: int) -> None:
+    def _count(self, node: SimulatedNode, number: int) -> None:
         """Adds a node to the nodes that the run waits for (1), or removes it (-1)."""
         if not node.reached:
             self.missing += number
         if len(node.settled or ()) < self._expected:
             self.unsettled += number
 
-    def _born(self, me: NodeId, life: int) -> Node:
+    def _born(self, me: NodeId, life: int) -> SimulatedNode:
         timing, round_s = self._timing
         drawn = timing in ("free", "poisson")
         name = f" {life}" if life else ""
         view = self.network.views[me]
-        node = Node(
+        node = SimulatedNode(
             me,
             self._home[me] * self.network.subnets,
             self._plugin.protocol(view, self._options, derive(self._seed, me, "targets" + name)),
@@ -520,7 +524,7 @@ class Simulation:
             node.protocol = cast(Protocol, InRounds(node.protocol, node.timing))
         return node
 
-    def _open(self, node: Node) -> None:
+    def _open(self, node: SimulatedNode) -> None:
         """Calls the protocol at the start or restart of a node."""
         self._record(node, START, k=node.life)
         self._schedule_round(node)
@@ -539,21 +543,21 @@ class Simulation:
         except Exception as error:
             self._fail(node, error)
 
-    def _multicast(self, node: Node) -> Actions:
+    def _multicast(self, node: SimulatedNode) -> Actions:
         node.begun += 1
         actions = node.protocol.multicast(self._payload(node.begun - 1, node.me), self._now)
         origin, sequence = streams.named(node.me, actions)
         self._record(node, MULTICAST, What(origin=origin, sequence=sequence))
         return actions
 
-    def _schedule_multicast(self, node: Node) -> None:
+    def _schedule_multicast(self, node: SimulatedNode) -> None:
         if node.begun < self._mine.get(node.me, 0):
             due_ns = streams.due_ns(node.begun, self._interval_s, self._warm_up_s)
             self._set_timer(node, run.MULTICAST, due_ns)
 
     # Sending
 
-    def _send(self, node: Node, to: NodeId, message: Message) -> None:
+    def _send(self, node: SimulatedNode, to: NodeId, message: Message) -> None:
         if not 0 <= to < len(self._home):
             raise ProtocolError(f"Send to {to!r}; there are 0..{len(self._home) - 1}")
         if message is not self._checked:
@@ -583,7 +587,7 @@ class Simulation:
                 return
         self._arrived.append((to, me, message))
 
-    def _cast(self, node: Node, action: Send | Broadcast) -> None:
+    def _cast(self, node: SimulatedNode, action: Send | Broadcast) -> None:
         """Sends to a group, or to the neighbours."""
         group, ttl = groups.aim(action, node.protocol)
         message, me = action.message, node.me
@@ -605,7 +609,7 @@ class Simulation:
             else:
                 self._arrived.append((to, me, message))
 
-    def _check(self, node: Node, message: Message) -> None:
+    def _check(self, node: SimulatedNode, message: Message) -> None:
         """Refuses the same messages as the UDP driver. A message is often sent several times in a
         row, so the last one is remembered."""
         if self._plugin.messages.get(message.TYPE) is not type(message):
@@ -615,3 +619,6 @@ class Simulation:
         if not (fits and named and len(message.body) <= MAX_BODY):
             encode(message, run=0, protocol=0, sender=node.me, sent_ns=0)  # words the error
         self._checked = message
+
+
+Node = SimulatedNode  # its former name

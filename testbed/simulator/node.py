@@ -9,14 +9,14 @@ from typing import Any
 from agents.api import Action, Actions, Message, MessageId, NodeId, Protocol, SetTimer
 from agents.timing import Timing
 
-Wake = tuple[int, int, "Node", "str | int | None"]
+Wake = tuple[int, int, "SimulatedNode", "str | int | None"]
 """due_ns, serial, node, timer. The timer is None for a round, and a number for the driver's own
 wake-ups."""
 Flight = tuple[int, int, NodeId, NodeId, Message]
 """arrival_ns, serial, receiver, sender, message."""
 
 
-class Node:
+class SimulatedNode:
     """A node between two starts."""
 
     __slots__ = (
@@ -116,3 +116,6 @@ class Stepped:
             replace(action, at=action.at - self.seconds) if isinstance(action, SetTimer) else action
             for action in actions
         ]
+
+
+Node = SimulatedNode  # its former name

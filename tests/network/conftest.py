@@ -25,7 +25,7 @@ def pytest_addoption(parser: pytest.Parser) -> None:
     parser.addoption(
         "--agents",
         choices=sorted(session.AGENTS),
-        help="agents of all runs that choose none: see `testbed.experiment.settings.Run.agents`",
+        help="agents of all runs that choose none: see `RunSettings.agents`",
     )
 
 

@@ -24,7 +24,7 @@ import pandas as pd
 
 from testbed import experiment
 from testbed.campaigns._workers import Answer, Pool, Workers
-from testbed.campaigns.cluster import Cluster, Crew
+from testbed.campaigns.cluster import Cluster, ClusterCrew
 from testbed.campaigns.sweep import plan as plans
 from testbed.campaigns.sweep import space
 from testbed.campaigns.sweep.plan import EMULATED, SIMULATED, Plan, Trial
@@ -115,7 +115,12 @@ def prepare(
 
 
 def run(
-    plan: Plan, *, folder: Path, progress: Progress, workers: int = 1, crew: Crew | None = None
+    plan: Plan,
+    *,
+    folder: Path,
+    progress: Progress,
+    workers: int = 1,
+    crew: ClusterCrew | None = None,
 ) -> Sweep:
     """Runs the trials that are not finished, and joins all trials.
 
@@ -164,7 +169,7 @@ class _Running:
         place: Path,
         progress: Progress,
         workers: int,
-        crew: Crew | None = None,
+        crew: ClusterCrew | None = None,
     ) -> None:
         self.plan = plan
         self.place = place

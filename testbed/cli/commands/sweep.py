@@ -22,7 +22,7 @@ from testbed.cli.commands import (
 from testbed.errors import UsageError
 
 if TYPE_CHECKING:
-    from testbed.campaigns.cluster import Crew
+    from testbed.campaigns.cluster import ClusterCrew
 
 KEPT = "finished trials are kept; the same command continues the sweep"
 
@@ -86,7 +86,7 @@ def sweep(
         raise UsageError(f"--resume: there is no {folder}; start without --resume")
     at_once = workers or (len(os.sched_getaffinity(0)) if simulated else 1)
 
-    def work(crew: Crew | None = None) -> int:
+    def work(crew: ClusterCrew | None = None) -> int:
         from testbed import progress
         from testbed.campaigns.sweep import shown
 

@@ -27,7 +27,7 @@ from testbed.cli.commands import (
 from testbed.errors import UsageError
 
 if TYPE_CHECKING:
-    from testbed.campaigns.cluster import Crew
+    from testbed.campaigns.cluster import ClusterCrew
 
 
 @click.command()
@@ -85,7 +85,7 @@ def validate(
     stand_ins = dict(map(_pair, replace))
     check_results(results)
 
-    def judge(crew: Crew | None = None, on_hosts: bool = True) -> int:
+    def judge(crew: ClusterCrew | None = None, on_hosts: bool = True) -> int:
         from testbed import progress
 
         try:

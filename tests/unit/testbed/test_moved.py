@@ -83,3 +83,22 @@ def test_python_runs_a_module_by_its_old_name():
 def test_a_name_that_never_was_is_unknown_as_typed(name):
     with pytest.raises(ModuleNotFoundError, match=name):
         importlib.import_module(name)
+
+
+@pytest.mark.parametrize(
+    ("module", "old", "new"),
+    [
+        ("campaigns.cluster", "Crew", "ClusterCrew"),
+        ("checking.world", "Node", "Life"),
+        ("experiment", "Run", "RunSettings"),
+        ("experiment.settings", "Run", "RunSettings"),
+        ("hosts.counters", "Node", "WithNamespace"),
+        ("network.multicast", "Node", "WithInterfaces"),
+        ("shaping.interface", "Node", "WithNamespace"),
+        ("shaping.queue_process", "Node", "QueuedNamespace"),
+        ("simulator.event", "Node", "SimulatedNode"),
+        ("simulator.node", "Node", "SimulatedNode"),
+    ],
+)
+def test_a_class_is_found_by_its_former_name(module, old, new):
+    assert getattr(importlib.import_module(f"testbed.{module}"), old).__name__ == new

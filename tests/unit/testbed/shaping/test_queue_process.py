@@ -16,7 +16,7 @@ from hypothesis import strategies as st
 from testbed.kernel.queueing import POSTROUTING, PREROUTING, Packet, verdict
 from testbed.shaping.interface import Port
 from testbed.shaping.nfqueue import WHOLE, Nfqueue
-from testbed.shaping.queue_process import Link, Node, Queues
+from testbed.shaping.queue_process import Link, QueuedNamespace, Queues
 from topologies.impairments import PERFECT, Impairment
 
 MS = 1_000_000
@@ -40,7 +40,7 @@ class Sender(Link):
         self, impairment: Impairment, mac: str | None = "02" * 6, refusal: int | None = None
     ) -> None:
         about = {"name": "h1", "impairment": asdict(impairment), "device": 2, "mac": mac}
-        super().__init__(Node(cast(socket, None)), about, 1, [])
+        super().__init__(QueuedNamespace(cast(socket, None)), about, 1, [])
         self.sent: list[bytes] = []
         self.refusal = refusal
 
