@@ -8,12 +8,13 @@ place at the same time.
 from __future__ import annotations
 
 import json
+import os
 import select
 import signal
 import tempfile
 import time
 from collections.abc import Callable, Iterator, Mapping, Sequence
-from contextlib import ExitStack, contextmanager
+from contextlib import ExitStack, contextmanager, suppress
 from dataclasses import asdict
 from functools import partial
 from pathlib import Path
@@ -265,6 +266,15 @@ class Session:
         """Waits until a time on the monotonic clock, and receives reports meanwhile."""
         while (left_s := monotonic_s - time.monotonic()) > 0:
             self._listen(min(left_s, PACE_S))
+
+    def worked_s(self) -> float:
+        """The processor time of the living agents so far, divided among all processors."""
+        ticks = 0
+        for pid in self.fleet.pids.values():
+            with suppress(OSError):  # it has just died
+                fields = Path(f"/proc/{pid}/stat").read_bytes().rpartition(b")")[2].split()
+                ticks += int(fields[11]) + int(fields[12])  # utime and stime, see proc_pid_stat(5)
+        return ticks / os.sysconf("SC_CLK_TCK") / len(os.sched_getaffinity(0))
 
     def quieten(self) -> None:
         """Waits until no datagram is under way. If that never happens, the report at the end says

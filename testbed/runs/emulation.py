@@ -353,10 +353,12 @@ class Emulation(Collection):
         for attempt in range(ATTEMPTS):
             first = len(self.replicates)
             session.reckon()
-            self._play(session, boot, self.pace.set(cell))
+            paced, before_s = self.pace.set(cell), session.worked_s()
+            self._play(session, boot, paced)
             judged, _ = self._judge(session, boot, self.replicates[first:], read)
             if session.program is None:
                 self.pace.learn_from(judged)
+                self.pace.leave_room(paced, judged, session.worked_s() - before_s)
             if long or attempt + 1 == ATTEMPTS or not health.late_alone(judged):
                 break
             self._repeat(cell, set(judged["run"]), len(judged))
@@ -379,12 +381,13 @@ class Emulation(Collection):
                 paced = self.pace.set(cell) if mine else cell
                 (batch,) = batches(self.seed, self._runs, boot, paced, self.pace.round_of(paced))
             session.reckon()
-            round_s = batch.replicates[0].order.round_s
+            round_s, before_s = batch.replicates[0].order.round_s, session.worked_s()
             self._spread(session, paced, batch, round_s)
             latest, events = self._judge(session, boot, batch.replicates, read)
             judged = pd.concat([kept, latest], ignore_index=True)
             if mine:
                 self.pace.learn_from(latest)
+                self.pace.leave_room(paced, latest, session.worked_s() - before_s)
             if attempt + 1 == ATTEMPTS or not health.late_alone(judged, together=not mine):
                 break
             busy = self._under_way(latest, events) if mine else health.disturbed(latest, events)

@@ -1,5 +1,5 @@
-"""Decides how much load the machine gets. That depends on the lateness of earlier runs, never on
-their results.
+"""Decides how much load the machine gets. That depends on the lateness and the processor time of
+earlier runs, never on their results.
 
 If the runs of a cell were late, the cell is repeated at a slower pace. If they were well on time,
 the next cell is faster. Only settings that an experiment leaves to the testbed change: `concurrent
@@ -21,6 +21,7 @@ from math import ceil, inf
 import pandas as pd
 
 from testbed.experiment import Cell
+from testbed.experiment.replicates import spacing_s
 from testbed.fidelity import health
 from testbed.fidelity.health import MAX_LATE_SHARE
 
@@ -63,6 +64,14 @@ since more multicasts spread at once."""
 
 EARLY_SHARE = MAX_LATE_SHARE / 3
 """If runs are late by less than this share of their round, the next cell may be faster."""
+
+ROOMY_SHARE = MAX_LATE_SHARE / 5
+"""Up to `ROOMY_S`, a round is so long that the last lateness would be this share of it. Lateness
+may triple from one cell to the next."""
+
+FULL = 0.9
+"""The share of all processors that agents may use while they send at the full pace. A smaller
+share wastes time, because busy agents sleep less often, and need less time for a datagram."""
 
 
 class Pace:
@@ -107,6 +116,21 @@ class Pace:
         timers = health.late_share(runs, ["tick_p99_s"])
         self.learn(health.late_share(runs), float(runs["round_s"].iloc[0]), timers)
 
+    def leave_room(self, cell: Cell, runs: pd.DataFrame, worked_s: float) -> None:
+        """Keeps the next cell from filling the processors. `worked_s` is the time that these runs
+        of a paced cell took on each processor.
+
+        Lateness gives no warning of that: it stays low until the processors are nearly full.
+        """
+        if cell.run.concurrent is not None or cell.faults or cell.run.kind == "stream":
+            return  # the pace was not their load
+        sending_s = float(runs["stop_ns"].max() - runs["start_ns"].min()) / 1e9
+        if cell.run.kind == "dissemination":  # few nodes send at its start and at its end
+            sending_s = max(len(runs) * spacing_s(cell), sending_s / 2)
+        if worked_s > 0:
+            fitting = cell.run.datagrams_per_s * FULL * sending_s / worked_s
+            self.datagrams_per_s = min(self.datagrams_per_s, max(fitting, LIGHT))
+
     def learn(self, late_share: float, round_s: float, timers: float | None = None) -> None:
         """Learns from how late the runs of a cell were, as a share of their round.
 
@@ -129,4 +153,4 @@ class Pace:
             self.datagrams_per_s = min(FASTER * self.datagrams_per_s, self.most)
             self.round_s = max(SHORTEST_S, self.round_s / FASTER)
         if late_share < MAX_LATE_SHARE:
-            self.round_s = max(self.round_s, min(late_share * round_s / EARLY_SHARE, ROOMY_S))
+            self.round_s = max(self.round_s, min(late_share * round_s / ROOMY_SHARE, ROOMY_S))

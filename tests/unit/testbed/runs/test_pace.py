@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
+import pandas as pd
 import pytest
 
 from testbed import experiment
-from testbed.experiment.replicates import concurrency
+from testbed.experiment.replicates import concurrency, spacing_s
 from testbed.fidelity.health import MAX_LATE_SHARE
-from testbed.runs.pace import CALM, LONGEST_S, ROOMY_S, SHORTEST_S, SLOWER, START, Pace
+from testbed.runs.pace import CALM, FULL, LIGHT, LONGEST_S, ROOMY_S, SHORTEST_S, SLOWER, START, Pace
 
 ON_TIME, JUST, LATE = 0.01, 0.06, MAX_LATE_SHARE
 
@@ -147,8 +148,34 @@ def test_too_much_for_disseminations_is_no_limit_for_saturated_cells():
 
 def test_runs_that_were_nearly_late_make_rounds_longer_but_not_without_end():
     pace = Pace()
-    pace.learn(JUST, SHORTEST_S)
-    assert pace.round_of(cell()) == pytest.approx(1.8 * SHORTEST_S)
+    pace.learn(0.04, SHORTEST_S)
+    assert pace.round_of(cell()) == pytest.approx(2 * SHORTEST_S)
     for _ in range(9):
         pace.learn(JUST, pace.round_s)
     assert pace.round_of(cell()) == ROOMY_S
+
+
+@pytest.mark.parametrize(
+    ("used", "then"), [(0.0, 1.5 * START), (0.3, 1.5 * START), (1.0, FULL * START), (9.0, LIGHT)]
+)
+def test_runs_on_time_make_it_no_faster_than_the_processors_allow(used, then):
+    runs = pd.DataFrame({"start_ns": [0] * 100, "stop_ns": 5 * 10**9})
+    for given in (cell(), saturated(16)):
+        pace = Pace()
+        paced = pace.set(given)
+        sending_s = 5 if given.run.kind == "saturated" else 100 * spacing_s(paced)
+        pace.learn(ON_TIME, SHORTEST_S)
+        pace.leave_room(paced, runs, used * sending_s)
+        assert pace.datagrams_per_s == pytest.approx(then)
+
+
+def test_a_long_run_that_leaves_the_processors_idle_keeps_the_pace():
+    pace = Pace()
+    pace.leave_room(pace.set(cell()), pd.DataFrame({"start_ns": [0], "stop_ns": 10**10}), 1.0)
+    assert pace.datagrams_per_s == START
+
+
+def test_a_cell_with_a_load_of_its_own_says_nothing_about_the_pace():
+    pace = Pace()
+    pace.leave_room(pace.set(cell("run.concurrent=1")), pd.DataFrame({"run": [1]}), 9.0)
+    assert pace.datagrams_per_s == START
