@@ -25,7 +25,8 @@ LEVEL = 0.95
 
 
 def draw(tables: Sequence[RunTables]) -> Figure | None:
-    arms = [arm for arm in dissemination(tables, "push") if _words(arm) and len(arm.healthy)]
+    arms = [arm for arm in dissemination(tables, "push") if _words(arm)]
+    arms = [arm for arm in arms if arm.healthy["reach"].notna().any()]
     every, arms = len(arms), sorted(arms, key=_words)[:3]
     if not arms:
         return None

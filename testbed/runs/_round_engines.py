@@ -158,6 +158,7 @@ def _runs(cell: Cell, engine: str, seed: int, numbers: count[int]) -> pd.DataFra
         }
     )
     measured = draw(cell, seed)
+    measured["reach"] = 1.0 - measured["residue"]  # no node fails
     missing = [n for n in metrics.names() if metrics.load(n).OF == "run" and n not in measured]
     return frame.assign(**measured, **dict.fromkeys(missing, np.nan))
 

@@ -47,6 +47,7 @@ def test_rounds_of_retention_leave_as_many_out(tmp_path: Path) -> None:
     event, rounds = (runs(tmp_path, engine, "push", *settings) for engine in ("event", "rounds"))
     assert stats.same_distribution(event["residue"], rounds["residue"]) > 1e-3
     assert rounds["residue"].mean() > 0.1
+    assert rounds["reach"].tolist() == pytest.approx((1 - rounds["residue"]).tolist())
 
 
 def test_rumor_mongering_has_the_fraction_of_cycles(tmp_path: Path) -> None:
