@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 import re
 import time
 from pathlib import Path
@@ -96,6 +97,7 @@ def frr(tmp_path_factory: pytest.TempPathFactory) -> Path:
     return packages.unpacked("frr", tmp_path_factory.mktemp("frr"))
 
 
+@pytest.mark.skipif(os.getuid() != 0, reason="frr cannot change its user in a user's lab")
 def test_routes_by_ospf_follow_a_link_that_fails(
     frr: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -90,6 +90,7 @@ class Played:
             trace=None,
             program=self.cell if self.cell.protocol == "serf" else None,
             reckon=lambda: None,
+            worked_s=lambda: 0.0,
             forgive=self._forgive,
             lossless=lambda: self._lossless,
         )
