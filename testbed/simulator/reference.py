@@ -23,7 +23,7 @@ Floats = NDArray[np.float64]
 
 SHORT = 10_000
 """The most nodes of a sample, in all its runs, for which Python runs the loop itself. That takes
-0.04 s for 1,000 runs of 8 nodes. Loading Numba takes 1 s and 200 MB, and then 0.005 s."""
+0.1 s for 1,000 runs of 8 nodes. Loading Numba takes 1 s and 200 MB, and then 0.005 s."""
 
 SMALL = 8
 """The same for a single epidemic. Callers may draw thousands of them, one by one."""
