@@ -13,13 +13,14 @@ from math import inf
 class Rest:
     """One wait. The caller passes in what it counts in the network. Times are in seconds."""
 
-    def __init__(self, patience_s: float) -> None:
-        """`patience_s` is the longest time to wait while links do not release packets."""
+    def __init__(self, patience_s: float, before: tuple[int, ...] | None = None) -> None:
+        """`patience_s` is the longest time to wait while links do not release packets. `before` are
+        the counts of an earlier rest. If they have not changed, there is no wait."""
         self.complaint = ""
         """The reason why the network did not come to rest."""
         self._patience_s = patience_s
         self._until_s = self._fewest = inf
-        self._datagrams: tuple[int, ...] | None = None
+        self._datagrams = before
 
     def awaited(self, now_s: float, held: int, datagrams: tuple[int, ...]) -> bool:
         """Whether to go on waiting. `held` packets were counted before the `datagrams`."""

@@ -120,6 +120,8 @@ class Session:
         self._leaving = False
         self._watch = Watch(self._overflows)
         self._restless = self._was_restless = ""
+        self._at_rest: tuple[int, int] | None = None
+        """The counts of datagrams when the network came to rest, unless a run has begun since."""
 
     def __enter__(self) -> Session:
         with ExitStack() as stack:
@@ -178,6 +180,7 @@ class Session:
         lead_s = self.fleet.lead_s(self.graph.nodes, len(orders))
         at_ns = time.monotonic_ns() + int(lead_s * 1e9)
         runs = [asdict(order) for order in orders]
+        self._at_rest = None
         self._running |= {run["run"]: {**run, "at_ns": at_ns} for run in runs}
         for part in _parts(runs):
             self._tell({"do": "start", "at_ns": at_ns, "runs": part})
@@ -518,11 +521,14 @@ class Session:
 
     def _drain(self) -> None:
         """Waits until no link holds a packet and the datagram counts of all hosts stand still."""
-        rest = Rest(DRAIN_S + self.shaping.longest_s)
+        rest = Rest(DRAIN_S + self.shaping.longest_s, self._at_rest)
+        self._listen(0)
         while rest.awaited(
-            time.monotonic(), self.shaping.held(), _terms.datagrams(self.net, self.graph)
+            time.monotonic(), self.shaping.held(), counts := _terms.datagrams(self.net, self.graph)
         ):
             self.wait_until(time.monotonic() + DRAIN_STEP_S)
+        if self.fleet.rests and not (self._running or rest.complaint):
+            self._at_rest = counts
         self._restless = self._restless or rest.complaint
 
 

@@ -49,3 +49,9 @@ def test_datagrams_that_do_not_stop_are_named() -> None:
 def test_packets_that_come_again_renew_no_patience() -> None:
     """Agents that send on: links hold 3, 2, 3, 2, ... packets."""
     assert waited((3 - second % 2, second) for second in range(99))[0] == 7
+
+
+def test_a_network_that_is_as_it_was_at_its_last_rest_is_not_awaited() -> None:
+    assert not Rest(5.0, before=(7, 7)).awaited(0.0, 0, (7, 7))
+    assert Rest(5.0, before=(7, 7)).awaited(0.0, 0, (8, 7))
+    assert Rest(5.0, before=(7, 7)).awaited(0.0, 1, (7, 7))
