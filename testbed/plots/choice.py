@@ -39,6 +39,8 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
     # An experiment with a plot of its own asks another question.
     if tables[0].manifest["experiment"]["name"] in {*plots.names()} - {OF_ALL}:
         return None
+    if tables[0].runs["protocol"].nunique() < FEWEST:
+        return None
     found = headline.compared(summary.rows(tables[0]))
     if found is None or not found.price:
         return None
