@@ -80,7 +80,7 @@ class Message:
 
     @property
     def id(self) -> MessageId:
-        return MessageId(self.origin, self.sequence)
+        return tuple.__new__(MessageId, (self.origin, self.sequence))  # in half the time
 
     @property
     def next_hop(self) -> int:

@@ -42,8 +42,8 @@ _loaded: dict[str, Plugin] = {}
 def names() -> list[str]:
     """Lists the protocols shipped, sorted."""
     # Each cell of an experiment asks, and Path.glob would take longer.
-    stems = (path.stem for path in FOLDER.iterdir() if path.suffix == ".py")
-    return sorted(stem for stem in stems if not stem.startswith("_"))
+    files = (path.name for path in FOLDER.iterdir())
+    return sorted(name[:-3] for name in files if name.endswith(".py") and name[0] != "_")
 
 
 def load(name: str) -> Plugin:

@@ -290,7 +290,7 @@ class Run:
 
     def _tick(self, due_ns: int, now_ns: int) -> None:
         k = self.timing.begin()
-        self.trace.write(TICK, self.id, now_ns, value=now_ns - due_ns, round=k)
+        self.put(now_ns, now_ns - due_ns, self.id, 0, -1, -1, -1, k, 0, 0, TICK, 0, 0)
         self._schedule_tick()
         now = self._seconds(now_ns)
         self._call(now_ns, None, self.protocol.on_round, k, now)
@@ -345,7 +345,10 @@ class Run:
             made = encode(message, run=self.id, protocol=number, sender=self.me, sent_ns=now_ns)
             self.encoded = message, now_ns, made
         datagram = self.encoded[2]
-        peer, errno = self._hand_over(action, datagram)
+        if type(action) is Send and type(peer := action.to) is int and 0 <= peer < self.nodes:
+            errno = self.outlet.send(peer, datagram)  # as for most datagrams
+        else:
+            peer, errno = self._hand_over(action, datagram)
         self.put(
             now_ns,
             errno,

@@ -37,7 +37,7 @@ from agents.kept import Kept
 from agents.options import OptionError
 from agents.run import Run, RunSpec
 from agents.trace import Event, Trace, read
-from agents.wire import MAX_DATAGRAM, Dialect, Reason, decode
+from agents.wire import MAX_DATAGRAM, Dialect, Packet, Reason, decode
 
 SO_TIMESTAMPNS = 35  # Linux's asm-generic/socket.h; Python's socket module does not name them
 SO_RXQ_OVFL = 40
@@ -250,13 +250,10 @@ class Runner:
             fired_ns = monotonic_ns()  # the message also waited for these rounds
             lag_ns += fired_ns - now_ns
             now_ns = fired_ns
-        self._take(datagram, source[0], lag_ns, now_ns)
-
-    def _take(self, datagram: bytes, address: str, lag_ns: int, now_ns: int) -> None:
         packet = decode(datagram, self.dialects)
-        if isinstance(packet, Reason):
+        if not isinstance(packet, Packet):
             self._drop(packet, datagram, now_ns)
-        elif packet.sender >= self.nodes or self.sockets[packet.sender][0] != address:
+        elif packet.sender >= self.nodes or self.sockets[packet.sender][0] != source[0]:
             self._drop(Reason.unknown_sender, datagram, now_ns, packet.run)
         else:
             run = self.runs[packet.run]

@@ -14,7 +14,8 @@ from types import FrameType
 
 LOOK_S = 0.5
 LOOKS = 4
-"""The timer counts processor time of this process, so a busy machine ends no call."""
+"""The timer follows the clock, so it also ends a call that sleeps. A process that has no processor
+misses looks, so a pause of the machine counts as one."""
 
 
 class Hung(BaseException):

@@ -25,7 +25,7 @@ MAX_DATAGRAM = 1400  # with the headers of IP, UDP and a tunnel, it fits into Et
 ENVELOPE = Struct(">BBHIIIIHIQH")
 CHECKSUM = Struct(">I")
 HEADER = Struct(ENVELOPE.format + "I")
-HEADER_BYTES = HEADER.size
+ENVELOPE_BYTES, HEADER_BYTES = ENVELOPE.size, HEADER.size
 MAX_BODY = MAX_DATAGRAM - HEADER_BYTES
 
 
@@ -93,10 +93,9 @@ def encode(message: Message, *, run: int, protocol: int, sender: NodeId, sent_ns
 
 def decode(datagram: bytes, runs: Mapping[int, Dialect]) -> Decoded:
     """Decodes a datagram of one of the known runs, or returns the reason why it is refused."""
-    if len(datagram) < HEADER_BYTES:
-        return Reason.truncated
-    if len(datagram) > MAX_DATAGRAM:
-        return Reason.oversized
+    size = len(datagram) - HEADER_BYTES
+    if not 0 <= size <= MAX_BODY:
+        return Reason.truncated if size < 0 else Reason.oversized
     (
         kind,
         version,
@@ -114,9 +113,9 @@ def decode(datagram: bytes, runs: Mapping[int, Dialect]) -> Decoded:
     if version != VERSION:  # another version may have other fields here
         return Reason.version
     body = datagram[HEADER_BYTES:]
-    if len(body) < length:
+    if size < length:
         return Reason.truncated
-    if len(body) > length or crc32(body, crc32(datagram[: ENVELOPE.size])) != checksum:
+    if size > length or crc32(body, crc32(datagram[:ENVELOPE_BYTES])) != checksum:
         return Reason.corrupt
     dialect = runs.get(run)
     if dialect is None:
@@ -126,4 +125,5 @@ def decode(datagram: bytes, runs: Mapping[int, Dialect]) -> Decoded:
     message = dialect.messages.get(kind)
     if message is None:
         return Reason.unknown_type
-    return Packet(run, sender, sent_ns, message(origin, sequence, hop, round_, body))
+    fields = run, sender, sent_ns, message(origin, sequence, hop, round_, body)
+    return tuple.__new__(Packet, fields)  # in half the time of Packet(*fields)

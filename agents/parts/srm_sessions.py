@@ -8,6 +8,7 @@ in turn.
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
+from functools import lru_cache
 from struct import Struct
 from typing import NamedTuple
 
@@ -49,6 +50,7 @@ def to_echo(peers: int) -> tuple[int, int]:
     return -(-peers // ECHOES_TOLD), HEAD.size + told * ECHO.size
 
 
+@lru_cache(maxsize=64)  # all nodes of a simulation or a crew get the same body
 def unpack(body: bytes) -> Session:
     """Decodes the body of a session message. Raises `ValueError` if its length is wrong."""
     if len(body) < HEAD.size:
@@ -60,7 +62,7 @@ def unpack(body: bytes) -> Session:
     return Session(
         stamp,
         tuple(ORIGIN.iter_unpack(body[HEAD.size : middle])),
-        tuple(Echo(*each) for each in ECHO.iter_unpack(body[middle:])),
+        tuple(map(Echo._make, ECHO.iter_unpack(body[middle:]))),
     )
 
 

@@ -38,10 +38,16 @@ def pick_many(
 
     Raises `ValueError` if `count` different nodes are asked for and there are fewer.
     """
-    left = size(group, without)
-    if replacement:
-        return [member(group, without, rng.randrange(left)) for _ in range(count)]
-    return [member(group, without, index) for index in rng.sample(range(left), count)]
+    gap = len(without)
+    left = len(group) - gap
+    if not replacement and count != 1:  # for one node, `sample` only takes longer
+        return [member(group, without, index) for index in rng.sample(range(left), count)]
+    # As `pick` does. This runs in every round of every node, so it makes no further calls.
+    nodes = []
+    for _ in range(count):
+        node = group.start + rng.randrange(left)
+        nodes.append(node if node < without.start else node + gap)
+    return nodes
 
 
 def others(rng: Random, view: View, count: int, replacement: bool) -> list[NodeId]:

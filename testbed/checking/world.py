@@ -37,7 +37,7 @@ from agents.api import (
 from agents.registry import Plugin
 from agents.seeds import derive
 from agents.timing import Timing
-from agents.wire import Dialect, Reason, decode, encode
+from agents.wire import Dialect, Packet, decode, encode
 from testbed.checking.schedule import Schedule
 
 ROUND_S = 0.25
@@ -91,7 +91,7 @@ class World:
         """Seconds by which the clock of each node is ahead."""
         self._views = schedule.views
         self._chance = derive(schedule.seed, "adversary")
-        self._dialect = Dialect(plugin.number, plugin.messages)
+        self._dialects = {RUN: Dialect(plugin.number, plugin.messages)}
         self._encoded: tuple[Message, Message] | None = None
         """The last message that was sent, and the same as its receivers decode it."""
         self._serials = count()
@@ -205,14 +205,14 @@ class World:
         if isinstance(action, Send):
             for to in self._receivers(me, action):
                 self._transmit(me, to, action.message)
+        elif isinstance(action, SetTimer):
+            self._set(me, here, action)
         elif isinstance(action, Broadcast):
             for to in self._views[me].groups[0]:
                 if to != me:
                     self._transmit(me, to, action.message)
         elif isinstance(action, Deliver | Lost):
             self._tell(me, "deliver" if isinstance(action, Deliver) else "lost", action.id)
-        elif isinstance(action, SetTimer):
-            self._set(me, here, action)
         elif isinstance(action, CancelTimer):
             here.timers.pop(action.name, None)
         elif isinstance(action, Store):
@@ -241,7 +241,7 @@ class World:
     def _receivers(self, me: NodeId, action: Send) -> Sequence[NodeId]:
         view, to = self._views[me], action.to
         if isinstance(to, int):
-            if not 0 <= to < view.nodes:
+            if not 0 <= to < len(self.nodes):
                 raise ValueError(f"Send to {to}; nodes are 0..{view.nodes - 1}")
             return (to,)
         if to == "all":
@@ -272,10 +272,10 @@ class World:
                 self._at(self.now + late_s, World.hear, to, heard, me)
 
     def _over_the_wire(self, me: NodeId, message: Message) -> Message:
-        protocol = self._dialect.protocol
+        protocol = self._dialects[RUN].protocol
         datagram = encode(message, run=RUN, protocol=protocol, sender=me, sent_ns=0)
-        packet = decode(datagram, {RUN: self._dialect})
-        if isinstance(packet, Reason):
+        packet = decode(datagram, self._dialects)
+        if not isinstance(packet, Packet):
             raise ValueError(f"{message!r} does not survive the wire: {packet.name}")
         return packet.message
 
