@@ -8,6 +8,7 @@ from typing import Any
 import pandas as pd
 
 from testbed.measures import notes
+from testbed.measures.by_run import of_run
 from testbed.records.tables import RunTables
 
 
@@ -19,7 +20,7 @@ def programs(tables: RunTables) -> Mapping[str, Any]:
 
 def runs(tables: RunTables) -> pd.Series[bool]:
     """For each run, whether its nodes were programs."""
-    return tables.runs.set_index("run")["protocol"].isin([*programs(tables)])
+    return of_run(tables, "protocol").isin([*programs(tables)])
 
 
 def batches(tables: RunTables) -> pd.Series[bool]:
@@ -40,7 +41,7 @@ def in_periods(tables: RunTables, values: pd.Series[float]) -> pd.Series[float]:
     named = [name for name, program in programs(tables).items() if program["period_s"] is None]
     if not named:
         return values
-    return values.where(~tables.runs.set_index("run")["protocol"].isin(named))
+    return values.where(~of_run(tables, "protocol").isin(named))
 
 
 def own_events(tables: RunTables) -> pd.DataFrame:

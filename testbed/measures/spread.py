@@ -10,7 +10,9 @@ import math
 
 import numpy as np
 import pandas as pd
+from numpy.typing import NDArray
 
+from testbed.measures.by_run import by_row, counted, of_run
 from testbed.records.tables import RunTables, once
 
 
@@ -21,20 +23,45 @@ def single_source(tables: RunTables) -> pd.DataFrame:
     return runs[(runs["sources"] != "all") & (runs["kind"] != "stream")]
 
 
+def some(tables: RunTables) -> bool:
+    """Whether any run has a single multicast, which one source sends."""
+    return not single_source(tables).empty
+
+
+@once
 def no_stream(tables: RunTables) -> pd.Series[bool]:
     """Whether each run has a single multicast, by run."""
-    return tables.runs.set_index("run")["kind"] != "stream"
+    return of_run(tables, "kind") != "stream"
+
+
+@once
+def _from_one(tables: RunTables) -> pd.Series[bool]:
+    """Whether each run is one of `single_source`, by run."""
+    return no_stream(tables) & (of_run(tables, "sources") != "all")
+
+
+@once
+def _first_deliveries(tables: RunTables) -> pd.DataFrame:
+    """Columns run, host, time_ns: when each node first delivered a multicast, sorted by run and
+    host."""
+    run, host, time_ns = (tables.deliveries[name].to_numpy() for name in ("run", "host", "time_ns"))
+    order = np.lexsort((time_ns, host, run))
+    run, host, time_ns = run[order], host[order], time_ns[order]
+    first = np.ones(len(order), bool)
+    first[1:] = (run[1:] != run[:-1]) | (host[1:] != host[:-1])
+    return pd.DataFrame({"run": run[first], "host": host[first], "time_ns": time_ns[first]})
 
 
 @once
 def delays(tables: RunTables) -> pd.DataFrame:
     """Columns run, host, delay: periods from the multicast to a node's first delivery of it."""
-    runs = single_source(tables).set_index("run")
-    mine = tables.deliveries[tables.deliveries["run"].isin(runs.index)]
-    first = mine.groupby(["run", "host"])["time_ns"].min().reset_index()
-    since = first["time_ns"] - first.groupby("run")["time_ns"].transform("min")
-    first["delay"] = since / (first["run"].map(runs["round_s"]) * 1e9)
-    return first.loc[:, ["run", "host", "delay"]]
+    first = _first_deliveries(tables)
+    mine = np.isin(first["run"].to_numpy(), single_source(tables)["run"].to_numpy())
+    run, host, time_ns = (first[name].to_numpy()[mine] for name in ("run", "host", "time_ns"))
+    _, starts, sizes = np.unique(run, return_index=True, return_counts=True)
+    since_ns = time_ns - np.repeat(np.minimum.reduceat(time_ns, starts), sizes)
+    delay = since_ns / (by_row(of_run(tables, "round_s"), run) * 1e9)
+    return pd.DataFrame({"run": run, "host": host, "delay": delay})
 
 
 @once
@@ -46,7 +73,7 @@ def curves(tables: RunTables) -> pd.DataFrame:
     """
     found = of_correct(tables, delays(tables)).sort_values(["run", "delay"])
     runs, first = np.unique(found["run"].to_numpy(), return_index=True)
-    survivors = tables.runs.set_index("run")["survivors"].reindex(runs).astype(int)
+    survivors = of_run(tables, "survivors").reindex(runs).astype(int)
     times = np.split(found["delay"].to_numpy(), first[1:]) if len(runs) else []
     filled = [
         np.append(each, np.full(nodes - len(each), math.inf))
@@ -68,47 +95,56 @@ def of_correct(tables: RunTables, frame: pd.DataFrame) -> pd.DataFrame:
 @once
 def _faulty(tables: RunTables) -> pd.DataFrame:
     """Columns run, faulty: a row for each node that is not correct."""
-    return tables.runs[["run", "faulty"]].explode("faulty").dropna()
+    return of_run(tables, "faulty").explode().dropna().reset_index()
 
 
+@once
 def reached(tables: RunTables) -> pd.Series[float]:
     """The number of correct nodes that have the multicast at the end of each run."""
-    hosts = of_correct(tables, tables.deliveries).groupby("run")["host"].nunique()
-    return hosts.reindex(tables.runs["run"], fill_value=0).astype(float)
+    return counted(tables, of_correct(tables, _first_deliveries(tables))["run"])
+
+
+def ever_reached(tables: RunTables) -> pd.Series[float]:
+    """The number of nodes that ever had the multicast, also of nodes that failed later."""
+    return counted(tables, _first_deliveries(tables)["run"])
 
 
 @once
 def periods_to(tables: RunTables, share: float) -> pd.Series[float]:
     """Periods until `share` (0..1) of the correct nodes are infected, their number rounded up."""
-    runs = single_source(tables).set_index("run")
-    needed = np.ceil(share * runs["survivors"]).astype(int)
-    ranked = _ranked(tables)
-    at = ranked[ranked["rank"] == ranked["run"].map(needed)].set_index("run")["delay"]
-    times = at.reindex(runs.index, fill_value=math.inf)
-    return times.reindex(tables.runs["run"])
+    needed = np.ceil(share * of_run(tables, "survivors").to_numpy(float))
+    return _nth(tables, of_correct(tables, delays(tables)), "delay", needed)
 
 
-@once
-def _ranked(tables: RunTables) -> pd.DataFrame:
-    """`delays` of correct nodes with their `rank`: 1 for the first node of a run."""
-    ranked = of_correct(tables, delays(tables)).sort_values(["run", "delay"])
-    return ranked.assign(rank=ranked.groupby("run").cumcount() + 1)
+def _nth(
+    tables: RunTables, rows: pd.DataFrame, column: str, places: NDArray[np.float64]
+) -> pd.Series[float]:
+    """For each run, the value at its place among the sorted values of its rows, counted from 1.
+
+    Infinite if the run has no such place, and NaN unless the run has a single source.
+    """
+    from_one = _from_one(tables)
+    run, values = rows["run"].to_numpy(), rows[column].to_numpy(float)
+    order = np.lexsort((values, run))
+    first, end = (np.searchsorted(run[order], from_one.index, side) for side in ("left", "right"))
+    there = (places >= 1) & (places <= end - first)
+    found = np.full(len(places), math.inf)
+    found[there] = values[order[first[there] + places[there].astype(int) - 1]]
+    return pd.Series(np.where(from_one, found, np.nan), from_one.index)
 
 
 def seconds_to(tables: RunTables, share: float) -> pd.Series[float]:
     """Seconds until `share` of the correct nodes are infected."""
-    return periods_to(tables, share) * tables.runs.set_index("run")["round_s"]
+    return periods_to(tables, share) * of_run(tables, "round_s")
 
 
 @once
 def last_infection_ns(tables: RunTables) -> pd.Series[float]:
     """When the last correct node was infected, on the run's clock; infinite if one never was."""
-    runs = single_source(tables).set_index("run")
-    mine = of_correct(tables, tables.deliveries)
-    first = mine.groupby(["run", "host"])["time_ns"].min().groupby("run")
-    last = first.max().reindex(runs.index).astype(float)
-    whole = first.size().reindex(runs.index, fill_value=0) >= runs["survivors"]
-    return last.where(whole, math.inf).reindex(tables.runs["run"])
+    survivors = of_run(tables, "survivors").to_numpy(float)
+    places = np.maximum(reached(tables).to_numpy(), survivors)
+    last = _nth(tables, of_correct(tables, _first_deliveries(tables)), "time_ns", places)
+    return last.where(places > 0)
 
 
 def sends(tables: RunTables) -> pd.DataFrame:

@@ -7,8 +7,11 @@ up and connected at the end of the run.
 
 from __future__ import annotations
 
+import numpy as np
 import pandas as pd
+from numpy.typing import ArrayLike, NDArray
 
+from testbed.measures.by_run import counted, events_of, pair
 from testbed.measures.spread import of_correct
 from testbed.records.tables import RunTables, once
 
@@ -94,17 +97,16 @@ def per_message(
     sent = multicasts(tables)
     if sent.empty:
         return pd.Series(float("nan"), index=tables.runs["run"])
-    events = tables.events
-    wanted = (events["event"] == event) & (events["time_ns"] >= 0)
-    wanted &= (with_data(tables, events) == data) & events["run"].isin(sent["run"])
-    found = events.loc[wanted, ["run", "host", "time_ns"]]
+    run, host, time_ns, kind = events_of(tables, event, "run", "host", "time_ns", "type")
+    wanted = (time_ns >= 0) & (carry_data(tables, kind) == data)
     if by_sources:
-        found = of_sources(found, sent)
+        wanted &= np.isin(pair(run, host), pair(sent["run"], sent["origin"]))
+    run = run[wanted]
     if sending:
-        found, sent = while_sending(found, sent), while_sending(sent, sent, "sent_ns")
-    messages = sent.groupby("run").size()
-    counts = found.groupby("run").size().reindex(messages.index, fill_value=0)
-    return (counts / messages).reindex(tables.runs["run"])
+        found = while_sending(pd.DataFrame({"run": run, "time_ns": time_ns[wanted]}), sent)
+        run, sent = found["run"].to_numpy(), while_sending(sent, sent, "sent_ns")
+    messages = counted(tables, sent["run"])
+    return counted(tables, run) / messages.where(messages > 0)
 
 
 def while_sending(rows: pd.DataFrame, sent: pd.DataFrame, column: str = "time_ns") -> pd.DataFrame:
@@ -150,7 +152,12 @@ def control_heard_per_member(tables: RunTables, *, sending: bool = False) -> pd.
 
 def with_data(tables: RunTables, events: pd.DataFrame) -> pd.Series[bool]:
     """Whether the type of each event is one that carries data (`Message.DATA`)."""
-    return events["type"].isin(tables.manifest.get("data_types", ()))
+    return pd.Series(carry_data(tables, events["type"]), events.index, name="type")
+
+
+def carry_data(tables: RunTables, types: ArrayLike) -> NDArray[np.bool_]:
+    """Whether each of these message types carries data."""
+    return np.isin(types, tables.manifest.get("data_types", ()))
 
 
 @once

@@ -119,6 +119,8 @@ def _joined(tables: RunTables, frame: pd.DataFrame, of: str) -> pd.DataFrame:
     columns: dict[str, Any] = {}
     applies = cache(lambda needs: len(frame) > 0 and needs(tables))
     untold = black_boxes.runs(tables) if of == "run" else black_boxes.batches(tables)
+    some_untold = untold.any()
+    runs = pd.Index(frame["run"]) if of == "run" else None
     for name, metric in _METRICS.items():
         if of == metric.OF and name not in frame:
             try:
@@ -126,10 +128,11 @@ def _joined(tables: RunTables, frame: pd.DataFrame, of: str) -> pd.DataFrame:
                     columns[name] = np.full(len(frame), np.nan)
                     continue
                 values = metric.compute(tables)
-                if untold.any() and getattr(metric, "TRACED", False):
+                if some_untold and getattr(metric, "TRACED", False):
                     values = values.where(~untold)
-                by_row = frame["run"].map(values) if of == "run" else values.to_numpy()
-                columns[name] = pd.Series(by_row, index=frame.index, dtype=float)
+                if runs is not None and not runs.equals(getattr(values, "index", None)):
+                    values = frame["run"].map(values)
+                columns[name] = values.to_numpy(float, na_value=np.nan).reshape(len(frame))
             except Exception as error:
                 leave_out(f"metric {name} is", error, metric.__file__)
     # In one block: 65 single columns would make each selection of rows slow.

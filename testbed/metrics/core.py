@@ -9,8 +9,9 @@ from __future__ import annotations
 import numpy as np
 import pandas as pd
 
-from testbed.measures import streams
+from testbed.measures import spread, streams
 from testbed.measures.black_boxes import idle
+from testbed.measures.by_run import by_row, counted, events_of, of_run
 from testbed.measures.spread import last_infection_ns, periods_to
 from testbed.metrics import metric
 from testbed.records.tables import RunTables
@@ -130,7 +131,7 @@ def core_control_per_message(tables: RunTables) -> pd.Series[float]:
     return streams.core_per_message(tables, data=False)
 
 
-@metric(unit="datagrams per period", traced=True)
+@metric(unit="datagrams per period", traced=True, needs=spread.some)
 def core_crossings_per_round(tables: RunTables) -> pd.Series[float]:
     """Datagrams sent to another subnet until the last correct node is infected.
 
@@ -141,13 +142,11 @@ def core_crossings_per_round(tables: RunTables) -> pd.Series[float]:
     last = last_infection_ns(tables)
     if tables.hosts.empty:
         return last * np.nan
-    events = tables.events
-    sent = events[(events["event"] == "send") & (events["peer"] >= 0)]
-    sent = sent[sent["time_ns"] <= sent["run"].map(last)]
-    homes = _homes(tables)
-    boot = sent["run"].map(tables.runs.set_index("run")["boot"]).to_numpy()
-    crossed = homes[boot, sent["host"].to_numpy()] != homes[boot, sent["peer"].to_numpy()]
-    counts = sent[crossed].groupby("run").size().reindex(last.index, fill_value=0)
+    run, time_ns, host, peer = events_of(tables, "send", "run", "time_ns", "host", "peer")
+    until = (peer >= 0) & (time_ns <= by_row(last, run))
+    run, host, peer = run[until], host[until], peer[until]
+    homes, boot = _homes(tables), by_row(of_run(tables, "boot"), run).astype(int)
+    counts = counted(tables, run[homes[boot, host] != homes[boot, peer]])
     periods = periods_to(tables, 1.0)
     rates: pd.Series[float] = counts.where(np.isfinite(last)) / periods.where(periods > 0)
     return rates

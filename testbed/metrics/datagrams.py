@@ -7,12 +7,16 @@ Counts per multicast are missing for a run that is not a stream.
 
 from __future__ import annotations
 
+from typing import Any
+
+import numpy as np
 import pandas as pd
+from numpy.typing import NDArray
 
 from agents.parts.buffer import DUPLICATES
 from agents.parts.retention import round_limit
 from testbed.measures import notes, streams
-from testbed.measures.spread import sends
+from testbed.measures.by_run import by_row, counted, events_of, of_run, pair, recorded
 from testbed.metrics import metric
 from testbed.records.tables import RunTables
 
@@ -26,7 +30,8 @@ def traffic(tables: RunTables) -> pd.Series[float]:
 
     Messages sent while a protocol warms up do not count. Missing if no event was recorded.
     """
-    return _sent_per_node(tables, sends(tables))
+    run, time_ns = events_of(tables, "send", "run", "time_ns")
+    return _per_node(tables, run[time_ns >= 0])
 
 
 @metric(unit="messages per node", traced=True)
@@ -35,8 +40,8 @@ def updates(tables: RunTables) -> pd.Series[float]:
 
     This is m of [Demers et al. 1987, 1.4]. Missing if no event was recorded.
     """
-    sent = sends(tables)
-    data = _sent_per_node(tables, sent[streams.with_data(tables, sent)])
+    run, time_ns, kind = events_of(tables, "send", "run", "time_ns", "type")
+    data = _per_node(tables, run[(time_ns >= 0) & streams.carry_data(tables, kind)])
     return data if "data_types" in tables.manifest else data * float("nan")
 
 
@@ -46,7 +51,8 @@ def most_sends(tables: RunTables) -> pd.Series[float]:
 
     Missing if no event was recorded.
     """
-    return _most_sends(tables, sends(tables))
+    run, time_ns, host = events_of(tables, "send", "run", "time_ns", "host")
+    return _most_of_a_host(tables, run[time_ns >= 0], host[time_ns >= 0])
 
 
 @metric(unit="messages")
@@ -55,33 +61,34 @@ def most_early_sends(tables: RunTables) -> pd.Series[float]:
 
     That is the lecture's c ln n with c = 1. Missing if no event was recorded.
     """
-    runs = tables.runs.set_index("run")
-    until_ns = runs["nodes"].map(lambda nodes: round_limit(1.0, nodes)) * runs["round_s"] * 1e9
-    sent = sends(tables)
-    return _most_sends(tables, sent[sent["time_ns"] <= sent["run"].map(until_ns)])
+    rounds = [round_limit(1.0, nodes) for nodes in tables.runs["nodes"]]
+    until_ns = of_run(tables, "round_s") * rounds * 1e9
+    run, time_ns, host = events_of(tables, "send", "run", "time_ns", "host")
+    early = (time_ns >= 0) & (time_ns <= by_row(until_ns, run))
+    return _most_of_a_host(tables, run[early], host[early])
 
 
-def _most_sends(tables: RunTables, sent: pd.DataFrame) -> pd.Series[float]:
-    most = sent.groupby(["run", "host"]).size().groupby("run").max()
-    recorded = tables.runs["run"].isin(tables.events["run"].unique())
-    return most.reindex(tables.runs["run"], fill_value=0).astype(float).where(recorded.to_numpy())
+def _most_of_a_host(tables: RunTables, run: NDArray[Any], host: NDArray[Any]) -> pd.Series[float]:
+    """By run, the most of these sends that one host has."""
+    known = recorded(tables)
+    places = known.index.get_indexer(pd.Index(run))
+    pairs, sends = np.unique(pair(places, host), return_counts=True)
+    most = np.zeros(len(known) + 1)  # the last place is for sends of no run
+    np.maximum.at(most, pairs >> 32, sends)
+    return pd.Series(np.where(known, most[:-1], np.nan), known.index)
 
 
-def _sent_per_node(tables: RunTables, sent: pd.DataFrame) -> pd.Series[float]:
-    runs = tables.runs.set_index("run")
-    counts = sent.groupby("run").size().reindex(runs.index, fill_value=0)
-    recorded = runs.index.isin(tables.events["run"].unique())
-    per_node: pd.Series[float] = (counts / runs["nodes"]).where(recorded)
-    return per_node
+def _per_node(tables: RunTables, run: NDArray[Any]) -> pd.Series[float]:
+    """By run, the number of these sends for each node."""
+    return (counted(tables, run) / of_run(tables, "nodes")).where(recorded(tables))
 
 
 @metric(unit="bytes", traced=True)
 def data_bytes(tables: RunTables) -> pd.Series[float]:
     """Mean size of a datagram with data, with its IP and UDP headers."""
-    sent = tables.events[tables.events["event"] == "send"]
-    data = sent[streams.with_data(tables, sent)]
-    sizes: pd.Series[float] = data.groupby("run")["bytes"].mean() + HEADERS
-    return sizes.reindex(tables.runs["run"]).astype(float)
+    run, size, kind = events_of(tables, "send", "run", "bytes", "type")
+    data = streams.carry_data(tables, kind)
+    return counted(tables, run[data], size[data]) / counted(tables, run[data]) + HEADERS
 
 
 @metric(unit="datagrams per multicast", traced=True, needs=streams.some)

@@ -6,13 +6,18 @@ in which every node is a source.
 
 from __future__ import annotations
 
+from typing import Any
+
 import numpy as np
 import pandas as pd
+from numpy.typing import NDArray
 
-from testbed.measures import streams
+from testbed.measures import spread, streams
 from testbed.measures.black_boxes import in_periods
+from testbed.measures.by_run import by_row, counted, events_of, of_run
 from testbed.measures.spread import (
     delays,
+    ever_reached,
     last_infection_ns,
     no_stream,
     periods_to,
@@ -23,7 +28,7 @@ from testbed.metrics import metric
 from testbed.records.tables import RunTables
 
 
-@metric(unit="periods")
+@metric(unit="periods", needs=spread.some)
 def rounds_to_half(tables: RunTables) -> pd.Series[float]:
     """Time until half of the correct nodes have the multicast; infinite if that never happens.
 
@@ -32,7 +37,7 @@ def rounds_to_half(tables: RunTables) -> pd.Series[float]:
     return in_periods(tables, periods_to(tables, 0.5))
 
 
-@metric(unit="periods")
+@metric(unit="periods", needs=spread.some)
 def rounds_to_all(tables: RunTables) -> pd.Series[float]:
     """Time until all correct nodes have the multicast; infinite if one never gets it.
 
@@ -41,13 +46,13 @@ def rounds_to_all(tables: RunTables) -> pd.Series[float]:
     return in_periods(tables, periods_to(tables, 1.0))
 
 
-@metric(unit="seconds")
+@metric(unit="seconds", needs=spread.some)
 def seconds_to_half(tables: RunTables) -> pd.Series[float]:
     """The same as `rounds_to_half` in seconds; not every program has a period."""
     return seconds_to(tables, 0.5)
 
 
-@metric(unit="seconds")
+@metric(unit="seconds", needs=spread.some)
 def seconds_to_all(tables: RunTables) -> pd.Series[float]:
     """The same as `rounds_to_all` in seconds; not every program has a period."""
     return seconds_to(tables, 1.0)
@@ -59,8 +64,7 @@ def residue(tables: RunTables) -> pd.Series[float]:
 
     [Demers et al. 1987, 1.4]. Missing for a stream, which has `delivery_ratio`.
     """
-    correct = tables.runs.set_index("run")["survivors"]
-    return (1.0 - reached(tables) / correct).where(no_stream(tables))
+    return (1.0 - reached(tables) / of_run(tables, "survivors")).where(no_stream(tables))
 
 
 @metric(unit="ratio of nodes")
@@ -70,10 +74,7 @@ def reach(tables: RunTables) -> pd.Series[float]:
     An epidemic that dies out early has reached almost nobody [Harris 1963]. Under faults this is
     not 1 - `residue`, which looks at correct nodes only. Missing for a stream.
     """
-    runs = tables.runs.set_index("run")
-    hosts = tables.deliveries.groupby("run")["host"].nunique()
-    share = hosts.reindex(runs.index, fill_value=0) / runs["nodes"]
-    return share.where(no_stream(tables))
+    return (ever_reached(tables) / of_run(tables, "nodes")).where(no_stream(tables))
 
 
 @metric(unit="periods")
@@ -83,10 +84,10 @@ def t_ave(tables: RunTables) -> pd.Series[float]:
     [Demers et al. 1987, 1.4]. The source counts with a delay of 0. In a stream, this is the mean
     over all its multicasts without their senders.
     """
-    one = delays(tables).groupby("run")["delay"].mean()
-    many = streams.delays(tables).groupby("run")["delay"].mean()
-    found: pd.Series[float] = pd.concat([one, many]).reindex(tables.runs["run"])
-    return in_periods(tables, found)
+    found = delays(tables).groupby("run")["delay"].mean()
+    if streams.some(tables):
+        found = pd.concat([found, streams.delays(tables).groupby("run")["delay"].mean()])
+    return in_periods(tables, found.reindex(tables.runs["run"]))
 
 
 @metric(unit="periods")
@@ -96,14 +97,14 @@ def t_last(tables: RunTables) -> pd.Series[float]:
     [Demers et al. 1987, 1.4]. Unlike `rounds_to_all` it is finite if some nodes are never reached.
     In a stream, this is the mean over the multicasts that reached any node.
     """
-    one = delays(tables).groupby("run")["delay"].max()
-    last = streams.delays(tables).groupby(streams.NAME)["delay"].max()
-    many = last.groupby("run").mean()
-    found: pd.Series[float] = pd.concat([one, many]).reindex(tables.runs["run"])
-    return in_periods(tables, found)
+    found = delays(tables).groupby("run")["delay"].max()
+    if streams.some(tables):
+        last = streams.delays(tables).groupby(streams.NAME)["delay"].max()
+        found = pd.concat([found, last.groupby("run").mean()])
+    return in_periods(tables, found.reindex(tables.runs["run"]))
 
 
-@metric(unit="messages", traced=True)
+@metric(unit="messages", traced=True, needs=spread.some)
 def sends_to_last_infection(tables: RunTables) -> pd.Series[float]:
     """Messages that all nodes together send until the last correct node is infected.
 
@@ -116,23 +117,29 @@ def sends_to_last_infection(tables: RunTables) -> pd.Series[float]:
     Missing for a run that left a node unreached.
     """
     last = last_infection_ns(tables)
-    last = last[np.isfinite(last)]
-    events = tables.events[["run", "time_ns", "host", "peer", "event"]]
-    events = events[(events["time_ns"] <= events["run"].map(last)).to_numpy()]
-    until = events[events["event"] == "send"].sort_values(["run", "time_ns"], kind="stable")
-    until = until.assign(nth=until.groupby("run").cumcount() + 1)
-    counts = until.groupby("run").size().reindex(last.index, fill_value=0).astype(float)
-    found = _nth_of_last(events, last, until).reindex(last.index).fillna(counts)
-    return found.reindex(tables.runs["run"])
+    last = last.where(np.isfinite(last))
+    run, time_ns, host, peer = events_of(tables, "send", "run", "time_ns", "host", "peer")
+    until = np.flatnonzero(time_ns <= by_row(last, run))
+    until = until[np.lexsort((time_ns[until], run[until]))]
+    run, host, peer = run[until], host[until], peer[until]
+    receiver, sender = _last_receipts(tables, last)
+    infecting = np.flatnonzero((peer == by_row(receiver, run)) & (host == by_row(sender, run)))
+    nth = infecting - np.searchsorted(run, run[infecting]) + 1.0
+    found = _latest(nth, run[infecting]).reindex(last.index).fillna(counted(tables, run))
+    return found.where(last.notna())
 
 
-def _nth_of_last(
-    events: pd.DataFrame, last: pd.Series[float], sent: pd.DataFrame
-) -> pd.Series[float]:
-    """Which send of its run, counted from 1, infected the last node, where one is recorded."""
-    received = events[
-        (events["event"] == "receive") & (events["time_ns"] == events["run"].map(last))
-    ]
-    infected = received.drop_duplicates("run", keep="last")[["run", "host", "peer"]]
-    pairs = sent.merge(infected, left_on=["run", "host", "peer"], right_on=["run", "peer", "host"])
-    return pairs.groupby("run")["nth"].max()
+def _last_receipts(
+    tables: RunTables, last: pd.Series[float]
+) -> tuple[pd.Series[float], pd.Series[float]]:
+    """By run, the receiver and the sender of the datagram that infected the last node, where one is
+    recorded."""
+    run, time_ns, host, peer = events_of(tables, "receive", "run", "time_ns", "host", "peer")
+    then = time_ns == by_row(last, run)
+    return _latest(host[then], run[then]), _latest(peer[then], run[then])
+
+
+def _latest(values: NDArray[Any], runs: NDArray[Any]) -> pd.Series[float]:
+    """The last of the values that each run has."""
+    found, places = np.unique(runs[::-1], return_index=True)
+    return pd.Series(values[::-1][places], found, float)

@@ -21,7 +21,7 @@ FORMAT = 2
 refuses other versions."""
 
 P = ParamSpec("P")
-Rows = TypeVar("Rows", "pd.DataFrame", "pd.Series[float]")
+Rows = TypeVar("Rows", "pd.DataFrame", "pd.Series[float]", "pd.Series[bool]")
 
 COLUMNS: dict[str, tuple[str, ...]] = {
     "runs": (
