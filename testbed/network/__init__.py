@@ -15,6 +15,9 @@ from itertools import chain
 from types import TracebackType
 from typing import Any, Self
 
+from testbed.network import _quick_import  # noqa: F401
+
+# isort: split
 import mininet.net
 import mininet.topo
 from mininet.log import output, warn

@@ -1,0 +1,27 @@
+"""Imports Mininet without setuptools, which would take longer than Mininet itself.
+
+`mininet.node` imports `distutils.version`, to compare versions of Open vSwitch. setuptools provides
+that module, and loads all of itself for it. So Mininet gets a stand-in, which imports the true
+module when it is called. Other code never sees the stand-in.
+"""
+
+from __future__ import annotations
+
+import sys
+from importlib import import_module
+from types import ModuleType
+
+NAME = "distutils.version"
+
+
+def _strict_version(text: str) -> object:
+    return import_module(NAME).StrictVersion(text)
+
+
+if NAME not in sys.modules:
+    sys.modules[NAME] = ModuleType(NAME)
+    vars(sys.modules[NAME])["StrictVersion"] = _strict_version
+    try:
+        import_module("mininet.node")
+    finally:
+        del sys.modules[NAME]
