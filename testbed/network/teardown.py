@@ -48,6 +48,9 @@ def awaited(nodes: Sequence[Any]) -> Iterator[None]:
     yield
     if inodes:
         _report_left_over(inodes)
+        # A closed netlink socket keeps its namespace for a grace period of RCU. That has passed
+        # after the first wait, so the second one also covers such namespaces.
+        _wait()
         _wait()
 
 
