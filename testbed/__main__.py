@@ -30,7 +30,9 @@ def main() -> int:
     from testbed.cli import main as run
 
     beside.allowed = True
-    return run()
+    status = run()
+    gc.freeze()  # otherwise Python looks for garbage once more before it ends
+    return status
 
 
 if __name__ == "__main__":

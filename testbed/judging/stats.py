@@ -339,7 +339,8 @@ def g_test(observed: ArrayLike, probabilities: ArrayLike, least: float = 5.0) ->
     counts, expected = pool(o, chance / chance.sum() * o.sum(), least)
     if len(counts) < 2:
         return 1.0
-    return float(scipy.stats.power_divergence(counts, expected, lambda_="log-likelihood").pvalue)
+    g = 2 * scipy.special.xlogy(counts, counts / expected).sum()
+    return float(scipy.special.chdtrc(len(counts) - 1, max(g, 0.0)))
 
 
 def pool(observed: Floats, expected: Floats, least: float) -> tuple[Floats, Floats]:

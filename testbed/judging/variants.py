@@ -39,7 +39,8 @@ def named(
     alike: dict[Any, dict[tuple[int, int], dict[str, Any]]] = {}
     for place, (one, frame) in enumerate(zip(tables, frames, strict=True)):
         parameters, further = cells.parameters(one), cells.stated(one)
-        for row in frame.drop_duplicates("cell").to_dict("records"):
+        needed = frame.columns.isin(["cell", "options", among, *COLUMNS])
+        for row in frame.loc[:, needed].drop_duplicates("cell").to_dict("records"):
             said = {name: _plain(row[name]) for name in COLUMNS}
             said |= {**json.loads(row["options"]), **further.get(row["cell"], {})}
             kept = {name: value for name, value in said.items() if name not in beside}

@@ -15,13 +15,17 @@ from __future__ import annotations
 
 import importlib
 import pkgutil
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Callable, Collection, Mapping, Sequence
+from contextlib import AbstractContextManager, nullcontext
 from functools import partial
 from pathlib import Path
 from types import ModuleType
 
 from testbed.errors import UsageError, leave_out, near
 from testbed.records.tables import RunTables
+
+Begun = Callable[[Callable[[], bytes]], AbstractContextManager[Callable[[], bytes]]]
+"""Begins a task, perhaps on another processor, as `testbed.beside.begun` does."""
 
 
 def names() -> list[str]:
@@ -51,6 +55,7 @@ def draw(
     chosen: Sequence[str] = (),
     *,
     of: Mapping[str, Collection[str]] | None = None,
+    begun: Begun = nullcontext,
 ) -> dict[str, Path]:
     """Draws plots of the runs into a folder, each as PNG and SVG; returns the PNG of each name.
 
@@ -68,8 +73,10 @@ def draw(
             own = {name}
         shown = [t for t in tables if t.manifest["experiment"]["name"] in own] if own else tables
         try:
-            with _style.applied():
-                found = module.draw(shown) if _may_fit(module, shown) else None
+            found = None
+            if _may_fit(module, shown):
+                with _style.applied():
+                    found = module.draw(shown)
         except Exception as error:
             if chosen:
                 raise
@@ -83,7 +90,7 @@ def draw(
             folder.mkdir(parents=True, exist_ok=True)
             figures = found if isinstance(found, dict) else {"": found}
             for ending, figure in figures.items():
-                drawn[name + ending] = _style.save(figure, folder / f"{name}{ending}")[0]
+                drawn[name + ending] = _style.save(figure, folder / f"{name}{ending}", begun)[0]
             written = {"": module.table} if hasattr(module, "table") else {}
             for ending, table in (written | getattr(module, "FURTHER", {})).items():
                 to_csv = partial(table(shown).to_csv, index=False)

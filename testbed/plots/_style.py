@@ -10,8 +10,9 @@ from __future__ import annotations
 import math
 import textwrap
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
-from contextlib import AbstractContextManager
+from contextlib import AbstractContextManager, nullcontext
 from functools import partial
+from io import BytesIO
 from pathlib import Path
 from typing import Any, NamedTuple
 
@@ -21,6 +22,7 @@ import pandas as pd
 import scipy
 from matplotlib.axes import Axes
 from matplotlib.axis import Axis
+from matplotlib.backends.backend_agg import FigureCanvasAgg
 from matplotlib.figure import Figure
 from matplotlib.lines import Line2D
 from matplotlib.ticker import FuncFormatter, NullLocator
@@ -30,6 +32,7 @@ from testbed import metrics
 from testbed.judging import stats
 from testbed.judging.selection import Arm, told_apart
 from testbed.judging.stats import Estimate
+from testbed.plots import Begun
 
 ROOM = 8
 """How many entries of a legend fit inside axes that leave room for one."""
@@ -39,6 +42,8 @@ LEVEL = 0.95
 """Of the intervals of means."""
 INK, GREY = "#1a1a1a", "#5f5f5f"
 DPI = 160
+COMPRESSION = 3
+"""zlib's level for PNG. The usual 6 takes twice as long, and saves next to nothing."""
 TEXT = 12
 """Size of text, in points: it can be read at a third of the figure's width. Only footnotes are
 smaller."""
@@ -378,15 +383,12 @@ def known(value: Any) -> bool:
     return not (value is None or (isinstance(value, float) and math.isnan(value)))
 
 
-def save(figure: Figure, path: Path) -> list[Path]:
-    """Writes `path` as .png and .svg; returns both."""
-    files = [path.with_suffix(".png"), path.with_suffix(".svg")]
+def save(figure: Figure, path: Path, begun: Begun = nullcontext) -> list[Path]:
+    """Writes `path` as .png and .svg; returns both. `begun` draws one beside the other."""
+    png, svg = path.with_suffix(".png"), path.with_suffix(".svg")
     # For readers who cannot see the plot.
     titled = {"Title": figure.get_suptitle().replace("\n", " ")}
-    options: tuple[dict[str, Any], ...] = (
-        {"dpi": DPI, "metadata": titled},
-        {"metadata": {"Date": None}},
-    )
+    FigureCanvasAgg(figure)  # it keeps its renderer, so texts are measured once for layout and PNG
     with applied():
         if engine := figure.get_layout_engine():
             # Once for both files: otherwise each would compute the layout again, and draw
@@ -397,9 +399,17 @@ def save(figure: Figure, path: Path) -> list[Path]:
         for axes in figure.axes:
             for axis, along in ((axes.xaxis, "x"), (axes.yaxis, "y")):
                 _thin_out(axis, along)
-        for file, chosen in zip(files, options, strict=True):
-            write_whole(file, partial(figure.savefig, format=file.suffix[1:], **chosen))
-    return files
+        with begun(partial(_as_svg, figure)) as text:
+            as_png = partial(figure.savefig, format="png", dpi=DPI, metadata=titled)
+            write_whole(png, partial(as_png, pil_kwargs={"compress_level": COMPRESSION}))
+            write_whole(svg, lambda file: file.write_bytes(text()))
+    return [png, svg]
+
+
+def _as_svg(figure: Figure) -> bytes:
+    file = BytesIO()
+    figure.savefig(file, format="svg", metadata={"Date": None})
+    return file.getvalue()
 
 
 LABEL_GAP = 4.0

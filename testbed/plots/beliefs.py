@@ -6,6 +6,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from typing import Any
 
 import numpy as np
+import pandas as pd
 from matplotlib.axes import Axes
 from matplotlib.colors import to_rgba
 from matplotlib.figure import Figure
@@ -32,8 +33,10 @@ none."""
 
 
 def draw(tables: Sequence[RunTables]) -> Figure | None:
+    if not any(_tell(metrics.per_run(each)) for each in tables):
+        return None
     names = sorted({str(name) for each in tables for name in each.runs["protocol"].unique()})
-    arms = [arm for name in names for arm in shares.arms(tables, name) if _tells(arm)]
+    arms = [arm for name in names for arm in shares.arms(tables, name) if _tell(arm.healthy)]
     if not arms:
         return None
     shown = arms[:MOST]
@@ -57,10 +60,9 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
     return figure
 
 
-def _tells(arm: Arm) -> bool:
+def _tell(runs: pd.DataFrame) -> bool:
     """Whether a run has something to show: a host that was out of reach, or taken for dead."""
-    healthy = arm.healthy
-    return bool((healthy["noticed"].notna() | (healthy["false_convictions"] > 0)).any())
+    return bool((runs["noticed"].notna() | (runs["false_convictions"] > 0)).any())
 
 
 def _draw(axes: Axes, tables: Sequence[RunTables], arm: Arm, name: str) -> None:

@@ -25,6 +25,7 @@ from testbed.plots import _lines, _style
 from testbed.records.tables import RunTables
 from testbed.theory.even_copies import even_copies
 
+KIND = "stream"
 TITLE = "How much arrives when packets cannot carry everything?"
 NEEDS = "it needs streams of buffered_push at several loads, such as buffer_policies"
 CLAIMS: tuple[str, ...] = ()

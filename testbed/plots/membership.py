@@ -5,9 +5,11 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 import numpy as np
+import pandas as pd
 from matplotlib.axes import Axes
 from matplotlib.figure import Figure
 
+from testbed import metrics
 from testbed.claims.membership import LOAD, loads
 from testbed.judging import shares, stats
 from testbed.judging.selection import Arm
@@ -27,8 +29,10 @@ PANELS = {
 
 
 def draw(tables: Sequence[RunTables]) -> Figure | None:
+    if not any(_shown(metrics.per_run(each)) for each in tables):
+        return None
     names = sorted({str(name) for each in tables for name in each.runs["protocol"].unique()})
-    told = [arm for name in names for arm in shares.arms(tables, name) if _shown(arm)]
+    told = [arm for name in names for arm in shares.arms(tables, name) if _shown(arm.healthy)]
     if not any(map(_known, told)):
         return None
     protocols = dict.fromkeys(arm.protocol for arm in told)
@@ -67,8 +71,8 @@ def _way(arm: Arm, lossy: bool) -> str:
     return f"{arm.protocol}, {loss} loss" if lossy else arm.protocol
 
 
-def _shown(arm: Arm) -> bool:
-    return bool(arm.healthy["seconds_to_conviction"].notna().any())
+def _shown(runs: pd.DataFrame) -> bool:
+    return bool(runs["seconds_to_conviction"].notna().any())
 
 
 def _known(arm: Arm) -> bool:

@@ -27,6 +27,8 @@ PANELS = {
 
 
 def draw(tables: Sequence[RunTables]) -> Figure | None:
+    if not any((each.runs["faults"] != "").any() for each in tables):
+        return None
     protocols = sorted({str(name) for each in tables for name in each.runs["protocol"].unique()})
     arms = [arm for name in protocols for arm in shares.arms(tables, name) if _shown(arm)]
     if not arms:

@@ -84,6 +84,8 @@ def _cells(tables: Sequence[RunTables]) -> list[dict[str, Any]]:
     """The cells to which the exact distribution applies, with this distribution and the measured
     counts."""
     every = [bimodal.histograms(one) for one in tables]
+    if not any(every):
+        return []
     shown = [
         one.runs[one.runs["cell"].isin([cell.cell["index"] for cell in cells])]
         for one, cells in zip(tables, every, strict=True)

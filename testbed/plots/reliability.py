@@ -93,6 +93,8 @@ def _cells(tables: Sequence[RunTables]) -> list[dict[str, Any]]:
         wanted = (runs["retention"] == "rounds") & (runs["protocol"] == "push")
         wanted &= (runs["sources"] != "all") & (runs["kind"] != "stream") & (runs["faults"] == "")
         frames.append(runs[wanted & ~runs["voided"].astype(bool)])
+    if not any(map(len, frames)):
+        return []
     runs = pd.concat(variants.named(tables, frames, beside=("nodes", "loss_ratio")))
     return [
         {

@@ -26,6 +26,9 @@ NUMBERS = frozenset(
 
 TRUTHS = frozenset({"voided"})
 
+THREADS_BYTES = 2**20
+"""A smaller file is read faster without Arrow's threads."""
+
 
 NUMBER, WHOLE, TEXT, TABLE = "a number", "a whole number", "a text", "a JSON object"
 OPTIONAL, PAIR = "a number or null", "two numbers or null"
@@ -129,7 +132,9 @@ def table(path: Path, name: str) -> pd.DataFrame:
     try:
         # pandas.read_parquet would load Arrow's datasets, and take twice as long for a small table.
         with path.open("rb") as file:
-            found: pd.DataFrame = pq.ParquetFile(file).read().to_pandas()
+            threads = path.stat().st_size > THREADS_BYTES
+            read = pq.ParquetFile(file).read(use_threads=threads)
+            found: pd.DataFrame = read.to_pandas(use_threads=threads)
     except FileNotFoundError:
         raise RunError(f"{path}: missing; name another run, or run it again") from None
     except Exception as error:  # for a damaged file, Arrow and pandas may raise any exception
@@ -143,15 +148,16 @@ def columns(found: pd.DataFrame, name: str, path: Path) -> None:
     """Checks the columns of a table that was read from a file."""
     from pandas.api.types import is_bool_dtype, is_numeric_dtype
 
+    types = dict(zip(found.columns, found.dtypes, strict=True))
     for column in COLUMNS[name]:
-        if column not in found:
+        if column not in types:
             raise RunError(f"{path}: has no column {column}; run again, or restore it")
         kinds: dict[str, tuple[Callable[[Any], bool], frozenset[str]]] = {
             "numbers": (is_numeric_dtype, NUMBERS),
             "truth values": (is_bool_dtype, TRUTHS),
         }
         for word, (holds, columns) in kinds.items():
-            if column in columns and len(found) and not holds(found[column].dtype):
+            if column in columns and len(found) and not holds(types[column]):
                 raise RunError(
                     f"{path}: column {column} has values that are not {word}; run again, "
                     "or restore it"

@@ -41,10 +41,10 @@ def describe(protocols: Iterable[str] = ()) -> dict[str, Any]:
 
     `protocols` may be a user's files, which the hash then includes.
     """
+    hashed = code(protocols)
     return {
-        "code": code(protocols),
-        "commit": commit.commit(),
-        "modified": commit.modified(),
+        "code": hashed,
+        **_origin(hashed),
         "command": shlex.join(["testbed", *sys.argv[1:]]),
         "kernel": platform.release(),
         "python": platform.python_version(),
@@ -59,6 +59,12 @@ def describe(protocols: Iterable[str] = ()) -> dict[str, Any]:
             "root": _caller() == 0,
         },
     }
+
+
+@cache
+def _origin(_code: str) -> dict[str, Any]:
+    """Asks git once for each hash of the code, because git takes longer than a small simulation."""
+    return {"commit": commit.commit(), "modified": commit.modified()}
 
 
 def code(more: Iterable[str | Path] = ()) -> str:
@@ -116,12 +122,15 @@ def _caller() -> int:
 
 @cache
 def _version(package: str) -> str:
+    if version := getattr(sys.modules.get(package), "__version__", None):
+        return str(version)  # its metadata would take 3 ms to read
     try:
         return metadata.version(package)
     except metadata.PackageNotFoundError:
         return "missing"
 
 
+@cache
 def _first_line(*command: str) -> str:
     return _run(list(command)).split("\n")[0] or "missing"
 

@@ -9,10 +9,9 @@ from functools import partial
 from pathlib import Path
 from typing import Any
 
-from testbed import beside, claims, metrics, plots
+from testbed import beside, claims, lasting, metrics, plots
 from testbed.checking import printed
 from testbed.experiment import Experiment
-from testbed.hosts import ports
 from testbed.judging import expected, own, summary
 from testbed.measures import black_boxes, networks
 from testbed.programs import catalog
@@ -87,7 +86,11 @@ def message_types(experiment: Experiment) -> dict[str, Any]:
     with data, and how the receivers of a type are drawn."""
     sources = sorted({cell.protocol_source for cell in experiment.cells})
     messages = _types.classes(experiment)
-    foreign = ports.type_names() if any(map(catalog.find, sources)) else {}
+    foreign: dict[str, str] = {}
+    if any(map(catalog.find, sources)):
+        from testbed.hosts import ports  # a simulation has no programs, and spares this import
+
+        foreign = ports.type_names()
     return {
         "message_types": {str(number): message.__name__ for number, message in messages} | foreign,
         "data_types": sorted(number for number, message in messages if message.DATA),
@@ -119,13 +122,15 @@ def _concluded(final: Path, engine: str, draws: bool) -> Outcome:
     metrics.per_run(tables)  # once, for both processes
     with beside.begun(partial(_judged, final, tables, engine)) as judged:
         if draws:
-            plots.every()  # loading matplotlib takes about as long as judging a small run
+            with lasting.imports("matplotlib"):
+                plots.every()  # this takes about as long as judging a small run
         outcome = judged()
     document = {"verdicts": [row.row() for row in outcome.verdicts]}
     disk.write_whole(final / "verdicts.json", json.dumps(document, indent=2) + "\n")
     if draws:
         with disk.drawing(final / "plots"):
-            outcome = replace(outcome, plots=plots.draw([tables], final / "plots"))
+            drawn = plots.draw([tables], final / "plots", begun=beside.begun)
+        outcome = replace(outcome, plots=drawn)
     results.keep_headline(final, outcome.headline)
     return outcome
 

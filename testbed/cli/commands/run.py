@@ -52,13 +52,12 @@ def run(
     check_results(results)
 
     def emulate() -> int:
+        from testbed import lasting, progress
         from testbed import live as picture
-        from testbed import progress
 
         with picture.shown() if live else progress.shown() as bar:
-            from testbed.runs import (
-                emulation,  # this loads pandas, which takes longer than all steps before
-            )
+            with lasting.imports("numpy"):  # this takes longer than all steps before
+                from testbed.runs import emulation
 
             outcome = emulation.run(
                 loaded, folder=results, progress=bar, seed=seed, pcap=pcap, resume=resume

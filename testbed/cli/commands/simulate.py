@@ -2,11 +2,8 @@
 
 from __future__ import annotations
 
-import gc
 import os
 import sys
-from collections.abc import Iterator
-from contextlib import contextmanager
 from pathlib import Path
 from typing import Any
 
@@ -72,10 +69,13 @@ def simulate(
     check_results(results)
 
     def work() -> int:
-        from testbed import progress
+        from testbed import lasting, progress
+
+        if "numpy" not in sys.modules:
+            os.environ.update(LEAN | os.environ)
 
         with progress.shown() as bar:
-            with _loading():
+            with lasting.imports("numpy"):
                 from testbed.runs import simulation
 
             outcome = simulation.run(
@@ -95,20 +95,3 @@ def simulate(
         return in_lab(work, results / loaded.name)
     except LabRefused:
         return work()
-
-
-@contextmanager
-def _loading() -> Iterator[None]:
-    """Shortens the first import of the libraries. They stay until the end, so Python need not
-    search their objects for garbage."""
-    if "numpy" in sys.modules:
-        yield
-        return
-    for name, value in LEAN.items():
-        os.environ.setdefault(name, value)
-    gc.disable()
-    try:
-        yield
-    finally:
-        gc.freeze()
-        gc.enable()

@@ -168,9 +168,9 @@ def drawn(
     """The figures of each plot, with all texts in their places, by their files."""
     figures, save = [], _style.save
 
-    def kept(figure: Figure, path: Path) -> list[Path]:
+    def kept(figure: Figure, path: Path, begun: plots.Begun) -> list[Path]:
         figures.append(figure)
-        return save(figure, path)
+        return save(figure, path, begun)
 
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr(_style, "save", kept)
