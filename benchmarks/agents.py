@@ -21,9 +21,11 @@ import subprocess
 import sys
 import tempfile
 import time
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 from functools import partial
+from math import ceil
 from pathlib import Path
+from subprocess import PIPE
 from typing import Any
 
 import numpy as np
@@ -31,6 +33,7 @@ import numpy as np
 sys.path.insert(0, str(Path(__file__).resolve().parent.parent))
 
 from agents.trace import Event
+from benchmarks.bare_agents import START
 from testbed import lab
 from testbed.experiment.orders import Order
 from testbed.hosts.session import Session
@@ -40,10 +43,18 @@ from topologies import two_subnets
 
 PAYLOAD_BYTES = 64
 DATAGRAM_BYTES = 106  # what one payload makes: envelope 40, age 2
-LEAD_S = 3.0
+LEAD_S = 0.1
+LEAD_A_NODE_S = 0.0002
+"""Time for a bare process to read when it starts."""
+DRAIN_S = 0.2
+
+Ready = Callable[[], object]
+"""Is called just before the gossip begins. With a barrier, two networks gossip at the same time."""
 
 
-def ours(kind: str, agents: int, round_s: float, fan_out: int, seconds: float) -> dict[str, Any]:
+def ours(
+    kind: str, agents: int, round_s: float, fan_out: int, seconds: float, ready: Ready = tuple
+) -> dict[str, Any]:
     """The testbed's session: routers, counters, agents and their traces."""
     options = {"fan_out": fan_out, "retention": "forever"}
     order = Order(1, 1, "push", options, "free", round_s, "all", PAYLOAD_BYTES)
@@ -51,12 +62,10 @@ def ours(kind: str, agents: int, round_s: float, fan_out: int, seconds: float) -
         folder = Path(name)
         graph = two_subnets.build(hosts=agents)
         with Session(graph, ["push"], folder, agents=kind) as session:
+            ready()
             start_ns = session.start([order])
-            session.wait_until(start_ns / 1e9)
             crew = [*session.fleet.pids.values()]
-            idle_s = processor_s(crew)
-            session.wait_until(start_ns / 1e9 + seconds)
-            cost = {"pss_mb": memory_mb(crew), "cpu_s": round(processor_s(crew) - idle_s, 3)}
+            cost = cost_of(crew, start_ns / 1e9, seconds, session.wait_until)
             session.stop([1])
             report = session.finish()
         records, _, _ = read_traces(folder)
@@ -73,35 +82,35 @@ def ours(kind: str, agents: int, round_s: float, fan_out: int, seconds: float) -
     }
 
 
-def bare(agents: int, round_s: float, fan_out: int, seconds: float) -> dict[str, Any]:
+def bare(
+    agents: int, round_s: float, fan_out: int, seconds: float, ready: Ready = tuple
+) -> dict[str, Any]:
     """The floor; see benchmarks.bare_agents."""
     graph = two_subnets.build(hosts=agents)
     with tempfile.TemporaryDirectory() as name, Network(graph) as net:
         folder = Path(name)
         namespaces = [host.netns for host in net.hosts]
-        at_s = time.monotonic() + LEAD_S
         spec = {
             "namespaces": namespaces,
             "addresses": [str(host.address) for host in graph.hosts],
             "round_s": round_s,
             "fan_out": fan_out,
-            "at_s": at_s,
-            "end_s": at_s + seconds,
+            "seconds": seconds,
             "datagram_bytes": DATAGRAM_BYTES,
             "folder": name,
         }
         (folder / "spec").write_text(json.dumps(spec))
         script = Path(__file__).with_name("bare_agents.py")
-        process = subprocess.Popen(
-            [sys.executable, "-I", "-S", "-B", str(script), str(folder / "spec")],
-            pass_fds=namespaces,
-        )
-        time.sleep(at_s - time.monotonic())
-        crowd = children(process.pid)
-        idle_s = processor_s(crowd)
-        time.sleep(at_s + seconds - time.monotonic())
-        cost = {"pss_mb": memory_mb(crowd), "cpu_s": round(processor_s(crowd) - idle_s, 3)}
-        process.wait()
+        command = [sys.executable, "-I", "-S", "-B", str(script), str(folder / "spec")]
+        with subprocess.Popen(command, stdin=PIPE, stdout=PIPE, pass_fds=namespaces) as process:
+            process.stdout.read(agents)
+            crowd = children(process.pid)
+            ready()
+            at_s = time.monotonic() + LEAD_S + agents * LEAD_A_NODE_S
+            process.stdin.write(START.pack(at_s) * agents)
+            process.stdin.flush()
+            cost = cost_of(crowd, at_s, seconds, sleep_until)
+            sleep_until(at_s + seconds + DRAIN_S)
         reports = [json.loads(path.read_text()) for path in folder.glob("*.json")]
     return {
         **lateness(np.concatenate([report["late_ns"] for report in reports]), round_s),
@@ -109,6 +118,25 @@ def bare(agents: int, round_s: float, fan_out: int, seconds: float) -> dict[str,
         "datagrams_sent": sum(report["sent"] for report in reports),
         "datagrams_received": sum(report["read"] for report in reports),
     }
+
+
+def cost_of(
+    processes: list[int], at_s: float, seconds: float, wait_until: Callable[[float], None]
+) -> dict[str, Any]:
+    """The processor time of some processes, in all and in each second, and then their memory."""
+    so_far_s = []
+    for passed_s in [*range(ceil(seconds)), seconds]:
+        wait_until(at_s + passed_s)
+        so_far_s.append(processor_s(processes))
+    return {
+        "cpu_s": round(so_far_s[-1] - so_far_s[0], 3),
+        "cpu_each_second_s": np.diff(so_far_s).round(3).tolist(),
+        "pss_mb": memory_mb(processes),
+    }
+
+
+def sleep_until(monotonic_s: float) -> None:
+    time.sleep(max(0.0, monotonic_s - time.monotonic()))
 
 
 def lateness(late_ns: np.ndarray[Any, Any], round_s: float) -> dict[str, Any]:

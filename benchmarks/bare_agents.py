@@ -4,7 +4,10 @@
 
 There is one process for each host, forked into the host's namespace. Every `round_s` seconds, from
 a random phase on, it sends `fan_out` datagrams to random other hosts. It also reads all datagrams
-that arrive. There is no protocol, no check and no trace. At the end each process writes
+that arrive. There is no protocol, no check and no trace.
+
+Each process prints one byte when it is ready, and reads the time of the start from the standard
+input. After `seconds` it stops sending. When the standard input is closed, it writes
 `<folder>/<node>.json` with the number of datagrams sent and read, and the lateness of its ticks
 (ns).
 """
@@ -17,6 +20,7 @@ import json
 import os
 import random
 import socket
+import struct
 import sys
 import time
 from select import select
@@ -24,7 +28,7 @@ from typing import Any
 
 CLONE_NEWNET = 0x40000000
 PORT = 9000
-DRAIN_S = 3.0  # and time to measure the processes while they are there
+START = struct.Struct("d")  # seconds on the monotonic clock
 
 libc = ctypes.CDLL(None, use_errno=True)
 
@@ -36,24 +40,26 @@ def gossip(node: int, spec: dict[str, Any]) -> None:
     udp.bind((addresses[node], PORT))
     rng = random.Random(node)
     payload = bytes(spec["datagram_bytes"])
-    due = spec["at_s"] + rng.random() * spec["round_s"]
+    os.write(1, b".")
+    (at_s,) = START.unpack(os.read(0, START.size))
+    due, end_s = at_s + rng.random() * spec["round_s"], at_s + spec["seconds"]
     sent = read = 0
     late: list[int] = []
-    while True:
+    while due < end_s:
         now = time.monotonic()
-        if now >= spec["end_s"] + DRAIN_S:
-            break
-        if due <= now and due < spec["end_s"]:
+        if due <= now:
             late.append(round((now - due) * 1e9))
             due += spec["round_s"]
             for _ in range(spec["fan_out"]):
                 other = rng.randrange(len(addresses) - 1)
                 udp.sendto(payload, (addresses[other + (other >= node)], PORT))
                 sent += 1
-        wake = due if due < spec["end_s"] else spec["end_s"] + DRAIN_S
-        if select([udp], [], [], max(0.0, wake - time.monotonic()))[0]:
+        if due < end_s and select([udp], [], [], max(0.0, due - time.monotonic()))[0]:
             udp.recv(2048)
             read += 1
+    while udp in select([udp, 0], [], [])[0]:
+        udp.recv(2048)
+        read += 1
     with open(f"{spec['folder']}/{node}.json", "w") as file:
         json.dump({"sent": sent, "read": read, "late_ns": late}, file)
 

@@ -2,17 +2,21 @@
 
 from __future__ import annotations
 
-from collections import Counter
+import multiprocessing
 from concurrent.futures import ProcessPoolExecutor
 from functools import partial
-from statistics import median
 
+import numpy as np
 import pytest
 
 from benchmarks import agents, bringup
 from testbed import lab
 
 pytestmark = [pytest.mark.network, pytest.mark.quiet]
+
+SECONDS = 9
+BARRIER = []
+"""A worker's barrier. It cannot be an argument of a task."""
 
 
 def test_a_network_is_up_and_down_in_a_fifth_of_mininet_s_time():
@@ -21,19 +25,26 @@ def test_a_network_is_up_and_down_in_a_fifth_of_mininet_s_time():
     assert found["ratio_to_mininet"] > 5, found
 
 
+def together(*kinds):
+    """Each kind of agents gossips in a lab of its own, all in the same seconds."""
+    fork = multiprocessing.get_context("fork")
+    barrier = fork.Barrier(len(kinds), timeout=120)
+    with ProcessPoolExecutor(len(kinds), fork, BARRIER.append, [barrier]) as pool:
+        return list(pool.map(gossip, kinds))
+
+
+def gossip(kind):
+    return lab.call(partial(kind, 1024, 0.2, 2, SECONDS, BARRIER[0].wait))
+
+
 def test_a_crew_needs_no_more_time_for_a_datagram_than_bare_processes():
     """One process a host that only sends and reads is what a crew is to be cheaper than.
 
-    The speed of a shared machine drifts, so the two run at the same time, and the middle one of
-    nine pairs counts. Five on one side decide where it is."""
-    limit, decisive = 1.2, 5
-    crew = partial(agents.ours, "crew")
-    ratios = []
-    while max(Counter(each < limit for each in ratios).values(), default=0) < decisive:
-        with ProcessPoolExecutor(2) as pool:
-            tasks = [partial(one, 128, 0.05, 2, 2.0) for one in (agents.bare, crew)]
-            floor, found = pool.map(lab.call, tasks)
-        assert found["datagrams_sent"] == found["datagrams_received"] > 9000
-        each, least = (one["cpu_s"] / one["datagrams_sent"] for one in (found, floor))
-        ratios.append(each / least)
-    assert median(ratios) < limit, ratios
+    The load is that of docs/performance.md. The speed of a shared machine drifts, so the two run at
+    the same time, and the middle one of nine seconds counts."""
+    floor, found = together(agents.bare, partial(agents.ours, "crew"))
+    assert found["datagrams_sent"] == found["datagrams_received"] > 9000 * SECONDS
+    each, least = (
+        np.divide(one["cpu_each_second_s"], one["datagrams_sent"]) for one in (found, floor)
+    )
+    assert np.median(each / least) < 1.2, each / least
