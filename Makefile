@@ -17,7 +17,7 @@ test: setup-all
 	$(bin)/ruff check .
 	$(bin)/ruff format --check .
 	$(bin)/pytest -q -n auto -m "not quiet"
-	$(bin)/pytest -q -m quiet
+	$(bin)/pytest -q -m quiet tests/network
 
 # Writes the generated pages of docs/ anew; `make docs RUN="results/validation/..."` takes the verdicts of those runs.
 docs: setup-all

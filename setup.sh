@@ -182,6 +182,8 @@ make_environment() {
     say "compiling the libraries"
     compile "scipy.stats, numba.typed, matplotlib.backends.backend_svg" &
     compile "testbed.cli, testbed.campaigns.validate, testbed.plots._style, pyarrow.parquet"
+    # Otherwise each of the processes that run tests would compile these, all at the same time.
+    [ -z "$all" ] || compile "pytest, xdist.plugin, hypothesis.strategies, statsmodels.stats.multitest, distributed, paramiko"
     wait
     printf '%s\n' "$place" "$inputs" "$locks" >.venv/.setup
     rm -f .venv/.unfinished

@@ -5,6 +5,7 @@ from __future__ import annotations
 import gc
 import os
 import signal
+from pathlib import Path
 
 import pytest
 from hypothesis import settings
@@ -35,6 +36,14 @@ def pytest_configure(config: pytest.Config) -> None:
     for number, default in ((signal.SIGINT, signal.default_int_handler), (signal.SIGHUP, None)):
         if signal.getsignal(number) is signal.SIG_IGN:
             signal.signal(number, default or signal.SIG_DFL)
+
+
+def pytest_ignore_collect(collection_path: Path, config: pytest.Config) -> bool | None:
+    if hasattr(config, "workerinput") and side_by_side.only_networks(config.workerinput):
+        networks = config.rootpath / side_by_side.FOLDER
+        if not (collection_path.is_relative_to(networks) or collection_path in networks.parents):
+            return True
+    return None
 
 
 def pytest_collection_finish() -> None:

@@ -40,26 +40,26 @@ def unpacked(package: str, folder: Path) -> Path:
 
     Nothing is installed: a daemon's package would start it on the machine.
     """
-    wanted, seen = [package], set()
-    while wanted:
-        name = wanted.pop()
-        seen.add(name)
-        if not _done((*APT, "download", name), folder) and os.geteuid() == 0:
+    wanted, seen = {package}, set()
+    while wanted:  # each call of apt-get reads all its lists, so one call fetches many packages
+        seen |= wanted
+        download = (*APT, "download", *sorted(wanted))
+        if not _done(download, folder) and os.geteuid() == 0:
             _done((*APT, "update"))
-            _done((*APT, "download", name), folder)
-        found = sorted(folder.glob(f"{name}_*.deb"))
-        if not found or not _done(("dpkg-deb", "-x", str(found[0]), str(folder))):
-            pytest.skip(f"Debian's package {name} cannot be fetched")
-        needs = subprocess.run(
-            ["dpkg-deb", "-f", str(found[0]), "Depends", "Pre-Depends"],
-            capture_output=True,
-            text=True,
-            check=True,
-        ).stdout
-        for other in re.findall(rf"\blib[\w.+-]*\d[\w.+-]*|{re.escape(package)}-[\w.+-]+", needs):
-            if other not in seen and not _done(("dpkg", "-s", other)):
-                wanted.append(other)
+            _done(download, folder)
+        needs = " ".join(_unpack(name, folder) for name in sorted(wanted))
+        named = re.findall(rf"\blib[\w.+-]*\d[\w.+-]*|{re.escape(package)}-[\w.+-]+", needs)
+        wanted = {other for other in {*named} - seen if not _done(("dpkg", "-s", other))}
     return folder
+
+
+def _unpack(package: str, folder: Path) -> str:
+    """Unpacks a package that was fetched into the folder. Returns what it depends on."""
+    found = sorted(folder.glob(f"{package}_*.deb"))
+    if not found or not _done(("dpkg-deb", "-x", str(found[0]), str(folder))):
+        pytest.skip(f"Debian's package {package} cannot be fetched")
+    fields = ["dpkg-deb", "-f", str(found[0]), "Depends", "Pre-Depends"]
+    return subprocess.run(fields, capture_output=True, text=True, check=True).stdout
 
 
 def npm(package: str, folder: Path) -> Path:

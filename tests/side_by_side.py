@@ -7,10 +7,13 @@ measure times, one after the other.
 
 from __future__ import annotations
 
+from collections.abc import Mapping
+from typing import Any
+
 from xdist.scheduler import LoadScopeScheduling
 from xdist.workermanage import WorkerController
 
-NETWORKS = 3
+NETWORKS = 4
 """With more of them at once, two processors are too busy for their agents to be on time."""
 FOLDER = "tests/network/"
 LONG = ("tests/unit/test_types.py", "tests/unit/test_lecture.py", "tests/unit/test_waiting.py")
@@ -22,9 +25,15 @@ def for_networks(worker: str) -> bool:
     return int(worker.removeprefix("gw")) < NETWORKS
 
 
+def only_networks(given: Mapping[str, Any]) -> bool:
+    """Whether the worker with this `workerinput` leaves other tests to further workers. Then it
+    need not collect them. That spares seconds, and each of its labs is forked from less memory."""
+    return for_networks(given["workerid"]) and given["workercount"] > NETWORKS
+
+
 class SideBySide(LoadScopeScheduling):
     """The first `NETWORKS` workers take tests on networks, and the others take all other tests.
-    When no test on a network is left, the first workers help the others.
+    If there are no others, the first workers take those tests last.
 
     Tests on networks are handed out one by one, all others by file, because they share fixtures.
     """
@@ -32,11 +41,25 @@ class SideBySide(LoadScopeScheduling):
     def _split_scope(self, nodeid: str) -> str:
         return nodeid if nodeid.startswith(FOLDER) else nodeid.partition("::")[0]
 
+    def _check_nodes_have_same_collection(self) -> bool:
+        """As xdist's, among the workers that collected everything. They come first from here on,
+        because xdist schedules the tests of the first worker, and ends the last ones if it has too
+        many."""
+        known = self.registered_collections
+        whole = {node: known[node] for node in known if not only_networks(node.workerinput)}
+        self.registered_collections = whole
+        same = super()._check_nodes_have_same_collection()
+        self.registered_collections = whole | known
+        self.assigned_work = {node: self.assigned_work[node] for node in whole} | self.assigned_work
+        return same
+
     def _next(self, node: WorkerController) -> str | None:
         """The key of the tests that a worker gets next; None if there are none for it."""
         waiting = sorted(
             self.workqueue, key=lambda scope: (not scope.startswith(FOLDER), scope not in LONG)
         )
+        if only_networks(node.workerinput):
+            waiting = [scope for scope in waiting if scope.startswith(FOLDER)]
         replaced = not any(for_networks(each.gateway.id) for each in self.nodes)
         if for_networks(node.gateway.id) or replaced:  # a worker that crashed gets a new number
             return waiting[0] if waiting else None

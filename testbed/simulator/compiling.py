@@ -46,9 +46,10 @@ def _teach_uniform() -> None:
     """Tells Numba what to compile in the place of `uniform`: the same with integers of 64 bits."""
     from numba.extending import overload
 
-    @overload(uniform)
-    def _(key: Any, number: Any) -> Any:
+    def compiled_form(key: Any, number: Any) -> Any:
         return _uniform
+
+    overload(uniform)(compiled_form)
 
 
 def _uniform(key: Any, number: Any) -> Any:

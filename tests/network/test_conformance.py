@@ -75,7 +75,7 @@ def test_bursts(backend: str) -> None:
 @pytest.mark.parametrize("distribution", ["uniform", "normal", "pareto"])
 def test_delay_and_jitter(backend: str, distribution: Distribution) -> None:
     what = Impairment(delay_ms=20, jitter_ms=5, jitter_distribution=distribution)
-    measure(backend, lambda run: weather.of_jitter(run, what, 4000, 1000, TESTS))
+    measure(backend, lambda run: weather.of_jitter(run, what, 4000, 2000, TESTS))
 
 
 @pytest.mark.quiet
@@ -83,7 +83,7 @@ def test_delay_and_jitter(backend: str, distribution: Distribution) -> None:
 @elsewhere
 def test_delay_and_jitter_elsewhere(backend: str, place: Place) -> None:
     what = Impairment(delay_ms=20, jitter_ms=5)
-    measure(backend, lambda run: weather.of_jitter(run, what, 4000, 1000, TESTS), place)
+    measure(backend, lambda run: weather.of_jitter(run, what, 4000, 2000, TESTS), place)
 
 
 @pytest.mark.quiet

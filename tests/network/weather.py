@@ -34,6 +34,9 @@ HEADERS = 28
 SETTLED_S = 0.4
 """Without a packet for so long, and none held: no more will come."""
 
+NAP_S = 0.002
+"""The shortest sleep of a sender whose times do not matter."""
+
 ORDER = (0.01, 0.5, 0.99)
 MEDIAN_MS, P99_MS = 0.5, 2.0
 """How far quantiles of the delay may be from those asked for."""
@@ -134,7 +137,9 @@ def traverse(
                 if left_ns <= 0:
                     break
                 read_stamped(receiver, came)
-                if left_ns > 300_000:
+                if late_ms == math.inf:  # only counts matter, so no processor is kept busy
+                    time.sleep(max(left_ns / 1e9, NAP_S))
+                elif left_ns > 300_000:
                     time.sleep((left_ns - 200_000) / 1e9)
             sent_ns.append(time.time_ns())
             sender.sendto(struct.pack("=QI", sent_ns[-1], number) + filling, address)
@@ -255,16 +260,8 @@ def of_jitter(run: Run, what: Impairment, count: int, per_s: float, tests: int) 
 
     Of 2,000 jitters from `pareto` the highest hundredth begins over 2 ms off in 17% of the samples.
 
-    A constant delay first: what it varies by is the machine's doing, and past half of the bounds
-    nothing can be said of the backend.
+    A wrong figure may be the machine's doing, so a constant delay is measured after it.
     """
-    constant = run.paced(Impairment(delay_ms=what.delay_ms), count, per_s)
-    control = np.quantile(constant.late_ms, ORDER)
-    if control[1] - control[0] > MEDIAN_MS / 2 or control[2] - control[0] > P99_MS / 2:
-        run.doubts.append(
-            f"a constant delay varied from {control[0]:.2f} to {control[2]:.2f} ms; repeat on an "
-            "idle machine"
-        )
     sample = run.paced(what, count, per_s)
     found = []
     for part, within in zip(ORDER, (P99_MS, MEDIAN_MS, P99_MS), strict=True):
@@ -273,7 +270,20 @@ def of_jitter(run: Run, what: Impairment, count: int, per_s: float, tests: int) 
         by_chance = at(name, part, asked, sample.late_ms, tests)
         low, high = by_chance.low - within, by_chance.high + within
         found.append(replace(by_chance, low=low, high=high))
+    if not all(figure.right for figure in found):
+        doubt_the_machine(run, what.delay_ms, count, per_s)
     return found
+
+
+def doubt_the_machine(run: Run, delay_ms: float, count: int, per_s: float) -> None:
+    """If a constant delay varies by over half of the bounds, nothing can be said of the backend."""
+    constant = run.paced(Impairment(delay_ms=delay_ms), count, per_s)
+    control = np.quantile(constant.late_ms, ORDER)
+    if control[1] - control[0] > MEDIAN_MS / 2 or control[2] - control[0] > P99_MS / 2:
+        run.doubts.append(
+            f"a constant delay varied from {control[0]:.2f} to {control[2]:.2f} ms; repeat on an "
+            "idle machine"
+        )
 
 
 def of_correlation(run: Run, count: int, per_s: float, tests: int) -> list[Figure]:

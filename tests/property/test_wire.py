@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import Any
+from random import Random
 
 import pytest
 from hypothesis import given
@@ -40,24 +40,23 @@ KINDS = [(plugin, kind) for plugin in PLUGINS for kind in plugin.messages.values
 
 
 @pytest.mark.parametrize(("plugin", "kind"), KINDS, ids=lambda each: getattr(each, "__name__", ""))
-@given(
-    run=U32,
-    sender=U32,
-    sent_ns=U64,
-    origin=U32,
-    sequence=U32,
-    hop=U16,
-    round=U32,
-    body=st.binary(max_size=MAX_BODY),
-)
 def test_every_kind_of_message_of_every_protocol_comes_back_the_same(
-    plugin: Plugin, kind: type[Message], run: int, sender: int, sent_ns: int, **fields: Any
+    plugin: Plugin, kind: type[Message]
 ) -> None:
-    message = kind(**fields)
-    data = encode(message, run=run, protocol=plugin.number, sender=sender, sent_ns=sent_ns)
-    found = decode(data, {run: Dialect(plugin.number, plugin.messages)})
-    assert isinstance(found, Packet) and type(found.message) is kind
-    assert found == Packet(run, sender, sent_ns, message)
+    """Hypothesis would take a hundred times as long to draw the fields as the test takes."""
+    rng = Random(f"{plugin.name} {kind.__name__}")
+
+    def up_to(most: int) -> int:
+        return rng.choice((0, 1, most, rng.randint(0, most), rng.randint(0, most)))
+
+    for _ in range(100):
+        run, sender, origin, sequence, round_ = (up_to(2**32 - 1) for _ in range(5))
+        message = kind(origin, sequence, up_to(2**16 - 1), round_, rng.randbytes(up_to(MAX_BODY)))
+        sent_ns = up_to(2**64 - 1)
+        data = encode(message, run=run, protocol=plugin.number, sender=sender, sent_ns=sent_ns)
+        found = decode(data, {run: Dialect(plugin.number, plugin.messages)})
+        assert isinstance(found, Packet) and type(found.message) is kind
+        assert found == Packet(run, sender, sent_ns, message)
     assert type(kind.DATA) is bool
 
 

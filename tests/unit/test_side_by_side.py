@@ -5,7 +5,9 @@ from __future__ import annotations
 from types import SimpleNamespace
 from typing import Any
 
-from tests.side_by_side import NETWORKS, SideBySide
+import pytest
+
+from tests.side_by_side import NETWORKS, SideBySide, only_networks
 
 NETWORK = [f"tests/network/test_n.py::test_{number}" for number in range(20)]
 OTHERS = [f"tests/unit/test_{file}.py::test_{number}" for file in "abcd" for number in range(5)]
@@ -16,6 +18,8 @@ class Worker:
 
     def __init__(self, number: int) -> None:
         self.gateway = SimpleNamespace(id=f"gw{number}")
+        self.workerinput = {"workerid": f"gw{number}", "workercount": 1}
+        self.collected: list[str] = []
         self.shutting_down = False
         self.sent: list[int] = []
         self.ran: list[int] = []
@@ -42,7 +46,11 @@ def start(tests: list[str], *workers: Worker) -> Any:
     for worker in workers:
         schedule.add_node(worker)
     for worker in workers:
-        schedule.add_node_collection(worker, tests)
+        worker.workerinput["workercount"] = len(workers)
+        worker.collected = [
+            test for test in tests if test in NETWORK or not only_networks(worker.workerinput)
+        ]
+        schedule.add_node_collection(worker, worker.collected)
     schedule.schedule()
     return schedule
 
@@ -56,19 +64,22 @@ def play(tests: list[str], *workers: Worker) -> list[list[str]]:
                 worker.ran.append(worker.sent.pop(0))
                 schedule.mark_test_complete(worker, worker.ran[-1])
     assert schedule.tests_finished and not schedule.has_pending
-    return [[tests[index] for index in worker.ran] for worker in workers]
+    return [[worker.collected[index] for index in worker.ran] for worker in workers]
 
 
-def test_tests_on_networks_run_beside_the_others_and_no_more_than_three_at_once() -> None:
+def test_tests_on_networks_run_beside_the_others_and_only_a_few_at_once() -> None:
     ran = play([*NETWORK, *OTHERS], *map(Worker, range(NETWORKS + 2)))
     assert sorted(test for tests in ran for test in tests) == sorted([*NETWORK, *OTHERS])
-    assert all(set(tests[:5]) <= set(NETWORK) for tests in ran[:NETWORKS])
+    assert all(tests and set(tests) <= set(NETWORK) for tests in ran[:NETWORKS])
     assert all(tests and set(tests) <= set(OTHERS) for tests in ran[NETWORKS:])
 
 
-def test_workers_without_a_network_left_help_the_others_a_file_each() -> None:
-    ran = play([*NETWORK[:3], *OTHERS], *map(Worker, range(NETWORKS + 1)))
-    assert sorted(test for tests in ran for test in tests) == sorted([*NETWORK[:3], *OTHERS])
+@pytest.mark.parametrize("workers", [1, NETWORKS, NETWORKS + 1])
+@pytest.mark.parametrize("networks", [0, 3])
+def test_any_number_of_workers_runs_all_tests_a_file_each(workers: int, networks: int) -> None:
+    chosen = [*NETWORK[:networks], *OTHERS]
+    ran = play(chosen, *map(Worker, range(workers)))
+    assert sorted(test for tests in ran for test in tests) == sorted(chosen)
     for file in "abcd":
         assert sum(any(f"test_{file}.py" in test for test in tests) for tests in ran) == 1
 

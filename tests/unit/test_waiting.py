@@ -45,4 +45,7 @@ def test_a_simulation_with_plots_on_demand_takes_half_the_time_of_the_release(re
         return processor_s(now) / processor_s(then)
 
     ratio()  # the first call compiles
-    assert median(ratio() for _ in range(3)) <= 0.5
+    ratios = [ratio(), ratio()]
+    if min(ratios) <= 0.5 < max(ratios):  # otherwise two decide where the middle one of three is
+        ratios.append(ratio())
+    assert median(ratios) <= 0.5

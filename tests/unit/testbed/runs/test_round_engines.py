@@ -24,7 +24,9 @@ def runs(
     loaded = experiment.load(
         name, settings=settings, protocols=[protocol], network=engine == "event"
     )
-    outcome = simulation.run(loaded, folder=folder, progress=Progress(), seed=5, engine=engine)
+    outcome = simulation.run(
+        loaded, folder=folder, progress=Progress(), seed=5, engine=engine, plots=False
+    )
     assert outcome.engine == engine
     tables = results.load(outcome.run_dir)
     assert tables.manifest["engine"] == engine

@@ -77,7 +77,7 @@ def small(tmp_path: Path, *settings: str, protocols: Sequence[str] = ()) -> Expe
 
 
 def simulate(loaded: Experiment, folder: Path, seed: int = 5) -> RunTables:
-    outcome = simulation.run(loaded, folder=folder, progress=Progress(), seed=seed)
+    outcome = simulation.run(loaded, folder=folder, progress=Progress(), seed=seed, plots=False)
     return results.load(outcome.run_dir)
 
 
