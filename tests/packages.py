@@ -14,6 +14,9 @@ import pytest
 
 APT = ("apt-get", "-o", "DPkg::Lock::Timeout=120", "-q", "-y")
 
+fetched: Path | None = None
+"""A folder in which all workers of a session keep the packages that they fetched."""
+
 
 def need(command: str, package: str) -> str:
     """The path of a command; its package is installed when it is missing, else the test skipped."""
@@ -43,14 +46,26 @@ def unpacked(package: str, folder: Path) -> Path:
     wanted, seen = {package}, set()
     while wanted:  # each call of apt-get reads all its lists, so one call fetches many packages
         seen |= wanted
-        download = (*APT, "download", *sorted(wanted))
-        if not _done(download, folder) and os.geteuid() == 0:
-            _done((*APT, "update"))
-            _done(download, folder)
+        _fetch(sorted(wanted), folder)
         needs = " ".join(_unpack(name, folder) for name in sorted(wanted))
         named = re.findall(rf"\blib[\w.+-]*\d[\w.+-]*|{re.escape(package)}-[\w.+-]+", needs)
         wanted = {other for other in {*named} - seen if not _done(("dpkg", "-s", other))}
     return folder
+
+
+def _fetch(names: Sequence[str], folder: Path) -> None:
+    """Puts the files of packages into the folder, from `fetched` if another test had them."""
+    known = {name: [*fetched.glob(f"{name}_*.deb")] if fetched else [] for name in names}
+    if all(known.values()):
+        for files in known.values():
+            shutil.copy(files[0], folder)
+        return
+    download = (*APT, "download", *names)
+    if not _done(download, folder) and os.geteuid() == 0:
+        _done((*APT, "update"))
+        _done(download, folder)
+    for file in folder.glob("*.deb") if fetched else ():
+        os.replace(shutil.copy(file, fetched / f"{os.getpid()}.partial"), fetched / file.name)
 
 
 def _unpack(package: str, folder: Path) -> str:

@@ -8,6 +8,7 @@ measure times, one after the other.
 from __future__ import annotations
 
 from collections.abc import Mapping
+from itertools import chain
 from typing import Any
 
 from xdist.scheduler import LoadScopeScheduling
@@ -55,15 +56,17 @@ class SideBySide(LoadScopeScheduling):
 
     def _next(self, node: WorkerController) -> str | None:
         """The key of the tests that a worker gets next; None if there are none for it."""
-        waiting = sorted(
-            self.workqueue, key=lambda scope: (not scope.startswith(FOLDER), scope not in LONG)
+        networks = (scope for scope in self.workqueue if scope.startswith(FOLDER))
+        others = chain(
+            (scope for scope in LONG if scope in self.workqueue),
+            (scope for scope in self.workqueue if not scope.startswith(FOLDER)),
         )
         if only_networks(node.workerinput):
-            waiting = [scope for scope in waiting if scope.startswith(FOLDER)]
+            return next(networks, None)
         replaced = not any(for_networks(each.gateway.id) for each in self.nodes)
         if for_networks(node.gateway.id) or replaced:  # a worker that crashed gets a new number
-            return waiting[0] if waiting else None
-        return next((scope for scope in waiting if not scope.startswith(FOLDER)), None)
+            return next(chain(networks, others), None)
+        return next(others, None)
 
     def _assign_work_unit(self, node: WorkerController) -> None:
         if scope := self._next(node):

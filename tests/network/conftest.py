@@ -45,6 +45,13 @@ def pytest_runtest_setup() -> None:
         pytest.skip(f"tests on networks: {problem}")
 
 
+@pytest.fixture(scope="session", autouse=True)
+def shared_packages(tmp_path_factory: pytest.TempPathFactory, worker_id: str) -> None:
+    own = tmp_path_factory.getbasetemp()
+    packages.fetched = (own if worker_id == "master" else own.parent) / "packages"
+    packages.fetched.mkdir(exist_ok=True)
+
+
 @pytest.fixture(scope="session")
 def sshd(tmp_path_factory: pytest.TempPathFactory) -> Path:
     """The ssh server of Debian's package, which is unpacked and not installed."""

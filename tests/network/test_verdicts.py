@@ -118,7 +118,8 @@ def busy_loops(count: int) -> Iterator[None]:
 @pytest.mark.quiet
 @pytest.mark.late
 def test_starved_agents_make_the_claim_inconclusive(tmp_path: Path) -> None:
-    settings = ("grid.nodes=[128]", "run.rounds=4", "run.round_s=0.5", "run.concurrent=2")
+    """Agents of the lowest priority get 3% of a processor each. These runs need twice as much."""
+    settings = ("grid.nodes=[128]", "run.rounds=4", "run.round_s=0.5", "run.concurrent=4")
     with busy_loops(4 * len(os.sched_getaffinity(0))):
         tables = run(tmp_path, "core_load", *settings, nice=19)
     assert tables.health["ok"] is False

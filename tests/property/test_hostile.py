@@ -7,8 +7,6 @@ from contextlib import suppress
 from random import Random
 
 import pytest
-from hypothesis import given, settings
-from hypothesis import strategies as st
 
 from agents import registry
 from agents.parts import srm_sessions
@@ -51,13 +49,11 @@ def test_an_input_on_which_a_decoder_hangs_is_a_fault(monkeypatch: pytest.Monkey
 
 
 @pytest.mark.parametrize("name", TARGETS)
-@settings(max_examples=150, deadline=None)
-@given(data=st.data())
-def test_a_decoder_answers_whatever_it_is_given(name: str, data: st.DataObject) -> None:
-    target = TARGETS[name]
-    chosen = data.draw(st.sampled_from(["bytes", "changed", "changed", "changed"]))
-    if chosen == "bytes":
-        target.feed(data.draw(st.binary(max_size=300)))
-    else:
-        sample = data.draw(st.sampled_from(list(target.corpus)))
-        target.feed(mutated(sample, Random(data.draw(st.integers(0, 2**32)))))
+def test_a_decoder_answers_whatever_it_is_given(name: str) -> None:
+    target, rng = TARGETS[name], Random(name)
+    target.feed(b"")
+    for _ in range(150):
+        if rng.random() < 0.25:
+            target.feed(rng.randbytes(rng.randint(1, rng.choice((8, 300)))))
+        else:
+            target.feed(mutated(rng.choice(list(target.corpus)), rng))
