@@ -37,25 +37,40 @@ def forward(graph: Graph, router: str, address: IPv4Address) -> str | None:
 
     Raises LookupError where it would say unreachable.
     """
-    found: list[tuple[int, str | None]] = []
-    for subnet in graph.subnets_of(router):
-        if address in subnet.prefix:
-            found.append((subnet.prefix.prefixlen, None))
-    for link in graph.links:
-        if router in (link.upper, link.lower) and address in link.prefix:
-            mine = link.upper_address if router == link.upper else link.lower_address
-            other = link.lower if router == link.upper else link.upper
-            found.append((link.prefix.prefixlen, None if address == mine else other))
-    for route in graph.routes(router):
-        if address in route.network:
-            found.append((route.network.prefixlen, _neighbour(graph, router, route.device)))
+    table, unreachable = _table(graph, router)
+    found = [
+        (prefix.prefixlen, None if address == own else way)
+        for prefix, way, own in table
+        if address in prefix
+    ]
     best = max((length for length, _ in found), default=-1)
-    refused = max((n.prefixlen for n in graph.unreachable(router) if address in n), default=-1)
+    refused = max((n.prefixlen for n in unreachable if address in n), default=-1)
     if best < refused or best < 0:
         raise LookupError(f"{router} has no route to {address}")
     ways = {way for length, way in found if length == best}
     assert len(ways) == 1, f"{router} has two routes to {address}: {ways}"
     return ways.pop()
+
+
+_TABLES = {}
+"""By a graph's id and a router: the graph, so that no other gets its id, and the router's table."""
+
+
+def _table(graph, router):
+    """The ways of a router, each with its own address there, and the prefixes that it refuses."""
+    if (id(graph), router) not in _TABLES:
+        ways = [(subnet.prefix, None, None) for subnet in graph.subnets_of(router)]
+        for link in graph.links:
+            if router == link.upper:
+                ways.append((link.prefix, link.lower, link.upper_address))
+            elif router == link.lower:
+                ways.append((link.prefix, link.upper, link.lower_address))
+        ways += [
+            (route.network, _neighbour(graph, router, route.device), None)
+            for route in graph.routes(router)
+        ]
+        _TABLES[id(graph), router] = graph, (ways, [*graph.unreachable(router)])
+    return _TABLES[id(graph), router][1]
 
 
 def _neighbour(graph: Graph, router: str, device: str) -> str:

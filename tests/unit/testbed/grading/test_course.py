@@ -21,6 +21,8 @@ def solution(*edit: str) -> str:
     return text.replace(*edit) if edit else text
 
 
+SOONER = "import signal as s; s.setitimer(s.ITIMER_VIRTUAL, s.getitimer(s.ITIMER_VIRTUAL)[0] / 10)"
+"""Shortens the time limit, if there is one."""
 STRANGE = {
     "Jürgen Groß/push final.py": (solution().replace("\n", "\r\n"), ""),
     "=cmd.py": (solution("return sends", "print('<b>hi</b>', k)\n        return sends"), ""),
@@ -30,7 +32,10 @@ STRANGE = {
     "memory.py": (solution("self.held = {}", "self.held = {}; 'x' * 2**31"), "over 1 GB of memory"),
     "table.py": (solution() + "\nTABLE = 'x' * 2**31\n", "over 1 GB of memory"),
     "forks.py": ("import os\nwhile True: os.fork()\n" + solution(), "starts a process"),
-    "sleeps.py": ("while True: pass\n" + solution(), "loop that never ends? (sleeps.py, line 1)"),
+    "sleeps.py": (
+        f"{SOONER}\nwhile True: pass\n{solution()}",
+        "loop that never ends? (sleeps.py, line 2)",
+    ),
     "raw.py": ("import os; os.write(1, b'no JSON')\n" + solution(), ""),
     "ends.py": ("import os; os._exit(0)\n" + solution(), "was ended"),
 }

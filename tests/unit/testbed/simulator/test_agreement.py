@@ -17,11 +17,10 @@ from numpy.typing import NDArray
 
 from agents import registry
 from agents.timing import MODES
-from agents.trace import Event
 from testbed.judging import stats
 from testbed.simulator.event import Simulation
 from testbed.simulator.paths import Network
-from testbed.simulator.recorder import Recorder
+from testbed.simulator.recorder import DELIVER, DUPLICATE, RECEIVE, SEND, Recorder
 from testbed.simulator.reference import sample
 from testbed.simulator.rounds import rumor as rounds
 from testbed.theory import coupon_collector
@@ -91,15 +90,16 @@ def spread(
         simulation.advance(until * SECOND, until_all=until_all)
         assert not simulation.failures
         records, _ = simulation.recorder.finish()
-        found = records["time_ns"][records["event"] == Event.deliver] / SECOND
-        at[run, : len(found)] = np.sort(found)
-        sent = records[records["event"] == Event.send]
+        kinds, times = records["event"], records["time_ns"] / SECOND
+        delivered = np.flatnonzero(kinds == DELIVER)
+        at[run, : len(delivered)] = np.sort(times[delivered])
+        sent = kinds == SEND
         if counted is not None:
-            sent = sent[sent["type"] == counted]
-        sends.append(np.count_nonzero(sent["time_ns"] / SECOND <= found.max()))
-        total.append(len(sent))
-        before = records["event"][: np.flatnonzero(records["event"] == Event.deliver)[-1]]
-        receipts.append(np.isin(before, [Event.receive, Event.duplicate]).sum())
+            sent &= records["type"] == counted
+        sends.append(np.count_nonzero(times[sent] <= times[delivered].max()))
+        total.append(np.count_nonzero(sent))
+        before = kinds[: delivered[-1]]
+        receipts.append(np.count_nonzero((before == RECEIVE) | (before == DUPLICATE)))
     return Spread(at, *(np.array(each, float) for each in (sends, total, receipts)))
 
 
