@@ -24,9 +24,7 @@ def of_run(tables: RunTables, column: str) -> pd.Series[Any]:
 
 def by_row(values: pd.Series[float], runs: ArrayLike) -> NDArray[np.float64]:
     """The value of each row's run; NaN if the run has none."""
-    return np.append(values.to_numpy(float), np.nan)[
-        values.index.get_indexer(pd.Index(np.asarray(runs)))
-    ]
+    return np.append(values.to_numpy(float), np.nan)[_places(values, runs)]
 
 
 def counted(
@@ -34,9 +32,23 @@ def counted(
 ) -> pd.Series[float]:
     """The number of rows that each run has, or the sum of their weights. `runs` is the column run
     of these rows."""
-    index = of_run(tables, "run").index
-    places = index.get_indexer(pd.Index(np.asarray(runs))) + 1  # 0 for a row of no run
-    return pd.Series(np.bincount(places, weights, len(index) + 1)[1:], index, float)
+    known = of_run(tables, "run")
+    sums = np.bincount(_places(known, runs) + 1, weights, len(known) + 1)
+    return pd.Series(sums[1:], known.index, float)
+
+
+def most_of_a_host(tables: RunTables, runs: ArrayLike, hosts: ArrayLike) -> pd.Series[float]:
+    """The most rows that one host has in each run."""
+    known = of_run(tables, "run")
+    pairs, rows = np.unique(pair(_places(known, runs) + 1, hosts), return_counts=True)
+    most = np.zeros(len(known) + 1)
+    np.maximum.at(most, pairs >> 32, rows)
+    return pd.Series(most[1:], known.index)
+
+
+def _places(values: pd.Series[Any], runs: ArrayLike) -> NDArray[np.intp]:
+    """The place of each run in a series by run; -1 if it is not there."""
+    return values.index.get_indexer(pd.Index(np.asarray(runs)))
 
 
 def events_of(tables: RunTables, event: str, *columns: str) -> list[NDArray[Any]]:

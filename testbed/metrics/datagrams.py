@@ -9,14 +9,13 @@ from __future__ import annotations
 
 from typing import Any
 
-import numpy as np
 import pandas as pd
 from numpy.typing import NDArray
 
 from agents.parts.buffer import DUPLICATES
 from agents.parts.retention import round_limit
 from testbed.measures import notes, streams
-from testbed.measures.by_run import by_row, counted, events_of, of_run, pair, recorded
+from testbed.measures.by_run import by_row, counted, events_of, most_of_a_host, of_run, recorded
 from testbed.metrics import metric
 from testbed.records.tables import RunTables
 
@@ -52,7 +51,7 @@ def most_sends(tables: RunTables) -> pd.Series[float]:
     Missing if no event was recorded.
     """
     run, time_ns, host = events_of(tables, "send", "run", "time_ns", "host")
-    return _most_of_a_host(tables, run[time_ns >= 0], host[time_ns >= 0])
+    return most_of_a_host(tables, run[time_ns >= 0], host[time_ns >= 0]).where(recorded(tables))
 
 
 @metric(unit="messages")
@@ -65,17 +64,7 @@ def most_early_sends(tables: RunTables) -> pd.Series[float]:
     until_ns = of_run(tables, "round_s") * rounds * 1e9
     run, time_ns, host = events_of(tables, "send", "run", "time_ns", "host")
     early = (time_ns >= 0) & (time_ns <= by_row(until_ns, run))
-    return _most_of_a_host(tables, run[early], host[early])
-
-
-def _most_of_a_host(tables: RunTables, run: NDArray[Any], host: NDArray[Any]) -> pd.Series[float]:
-    """By run, the most of these sends that one host has."""
-    known = recorded(tables)
-    places = known.index.get_indexer(pd.Index(run))
-    pairs, sends = np.unique(pair(places, host), return_counts=True)
-    most = np.zeros(len(known) + 1)  # the last place is for sends of no run
-    np.maximum.at(most, pairs >> 32, sends)
-    return pd.Series(np.where(known, most[:-1], np.nan), known.index)
+    return most_of_a_host(tables, run[early], host[early]).where(recorded(tables))
 
 
 def _per_node(tables: RunTables, run: NDArray[Any]) -> pd.Series[float]:
