@@ -117,8 +117,11 @@ def busy_loops(count: int) -> Iterator[None]:
 
 @pytest.mark.quiet
 @pytest.mark.late
-def test_starved_agents_make_the_claim_inconclusive(tmp_path: Path) -> None:
+def test_starved_agents_make_the_claim_inconclusive(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     """Agents of the lowest priority get 3% of a processor each. These runs need twice as much."""
+    monkeypatch.setattr("testbed.runs.emulation.ATTEMPTS", 2)  # further ones are just as late
     settings = ("grid.nodes=[128]", "run.rounds=4", "run.round_s=0.5", "run.concurrent=4")
     with busy_loops(4 * len(os.sched_getaffinity(0))):
         tables = run(tmp_path, "core_load", *settings, nice=19)
