@@ -23,7 +23,6 @@ import tempfile
 import time
 from collections.abc import Callable, Iterable
 from functools import partial
-from math import ceil
 from pathlib import Path
 from subprocess import PIPE
 from typing import Any
@@ -102,7 +101,10 @@ def bare(
         (folder / "spec").write_text(json.dumps(spec))
         script = Path(__file__).with_name("bare_agents.py")
         command = [sys.executable, "-I", "-S", "-B", str(script), str(folder / "spec")]
-        with subprocess.Popen(command, stdin=PIPE, stdout=PIPE, pass_fds=namespaces) as process:
+        # A session of their own, as crews have. Otherwise they would starve this process, which
+        # reads their times.
+        given = {"stdin": PIPE, "stdout": PIPE, "pass_fds": namespaces, "start_new_session": True}
+        with subprocess.Popen(command, **given) as process:
             process.stdout.read(agents)
             crowd = children(process.pid)
             ready()
@@ -123,16 +125,11 @@ def bare(
 def cost_of(
     processes: list[int], at_s: float, seconds: float, wait_until: Callable[[float], None]
 ) -> dict[str, Any]:
-    """The processor time of some processes, in all and in each second, and then their memory."""
-    so_far_s = []
-    for passed_s in [*range(ceil(seconds)), seconds]:
-        wait_until(at_s + passed_s)
-        so_far_s.append(processor_s(processes))
-    return {
-        "cpu_s": round(so_far_s[-1] - so_far_s[0], 3),
-        "cpu_each_second_s": np.diff(so_far_s).round(3).tolist(),
-        "pss_mb": memory_mb(processes),
-    }
+    """The processor time that some processes take from `at_s` on, and then their memory."""
+    wait_until(at_s)
+    idle_s = processor_s(processes)
+    wait_until(at_s + seconds)
+    return {"cpu_s": round(processor_s(processes) - idle_s, 3), "pss_mb": memory_mb(processes)}
 
 
 def sleep_until(monotonic_s: float) -> None:

@@ -6,7 +6,6 @@ import multiprocessing
 from concurrent.futures import ProcessPoolExecutor
 from functools import partial
 
-import numpy as np
 import pytest
 
 from benchmarks import agents, bringup
@@ -41,10 +40,8 @@ def test_a_crew_needs_no_more_time_for_a_datagram_than_bare_processes():
     """One process a host that only sends and reads is what a crew is to be cheaper than.
 
     The load is that of docs/performance.md. The speed of a shared machine drifts, so the two run at
-    the same time, and the middle one of nine seconds counts."""
+    the same time."""
     floor, found = together(agents.bare, partial(agents.ours, "crew"))
     assert found["datagrams_sent"] == found["datagrams_received"] > 9000 * SECONDS
-    each, least = (
-        np.divide(one["cpu_each_second_s"], one["datagrams_sent"]) for one in (found, floor)
-    )
-    assert np.median(each / least) < 1.2, each / least
+    each, least = (one["cpu_s"] / one["datagrams_sent"] for one in (found, floor))
+    assert each / least < 1.2
