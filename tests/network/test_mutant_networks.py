@@ -36,12 +36,12 @@ def dropping(hook: str, match: str) -> str:
 
 
 def a_router_drops_one_in_twenty(session: Session) -> None:
-    rare = "udp dport 9000 numgen random mod 20 0"
+    rare = "udp dport 9000 numgen inc mod 20 0"  # by chance, none would be dropped in 1 of 70 runs
     change(session, session.graph.core.name, dropping("postrouting", rare))
 
 
 def loss_strikes_twice(session: Session) -> None:
-    rare = "udp dport 9000 numgen random mod 10 < 3"
+    rare = "udp dport 9000 numgen inc mod 10 < 3"
     change(session, "h3", dropping("input", rare))
 
 
