@@ -186,12 +186,15 @@ class Program:
         return ":".join([os.environ.get("PATH", os.defpath), *self.folders])
 
     def counted(self, logs: Iterable[str]) -> dict[str, int]:
-        """Returns the totals over all hosts. The last match in each host's log counts."""
+        """Returns the totals over all hosts. Of a group `count`, the last match in each host's log
+        counts. Of a group `more`, all matches are added."""
         found = dict.fromkeys(self.counts, 0)
         for log in logs:
             for name, pattern in self.counts.items():
-                said = [match["count"] for match in re.finditer(pattern, log, re.MULTILINE)]
-                found[name] += int(said[-1]) if said and said[-1].isdecimal() else 0
+                said = [match.groupdict() for match in re.finditer(pattern, log, re.MULTILINE)]
+                parts = [each["count"] for each in said[-1:] if "count" in each]
+                parts = parts or [each["more"] for each in said]
+                found[name] += sum(int(part) for part in parts if part and part.isdecimal())
         return found
 
     @property
@@ -271,7 +274,8 @@ def read(path: Path, source: str = "") -> Program:
             )
         _check_pattern(source, f"[events] {key}", pattern, "")
     for key, pattern in program.counts.items():
-        _check_pattern(source, f"[counts] {key}", pattern, "count")
+        group = "more" if "(?P<more>" in pattern else "count"
+        _check_pattern(source, f"[counts] {key}", pattern, group)
     _check_hosts(source, program)
     _check_numbers(source, program)
     return program

@@ -172,7 +172,6 @@ def test_whoever_leaves_in_order_is_not_taken_for_dead(tmp_path, monkeypatch, se
     assert (rows["false_convictions"] == 0).all() and (rows["seconds_to_return"] < 4).all()
 
 
-@pytest.mark.quiet
 def test_every_article_gets_to_every_news_server_once(tmp_path, monkeypatch, inn) -> None:
     monkeypatch.setenv("PATH", str(inn), prepend=":")
     stream = {"kind": "stream", "sources": "all", "messages": 5, "interval_s": 0.1, "repeats": 1}

@@ -21,6 +21,25 @@ def test_one_line_is_a_description(tmp_path) -> None:
     assert (program.name, program.tell, program.ports) == ("mine", "{id}", (7000,))
 
 
+def test_the_last_count_of_a_host_counts_and_more_is_added(tmp_path) -> None:
+    counts = "[counts]\nlast = 'sent (?P<count>\\S+)'\nall = 'sent (?P<more>\\S+)'"
+    logs = ["sent 1\nsent some\nsent 20", "sent 300", "silence"]
+    assert read(tmp_path, START + counts).counted(logs) == {"last": 320, "all": 321}
+
+
+def test_inn_is_counted_without_its_last_report() -> None:
+    """A feeder is killed while it waits for h2. Its line about connection 0 repeats the numbers."""
+    log = (
+        "innfeed[9]: h3 final seconds 4 offered 2 accepted 1 refused 1 rejected 0\n"
+        "innfeed[9]: h2 checkpoint seconds 9 offered 8 accepted 5 refused 3 rejected 0\n"
+        "innfeed[9]: h2 final seconds 9 offered 8 accepted 5 refused 3 rejected 0\n"
+        "innfeed[9]: h2:0 final seconds 9 offered 8 accepted 5 refused 3 rejected 0\n"
+        "innfeed[9]: h3 final seconds 2 spooled 8 on_close 0 sleeping 8\n"
+    )
+    found = catalog.find("inn").counted([log])
+    assert found == {"CHECK": 10, "TAKETHIS": 6, "refused after CHECK": 4}
+
+
 @pytest.mark.parametrize("name", catalog.names())
 def test_a_shipped_program_is_described_and_names_its_package(name: str) -> None:
     program = catalog.find(name)
