@@ -716,9 +716,10 @@ def run(
     seed: int | None = None,
     pcap: bool = False,
     resume: bool = False,
+    plots: bool = True,
 ) -> Outcome:
-    """Emulates an experiment, judges the claims that it names, and draws its plots. With `resume`,
-    continues the newest run of the same experiment that was interrupted."""
+    """Emulates an experiment, judges the claims that it names, and draws its `plots`. With
+    `resume`, continues the newest run of the same experiment that was interrupted."""
     if resume:
         plan = _conclusion.plan(experiment, 0, "emulated", pcap=pcap)
         seed = unfinished.seed_of(folder, plan, seed)
@@ -728,5 +729,5 @@ def run(
     final = emulate(
         experiment, seed=seed, folder=folder, progress=progress, pcap=pcap, resume=resume
     )
-    progress.note("judging and drawing plots")
-    return _conclusion.conclude(final)
+    progress.note("judging and drawing plots" if plots else "judging")
+    return _conclusion.conclude(final, draws=plots)

@@ -22,7 +22,7 @@ pytestmark = pytest.mark.network
 
 ROOT = Path(__file__).parents[2]
 RUN = [sys.executable, "-m", "testbed", "run", "latency", "--protocol", "push", "--json"]
-SMALL = ["--set", "nodes=8", "--set", "round_s=0.2", "--repeats", "2"]
+SMALL = ["--set", "nodes=8", "--set", "round_s=0.2", "--repeats", "2", "--no-plots"]
 
 
 def run(folder: Path, *above: str, seed: int = 1) -> list[str]:
@@ -34,6 +34,7 @@ def explained(document: dict[str, object], hosts: int = 8) -> None:
     path = Path(str(document["run_dir"]))
     assert json.loads((path / "health.json").read_text())["unexplained"] == []
     assert len(pd.read_parquet(path / "hosts.parquet")) == hosts
+    assert document["plots"] == {} and not (path / "plots").exists()
 
 
 def test_four_runs_at_once_do_not_see_each_other(tmp_path: Path) -> None:

@@ -51,7 +51,7 @@ def test_a_run_on_hosts_goes_on_after_its_finished_networks(tmp_path: Path) -> N
     """The second network is built after the first is finished, and would take a minute."""
     words = ["run", "latency", "--protocol", "push", "--results", str(tmp_path)]
     words += ["--set", "nodes=8,12", "--set", "round_s=0.1", "--set", "concurrent=1"]
-    words += ["--repeats", "20"]
+    words += ["--repeats", "20", "--no-plots"]
     process = begun(*words)
     until(process, lambda: any(map(unfinished.newest_first, tmp_path.glob("latency"))))
     process.send_signal(signal.SIGINT)
@@ -77,7 +77,7 @@ def test_a_run_goes_on_after_the_finished_cells_of_a_network(tmp_path: Path) -> 
     """Push and pull share a network, which is built again for pull alone."""
     words = ["run", "latency", "--protocol", "push", "--protocol", "pull"]
     words += ["--set", "nodes=8", "--set", "round_s=0.1", "--set", "concurrent=1"]
-    words += ["--results", str(tmp_path)]
+    words += ["--results", str(tmp_path), "--no-plots"]
     process = begun(*words, "--repeats", "20")
     until(process, lambda: any(map(unfinished.newest_first, tmp_path.glob("latency"))))
     process.send_signal(signal.SIGINT)

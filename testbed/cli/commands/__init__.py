@@ -82,6 +82,9 @@ results_option = click.option(
 resume_option = click.option(
     "--resume", is_flag=True, help="Continue the newest run of this command that was interrupted."
 )
+plots_option = click.option(
+    "--no-plots", is_flag=True, help="Draw no plots; `testbed plot` draws them later."
+)
 junit_option = click.option(
     "--junit",
     type=PlaceType(path_type=Path),

@@ -12,6 +12,7 @@ from testbed.cli.commands import (
     experiment_options,
     in_lab,
     junit_option,
+    plots_option,
     present,
     resume_option,
     seed_option,
@@ -27,6 +28,7 @@ from testbed.cli.commands import (
 @click.option(
     "--pcap", is_flag=True, help="Save the packets that reach the core router, for Wireshark."
 )
+@plots_option
 def run(
     results: Path,
     as_json: bool,
@@ -35,6 +37,7 @@ def run(
     junit: Path | None,
     live: bool,
     pcap: bool,
+    no_plots: bool,
     **asked: Any,
 ) -> int:
     """Runs an experiment on emulated hosts.
@@ -60,7 +63,13 @@ def run(
                 from testbed.runs import emulation
 
             outcome = emulation.run(
-                loaded, folder=results, progress=bar, seed=seed, pcap=pcap, resume=resume
+                loaded,
+                folder=results,
+                progress=bar,
+                seed=seed,
+                pcap=pcap,
+                resume=resume,
+                plots=not no_plots,
             )
         return present(outcome, as_json, junit)
 

@@ -14,6 +14,7 @@ from testbed.cli.commands import (
     experiment_options,
     in_lab,
     junit_option,
+    plots_option,
     present,
     resume_option,
     seed_option,
@@ -41,7 +42,7 @@ start, and no matrix here is large. Both settings save a seventh of a small simu
     show_default=True,
     help="event runs the protocol's code; rounds and counts are simpler models for many nodes.",
 )
-@click.option("--no-plots", is_flag=True, help="Draw no plots; `testbed plot` draws them later.")
+@plots_option
 def simulate(
     results: Path,
     as_json: bool,
