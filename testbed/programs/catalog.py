@@ -76,12 +76,14 @@ def load(name: str) -> Plugin:
     program = find(name)
     if program is not None:
         return Plugin(program.name, program.path, _stand_in((*program.options.items(),)), {})
-    path = name.endswith(".py") or "/" in name
-    if not path and name not in registry.names():
-        beside = next((each for each in (name, f"{name}.toml") if os.path.isfile(each)), None)
-        hint = f"for the file, write ./{beside}" if beside else near(name, known())
-        raise OptionError(f"protocol {name!r}: not found; {hint}")
-    return registry.load(name)
+    try:
+        return registry.load(name)
+    except OptionError:
+        if name.endswith(".py") or "/" in name or name in registry.names():
+            raise
+    beside = next((each for each in (name, f"{name}.toml") if os.path.isfile(each)), None)
+    hint = f"for the file, write ./{beside}" if beside else near(name, known())
+    raise OptionError(f"protocol {name!r}: not found; {hint}")
 
 
 def known() -> list[str]:

@@ -27,7 +27,7 @@ NUMBERS = frozenset(
 TRUTHS = frozenset({"voided"})
 
 THREADS_BYTES = 2**20
-"""A smaller file is read faster without Arrow's threads."""
+"""A smaller table is read and written faster without Arrow's threads."""
 
 
 NUMBER, WHOLE, TEXT, TABLE = "a number", "a whole number", "a text", "a JSON object"

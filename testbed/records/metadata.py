@@ -9,8 +9,8 @@ import platform
 import shlex
 import subprocess
 import sys
-from collections.abc import Iterable, Iterator
-from functools import cache
+from collections.abc import Hashable, Iterable, Iterator
+from functools import cache, lru_cache
 from importlib import metadata
 from pathlib import Path
 from typing import Any
@@ -72,14 +72,34 @@ def code(more: Iterable[str | Path] = ()) -> str:
 
     The commit alone is not enough, because files may have been changed since.
     """
-    files: list[str | Path] = [*_sources((".py", ".toml"))]
+    own = (*_sources((".py", ".toml")), str(commit.set_up_file("requirements.lock")))
+    digest = _own_digest(own, (*map(_state, own),)).copy()
+    _add(digest, sorted(set(map(Path, more))))
+    return digest.hexdigest()[:16]
+
+
+@lru_cache(maxsize=1)
+def _own_digest(files: tuple[str, ...], _states: Hashable) -> hashlib._Hash:
+    """Each run of a sweep asks, so the files are only read again if one has changed."""
     digest = hashlib.sha256()
-    for path in [*files, commit.set_up_file("requirements.lock"), *sorted(set(map(Path, more)))]:
+    _add(digest, files)
+    return digest
+
+
+def _state(path: str) -> Hashable:
+    try:
+        found = os.stat(path)
+    except OSError:
+        return None
+    return found.st_ino, found.st_size, found.st_ctime_ns
+
+
+def _add(digest: hashlib._Hash, files: Iterable[str | Path]) -> None:
+    for path in files:
         if os.path.isfile(path):
             with open(path, "rb", buffering=0) as file:
                 text = file.read()
             digest.update(f"{os.path.basename(path)}\n{len(text)}\n".encode() + text)
-    return digest.hexdigest()[:16]
 
 
 def sources(*suffixes: str) -> list[Path]:

@@ -24,7 +24,7 @@ from typing import TYPE_CHECKING, Any
 
 from testbed.records import disk
 from testbed.records.disk import ResultsError
-from testbed.records.intact import RunError
+from testbed.records.intact import THREADS_BYTES, RunError
 from testbed.records.tables import COLUMNS
 
 if TYPE_CHECKING:
@@ -216,7 +216,9 @@ class Parts:
             try:
                 if position > end:
                     raise pa.ArrowInvalid("a stream is longer than the file")
-                yield pa.ipc.open_stream(os.pread(file, length, position - length)).read_all()
+                stream = os.pread(file, length, position - length)
+                options = pa.ipc.IpcReadOptions(use_threads=length > THREADS_BYTES)
+                yield pa.ipc.open_stream(stream, options=options).read_all()
             except (pa.ArrowInvalid, OSError) as error:
                 raise RunError(f"{self.folder}: table {name} is damaged; run again") from error
 
@@ -294,10 +296,12 @@ def _stream(table: pd.DataFrame) -> Any:
     """Rows as a stream of Arrow."""
     import pyarrow as pa
 
-    # Python waits for ever for a new thread that has no memory to start.
-    found = pa.Table.from_pandas(table, preserve_index=False, nthreads=1).replace_schema_metadata()
+    # `Table.from_pandas` would also describe each column, which takes as long for a small table.
+    columns = {name: pa.array(column.values, from_pandas=True) for name, column in table.items()}
+    found = pa.table(columns)
+    size = found.get_total_buffer_size()
     out = pa.BufferOutputStream()
-    options = pa.ipc.IpcWriteOptions(compression="lz4")
+    options = pa.ipc.IpcWriteOptions(compression="lz4", use_threads=size > THREADS_BYTES)
     with pa.ipc.new_stream(out, found.schema, options=options) as stream:
         stream.write_table(found)
     return out.getvalue()

@@ -280,7 +280,8 @@ class EventSimulation(Collection):
         runs = runs.assign(**dict.fromkeys(health.GATES, 0.0))
         runs["voided"] = runs["reasons"] != ""
         start_ns = runs.set_index("run")["start_ns"]
-        events = collector.frame(np.concatenate(self._records), np.concatenate(self._at), start_ns)
+        records = collector.end_to_end(self._records)
+        events = collector.frame(records, np.concatenate(self._at), start_ns)
         found = {
             **self.shared_tables(runs),
             "runs": runs,

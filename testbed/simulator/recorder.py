@@ -81,6 +81,8 @@ class Recorder:
         import numpy as np
 
         self.pack()
+        if len(self._records) == 1:
+            return self._records[0], self._hosts[0]
         return np.concatenate(self._records), np.concatenate(self._hosts)
 
     def pack(self) -> None:
