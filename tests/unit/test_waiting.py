@@ -6,7 +6,6 @@ import os
 import subprocess
 import sys
 from pathlib import Path
-from statistics import median
 
 import pytest
 
@@ -45,7 +44,4 @@ def test_a_simulation_with_plots_on_demand_takes_half_the_time_of_the_release(re
         return processor_s(now) / processor_s(then)
 
     ratio()  # the first call compiles
-    ratios = [ratio(), ratio()]
-    if min(ratios) <= 0.5 < max(ratios):  # otherwise two decide where the middle one of three is
-        ratios.append(ratio())
-    assert median(ratios) <= 0.5
+    assert ratio() <= 0.5
