@@ -34,10 +34,16 @@ worker.facts = apart
 """
 """Lets a worker say that it is on a machine of its own."""
 
+IDLE = {
+    "DASK_DISTRIBUTED__WORKER__PROFILE__ENABLED": "False",
+    "DASK_DISTRIBUTED__ADMIN__TICK__INTERVAL": "500ms",
+}
+"""Otherwise each process of Dask looks at itself 150 times a second, for its dashboard."""
+
 
 def dask(kind: str, *options: str, **variables: str) -> subprocess.Popen[bytes]:
     command = [sys.executable, "-m", f"distributed.cli.dask_{kind}", *options, "--no-dashboard"]
-    environment = {**os.environ, "PYTHONPATH": str(ROOT), **variables}
+    environment = {**os.environ, **IDLE, "PYTHONPATH": str(ROOT), **variables}
     return subprocess.Popen(command, env=environment, stderr=subprocess.DEVNULL)
 
 

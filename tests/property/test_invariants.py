@@ -29,13 +29,15 @@ def variants(name: str) -> list[dict[str, Any]]:
 
 VARIANTS = [(name, values) for name in NAMES for values in variants(name)]
 times = st.floats(0.0, CALM_S)
+pauses = st.one_of(st.none(), times)
+nodes = st.integers(0, 8)
 
 
 @st.composite
 def crashes(draw: st.DrawFn) -> Crash:
     at_s = draw(times)
-    back = draw(st.one_of(st.none(), times))
-    return Crash(draw(st.integers(0, 8)), at_s, None if back is None else at_s + back)
+    back = draw(pauses)
+    return Crash(draw(nodes), at_s, None if back is None else at_s + back)
 
 
 schedules = st.builds(
