@@ -30,6 +30,9 @@ MARGIN_S = 0.2
 ALMOST_ALL, MOST = 0.97, 0.8
 HIT = 1
 NODES = 10
+CUT_OFF = [8, 9]
+"""serf tells three hosts at once, so one of them is on the source's side. With five hosts behind
+the cut, some multicasts never leave their source."""
 
 WEATHER = f"""time_s,link,delay_ms
 0,core,{DELAY_S * 500:.0f}
@@ -53,7 +56,7 @@ FAULTS = {
     "pause": f'kind = "pause"\nnodes = [{HIT}]\n{LASTS}',
     "weather": f'kind = "weather"\nprofile = "core.csv"\nat_s = {FROM_S}\n',
     "loss": f'kind = "loss"\nnodes = [{HIT}]\nsource = "excluded"\nloss_ratio = 1.0\n{LASTS}',
-    "partition": f'kind = "partition"\nsets = ["s1"]\n{LASTS}',
+    "partition": f'kind = "partition"\nsets = [{CUT_OFF}]\nsource = "excluded"\n{LASTS}',
     "churn": f'kind = "churn"\nnodes = [1, 2, 3]\nleave_ratio = 0.1\naway_rounds = 5.0\n{LASTS}',
 }
 CHURN = [*FAULTS].index("churn")
@@ -125,9 +128,9 @@ def test_each_fault_does_to_serf_what_it_says(tmp_path, monkeypatch, serf) -> No
     found = arrivals(tables, "partition")
     from_s, until_s = span(tables, "partition")
     inside = found["sent_s"].between(from_s, until_s)
-    assert not (found.loc[inside & ~found["near"], "at_s"] < until_s).any()
-    # Half of what a member sends is lost at the cut, and it sends each event 8 times.
-    assert found.loc[inside & found["near"], "at_s"].notna().mean() > MOST
+    beyond = found["host"].isin(CUT_OFF)
+    assert not (found.loc[inside & beyond, "at_s"] < until_s).any()
+    assert found.loc[inside & ~beyond, "at_s"].notna().mean() > MOST
     later = found["sent_s"] > until_s + MARGIN_S
     assert found.loc[later, "at_s"].notna().mean() > ALMOST_ALL
 
