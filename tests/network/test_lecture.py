@@ -9,6 +9,7 @@ from pathlib import Path
 import pytest
 
 from testbed.cli import main
+from testbed.runs.figures import ABOUT
 
 pytestmark = pytest.mark.network
 
@@ -25,4 +26,5 @@ def test_the_protocol_of_the_lecture_runs_on_hosts(
     assert main(shlex.split(command)) == 0
     said = capfd.readouterr().out
     assert "of all: nodes 16, loss 0, runs 5" in said
-    assert re.search(r"^ whisper +\d", said, re.M)
+    # Whisper takes milliseconds. One slow run makes their mean rough.
+    assert re.search(rf"^ whisper +{ABOUT}?\d", said, re.M)
