@@ -179,7 +179,10 @@ def test_a_delayed_link_keeps_the_tags_of_frames() -> None:
                 taps.append(frames.tap(f"{name}-eth0"))
         taps[0].send(frame)
         taps[1].settimeout(10)
-        assert frames.read(taps[1])[0][10:] == frame[10:]
+        came = frames.read(taps[1])[0]
+        while came[16:22] != frame[16:22]:  # from another sender: new hosts speak IPv6 unasked
+            came = frames.read(taps[1])[0]
+        assert came[10:] == frame[10:]
 
 
 def test_bandwidth_and_queue_are_in_the_kernel() -> None:
