@@ -191,9 +191,11 @@ class Program:
         found = dict.fromkeys(self.counts, 0)
         for log in logs:
             for name, pattern in self.counts.items():
-                said = [match.groupdict() for match in re.finditer(pattern, log, re.MULTILINE)]
-                parts = [each["count"] for each in said[-1:] if "count" in each]
-                parts = parts or [each["more"] for each in said]
+                said = [*re.finditer(pattern, log, re.MULTILINE)]
+                if "count" in re.compile(pattern).groupindex:
+                    parts = [match["count"] for match in said[-1:]]
+                else:
+                    parts = [match["more"] for match in said]
                 found[name] += sum(int(part) for part in parts if part and part.isdecimal())
         return found
 
