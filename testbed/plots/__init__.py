@@ -15,17 +15,30 @@ from __future__ import annotations
 
 import importlib
 import pkgutil
-from collections.abc import Callable, Collection, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager, nullcontext
 from functools import partial
 from pathlib import Path
 from types import ModuleType
+from typing import TYPE_CHECKING, NamedTuple
 
 from testbed.errors import UsageError, leave_out, near
 from testbed.records.tables import RunTables
 
+if TYPE_CHECKING:
+    from matplotlib.figure import Figure
+
 Begun = Callable[[Callable[[], bytes]], AbstractContextManager[Callable[[], bytes]]]
 """Begins a task, perhaps on another processor, as `testbed.beside.begun` does."""
+
+
+class Sketch(NamedTuple):
+    """A plot that is not written yet. `figures` are by what is added to the plot's name."""
+
+    name: str
+    module: ModuleType
+    shown: Sequence[RunTables]
+    figures: Mapping[str, Figure]
 
 
 def names() -> list[str]:
@@ -63,10 +76,18 @@ def draw(
     each claim. If many were run, a plot shows those of its own claims, or the one of its own name.
     Raises `UsageError` if a plot is named and there is no data for it.
     """
+    return write(sketches(tables, chosen, of), folder, begun)
+
+
+def sketches(
+    tables: Sequence[RunTables],
+    chosen: Sequence[str] = (),
+    of: Mapping[str, Collection[str]] | None = None,
+) -> Iterator[Sketch]:
+    """The first half of `draw`, which writes no file."""
     from testbed.plots import _style
 
     modules = {name: load(name) for name in chosen} or every()
-    drawn = {}
     for name, module in modules.items():
         own = {name for claim in module.CLAIMS for name in (of or {}).get(claim, ())}
         if of is not None and not own and not chosen:
@@ -87,12 +108,20 @@ def draw(
                 f"plot {name!r}: there is no data for it in these runs; {module.NEEDS}"
             )
         if found is not None:
-            folder.mkdir(parents=True, exist_ok=True)
-            figures = found if isinstance(found, dict) else {"": found}
-            for ending, figure in figures.items():
-                drawn[name + ending] = _style.save(figure, folder / f"{name}{ending}", begun)[0]
-            written = {"": module.table} if hasattr(module, "table") else {}
-            for ending, table in (written | getattr(module, "FURTHER", {})).items():
-                to_csv = partial(table(shown).to_csv, index=False)
-                _style.write_whole(folder / f"{name}{ending}.csv", to_csv)
+            yield Sketch(name, module, shown, found if isinstance(found, dict) else {"": found})
+
+
+def write(sketched: Iterable[Sketch], folder: Path, begun: Begun = nullcontext) -> dict[str, Path]:
+    """The second half of `draw`."""
+    from testbed.plots import _style
+
+    drawn = {}
+    for name, module, shown, figures in sketched:
+        folder.mkdir(parents=True, exist_ok=True)
+        for ending, figure in figures.items():
+            drawn[name + ending] = _style.save(figure, folder / f"{name}{ending}", begun)[0]
+        written = {"": module.table} if hasattr(module, "table") else {}
+        for ending, table in (written | getattr(module, "FURTHER", {})).items():
+            to_csv = partial(table(shown).to_csv, index=False)
+            _style.write_whole(folder / f"{name}{ending}.csv", to_csv)
     return drawn

@@ -120,16 +120,17 @@ def conclude(final: Path, engine: str = "", *, draws: bool = True) -> Outcome:
 def _concluded(final: Path, engine: str, draws: bool) -> Outcome:
     tables = results.load(final)
     metrics.per_run(tables)  # once, for both processes
+    sketched: list[plots.Sketch] = []
     with beside.begun(partial(_judged, final, tables, engine)) as judged:
         if draws:
-            with lasting.imports("matplotlib"):
-                plots.every()  # this takes about as long as judging a small run
+            lasting.import_matplotlib()
+            sketched += plots.sketches([tables])
         outcome = judged()
     document = {"verdicts": [row.row() for row in outcome.verdicts]}
     disk.write_whole(final / "verdicts.json", json.dumps(document, indent=2) + "\n")
-    if draws:
+    if draws:  # after the verdicts, because plots might take the last room on the disk
         with disk.drawing(final / "plots"):
-            drawn = plots.draw([tables], final / "plots", begun=beside.begun)
+            drawn = plots.write(sketched, final / "plots", beside.begun)
         outcome = replace(outcome, plots=drawn)
     results.keep_headline(final, outcome.headline)
     return outcome

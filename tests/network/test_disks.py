@@ -116,6 +116,7 @@ def test_a_disk_that_is_full_when_plots_are_drawn_keeps_the_run(tmp_path: Path) 
     def full_then_larger() -> tuple[int, str, list[str], int]:
         status, text = said("simulate", "latency", "--results", str(disk), *words)
         rests = [path.name for path in disk.rglob(f"{PARTIAL}*")]
+        assert list(disk.glob("latency/2*/verdicts.json")), "verdicts get their room first"
         larger(disk)
         drawn, _ = said("plot", "latency", "--results", str(disk))
         return status, text, rests, drawn

@@ -57,7 +57,7 @@ def test_the_lecture_can_be_followed_word_by_word(
     importlib.import_module("scipy.stats")  # once, and not in the process of each command
     # The page shows neither verdicts nor plots, and they take most of the time.
     monkeypatch.setattr(claims, "judge", lambda *_: [])
-    monkeypatch.setattr(plots, "draw", lambda *_, **__: {})
+    monkeypatch.setattr(plots, "sketches", lambda *_, **__: ())
     (code,) = re.findall(r"```python\n(.*?)```", PAGE, re.DOTALL)
     Path("whisper.py").write_text(code)
     followed = list(steps(PAGE))

@@ -113,7 +113,7 @@ def test_each_question_of_the_page_is_checked() -> None:
 
 @pytest.mark.parametrize("place", range(len(CHECKS)), ids=[each.__name__ for each in CHECKS])
 def test_the_first_line_answers_the_question(place, tmp_path, capfd, monkeypatch) -> None:
-    monkeypatch.setattr(plots, "draw", lambda *_, **__: {})
+    monkeypatch.setattr(plots, "sketches", lambda *_, **__: ())
     command = shlex.split(QUESTIONS[place][1])
     assert main([*command, "--seed", "1", "--results", str(tmp_path), "--json"]) == 0
     said = json.loads(capfd.readouterr().out)
