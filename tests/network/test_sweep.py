@@ -40,14 +40,16 @@ def answers(document: dict[str, Any]) -> list[dict[str, Any]]:
 
 def test_a_sweep_that_is_killed_again_and_again_ends_as_if_it_had_not_been(tmp_path: Path) -> None:
     more = ("--simulate", "--workers", "2", "--repeats", "20")
+    began_s = time.monotonic()
     undisturbed = sweep(tmp_path / "undisturbed", *more)
+    least_s = min(1.0, (time.monotonic() - began_s) / 3)  # a fast machine is done within a second
     rng, folder, kills, wholes = Random(1), tmp_path / "killed", 0, [0]
     while kills < 5:
         process = subprocess.Popen(
             command(folder, *more), cwd=ROOT, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL
         )
         try:
-            assert process.wait(1.0 + 1.5 * rng.random()) == 0
+            assert process.wait(least_s * (1 + 1.5 * rng.random())) == 0
             break
         except subprocess.TimeoutExpired:
             process.kill()
