@@ -79,11 +79,11 @@ def test_loss_of_each_host_is_what_was_asked_for(backend: str) -> None:
         applied = shaping.apply(net, graph, backend)
         sockets = Sockets(net, graph, PER_S.get(backend))
         # From the host's own subnet, by hairpin, and from the other one.
-        sockets.send([(source, target) for target in range(3) for source in (3, 4)], count=5000)
+        sockets.send([(source, target) for target in range(3) for source in (3, 4)], count=10_000)
         counted = applied.counted()
     for node, ratio in enumerate(RATIOS):
-        lost = 10_000 - sockets.received[node]
-        assert plausible(lost, 10_000, ratio, tests=6), f"h{node + 1}: {lost} of 10,000 lost"
+        lost = 20_000 - sockets.received[node]
+        assert plausible(lost, 20_000, ratio, tests=6), f"h{node + 1}: {lost} of 20,000 lost"
         shaped = counted["r1", f"p{node}"]
         assert 0 <= shaped.dropped - lost <= REPORTS
         assert 0 <= shaped.passed - sockets.received[node] <= REPORTS
@@ -107,11 +107,11 @@ def test_a_path_loses_what_the_graph_says_it_does(backend: str) -> None:
     with Network(graph) as net:
         applied = shaping.apply(net, graph, backend)
         sockets = Sockets(net, graph, PER_S.get(backend))
-        sockets.send([(0, 1), (0, 2)], count=8000)
+        sockets.send([(0, 1), (0, 2)], count=16_000)
         assert applied.complaints() == []
     for node in (1, 2):
-        lost = 8000 - sockets.received[node]
-        assert plausible(lost, 8000, graph.path_loss(0, node), tests=4), f"{lost} of 8,000 lost"
+        lost = 16_000 - sockets.received[node]
+        assert plausible(lost, 16_000, graph.path_loss(0, node), tests=4), f"{lost} of 16,000 lost"
 
 
 def test_loss_on_every_link_is_met_on_the_way_up_as_well(backend: str) -> None:
@@ -119,14 +119,14 @@ def test_loss_on_every_link_is_met_on_the_way_up_as_well(backend: str) -> None:
     with Network(graph) as net:
         applied = shaping.apply(net, graph, backend)
         sockets = Sockets(net, graph, PER_S.get(backend))
-        sockets.send([(0, 1), (0, 2)], count=8000)
+        sockets.send([(0, 1), (0, 2)], count=16_000)
         counted = applied.counted()
     for node in (1, 2):
-        lost = 8000 - sockets.received[node]
-        assert plausible(lost, 8000, graph.path_loss(0, node), tests=6), f"{lost} of 8,000 lost"
+        lost = 16_000 - sockets.received[node]
+        assert plausible(lost, 16_000, graph.path_loss(0, node), tests=6), f"{lost} of 16,000 lost"
     sent = counted["r1", "p0 in"]
     assert plausible(sent.dropped, sent.offered, 0.2, tests=6)
-    assert 0 <= sent.offered - 16_000 <= REPORTS
+    assert 0 <= sent.offered - 32_000 <= REPORTS
 
 
 def test_achieved_loss_is_known_by_ratio(backend: str) -> None:
@@ -332,14 +332,14 @@ def test_a_link_changes_while_traffic_runs(backend: str) -> None:
         applied.change("r1", "p0", loss(1.0))
         applied.change("r0", "d-r2", loss(0.3))
         applied.check()
-        sockets.send([(1, 0), (0, 2)], count=500)
+        sockets.send([(1, 0), (0, 2)], count=1000)
         applied.change("r1", "p0", loss(0.0))
         sockets.send([(1, 0)], count=100)
         with pytest.raises(ShapingError, match="r1 p1: is not shaped; name its later impairments"):
             applied.change("r1", "p1", loss(0.5))
         applied.close()
     assert sockets.received[0] == 600
-    assert plausible(1000 - sockets.received[2], 500, 0.3)
+    assert plausible(1500 - sockets.received[2], 1000, 0.3)
 
 
 def test_nftables_is_passed_over_where_links_change() -> None:
@@ -373,9 +373,9 @@ def test_a_program_may_impair_the_links_of_a_running_network_anew(
     assert net.shaping and net.shaping.backend == own
     sockets = Sockets(net, graph)
     applied = shaping.apply(net, graph, backend)
-    sockets.send([(0, 1)], count=2000)
+    sockets.send([(0, 1)], count=4000)
     sockets.close()
-    assert plausible(2000 - sockets.received[1], 2000, 0.5)
+    assert plausible(4000 - sockets.received[1], 4000, 0.5)
     applied.close()
     net.stop()
 

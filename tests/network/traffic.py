@@ -17,6 +17,8 @@ from topologies.graph import Graph
 from topologies.layout import lay_out
 
 FAMILYWISE_ERROR = 1e-4
+FALSE_ALARM = 1e-7
+"""Of each test that calls `plausible`. The kernel's losses take no seed, and many tests do."""
 BUFFER_BYTES = 4 << 20  # as far as the kernel grants it
 BURST = 64  # datagrams in flight at most: far below what a socket's queue takes
 
@@ -105,7 +107,7 @@ class Sockets:
 
 
 def plausible(dropped: int, offered: int, ratio: float, tests: int = 1) -> bool:
-    """Whether chance explains the losses, wrongly denied in 1e-4 of families of `tests`."""
-    tail = FAMILYWISE_ERROR / tests / 2
+    """Whether chance explains the losses, if a test asks this `tests` times."""
+    tail = FALSE_ALARM / tests / 2
     low, high = binom.ppf([tail, 1 - tail], offered, ratio)
     return bool(low <= dropped <= high)
