@@ -68,7 +68,6 @@ def draw(
     chosen: Sequence[str] = (),
     *,
     of: Mapping[str, Collection[str]] | None = None,
-    begun: Begun = nullcontext,
 ) -> dict[str, Path]:
     """Draws plots of the runs into a folder, each as PNG and SVG; returns the PNG of each name.
 
@@ -76,7 +75,7 @@ def draw(
     each claim. If many were run, a plot shows those of its own claims, or the one of its own name.
     Raises `UsageError` if a plot is named and there is no data for it.
     """
-    return write(sketches(tables, chosen, of), folder, begun)
+    return write(sketches(tables, chosen, of), folder)
 
 
 def sketches(
