@@ -49,9 +49,13 @@ class CrewProcess:
     def tell(
         self, command: dict[str, Any], descriptors: Sequence[int], full: Callable[[], None]
     ) -> None:
-        """Sends a command. If the crew has ended, the command is lost; `reports` notices that."""
+        """Sends a command. If the crew has ended, the command is lost; `reports` notices that.
+
+        `full` is called while the crew's queue is full. It may read the reports, find that the crew
+        has ended, and close it.
+        """
         data = json.dumps(command).encode()
-        while True:
+        while self.channel.fileno() >= 0:
             try:
                 socket.send_fds(self.channel, [data], list(descriptors))
                 return

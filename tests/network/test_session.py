@@ -284,3 +284,26 @@ def test_runs_of_an_agent_that_somebody_stopped_are_void_and_the_others_go_on(
     assert report.complaints == []
     assert {*report.spoilt} - {4} == {2}  # h2 may have heard of the end of run 4 or not
     assert report.spoilt[2] == deaths[0]
+
+
+@pytest.mark.parametrize("agents", ["crew", "process"])
+def test_a_crew_that_dies_while_its_queue_is_full_is_reported_and_replaced(
+    tmp_path: Path, agents: str
+) -> None:
+    with Session(two_subnets.build(hosts=4), ["push"], tmp_path, agents=agents) as session:
+        pid = session.fleet._crews[0].process.pid
+        os.kill(pid, signal.SIGSTOP)
+        deaths: list[str] = []
+
+        def full() -> None:
+            if not deaths:
+                os.kill(pid, signal.SIGKILL)
+                os.waitid(os.P_PID, pid, os.WEXITED | os.WNOWAIT)
+            deaths.extend(session.deaths())
+
+        while not deaths:
+            session.fleet.tell({"do": "clock", "ahead_s": 0.0}, [0], full)
+        assert "h1" in deaths[0]
+        assert "died (SIGKILL)" in deaths[0]
+        session.await_ready(range(4))
+        assert session.ready == {0, 1, 2, 3}
