@@ -142,7 +142,7 @@ class _Block:
             cycle += 1
             self._cycle(cycle, hot)
             hot = np.flatnonzero(self.state == _HOT)
-            self.cycles[np.unique(hot // self.rumor.nodes)] = cycle
+            self.cycles[hot // self.rumor.nodes] = cycle
         alive = self.rumor.nodes - self.rumor.crashed
         learned = self.learned.reshape(self.runs, -1)
         reached = np.count_nonzero(learned, axis=1)
