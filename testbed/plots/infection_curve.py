@@ -73,11 +73,16 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
     counts = " and ".join(dict.fromkeys(str(len(curve)) for curve in curves))
     named = sorted({str(arm.conditions["faults"]) for arm in arms} - {""})
     faults = f"Faults: {'; or '.join(named)}. " if named else ""
-    _style.footnote(
-        figure,
+    shown = (
         f"n = {counts} runs a panel, each a multicast from one node. Band: what "
         f"{BAND[1] - BAND[0]:.0%} of the runs show at each time, without the slowest and the "
-        f"fastest tenth. {'Predicted: the independent reference. ' * ('predicted' in every_entry)}"
+        "fastest tenth."
+    )
+    if all(len(curve) == 1 for curve in curves):
+        shown = "A single run a panel: a multicast from one node."
+    _style.footnote(
+        figure,
+        f"{shown} {'Predicted: the independent reference. ' * ('predicted' in every_entry)}"
         f"{faults}Conditions: {_style.conditions([arm.conditions for arm in arms])}."
         f"{_style.left_out(len(every) - len(arms))}",
     )
@@ -123,6 +128,8 @@ def _draw_panel(
     band = axes.fill_between(times, low, high, color=look.colour, alpha=0.2, lw=0)
     (line,) = axes.plot(times, np.median(share, axis=0), color=look.colour, lw=2.6)
     entries: dict[str, Any] = {"median run": line, "80% of runs": band}
+    if len(curves) == 1:
+        entries = {"single run": line}
     loss = float(arm.conditions["loss_ratio"])
     if rules.has_reference(arm):
         aware = arm.protocol == "topology_aware"

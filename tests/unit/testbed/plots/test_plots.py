@@ -158,6 +158,12 @@ def test_a_curve_under_faults_names_them_and_no_model_that_knows_none(
     assert "lecture's model" not in words and "reference" not in words and "C1" not in words
 
 
+def test_the_curve_of_a_single_run_names_no_band_and_no_median() -> None:
+    words = words_of(figure_of("infection_curve", [synthetic.latency((16,), 1)]))
+    assert "A single run a panel" in words
+    assert "80%" not in words and "median" not in words and "1 runs" not in words
+
+
 @pytest.fixture(scope="module", params=plots.names())
 def drawn(
     request: pytest.FixtureRequest,
