@@ -33,7 +33,7 @@ kind = "stream"
 messages = {messages}
 interval_s = {interval_s}
 round_s = 0.5
-horizon_rounds = 40
+horizon_rounds = {horizon}
 repeats = 1
 concurrent = 1
 """
@@ -43,7 +43,7 @@ def stream(folder: Path, protocol: str, text: str = "", **chosen: Any) -> RunTab
     """One run of a stream from one source, its tables."""
     values = {"topology": "star", "nodes": 8, "loss": 0.0, "messages": 20, "interval_s": 0.05}
     file = folder / f"{protocol}.toml"
-    file.write_text(STREAM.format(protocol=protocol, **{**values, **chosen}) + text)
+    file.write_text(STREAM.format(protocol=protocol, **{**values, "horizon": 40, **chosen}) + text)
     loaded = experiment.load(str(file))
     return results.load(emulate(loaded, seed=3, folder=folder, progress=Progress()))
 
@@ -60,13 +60,14 @@ def test_a_lossy_stream_is_delivered_and_accounted_for(
     protocol: str, loss: str, tmp_path: Path
 ) -> None:
     text = f'[topology.star]\nloss = "{loss}"\naccess_delay_ms = 2\n'
-    # Distances are known within a few session messages; a buffer of 30 rounds outlasts any gap.
+    # Distances are known within a few session messages. Of 1,500 simulated runs of pbcast with loss
+    # on each link, 4% took over 30 rounds, and a tenth as many for each 10 rounds more.
     text += {
         "srm": "[protocol.srm]\nsession_s = 0.2\nfirst_distance_s = 0.02\n",
         "rmtp": "",
-        "pbcast": "[protocol.pbcast]\nbuffer_rounds = 30\n",
+        "pbcast": "[protocol.pbcast]\nbuffer_rounds = 100\n",
     }[protocol]
-    tables = stream(tmp_path, protocol, text, loss=0.1)
+    tables = stream(tmp_path, protocol, text, loss=0.1, horizon=100)
     assert tables.health["unexplained"] == []
     found = sequences(tables)
     sent = (tables.events["event"] == "multicast").sum()
