@@ -229,9 +229,7 @@ class Queues:
                 self.meet(link, packet)
 
     def meet(self, link: Link, packet: queueing.Packet) -> None:
-        now_ns = came_ns = time.monotonic_ns()
-        if packet.came_ns:  # its delay began when it arrived, even if it is read late
-            came_ns -= max(0, time.time_ns() - packet.came_ns)
+        came_ns, now_ns = arrival(packet.came_ns)  # its delay began then, even if it is read late
         data = packet.data
         udp = data[9] == UDP
         met = link.medium.meet(came_ns, data[2] << 8 | data[3], link.held)
@@ -266,8 +264,7 @@ class Queues:
                 frame, received_ns = frames.read(link.entry)
             except OSError:  # there is none, or the device is down
                 break
-            now_ns = time.monotonic_ns()
-            came_ns = now_ns - max(0, time.time_ns() - received_ns)
+            came_ns, now_ns = arrival(received_ns)
             met = link.medium.meet(came_ns, len(frame) - frames.HEADER_BYTES, link.held)
             if not met and frames.finds_neighbours(frame):
                 delay_ms = link.medium.impairment.delay_ms
@@ -378,6 +375,23 @@ class Queues:
         else:
             return {"held": len(self.waiting)}
         return {"is": "done"}
+
+
+def arrival(stamp_ns: int) -> tuple[int, int]:
+    """The monotonic times of a packet's arrival and of now. The kernel stamps packets by the wall
+    clock; a packet without a stamp (0) arrives now.
+
+    The process may lose its processor between the readings of the two clocks. Then it reads them
+    again. The wall clock is read first, so a pause never shortens a delay.
+    """
+    now_ns = time.monotonic_ns()
+    if not stamp_ns:
+        return now_ns, now_ns
+    for _ in range(2):
+        before_ns, wall_ns, now_ns = now_ns, time.time_ns(), time.monotonic_ns()
+        if now_ns - before_ns < BUCKET_NS:
+            break
+    return now_ns - max(0, wall_ns - stamp_ns), now_ns
 
 
 def as_dict(link: Link) -> dict[str, Any]:

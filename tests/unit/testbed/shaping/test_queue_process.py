@@ -5,6 +5,7 @@ from __future__ import annotations
 import errno
 import time
 from dataclasses import asdict
+from itertools import count
 from socket import socket
 from types import SimpleNamespace
 from typing import Any, cast
@@ -68,6 +69,23 @@ def test_a_delayed_packet_that_is_read_late_comes_into_its_host_anew(
     assert link.sent == ([UDP] if anew else [])
     assert queues.latest_ns == (25 - delay_ms) * MS
     assert (link.counts["passed"], link.held) == (1, 0)
+
+
+@pytest.mark.parametrize("paused_before", range(4))
+def test_a_pause_between_two_clocks_does_not_change_a_delay(
+    monkeypatch: pytest.MonkeyPatch, paused_before: int
+) -> None:
+    """The packet came at 100 ms. The process pauses for 3 ms before one reading of a clock."""
+    readings = count()
+
+    def now_ns() -> int:
+        return (105 + 3 * (next(readings) >= paused_before)) * MS
+
+    monkeypatch.setattr(time, "monotonic_ns", now_ns)
+    monkeypatch.setattr(time, "time_ns", lambda: now_ns() + 999_900 * MS)
+    link, queues = Sender(Impairment(delay_ms=20)), Queues()
+    queues.meet(link, Packet(bytes(4), PREROUTING, 2, UDP, 1_000_000 * MS))
+    assert [release_ns for release_ns, *_ in queues.waiting] == [120 * MS]
 
 
 def test_lateness_is_that_of_the_packets_since_it_was_last_asked_for() -> None:
