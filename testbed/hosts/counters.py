@@ -121,12 +121,16 @@ class Counters:
             ) from error
 
     def complaints(self) -> list[str]:
-        """Reasons why the counts cannot be trusted. Call this after traffic has stopped."""
+        """Reasons why the counts cannot be trusted.
+
+        A host's kernel may still send TCP segments after its program has ended. So the counts by
+        type must lie between the totals before and after they were read.
+        """
         found = []
         for router in self._nft:
             total = self.totals(router).datagrams
             keyed = sum(count.packets for count in self.read(router))
-            if keyed != total:
+            if not total <= keyed <= self.totals(router).datagrams:
                 found.append(
                     f"{router}: counted {total} datagrams, {keyed} of them by type; "
                     "the set of counters is full or was changed during the run"

@@ -10,6 +10,7 @@ import pytest
 
 from agents.hosts import PORT
 from testbed import shaping
+from testbed.fidelity.accounts import Count
 from testbed.hosts import counters
 from testbed.kernel.nft import Nft
 from testbed.network import Network
@@ -205,3 +206,21 @@ def test_a_set_may_be_longer_than_a_message_to_the_kernel() -> None:
     assert {each["name"]: len(each["elem"]) for each in listed} == dict.fromkeys(
         ("plain", "added", "verdicts"), len(ports)
     )
+
+
+def test_datagrams_between_two_readings_are_no_complaint(monkeypatch: pytest.MonkeyPatch) -> None:
+    graph = two_subnets(4)
+    with Network(graph) as net:
+        counted, sockets = counters.install(net, graph), Sockets(net, graph)
+        read = counted.read
+
+        def read_amid_traffic(router: str) -> list[Count]:
+            sockets.send([(0, 3)], count=2)
+            counts = read(router)
+            sockets.send([(0, 3)], count=2)
+            return counts
+
+        monkeypatch.setattr(counted, "read", read_amid_traffic)
+        assert counted.complaints() == []
+        sockets.close()
+        assert counted.totals(graph.core.name).datagrams >= 4
