@@ -114,7 +114,10 @@ def is_one(path: Path) -> bool:
 def is_spent(path: Path) -> bool:
     """Whether an unfinished run has finished nothing, or has become a whole run directory."""
     whole = path.with_name(path.name.removeprefix(PREFIX)) / "manifest.json"
-    return whole.is_file() or not is_one(path) or (path / LINES).read_bytes().count(b"\n") < 2
+    try:
+        return whole.is_file() or not is_one(path) or (path / LINES).read_bytes().count(b"\n") < 2
+    except FileNotFoundError:  # its own process has just completed and removed it
+        return True
 
 
 def load(path: Path) -> RunTables:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import shutil
 from pathlib import Path
 from typing import Any
 
@@ -53,6 +54,21 @@ def test_an_interrupted_run_says_what_is_kept(tmp_path: Path) -> None:
         f"finished runs are kept in {path} (2 of 3 cells are complete); "
         "the same command with --resume continues"
     )
+
+
+def test_a_run_that_is_removed_while_another_process_looks_at_it_is_left_out(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    path, is_one = interrupted(tmp_path), unfinished.is_one
+    assert unfinished.newest_first(path.parent) == [path]
+
+    def seen_and_removed(path: Path) -> bool:
+        seen = is_one(path)
+        shutil.rmtree(path)
+        return seen
+
+    monkeypatch.setattr(unfinished, "is_one", seen_and_removed)
+    assert unfinished.newest_first(path.parent) == []
 
 
 @pytest.mark.parametrize("engine", ["event", "rounds"])
