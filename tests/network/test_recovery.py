@@ -39,11 +39,13 @@ concurrent = 1
 """
 
 
-def stream(folder: Path, protocol: str, text: str = "", **chosen: Any) -> RunTables:
+def stream(
+    folder: Path, protocol: str, text: str = "", horizon: int = 40, **chosen: Any
+) -> RunTables:
     """One run of a stream from one source, its tables."""
     values = {"topology": "star", "nodes": 8, "loss": 0.0, "messages": 20, "interval_s": 0.05}
     file = folder / f"{protocol}.toml"
-    file.write_text(STREAM.format(protocol=protocol, **{**values, "horizon": 40, **chosen}) + text)
+    file.write_text(STREAM.format(protocol=protocol, horizon=horizon, **values | chosen) + text)
     loaded = experiment.load(str(file))
     return results.load(emulate(loaded, seed=3, folder=folder, progress=Progress()))
 
@@ -67,7 +69,7 @@ def test_a_lossy_stream_is_delivered_and_accounted_for(
         "rmtp": "",
         "pbcast": "[protocol.pbcast]\nbuffer_rounds = 100\n",
     }[protocol]
-    tables = stream(tmp_path, protocol, text, loss=0.1, horizon=100)
+    tables = stream(tmp_path, protocol, text, loss=0.1, horizon=100 if protocol == "pbcast" else 40)
     assert tables.health["unexplained"] == []
     found = sequences(tables)
     sent = (tables.events["event"] == "multicast").sum()
