@@ -14,6 +14,9 @@ from testbed import lab
 pytestmark = [pytest.mark.network, pytest.mark.quiet]
 
 SECONDS = 9
+ROUND_S = 1.0
+"""Long enough for the bare processes to keep their rounds, also on a busy machine. Once they fall
+behind, they work off several rounds each time they wake, and a datagram costs them far less."""
 BARRIER = []
 """A worker's barrier. It cannot be an argument of a task."""
 
@@ -33,15 +36,14 @@ def together(*kinds):
 
 
 def gossip(kind):
-    return lab.call(partial(kind, 1024, 0.2, 2, SECONDS, BARRIER[0].wait))
+    return lab.call(partial(kind, 1024, ROUND_S, 2, SECONDS, BARRIER[0].wait))
 
 
 def test_a_crew_needs_no_more_time_for_a_datagram_than_bare_processes():
     """One process a host that only sends and reads is what a crew is to be cheaper than.
 
-    The load is that of docs/performance.md. The speed of a shared machine drifts, so the two run at
-    the same time."""
+    The speed of a shared machine drifts, so the two run at the same time."""
     floor, found = together(agents.bare, partial(agents.ours, "crew"))
-    assert found["datagrams_sent"] == found["datagrams_received"] > 9000 * SECONDS
+    assert found["datagrams_sent"] == found["datagrams_received"] > 1800 * SECONDS
     each, least = (one["cpu_s"] / one["datagrams_sent"] for one in (found, floor))
-    assert each / least < 1.2
+    assert each / least < 1.2, (found, floor)
