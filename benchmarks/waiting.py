@@ -14,6 +14,7 @@ from __future__ import annotations
 import argparse
 import os
 import shlex
+import signal
 import statistics
 import subprocess
 import sys
@@ -74,6 +75,7 @@ def main() -> int:
     parser.add_argument("--turns", type=int, default=3)
     parser.add_argument("--busy", action="store_true", help="beside one busy loop")
     options = parser.parse_args()
+    signal.signal(signal.SIGTERM, signal.default_int_handler)  # so that the busy loop ends, too
     logs = Path(tempfile.mkdtemp(prefix="waiting-"))
     print(f"the output of the commands is in {logs}")
     ratios, failed = [], False
