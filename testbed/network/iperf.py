@@ -15,13 +15,13 @@ from subprocess import Popen
 from typing import Any
 
 from testbed.errors import TestbedError
+from testbed.kernel import ports
 
 # Seconds in addition to the transmission: for the start of iperf and the server's report at the
 # end.
 _PATIENCE_S = 10.0
 
 _RATE = re.compile(r"[\d.]+ \w+/sec")
-_LISTENING = {"tcp": "0A", "udp": "07"}  # states in /proc/net/tcp and /proc/net/udp
 
 
 def iperf(
@@ -39,7 +39,8 @@ def iperf(
         base += ["-f", fmt]
     listener = server.popen([*base, "-s"])
     try:
-        _until(lambda: _listens(listener, "udp" if udp_rate else "tcp", port), server, port)
+        protocol = "udp" if udp_rate else "tcp"
+        _until(lambda: port in ports.opened(listener.pid, protocol), server, port)
         rate = ["-b", udp_rate] if udp_rate else []
         sent, problem, _ = client.pexec([*base, "-t", str(seconds), "-c", server.IP(), *rate])
         client_rates = _RATE.findall(sent)
@@ -65,18 +66,6 @@ def _until(done: Callable[[], bool], server: Any, port: int) -> None:
                 f" {_PATIENCE_S:g} s; is the port in use?"
             )
         time.sleep(0.01)
-
-
-def _listens(listener: Popen[bytes], kind: str, port: int) -> bool:
-    wanted = re.compile(rf":{port:04X} \S+ {_LISTENING[kind]} ")
-    for suffix in ("", "6"):
-        try:
-            with open(f"/proc/{listener.pid}/net/{kind}{suffix}") as table:
-                if wanted.search(table.read()):
-                    return True
-        except FileNotFoundError:  # a kernel without IPv6
-            continue
-    return False
 
 
 def _more(listener: Popen[bytes], heard: list[str]) -> str:

@@ -14,6 +14,7 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from itertools import chain
 from pathlib import Path
 
+from testbed.kernel import ports
 from testbed.programs import _place
 from testbed.programs._place import Ending, Life, Place
 from testbed.programs._questions import Answers
@@ -34,9 +35,6 @@ MOST_LINES, MOST_MB = 10_000, 10
 USUAL = {"PYTHONUNBUFFERED": "1", "GOMAXPROCS": "1"}
 """Python would hold back its output until it has 8 kB. Go would start threads for all processors of
 the machine, which costs a fifth more processor time with many hosts."""
-
-LISTENING = "0A"
-"""The state of a listening TCP socket in /proc/net/tcp."""
 
 
 class Group:
@@ -251,22 +249,13 @@ class HostProgram:
             return f"it knows {len(self.known)} of {others} others"
         if "ready" in self.program.patterns:
             return "no line of its output matches the pattern ready"
-        ports = ", ".join(map(str, self.closed_ports()))
-        return f"it has not opened port {ports} (UDP or TCP)"
+        closed = ", ".join(map(str, self.closed_ports()))
+        return f"it has not opened port {closed} (UDP or TCP)"
 
     def closed_ports(self) -> list[int]:
         """Returns the program's ports that are not open yet."""
         assert self.life is not None
-        found = set()
-        for kind in ("udp", "tcp", "udp6", "tcp6"):
-            try:
-                rows = Path(f"/proc/{self.life.pid}/net/{kind}").read_text().splitlines()[1:]
-            except OSError:  # without IPv6, or the host is ending
-                continue
-            for row in rows:
-                _, local, _, state = row.split()[:4]
-                if kind.startswith("udp") or state == LISTENING:
-                    found.add(int(local.rpartition(":")[2], 16))
+        found = ports.opened(self.life.pid, "udp") | ports.opened(self.life.pid, "tcp")
         return [port for port in self.program.ports if port not in found]
 
     def other(self, word: str) -> int | None:

@@ -1,4 +1,4 @@
-"""Tests of testbed.kernel.namespaces in a lab."""
+"""Tests of testbed.kernel.namespaces and testbed.kernel.ports in a lab."""
 
 from __future__ import annotations
 
@@ -9,6 +9,7 @@ import threading
 import pytest
 
 from testbed.kernel import namespaces as ns
+from testbed.kernel import ports
 
 pytestmark = [pytest.mark.network, pytest.mark.in_lab]
 
@@ -88,3 +89,19 @@ def test_a_descriptor_of_something_else_is_refused_and_nothing_is_left_open() ->
 def test_a_failed_mount_names_its_target() -> None:
     with pytest.raises(FileNotFoundError, match="mount /nowhere"):
         ns.mount("tmpfs", "/nowhere", "tmpfs")
+
+
+@pytest.mark.parametrize("family", [socket.AF_INET, socket.AF_INET6])
+def test_a_port_is_open_once_a_socket_takes_datagrams_or_connections(family):
+    def opened():
+        return ports.opened(os.getpid(), "udp"), ports.opened(os.getpid(), "tcp")
+
+    if family == socket.AF_INET6 and not os.path.exists("/proc/net/tcp6"):
+        pytest.skip("this kernel has no IPv6")
+    with socket.socket(family, socket.SOCK_DGRAM) as udp, socket.socket(family) as tcp:
+        tcp.bind(("", 81))
+        assert opened() == (set(), set())
+        udp.bind(("", 80))
+        tcp.listen()
+        with socket.create_connection(("127.0.0.1", 81)):
+            assert opened() == ({80}, {81})
