@@ -47,24 +47,24 @@ def _run(nodes: int, rng: np.random.Generator, most: int) -> tuple[int, int, int
         rounds += 1
         called = rng.integers(0, nodes - 1, nodes)
         called += called >= me
-        theirs = state[called]
+        theirs = state.take(called)
         active, answers = state > 0, theirs > 0
-        sent += int(active.sum()) + int(answers.sum())
+        sent += int(np.count_nonzero(active) + np.count_nonzero(answers))
         partners = 1 + np.bincount(called, minlength=nodes)
-        higher = np.bincount(called[active & (state >= theirs)], minlength=nodes)
+        higher = np.bincount(called.compress(active & (state >= theirs)), minlength=nodes)
         higher += answers & (theirs >= state)
         cooling = theirs == COOLING
-        cooling[called[state == COOLING]] = True
+        cooling[called.compress(state == COOLING)] = True
         heard = answers
-        heard[called[active]] = True
+        heard[called.compress(active)] = True
         new = (state == UNHEARD) & heard
         cold = state == COOLING
-        warm = (state > 0) & ~cold
+        warm = active & ~cold
         rises = warm & (2 * higher > partners)
-        state[rises] += 1
+        state += rises
         state[warm & (cooling | (state > most))] = COOLING
-        cooled[cold] += 1
-        spread_for[active] += 1
+        cooled += cold
+        spread_for += active
         state[cold & (cooled >= most)] = SILENT
         state[active & (spread_for >= patience(nodes))] = SILENT
         state[new] = np.where(cooling[new], COOLING, 1)

@@ -101,7 +101,7 @@ def _block(nested: Nested, runs: int, rng: np.random.Generator) -> tuple[Populat
     starts, sizes = _groups(nested)
     crossings = [np.zeros((runs, len(nested.levels)), dtype=np.int64)]
     while len(people.active) and people.round < nested.max_rounds:
-        sends = people.per_run(people.active) * nested.fan_out
+        sends = people.gossiping * nested.fan_out
         crossed = np.zeros_like(crossings[0])
         new = [np.empty(0, np.int64)]
         for start in range(0, len(people.active), CHUNK):
@@ -111,7 +111,7 @@ def _block(nested: Nested, runs: int, rng: np.random.Generator) -> tuple[Populat
             targets = _targets(nested, rng, me, starts, sizes)
             for level in range(len(nested.levels)):
                 outside = starts[level][targets] != starts[level][me]
-                crossed[:, level] += people.per_run(senders[outside])
+                crossed[:, level] += people.per_run(senders.compress(outside))
             targets += base
             if nested.loss_ratio:
                 targets = targets[rng.random(len(targets)) >= nested.loss_ratio]

@@ -2,6 +2,9 @@
 
 Many runs of a small group are one flat array, run after run. So NumPy is as fast for each node of a
 group of 64 as for a group of 10^6. Node `n` of run `r` is number `r * nodes + n`.
+
+Nodes are selected with `compress` and `take`. Indexing with a random mask takes several times as
+long, because the processor cannot predict its branches.
 """
 
 from __future__ import annotations
@@ -41,13 +44,15 @@ class Population:
         self.alive = nodes - int(dead.sum()) // runs
         self.done = np.zeros(runs, dtype=np.bool_)
         reached = self.per_run(sources)
+        self.gossiping = reached
+        """The number of active nodes in each run."""
         self._infected, self._sends = [reached], [np.zeros(runs, dtype=np.int64)]
         self._close(reached)
 
     @property
     def silent(self) -> Ints:
         """The number of infected nodes in each run that have stopped."""
-        return self._infected[-1] - self.per_run(self.active)
+        return self._infected[-1] - self.gossiping
 
     def per_run(self, ids: Ints) -> Ints:
         """How many of the nodes belong to each run."""
@@ -62,17 +67,22 @@ class Population:
     def drop(self, gone: Bools) -> None:
         """Stops these active nodes."""
         if gone.any():
-            self.active = self.active[~gone]
+            self.gossiping = self.gossiping - self.per_run(self.active.compress(gone))
+            self.active = self.active.compress(~gone)
+
+    def susceptible(self, ids: Ints) -> Ints:
+        """Those of the nodes that can still be infected."""
+        return ids.compress(self.state.take(ids) == SUSCEPTIBLE)
 
     def infect(self, targets: Ints) -> Ints:
         """Infects the susceptible nodes among the targets. They act from the next round on. Returns
         the newly infected nodes, each once.
         """
-        fresh: Ints = targets[self.state[targets] == SUSCEPTIBLE]
+        fresh = self.susceptible(targets)
         # This does not use np.unique, which hashes integers since NumPy 2.3 and takes eight times
         # as long.
         fresh.sort()
-        fresh = fresh[np.append(fresh[1:] != fresh[:-1], True)[: len(fresh)]]
+        fresh = fresh.compress(np.append(fresh[1:] != fresh[:-1], True)[: len(fresh)])
         self.state[fresh] = self.round + 1
         return fresh
 
@@ -80,19 +90,26 @@ class Population:
         """Counts the newly infected nodes and the sends of each run, and stops runs that are
         over."""
         self.round += 1
-        reached = self._infected[-1] + self.per_run(new)
+        more = self.per_run(new)
+        reached = self._infected[-1] + more
+        self.gossiping = self.gossiping + more
         self._infected.append(reached)
         self._sends.append(self._sends[-1] + sends)
         self.active = np.concatenate([self.active, new])
         self._close(reached)
 
     def _close(self, reached: Ints) -> None:
-        over = self.per_run(self.active) == 0
+        over = self.gossiping == 0
         if not self.run_on:
             over |= reached == self.alive
         if (over & ~self.done).any():
             self.done |= over
-            self.drop(self.done[self.active // self.nodes])
+            self.gossiping = np.where(self.done, 0, self.gossiping)
+            self.active = self.going_on(self.active)
+
+    def going_on(self, ids: Ints) -> Ints:
+        """Those of the nodes whose runs are not over."""
+        return ids.compress(~self.done.take(ids // self.nodes)) if self.done.any() else ids
 
     def outcome(self, *, keep_nodes: bool) -> Outcome:
         """The curves so far. With `keep_nodes`, also the round of each node's infection."""

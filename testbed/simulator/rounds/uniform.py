@@ -86,20 +86,18 @@ def _block(mixing: Mixing, runs: int, rng: np.random.Generator) -> Population:
         if mixing.crash_ratio:
             people.drop(rng.random(len(people.active)) < mixing.crash_ratio)
         if mixing.own_rounds is not None:
-            people.drop(people.state[people.active] + mixing.own_rounds <= people.round)
+            people.drop(people.state.take(people.active) + mixing.own_rounds <= people.round)
         new: list[Ints] = []
         if gossips is not None:
             gossips[:] = False
             gossips[people.active] = True
-            left = left[people.state[left] == SUSCEPTIBLE]
-            if people.done.any():
-                left = left[~people.done[left // mixing.nodes]]
+            left = people.going_on(people.susceptible(left))
             new += [
                 people.infect(learned) for learned in _pulls(mixing, people, left, gossips, rng)
             ]
             callers = np.where(people.done, 0, mixing.alive - people.silent)
         else:
-            callers = people.per_run(people.active)
+            callers = people.gossiping
         if mixing.pushes:
             new += [people.infect(hit) for hit in _pushes(mixing, people, rng)]
         people.end_round(
@@ -114,7 +112,7 @@ def _pushes(mixing: Mixing, people: Population, rng: np.random.Generator) -> Ite
         senders = people.active[start : start + CHUNK]
         targets = _targets(mixing, people, senders, rng).ravel()
         if mixing.loss_ratio:
-            targets = targets[rng.random(len(targets)) >= mixing.loss_ratio]
+            targets = targets.compress(rng.random(len(targets)) >= mixing.loss_ratio)
         yield targets
 
 
@@ -128,10 +126,10 @@ def _pulls(
     """The susceptible nodes that learn the rumour by asking, chunk by chunk."""
     for start in range(0, len(left), CHUNK):
         askers = left[start : start + CHUNK]
-        answers = gossips[_targets(mixing, people, askers, rng)]
+        answers = gossips.take(_targets(mixing, people, askers, rng))
         if mixing.loss_ratio:
             answers &= rng.random(answers.shape) < mixing.pull_success
-        yield askers[answers.any(axis=0)]
+        yield askers.compress(answers.any(axis=0))
 
 
 def _targets(mixing: Mixing, people: Population, ids: Ints, rng: np.random.Generator) -> Ints:
