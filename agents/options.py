@@ -80,18 +80,18 @@ def describe(cls: type[Any]) -> list[OptionInfo]:
     A field that was not made with `option` has no unit and takes any value of its default's type.
     Raises `OptionError` for one without a default.
     """
-    infos = []
+    return [*_known(cast(Hashable, cls)).values()]
+
+
+@cache  # an agent asks at every run, and an experiment for every cell
+def _known(kind: Hashable) -> Mapping[str, OptionInfo]:
+    cls, infos = cast(type[Any], kind), {}
     for f in fields(cls):
         if f.default is MISSING:
             raise OptionError(f"{cls.__name__}.{f.name} has no default; give it one, option(1)")
         about = f.metadata or option(f.default).metadata
-        infos.append(OptionInfo(f.name, type(f.default), f.default, **about))
+        infos[f.name] = OptionInfo(f.name, type(f.default), f.default, **about)
     return infos
-
-
-@cache  # an agent asks at every run
-def _known(cls: Hashable) -> Mapping[str, OptionInfo]:
-    return {info.name: info for info in describe(cast(type[Any], cls))}
 
 
 def make(cls: type[T], values: Mapping[str, Any]) -> T:
