@@ -60,7 +60,9 @@ def _fetch(names: Sequence[str], folder: Path) -> None:
         for files in known.values():
             shutil.copy(files[0], folder)
         return
-    download = (*APT, "download", *names)
+    # In containers, apt keeps no index of its lists, and takes a second to make it for each call.
+    index = ("-o", f"Dir::Cache::pkgcache={fetched or folder}/pkgcache.bin")
+    download = (*APT, *index, "download", *names)
     if not _done(download, folder) and os.geteuid() == 0:
         _done((*APT, "update"))
         _done(download, folder)

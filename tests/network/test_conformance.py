@@ -11,7 +11,6 @@ from collections.abc import Sequence
 import pytest
 
 from testbed import lab, shaping
-from testbed.shaping import pick
 from tests.network import weather
 from tests.network.weather import Figure, Place, Run
 from topologies.impairments import Distribution, Impairment
@@ -29,8 +28,7 @@ DELAYING = [name for name, backend in BACKENDS.items() if "delay_ms" in backend.
 @pytest.fixture(params=sorted(BACKENDS))
 def backend(request: pytest.FixtureRequest) -> str:
     name: str = request.param
-    reason = lab.call(lambda: pick.probed(BACKENDS[name]))
-    if reason:
+    if reason := weather.problem(name):
         pytest.skip(f"{name}: {reason}")
     return name
 

@@ -62,6 +62,7 @@ class Members:
         end = time.monotonic() + deadline_s
         quiet = time.monotonic() + quiet_s
         while time.monotonic() < min(quiet, end):
+            time.sleep(0.005)
             for udp, heard in zip(self.sockets, self.heard, strict=True):
                 try:
                     while True:

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import dataclasses
-import functools
 import json
 import os
 import re
@@ -17,7 +16,7 @@ from statistics import median
 import pytest
 
 from agents.hosts import PORT
-from testbed import lab, shaping
+from testbed import shaping
 from testbed.errors import ShapingError
 from testbed.kernel.namespaces import entered
 from testbed.kernel.netlink import Channel
@@ -29,7 +28,7 @@ from testbed.shaping.netem import LIMIT_PACKETS, replaced
 from testbed.shaping.nfqueue import Nfqueue
 from testbed.shaping.nftables import TABLE
 from tests.network.traffic import Sockets, plausible, two_subnets
-from tests.network.weather import Place, placed, read_stamped, stamping_socket
+from tests.network.weather import Place, placed, problem, read_stamped, stamping_socket
 from topologies.elements import Impairment
 from topologies.graph import Graph
 
@@ -46,11 +45,6 @@ BACKENDS = {backend.name: backend for backend in shaping.BACKENDS}
 
 def loss(ratio: float) -> Impairment:
     return Impairment(loss_ratio=ratio)
-
-
-@functools.cache
-def problem(name: str) -> str | None:
-    return lab.call(lambda: pick.probed(BACKENDS[name]))
 
 
 @pytest.fixture(params=sorted(BACKENDS))

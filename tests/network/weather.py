@@ -14,6 +14,7 @@ import time
 from collections import Counter
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, replace
+from functools import cache
 from itertools import groupby
 from typing import Any, Literal
 
@@ -21,9 +22,10 @@ import numpy as np
 from scipy import stats
 
 from agents.hosts import PORT
-from testbed import shaping
+from testbed import lab, shaping
 from testbed.kernel.namespaces import entered
 from testbed.network import Network
+from testbed.shaping import pick
 from testbed.simulator.medium import FRAME_BYTES, quantile
 from tests.network.traffic import BUFFER_BYTES, FAMILYWISE_ERROR, two_subnets
 from topologies.graph import Graph
@@ -92,6 +94,13 @@ class Sample:
         return len(self.sent_ns)
 
 
+@cache
+def problem(name: str) -> str | None:
+    """Why this kernel cannot give a backend; None if it can."""
+    backend = next(each for each in shaping.BACKENDS if each.name == name)
+    return lab.call(lambda: pick.probed(backend))
+
+
 def placed(what: Impairment, place: Place) -> tuple[Graph, str]:
     """A graph with one impaired direction of a link, and the host whose way to h1 it is on."""
     graph = two_subnets(4)
@@ -150,6 +159,8 @@ def traverse(
         while time.monotonic_ns() < quiet_ns + SETTLED_S * 1e9:
             if read_stamped(receiver, came) or applied.held():
                 quiet_ns = time.monotonic_ns()
+            elif len(came) == count and not what.duplicate_ratio:
+                break
             time.sleep(0.005)
         doubts = applied.complaints()
         late = applied.late_ms()
