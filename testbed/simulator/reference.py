@@ -21,9 +21,9 @@ from testbed.simulator.compiling import compiled, uniforms
 
 Floats = NDArray[np.float64]
 
-SHORT = 10_000
+SHORT = 20_000
 """The most nodes of a sample, in all its runs, for which Python runs the loop itself. That takes
-0.1 s for 1,000 runs of 8 nodes. Loading Numba takes 1 s and 200 MB, and then 0.005 s."""
+0.1 s for 1,000 runs of 16 nodes. Loading Numba takes 1 s and 200 MB, and then 0.005 s."""
 
 SMALL = 8
 """The same for a single epidemic. Callers may draw thousands of them, one by one."""
@@ -78,6 +78,11 @@ def draw(
 @cache
 def _compiled() -> Any:
     return compiled(_free.epidemic)
+
+
+def _is_for_python(nodes: int) -> bool:
+    """Whether Python draws so many nodes sooner. It never does once the compiled loop is loaded."""
+    return nodes <= SHORT and not _compiled.cache_info().currsize
 
 
 def _typed(*conditions: Any) -> list[Any]:
@@ -146,7 +151,7 @@ def sample(
     group = nodes, fan_out, topology_aware, subnets, replacement
     conditions = _typed(*group, loss_ratio, rounds, horizon, crashed, crash_ratio, sources)
     arrays = [*_begin(rng, runs, nodes), np.empty((runs, nodes)), *_scratch(nodes)]
-    if runs * nodes <= SHORT:
+    if _is_for_python(runs * nodes):
         epidemic, arrays = _free.epidemic, [each.tolist() for each in arrays]
     else:
         epidemic = _compiled()

@@ -135,8 +135,8 @@ def test_python_and_numba_draw_the_same_epidemics(
     conditions: dict[str, float], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     found = []
-    for short in (0, 9 * 50):
-        monkeypatch.setattr(reference, "SHORT", short)
+    for python in (False, True):
+        monkeypatch.setattr(reference, "_is_for_python", lambda _, python=python: python)
         sample.cache_clear()
         found.append(sample(9, runs=50, **conditions))  # type: ignore[arg-type]
     assert (found[0].infected_at == found[1].infected_at).all()
