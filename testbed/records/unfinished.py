@@ -96,11 +96,10 @@ def seed_of(folder: Path, plan: Mapping[str, Any], seed: int | None) -> int:
     plan, others = _as_read(plan), []
     place = folder / plan["experiment"]["name"]
     for path in newest_first(place):
-        with _opened(path) as run:
-            header = run.header
-        if not (other := _differences(header, plan)) and seed in (None, header["seed"]):
-            return int(header["seed"])
-        others.append(f"{path} was started with another {', '.join(other) or '--seed'}")
+        with may_end(path), _opened(path) as run:
+            if not (other := _differences(run.header, plan)) and seed in (None, run.header["seed"]):
+                return int(run.header["seed"])
+            others.append(f"{path} was started with another {', '.join(other) or '--seed'}")
     if others:
         raise UsageError(f"--resume: {others[0]}; use the same, or start without --resume")
     raise UsageError(f"--resume: nothing is unfinished in {place}; start without --resume")
@@ -118,6 +117,17 @@ def is_spent(path: Path) -> bool:
         return whole.is_file() or not is_one(path) or (path / LINES).read_bytes().count(b"\n") < 2
     except FileNotFoundError:  # its own process has just completed and removed it
         return True
+
+
+@contextmanager
+def may_end(path: Path) -> Iterator[None]:
+    """For a body that reads the run of another process. If that process completes and removes its
+    run meanwhile, the rest of the body is left out."""
+    try:
+        yield
+    except (OSError, RunError):
+        if not is_spent(path):
+            raise
 
 
 def load(path: Path) -> RunTables:

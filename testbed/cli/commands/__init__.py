@@ -202,8 +202,9 @@ def _left_in(runs: Path, since_s: float) -> str:
     from testbed.records import unfinished
 
     for path in unfinished.newest_first(runs):
-        if any(file.stat().st_mtime >= since_s for file in path.iterdir()):  # else another's
-            return unfinished.continuing(path)
+        with unfinished.may_end(path):
+            if any(file.stat().st_mtime >= since_s for file in path.iterdir()):  # else another's
+                return unfinished.continuing(path)
     whole = [path.parent for path in runs.glob("[0-9]*/manifest.json")]
     latest = max(whole, key=lambda path: path.stat().st_mtime, default=None)
     if latest is None or latest.stat().st_mtime < since_s:

@@ -71,6 +71,19 @@ def test_a_run_that_is_removed_while_another_process_looks_at_it_is_left_out(
     assert unfinished.newest_first(path.parent) == []
 
 
+def test_resume_passes_over_a_run_that_its_own_process_completes_meanwhile(tmp_path, monkeypatch):
+    path, newest_first = interrupted(tmp_path), unfinished.newest_first
+
+    def listed_and_removed(place):
+        listed = newest_first(place)
+        shutil.rmtree(path)
+        return listed
+
+    monkeypatch.setattr(unfinished, "newest_first", listed_and_removed)
+    with pytest.raises(UsageError, match="nothing is unfinished"):
+        simulation.run(loaded(), folder=tmp_path, progress=Progress(), resume=True)
+
+
 @pytest.mark.parametrize("engine", ["event", "rounds"])
 def test_a_run_that_goes_on_has_the_files_of_one_in_one_go(tmp_path: Path, engine: str) -> None:
     settings = loaded("timing=sync")
