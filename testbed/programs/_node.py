@@ -16,6 +16,7 @@ from pathlib import Path
 
 from testbed.kernel import ports
 from testbed.programs import _place
+from testbed.programs._log import HostLog
 from testbed.programs._place import Ending, Life, Place
 from testbed.programs._questions import Answers
 from testbed.programs._speech import Ear, Lines, Said, printable
@@ -25,9 +26,6 @@ from testbed.programs.description import Program
 READ_BYTES = 1 << 16
 AT_ONCE = 1000
 """Linux queues 10 lines of syslog by default, and at most 512 on common systems."""
-
-LOG_BYTES, TAIL_BYTES = 1_000_000, 50_000
-"""The log of a host keeps the first bytes of its output, and the last bytes of the rest."""
 
 MOST_LINES, MOST_MB = 10_000, 10
 """The most that a program may print in a second. More would delay the lines of the other hosts."""
@@ -92,10 +90,7 @@ class HostProgram:
         self._lines, self._beside = Lines(), Lines()
         self.answers = Answers()
         self._ear = Ear({**program.patterns, **program.events})
-        self._log = (logs / f"{self.name}.log").open("ab")
-        self._room = LOG_BYTES
-        self._tail = b""
-        """The last output, if the log has no room for all of it."""
+        self._log = HostLog(logs / f"{self.name}.log")
         self._last: deque[str] = deque(maxlen=1)
         self._second = self._count = self._bytes = 0
         self.syslog = self._open_syslog()
@@ -166,13 +161,13 @@ class HostProgram:
 
     def hear_beside(self, data: bytes, now_ns: int) -> Iterator[Said]:
         """Reads the output of the command that runs beside the program."""
-        yield from self._understand(self._beside.take(data), data, now_ns)
+        yield from self._understand(self._beside.take(data), data, now_ns, "beside")
 
     def hear_answer(self, answer: str) -> list[Said]:
         """Reads what the program has answered to `ask`, and returns what is new in it. The log has
         the first answer, so that patterns can be compared with it."""
         if self.answers.none:
-            self._keep(f"(first answer)\n{answer}\n".encode())
+            self._log.keep("answer", f"(first answer)\n{answer}\n".encode())
         return self.answers.news(
             said for line in answer.split("\n") for said in self._ear.understand(line)
         )
@@ -191,7 +186,8 @@ class HostProgram:
             except BlockingIOError:
                 return
             line = data.rstrip(b"\0\n").partition(b">")[2] or data
-            yield from self._understand([line.decode(errors="replace")], line + b"\n", now_ns)
+            text = line.decode(errors="replace")
+            yield from self._understand([text], line + b"\n", now_ns, "syslog")
 
     def end(self) -> tuple[list[Said], str]:
         """Closes the pipes of a program that has ended. Returns its last output and how it
@@ -212,10 +208,7 @@ class HostProgram:
         except BlockingIOError:
             report = b""
         ending = Ending(*json.loads(report)) if report else None
-        if self._tail:
-            self._log.write(b"\n(what it said here is not kept)\n" + self._tail)
-            self._tail = b""
-        self._log.flush()
+        self._log.end()
         for descriptor in self.life.pipes:
             os.close(descriptor)
         self.life = None
@@ -264,8 +257,10 @@ class HostProgram:
         number = self._group.number(word)
         return None if number == self.number else number
 
-    def _understand(self, lines: Sequence[str], data: bytes, now_ns: int) -> Iterator[Said]:
-        self._keep(data)
+    def _understand(
+        self, lines: Sequence[str], data: bytes, now_ns: int, source: str = "output"
+    ) -> Iterator[Said]:
+        self._log.keep(source, data)
         if self._is_too_much(len(lines), len(data), now_ns):
             return
         for line in lines:
@@ -283,13 +278,6 @@ class HostProgram:
             self.why = f"printed more than {MOST_LINES:,} lines or {MOST_MB} MB in a second"
             return True
         return False
-
-    def _keep(self, data: bytes) -> None:
-        room = max(0, self._room)
-        self._log.write(data[:room])
-        self._tail = (self._tail + data[room:])[-TAIL_BYTES:]
-        self._room -= len(data)
-        self._log.flush()
 
     def _worded(self, ending: Ending | None) -> str:
         who = f"{self.program.name} on {self.name}"
