@@ -269,10 +269,19 @@ def complete_environment() -> None:
     """Adds environment variables that programs in a lab need and that some callers lack."""
     # Mininet's popen(shell=True) needs SHELL, which cron, systemd and CI do not set.
     os.environ.setdefault("SHELL", "/bin/sh")
+    # After `su`, PATH may have folders of another user. Then a missing program seems forbidden.
+    path = [*filter(_may_be_searched, os.environ.get("PATH", os.defpath).split(":"))]
     # nft, tc and brctl are in folders that a plain user's PATH may lack.
-    path = os.environ.get("PATH", os.defpath).split(":")
     missing = [folder for folder in ("/usr/sbin", "/sbin") if folder not in path]
     os.environ["PATH"] = ":".join([*path, *missing])
+
+
+def _may_be_searched(folder: str) -> bool:
+    try:
+        os.stat(os.path.join(folder, "."))
+    except OSError as error:
+        return not isinstance(error, PermissionError)
+    return True
 
 
 class _Endings:

@@ -14,6 +14,7 @@ from testbed.cli.commands.doctor import Check
 from testbed.errors import TestbedError
 from testbed.hosts import trials
 from testbed.kernel.nft import NftError
+from testbed.lab.world import complete_environment
 from testbed.shaping.interface import asked, ports
 
 
@@ -65,7 +66,11 @@ def test_without_a_lab_the_kernel_is_not_tried(monkeypatch: pytest.MonkeyPatch) 
         ("true", "works"),
     ],
 )
-def test_a_command_that_is_missing_or_fails_is_worded(command: str, found: str) -> None:
+def test_a_command_that_is_missing_or_fails_is_worded(command, found, tmp_path, monkeypatch):
+    """Also if PATH has a folder that the user may not search, as after `su`."""
+    (tmp_path / "closed").mkdir(0)
+    monkeypatch.setenv("PATH", f"{tmp_path}/closed", prepend=":")
+    complete_environment()
     check = doctor._tried("it", "this", lambda: trials.program(command), "mend it", cost="that")
     assert (check.found, check.ok) == (found, found == "works")
 
