@@ -50,7 +50,6 @@ Row = tuple[int, int, int, int, int, Message | What]
 WIDTH = 6
 """Values in a row."""
 
-_WHAT = Struct("9qd")
 _OVER = Struct("<IiiiI")
 """The fields of a record that hold the name of a note: sequence, peer, origin, parent, round."""
 
@@ -93,16 +92,13 @@ class Recorder:
         record, described = _types()
         flat = self.flat
         size = len(flat) // WIDTH
-        # `struct` reads Python's numbers in half of NumPy's time.
-        column = Struct(f"{size}q").pack
         times, hosts, kinds, peers, rounds = (
-            np.frombuffer(column(*flat[place::WIDTH]), np.int64) for place in range(WIDTH - 1)
+            np.fromiter(flat[place::WIDTH], np.int64, size) for place in range(WIDTH - 1)
         )
         whats = flat[WIDTH - 1 :: WIDTH]
         identity = np.fromiter(map(id, whats), np.int64, size)
         _, first, which = np.unique(identity, return_index=True, return_inverse=True)
-        rows = [_WHAT.pack(*_about(whats[index])) for index in first.tolist()]
-        about = np.frombuffer(b"".join(rows), described).take(which)
+        about = np.array([_about(whats[index]) for index in first.tolist()], described).take(which)
         records = np.zeros(size, dtype=record)
         for name in _COPIED:
             records[name] = about[name]

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from agents.trace import Event
 from agents.wire import HEADER_BYTES
-from testbed.simulator.recorder import NOTHING, Recorder, What
+from testbed.simulator.recorder import DELIVER, NOTHING, Recorder, What
 from tests.scripted import Word
 
 
@@ -42,3 +42,10 @@ def test_packing_in_blocks_changes_nothing() -> None:
 def test_a_run_without_events_has_no_records() -> None:
     records, hosts = Recorder().finish()
     assert len(records) == len(hosts) == 0
+
+
+def test_a_protocol_may_give_whole_numbers_as_floats():
+    kept = Recorder()
+    kept.flat.extend((5, 0, DELIVER, -1, 1, What(origin=0, hop=4 / 2)))
+    records, _ = kept.finish()
+    assert records["hop"].tolist() == [2]
