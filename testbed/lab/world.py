@@ -185,11 +185,11 @@ def _serve(
     signal.set_wakeup_fd(waker, warn_on_full_buffer=False)
     early = [number for number in FORWARDED if _taken(number, 0.0)]
     comm = Path("/proc/self/comm")
-    command = comm.read_text()
+    command = comm.read_bytes().removesuffix(b"\n")
     comm.write_text(NAME)
     payload = os.fork()
     if not payload:
-        comm.write_text(command)
+        comm.write_bytes(command)
         signal.set_wakeup_fd(-1)
         signal.signal(signal.SIGCHLD, signal.SIG_DFL)
         for descriptor in (wake, waker, lifeline):

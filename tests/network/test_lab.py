@@ -37,6 +37,11 @@ def test_a_lab_shows_its_own_processes_only() -> None:
     assert lab.call(lambda: [name for name in os.listdir("/proc") if name.isdigit()]) == ["1", "2"]
 
 
+def test_the_payload_has_the_name_of_its_command() -> None:
+    name = Path("/proc/self/comm")
+    assert lab.call(name.read_bytes) == name.read_bytes()
+
+
 def test_a_program_started_in_a_lab_knows_that_it_is_inside() -> None:
     code = "from testbed import lab; print(lab.inside())"
 
