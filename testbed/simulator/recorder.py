@@ -98,7 +98,8 @@ class Recorder:
         whats = flat[WIDTH - 1 :: WIDTH]
         identity = np.fromiter(map(id, whats), np.int64, size)
         _, first, which = np.unique(identity, return_index=True, return_inverse=True)
-        about = np.array([_about(whats[index]) for index in first.tolist()], described).take(which)
+        distinct = np.array([_about(whats[index]) for index in first.tolist()], described)
+        about: Any = distinct.take(which)  # NumPy's types would take the type checker seconds
         records = np.zeros(size, dtype=record)
         for name in _COPIED:
             records[name] = about[name]

@@ -30,7 +30,7 @@ def home(tmp_path: Path) -> Iterator[Home]:
     """The page of a copy of the stored runs."""
     folder = shutil.copytree(STORED, tmp_path / "results")
     with Home(folder) as server:
-        threading.Thread(target=server.serve_forever, daemon=True).start()
+        threading.Thread(target=server.serve_forever, args=[0.01], daemon=True).start()
         yield server
         server.shutdown()
 
