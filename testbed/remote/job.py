@@ -3,9 +3,9 @@
 The folder has the files that were sent with the job. The job adds a log of its output, the run
 directory, and `ended.json` with the path of the run directory or an error.
 
-`there` starts a job for `testbed remote`. Such a job continues if the connection breaks. `worker`
-starts a job in a cluster, with `--tied`. Such a job ends with the worker, which holds the job's
-standard input open.
+`there` starts a job for `testbed remote`. Such a job continues if the connection breaks. `starter`
+starts a job in a cluster. Such a job ends with the worker, which holds the job's standard input
+open. So does a job with `--tied`.
 """
 
 from __future__ import annotations
@@ -83,12 +83,18 @@ def _settled(experiment: Experiment, folder: Path) -> Experiment:
     return replace(experiment, cells=tuple(cells))
 
 
-def _end_with_worker() -> None:
-    sys.stdin.buffer.read()
-    os.kill(os.getpid(), signal.SIGKILL)  # a lab ends with its command
+def end_with_worker() -> None:
+    """Kills this process as soon as its standard input is closed."""
+
+    def watch() -> None:
+        while os.read(0, 4096):  # `sys.stdin` has a lock, which Python needs when it ends
+            pass
+        os.kill(os.getpid(), signal.SIGKILL)  # a lab ends with its command
+
+    threading.Thread(target=watch, daemon=True).start()
 
 
 if __name__ == "__main__":
     if "--tied" in sys.argv:
-        threading.Thread(target=_end_with_worker, daemon=True).start()
+        end_with_worker()
     sys.exit(main(Path(sys.argv[1])))

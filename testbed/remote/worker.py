@@ -17,6 +17,7 @@ from typing import Any
 
 from testbed import lab
 from testbed.records import metadata
+from testbed.remote import starter
 
 LAB = "lab"
 """A Dask resource. Each worker has one of it, so it runs one lab at a time."""
@@ -52,12 +53,9 @@ def perform(data: bytes) -> dict[str, Any]:
         folder = Path(name)
         with tarfile.open(fileobj=io.BytesIO(data)) as archive:
             archive.extractall(folder)
-        command = [sys.executable, "-m", "testbed.remote.job", name, "--tied"]
-        with open(folder / "log", "wb") as log:
-            job = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=log, stderr=log)
-            status = job.wait()
+        status = starter.run(folder)
         if not (folder / "ended.json").exists():
-            said = (folder / "log").read_text(errors="replace").strip().splitlines()
+            said = (folder / starter.LOG).read_text(errors="replace").strip().splitlines()
             last = said[-1] if said else "no output"
             return {"error": f"its process ended with status {status}: {last}"}
         ended: dict[str, Any] = json.loads((folder / "ended.json").read_text())

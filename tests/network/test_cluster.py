@@ -8,13 +8,16 @@ import subprocess
 import sys
 import threading
 import time
+from collections.abc import Callable
 from pathlib import Path
+from typing import Any
 
 import pandas as pd
 import pytest
 
 from testbed import cli
 from testbed.campaigns import sweep  # noqa: F401  (what a sweep without a cluster loads)
+from testbed.remote import parcel
 from tests.sshd import PORT, Machine
 
 pytestmark = [pytest.mark.network, pytest.mark.in_lab]
@@ -45,6 +48,19 @@ def dask(kind: str, *options: str, **variables: str) -> subprocess.Popen[bytes]:
     command = [sys.executable, "-m", f"distributed.cli.dask_{kind}", *options, "--no-dashboard"]
     environment = {**os.environ, **IDLE, "PYTHONPATH": str(ROOT), **variables}
     return subprocess.Popen(command, env=environment, stderr=subprocess.DEVNULL)
+
+
+def after_the_first_run(monkeypatch: pytest.MonkeyPatch, act: Callable[[], None]) -> None:
+    """Acts when the first run directory has arrived, before a further trial is handed out."""
+    receive = parcel.receive
+
+    def first(*arguments: Any) -> Path:
+        monkeypatch.setattr(parcel, "receive", receive)
+        path = receive(*arguments)
+        act()
+        return path
+
+    monkeypatch.setattr(parcel, "receive", first)
 
 
 def planned(results: Path) -> dict[str, pd.DataFrame]:
@@ -78,12 +94,7 @@ def test_a_cluster_that_loses_a_worker_gives_the_table_of_one_machine(
     with distributed.Client(SCHEDULER, timeout=60) as client:
         client.wait_for_workers(3, timeout=60)
 
-    def kill() -> None:
-        while not list(shared.glob("sweeps/*/latency/*/manifest.json")):
-            time.sleep(0.02)
-        workers[1].kill()
-
-    threading.Thread(target=kill, daemon=True).start()
+    after_the_first_run(monkeypatch, workers[1].kill)
     assert cli.main([*SIMULATED, "--results", str(shared), "--cluster", SCHEDULER]) == 0
     assert workers[1].wait(1) == -9
     pd.testing.assert_frame_equal(table(alone), table(shared))
@@ -106,13 +117,11 @@ def test_a_sweep_survives_the_death_and_return_of_every_worker(
         client.wait_for_workers(2, timeout=60)
 
     def replace_all() -> None:
-        while not list(tmp_path.glob("sweeps/*/latency/*/manifest.json")):
-            time.sleep(0.02)
         for place, worker in enumerate(workers):
             dask("worker", SCHEDULER, "--name", f"new{place}", *options)
             worker.kill()
 
-    threading.Thread(target=replace_all, daemon=True).start()
+    after_the_first_run(monkeypatch, replace_all)
     assert cli.main([*SIMULATED, "--results", str(tmp_path), "--cluster", SCHEDULER]) == 0
     assert [worker.wait(1) for worker in workers] == [-9, -9]
     assert len(table(tmp_path)) == 6
