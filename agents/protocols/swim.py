@@ -15,9 +15,10 @@ once, as in the first version of the protocol.
 
 Decided here: if a sender suspects the receiver of its message or takes it for dead, the message
 says so first. After it has pinged all members, a node also pings a dead one, so both sides of a
-partition find each other again. Every node knows all others from its start. The incarnation number
-survives a restart, so the others notice the restart at once. Left out, although memberlist has
-them: messages that carry only news, and the exchange of complete member lists.
+partition find each other again. A node that is still taken for dead repeats its denial, because
+news can miss a member. Every node knows all others from its start. The incarnation number survives
+a restart, so the others notice the restart at once. Left out, although memberlist has them:
+messages that carry only news, and the exchange of complete member lists.
 
 Reference: Das, Gupta & Motivala, DSN 2002; factors and logarithms as in hashicorp/memberlist.
 Timers: one at a time, for the answer to the ping.
@@ -258,8 +259,10 @@ class Swim(Protocol):
     def _think(self, node: NodeId, opinion: Opinion) -> Actions:
         """Takes over an opinion if it wins against this node's own."""
         if node == self.view.me:
-            if opinion.state == ALIVE or opinion.incarnation < self.incarnation:
+            if opinion.state == ALIVE:
                 return ()
+            if opinion.incarnation < self.incarnation:  # the sender has missed the denial
+                return self._say_alive() if opinion.state >= DEAD else ()
             self.incarnation = min(opinion.incarnation + 1, LAST)
             return self._say_alive()
         before = self._opinion(node)

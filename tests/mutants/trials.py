@@ -77,7 +77,8 @@ TRIALS: dict[str, Trial] = {
         ),
     ),
     "state_gossip": Trial(("state_gossip",), (("flipped_bit", (), 10),)),
-    "swim": Trial(("membership",), (("membership", ("nodes=8,16",), 10),)),
+    # Below 10 members SWIM repeats its news half as often, so its load seems to grow from 8 to 16.
+    "swim": Trial(("membership",), (("membership", ("nodes=10,16",), 30),)),
     "cassandra": Trial(("membership",), (("membership", ("nodes=8,16",), 10),)),
     "hyparview": Trial(("overlays",), (DEATHS,)),
     "plumtree": Trial(("overlays",), (DEATHS,)),

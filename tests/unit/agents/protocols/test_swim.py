@@ -5,6 +5,7 @@ from __future__ import annotations
 from agents.api import Message, MessageId, NodeId, Store, View
 from agents.options import make
 from agents.parts.members import FAILED, JOINED
+from agents.parts.swim_news import ALIVE
 from agents.protocols.swim import Swim, SwimPing
 from agents.seeds import derive
 from tests.groups import Drop, Group
@@ -56,6 +57,20 @@ def test_a_member_denies_its_death_once_it_hears_of_it() -> None:
     others = {(me, 3) for me in range(NODES) if me != 3}
     assert said(group, FAILED) >= others and said(group, JOINED) >= others
     assert all(node.opinions[3].state == 0 for node in group.nodes if node.view.me != 3)  # type: ignore[attr-defined]
+
+
+def test_a_member_denies_its_death_again_to_a_member_that_missed_the_denial() -> None:
+    """Member 3 is cut off, and then member 4 while the denial goes round."""
+
+    def one_after_the_other(sender: NodeId, to: NodeId, message: Message) -> bool:
+        return group.now < 45 and (3 if group.now < 20 else 4) in (sender, to)
+
+    group = Group(Swim, [NODES], drop=one_after_the_other)
+    group.rounds(1.0, 120)
+    group.until(120.9)
+    assert (4, 3) in said(group, FAILED)
+    assert said(group, JOINED) == said(group, FAILED)
+    assert {opinion.state for node in group.nodes for opinion in node.opinions.values()} == {ALIVE}
 
 
 def test_a_restarted_member_has_a_higher_incarnation() -> None:
