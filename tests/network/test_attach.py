@@ -206,7 +206,7 @@ def test_another_users_process_of_that_name_is_no_lab(
 ) -> None:
     start("one")
     assert len(attach.labs()) == 1
-    monkeypatch.setattr(os, "geteuid", lambda: 12345)
+    monkeypatch.setattr(os, "geteuid", lambda: os.getuid() + 1)
     assert attach.labs() == []
 
 
@@ -215,7 +215,7 @@ def test_who_may_not_enter_a_lab_is_told_who_may(
 ) -> None:
     process = start("one")
     remedy = "use `sudo .* -m testbed attach h1" if os.geteuid() == 0 else "the user who started it"
-    monkeypatch.setattr(os, "geteuid", lambda: 12345)
+    monkeypatch.setattr(os, "geteuid", lambda: os.getuid() + 1)
     with pytest.raises(UsageError, match=rf"{process.pid} \(-c one\).* {remedy}"):
         attach.main("h1", ["true"])
 
