@@ -20,7 +20,7 @@ from typing import TypeVar, cast
 
 from testbed.errors import LabError, LabRefused
 from testbed.lab.keeper import Keeper
-from testbed.lab.world import inside
+from testbed.records.lab_boundary import inside
 
 __all__ = ["GRACE_S", "call", "inside", "problem", "run"]
 

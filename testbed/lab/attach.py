@@ -25,6 +25,7 @@ from typing import NoReturn
 from testbed.errors import LabError, TestbedError, UsageError, near
 from testbed.kernel import namespaces as ns
 from testbed.lab import world
+from testbed.records import lab_boundary
 
 _HOSTS = Path("/run/testbed/hosts.json")
 _NAMES = Path("/run/testbed/hosts")
@@ -58,7 +59,7 @@ def register(hosts: Mapping[str, int], addresses: Mapping[str, str | None] | Non
     call replaces the first one; a call without hosts removes them. Outside of a lab this does
     nothing.
     """
-    if not world.inside():
+    if not lab_boundary.inside():
         return
     if not hosts:
         _HOSTS.unlink(missing_ok=True)
@@ -127,7 +128,7 @@ def _enter(lab: Lab, host: str, command: list[str], refuse: int) -> NoReturn:
             if not attached:
                 ns.die_with_parent(signal.SIGHUP)
                 _enter_host(harness, descriptor)
-                os.environ[world.MARK] = os.readlink("/proc/self/ns/pid")
+                os.environ[lab_boundary.MARK] = os.readlink("/proc/self/ns/pid")
                 for number in _KEYS:
                     signal.signal(number, signal.SIG_DFL)
                 os.execvp(command[0], command)

@@ -30,6 +30,7 @@ from types import FrameType
 from typing import NoReturn
 
 from testbed.kernel import namespaces as ns
+from testbed.records.lab_boundary import MARK, RUN_KEPT
 
 PRIVATE = (
     ns.CLONE_NEWUSER
@@ -46,9 +47,6 @@ FORWARDED = (signal.SIGINT, signal.SIGTERM, signal.SIGHUP)
 
 NAME = "testbed-lab"
 """The name of the first process of a lab. `testbed attach` finds labs by it."""
-
-MARK = "GOSSIP_TESTBED_LAB"
-"""An environment variable with the PID namespace of the lab."""
 
 # Seconds in which a repeated signal counts as the same one. `timeout` signals its command and then
 # the group, and sudo and make may forward a signal that the terminal also sent. A person does not
@@ -69,11 +67,6 @@ _DESCRIPTORS = 65_536
 
 _PLAIN = ns.MS_NOSUID | ns.MS_NODEV | ns.MS_NOEXEC
 
-# Parts of the outer /run that a command may use: the user's own runtime directory, and removable
-# disks.
-_RUN_KEPT = ("user", "media")
-
-
 GO = b"go"
 """The command's answer to UNSHARED, after it has mapped the ids, and to UP."""
 
@@ -89,11 +82,6 @@ class Message:
 
 def send(channel: socket.socket, kind: str, value: object = None) -> None:
     channel.send(json.dumps([kind, value]).encode())
-
-
-def inside() -> bool:
-    """True in every process of a lab, also after an exec."""
-    return os.environ.get(MARK) == os.readlink("/proc/self/ns/pid")
 
 
 def enter(
@@ -128,12 +116,6 @@ def enter(
     os._exit(1)
 
 
-def covers(path: Path) -> bool:
-    """Whether a path is private to the lab. Files there are lost when the lab ends."""
-    parts = path.resolve().parts
-    return parts[:2] == ("/", "run") and parts[2:3] not in [(name,) for name in _RUN_KEPT]
-
-
 def _mount_private() -> None:
     # Mounts outside also appear in the lab. Mounts in the lab do not appear outside.
     ns.mount("none", "/", "", ns.MS_REC | ns.MS_SLAVE)
@@ -141,7 +123,7 @@ def _mount_private() -> None:
     mount_sys()
     old_run = os.open("/run", os.O_PATH | os.O_DIRECTORY)
     ns.mount("tmpfs", "/run", "tmpfs", ns.MS_NOSUID | ns.MS_NODEV, "mode=755")
-    for name in _RUN_KEPT:
+    for name in RUN_KEPT:
         source = f"/proc/self/fd/{old_run}/{name}"
         if os.path.isdir(source):
             os.mkdir(f"/run/{name}")

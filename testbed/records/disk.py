@@ -20,7 +20,7 @@ from contextlib import contextmanager, suppress
 from pathlib import Path
 
 from testbed.errors import TestbedError
-from testbed.lab import world
+from testbed.records import lab_boundary
 
 PARTIAL = ".partial-"
 
@@ -256,7 +256,7 @@ def sync(descriptor: int) -> None:
 def spare_folders() -> Iterator[Path]:
     """New folders, possibly on other disks. /var/tmp survives a reboot, /tmp may not."""
     for place in (os.environ.get("TMPDIR"), "/var/tmp", "/tmp", ".", os.path.expanduser("~")):
-        if place and not world.covers(Path(place)):
+        if place and not lab_boundary.covers(Path(place)):
             with suppress(OSError):
                 folder = Path(tempfile.mkdtemp(prefix="gossip-testbed-", dir=place)).absolute()
                 hand_over(folder)

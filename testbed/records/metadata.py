@@ -15,8 +15,9 @@ from importlib import metadata
 from pathlib import Path
 from typing import Any
 
-from testbed import commit, lab
+from testbed import commit
 from testbed.commit import REPOSITORY
+from testbed.records import lab_boundary
 
 SYSCTLS = (
     "net/core/rmem_default",
@@ -131,7 +132,7 @@ def place(source: Path) -> str:
 def _caller() -> int:
     """The user who gave the command. Inside a lab, every user is called root."""
     user = os.getuid()
-    if not lab.inside():
+    if not lab_boundary.inside():
         return user
     for line in Path("/proc/self/uid_map").read_text().splitlines():
         first, outside, count = map(int, line.split())

@@ -23,8 +23,7 @@ from typing import TYPE_CHECKING, Any
 
 from testbed.errors import TestbedError, UsageError, near
 from testbed.files import text
-from testbed.lab import world
-from testbed.records import disk, intact, unfinished
+from testbed.records import disk, intact, lab_boundary, unfinished
 from testbed.records.disk import PARTIAL, ResultsError
 from testbed.records.intact import RunError
 from testbed.records.tables import FORMAT as FORMAT
@@ -167,7 +166,7 @@ def new_run(
 def check_writable(results: Path) -> None:
     """Raises `UsageError` if no run directories can be made below `results`, or if they would end
     with the lab."""
-    if world.covers(results):
+    if lab_boundary.covers(results):
         raise UsageError(
             f"results folder {results}: each run has its own /run, which ends with it; name "
             "another one with --results DIR"

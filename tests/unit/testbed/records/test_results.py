@@ -14,8 +14,7 @@ import pandas as pd
 import pytest
 
 from testbed.errors import TestbedError, UsageError
-from testbed.lab import world
-from testbed.records import disk, results
+from testbed.records import disk, lab_boundary, results
 from testbed.records.disk import PARTIAL, ResultsError
 from testbed.records.intact import RunError
 from testbed.records.results import RunDirectory
@@ -268,8 +267,8 @@ def test_a_results_folder_that_a_lab_covers_is_a_usage_error(folder: str) -> Non
     with pytest.raises(UsageError, match=r"each run has its own /run"):
         results.check_writable(Path(folder))
     assert not Path("/run/results").exists()
-    assert not world.covers(Path("/run/user/0/results"))
-    assert not world.covers(Path("/runs"))
+    assert not lab_boundary.covers(Path("/run/user/0/results"))
+    assert not lab_boundary.covers(Path("/runs"))
 
 
 def test_who_has_the_lock_of_a_removed_directory_leaves_its_successor_alone(

@@ -1,0 +1,27 @@
+"""Whether this process runs in a lab, and which paths a lab hides.
+
+`testbed.lab` makes labs. Code that writes results must know these facts without importing it.
+"""
+
+from __future__ import annotations
+
+import os
+from pathlib import Path
+
+MARK = "GOSSIP_TESTBED_LAB"
+"""An environment variable with the PID namespace of the lab."""
+
+# Parts of the outer /run that a command may use: the user's own runtime directory, and removable
+# disks.
+RUN_KEPT = ("user", "media")
+
+
+def inside() -> bool:
+    """True in every process of a lab, also after an exec."""
+    return os.environ.get(MARK) == os.readlink("/proc/self/ns/pid")
+
+
+def covers(path: Path) -> bool:
+    """Whether a path is private to the lab. Files there are lost when the lab ends."""
+    parts = path.resolve().parts
+    return parts[:2] == ("/", "run") and parts[2:3] not in [(name,) for name in RUN_KEPT]
