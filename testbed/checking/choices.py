@@ -12,8 +12,9 @@ from itertools import combinations
 from statistics import mean
 
 from agents.api import NodeId, Send
+from testbed.checking.findings import Finding
 from testbed.checking.schedule import Crash, Schedule
-from testbed.checking.task import Finding, Sent, Task, errors, play, repeated, sent
+from testbed.checking.task import Sent, Task, errors, play, repeated, sent
 from testbed.checking.world import ROUND_S, World
 
 CROWD = 12

@@ -13,8 +13,9 @@ from typing import NamedTuple
 
 from agents.api import NodeId, Note
 from agents.parts.members import FAILED, JOINED
+from testbed.checking.findings import Finding
 from testbed.checking.schedule import Crash, Schedule
-from testbed.checking.task import Finding, Task, errors, play
+from testbed.checking.task import Task, errors, play
 from testbed.checking.world import ROUND_S, World
 
 KINDS = ("itself", "repeated", "accuses", "missed", "late", "back")

@@ -12,9 +12,10 @@ from dataclasses import dataclass, field
 
 from agents.watch import Hung
 from testbed.checking import choices, detection, repairs, spread
-from testbed.checking.example import Example, smallest
+from testbed.checking.example import smallest
+from testbed.checking.findings import Example, Finding
 from testbed.checking.limits import hung, limited
-from testbed.checking.task import Finding, Task
+from testbed.checking.task import Task
 
 CRITERIA: Mapping[str, tuple[str, ...]] = {
     "runs": ("file", "crash", "hangs", "forbidden", "silent"),

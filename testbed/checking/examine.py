@@ -15,14 +15,13 @@ from agents.options import OptionError, OptionInfo, describe, make
 from agents.registry import Plugin
 from agents.seeds import derive
 from testbed.checking import hostile, purity, receivers
+from testbed.checking.findings import Example, Finding
 from testbed.checking.invariants import violations
 from testbed.checking.schedule import CALM_S, Schedule, draw
 from testbed.checking.world import World
 
 if TYPE_CHECKING:
-    from testbed.checking.example import Example
     from testbed.checking.printed import Log
-    from testbed.checking.task import Finding
 
 PROMISES = {"FIFO": "order", "RELIABLE": "delivery", "AGREES": "agreement"}
 SETTLE_S = 240.0

@@ -7,7 +7,6 @@ only show on average, such as a wrong speed, have no such run.
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Mapping
-from dataclasses import dataclass
 from functools import partial
 from typing import NamedTuple
 
@@ -15,9 +14,10 @@ from agents.api import NodeId, Note, Send
 from agents.parts.members import FAILED, JOINED
 from agents.watch import Hung
 from testbed.checking import detection, repairs
+from testbed.checking.findings import Event, Example, Finding
 from testbed.checking.limits import limited
 from testbed.checking.schedule import Crash, Schedule
-from testbed.checking.task import Finding, Task, play, sent
+from testbed.checking.task import Task, play, sent
 from testbed.checking.world import ROUND_S, World
 
 PATIENCE_S = 2.0
@@ -25,31 +25,6 @@ PATIENCE_S = 2.0
 ROUNDS = 12
 """In so many rounds, each node of a small group is chosen."""
 SEEDS = 5
-
-
-@dataclass(frozen=True)
-class Event:
-    """What one node does."""
-
-    at: float
-    """In rounds."""
-    node: NodeId
-    what: str
-    """multicasts, delivers, sends, signals (sends without data), fails, dies, returns, or a note
-    such as `failed`."""
-    to: tuple[NodeId, ...] = ()
-    """The receivers, or the node that the note is about."""
-
-
-@dataclass(frozen=True)
-class Example:
-    """A small run until a mistake shows."""
-
-    nodes: int
-    rounds: float
-    events: tuple[Event, ...]
-    culprit: NodeId | None
-    """The node that makes the mistake in the last instant, or that nothing reaches."""
 
 
 class Seen(NamedTuple):

@@ -11,8 +11,9 @@ from collections.abc import Iterator
 from typing import NamedTuple
 
 from agents.api import MessageId, NodeId, Send
+from testbed.checking.findings import Finding
 from testbed.checking.schedule import Schedule
-from testbed.checking.task import Finding, Task, errors, play, repeated
+from testbed.checking.task import Task, errors, play, repeated
 from testbed.checking.world import ROUND_S, World
 
 KINDS = ("unasked", "unanswered", "newest", "once", "unrepaired", "needless", "flood")

@@ -13,10 +13,10 @@ from agents.watch import Hung
 from testbed.checking import diagnosis, examine, printed, purity
 from testbed.checking.diagnosis import Diagnosis
 from testbed.checking.examine import Report
-from testbed.checking.example import Example
+from testbed.checking.findings import Example, Finding
 from testbed.checking.limits import hung, watched
 from testbed.checking.printed import Log
-from testbed.checking.task import Finding, Question, Task
+from testbed.checking.task import Question, Task
 from testbed.errors import UsageError
 from testbed.programs import catalog as programs
 from testbed.progress import Progress

@@ -12,8 +12,9 @@ from agents import registry
 from agents.api import NodeId, Send
 from agents.registry import Plugin
 from testbed.checking import examine
+from testbed.checking.findings import Finding
 from testbed.checking.schedule import Schedule
-from testbed.checking.task import Finding, Task, play
+from testbed.checking.task import Task, play
 from testbed.checking.world import ROUND_S, World
 
 SINGLES = 40

@@ -11,16 +11,9 @@ from agents import registry
 from agents.api import NodeId, Send
 from agents.registry import Plugin
 from testbed.checking import examine
+from testbed.checking.findings import Finding
 from testbed.checking.schedule import Schedule
 from testbed.checking.world import ROUND_S, World
-
-
-class Finding(NamedTuple):
-    """One thing that is wrong."""
-
-    kind: str
-    """A word for the rubric, such as `targets`; see `diagnosis.CRITERIA`."""
-    text: str
 
 
 @dataclass(frozen=True)

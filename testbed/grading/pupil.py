@@ -21,9 +21,10 @@ from agents.options import OptionError
 from agents.watch import Hung
 from testbed.checking import diagnosis
 from testbed.checking.diagnosis import Diagnosis
+from testbed.checking.findings import Finding
 from testbed.checking.limits import hung, limited
 from testbed.checking.printed import Log
-from testbed.checking.task import Finding, Question, Task
+from testbed.checking.task import Question, Task
 
 MEMORY_BYTES = 1 << 30
 SECONDS = 60
