@@ -16,7 +16,7 @@ import subprocess
 import sys
 from collections.abc import Sequence
 from concurrent.futures import ThreadPoolExecutor, as_completed
-from dataclasses import asdict, dataclass, replace
+from dataclasses import asdict, replace
 from pathlib import Path
 from typing import Any
 
@@ -24,6 +24,7 @@ from testbed.errors import UsageError
 from testbed.files import spreadsheet
 from testbed.grading import page, pupil
 from testbed.grading.assignment import Assignment
+from testbed.grading.grade import Grade
 from testbed.progress import Progress
 from testbed.records import disk, metadata
 
@@ -32,19 +33,6 @@ EACH_S = 2.0
 PATIENCE_S = 4 * pupil.SECONDS
 """For a process that waits and takes no processor time."""
 KEPT = ".grades"
-
-
-@dataclass(frozen=True)
-class Grade:
-    """The grade of one solution. `feedback` has a line for each finding, the likely cause first."""
-
-    file: str
-    passed: bool
-    points: float
-    feedback: tuple[str, ...]
-    kinds: tuple[str, ...] = ()
-    on_hosts: str = ""
-    """How it did on emulated hosts, if it ran there."""
 
 
 def solutions(folder: Path) -> dict[str, Path]:

@@ -8,16 +8,14 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
 from functools import cache
-from typing import TYPE_CHECKING, Any, NamedTuple
+from typing import Any, NamedTuple
 
 from jinja2 import Environment, PackageLoader, StrictUndefined
 from markupsafe import Markup
 
 from testbed.checking.spread import DRAWN, GROUP
 from testbed.grading.assignment import Assignment
-
-if TYPE_CHECKING:
-    from testbed.grading.course import Grade
+from testbed.grading.grade import Grade
 
 WIDTH, HEIGHT = 560, 200
 """The size of the drawing, in pixels."""

@@ -1,0 +1,18 @@
+"""The grade of one solution, as the table of a course and the student's page show it."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+
+
+@dataclass(frozen=True)
+class Grade:
+    """The grade of one solution. `feedback` has a line for each finding, the likely cause first."""
+
+    file: str
+    passed: bool
+    points: float
+    feedback: tuple[str, ...]
+    kinds: tuple[str, ...] = ()
+    on_hosts: str = ""
+    """How it did on emulated hosts, if it ran there."""
