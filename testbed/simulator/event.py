@@ -52,8 +52,9 @@ from agents.wire import HEADER_BYTES, MAX_BODY, Reason, encode
 from testbed.errors import TestbedError
 from testbed.fidelity.causes import FAILED, Why
 from testbed.simulator import recorder
+from testbed.simulator.hops import Crossing
 from testbed.simulator.node import Flight, InRounds, SimulatedNode, Stepped, Wake
-from testbed.simulator.paths import Crossing, Network, Paths
+from testbed.simulator.paths import Network, Paths
 from testbed.simulator.recorder import (
     BLOCK,
     DELIVER,

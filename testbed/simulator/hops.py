@@ -1,8 +1,10 @@
-"""The effect of one link on the copies of a datagram in the simulator."""
+"""The effect of one link on the copies of a datagram in the simulator, and the count of the
+datagrams that cross the core router."""
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass
 
 from testbed.simulator.medium import LOST, Medium
 
@@ -11,6 +13,32 @@ HEADERS_BYTES = 28
 
 AT_ONCE = (0,)
 """The fate of most datagrams: one copy arrives without delay."""
+
+
+@dataclass(frozen=True, slots=True)
+class Crossing:
+    """One way through the core router, with the number of its datagrams by message type and
+    size."""
+
+    input: str
+    output: str
+    tally: dict[tuple[int, int], int]
+
+    @property
+    def packets(self) -> dict[int, int]:
+        """Datagrams by message type."""
+        return self._by_type(lambda size: 1)
+
+    @property
+    def bytes(self) -> dict[int, int]:
+        """Bytes by message type, headers of IP and UDP left out."""
+        return self._by_type(lambda size: size)
+
+    def _by_type(self, weight: Callable[[int], int]) -> dict[int, int]:
+        found: dict[int, int] = {}
+        for (kind, size), number in self.tally.items():
+            found[kind] = found.get(kind, 0) + number * weight(size)
+        return found
 
 
 def through(port: Medium, late: Sequence[int], size: int, bad: list[int]) -> Sequence[int]:

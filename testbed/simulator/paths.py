@@ -12,14 +12,13 @@ simulated port has no queue.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
-from dataclasses import dataclass
+from collections.abc import Sequence
 
 from agents.api import NodeId, View
 from agents.groups import subnets as spans_of
 from agents.seeds import derive
 from testbed.errors import UsageError
-from testbed.simulator.hops import AT_ONCE, through
+from testbed.simulator.hops import AT_ONCE, Crossing, through
 from testbed.simulator.medium import Medium
 from testbed.simulator.trees import Tree, grow
 from topologies.graph import Graph, GraphError, Impairment
@@ -54,32 +53,6 @@ class Network:
     @property
     def nodes(self) -> int:
         return self.graph.nodes
-
-
-@dataclass(frozen=True, slots=True)
-class Crossing:
-    """One way through the core router, with the number of its datagrams by message type and
-    size."""
-
-    input: str
-    output: str
-    tally: dict[tuple[int, int], int]
-
-    @property
-    def packets(self) -> dict[int, int]:
-        """Datagrams by message type."""
-        return self._by_type(lambda size: 1)
-
-    @property
-    def bytes(self) -> dict[int, int]:
-        """Bytes by message type, headers of IP and UDP left out."""
-        return self._by_type(lambda size: size)
-
-    def _by_type(self, weight: Callable[[int], int]) -> dict[int, int]:
-        found: dict[int, int] = {}
-        for (kind, size), number in self.tally.items():
-            found[kind] = found.get(kind, 0) + number * weight(size)
-        return found
 
 
 class Path:

@@ -10,16 +10,12 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass
-from typing import TYPE_CHECKING
 
 from agents.api import NodeId
 from agents.groups import ALL
-from testbed.simulator.hops import AT_ONCE, through
+from testbed.simulator.hops import AT_ONCE, Crossing, through
 from testbed.simulator.medium import Medium
 from topologies.graph import Graph
-
-if TYPE_CHECKING:
-    from testbed.simulator.paths import Crossing
 
 Forwards = Callable[[str], bool]
 """Whether a router forwards a datagram. For a multicast, it is called for each copy."""
