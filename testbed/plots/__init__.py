@@ -15,8 +15,8 @@ from __future__ import annotations
 
 import importlib
 import pkgutil
-from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
-from contextlib import AbstractContextManager, nullcontext
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
+from contextlib import nullcontext
 from functools import partial
 from pathlib import Path
 from types import ModuleType
@@ -28,8 +28,7 @@ from testbed.records.tables import RunTables
 if TYPE_CHECKING:
     from matplotlib.figure import Figure
 
-Begun = Callable[[Callable[[], bytes]], AbstractContextManager[Callable[[], bytes]]]
-"""Begins a task, perhaps on another processor, as `testbed.beside.begun` does."""
+    from testbed.plots._style import Begun
 
 
 class Sketch(NamedTuple):

@@ -32,7 +32,10 @@ from testbed import metrics
 from testbed.judging import stats
 from testbed.judging.selection import Arm, told_apart
 from testbed.judging.stats import Estimate
-from testbed.plots import Begun
+
+Begun = Callable[[Callable[[], bytes]], AbstractContextManager[Callable[[], bytes]]]
+"""Begins a task, perhaps on another processor, as `testbed.beside.begun` does."""
+
 
 ROOM = 8
 """How many entries of a legend fit inside axes that leave room for one."""

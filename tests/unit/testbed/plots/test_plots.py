@@ -174,7 +174,7 @@ def drawn(
     """The figures of each plot, with all texts in their places, by their files."""
     figures, save = [], _style.save
 
-    def kept(figure: Figure, path: Path, begun: plots.Begun) -> list[Path]:
+    def kept(figure: Figure, path: Path, begun: _style.Begun) -> list[Path]:
         figures.append(figure)
         return save(figure, path, begun)
 
