@@ -17,7 +17,7 @@ FOLDER = Path(__file__).parent
 
 PARTS = {
     *("addresses", "catalog", "checks", "elements", "errors", "graph", "impairments", "layout"),
-    *("mn", "parameters", "radio", "routes", "script", "stored", "topo"),
+    *("mn", "parameters", "radio", "routes", "script", "stored", "topo", "tree"),
 }
 """Files in this folder that are not topologies."""
 

@@ -9,7 +9,6 @@ import re
 from collections import Counter, defaultdict
 from collections.abc import Iterable
 from itertools import pairwise
-from typing import TYPE_CHECKING
 
 from topologies.addresses import NOT_HOSTS
 from topologies.elements import (
@@ -19,9 +18,7 @@ from topologies.elements import (
     link_device,
     router_port,
 )
-
-if TYPE_CHECKING:
-    from topologies.graph import Graph
+from topologies.tree import Tree
 
 NAME_LENGTH = 15
 """IFNAMSIZ is 16, with the closing zero."""
@@ -40,7 +37,7 @@ _NAME = re.compile(r"[A-Za-z][A-Za-z0-9_.-]*")
 _MAC = re.compile(r"[0-9a-f][02468ace](:[0-9a-f]{2}){5}")
 
 
-def check(graph: Graph) -> None:
+def check(graph: Tree) -> None:
     """Raises GraphError unless everything of a graph fits together."""
     if graph.lan not in ("routed", "switched"):
         raise GraphError(f"lan = {graph.lan!r}: choose 'routed' or 'switched'")
@@ -53,7 +50,7 @@ def check(graph: Graph) -> None:
     _check_numbering(graph)
 
 
-def _check_tree(graph: Graph) -> None:
+def _check_tree(graph: Tree) -> None:
     levels = {router.name: router.level for router in graph.routers}
     if len(levels) < len(graph.routers):
         _unique("router name", (router.name for router in graph.routers))
@@ -91,7 +88,7 @@ def _check_tree(graph: Graph) -> None:
         raise GraphError(f"router {missing[0]}: not linked to its parent; add the link")
 
 
-def _check_subnets(graph: Graph) -> None:
+def _check_subnets(graph: Tree) -> None:
     routers = {router.name for router in graph.routers}
     sizes = Counter(host.subnet for host in graph.hosts)
     for subnet in graph.subnets:
@@ -116,7 +113,7 @@ def _check_subnets(graph: Graph) -> None:
             raise GraphError(f"{one} {lower} and {other} {upper} overlap; move one of them")
 
 
-def _check_hosts(graph: Graph) -> None:
+def _check_hosts(graph: Tree) -> None:
     subnets = {subnet.name: subnet for subnet in graph.subnets}
     spans = {
         name: (int(subnet.prefix.network_address), int(subnet.prefix.broadcast_address))
@@ -143,7 +140,7 @@ def _check_hosts(graph: Graph) -> None:
     _unique("MAC address", (host.mac for host in graph.hosts))
 
 
-def _check_names(graph: Graph) -> None:
+def _check_names(graph: Tree) -> None:
     names = [router.name for router in graph.routers]
     names += [subnet.name for subnet in graph.subnets]
     names += [host.name for host in graph.hosts]
@@ -163,7 +160,7 @@ def _check_names(graph: Graph) -> None:
             )
 
 
-def _check_numbering(graph: Graph) -> None:
+def _check_numbering(graph: Tree) -> None:
     members: defaultdict[str, list[int]] = defaultdict(list)
     for host in graph.hosts:
         members[host.subnet].append(host.node)

@@ -10,12 +10,10 @@ from __future__ import annotations
 from bisect import bisect_left, bisect_right
 from collections.abc import Sequence
 from ipaddress import IPv4Address, IPv4Network, collapse_addresses
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
 from topologies.elements import Router, link_device
-
-if TYPE_CHECKING:
-    from topologies.graph import Graph
+from topologies.tree import Tree
 
 DEFAULT = IPv4Network("0.0.0.0/0")
 
@@ -28,7 +26,7 @@ class Route(NamedTuple):
     device: str
 
 
-def routes(graph: Graph, router: str) -> list[Route]:
+def routes(graph: Tree, router: str) -> list[Route]:
     """A router's static routes: one for each router below it, and a default route upwards.
 
     The core of `two_subnets` with 8 hosts has 10.0.0.0/29 and 10.0.0.8/29; the other two routers
@@ -47,7 +45,7 @@ def routes(graph: Graph, router: str) -> list[Route]:
     return found
 
 
-def unreachable(graph: Graph, router: str) -> list[IPv4Network]:
+def unreachable(graph: Tree, router: str) -> list[IPv4Network]:
     """The blocks that other routers send down to a router. It must refuse them if it has no better
     route.
 
@@ -61,7 +59,7 @@ def unreachable(graph: Graph, router: str) -> list[IPv4Network]:
     return [net for net in _blocks_below(graph, graph.router(router)) if net != link.prefix]
 
 
-def _blocks_below(graph: Graph, router: Router) -> list[IPv4Network]:
+def _blocks_below(graph: Tree, router: Router) -> list[IPv4Network]:
     """Covers the subnets and the links from a router's own link upwards to all below it."""
     above = graph.link_above(router.name)
     prefixes = _prefixes_below(graph, router)
@@ -87,14 +85,14 @@ def _cover(wanted: Sequence[IPv4Network], starts: list[int]) -> list[IPv4Network
     return [block] if inside == len(wanted) else list(collapse_addresses(wanted))
 
 
-def _prefixes_below(graph: Graph, router: Router) -> list[IPv4Network]:
+def _prefixes_below(graph: Tree, router: Router) -> list[IPv4Network]:
     found = [subnet.prefix for subnet in graph.subnets_of(router.name)]
     for child in graph.children(router.name):
         found += _prefixes_below(graph, child)
     return found
 
 
-def _links_below(graph: Graph, router: Router) -> list[IPv4Network]:
+def _links_below(graph: Tree, router: Router) -> list[IPv4Network]:
     found = []
     for child in graph.children(router.name):
         link = graph.link_above(child.name)
