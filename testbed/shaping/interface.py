@@ -141,10 +141,10 @@ class Backend(abc.ABC):
         ShapingError."""
         raise ShapingError(f"{port.words}: {self.name} cannot change while traffic runs")
 
-    @abc.abstractmethod
     def clear(self, netns: int) -> None:
         """Removes all impairments of this backend from a namespace. Packets that are being delayed
-        may be lost."""
+        may be lost. By default, `apply` replaces them with none."""
+        self.apply(_OneNode(netns), "shaping", (), seed=0)
 
     def going_down(self, netns: int, way: str) -> AbstractContextManager[None]:
         """A link goes down inside this context. A backend needs it if it then loses packets without
@@ -185,6 +185,16 @@ class Nodes(Protocol):
     """The part of a network that shaping needs: its nodes by name."""
 
     def get(self, name: str) -> WithNamespace: ...
+
+
+@dataclass(frozen=True, slots=True)
+class _OneNode:
+    """A network in which every name stands for the same namespace."""
+
+    netns: int
+
+    def get(self, name: str) -> WithNamespace:
+        return self
 
 
 def asked(impairment: Impairment) -> dict[str, float | str]:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import dataclasses
 
-from testbed.shaping.interface import asked, by_router, ports
+from testbed.shaping.interface import Backend, asked, by_router, ports
 from tests.unit.testbed.shaping.fakes import graph_of
 from topologies.elements import PERFECT, Impairment
 from topologies.graph import Graph
@@ -48,3 +48,16 @@ def test_ports_are_grouped_by_router_in_their_order() -> None:
         "r1": ["p0", "up"],
         "r2": ["up"],
     }
+
+
+def test_a_backend_without_clear_is_cleared_by_applying_no_ports() -> None:
+    impaired = {7: ["p1"], 8: ["p2"]}
+
+    class Mine(Backend):
+        probe = refusal = read_back = counted = None
+
+        def apply(self, nodes, node, ports, seed):
+            impaired[nodes.get(node).netns] = list(ports)
+
+    Mine().clear(7)
+    assert impaired == {7: [], 8: ["p2"]}
