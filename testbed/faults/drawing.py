@@ -12,13 +12,14 @@ several timelines.
 
 from __future__ import annotations
 
+import warnings
 from collections.abc import Iterator, Sequence
 from itertools import islice
 from math import inf, log1p
 from random import Random
 
 from agents.seeds import derive
-from testbed.errors import UsageError, near
+from testbed.errors import Notice, UsageError, near
 from testbed.faults import Fault, Selector, after_source, weather
 from testbed.faults.kinds import Spell
 from testbed.faults.timeline import ALL, Step, Timeline
@@ -214,7 +215,8 @@ def check(
     horizon_rounds: float,
     concurrent: int | None,
 ) -> None:
-    """Raises `UsageError` for faults that do not fit the network or the run of a cell."""
+    """Raises `UsageError` for faults that do not fit the network or the run of a cell. Warns of
+    a fault that never happens."""
     if not faults:
         return
     if kind == "saturated":
@@ -246,7 +248,10 @@ def check(
         if place not in happening and (
             not fault.by_chance or drawing.begin_s(fault) >= drawing.horizon_s
         ):
-            raise UsageError(
-                f"fault {fault}: never happens, because a run ends after {drawing.horizon_s:g} s; "
-                "choose an earlier time, or raise run.horizon_rounds"
+            warnings.warn(
+                f"warning: fault {fault}: never happens, because a run ends after "
+                f"{drawing.horizon_s:g} s, so the results are without it; "
+                "choose an earlier time, or raise run.horizon_rounds",
+                Notice,
+                stacklevel=2,
             )

@@ -3,6 +3,9 @@
 from __future__ import annotations
 
 import math
+import subprocess
+import sys
+import warnings
 from collections import Counter
 from pathlib import Path
 from typing import Any
@@ -11,7 +14,7 @@ import numpy as np
 import pytest
 
 from testbed import faults
-from testbed.errors import UsageError
+from testbed.errors import Notice, UsageError
 from testbed.faults.drawing import Drawing, check
 from testbed.faults.timeline import Playback, State, Step, Timeline
 from topologies import two_subnets
@@ -109,7 +112,7 @@ def test_a_flapping_link_ends_up() -> None:
         ({"each_round": 0.0}, True),  # a run without the fault, for comparison
     ],
 )
-def test_a_fault_that_can_never_happen_is_refused(when: dict[str, Any], happens: bool) -> None:
+def test_a_fault_that_can_never_happen_is_a_warning(when: dict[str, Any], happens: bool) -> None:
     chosen = faults.parse("mine", [{"kind": "kill", "nodes": 0.5, **when}])
 
     def checked() -> None:
@@ -117,10 +120,20 @@ def test_a_fault_that_can_never_happen_is_refused(when: dict[str, Any], happens:
         check(chosen, GRAPH, round_s=ROUND_S, horizon_rounds=20, **run)
 
     if happens:
-        checked()
+        with warnings.catch_warnings(action="error"):
+            checked()
         return
-    with pytest.raises(UsageError, match="never happens, because a run ends after 10 s; choose"):
+    with pytest.warns(Notice, match="never happens, because a run ends after 10 s, so the results"):
         checked()
+
+
+def test_a_simulation_that_ends_before_its_fault_runs_and_says_so(tmp_path: Path) -> None:
+    words = "simulate nak_implosion --set nodes=6 --set messages=4 --set concurrent=1 --repeats 1"
+    command = [sys.executable, "-m", "testbed", *words.split(), "--no-plots", "--results", tmp_path]
+    done = subprocess.run(command, capture_output=True, text=True, check=False)
+    assert done.returncode == 0, done.stderr
+    assert done.stderr.count("warning: fault loss all at_s 7.9 for_s 0.3 loss_ratio 1: never") == 1
+    assert list(tmp_path.rglob("manifest.json"))
 
 
 def test_turns_go_no_further_than_the_horizon_however_long_they_are_to_last() -> None:

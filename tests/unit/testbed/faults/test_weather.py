@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from testbed import faults
-from testbed.errors import UsageError
+from testbed.errors import Notice, UsageError
 from testbed.faults import weather
 from testbed.faults.drawing import Drawing, check
 from testbed.faults.weather import Row, Weather, load, needs, places, ports
@@ -200,11 +200,11 @@ def test_rows_behind_the_horizon_are_no_steps() -> None:
     assert [step.at_s for step in steps] == [*range(1, 10)]
 
 
-def test_weather_that_changes_nothing_before_the_horizon_is_refused() -> None:
+def test_weather_that_changes_nothing_before_the_horizon_is_a_warning() -> None:
     rows = (Row(3600.0, "core", (("delay_ms", 1.0),)),)
     fault = faults.Fault("weather", at_s=0, profile=rows)
-    words = "fault weather at_s 0 1 rows: never happens, because a run ends after 10 s; choose"
-    with pytest.raises(UsageError, match=words):
+    words = "fault weather at_s 0 1 rows: never happens, because a run ends after 10 s, so"
+    with pytest.warns(Notice, match=words):
         check(
             [fault],
             GRAPH,
