@@ -7,13 +7,14 @@ verdicts are shown without them, and a note says so.
 from __future__ import annotations
 
 import shlex
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from datetime import UTC, datetime
+from functools import wraps
 from itertools import accumulate, zip_longest
 from pathlib import Path
-from typing import Any
+from typing import Any, TypeVar
 
 from testbed import claims
 from testbed.judging import headline, summary, wording
@@ -40,6 +41,42 @@ COMMANDS = ("run", "simulate", "validate", "sweep")
 """The commands that make run directories."""
 
 
+_Class = TypeVar("_Class", bound=type)
+
+
+def _second_order(names: str, *, if_type: tuple[str, type]) -> Callable[[_Class], _Class]:
+    """Lets a dataclass also take positional arguments in the order of `names`.
+
+    Released versions have two orders. `if_type` is the argument whose type tells them apart.
+    """
+    order = names.split()
+    telling, kind = if_type
+
+    def decorate(cls: Any) -> Any:
+        init = cls.__init__
+
+        @wraps(init)
+        def either(self: Any, *args: Any, **kwargs: Any) -> None:
+            named = dict(zip(order, args, strict=False))
+            by_name = telling in kwargs and telling not in named
+            if by_name or (len(args) <= len(order) and isinstance(named.get(telling), kind)):
+                init(self, **named, **kwargs)
+            else:
+                init(self, *args, **kwargs)
+
+        cls.__init__ = either
+        return cls
+
+    return decorate
+
+
+def _fill(record: object, **values: Any) -> None:
+    """Gives values to those fields of a frozen dataclass that are empty."""
+    for name, value in values.items():
+        if not getattr(record, name):
+            object.__setattr__(record, name, value)
+
+
 @dataclass(frozen=True)
 class Part:
     """A verdict, with its chart and its plot."""
@@ -49,6 +86,7 @@ class Part:
     strip: Strip | None
 
 
+@_second_order("id title standing fact strip parts", if_type=("fact", str))
 @dataclass(frozen=True)
 class Claim:
     """All verdicts on one claim."""
@@ -56,11 +94,16 @@ class Claim:
     id: str
     title: str
     standing: str
-    fact: str
-    """A sentence with the number that the claim is about."""
-    strip: Strip | None
-    """The chart of that number."""
     parts: list[Part]
+    facts: list[str] = field(default_factory=list)
+    """`fact` as a list of sentences. Either of the two fills the other."""
+    fact: str = ""
+    """A sentence with the number that the claim is about."""
+    strip: Strip | None = None
+    """The chart of that number."""
+
+    def __post_init__(self) -> None:
+        _fill(self, fact=" ".join(self.facts), facts=[self.fact] if self.fact else [])
 
     @property
     def plots(self) -> list[str]:
@@ -82,6 +125,9 @@ class Played:
     epidemic: Epidemic
 
 
+@_second_order(
+    "name description simulated table shared all_rows parameters", if_type=("shared", str)
+)
 @dataclass(frozen=True)
 class Runs:
     """The runs of one experiment."""
@@ -91,13 +137,18 @@ class Runs:
     simulated: bool
     table: list[Column]
     """The rows that the headline compares, and the columns in which they differ."""
-    shared: str
-    """What these rows have in common."""
-    all_rows: list[Column]
-    """The whole table; empty if the other one has all rows."""
     parameters: dict[str, str]
+    shared: str = ""
+    """What the rows of `table` have in common."""
+    all_rows: list[Column] = field(default_factory=list)
+    """The whole table; empty if the other one has all rows."""
 
 
+@_second_order(
+    "name made headline validated claims experiments epidemics left_out health runs voided "
+    "command seed machine notes",
+    if_type=("validated", bool),
+)
 @dataclass(frozen=True)
 class Content:
     """Everything on the page except the plots."""
@@ -105,23 +156,30 @@ class Content:
     name: str
     made: str
     """When the run was made, in words; empty if the folder's name does not say it."""
-    headline: str
-    """The answer to what was asked."""
-    validated: bool
-    """Whether the verdicts on the claims were asked for."""
-    claims: list[Claim]
-    experiments: list[Runs]
-    epidemics: list[Played]
-    left_out: int
+    verdict: str = ""
+    """The headline without `beside`."""
+    claims: list[Claim] = field(default_factory=list)
+    beside: list[str] = field(default_factory=list)
+    """Sentences that follow `verdict`, if no `headline` is given."""
+    experiments: list[Runs] = field(default_factory=list)
+    epidemics: list[Played] = field(default_factory=list)
+    left_out: int = 0
     """Epidemics for which there is no room."""
-    health: Mapping[str, Any]
-    runs: int
-    voided: int
-    command: str
+    health: Mapping[str, Any] = field(default_factory=dict)
+    runs: int = 0
+    voided: int = 0
+    command: str = ""
     """Repeats the run; empty if no command made it."""
-    seed: int
-    machine: dict[str, str]
+    seed: int = 0
+    machine: dict[str, str] = field(default_factory=dict)
     notes: list[str] = field(default_factory=list)
+    headline: str = ""
+    """The answer to what was asked."""
+    validated: bool = False
+    """Whether the verdicts on the claims were asked for."""
+
+    def __post_init__(self) -> None:
+        _fill(self, headline=" ".join([self.verdict, *self.beside]).strip(), verdict=self.headline)
 
     @property
     def plots_of_claims(self) -> list[str]:
