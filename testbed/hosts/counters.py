@@ -143,33 +143,6 @@ class Counters:
             nft.close()
 
 
-class Sampler:
-    """Collects the counts of some routers over time. The caller decides when.
-
-    Rows are (time_ns, router, input, output, type, packets, bytes), cumulative.
-    """
-
-    def __init__(self, counters: Counters, routers: Sequence[str]) -> None:
-        self._counters = counters
-        self._routers = tuple(routers)
-        self.rows: list[tuple[int, str, str, str, int, int, int]] = []
-
-    def sample(self, now_ns: int) -> None:
-        for router in self._routers:
-            for count in self._counters.read(router):
-                self.rows.append(
-                    (
-                        now_ns,
-                        router,
-                        count.input,
-                        count.output,
-                        count.type,
-                        count.packets,
-                        count.bytes,
-                    )
-                )
-
-
 def install(net: Nodes, graph: Graph) -> Counters:
     """Starts counting at every router of a running network. Raises CountersError."""
     return Counters(net, graph)

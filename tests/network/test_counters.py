@@ -148,23 +148,6 @@ def test_icmp_and_foreign_datagrams_are_counted_apart() -> None:
     assert set(totals.values()) == {counters.Totals(datagrams=7, icmp=5, other=5)}
 
 
-def test_a_sampler_keeps_cumulative_rows() -> None:
-    graph = two_subnets(4)
-    with Network(graph) as net:
-        counted = counters.install(net, graph)
-        sampler = counters.Sampler(counted, ["r0"])
-        sockets = Sockets(net, graph)
-        for now_ns in (10, 20):
-            sockets.send([(0, 2), (2, 0), (0, 1)], count=5)
-            sampler.sample(now_ns)
-    assert [row[:-1] for row in sampler.rows] == [
-        (10, "r0", "r1", "r2", 0, 5),
-        (10, "r0", "r2", "r1", 0, 5),
-        (20, "r0", "r1", "r2", 0, 10),
-        (20, "r0", "r2", "r1", 0, 10),
-    ]
-
-
 def test_reading_works_with_more_descriptors_than_select_takes() -> None:
     graph = two_subnets(4)
     with Network(graph) as net:
