@@ -64,20 +64,6 @@ def check_claims(names: Sequence[str], *, checks: bool = True) -> tuple[str, ...
     return tuple(dict.fromkeys(chosen))
 
 
-def show(listed: Sequence[dict[str, Any]]) -> None:
-    """Prints entries as text, with their options below them."""
-    import click
-
-    width = max((len(entry["name"]) for entry in listed), default=0)
-    for entry in listed:
-        unit = f" ({entry['unit']})" if "unit" in entry else ""
-        click.echo(f"{entry['name']:<{width}}  {entry['about']}{unit}")
-        for option in entry.get("options", []):
-            default, unit = option["default"], f" {option['unit']}" if option["unit"] else ""
-            value = "unset" if default is None else '""' if default == "" else f"{default}{unit}"
-            click.echo(f"    {option['name']} = {value}  ({option['domain']})  {option['help']}")
-
-
 def first_sentence(path: Path) -> str:
     """The first line of a module's docstring."""
     return _about(_parsed(path))

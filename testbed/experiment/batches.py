@@ -12,7 +12,7 @@ from collections.abc import Collection, Iterator
 from dataclasses import dataclass, replace
 from typing import Any
 
-from testbed.experiment import Cell
+from testbed.experiment.cells import Cell
 from testbed.experiment.replicates import Replicate, concurrency, derive_seed, replicates
 from testbed.faults.drawing import Drawing
 from testbed.faults.timeline import Timeline

@@ -17,7 +17,7 @@ from agents.options import make
 from agents.seeds import derive_seed as derive_seed
 from testbed import faults
 from testbed.errors import UsageError
-from testbed.experiment import Cell
+from testbed.experiment.cells import Cell
 from testbed.experiment.orders import Order
 from testbed.fidelity import causes
 from testbed.programs import catalog

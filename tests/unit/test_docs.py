@@ -11,8 +11,9 @@ import pytest
 
 from agents import registry
 from agents.api import Deliver, Send, View
-from testbed import cli, experiment
+from testbed import experiment
 from testbed.checking import report
+from testbed.cli import app
 from testbed.progress import Progress
 
 ROOT = Path(__file__).parents[2]
@@ -46,7 +47,7 @@ def test_the_experiment_of_the_tutorial_loads(tmp_path: Path) -> None:
     "command", sorted(set(re.findall(r"^ +testbed (\w+)", README + TUTORIAL, re.M)))
 )
 def test_every_command_shown_exists(command: str) -> None:
-    assert command in cli.cli.commands
+    assert command in app.cli.commands
 
 
 @pytest.mark.parametrize("target", re.findall(r"^ +make (\w+)", README, re.M))

@@ -8,7 +8,8 @@ from collections import defaultdict
 from pathlib import Path
 
 from testbed import lab, metrics
-from testbed.cli import KINDS, main
+from testbed.cli import main
+from testbed.cli.commands.list import KINDS
 from testbed.remote import dispatch, machines
 
 PAGE = (Path(__file__).parents[2] / "docs" / "json.md").read_text(encoding="utf-8")

@@ -9,7 +9,8 @@ from typing import TYPE_CHECKING, Any
 
 import click
 
-from testbed.cli.commands import PlaceType, as_json, names_of, print_json, results_option, runs
+from testbed.cli.exits import print_json
+from testbed.cli.options import PlaceType, as_json, names_of, results_option, runs
 from testbed.errors import UsageError, near
 
 if TYPE_CHECKING:

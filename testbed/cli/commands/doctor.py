@@ -1,4 +1,4 @@
-"""Tests what this machine can do, and names the remedy for what it cannot do.
+"""`testbed doctor`: tests what this machine can do, and names the remedy for what it cannot do.
 
 Each ability is tried out in a lab (`testbed.hosts.trials`), so nothing changes on the machine. An
 ability is *needed* if `testbed validate --quick` does not work without it.
@@ -15,7 +15,11 @@ from dataclasses import asdict, dataclass, replace
 from functools import partial
 from typing import Any
 
+import click
+
 from testbed import lab
+from testbed.cli.exits import print_json
+from testbed.cli.options import as_json
 from testbed.errors import TestbedError
 from testbed.kernel.netlink import NetlinkError
 from testbed.kernel.nft import NftError
@@ -45,6 +49,18 @@ class Check:
     remedy: str = ""
     cost: str = ""
     """The commands or features that do not work without it."""
+
+
+@click.command()
+@as_json
+def doctor(as_json: bool) -> int:
+    """Says what this machine can do, and how to get what is missing."""
+    checks = examine()
+    if as_json:
+        print_json(document(checks))
+    else:
+        show(checks)
+    return 0 if works(checks) else 1
 
 
 def examine() -> list[Check]:

@@ -7,7 +7,8 @@ from typing import TYPE_CHECKING
 
 import click
 
-from testbed.cli.commands import PlaceType, as_json, in_lab, print_json, say
+from testbed.cli.exits import in_lab, print_json, say
+from testbed.cli.options import PlaceType, as_json
 from testbed.errors import LabRefused, UsageError
 
 if TYPE_CHECKING:

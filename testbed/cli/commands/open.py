@@ -8,7 +8,7 @@ from pathlib import Path
 
 import click
 
-from testbed.cli.commands import results_option
+from testbed.cli.options import results_option
 from testbed.errors import UsageError
 
 

@@ -12,14 +12,12 @@ from typing import TYPE_CHECKING, Any
 import click
 from click.shell_completion import CompletionItem
 
-from testbed.cli.commands import (
+from testbed.cli.exits import present, print_json, say
+from testbed.cli.options import (
     as_json,
     check_results,
     experiment_options,
-    present,
-    print_json,
     results_option,
-    say,
     seed_option,
 )
 from testbed.errors import UsageError

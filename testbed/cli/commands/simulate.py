@@ -9,13 +9,12 @@ from typing import Any
 
 import click
 
-from testbed.cli.commands import (
+from testbed.cli.exits import in_lab, present
+from testbed.cli.options import (
     check_results,
     experiment_options,
-    in_lab,
     junit_option,
     plots_option,
-    present,
     resume_option,
     seed_option,
 )

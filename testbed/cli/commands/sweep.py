@@ -8,17 +8,8 @@ from typing import TYPE_CHECKING, Any
 
 import click
 
-from testbed.cli.commands import (
-    INTERRUPTED,
-    check_results,
-    cluster_options,
-    experiment_options,
-    in_lab,
-    print_json,
-    say,
-    seed_option,
-    status_of,
-)
+from testbed.cli.exits import INTERRUPTED, in_lab, print_json, say, status_of
+from testbed.cli.options import check_results, cluster_options, experiment_options, seed_option
 from testbed.errors import UsageError
 
 if TYPE_CHECKING:

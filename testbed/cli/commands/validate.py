@@ -7,19 +7,15 @@ from typing import TYPE_CHECKING
 
 import click
 
-from testbed.cli.commands import (
-    INTERRUPTED,
+from testbed.cli.commands import doctor
+from testbed.cli.exits import INTERRUPTED, exit_code, in_lab, present, say
+from testbed.cli.options import (
     as_json,
     check_results,
     cluster_options,
-    doctor,
-    exit_code,
-    in_lab,
     junit_option,
     names_of,
-    present,
     results_option,
-    say,
     seed_option,
     set_option,
     variant_option,

@@ -14,8 +14,9 @@ import pytest
 from click.shell_completion import ShellComplete
 
 from testbed import claims, cli, lab, listing
-from testbed.cli import commands, main
+from testbed.cli import exits, main
 from testbed.cli.commands import simulate
+from testbed.cli.commands.list import KINDS
 from testbed.cli.commands.validate import exit_code
 from testbed.errors import LabError, UsageError
 from testbed.runs import simulation
@@ -93,7 +94,7 @@ def test_without_a_command_the_help_is_a_page(capsys: pytest.CaptureFixture[str]
     assert capsys.readouterr().err.startswith("Usage: testbed [OPTIONS] COMMAND [ARGS]...\n\n")
 
 
-@pytest.mark.parametrize("kind", cli.KINDS)
+@pytest.mark.parametrize("kind", KINDS)
 def test_list_prints_one_json_document_and_nothing_else(
     kind: str, capsys: pytest.CaptureFixture[str]
 ) -> None:
@@ -177,7 +178,7 @@ def test_an_error_for_the_user_has_no_traceback(
     def fail() -> int:
         raise error
 
-    assert commands.worded(fail) == status
+    assert exits.worded(fail) == status
     assert capsys.readouterr().err.count("\n") == 1
 
 
@@ -187,7 +188,7 @@ def test_what_is_kept_is_said_in_the_line_of_the_error(capsys: pytest.CaptureFix
         error.add_note("2 of 3 cells are finished")
         raise error
 
-    assert commands.worded(fail) == 130
+    assert exits.worded(fail) == 130
     assert capsys.readouterr().err == "testbed: interrupted; 2 of 3 cells are finished\n"
 
 
@@ -195,7 +196,7 @@ def test_a_lack_of_memory_is_one_line_with_the_remedy(capsys: pytest.CaptureFixt
     def fail() -> int:
         raise MemoryError
 
-    assert commands.worded(fail) == 1
+    assert exits.worded(fail) == 1
     assert capsys.readouterr().err == (
         "testbed: Cannot allocate memory; end programs that hold much memory\n"
     )
@@ -205,7 +206,7 @@ def test_a_lack_of_memory_is_one_line_with_the_remedy(capsys: pytest.CaptureFixt
     ("cells", "status"), [([(5, 0), (5, 4)], 0), ([(5, 0), (5, 5)], 1), ([(0, 0)], 1), ([], 0)]
 )
 def test_a_cell_without_a_valid_run_is_a_failure(cells: list[tuple[int, int]], status: int) -> None:
-    assert commands.status_of({"runs": n, "voided": bad} for n, bad in cells) == status
+    assert exits.status_of({"runs": n, "voided": bad} for n, bad in cells) == status
 
 
 STORED = Path(__file__).parents[3] / "data" / "format2"
@@ -270,7 +271,7 @@ def test_a_command_loads_only_the_libraries_that_it_needs(
     code = (
         "import sys\n"
         "def command(*arguments):\n"
-        "    from testbed.cli import commands, main\n"
+        "    from testbed.cli import exits, main\n"
         "    commands.simulate.in_lab = lambda work, *_, **kept: work()\n"
         "    main(arguments)\n"
         f"{call}\n"

@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from testbed import experiment, lab
-from testbed.cli import commands
+from testbed.cli import exits
 from testbed.progress import Progress
 from testbed.records import unfinished
 from testbed.runs import simulation
@@ -31,7 +31,7 @@ def test_runs_that_were_complete_before_the_kill_are_named(
         return status
 
     monkeypatch.setattr(lab, "run", run)
-    assert commands.in_lab(int, tmp_path / "latency") == status
+    assert exits.in_lab(int, tmp_path / "latency") == status
     (path,) = (found.parent for found in tmp_path.glob("latency/[0-9]*/manifest.json"))
     said = capsys.readouterr().err
     assert said.startswith("testbed: killed, perhaps because the machine lacks memory; ")
@@ -39,5 +39,5 @@ def test_runs_that_were_complete_before_the_kill_are_named(
 
     os.utime(path, (0, 0))
     monkeypatch.setattr(lab, "run", lambda _: status)
-    commands.in_lab(int, tmp_path / "latency")
+    exits.in_lab(int, tmp_path / "latency")
     assert capsys.readouterr().err.endswith("choose fewer nodes or runs\n"), "it is another's"

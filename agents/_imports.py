@@ -1,0 +1,166 @@
+"""Two services of the import system for the three top-level packages: old names, and exports that
+load on first use. They are here because `agents` may import no other package.
+
+A table of old names has three kinds of rows, all with full names:
+
+    "a.old": "a.b.new"              a module; the modules of a package move with it
+    "a.new:Old": "a.other:New"      a name in a module, or `Class.old` for a member of a class
+    "a.new:*": "a.one a.two"        names that left a module when it was split
+
+Left of a colon stands the module as it is called today. A module still exists only once, so
+`import`, `from ... import`, `python -m`, patches and pickles all work by an old name.
+"""
+
+from __future__ import annotations
+
+import sys
+from collections.abc import Callable, Collection, Mapping, Sequence
+from importlib import import_module
+from importlib.machinery import ModuleSpec
+from types import ModuleType
+from typing import Any, cast
+
+_MODULES: dict[str, str] = {}
+_NAMES: dict[str, dict[str, str]] = {}
+"""For each module of today, its old names and their targets."""
+
+
+def lazy_exports(package: str, names: Collection[str], *modules: str) -> Callable[[str], Any]:
+    """A `__getattr__` for a package. It takes each of `names` from the first of its `modules` that
+    has the name, and imports no module before that."""
+
+    def export(name: str) -> Any:
+        if name not in names:
+            raise AttributeError(f"module {package!r} has no attribute {name!r}")
+        return _first(package, name, [f"{package}.{module}" for module in modules])
+
+    return export
+
+
+def add_old_names(table: Mapping[str, str]) -> None:
+    """Makes the names of a table work from now on."""
+    for old, new in table.items():
+        module, colon, name = old.partition(":")
+        if colon:
+            _NAMES.setdefault(module, {})[name] = new
+        else:
+            _MODULES[old] = new
+    for old, new in table.items():
+        if ":" not in old:
+            # `from old_package import module` asks for the module in the package's new place.
+            package, _, module = old.rpartition(".")
+            package = new_name(package) or package
+            if (asked := f"{package}.{module}") != new:
+                _MODULES.setdefault(asked, new)
+                _NAMES.setdefault(package, {})
+    for module in _NAMES.keys() & sys.modules.keys():
+        _add_names(sys.modules[module])
+    if Finder not in sys.meta_path:
+        sys.meta_path.insert(0, Finder)
+
+
+def new_name(name: str) -> str | None:
+    """The name that a module has today; None if it did not move."""
+    old, rest = name, ""
+    while old not in _MODULES:
+        old, dot, last = old.rpartition(".")
+        if not dot:
+            return None
+        rest = f".{last}{rest}"
+    new = _MODULES[old] + rest
+    return new_name(new) or new
+
+
+class Finder:
+    """Handles the import of an old name, and of a module that has old names in it."""
+
+    @staticmethod
+    def find_spec(
+        name: str, path: Sequence[str] | None = None, target: ModuleType | None = None
+    ) -> ModuleSpec | None:
+        if new := new_name(name):
+            from importlib.util import find_spec
+
+            found = find_spec(new)
+            return found and ModuleSpec(name, cast(Any, Loader(found)), origin=found.origin)
+        if name in _NAMES:
+            for finder in sys.meta_path:
+                if finder is not Finder and (found := finder.find_spec(name, path, target)):
+                    found.loader = cast(Any, _LoaderOfNames(found.loader))
+                    return found
+        return None
+
+
+class Loader:
+    """Loads the module by its new name, and makes the old name refer to it."""
+
+    def __init__(self, found: ModuleSpec) -> None:
+        self.found = found
+
+    def create_module(self, spec: ModuleSpec) -> None:
+        """Python makes an empty module, which `exec_module` replaces."""
+
+    def exec_module(self, module: ModuleType) -> None:
+        sys.modules[module.__name__] = import_module(self.found.name)
+
+    def get_code(self, name: str) -> Any:
+        """The code that `python -m` runs."""
+        return cast(Any, self.found.loader).get_code(self.found.name)
+
+
+class _LoaderOfNames:
+    """Loads a module by its own loader, and then adds its old names."""
+
+    def __init__(self, loader: Any) -> None:
+        self._loader = loader
+
+    def __getattr__(self, name: str) -> Any:
+        return getattr(self._loader, name)
+
+    def exec_module(self, module: ModuleType) -> None:
+        module.__loader__ = cast(ModuleSpec, module.__spec__).loader = self._loader
+        self._loader.exec_module(module)
+        _add_names(module)
+
+
+def _add_names(module: ModuleType) -> None:
+    """Names whose targets are in other modules are looked up on first use, which loads those."""
+    here, names = module.__name__, _NAMES[module.__name__]
+    for old, target in names.items():
+        place, _, new = target.partition(":")
+        owner, _, name = old.rpartition(".")
+        if owner:
+            kind = getattr(module, owner)
+            setattr(kind, name, vars(kind)[new.rpartition(".")[2]])
+        elif place == here and new in vars(module):  # so that `import *` has it, too
+            setattr(module, old, vars(module)[new])
+    exported = vars(module).get("__getattr__")
+
+    def old_name(name: str) -> Any:
+        if exported and name in vars(module).get("__all__", ()):
+            return exported(name)
+        if name in names:
+            place, _, new = names[name].partition(":")
+            return getattr(import_module(place), new)
+        if f"{here}.{name}" in _MODULES:
+            return import_module(f"{here}.{name}")
+        return _first(here, name, [] if _is_no_name(module, name) else names.get("*", "").split())
+
+    vars(module)["__getattr__"] = old_name
+
+
+def _is_no_name(module: ModuleType, name: str) -> bool:
+    """Whether Python only asks for one of its own attributes, or for a module that is not loaded
+    yet. No further module must be loaded to answer that."""
+    from importlib.util import find_spec
+
+    if name.startswith("__") or not name.isidentifier():
+        return True
+    return "__path__" in vars(module) and find_spec(f"{module.__name__}.{name}") is not None
+
+
+def _first(asked: str, name: str, modules: Sequence[str]) -> Any:
+    for module in map(import_module, modules):
+        if name in vars(module) or name in _NAMES.get(module.__name__, ()):
+            return getattr(module, name)
+    raise AttributeError(f"module {asked!r} has no attribute {name!r}")

@@ -1,0 +1,68 @@
+"""The group of all commands, and the function that runs one of them.
+
+Exit codes: 0 done (`validate`: all claims supported), 1 something failed, 2 a wrong argument, 3 a
+claim refuted (`check`: a promise broken), 4 a claim inconclusive and none refuted, 130 interrupted.
+With --json, standard output contains one JSON document and nothing else; messages and progress go
+to standard error.
+"""
+
+from __future__ import annotations
+
+import warnings
+from collections.abc import Sequence
+from functools import partial
+
+import click
+
+from testbed.cli.commands.check import check
+from testbed.cli.commands.compare import compare
+from testbed.cli.commands.doctor import doctor
+from testbed.cli.commands.grade import assignment, grade
+from testbed.cli.commands.list import list_
+from testbed.cli.commands.open import open_
+from testbed.cli.commands.remote import remote
+from testbed.cli.commands.report import plot, report
+from testbed.cli.commands.run import run
+from testbed.cli.commands.setup import setup
+from testbed.cli.commands.shell import attach, shell
+from testbed.cli.commands.simulate import simulate
+from testbed.cli.commands.site import site
+from testbed.cli.commands.sweep import sweep
+from testbed.cli.commands.validate import validate
+from testbed.cli.exits import say_warning, worded
+from testbed.errors import UsageError, near
+
+
+class Commands(click.Group):
+    """A group of commands that suggests similar names for a misspelt one."""
+
+    def resolve_command(
+        self, ctx: click.Context, args: list[str]
+    ) -> tuple[str | None, click.Command | None, list[str]]:
+        if args and not args[0].startswith("-") and self.get_command(ctx, args[0]) is None:
+            raise UsageError(f"unknown command {args[0]}; {near(args[0], self.list_commands(ctx))}")
+        return super().resolve_command(ctx, args)
+
+
+@click.group(cls=Commands, context_settings={"help_option_names": ["-h", "--help"]})
+@click.version_option(package_name="gossip-testbed", prog_name="testbed")
+def cli() -> None:
+    """Judges the claims made for epidemic multicast on real networks of emulated routers."""
+
+
+for each in (
+    *(assignment, attach, check, compare, doctor, grade, list_, open_, plot, remote, report),
+    *(run, setup, shell, simulate, site, sweep, validate),
+):
+    cli.add_command(each)
+
+
+def main(arguments: Sequence[str] | None = None) -> int:
+    """Runs one command; returns its exit code."""
+    from testbed.lab.world import complete_environment
+
+    complete_environment()
+    given = None if arguments is None else list(arguments)
+    with warnings.catch_warnings():
+        warnings.showwarning = partial(say_warning, warnings.showwarning)
+        return worded(lambda: cli.main(given, prog_name="testbed", standalone_mode=False))

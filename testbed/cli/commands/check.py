@@ -1,0 +1,50 @@
+"""`testbed check`: looks for mistakes in a protocol, without a network."""
+
+from __future__ import annotations
+
+import click
+
+from testbed.cli.exits import print_json
+from testbed.cli.options import (
+    as_json,
+    names_of,
+    seed_option,
+)
+
+
+@click.command()
+@click.argument("protocol", metavar="FILE", shell_complete=names_of("protocols"))
+@click.option(
+    "--schedules",
+    type=click.IntRange(1),
+    metavar="N",
+    default=100,
+    show_default=True,
+    help="Number of random schedules.",
+)
+@click.option(
+    "--assignment",
+    "task",
+    metavar="NAME",
+    help="Compare it with this assignment. By default, the one that the file names.",
+)
+@seed_option(default=1)
+@as_json
+def check(protocol: str, schedules: int, task: str | None, seed: int, as_json: bool) -> int:
+    """Looks for mistakes in a protocol, and tests its promises, without a network.
+
+    The protocol runs under many random schedules of messages, losses and crashes. FILE is ./file.py
+    or a name of `testbed list protocols`.
+    """
+    from testbed import progress
+    from testbed.checking import report
+    from testbed.grading import assignment as assignments
+
+    question = assignments.question(protocol, task)
+    with progress.shown() as shown:
+        found = report.check(protocol, schedules, seed, shown, question=question)
+    if as_json:
+        print_json(report.document(found))
+    else:
+        report.show(found)
+    return 0 if found.ok else 3

@@ -1,0 +1,19 @@
+"""`testbed setup`: the Debian packages that are missing."""
+
+from __future__ import annotations
+
+import subprocess
+
+import click
+
+
+@click.command()
+def setup() -> int:
+    """Names the Debian packages that are missing.
+
+    It also prints the command that installs them. In a clone, `make setup-all` does it for you.
+    """
+    from testbed import commit
+
+    script = commit.set_up_file("setup.sh")
+    return subprocess.run(["sh", str(script), "--packages"], check=False).returncode

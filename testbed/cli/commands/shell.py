@@ -1,0 +1,49 @@
+"""`testbed shell` and `testbed attach`: Mininet's command line, and commands on a host."""
+
+from __future__ import annotations
+
+import click
+
+from testbed.cli.options import (
+    names_of,
+    set_option,
+)
+
+
+@click.command(context_settings={"ignore_unknown_options": True})
+@click.argument("topology", shell_complete=names_of("topologies"))
+@click.argument("arguments", nargs=-1, type=click.UNPROCESSED)
+@click.option("--nodes", type=int, metavar="N", help="Number of hosts. [default: the topology's]")
+@set_option
+def shell(
+    topology: str, arguments: tuple[str, ...], nodes: int | None, settings: tuple[str, ...]
+) -> int:
+    """Opens Mininet's command line on a topology, or runs a script for Mininet.
+
+    TOPOLOGY is a name of `testbed list topologies`, or ./file.py. A script that was written for
+    stock Mininet runs as it is, with the ARGUMENTS, in private namespaces.
+    """
+    from testbed import shell as shells
+
+    return shells.main(topology, nodes=nodes, settings=settings, arguments=arguments)
+
+
+@click.command(context_settings={"allow_interspersed_args": False})
+@click.option(
+    "--run",
+    "lab",
+    metavar="RUN",
+    help="Which network, if several are up: its process number or part of its command line.",
+)
+@click.argument("host")
+@click.argument("command", nargs=-1, type=click.UNPROCESSED)
+def attach(lab: str | None, host: str, command: tuple[str, ...]) -> int:
+    """Runs a command on a host of a running network.
+
+    HOST is a name such as h3. COMMAND may have arguments. Without COMMAND, a shell opens on the
+    host.
+    """
+    from testbed.lab import attach as attaching
+
+    status = attaching.main(host, command, lab)
+    return status if status >= 0 else 128 - status  # like a shell after a signal

@@ -1,0 +1,36 @@
+"""`testbed site`: the lecture as a web page."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+import click
+
+from testbed.cli.options import (
+    PlaceType,
+)
+
+
+@click.command()
+@click.argument("folder", metavar="DIR", type=PlaceType(path_type=Path, file_okay=False))
+@click.option(
+    "--pyodide",
+    type=PlaceType(path_type=Path, file_okay=False),
+    metavar="DIR",
+    default=Path("node_modules/pyodide"),
+    show_default=True,
+    help="Folder of the npm package pyodide.",
+)
+@click.option(
+    "--one-file", is_flag=True, help="Write a page that opens by a double click, without a server."
+)
+def site(folder: Path, pyodide: Path, one_file: bool) -> int:
+    """Writes the lecture as a web page that simulates gossip in the browser.
+
+    DIR gets static files, which any web server can serve. Readers need no Linux and no
+    installation.
+    """
+    from testbed import site as pages
+
+    click.echo(pages.write(folder, pyodide, one_file=one_file))
+    return 0

@@ -1,0 +1,165 @@
+"""How a command ends: its output, its exit code, and errors as one line."""
+
+from __future__ import annotations
+
+import json
+import os
+import re
+import sys
+import time
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from pathlib import Path
+from typing import TYPE_CHECKING, Any
+
+import click
+
+from testbed.errors import Notice, TestbedError, UsageError
+
+if TYPE_CHECKING:
+    from testbed.runs.outcome import Outcome
+
+INTERRUPTED = 130
+
+
+KILLED = (137, 134)
+"""The exit status after SIGKILL, and after the SIGABRT of a library that gets no memory."""
+
+
+def in_lab(work: Callable[[], int], runs: Path | None = None, *, kept: str = "") -> int:
+    """Does the work in a lab. Errors are printed there. If the lab is killed, this says so, and
+    what is `kept`: if not given, that is looked up in `runs`, the folder of the experiment.
+
+    Raises LabRefused if no lab can be made.
+    """
+    from testbed import lab
+
+    since_s = time.time()
+    status = lab.run(lambda: worded(work))
+    if status not in KILLED:
+        return status
+    words = (
+        "killed, perhaps because the machine lacks memory; free some, or choose fewer nodes or runs"
+    )
+    kept = kept or (_left_in(runs, since_s) if runs else "")
+    return say("; ".join(filter(None, [words, kept])), status)
+
+
+def _left_in(runs: Path, since_s: float) -> str:
+    """What a command that was killed has left in the folder of its experiment."""
+    from testbed.records import unfinished
+
+    for path in unfinished.newest_first(runs):
+        with unfinished.may_end(path):
+            if any(file.stat().st_mtime >= since_s for file in path.iterdir()):  # else another's
+                return unfinished.continuing(path)
+    whole = [path.parent for path in runs.glob("[0-9]*/manifest.json")]
+    latest = max(whole, key=lambda path: path.stat().st_mtime, default=None)
+    if latest is None or latest.stat().st_mtime < since_s:
+        return ""
+    return f"the run itself is complete: testbed plot {latest}"
+
+
+def present(outcome: Outcome, as_json: bool, junit: Path | None = None) -> int:
+    """Prints the result, and writes the verdicts into the file `junit`. Returns the exit status:
+    see `status_of` and, for the bounds that the experiment expects, `exit_code`."""
+    if as_json:
+        print_json(outcome.document())
+    else:
+        outcome.show()
+    if junit is not None:
+        from testbed.runs import junit as report
+
+        report.write(junit, outcome)
+    return status_of(outcome.summary) or exit_code(outcome.bounds, registered=False)
+
+
+def exit_code(verdicts: Sequence[Any], *, registered: bool) -> int:
+    """0 all supported, 3 some refuted, 4 some inconclusive; 3 beats 4.
+
+    With `registered`, a verdict counts as 0 if its claim expects it; any other definite verdict
+    counts as 3. "Verified (model)" counts as supported. Claims that were not run do not count, but
+    if nothing was run at all, the result is 4.
+    """
+    judged = [row for row in verdicts if row.verdict != "not run"]
+    worst = 4 if verdicts and not judged else 0
+    for row in judged:
+        wanted = row.expected if registered else "supported"
+        if row.verdict == "inconclusive":
+            worst = worst or 4
+        elif row.verdict != wanted and (row.verdict, wanted) != ("verified (model)", "supported"):
+            worst = 3
+    return worst
+
+
+def status_of(rows: Iterable[Mapping[str, Any]]) -> int:
+    """1 if all runs of a cell are voided, because then it has no result; otherwise 0."""
+    return int(any(row["runs"] == row["voided"] for row in rows))
+
+
+def print_json(document: dict[str, Any]) -> None:
+    click.echo(json.dumps(document, indent=2, default=str))
+
+
+def worded(work: Callable[[], Any]) -> int:
+    """Does the work. Turns an error that the user can correct into one line and an exit code."""
+    from agents.options import OptionError
+    from topologies.graph import GraphError
+
+    try:
+        return int(work() or 0)
+    except click.exceptions.NoArgsIsHelpError as error:
+        click.echo(error.format_message(), err=True)  # the message is the help page
+        return 2
+    except click.ClickException as error:
+        words = f"{error.format_message()}{_as_setting(error)}"
+        return say(_noted(words, error), error.exit_code)
+    except (UsageError, OptionError, GraphError) as error:
+        return say(_noted(str(error), error), 2)
+    except TestbedError as error:
+        return say(_noted(str(error), error), 1)
+    except (click.Abort, KeyboardInterrupt) as error:
+        return say(_noted("interrupted", error), INTERRUPTED)
+    except BrokenPipeError:  # `testbed list protocols | head`
+        os.dup2(os.open(os.devnull, os.O_WRONLY), sys.stdout.fileno())
+        return 0
+    except (OSError, MemoryError) as error:
+        from testbed.records import disk
+
+        if words := disk.shortage(error):
+            return say(_noted(words, error), 1)
+        raise
+
+
+def _noted(words: str, error: BaseException) -> str:
+    """Adds the notes of an error, which say what is kept. If an option was pasted with the dash of
+    a text, says that, too."""
+    notes = [*getattr(error, "__notes__", ())]
+    if dashed := re.search(r"(?<!\w)[\u2010-\u2015\u2212]+(\w[\w-]*)", words):
+        notes.append(f"{dashed[0]} begins with the dash of a text; type --{dashed[1]}")
+    return "; ".join([words, *notes])
+
+
+def _as_setting(error: click.ClickException) -> str:
+    """How to write an unknown option that is a setting of experiments."""
+    if isinstance(error, click.NoSuchOption):
+        from testbed.experiment import document
+
+        key = error.option_name.lstrip("-").replace("-", "_")
+        if key in (*document.GRID, *document.RUN):
+            return f" It is a setting: --set {key}=VALUE"
+    return ""
+
+
+def say_warning(
+    show: Callable[..., None], message: Warning | str, category: type[Warning], *place: Any
+) -> None:
+    """Prints a notice like an error. `show` prints all other warnings."""
+    if issubclass(category, Notice):
+        say(str(message), 0)
+    else:
+        show(message, category, *place)
+
+
+def say(message: str, status: int) -> int:
+    click.echo(f"testbed: {' '.join(message.split())}", err=True)
+    return status

@@ -1,0 +1,166 @@
+"""The options that several commands share, and their completion in the shell."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from pathlib import Path
+from typing import TYPE_CHECKING, Any
+
+import click
+from click.shell_completion import CompletionItem
+
+from testbed.errors import UsageError
+from testbed.files import text
+
+if TYPE_CHECKING:
+    pass
+
+
+Complete = Callable[[click.Context, click.Parameter, str], list[CompletionItem]]
+
+
+class PlaceType(click.Path):
+    """A path in which ~ is the home folder. No shell replaces the ~ in --results=~/results."""
+
+    def convert(self, value: Any, param: click.Parameter | None, ctx: click.Context | None) -> Any:
+        found = text.place(value)
+        if str(value).startswith("~") and str(found).startswith("~"):
+            self.fail(f"{value}: there is no such user; write ./{value}", param, ctx)
+        return super().convert(found, param, ctx)
+
+
+def names_of(kind: str) -> Complete:
+    """Completes a name of `testbed list KIND` in the shell, or the path of a file."""
+
+    def complete(_: click.Context, __: click.Parameter, typed: str) -> list[CompletionItem]:
+        if typed.startswith((".", "/", "~")):
+            return [CompletionItem(typed, type="file")]
+        from testbed import listing
+
+        return [
+            CompletionItem(name, help=entry["about"])
+            for entry in listing.entries(kind)
+            for name in {entry["name"], entry.get("id", entry["name"])}  # a claim has a number, too
+            if name.startswith(typed)
+        ]
+
+    return complete
+
+
+def runs(ctx: click.Context, _: click.Parameter, typed: str) -> list[CompletionItem]:
+    """Completes the name of an experiment that was run, or of one of its runs."""
+    from testbed.records import results as directories
+
+    folder = ctx.params.get("results") or Path("results")
+    whole = [manifest.parent.relative_to(folder) for manifest in directories.whole_runs(folder)]
+    names = dict.fromkeys(["latest", *(str(path.parent) for path in whole), *map(str, whole)])
+    return [CompletionItem(name) for name in names if name.startswith(typed)]
+
+
+as_json = click.option(
+    "--json", "as_json", is_flag=True, help="Print the result as one JSON document on stdout."
+)
+results_option = click.option(
+    "--results",
+    type=PlaceType(path_type=Path),
+    default=Path("results"),
+    show_default=True,
+    help="Folder of the run directories.",
+)
+resume_option = click.option(
+    "--resume", is_flag=True, help="Continue the newest run of this command that was interrupted."
+)
+plots_option = click.option(
+    "--no-plots", is_flag=True, help="Draw no plots; `testbed plot` draws them later."
+)
+junit_option = click.option(
+    "--junit",
+    type=PlaceType(path_type=Path),
+    metavar="FILE",
+    help="Write the verdicts into this file, as CI systems read them (JUnit XML).",
+)
+set_option = click.option(
+    "--set",
+    "settings",
+    multiple=True,
+    metavar="KEY=VALUE",
+    help="Set one value, such as loss_ratio=0.3; repeatable.",
+)
+
+
+def cluster_options(command: Callable[..., Any]) -> Callable[..., Any]:
+    """The options of commands that can run on a cluster."""
+    for option in (
+        click.option(
+            "--remote",
+            metavar="NAME,NAME",
+            help="Run on these machines, added with `testbed remote add`.",
+        ),
+        click.option(
+            "--cluster",
+            metavar="ADDRESS",
+            help="Run on the workers of this Dask scheduler, such as tcp://HOST:8786.",
+        ),
+    ):
+        command = option(command)
+    return command
+
+
+def seed_option(default: int | None = None) -> Callable[[Any], Any]:
+    return click.option(
+        "--seed",
+        type=click.IntRange(0),
+        metavar="N",
+        default=default,
+        show_default="random" if default is None else True,
+        help="Seed of all random choices.",
+    )
+
+
+def _variant(ctx: click.Context, option: click.Parameter, chosen: bool) -> None:
+    """Two flags set one parameter `variant`. click itself would silently take the last one."""
+    ctx.params.setdefault("variant", "default")
+    if chosen:
+        if ctx.params["variant"] != "default":
+            raise UsageError("--quick --full: choose one of them")
+        ctx.params["variant"] = option.name
+
+
+def variant_option(name: str, help: str) -> Callable[[Any], Any]:
+    return click.option(f"--{name}", is_flag=True, expose_value=False, callback=_variant, help=help)
+
+
+def experiment_options(command: Callable[..., Any]) -> Callable[..., Any]:
+    """The options of every command that runs an experiment.
+
+    EXPERIMENT is the parameter `name`. It and `variant`, `protocols`, `settings` and `repeats` are
+    the arguments of `testbed.experiment.load`. `results` and `as_json` are for the command itself.
+    """
+    for option in reversed(
+        (
+            click.argument("name", metavar="EXPERIMENT", shell_complete=names_of("experiments")),
+            click.option(
+                "--protocol",
+                "protocols",
+                multiple=True,
+                shell_complete=names_of("protocols"),
+                metavar="PROTOCOL",
+                help="Run this protocol instead of the experiment's: a name, ./file.py, or "
+                "./file.toml for a program; repeatable.",
+            ),
+            set_option,
+            click.option("--repeats", type=int, metavar="N", help="Number of runs per cell."),
+            variant_option("quick", "Use the experiment's [quick] settings."),
+            variant_option("full", "Use the experiment's [full] settings: more sizes and runs."),
+            results_option,
+            as_json,
+        )
+    ):
+        command = option(command)
+    return command
+
+
+def check_results(results: Path) -> None:
+    from testbed.records import results as directories
+
+    directories.check_writable(results)

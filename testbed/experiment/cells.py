@@ -1,0 +1,68 @@
+"""A loaded experiment: its cells, one for each point of the grid."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from dataclasses import asdict, dataclass
+from functools import lru_cache
+from typing import Any
+
+from testbed.experiment.expectations import Bound
+from testbed.experiment.settings import RunSettings
+from testbed.faults import Fault
+from topologies import catalog, stored
+from topologies.graph import Graph
+
+
+@dataclass(frozen=True, slots=True)
+class Cell:
+    """One point of the grid: everything that its runs have in common."""
+
+    index: int
+    protocol: str
+    """The protocol's name. For a user's file, the file's name without `.py`."""
+    protocol_source: str
+    """The name or absolute path by which agents load the protocol."""
+    options: Mapping[str, Any]
+    topology: str
+    parameters: Mapping[str, Any]
+    nodes: int
+    loss_ratio: float
+    timing: str
+    run: RunSettings
+    faults: tuple[Fault, ...] = ()
+    network: str = ""
+    """The network as a text, if the topology came from a user's file; see `topologies.stored`."""
+
+    def graph(self) -> Graph:
+        """The network of this cell; equal cells share one object."""
+        if self.network:
+            return stored.from_text(self.network)
+        parameters = tuple(sorted(self.parameters.items()))
+        return build_graph(self.topology, self.nodes, self.loss_ratio, parameters)
+
+
+@dataclass(frozen=True, slots=True)
+class Experiment:
+    """A loaded experiment. Its cells are in the order of the grid, and `nodes` changes fastest."""
+
+    name: str
+    description: str
+    claims: tuple[str, ...]
+    variants: tuple[str, ...]
+    """The versions of `testbed validate` that run it on hosts."""
+    variant: str
+    cells: tuple[Cell, ...]
+    expect: tuple[Bound, ...] = ()
+
+    def manifest(self) -> dict[str, Any]:
+        """Every parameter with its defaults filled in, as plain values."""
+        return asdict(self)
+
+
+@lru_cache(maxsize=64)
+def build_graph(
+    topology: str, nodes: int, loss_ratio: float, parameters: tuple[tuple[str, Any], ...]
+) -> Graph:
+    """Builds a topology; equal arguments share one object."""
+    return catalog.build(topology, hosts=nodes, loss_ratio=loss_ratio, **dict(parameters))

@@ -1,0 +1,375 @@
+"""Loads an experiment: a TOML file becomes frozen cells with every default filled in.
+
+The file has these tables:
+
+- `[experiment]`: name, description, claims; `variants`, the versions of `testbed validate` (quick,
+  default, full) that run it on hosts, by default all; and `simulated`, the versions that simulate
+  it instead.
+- `[grid]`: protocol, topology, nodes, loss_ratio, timing. A list is an axis, and the cells are the
+  product of all axes.
+- `[protocol.NAME]` and `[topology.NAME]`: options and parameters. They may be axes too. The NAME
+  `default` means all protocols or topologies that have the option.
+- `[run]`: how a cell is measured, see `testbed.experiment.settings`. A value may be a list with
+  a value for each of `nodes`, or a table by protocol. In the table, `program` stands for programs.
+  A 0 among the repeats leaves out that protocol or size.
+- `[quick]`, `[default]` and `[full]` change single values for that variant. `full` first takes the
+  changes of `default`.
+- `[[faults]]`: what goes wrong in every run, see `testbed.faults`. A list in place of a number is
+  an axis.
+- `[expect]`: bounds that the runs should keep, see `testbed.experiment.expectations`.
+
+Everything is checked here, before a network is built; each error is a `UsageError` of one line.
+"""
+
+from __future__ import annotations
+
+import itertools
+import math
+import re
+import warnings
+from collections.abc import Collection, Iterator, Mapping, Sequence
+from dataclasses import asdict, replace
+from pathlib import Path
+from types import MappingProxyType
+from typing import Any
+
+from agents.api import Protocol
+from agents.options import OptionError, describe, make
+from testbed import faults, listing
+from testbed.errors import PluginWarning, UsageError
+from testbed.experiment import document
+from testbed.experiment.cells import Cell, Experiment, build_graph
+from testbed.experiment.document import DEFAULT, Document, as_list
+from testbed.experiment.settings import Grid, RunSettings, check_type, make_settings
+from testbed.faults import Fault, drawing
+from testbed.programs import catalog as programs
+from testbed.programs.description import Program, check_commands
+from topologies import catalog, stored
+from topologies.graph import GraphError
+
+MOST_CELLS = 10_000
+"""The most cells of an experiment. The largest one that is shipped has 100; more than this are
+probably a typing mistake, and `testbed sweep` has no common plots to draw of its points."""
+
+
+def load(
+    name: str,
+    *,
+    variant: str = "default",
+    settings: Sequence[str] = (),
+    protocols: Sequence[str] = (),
+    stand_ins: Mapping[str, str] = MappingProxyType({}),
+    repeats: int | None = None,
+    network: bool = True,
+) -> Experiment:
+    """Loads an experiment by its name, or from the path of a TOML file.
+
+    `settings` are texts `key=value`. `protocols` replace those of the grid, and may be paths of
+    files. If all of them are programs, the first protocol of the grid stays beside them, for
+    comparison. Then `stand_ins` replaces single protocols by others, which keep the options that
+    both have. Without `network`, no network is made or checked. That is for engines without a
+    network, and for sizes that no network can have. Raises `UsageError`.
+    """
+    try:
+        tables = document.read(name, variant)
+    except (OptionError, GraphError) as error:
+        raise UsageError(f"{name}: {error}") from error
+    try:
+        if protocols:
+            _use_protocols(tables, _compared(protocols, tables.names("protocol")[0]))
+        for setting in settings:
+            key, equals, value = setting.partition("=")
+            if not equals or not key.strip():
+                raise UsageError(f"--set {setting}: write --set key=value")
+            tables.assign(key.strip(), document.from_text(value.strip()))
+        if repeats is not None:
+            tables.assign("run.repeats", repeats)
+        tables.pair_lists()
+        _keep_sizes(tables, settings)
+        for old, new in stand_ins.items():
+            _replace(tables, old, new)
+        claims = listing.check_claims(tables.claims) if tables.claims else ()
+        cells = tuple(_cells(tables, network))
+        if not cells:
+            raise UsageError(f"{name}: [run] repeats: 0 for every protocol and size; raise one")
+        _check_names(cells)
+        _check_topologies(tables.names("topology"))
+    except (OptionError, GraphError) as error:
+        raise UsageError(f"{name}: {error}{_decimal(tables, settings, error)}") from error
+    return Experiment(
+        tables.name,
+        tables.description,
+        claims,
+        tuple(tables.variants),
+        variant,
+        cells,
+        tables.expect,
+    )
+
+
+def _decimal(tables: Document, settings: Sequence[str], error: Exception) -> str:
+    """For an error about a setting such as 0,5: says that this is a list."""
+    for setting in settings:
+        key, _, value = (part.strip() for part in setting.partition("="))
+        listed = re.fullmatch(r"[-+]?\d+,\d+", value)
+        if listed and key.rpartition(".")[2] in str(error) and tables.kind(key) is float:
+            one = value.replace(",", ".")
+            return f"; {key}={value} is a list of two values, write {one} for one"
+    return ""
+
+
+def _check_names(cells: Sequence[Cell]) -> None:
+    """Refuses two protocols of one name: the tables could not tell their runs apart."""
+    sources: dict[str, str] = {}
+    for cell in cells:
+        other = sources.setdefault(cell.protocol, cell.protocol_source)
+        if other != cell.protocol_source:
+            raise OptionError(
+                f"protocols {other} and {cell.protocol_source} are both called {cell.protocol}; "
+                "rename a file"
+            )
+
+
+def _check_topologies(names: Sequence[str]) -> None:
+    """Refuses two topologies of one name, for the same reason."""
+    sources: dict[str, str] = {}
+    for name in names:
+        stem = Path(name).stem if catalog.is_file(name) else name
+        if (other := sources.setdefault(stem, name)) != name:
+            raise GraphError(f"topologies {other} and {name} are both called {stem}; rename a file")
+
+
+def installed(loaded: Experiment) -> Experiment:
+    """Leaves out programs that this machine lacks, as `without` does.
+
+    This is for programs that the experiment file names. If the user names a missing program, that
+    is an error instead.
+    """
+    sources = dict.fromkeys(cell.protocol_source for cell in loaded.cells)
+    for program in filter(None, map(programs.find, sources)):
+        try:
+            check_commands(program)
+        except UsageError as error:
+            loaded = without(loaded, {program.name}, str(error))
+    return loaded
+
+
+def without(loaded: Experiment, protocols: Collection[str], why: str) -> Experiment:
+    """Leaves these protocols out, and warns why. Raises `UsageError` if no protocol is left."""
+    others = tuple(cell for cell in loaded.cells if cell.protocol not in protocols)
+    if not others:
+        raise UsageError(why)
+    warnings.warn(f"{why}; it is left out", PluginWarning, stacklevel=2)
+    return replace(loaded, cells=others)
+
+
+def names() -> list[str]:
+    """Lists the experiments shipped, sorted."""
+    return document.names()
+
+
+def _compared(protocols: Sequence[str], first: str) -> Sequence[str]:
+    """The new protocols of the grid. If all of them are programs, the `first` protocol of the old
+    grid is added for comparison."""
+    ours = [each for each in protocols if programs.find(each) is None]
+    return protocols if ours or programs.find(first) else [first, *protocols]
+
+
+def _keep_sizes(tables: Document, settings: Sequence[str]) -> None:
+    """Drops the sizes of the experiment if `settings` chose topologies with sizes of their own."""
+    chosen = {setting.partition("=")[0].strip().removeprefix("grid.") for setting in settings}
+    replaced = "topology" in chosen and "nodes" not in chosen
+    if replaced and all(catalog.own_size(name, {}) for name in tables.names("topology")):
+        tables.grid.pop("nodes", None)
+
+
+def _use_protocols(tables: Document, protocols: Sequence[str]) -> None:
+    tables.grid["protocol"] = [*protocols]
+    # Drops the options of replaced protocols, and options that no new protocol has.
+    kept = tables.options("protocol")
+    for owner in list(tables.protocol):
+        if owner not in (DEFAULT, *protocols):
+            del tables.protocol[owner]
+        else:
+            options = tables.protocol[owner]
+            tables.protocol[owner] = {key: options[key] for key in options if key in kept}
+
+
+def _replace(tables: Document, old: str, new: str) -> None:
+    """Replaces a protocol of the grid by another one, which is a name or a file."""
+    if old not in tables.names("protocol"):
+        return
+    tables.grid["protocol"] = [new if name == old else name for name in tables.names("protocol")]
+    known = {info.name for info in document.describe_owner("protocol", new)}
+    options = tables.protocol.get(old, {})
+    tables.protocol[new] = {key: options[key] for key in options if key in known}
+    name = programs.load(new).name
+    for value in tables.run.values():
+        if isinstance(value, dict) and old in value:
+            value[name] = value[old]
+
+
+def _cells(tables: Document, network: bool) -> Iterator[Cell]:
+    axes = {name: as_list(tables.grid.get(name, getattr(Grid(), name))) for name in document.GRID}
+    for kind in ("protocol", "topology"):
+        axes[kind] = tables.names(kind)
+    for axis, values in axes.items():
+        if not values:
+            raise UsageError(f"{tables.source}: [grid] {axis} = []: name at least one")
+    order = ("protocol", "topology", "loss_ratio", "timing")
+    own = {
+        (kind, name): _axes(tables, kind, name)
+        for kind in ("protocol", "topology")
+        for name in axes[kind]
+    }
+    _check_number(tables, axes, own)
+    fault_sets = tables.fault_sets()
+    index = itertools.count()
+    for point in itertools.product(*(axes[axis] for axis in order)):
+        within = (
+            _product(own["protocol", point[0]]),
+            _product(own["topology", point[1]]),
+            fault_sets,
+            axes["nodes"],
+        )
+        for options, parameters, chosen, nodes in itertools.product(*within):
+            if "nodes" not in tables.grid:
+                nodes = catalog.own_size(point[1], parameters) or nodes
+            grid = make_settings(Grid, {**dict(zip(order, point, strict=True)), "nodes": nodes})
+            if not document.left_out(tables, grid.protocol, grid.nodes):
+                yield _cell(tables, next(index), grid, options, parameters, chosen, network)
+
+
+def _check_number(
+    tables: Document,
+    axes: Mapping[str, Sequence[Any]],
+    own: Mapping[tuple[str, str], Mapping[str, Sequence[Any]]],
+) -> None:
+    """Refuses more cells than `MOST_CELLS` before one of them is made."""
+    pairs = itertools.product(axes["protocol"], axes["topology"])
+    inner = (
+        math.prod(map(len, (*own["protocol", one].values(), *own["topology", other].values())))
+        for one, other in pairs
+    )
+    shared = math.prod(len(axes[axis]) for axis in ("loss_ratio", "timing", "nodes"))
+    number = sum(inner) * shared * faults.number_of(tables.faults)
+    if number > MOST_CELLS:
+        raise UsageError(
+            f"{tables.source}: {number:,} cells, one for each combination of the values in lists; "
+            f"choose at most {MOST_CELLS:,}"
+        )
+
+
+def _axes(tables: Document, kind: str, name: str) -> dict[str, list[Any]]:
+    """The options of one protocol, or the parameters of one topology: lists are axes."""
+    known = {info.name: info.kind for info in document.describe_owner(kind, name)}
+    owners: dict[str, dict[str, Any]] = getattr(tables, kind)
+    values = {**owners.get(DEFAULT, {}), **owners.get(name, {})}
+    mine = {key: _axis(known[key], value) for key, value in values.items() if key in known}
+    for key in mine:
+        if not mine[key]:
+            raise UsageError(f"{tables.source}: {kind}.{name}.{key} = []: name at least one")
+    return mine
+
+
+def _product(axes: Mapping[str, Sequence[Any]]) -> Iterator[dict[str, Any]]:
+    """Every combination of the values."""
+    for combination in itertools.product(*axes.values()):
+        yield dict(zip(axes, combination, strict=True))
+
+
+def _axis(kind: type, value: Any) -> list[Any]:
+    """If a parameter is itself a list, such as the sizes of subnets, its axis is a list of
+    lists."""
+    if kind is tuple and not (isinstance(value, list) and value and isinstance(value[0], list)):
+        return [value]
+    return as_list(value)
+
+
+def _cell(
+    tables: Document,
+    index: int,
+    grid: Grid,
+    options: Mapping[str, Any],
+    parameters: Mapping[str, Any],
+    faults: tuple[Fault, ...],
+    network: bool,
+) -> Cell:
+    plugin = programs.load(grid.protocol)
+    program = programs.find(grid.protocol)
+    for info in describe(plugin.protocol.Options):
+        check_type(info, options.get(info.name, info.default))
+    made = make(plugin.protocol.Options, options)
+    plugin.protocol.check(made, grid.nodes)
+    shipped = grid.protocol in programs.known()
+    source = str(plugin.path) if program is None else program.source
+    foreign = program is not None
+    run = {
+        key: document.resolve(tables, key, plugin.name, grid.nodes, program=foreign)
+        for key in tables.run
+    }
+    settings = make_settings(RunSettings, run)
+    if program is not None:
+        settings = _of_program(program, settings, faults)
+    name, filled = grid.topology, catalog.fill(grid.topology, parameters)
+    own, sized = catalog.is_file(name), (grid.nodes, grid.loss_ratio)
+    cell = Cell(
+        index=index,
+        protocol=plugin.name,
+        protocol_source=grid.protocol if shipped else source,
+        options=asdict(made),
+        topology=Path(name).stem if own else name,
+        parameters=filled,
+        nodes=grid.nodes,
+        loss_ratio=grid.loss_ratio,
+        timing=grid.timing if program is None else programs.TIMING,
+        run=settings,
+        faults=faults,
+        network=stored.to_text(build_graph(name, *sized, tuple(filled.items()))) if own else "",
+    )
+    cell.run.check(cell.nodes)
+    if cell.run.held and plugin.protocol.hold is Protocol.hold:
+        raise UsageError(
+            f"protocol {plugin.name}: no method hold(id, payload, now); define it, because with "
+            'sources = "all" every node has a multicast from the start'
+        )
+    if any(fault.kind == "flip" for fault in faults) and plugin.protocol.flip is Protocol.flip:
+        raise UsageError(
+            f"protocol {plugin.name}: no method flip(bit); define it, or leave out the fault of "
+            'the kind "flip"'
+        )
+    if network:  # fails if there are too many hosts for the addresses
+        drawing.check(
+            cell.faults,
+            cell.graph(),
+            kind=cell.run.kind,
+            round_s=cell.run.round_s,
+            horizon_rounds=cell.run.sending_s() / cell.run.planned_round_s
+            + cell.run.horizon_rounds,
+            concurrent=cell.run.concurrent,
+        )
+    return cell
+
+
+def _of_program(program: Program, run: RunSettings, faults: Sequence[Fault]) -> RunSettings:
+    """The settings of a run with a program, which has its own gossip period.
+
+    Raises `UsageError` for settings that do not work with programs.
+    """
+    if run.kind == "saturated":
+        raise UsageError(
+            f'program {program.name}: kind = "saturated" is only for protocols, because every node '
+            "has a multicast from the start; `testbed run latency` also counts packets at the core"
+        )
+    inside = [fault.kind for fault in faults if fault.kind in ("clock_step", "flip")]
+    if inside:
+        raise UsageError(
+            f"program {program.name}: leave out the fault of the kind {inside[0]}; the testbed can "
+            "change the clock and data of protocols, but not of programs"
+        )
+    alone = program.apart_s is None or run.kind == "stream" or faults
+    at_once = run.concurrent or (1 if alone else None)
+    return replace(run, round_s=program.period_s or programs.SECOND, concurrent=at_once)
+
+
+Run = RunSettings  # its former name
