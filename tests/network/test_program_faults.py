@@ -109,7 +109,7 @@ def serf(tmp_path: Path) -> Path:
 
 def test_each_fault_does_to_serf_what_it_says(tmp_path, monkeypatch, serf) -> None:
     monkeypatch.setenv("PATH", str(serf), prepend=":")
-    monkeypatch.setattr(emulation, "IDLE_S", 0.3)
+    monkeypatch.setattr("testbed.runs.emulation.networks.IDLE_S", 0.3)
     tables = played(tmp_path)
     assert tables.health["unexplained"] == []
     assert set(tables.runs["causes"]) <= {"", causes.LATE}, set(tables.runs["reasons"])

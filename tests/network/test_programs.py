@@ -37,7 +37,7 @@ repeats = 3
 
 @pytest.fixture(autouse=True)
 def short_idle_times(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(emulation, "IDLE_S", 0.3)
+    monkeypatch.setattr("testbed.runs.emulation.networks.IDLE_S", 0.3)
 
 
 @pytest.fixture

@@ -83,7 +83,7 @@ def test_a_topology_aware_that_picks_uniformly_refutes_c12(tmp_path: Path) -> No
 def test_the_parts_of_a_long_cell_are_independent_runs(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("testbed.runs.emulation.PART_S", 1.0)
+    monkeypatch.setattr("testbed.runs.emulation._retries.PART_S", 1.0)
     settings = ("nodes=16", "run.rounds=30", "run.concurrent=2", "run.round_s=0.2")
     tables = run(tmp_path, "core_load", *settings)
     batches = tables.batches.groupby("batch")
@@ -121,7 +121,8 @@ def test_starved_agents_make_the_claim_inconclusive(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Agents of the lowest priority get 3% of a processor each. These runs need twice as much."""
-    monkeypatch.setattr("testbed.runs.emulation.ATTEMPTS", 2)  # further ones are just as late
+    # Further attempts are just as late.
+    monkeypatch.setattr("testbed.runs.emulation._retries.ATTEMPTS", 2)
     settings = ("grid.nodes=[128]", "run.rounds=4", "run.round_s=0.5", "run.concurrent=4")
     with busy_loops(4 * len(os.sched_getaffinity(0))):
         tables = run(tmp_path, "core_load", *settings, nice=19)

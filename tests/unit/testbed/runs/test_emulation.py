@@ -18,7 +18,8 @@ from testbed.faults.timeline import Timeline
 from testbed.hosts.player import Player
 from testbed.hosts.session import Session
 from testbed.progress import Progress
-from testbed.runs.emulation import Emulation
+from testbed.runs.emulation._workloads import Workloads
+from testbed.runs.emulation.networks import Emulation
 from testbed.runs.pace import ATTEMPTS
 
 LATENCY = experiment.load("latency", settings=["nodes=8", "protocol=push"])
@@ -26,6 +27,10 @@ LATENCY = experiment.load("latency", settings=["nodes=8", "protocol=push"])
 
 def emulation() -> Emulation:
     return Emulation(LATENCY, 1, Progress(), 0)
+
+
+def workloads(tables: Emulation, session: Any = None) -> Workloads:
+    return Workloads(session, tables, tables.pace, Progress(), experiment=LATENCY, seed=1, boot=0)
 
 
 def runs(*, first: int, round_s: float) -> list[Replicate]:
@@ -39,7 +44,7 @@ def test_packets_that_left_their_links_late_void_the_runs_that_they_were_of_alon
     session = cast(Session, SimpleNamespace(shaping=shaping))
     early, late = runs(first=1, round_s=0.2), runs(first=3, round_s=0.2)
     for each in (early, late):
-        emulation()._judge_links(session, each)
+        workloads(emulation(), session)._judge_links(each)
     assert [each.reasons for each in early] == [[], []]
     assert [each.reasons for each in late] == [["packets 25 ms late at p99, limit 20 ms"]] * 2
 
@@ -50,7 +55,7 @@ def test_a_step_that_came_late_voids_every_run_of_its_batch(late: str) -> None:
     player: Any = SimpleNamespace(windows=[], unplugged={3}, late=late, played=[])
     mine = emulation()
     faulty = cast(Cell, SimpleNamespace(faults=["a kill"]))
-    mine._note_faults(faulty, batch, cast(Player, player))
+    workloads(mine)._note_faults(faulty, batch, cast(Player, player))
     assert [each.reasons for each in batch.replicates] == [[late] if late else []] * 2
     assert mine.unplugged == {1: {3}, 2: {3}}
 
@@ -85,7 +90,7 @@ class Played:
 
     def play(self) -> None:
         mine: Any = self.emulation
-        mine._spread, mine._read = self._spread, self._read
+        mine.read_events = self._read
         session: Any = SimpleNamespace(
             trace=None,
             program=self.cell if self.cell.protocol == "serf" else None,
@@ -94,7 +99,9 @@ class Played:
             forgive=self._forgive,
             lossless=lambda: self._lossless,
         )
-        mine._spread_calmly(session, 0, self.cell, {})
+        retries = mine._retries(session, 0)
+        retries._workloads.spread = self._spread
+        retries.play(self.cell)
 
     def seeds(self) -> list[int]:
         return sorted(each.order.seed for each in self.emulation.replicates)
@@ -102,7 +109,7 @@ class Played:
     def _forgive(self) -> None:
         self.forgiven += 1
 
-    def _spread(self, _session: object, cell: Cell, batch: Batch, round_s: float) -> None:
+    def _spread(self, cell: Cell, batch: Batch, round_s: float) -> None:
         for place, each in enumerate(batch.replicates):
             each.start_ns = int(place * round_s * 1e9)
             each.stop_ns = each.start_ns + int(3 * round_s * 1e9)

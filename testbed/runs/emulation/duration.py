@@ -1,0 +1,52 @@
+"""Estimates how long the cells of an experiment take on emulated hosts."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from math import inf, log, log1p
+
+from testbed.experiment import Cell, Experiment
+from testbed.experiment.replicates import concurrency, spacing_s, warm_up_s
+
+EXPECTED_ROUNDS = 7
+"""Rounds that a dissemination takes, to estimate the time left."""
+
+
+def expected_s(cell: Cell) -> float:
+    """Roughly how long a cell takes, for the progress bar."""
+    return start_s(cell) + playing_s(cell)
+
+
+def start_s(cell: Cell) -> float:
+    """A cell's part of the time in which its network starts and ends. Most networks have two
+    cells."""
+    return 0.2 + 0.002 * cell.nodes
+
+
+def playing_s(cell: Cell) -> float:
+    """Roughly how long the runs of a cell take."""
+    run, round_s = cell.run, cell.run.planned_round_s
+    at_once = concurrency(cell, round_s)
+    if run.kind == "saturated":
+        return (run.rounds / at_once + run.warmup_rounds) * round_s
+    if run.kind == "stream":
+        rounds: float = EXPECTED_ROUNDS + run.linger_rounds
+        each_s = warm_up_s(cell) + run.sending_s() + rounds * round_s
+        return -(-run.repeats // at_once) * each_s
+    rounds = min(_rounds_to_all(cell) + run.linger_rounds, run.horizon_rounds)
+    if run.concurrent is None and not cell.faults:
+        return run.repeats * spacing_s(cell) + rounds * round_s
+    return run.repeats / min(at_once, run.repeats) * rounds * round_s
+
+
+def planned_s(experiment: Experiment, cell: Cell) -> float:
+    """How long a cell takes at the pace of the experiment. The progress bar expects this pace, and
+    sees itself if the machine is slower."""
+    (most,) = (c.run.datagrams_per_s for c in experiment.cells if c.index == cell.index)
+    return playing_s(replace(cell, run=replace(cell.run, datagrams_per_s=most)))
+
+
+def _rounds_to_all(cell: Cell) -> float:
+    """ln N (1/ln(1+bq) + 1/(bq)), as push in rounds takes; at most infinite."""
+    useful = int(cell.options.get("fan_out", 1)) * (1 - cell.loss_ratio)
+    return log(cell.nodes) * (1 / log1p(useful) + 1 / useful) if useful else inf
