@@ -107,7 +107,7 @@ def test_a_run_that_goes_on_has_the_files_of_one_in_one_go(tmp_path: Path, engin
 def test_finished_runs_of_a_long_cell_are_not_simulated_again(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(simulation, "PART_EVENTS", 0)  # each run is a part
+    monkeypatch.setattr("testbed.runs.simulation._events.PART_EVENTS", 0)  # each run is a part
     begun: list[int] = []
     start = simulation.EventSimulation._start
 

@@ -1,19 +1,15 @@
-"""Simulates an experiment and writes the same kind of run directory as `testbed.runs.emulation`.
+"""Runs the cells of an experiment on the event engine, and estimates their time and memory.
 
-The experiment file, seeds, sources, protocol objects and tables are the same; only the time is
-virtual. Metrics, claims and plots see a difference only in the manifest's `evidence`. No lab is
-needed. On hosts, several multicasts spread at the same time. Here they are simulated one after the
-other, because they do not affect each other, and their counts at the core are added.
+On hosts, several multicasts spread at the same time. Here they are simulated one after the other,
+because they do not affect each other, and their counts at the core are added.
 """
 
 from __future__ import annotations
 
-import secrets
 import time
 from collections import Counter
 from collections.abc import Sequence
 from itertools import count
-from pathlib import Path
 from typing import Any
 
 import numpy as np
@@ -21,34 +17,24 @@ import numpy.typing as npt
 import pandas as pd
 
 from agents import registry
-from agents.watch import Hung
 from testbed import metrics
-from testbed.checking import printed
-from testbed.checking.limits import hung, watched
-from testbed.checking.rehearsal import rehearse
-from testbed.errors import UsageError, near
-from testbed.experiment import Cell, Experiment, without
+from testbed.experiment import Cell, Experiment
 from testbed.experiment.batches import batches
 from testbed.experiment.replicates import Replicate, concurrency, replicates, warm_up_s
 from testbed.fidelity import health
 from testbed.fidelity.accounts import Count
-from testbed.programs import catalog as programs
 from testbed.progress import Progress
-from testbed.records import collector, results, unfinished
+from testbed.records import collector
 from testbed.records.parts import Parts
 from testbed.records.tables import RunTables
-from testbed.runs import _conclusion, _round_engines, _types
+from testbed.runs import _conclusion, _types
 from testbed.runs._collection import Collection
-from testbed.runs.outcome import Outcome
-from testbed.simulator import player
 from testbed.simulator.event import Simulation
 from testbed.simulator.memory import check_memory
 from testbed.simulator.paths import Network
 from testbed.simulator.player import VirtualPlayer
 from testbed.simulator.recorder import Recorder
 
-EVENT = "event"
-ENGINES = (EVENT, *_round_engines.ENGINES)
 IP_AND_UDP_BYTES = 28
 """Headers that the kernel's counters include."""
 
@@ -339,98 +325,3 @@ def check_size(cells: Sequence[Cell], *, thin: bool = False) -> None:
         events = max(PART_EVENTS, *(expected_events(cell) / cell.run.repeats for cell in cells))
     nodes = max(cell.nodes for cell in cells)
     check_memory(nodes, HOST_BYTES + int(events * EVENT_BYTES / nodes))
-
-
-def simulate(
-    experiment: Experiment,
-    *,
-    seed: int,
-    folder: Path,
-    progress: Progress,
-    thin: bool = False,
-    resume: bool = False,
-) -> Path:
-    """Simulates a whole experiment into a run directory below `folder`; returns its path.
-
-    A `thin` directory has no events. Its table of runs has the metrics instead. With `resume`, runs
-    that an interrupted command has finished are not simulated again.
-    """
-    experiment = without_programs(experiment)
-    check_size(experiment.cells, thin=thin)
-    for cell in experiment.cells:
-        player.check(cell.faults)
-    results.remove_abandoned(folder)
-    plan = _conclusion.plan(experiment, seed, "simulated", EVENT, thin=thin)
-    with unfinished.growing(folder, plan, resume=resume) as parts:
-        _watched(EventSimulation(experiment, seed, progress, thin=thin, parts=parts))
-        return _conclusion.write(parts, folder)
-
-
-def _watched(simulation: EventSimulation) -> None:
-    """Runs a simulation. Keeps what protocols print, and ends one that never returns."""
-    files = {cell.protocol_source for cell in simulation.experiment.cells}
-    own = {file for file in files if file.endswith(".py")}
-    if not own:
-        simulation.run()
-        return
-    with printed.kept() as log:
-        try:
-            with watched(own):
-                simulation.run()
-        except Hung as error:
-            raise UsageError(hung(error, *own)) from None
-    if log.text:
-        simulation.parts.add_file(f"logs/{printed.NAME}", log.text.encode())
-
-
-def without_programs(experiment: Experiment) -> Experiment:
-    """Leaves programs out, with a warning. Raises `UsageError` if there are no protocols."""
-    names = {cell.protocol for cell in experiment.cells if programs.find(cell.protocol_source)}
-    if not names:
-        return experiment
-    why = (
-        f"program {', '.join(sorted(names))}: it has a clock of its own, so virtual time cannot "
-        "run it; use `testbed run`"
-    )
-    return without(experiment, names, why)
-
-
-def check_engine(name: str) -> None:
-    """Raises `UsageError` for an unknown engine."""
-    if name not in ENGINES:
-        raise UsageError(f"unknown engine {name!r}; {near(name, ENGINES)}")
-
-
-def run(
-    experiment: Experiment,
-    *,
-    folder: Path,
-    progress: Progress,
-    seed: int | None = None,
-    engine: str = EVENT,
-    resume: bool = False,
-    plots: bool = True,
-) -> Outcome:
-    """Simulates an experiment, judges the claims that it names, and draws its `plots`.
-
-    The same seed gives the same results, bit for bit, even if the run was interrupted and `resume`
-    continues it. Raises `UsageError` for an unknown engine,
-    for settings that the engine does not model, and if the memory is too small.
-    """
-    check_engine(engine)
-    experiment = without_programs(experiment)
-    if resume:
-        plan = _conclusion.plan(experiment, 0, "simulated", engine)
-        seed = unfinished.seed_of(folder, plan, seed)
-    seed = secrets.randbits(32) if seed is None else seed
-    if engine in _round_engines.ENGINES:
-        progress.expect(sum(map(_round_engines.expected_s, experiment.cells)))
-        final = _round_engines.simulate(
-            experiment, engine, seed=seed, folder=folder, progress=progress, resume=resume
-        )
-    else:
-        rehearse(experiment.cells)
-        progress.expect(sum(map(expected_s, experiment.cells)))
-        final = simulate(experiment, seed=seed, folder=folder, progress=progress, resume=resume)
-    progress.note("judging and drawing plots" if plots else "judging")
-    return _conclusion.conclude(final, engine, draws=plots)
