@@ -26,23 +26,22 @@ from testbed import shaping
 from testbed.errors import TestbedError
 from testbed.experiment.orders import Order, SessionReport
 from testbed.faults.weather import places
-from testbed.fidelity import achieved, causes, conservation
-from testbed.fidelity.accounts import Count, Terms
+from testbed.fidelity import causes
+from testbed.fidelity.accounts import Count
 from testbed.fidelity.causes import Why
 from testbed.fidelity.reckoning import Reckoning
 from testbed.hosts import _terms, counters
+from testbed.hosts._accounting import Accounting
 from testbed.hosts._crews import Crews
 from testbed.hosts._fleet import Death, Fleet, check_room, last_words
 from testbed.hosts._processes import Processes
 from testbed.hosts._programs import Programs
-from testbed.hosts._rest import Rest
 from testbed.hosts._rules import Rules
 from testbed.hosts._watch import EXIT, PACE_S, Watch
 from testbed.hosts.ports import Loops, PortCounters
 from testbed.network import Network
 from testbed.network.multicast import Multicast
 from testbed.programs import catalog
-from testbed.records.collector import agent_terms
 from topologies.graph import Graph, Impairment
 
 AGENTS: Mapping[str, Callable[..., Fleet]] = {"crew": Crews, "process": Processes}
@@ -52,10 +51,6 @@ ORDER_BYTES = 50_000
 """The most bytes for orders in one message. The socket can hold four times as much."""
 
 READY_S = 60.0
-DRAIN_S = 5.0
-"""How long to wait at the end of a run until no datagram is under way, in addition to the delays of
-links and the packets that they hold."""
-DRAIN_STEP_S = 0.05
 
 
 class SessionError(TestbedError):
@@ -119,9 +114,6 @@ class Session:
         self._exited: set[int] = set()
         self._leaving = False
         self._watch = Watch(self._overflows)
-        self._restless = self._was_restless = ""
-        self._at_rest: tuple[int, int] | None = None
-        """The counts of datagrams when the network came to rest, unless a run has begun since."""
 
     def __enter__(self) -> Session:
         with ExitStack() as stack:
@@ -159,6 +151,21 @@ class Session:
                 hosts, control=Path(folder), trace=self.trace, protocols=self._protocols
             )
             stack.callback(self.fleet.close)
+            self._accounting = Accounting(
+                net,
+                self.graph,
+                self.fleet,
+                self.reckoning,
+                counters=self.counters,
+                shaping=self.shaping,
+                multicast=self.multicast,
+                loops=self._loops,
+                fault_drops=lambda: None if self._rules is None else self._rules.cut(),
+                kills=self._kills,
+                running=self._running,
+                listen=self._listen,
+                wait_until=self.wait_until,
+            )
             self._spawn(everyone := range(self.graph.nodes))
             self._await("start", lambda: set(everyone) - self.ready)
             self._stack = stack.pop_all()
@@ -180,7 +187,7 @@ class Session:
         lead_s = self.fleet.lead_s(self.graph.nodes, len(orders))
         at_ns = time.monotonic_ns() + int(lead_s * 1e9)
         runs = [asdict(order) for order in orders]
-        self._at_rest = None
+        self._accounting.note_start()
         self._running |= {run["run"]: {**run, "at_ns": at_ns} for run in runs}
         for part in _parts(runs):
             self._tell({"do": "start", "at_ns": at_ns, "runs": part})
@@ -283,7 +290,7 @@ class Session:
         """Waits until no datagram is under way. If that never happens, the report at the end says
         so."""
         if self.fleet.rests:
-            self._drain()
+            self._accounting.drain()
 
     def impair(self, changes: Mapping[str, Impairment]) -> None:
         """Changes the impairments of ports, which have the same names as in the simulator. Raises
@@ -310,34 +317,21 @@ class Session:
 
     def reckon(self) -> None:
         """Assigns all losses so far to the runs so far; see `forgive`."""
-        if self.fleet.rests:
-            self._drain()
-            self.reckoning.reckon(self._terms(), self._kills)
-        self.shaping.late_ms()
-        self._was_restless = self._restless
+        self._accounting.mark_losses()
 
     def lossless(self) -> bool:
         """Whether the experiment asked for all losses since `reckon`. This waits until no datagram
         is under way."""
-        self._drain()
-        return not self.reckoning.found(self._terms(), self._kills)
+        return self._accounting.lossless()
 
     def forgive(self) -> None:
         """Forgets the losses since `reckon`, because the runs since then will not be judged."""
-        if not self.fleet.rests:  # programs are never quiet, so there is no moment to count from
-            return
-        self._drain()
-        self._restless = self._was_restless
-        self.reckoning.forgive(self._terms())
-        self.shaping.forgive()
+        self._accounting.discard_losses()
 
     def plugged(self) -> None:
         """Notes that all links are up again. From now on, losses at them are not expected any
         more."""
-        if self.reckoning.unplugged and self.fleet.rests:
-            self._drain()
-            self.reckoning.reckon(self._terms(), self._kills)
-            self.reckoning.unplugged.clear()
+        self._accounting.note_links_up()
 
     def printed(self) -> bytes:
         """What the agents have printed."""
@@ -346,28 +340,7 @@ class Session:
     def finish(self) -> SessionReport:
         """Waits until no datagram is under way, ends the agents, and compares their counts with the
         kernel's."""
-        if isinstance(self.counters, PortCounters):
-            stood = self._stopped()
-            self._leave()
-            sent = sum(host.sent for host in stood.hosts.values())
-            # Only the first fragment of a datagram has ports. So with fragments, the counts do not
-            # match.
-            whole = not self.counters.fragments()
-            found = conservation.explain(self.graph, stood, kills=self._kills) if whole else []
-        else:
-            self._drain()
-            self._leave()
-            stood = self._terms()
-            agents = agent_terms(self.trace, self._kills)
-            sent = sum(agent.sent for agent in agents.values())
-            found = conservation.explain(self.graph, stood, agents)
-        complaints = [str(each) for each in found]
-        self.reckoning.reckon(stood, self._kills)
-        complaints += self.reckoning.complaints
-        complaints += self.counters.complaints() + self.shaping.complaints()
-        complaints += achieved.complaints(self.shaping.by_ratio(independent=True))
-        if self._restless:
-            complaints.append(self._restless)
+        complaints, sent = self._accounting.finish(self.trace, self._leave)
         losses = self.graph.loss_classes()
         return SessionReport(
             complaints,
@@ -379,15 +352,6 @@ class Session:
             },
             self._watch.spoilt,
         )
-
-    def _stopped(self) -> Terms:
-        """Reads the terms while all programs are stopped, because programs send all the time."""
-        everyone = range(self.graph.nodes)
-        self.fleet.signal(everyone, signal.SIGSTOP)
-        self._drain()
-        stood = self._terms()
-        self.fleet.signal(everyone, signal.SIGCONT)
-        return stood
 
     def _leave(self) -> None:
         """Has all agents exit, and waits until they have."""
@@ -512,24 +476,6 @@ class Session:
         if missed := self._missed.pop(node, set()) & self._running.keys():
             runs = [{**self._running[run], "again": self._kills[node]} for run in sorted(missed)]
             self._tell({"do": "start", "runs": runs}, [node])
-
-    def _terms(self) -> Terms:
-        cut = None if self._rules is None else self._rules.cut()
-        looped = None if self._loops is None else self._loops.read()
-        places = self.net, self.graph, self.counters, self.shaping
-        return _terms.read(*places, cut, self.multicast, looped)
-
-    def _drain(self) -> None:
-        """Waits until no link holds a packet and the datagram counts of all hosts stand still."""
-        rest = Rest(DRAIN_S + self.shaping.longest_s, self._at_rest)
-        self._listen(0)
-        while rest.awaited(
-            time.monotonic(), self.shaping.held(), counts := _terms.datagrams(self.net, self.graph)
-        ):
-            self.wait_until(time.monotonic() + DRAIN_STEP_S)
-        if self.fleet.rests and not (self._running or rest.complaint):
-            self._at_rest = counts
-        self._restless = self._restless or rest.complaint
 
 
 def _parts(runs: Sequence[dict[str, Any]]) -> Iterator[list[dict[str, Any]]]:

@@ -95,5 +95,5 @@ def test_a_single_line_that_a_trace_has_lost_is_missed(
         agent = found[5]
         return found | {5: AgentTerms(agent.sent, agent.received - 1, agent.kills)}
 
-    monkeypatch.setattr("testbed.hosts.session.agent_terms", one_less)
+    monkeypatch.setattr("testbed.hosts._accounting.agent_terms", one_less)
     assert "h6" in run(nothing, tmp_path)

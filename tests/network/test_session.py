@@ -14,7 +14,6 @@ import pytest
 
 from testbed import shaping
 from testbed.experiment.orders import Order
-from testbed.hosts import session as session_module
 from testbed.hosts.session import Session
 from testbed.shaping.nfqueue import Nfqueue
 from tests.network.capture import Ring, Tcpdump
@@ -86,7 +85,7 @@ def test_core_counts_equal_tcpdump_to_the_packet(tmp_path: Path, graph: Graph, l
 def test_agents_that_do_not_fall_silent_are_a_complaint_and_no_crash(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(session_module, "DRAIN_S", 0.3)
+    monkeypatch.setattr("testbed.hosts._accounting.DRAIN_S", 0.3)
     with Session(two_subnets.build(hosts=4), ["push"], tmp_path) as session:
         session.start([order(1, round_s=0.02)])  # no glance of 50 ms falls between two rounds
         session.wait_until(time.monotonic() + 0.5)
@@ -163,7 +162,7 @@ def refuse(session: Session, run: int) -> None:
 
 
 def refused(session: Session) -> int:
-    return session._terms().routers["r1"].refused
+    return session._accounting.kernel_counts().routers["r1"].refused
 
 
 def test_what_is_lost_in_a_trial_does_not_count_and_what_was_lost_before_it_does(
