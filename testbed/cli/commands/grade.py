@@ -14,7 +14,7 @@ from testbed.errors import LabRefused, UsageError
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-    from testbed.grading.course import Grade
+    from testbed.grading.grade import Grade
 
 
 @click.command()
