@@ -21,8 +21,8 @@ test: setup-all
 
 # Writes the generated pages of docs/ anew; `make docs RUN="results/validation/..."` takes the verdicts of those runs.
 docs: setup-all
-	$(bin)/python -m testbed.pages.claims $(RUN)
-	$(bin)/python -m testbed.pages.protocols
+	$(bin)/python -m testbed.reports.docs.claims $(RUN)
+	$(bin)/python -m testbed.reports.docs.protocols
 	$(bin)/python -m tests.mutants.page
 
 setup:

@@ -175,13 +175,13 @@ make_environment() {
         : >.venv/.unfinished
     fi
     # shellcheck disable=SC2086
-    if ! .venv/bin/python testbed/libraries.py $locks >&2; then
+    if ! .venv/bin/python testbed/_install_venv.py $locks >&2; then
         [ -e .venv/.unfinished ] || fail "some libraries could not be fetched; .venv is unchanged; try again"
         fail "the libraries could not be installed, see above; try again"
     fi
     say "compiling the libraries"
     compile "scipy.stats, numba.typed, matplotlib.backends.backend_svg" &
-    compile "testbed.cli, testbed.campaigns.validate, testbed.plots._style, pyarrow.parquet"
+    compile "testbed.cli, testbed.runner.validation.entry, testbed.reports.plots._style, pyarrow.parquet"
     # Otherwise each of the processes that run tests would compile these, all at the same time.
     [ -z "$all" ] || compile "pytest, xdist.plugin, hypothesis.strategies, statsmodels.stats.multitest, distributed, paramiko"
     wait

@@ -16,11 +16,11 @@ from pathlib import Path
 from typing import Any
 
 from agents import registry
-from agents.hosts import PORT, Hosts
-from agents.kept import Kept
+from agents.address_table import PORT, Hosts
 from agents.options import OptionError, make
-from agents.run import RunSpec
-from agents.runner import Runner, open_udp
+from agents.runtime.protocol_run import RunSpec
+from agents.runtime.stable_storage import Kept
+from agents.runtime.udp_driver import Runner, open_udp
 from agents.timing import MODES
 from agents.trace import Trace
 
@@ -54,7 +54,7 @@ def parse(arguments: list[str] | None) -> argparse.Namespace:
     add("--node", type=int, required=True, help="this node's place among the peers, from 0")
     who = parser.add_mutually_exclusive_group(required=True)
     who.add_argument("--peers", help="IPv4 addresses of all nodes, comma-separated")
-    who.add_argument("--hosts", type=Path, help="a file written by agents.hosts.Hosts.save")
+    who.add_argument("--hosts", type=Path, help="a file written by agents.address_table.Hosts.save")
     add("--port", type=int, default=PORT, help=f"UDP port of every node ({PORT})")
     add("--protocol", default="push", help="a name, or a file: " + ", ".join(registry.names()))
     add("--set", action="append", default=[], metavar="KEY=VALUE", help="an option of the protocol")

@@ -33,10 +33,10 @@ sys.path.insert(0, str(Path(__file__).resolve().parent.parent))
 
 from agents.trace import Event
 from benchmarks.bare_agents import START
-from testbed import lab
+from testbed.emulator import lab
+from testbed.emulator.hosts.session import Session
+from testbed.emulator.network import Network
 from testbed.experiment.orders import Order
-from testbed.hosts.session import Session
-from testbed.network import Network
 from testbed.records.collector import agent_terms, read_traces
 from topologies import two_subnets
 

@@ -25,13 +25,13 @@ from scipy.stats import ttest_ind
 
 sys.path.insert(0, str(Path(__file__).resolve().parent.parent))
 
-from testbed import metrics
-from testbed.fidelity.health import MAX_LATE_SHARE
-from testbed.judging import comparison
-from testbed.judging.stats import holm
-from testbed.plots import _style
-from testbed.records import results
+from testbed.analysis import metrics
+from testbed.analysis.stats.estimates import holm
+from testbed.analysis.summaries import protocol_costs
+from testbed.records import run_directory
+from testbed.records.fidelity.health import MAX_LATE_SHARE
 from testbed.records.tables import RunTables
+from testbed.reports.plots import _style
 
 RUN = (
     *("delivery_ratio", "t_ave", "t_last"),
@@ -49,7 +49,7 @@ def main() -> int:
     parser.add_argument("hosts", type=Path)
     parser.add_argument("simulated", type=Path)
     arguments = parser.parse_args()
-    rows = compared(results.load(arguments.hosts), results.load(arguments.simulated))
+    rows = compared(run_directory.load(arguments.hosts), run_directory.load(arguments.simulated))
     if rows.empty:
         parser.error(f"{arguments.hosts} and {arguments.simulated} have no cell in common")
     differ = rows[rows["p_holm"] < 0.05]
@@ -114,7 +114,7 @@ def _test(one: pd.Series[float], other: pd.Series[float], allowed: float) -> dic
 def _figures(tables: Sequence[RunTables]) -> list[pd.DataFrame]:
     """Columns of `CELL`, metric, value, for each directory; voided runs and batches left out."""
     found = []
-    for one, runs in zip(tables, comparison.streams_of(tables), strict=True):
+    for one, runs in zip(tables, protocol_costs.streams_of(tables), strict=True):
         batches = metrics.per_batch(one)
         batches = batches[~batches["voided"].astype(bool)].assign(
             variant=batches["cell"].map(runs.groupby("cell")["variant"].first())

@@ -25,11 +25,11 @@ import pandas as pd
 sys.path.insert(0, str(Path(__file__).resolve().parent.parent))
 
 from agents.trace import DTYPE, Event
-from testbed import metrics
-from testbed.fidelity import health
-from testbed.fidelity.excuses import unexcused
-from testbed.judging import summary
-from testbed.records import collector, intact, results
+from testbed.analysis import metrics
+from testbed.analysis.summaries import cell_summary
+from testbed.records import collector, run_directory, schema_checks
+from testbed.records.fidelity import health
+from testbed.records.fidelity.expected_lateness import unexcused
 from testbed.records.tables import COLUMNS, RunTables
 
 NODES, MESSAGES, ROUNDS = 64, 500, 10
@@ -92,7 +92,7 @@ def collect(folder: Path) -> int:
     )
     empty = {name: pd.DataFrame(columns=list(columns)) for name, columns in COLUMNS.items()}
     tables = {"runs": runs, "events": events, "deliveries": collector.deliveries(events)}
-    whole = results.RunDirectory(folder / "whole", folder)
+    whole = run_directory.RunDirectory(folder / "whole", folder)
     for name, table in (empty | tables | {"hosts": hosts.assign(boot=0)}).items():
         whole.write_table(name, table)
     return len(events)
@@ -100,10 +100,12 @@ def collect(folder: Path) -> int:
 
 def analyse(folder: Path) -> int:
     """From the tables on the disk to every metric and the summary."""
-    found = {name: intact.table(folder / f"{name}.parquet", name) for name in results.TABLES}
+    found = {
+        name: schema_checks.table(folder / f"{name}.parquet", name) for name in run_directory.TABLES
+    }
     tables = RunTables(manifest={"data_types": [DATA]}, health={}, **found)
     metrics.per_run(tables)
-    summary.rows(tables)
+    cell_summary.rows(tables)
     return len(tables.events)
 
 

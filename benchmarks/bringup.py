@@ -26,8 +26,8 @@ from typing import NamedTuple
 sys.path.insert(0, str(Path(__file__).resolve().parent.parent))
 
 from benchmarks import floor
-from testbed import lab
-from testbed.network import Network
+from testbed.emulator import lab
+from testbed.emulator.network import Network
 from topologies import two_subnets
 
 

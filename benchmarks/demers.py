@@ -19,9 +19,9 @@ from numpy.typing import NDArray
 
 sys.path.insert(0, str(Path(__file__).resolve().parent.parent))
 
+from testbed.analysis.theory.demers_1987 import SITES, rows
 from testbed.simulator.rounds import rumor
 from testbed.simulator.rounds.rumor import Rumor
-from testbed.theory.demers_1987 import SITES, rows
 
 TABLES: dict[int, tuple[str, dict[str, Any]]] = {
     1: ("push, feedback, counter", {"protocol": "push"}),

@@ -38,9 +38,17 @@ sys.path.insert(0, str(Path(__file__).resolve().parent.parent))
 from agents import registry
 from agents.api import Actions, Deliver, Message, Send
 from agents.wire import HEADER_BYTES
-from testbed.simulator.event import SimulatedNode, Simulation
-from testbed.simulator.paths import Network
-from testbed.simulator.recorder import DELIVER, DUPLICATE, NOTHING, RECEIVE, SEND, TICK, What
+from testbed.simulator.events.engine import SimulatedNode, Simulation
+from testbed.simulator.events.trace_recorder import (
+    DELIVER,
+    DUPLICATE,
+    NOTHING,
+    RECEIVE,
+    SEND,
+    TICK,
+    What,
+)
+from testbed.simulator.events.unicast_paths import Network
 from topologies import star
 
 OPTIONS = {"fan_out": 2, "retention": "forever"}

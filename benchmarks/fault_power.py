@@ -25,14 +25,16 @@ import pandas as pd
 
 sys.path.insert(0, str(Path(__file__).resolve().parent.parent))
 
-from testbed import claims, experiment
-from testbed.claims import die_out, node_failure, packet_loss
+from testbed import experiment
+from testbed.analysis import claims
+from testbed.analysis.claims import die_out, node_failure, packet_loss
+from testbed.analysis.stats import estimates
+from testbed.analysis.verdicts import verdict
+from testbed.analysis.verdicts.model_samples import Engines
+from testbed.analysis.verdicts.selection import Arm
 from testbed.experiment import Cell
-from testbed.faults import describe
-from testbed.judging import stats, verdict
-from testbed.judging.engines import Engines
-from testbed.judging.selection import Arm
-from testbed.simulator import reference
+from testbed.experiment.faults import describe
+from testbed.simulator.oracles import reference
 
 POOL = 4000
 SEED = 21
@@ -104,7 +106,7 @@ def supported(counts: Mapping[str, int], validations: int) -> pd.DataFrame:
     """In which share of the validations each part was supported, with its interval."""
     rows = []
     for name, times in sorted(counts.items()):
-        low, high = stats.Proportion(times, validations).interval(0.95)
+        low, high = estimates.Proportion(times, validations).interval(0.95)
         share = f"{times / validations:.3f}"
         rows.append({"part": name, "supported": share, "95%": f"{low:.3f}..{high:.3f}"})
     return pd.DataFrame(rows)
@@ -170,12 +172,12 @@ def _arm(
 def _first_rounds(rng: Any) -> Any:
     """How many the source's own round reaches, and who of them dies out: by the limit's law."""
 
-    def draw(arm: Arm, infected: int) -> stats.Proportion:
+    def draw(arm: Arm, infected: int) -> estimates.Proportion:
         b, loss = int(arm.conditions["fan_out"]), float(arm.conditions["loss_ratio"])
         reached = rng.binomial(b, 1 - loss, len(arm.rows))
         trials = int((reached == infected).sum())
         chance = die_out.infect_and_die_extinction(b, loss) ** infected
-        return stats.Proportion(int(rng.binomial(trials, chance)), trials)
+        return estimates.Proportion(int(rng.binomial(trials, chance)), trials)
 
     return draw
 

@@ -2,9 +2,9 @@
 
     python benchmarks/grading.py [--students 100] [--interruptions 3]
 
-The solutions are those of tests/unit/testbed/checking/solutions.toml in some order. Each is made
-unlike all others by a comment, so nothing that was graded before helps. Prints the time and what
-was lost, which must be nothing.
+The solutions are those of tests/unit/testbed/teaching/checker/solutions.toml in some order. Each is
+made unlike all others by a comment, so nothing that was graded before helps. Prints the time and
+what was lost, which must be nothing.
 """
 
 from __future__ import annotations
@@ -23,10 +23,10 @@ from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parent.parent))
 
-from testbed.grading import assignment
+from testbed.teaching.grading import assignment
 
 ROOT = Path(__file__).resolve().parent.parent
-SOLUTIONS = ROOT / "tests/unit/testbed/checking/solutions.toml"
+SOLUTIONS = ROOT / "tests/unit/testbed/teaching/checker/solutions.toml"
 INTERRUPTED = 130
 STEP = 7
 """The file has the right solutions first. So that a small class also has wrong ones, this number of

@@ -31,11 +31,11 @@ import numpy as np
 
 sys.path.insert(0, str(Path(__file__).resolve().parent.parent))  # the conformance suite is a test's
 
-from testbed import lab, shaping
-from testbed.shaping import pick
+from testbed.emulator import lab, shaping
+from testbed.emulator.shaping import backend_choice
 from tests.network import weather
 from tests.network.weather import Figure, Run
-from topologies.impairments import Distribution, Impairment
+from topologies.parts.impairments import Distribution, Impairment
 
 RATIOS = (0.01, 0.05, 0.2, 0.5, 0.9)
 TESTS = 20
@@ -177,7 +177,7 @@ def main() -> int:
     for backend in shaping.BACKENDS:
         if arguments.backend and backend.name not in arguments.backend:
             continue
-        reason = lab.call(partial(pick.probed, backend))
+        reason = lab.call(partial(backend_choice.probed, backend))
         if reason:
             print(f"{backend.name}: not here: {reason}", file=sys.stderr)
             continue

@@ -34,12 +34,15 @@ from random import Random
 
 sys.path.insert(0, str(Path(__file__).resolve().parent.parent))
 
-from testbed import claims, cli, experiment, lab, plots, progress
-from testbed.campaigns import validate  # noqa: F401 - so that each command starts at once
-from testbed.judging import summary
-from testbed.kernel import namespaces
-from testbed.records import metadata, results, unfinished
-from testbed.runs import simulation
+from testbed import cli, experiment, progress
+from testbed.analysis import claims
+from testbed.analysis.summaries import cell_summary
+from testbed.emulator import lab
+from testbed.emulator.kernel import namespaces
+from testbed.records import provenance, run_directory, unfinished
+from testbed.reports import plots
+from testbed.runner import simulation
+from testbed.runner.validation import entry  # noqa: F401 - so that each command starts at once
 
 SIZES = ("--set", "protocol=push", "--set", "nodes=8,12,16")
 COMMANDS = {
@@ -156,7 +159,7 @@ def kept(*folders: Path) -> Rows:
         for path in [*paths, *(path for path in begun if not unfinished.is_spent(path))]:
             if path.parent.name == "validation" or path.name.startswith(".partial-"):
                 continue
-            runs = results.load(path).runs
+            runs = run_directory.load(path).runs
             name = Path(path.parent.name, path.name.removeprefix(unfinished.PREFIX))
             for row in runs[["cell", "seed", "start_ns", "stop_ns"]].itertuples(index=False):
                 cell, seed, start_ns, stop_ns = map(int, row)
@@ -237,8 +240,8 @@ def series(
         (work / name).mkdir()
     namespaces.mount("none", str(work / "disk"), "tmpfs", 0, f"size={DISK}")
     plots.draw = lambda *_, **__: {}  # type: ignore[assignment]
-    claims.on_runs = claims.on_samples = summary.rows = lambda *_, **__: []  # type: ignore[assignment]
-    metadata._run = lambda _: ""  # type: ignore[assignment]
+    claims.on_runs = claims.on_samples = cell_summary.rows = lambda *_, **__: []  # type: ignore[assignment]
+    provenance._run = lambda _: ""  # type: ignore[assignment]
     # Loads what commands load, once for all of them.
     simulated = experiment.load("latency", settings=["protocol=push", "nodes=8"], repeats=2)
     simulation.run(simulated, folder=work / "first", progress=progress.Progress(), seed=1)

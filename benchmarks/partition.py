@@ -28,15 +28,16 @@ import numpy as np
 
 sys.path.insert(0, str(Path(__file__).resolve().parent.parent))
 
-from agents.hosts import PORT
-from agents.runner import ANCILLARY_BYTES, SO_TIMESTAMPNS, STAMP
-from testbed import faults, lab
-from testbed.faults.drawing import Drawing
-from testbed.faults.timeline import Timeline
-from testbed.hosts._rules import TABLE, Rules
-from testbed.kernel.namespaces import entered
-from testbed.kernel.nft import Nft
-from testbed.network import Network
+from agents.address_table import PORT
+from agents.runtime.udp_driver import ANCILLARY_BYTES, SO_TIMESTAMPNS, STAMP
+from testbed.emulator import lab
+from testbed.emulator.hosts._fault_rules import TABLE, Rules
+from testbed.emulator.kernel.namespaces import entered
+from testbed.emulator.kernel.nft import Nft
+from testbed.emulator.network import Network
+from testbed.experiment import faults
+from testbed.experiment.faults.sampling import Drawing
+from testbed.experiment.faults.timeline import Timeline
 from topologies import two_subnets
 from topologies.graph import Graph
 

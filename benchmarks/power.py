@@ -28,15 +28,17 @@ import pandas as pd
 
 sys.path.insert(0, str(Path(__file__).resolve().parent.parent))
 
-from testbed import claims, experiment
-from testbed.campaigns._plans import TWICE
-from testbed.claims import push_latency, topology_aware, uniform_core_load
+from testbed import experiment
+from testbed.analysis import claims
+from testbed.analysis.claims import push_latency, topology_aware, uniform_core_load
+from testbed.analysis.stats import estimates
+from testbed.analysis.stats.alpha_spending import EARLY, spending
+from testbed.analysis.verdicts import verdict
+from testbed.analysis.verdicts.model_samples import Engines
+from testbed.analysis.verdicts.selection import Arm
 from testbed.experiment import Cell
-from testbed.judging import stats, verdict
-from testbed.judging.engines import Engines
-from testbed.judging.looks import EARLY, spending
-from testbed.judging.selection import Arm
-from testbed.simulator import reference
+from testbed.runner.validation._plans import TWICE
+from testbed.simulator.oracles import reference
 
 POOL = 4000
 """Number of reference epidemics for each cell. The runs of a validation are drawn from them."""
@@ -202,7 +204,7 @@ def power(budget: Budget, count: int, markdown: bool) -> str:
             found.setdefault(name, Counter())[word] += 1
     rows = []
     for name, times in sorted(found.items(), key=lambda item: (item[0] == "all", item[0])):
-        low, high = stats.Proportion(times[verdict.SUPPORTED], count).interval(0.95)
+        low, high = estimates.Proportion(times[verdict.SUPPORTED], count).interval(0.95)
         share = f"{times[verdict.SUPPORTED] / count:.4f}"
         rows.append(
             {

@@ -32,9 +32,8 @@ import numpy as np
 
 sys.path.insert(0, str(Path(__file__).resolve().parent.parent))
 
-from testbed.simulator import counts
-from testbed.simulator.mixing import Mixing
-from testbed.simulator.rounds import uniform
+from testbed.simulator.rounds import counts, uniform
+from testbed.simulator.rounds.parameters import Mixing
 
 FAN_OUT = 2
 SIZES = (10**6, 10**7)

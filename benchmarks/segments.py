@@ -16,9 +16,9 @@ from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parent.parent))
 
-from testbed import lab
-from testbed.kernel import rtnetlink
-from testbed.network import Network
+from testbed.emulator import lab
+from testbed.emulator.kernel import rtnetlink
+from testbed.emulator.network import Network
 from topologies import two_subnets
 
 SETTINGS = {"packets of the MTU": 1, "packets of 64 kB": 65_535}

@@ -10,7 +10,7 @@ import gc
 import signal
 import sys
 
-from testbed.lab import ancestors
+from testbed.emulator.lab import parent_watch
 
 GARBAGE = (20_000, 3, 3)
 """When Python looks for garbage, see `gc.set_threshold`. With its own (700, 10, 10), that takes a
@@ -20,16 +20,16 @@ tenth of the time of imports and simulations. Larger numbers keep garbage longer
 def main() -> int:
     """Runs the command `testbed`; returns its exit code, 129 (SIGHUP) for an orphan."""
     try:
-        ancestors.hold()
-    except ancestors.OrphanError:
+        parent_watch.hold()
+    except parent_watch.OrphanError:
         message = "testbed: the program that started this command has ended; use nohup to run on"
         print(message, file=sys.stderr)
         return 128 + signal.SIGHUP
     gc.set_threshold(*GARBAGE)
-    from testbed import beside
     from testbed.cli import main as run
+    from testbed.runner import background
 
-    beside.allowed = True
+    background.allowed = True
     status = run()
     gc.freeze()  # otherwise Python looks for garbage once more before it ends
     return status

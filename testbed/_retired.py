@@ -6,7 +6,7 @@ from collections.abc import Sequence
 from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
-    from testbed.hosts.counters import Counters
+    from testbed.emulator.counters.routers import Counters
 
 CODE = ("agents", "testbed", "topologies")
 """The packages whose files decide what a run does."""

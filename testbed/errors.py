@@ -10,7 +10,7 @@ import difflib
 import warnings
 from collections.abc import Iterable
 
-from agents import blame
+from agents.runtime import error_location
 
 # With more names than this, nobody would see the remedy at the end of the line.
 _LISTED = 12
@@ -52,7 +52,7 @@ def leave_out(plugins: str, error: Exception, file: str | None) -> str:
 
     `plugins` are words such as "plot latency is".
     """
-    reason = blame.located(error, file)
+    reason = error_location.located(error, file)
     warnings.warn(f"{plugins} left out: {reason}", PluginWarning, stacklevel=2)
     return reason
 

@@ -10,8 +10,8 @@ from pathlib import Path
 from types import FrameType
 from typing import Any
 
-from testbed.records.disk import PARTIAL
-from testbed.records.parts import LINES
+from testbed.records.atomic_files import PARTIAL
+from testbed.records.checkpoints import LINES
 from testbed.records.unfinished import PREFIX
 
 OPERATIONS = {

@@ -19,23 +19,23 @@ from zlib import crc32
 
 import pandas as pd
 
-from agents import hosts, registry, trace, wire
+from agents import address_table, registry, trace, wire
 from agents.api import Message, MessageId
 from agents.options import OptionError
-from agents.parts.stores import RANGE, Store
+from agents.parts.message_store import RANGE, Store
 from testbed import experiment
-from testbed.campaigns import _resumption
-from testbed.campaigns.sweep import plan
+from testbed.emulator.counters import routers
+from testbed.emulator.kernel import nft
 from testbed.errors import UsageError
-from testbed.experiment import document
-from testbed.faults import weather
-from testbed.hosts import counters
-from testbed.kernel import nft
-from testbed.pages import claims as claims_page
-from testbed.records import collector, intact, results
-from testbed.records.intact import RunError
+from testbed.experiment import experiment_file
+from testbed.experiment.faults import weather
+from testbed.records import collector, run_directory, schema_checks
+from testbed.records.schema_checks import RunError
 from testbed.records.tables import COLUMNS
-from testbed.runs import redraw
+from testbed.reports import redraw
+from testbed.reports.docs import claims as claims_page
+from testbed.runner.sweep import plan
+from testbed.runner.validation import _resumption
 from tests import fuzzing_manifests as manifests
 from tests import fuzzing_messages as messages
 from topologies import two_subnets
@@ -165,7 +165,7 @@ def _manifest(data: bytes) -> None:
 def _health(data: bytes) -> None:
     path = _file("health.json", data)
     try:
-        intact.health(intact.document(path), path)
+        schema_checks.health(schema_checks.document(path), path)
     except RunError as error:
         assert "\n" not in str(error)
 
@@ -206,7 +206,7 @@ def _verdicts(data: bytes) -> None:
 
 def _table(data: bytes) -> None:
     try:
-        intact.table(_file("deliveries.parquet", data), "deliveries")
+        schema_checks.table(_file("deliveries.parquet", data), "deliveries")
     except RunError as error:
         assert "\n" not in str(error)
 
@@ -214,16 +214,16 @@ def _table(data: bytes) -> None:
 def _counters(data: bytes) -> None:
     try:
         objects = nft.parse_listing(data.decode(errors="surrogateescape"))
-        counters.parse_traffic(objects)
-        counters.parse_ports(objects, "offered_udp")
-        counters.parse_counters(objects)
-    except (nft.NftError, counters.CountersError):
+        routers.parse_traffic(objects)
+        routers.parse_ports(objects, "offered_udp")
+        routers.parse_counters(objects)
+    except (nft.NftError, routers.CountersError):
         pass
 
 
 def _hosts(data: bytes) -> None:
     try:
-        table = hosts.Hosts.load(_file("hosts.json", data))
+        table = address_table.Hosts.load(_file("hosts.json", data))
     except OptionError:
         return
     for node in range(min(len(table), 4)):
@@ -268,7 +268,7 @@ def _trace_sample() -> bytes:
 
 
 def _manifest_sample(**more: object) -> bytes:
-    found = {"format": results.FORMAT, "experiment": {"name": "latency"}, "seed": 1, **more}
+    found = {"format": run_directory.FORMAT, "experiment": {"name": "latency"}, "seed": 1, **more}
     return json.dumps(found).encode()
 
 
@@ -308,7 +308,7 @@ def _targets() -> dict[str, Target]:
     for name in ("trace", "validation", "trials/latency/1", _PLAN.folder(SCRATCH)):
         (SCRATCH / name).mkdir(parents=True, exist_ok=True)
     manifest = manifests.whole_run(SCRATCH / "run")
-    shipped = [path.read_bytes() for path in sorted(document.FOLDER.glob("*.toml"))]
+    shipped = [path.read_bytes() for path in sorted(experiment_file.FOLDER.glob("*.toml"))]
     listings = [
         b'{"nftables": ' + path.read_bytes() + b"}"
         for path in sorted((RECORDED / "nftables").glob("*.json"))

@@ -10,13 +10,13 @@ from random import Random
 from typing import Any
 
 from testbed import experiment
-from testbed.judging import variants
-from testbed.measures import cuts
+from testbed.analysis.queries import cut_off_nodes
+from testbed.analysis.summaries import variant_names
 from testbed.progress import Progress
-from testbed.records import intact, results
-from testbed.records.intact import RunError
+from testbed.records import run_directory, schema_checks
+from testbed.records.schema_checks import RunError
 from testbed.records.tables import RunTables
-from testbed.runs import simulation
+from testbed.runner import simulation
 
 FAULTY = """
 [grid]
@@ -49,8 +49,8 @@ def whole_run(path: Path) -> bytes:
 
 def take_out(tables: RunTables) -> None:
     """What readers do with a manifest."""
-    variants.named([tables], [tables.runs])
-    cuts.kills(tables)
+    variant_names.named([tables], [tables.runs])
+    cut_off_nodes.kills(tables)
 
 
 def feeder(path: Path) -> Callable[[bytes], None]:
@@ -58,7 +58,7 @@ def feeder(path: Path) -> Callable[[bytes], None]:
 
     Of changed bytes one in 16 is JSON at all.
     """
-    whole = results.load(path)
+    whole = run_directory.load(path)
     text = json.dumps({name: whole.manifest[name] for name in READ})
 
     def feed(data: bytes) -> None:
@@ -70,7 +70,7 @@ def feeder(path: Path) -> Callable[[bytes], None]:
             else:
                 holder[key] = rng.choice(VALUES)
         try:
-            intact.manifest(found, path / "manifest.json", results.FORMAT)
+            schema_checks.manifest(found, path / "manifest.json", run_directory.FORMAT)
         except RunError as error:
             assert "\n" not in str(error)
             return

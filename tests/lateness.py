@@ -18,7 +18,7 @@ from typing import Any
 import pandas as pd
 import pytest
 
-from testbed.fidelity import health
+from testbed.records.fidelity import health
 
 LATE = "late"
 """The category of tests that wait to be run again, in pytest's summary and in its cache."""

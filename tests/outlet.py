@@ -18,7 +18,7 @@ from agents.api import (
     View,
 )
 from agents.registry import Plugin
-from agents.run import Run, RunSpec
+from agents.runtime.protocol_run import Run, RunSpec
 from agents.trace import Event, Record, Trace, read
 from agents.wire import Packet
 

@@ -22,7 +22,7 @@ from pathlib import Path
 import pytest
 
 from testbed import cli
-from testbed.kernel import namespaces as ns
+from testbed.emulator.kernel import namespaces as ns
 
 PORT = 2222
 ROOT = Path(__file__).parents[1]

@@ -17,9 +17,9 @@ import pandas as pd
 
 from agents import registry
 from agents.api import STATE
-from testbed.measures import notes, srm_losses
+from testbed.analysis.queries import notes, srm_losses
 from testbed.records.tables import COLUMNS, RunTables
-from testbed.simulator.reference import Epidemic, draw
+from testbed.simulator.oracles.reference import Epidemic, draw
 
 Draw = Callable[..., Epidemic]
 ROUND_S = 0.5

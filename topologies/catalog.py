@@ -8,10 +8,10 @@ from collections.abc import Callable, Mapping
 from pathlib import Path
 from typing import Any, cast
 
-from topologies import parameters as signature
-from topologies.elements import GraphError, near
 from topologies.graph import Graph
-from topologies.parameters import Parameter
+from topologies.parts import parameters as signature
+from topologies.parts.elements import GraphError, near
+from topologies.parts.parameters import Parameter
 
 FOLDER = Path(__file__).parent
 
@@ -27,8 +27,8 @@ grid."""
 
 
 find_file: Callable[[str], Callable[..., Graph]] | None = None
-"""Returns the `build` of a user's file. `testbed.topology_files` sets it, because it reads files in
-a lab."""
+"""Returns the `build` of a user's file. `testbed.emulator.topology_files` sets it, because it reads
+files in a lab."""
 
 
 def names() -> list[str]:

@@ -15,8 +15,8 @@ from functools import wraps
 from ipaddress import IPv4Network
 from typing import Any, get_type_hints
 
-from topologies.checks import check
-from topologies.elements import (
+from topologies.parts.checks import check
+from topologies.parts.elements import (
     PERFECT,
     GraphError,
     Host,
@@ -31,9 +31,9 @@ from topologies.elements import (
     near,
     router_port,
 )
-from topologies.impairments import of_links, parse
-from topologies.layout import lay_out
-from topologies.parameters import (
+from topologies.parts.impairments import of_links, parse
+from topologies.parts.layout import lay_out
+from topologies.parts.parameters import (
     DelayOfAccess,
     DelayOfCore,
     Domain,
@@ -53,9 +53,9 @@ from topologies.parameters import (
     fill,
     sizes,
 )
-from topologies.radio import Field, in_grid, scattered
-from topologies.routes import Route, routes, unreachable
-from topologies.tree import Tree
+from topologies.parts.radio import Field, in_grid, scattered
+from topologies.parts.routes import Route, routes, unreachable
+from topologies.parts.tree import Tree
 
 __all__ = [
     "PERFECT",
@@ -140,7 +140,7 @@ class Graph(Tree):
 
     def unreachable(self, router: str) -> list[IPv4Network]:
         """The blocks that a router must refuse if it has no better route, see
-        `topologies.routes`."""
+        `topologies.parts.routes`."""
         return unreachable(self, router)
 
 

@@ -15,8 +15,8 @@ from pathlib import Path
 from typing import NoReturn
 
 from topologies import catalog
-from topologies.elements import GraphError, near
 from topologies.graph import Graph
+from topologies.parts.elements import GraphError, near
 
 ROOT = Path(__file__).resolve().parents[1]
 VENV = ROOT / ".venv"
@@ -48,7 +48,7 @@ def ready(file: str, arguments: Sequence[str] | None = None) -> tuple[Graph, lis
 def main(file: str) -> int:
     """Builds the network and runs the commands of the command line. Returns the exit status."""
     graph, commands = ready(file)
-    from testbed.shell import open_on
+    from testbed.emulator.shell import open_on
 
     return open_on(graph, commands)
 

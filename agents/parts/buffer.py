@@ -27,8 +27,8 @@ from agents.api import MAX_HOP, Action, Actions, Deliver, Message, MessageId, No
 from agents.options import option
 from agents.parts import bundles
 from agents.parts.bundles import Entry
+from agents.parts.message_store import UNNAMED
 from agents.parts.retention import Hold, Retention, RumourOptions
-from agents.parts.stores import UNNAMED
 
 POLICIES = ("random_subset", "most_recent", "highest_priority", "oldest_first", "least_sent")
 

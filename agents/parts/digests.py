@@ -12,7 +12,7 @@ from struct import Struct
 from typing import NamedTuple
 
 from agents.api import MessageId, NodeId
-from agents.parts.stores import RANGE
+from agents.parts.message_store import RANGE
 
 NAME = Struct(">II")
 

@@ -36,7 +36,7 @@ class Entry(NamedTuple):
     """The writer numbers its own entries."""
     value: bytes
     """For a deletion, the nodes that keep its certificate longest, see
-    `agents.parts.certificates`."""
+    `agents.parts.death_certificates`."""
     dead: bool = False
     """Whether it deletes the key."""
     woken: int = 0

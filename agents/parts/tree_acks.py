@@ -19,9 +19,9 @@ from collections.abc import Callable
 from struct import Struct
 
 from agents.api import Action, MessageId, NodeId, Note, Send, SetTimer
-from agents.parts.branches import Branch
-from agents.parts.outstanding import Outstanding, RetryOptions
+from agents.parts.retransmission import Outstanding, RetryOptions
 from agents.parts.tree_messages import TreeAck, TreeQuery, TreeReceipt
+from agents.parts.tree_state import Branch
 from agents.parts.trees import Trees
 
 BELOW = Struct(">I")

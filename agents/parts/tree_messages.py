@@ -6,7 +6,7 @@ from dataclasses import dataclass
 
 from agents.api import Message
 from agents.options import OptionError, option
-from agents.parts.outstanding import RetryOptions
+from agents.parts.retransmission import RetryOptions
 from agents.parts.trees import KINDS
 
 
@@ -67,7 +67,7 @@ class TreeOptions(RetryOptions):
 
 
 class TreeData(Message):
-    """A multicast from parent to child. The body is the head of `agents.parts.branches`, and the
+    """A multicast from parent to child. The body is the head of `agents.parts.tree_state`, and the
     payload."""
 
     __slots__ = ()

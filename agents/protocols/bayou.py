@@ -2,10 +2,10 @@
 
 Model: Terry et al., Managing update conflicts in Bayou (SOSP 1995) and Petersen et al., Flexible
 update propagation for weakly consistent replication (SOSP 1997). Each server keeps its writes in a
-ledger and executes them on its database (`agents.parts.ledgers`). A write is *tentative* at first:
-if an earlier write arrives, the server undoes the tentative one and executes it again, perhaps with
-a different result. The `primary` commits writes in the order in which they reach it. Committed
-writes are never undone.
+ledger and executes them on its database (`agents.parts.write_log`). A write is *tentative* at
+first: if an earlier write arrives, the server undoes the tentative one and executes it again,
+perhaps with a different result. The `primary` commits writes in the order in which they reach it.
+Committed writes are never undone.
 
 In each round a server asks a random other server for the writes that it lacks
 (`agents.parts.sessions`). Its version vector says how many writes of each server it has. The writes
@@ -48,11 +48,11 @@ from agents.api import (
     View,
 )
 from agents.options import OptionError, option
-from agents.parts import ledgers, replicas, sessions
-from agents.parts.ledgers import TENTATIVE, TENTATIVES, Ledger, Write
+from agents.parts import replicas, sessions, write_log
+from agents.parts.message_store import ANSWERS, UNNAMED
 from agents.parts.replicas import LAST, MAX_ENTRY, Entry, milliseconds
 from agents.parts.sessions import LOG, MAX_RECORD, Record, Sessions
-from agents.parts.stores import ANSWERS, UNNAMED
+from agents.parts.write_log import TENTATIVE, TENTATIVES, Ledger, Write
 from agents.wire import MAX_BODY
 
 WRITE, COMMIT, BEGIN, ITEM, BASE = 1, 2, 3, 4, 5
@@ -149,13 +149,13 @@ class Bayou(Protocol):
     def serves(self, node: NodeId) -> bool:
         """Whether a node is a server, as far as this node knows."""
         joined = node < (self.options.founders or self.view.nodes) or self.vector[node][1] > 0
-        return joined and ledgers.retirement(node) not in self.ledger.database.entries
+        return joined and write_log.retirement(node) not in self.ledger.database.entries
 
     # Over a restart
 
     def on_stored(self, key: str, value: bytes) -> None:
         if key.startswith(LOGGED) and value:
-            self.found.append(ledgers.decode(value))
+            self.found.append(write_log.decode(value))
         elif key == STORED_BASE:
             vector, entries = value[: self._vector_bytes], value[self._vector_bytes :]
             self.base_vector = self._read(vector)
@@ -178,9 +178,9 @@ class Bayou(Protocol):
 
     def multicast(self, payload: bytes, now: float) -> Actions:
         me = self.view.me
-        if ledgers.retirement(me) in self.ledger.database.entries:
+        if write_log.retirement(me) in self.ledger.database.entries:
             raise ValueError(f"node {me} has retired; let another node write")
-        if payload == ledgers.RETIRE and me == self.options.primary:
+        if payload == write_log.RETIRE and me == self.options.primary:
             raise ValueError(f"node {me} is the primary; let another node retire")
         id, count = self.new_id()
         latest = max(stamp for stamp, _ in self.vector)
@@ -190,7 +190,7 @@ class Bayou(Protocol):
         return [*self._accept(write), count, *self._state()]
 
     def hold(self, id: MessageId, payload: bytes, now: float) -> Actions:
-        execute = ledgers.execute
+        execute = write_log.execute
         for database in (self.ledger.base, self.ledger.database):
             execute(database, Write(0, *id, payload))
         return [Deliver(id), self._base(), *self._state()]
@@ -293,7 +293,7 @@ class Bayou(Protocol):
     def _hear(self, record: Record, sender: NodeId) -> list[Action]:
         kind, data = record
         if kind == WRITE:
-            return self._hear_write(ledgers.decode(data).received())
+            return self._hear_write(write_log.decode(data).received())
         if kind == COMMIT:
             origin, sequence = CALL.unpack_from(data)
             (number,) = NUMBER.unpack_from(data, CALL.size)

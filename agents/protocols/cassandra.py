@@ -8,15 +8,16 @@ are newer on its side, and asks for those that are newer on the sender's side. S
 takes three messages, and the first one grows with the group.
 
 A node records when it learns a higher version of another node, whoever sends it
-(`agents.parts.accrual`). If there is none for too long, it convicts that node. A higher version
+(`agents.parts.phi_accrual`). If there is none for too long, it convicts that node. A higher version
 revokes the conviction. An endpoint that shuts down sends all live nodes its heartbeat with the
 highest possible version, which means that it has left. The node writes a note in each of these
-cases (`agents.parts.members`). After a restart an endpoint has a new *generation*, which replaces
-all older states.
+cases (`agents.parts.membership_notes`). After a restart an endpoint has a new *generation*, which
+replaces all older states.
 
 Decided here: every node knows the names of all others from its start. An endpoint keeps its last 16
-multicasts. Datagrams replace TCP (`agents.parts.endpoints`). A generation is a counter instead of
-the time of the start. Left out: the other states of the original, such as load, tokens and schema.
+multicasts. Datagrams replace TCP (`agents.parts.cassandra_messages`). A generation is a counter
+instead of the time of the start. Left out: the other states of the original, such as load, tokens
+and schema.
 
 Reference: apache/cassandra, gms/Gossiper.java and gms/FailureDetector.java.
 Timers: only the rounds.
@@ -44,11 +45,11 @@ from agents.api import (
     View,
 )
 from agents.options import option
-from agents.parts import endpoints
-from agents.parts.accrual import Arrivals
-from agents.parts.endpoints import HEARTBEAT, MAX_VALUE, Digest, State
-from agents.parts.members import FAILED, JOINED, LEFT
-from agents.parts.stores import UNNAMED
+from agents.parts import cassandra_messages
+from agents.parts.cassandra_messages import HEARTBEAT, MAX_VALUE, Digest, State
+from agents.parts.membership_notes import FAILED, JOINED, LEFT
+from agents.parts.message_store import UNNAMED
+from agents.parts.phi_accrual import Arrivals
 
 GENERATION = "generation"
 """The key under which a node stores its generation."""
@@ -169,7 +170,7 @@ class Cassandra(Protocol):
 
     def on_leave(self, now: float) -> Actions:
         self.mine.heartbeat = self.mine.version = LAST
-        goodbye = [*endpoints.pack((), self.mine.above(self.view.me, 0))]
+        goodbye = [*cassandra_messages.pack((), self.mine.above(self.view.me, 0))]
         live = [node for node in self.endpoints if node not in (self.view.me, *self.dead)]
         return [self._to(node, CassandraAck2, body) for node in live for body in goodbye]
 
@@ -198,7 +199,7 @@ class Cassandra(Protocol):
         self.mine.heartbeat = self.mine.version
         told = [Digest(node, at.generation, at.version) for node, at in self.endpoints.items()]
         self.rng.shuffle(told)
-        bodies = [*endpoints.digests(told)]
+        bodies = [*cassandra_messages.digests(told)]
         partners = self._partners()
         sends = [self._to(node, CassandraSyn, body) for node in partners for body in bodies]
         return [*sends, *self._judge(now)]
@@ -206,14 +207,17 @@ class Cassandra(Protocol):
     def on_message(self, message: Message, sender: NodeId, now: float) -> Actions:
         try:
             if isinstance(message, CassandraSyn):
-                return self._compare(endpoints.read_digests(message.body), sender)
-            requests, states = endpoints.unpack(message.body)
+                return self._compare(cassandra_messages.read_digests(message.body), sender)
+            requests, states = cassandra_messages.unpack(message.body)
         except ValueError:
             return [Note("bad_body", len(message.body))]
         done = [action for state in states for action in self._learn(state, now)]
         if isinstance(message, CassandraAck):
             answers = [state for each in requests for state in self._newer(each)]
-            done += [self._to(sender, CassandraAck2, body) for body in endpoints.pack((), answers)]
+            done += [
+                self._to(sender, CassandraAck2, body)
+                for body in cassandra_messages.pack((), answers)
+            ]
         return done
 
     def _grow(self) -> None:
@@ -250,7 +254,10 @@ class Cassandra(Protocol):
                 requests.append(Digest(each.node, each.generation, here.version if same else 0))
             elif each[1:] < mine:
                 states += self._newer(each)
-        return [self._to(sender, CassandraAck, body) for body in endpoints.pack(requests, states)]
+        return [
+            self._to(sender, CassandraAck, body)
+            for body in cassandra_messages.pack(requests, states)
+        ]
 
     def _newer(self, digest: Digest) -> Iterator[State]:
         """The states of an endpoint that are newer than this digest."""

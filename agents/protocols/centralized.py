@@ -15,7 +15,7 @@ up to 50 ms, and 55 s if none has been measured yet.
 Left out: flow control. A receiver that was given up still gets the next multicast, since it may be
 back.
 
-Reference: lecture, "Centralized". The time-outs are decided here (`agents.parts.outstanding`).
+Reference: lecture, "Centralized". The time-outs are decided here (`agents.parts.retransmission`).
 Timers: one retransmission timer for each receiver and multicast; one for the pace of the sends.
 Order: FIFO by origin with mode=ack; the order of arrival with mode=fire_and_forget.
 """
@@ -42,7 +42,7 @@ from agents.api import (
 )
 from agents.options import option
 from agents.parts.ordering import Fifo, Unordered
-from agents.parts.outstanding import Outstanding, RetryOptions
+from agents.parts.retransmission import Outstanding, RetryOptions
 from agents.wire import HEADER_BYTES, MAX_BODY
 
 LOW = Struct(">I")  # the oldest multicast that the receiver may still get

@@ -1,16 +1,16 @@
 """Clearinghouse: a replicated database whose updates spread by mail, by rumors and by anti-entropy.
 
 Model: Demers et al., Epidemic algorithms for replicated database maintenance (PODC 1987 and Xerox
-CSL-89-1). An update sets or deletes one key (`agents.parts.operations`), and the newest version of
-a key wins. `spread` chooses how an update first travels. With `mail`, its writer sends it once to
-every other node. With `rumor`, it spreads by rumor mongering, with the rules and options of
-`rumor`. Both may miss some nodes. Anti-entropy repairs that: every `anti_entropy_rounds` rounds a
-node compares its replica with a partner's (`agents.parts.comparison`). With `rumor`, an update that
-a node learns in this way becomes a hot rumor again.
+CSL-89-1). An update sets or deletes one key (`agents.parts.database_operations`), and the newest
+version of a key wins. `spread` chooses how an update first travels. With `mail`, its writer sends
+it once to every other node. With `rumor`, it spreads by rumor mongering, with the rules and options
+of `rumor`. Both may miss some nodes. Anti-entropy repairs that: every `anti_entropy_rounds` rounds
+a node compares its replica with a partner's (`agents.parts.anti_entropy`). With `rumor`, an update
+that a node learns in this way becomes a hot rumor again.
 
-A deletion leaves a death certificate (`agents.parts.certificates`). Without one, a node that had
-missed the deletion would bring the item back. With `distance_power`, nodes prefer near partners
-(`agents.parts.spatial`), which spares long-distance links.
+A deletion leaves a death certificate (`agents.parts.death_certificates`). Without one, a node that
+had missed the deletion would bring the item back. With `distance_power`, nodes prefer near partners
+(`agents.parts.spatial_targets`), which spares long-distance links.
 
 The database survives a restart. Departure from the paper: every node knows all others, also after a
 restart, while the paper's lists of members may be incomplete. Left out: mailing an update again
@@ -41,13 +41,14 @@ from agents.api import (
     View,
 )
 from agents.options import option
-from agents.parts import comparison, operations
-from agents.parts.certificates import Terms, appoint, kept_by
-from agents.parts.comparison import Comparison, Page
-from agents.parts.mongering import Mongering, MongeringOptions
+from agents.parts import anti_entropy as comparison
+from agents.parts import database_operations
+from agents.parts.anti_entropy import Comparison, Page
+from agents.parts.death_certificates import Terms, appoint, kept_by
+from agents.parts.message_store import UNNAMED
 from agents.parts.replicas import MAX_ENTRY, Entry, Replica, decode, milliseconds
-from agents.parts.spatial import Nearby
-from agents.parts.stores import UNNAMED
+from agents.parts.rumor_mongering import Mongering, MongeringOptions
+from agents.parts.spatial_targets import Nearby
 
 ITEM = "item "
 """The prefix of the key under which an entry is stored."""
@@ -135,7 +136,7 @@ class ClearinghouseMail(Message):
 
 
 class ClearinghouseCompare(Message):
-    """Anti-entropy: a checksum without entries, see `agents.parts.comparison`."""
+    """Anti-entropy: a checksum without entries, see `agents.parts.anti_entropy`."""
 
     __slots__ = ()
     TYPE = 0x55
@@ -206,7 +207,7 @@ class Clearinghouse(Mongering):
 
     def multicast(self, payload: bytes, now: float) -> Actions:
         id, count = self.new_id()
-        key, value = operations.read(id, payload)
+        key, value = database_operations.read(id, payload)
         self.stamp = self.replica.stamp(key, now, self.stamp)
         dead = value is None
         if value is None:
@@ -219,7 +220,7 @@ class Clearinghouse(Mongering):
         return done
 
     def hold(self, id: MessageId, payload: bytes, now: float) -> Actions:
-        key, value = operations.read(id, payload)
+        key, value = database_operations.read(id, payload)
         return self._write(Entry(key, 0, *id, value or b"", value is None), now)
 
     def on_round(self, k: int, now: float) -> Actions:

@@ -39,7 +39,7 @@ from agents.api import (
     View,
 )
 from agents.options import option
-from agents.parts.stores import UNNAMED
+from agents.parts.message_store import UNNAMED
 from agents.wire import MAX_BODY
 
 HELLO, HELLO_S = "hello", 0.5

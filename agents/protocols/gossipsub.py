@@ -9,8 +9,8 @@ is filled up to `degree`. If it has more than `high`, it is reduced to `degree`.
 
 The original notices through its TCP connections that a node is gone. Here a node sends a graft to
 all nodes of its mesh in each heartbeat, and removes a node that has been silent for 3 heartbeats.
-Decided here: every node knows all others, and the group starts with a mesh (`agents.parts.cycles`).
-Left out: several topics, and publishers that do not subscribe.
+Decided here: every node knows all others, and the group starts with a mesh
+(`agents.parts.initial_overlay`). Left out: several topics, and publishers that do not subscribe.
 
 Reference: libp2p/specs, pubsub/gossipsub/gossipsub-v1.0.md.
 Timers: only the rounds.
@@ -36,10 +36,10 @@ from agents.api import (
     View,
 )
 from agents.options import OptionError, option
-from agents.parts import cycles, digests
-from agents.parts.history import History
-from agents.parts.overlay import MET, SILENCE
-from agents.parts.stores import UNNAMED
+from agents.parts import digests, initial_overlay
+from agents.parts.hyparview_views import MET, SILENCE
+from agents.parts.message_store import UNNAMED
+from agents.parts.recent_multicasts import History
 from agents.wire import MAX_BODY
 
 KEPT_ROUNDS, TOLD_ROUNDS = 5, 3
@@ -102,7 +102,7 @@ class Gossipsub(Protocol):
 
     def __init__(self, view: View, options: GossipsubOptions, rng: Random) -> None:
         super().__init__(view, options, rng)
-        near = cycles.neighbours(view.nodes, options.degree // 2)[view.me]
+        near = initial_overlay.neighbours(view.nodes, options.degree // 2)[view.me]
         self.mesh: dict[NodeId, int] = dict.fromkeys(sorted(near), 0)
         """The nodes of the mesh, each with the round of its last message."""
         self.gone: set[NodeId] = set()

@@ -1,13 +1,13 @@
 """HyParView: nodes flood multicasts over a small overlay that repairs itself.
 
 Model: Leitao, Pereira & Rodrigues, HyParView (DSN 2007). A node knows a few neighbours and some
-spare nodes (`agents.parts.overlay`). When it gets a multicast for the first time, it sends it to
-all neighbours except the sender. Nothing about this is random: if the overlay is connected and no
-datagram is lost, all nodes get the multicast. In the original, TCP repeats lost packets. Here
-nobody does.
+spare nodes (`agents.parts.hyparview_views`). When it gets a multicast for the first time, it sends
+it to all neighbours except the sender. Nothing about this is random: if the overlay is connected
+and no datagram is lost, all nodes get the multicast. In the original, TCP repeats lost packets.
+Here nobody does.
 
-Decided here: the group starts as a random graph (`agents.parts.cycles`), and a restarted node joins
-again.
+Decided here: the group starts as a random graph (`agents.parts.initial_overlay`), and a restarted
+node joins again.
 
 Reference: Leitao, Pereira & Rodrigues, DSN 2007.
 Timers: only the rounds.
@@ -19,7 +19,7 @@ from __future__ import annotations
 from random import Random
 
 from agents.api import Actions, Deliver, Message, MessageId, NodeId, Send, View
-from agents.parts.overlay import Overlay, OverlayOptions
+from agents.parts.hyparview_views import Overlay, OverlayOptions
 from agents.wire import MAX_BODY
 
 

@@ -39,8 +39,8 @@ from agents.options import OptionError, option
 from agents.parts import bundles, digests, targets
 from agents.parts.buffer import DUPLICATES
 from agents.parts.bundles import MAX_PAYLOAD, Entry
+from agents.parts.message_store import UNNAMED
 from agents.parts.retention import check_fan_out
-from agents.parts.stores import UNNAMED
 
 COUNT = Struct(">B")
 NODE = Struct(">I")

@@ -6,7 +6,7 @@ sends a digest of the multicasts that it keeps to `fan_out` random members. A me
 of them asks the sender of the digest for it, and gets a copy. A node keeps a multicast for
 `buffer_rounds` rounds after its arrival, whether or not all others have it. A gap that has been
 known for as long is reported lost, and delivery goes on in order. Either almost all nodes get a
-multicast or almost none: see `testbed.theory.pbcast`.
+multicast or almost none: see `testbed.analysis.theory.pbcast`.
 
 The paper's optimisations are options:
 
@@ -56,8 +56,8 @@ from agents.api import (
 from agents.options import OptionError, option
 from agents.parts import digests, targets
 from agents.parts.digests import Span
+from agents.parts.message_store import UNNAMED
 from agents.parts.ordering import Fifo
-from agents.parts.stores import UNNAMED
 from agents.wire import HEADER_BYTES, MAX_BODY
 
 ALL = "all"

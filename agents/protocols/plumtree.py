@@ -1,12 +1,12 @@
 """Plumtree: gossip that finds a tree by itself, and repairs it where multicasts do not arrive.
 
 Model: Leitao, Pereira & Rodrigues, Epidemic Broadcast Trees (SRDS 2007), over the overlay of
-HyParView (`agents.parts.overlay`). A node sends a multicast at once to its *eager* neighbours, and
-only its name to the *lazy* ones. At first all neighbours are eager. When a node gets a second copy,
-it makes the link to that sender lazy, and tells the sender. The eager links that remain form a
-tree, on which each node gets one copy. If a node knows the name of a multicast that does not
-arrive, it asks for it after a while. The link to the node that announced the multicast then becomes
-eager again.
+HyParView (`agents.parts.hyparview_views`). A node sends a multicast at once to its *eager*
+neighbours, and only its name to the *lazy* ones. At first all neighbours are eager. When a node
+gets a second copy, it makes the link to that sender lazy, and tells the sender. The eager links
+that remain form a tree, on which each node gets one copy. If a node knows the name of a multicast
+that does not arrive, it asks for it after a while. The link to the node that announced the
+multicast then becomes eager again.
 
 Decided here: names wait for the next round, and a node keeps a multicast for 30 rounds. Left out:
 replacing a long branch by a shorter one.
@@ -36,9 +36,9 @@ from agents.api import (
 )
 from agents.options import option
 from agents.parts import digests
-from agents.parts.history import History
-from agents.parts.overlay import Overlay, OverlayOptions
-from agents.parts.stores import UNNAMED
+from agents.parts.hyparview_views import Overlay, OverlayOptions
+from agents.parts.message_store import UNNAMED
+from agents.parts.recent_multicasts import History
 from agents.wire import MAX_BODY
 
 KEPT_ROUNDS = 30

@@ -22,8 +22,8 @@ from random import Random
 from agents.api import Actions, Deliver, Message, MessageId, NodeId, Note, Protocol, Send, View
 from agents.options import option
 from agents.parts import targets
+from agents.parts.message_store import UNNAMED, Store
 from agents.parts.retention import check_fan_out
-from agents.parts.stores import UNNAMED, Store
 from agents.wire import MAX_BODY
 
 

@@ -19,7 +19,7 @@ from random import Random
 from agents.api import Actions, Message, MessageId, NodeId, Protocol, View
 from agents.parts import targets
 from agents.parts.retention import RumourOptions
-from agents.parts.rumours import Rumours
+from agents.parts.rumor_set import Rumours
 
 
 class PushRumour(Message):

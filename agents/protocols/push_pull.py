@@ -43,9 +43,9 @@ from agents.api import (
 from agents.options import OptionError, option
 from agents.parts import push_pull_bodies, targets
 from agents.parts.median_counter import Medians, limit, patience
+from agents.parts.message_store import UNNAMED, Store
 from agents.parts.push_pull_bodies import DIGEST_BYTES, MAX_PAYLOAD, Brought
 from agents.parts.retention import KINDS, MAX_AGE, WHEN, Hold, Retention, RumourOptions
-from agents.parts.stores import UNNAMED, Store
 from agents.wire import MAX_BODY
 
 

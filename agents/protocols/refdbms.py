@@ -44,10 +44,10 @@ from agents.api import (
     View,
 )
 from agents.options import OptionError, option
-from agents.parts import operations, sessions, targets
+from agents.parts import database_operations, sessions, targets
+from agents.parts.message_store import UNNAMED
 from agents.parts.replicas import LAST, MAX_ENTRY, Entry, Replica, decode, milliseconds
 from agents.parts.sessions import LOG, MAX_RECORD, Record, Sessions
-from agents.parts.stores import UNNAMED
 
 UPDATE, VECTORS, LAST_VECTORS = 1, 2, 3
 """Kinds of records. The first vectors of a session are answered, the last ones end it."""
@@ -148,7 +148,7 @@ class Refdbms(Protocol):
 
     def multicast(self, payload: bytes, now: float) -> Actions:
         id, count = self.new_id()
-        key, value = operations.read(id, payload)
+        key, value = database_operations.read(id, payload)
         stamp = min(max(milliseconds(now), self.summary[id.origin] + 1), LAST)
         entry = Entry(key, stamp, *id, value or b"", value is None)
         if (size := len(entry.encode())) > MAX_ENTRY:
@@ -158,7 +158,7 @@ class Refdbms(Protocol):
         return [*done, count]
 
     def hold(self, id: MessageId, payload: bytes, now: float) -> Actions:
-        key, value = operations.read(id, payload)
+        key, value = database_operations.read(id, payload)
         return [Deliver(id), *self._apply(Entry(key, 0, *id, value or b"", value is None))]
 
     def _take(self, entry: Entry) -> list[Action]:

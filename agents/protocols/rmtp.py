@@ -49,10 +49,10 @@ from agents.api import (
 )
 from agents.options import option
 from agents.parts import rmtp_status, rmtp_tree
-from agents.parts.distances import SECOND, WRAP, stamp
+from agents.parts.delay_estimates import SECOND, WRAP, stamp
+from agents.parts.message_store import UNNAMED
 from agents.parts.rmtp_sender import Sender
 from agents.parts.rmtp_session import Session
-from agents.parts.stores import UNNAMED
 from agents.wire import MAX_BODY
 
 ALL = "all"

@@ -30,7 +30,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 
 from agents.api import Actions, Deliver, Message, MessageId
-from agents.parts.mongering import (
+from agents.parts.rumor_mongering import (
     ANSWER,
     BUSY,
     COLD,

@@ -13,8 +13,8 @@ the timer). Every repair starts the time in which requests are ignored (in ns-2 
 
 A node notices losses by gaps in the sequence numbers, and by numbers in requests, repairs and
 session messages. Session messages go on for ever, so the loss of the last multicast is noticed too.
-They also carry the timestamps with which nodes measure distances (`agents.parts.distances`). A
-stream begins only after all nodes have had time to measure. Until a distance is known,
+They also carry the timestamps with which nodes measure distances (`agents.parts.delay_estimates`).
+A stream begins only after all nodes have had time to measure. Until a distance is known,
 `first_distance_s` is used. A multicast that is not repaired within `give_up_s` is reported lost.
 
 Left out: pages, local recovery by scope, and forgetting old multicasts.
@@ -51,10 +51,10 @@ from agents.api import (
     View,
 )
 from agents.parts import srm_sessions
-from agents.parts.distances import Distances, as_stamp, stamp
+from agents.parts.delay_estimates import Distances, as_stamp, stamp
+from agents.parts.message_store import UNNAMED
 from agents.parts.srm_sessions import Session, Turns
 from agents.parts.srm_timers import SrmOptions
-from agents.parts.stores import UNNAMED
 from agents.wire import HEADER_BYTES, MAX_BODY
 
 ALL = "all"

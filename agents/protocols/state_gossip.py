@@ -7,7 +7,7 @@ published how the service gossips, so this module makes up its rules.
 
 A multicast is a new state of its node. A server that learns a new state passes it on at once to
 `fan_out` random servers. In each round a server also compares all states with a random partner
-(`agents.parts.comparison`). If a server hears a wrong state under its own name, it publishes its
+(`agents.parts.anti_entropy`). If a server hears a wrong state under its own name, it publishes its
 own state again with a higher version. This corrects the others, but it is also the weak spot: if a
 bit flips in the *name* of the state that a server publishes, the state appears to belong to another
 server, and the two contradict each other forever.
@@ -49,11 +49,11 @@ from agents.api import (
     View,
 )
 from agents.options import option
-from agents.parts import comparison, targets
-from agents.parts.comparison import Comparison, Page
+from agents.parts import anti_entropy, targets
+from agents.parts.anti_entropy import Comparison, Page
+from agents.parts.message_store import UNNAMED
 from agents.parts.replicas import LAST, MAX_ENTRY, Entry, Replica, decode
 from agents.parts.retention import check_fan_out
-from agents.parts.stores import UNNAMED
 
 NUMBER = Struct(">I")
 MINE = "mine"
@@ -95,7 +95,7 @@ class StateGossipNews(Message):
 
 
 class StateGossipCompare(Message):
-    """A checksum of all states, see `agents.parts.comparison`."""
+    """A checksum of all states, see `agents.parts.anti_entropy`."""
 
     __slots__ = ()
     TYPE = 0x59
@@ -177,7 +177,7 @@ class StateGossip(Protocol):
             if isinstance(message, StateGossipNews):
                 (entry,) = decode(message.body)
                 return self._hear(entry.received(), now)
-            page = comparison.read(message.body)
+            page = anti_entropy.read(message.body)
         except ValueError:
             return [Note("bad_body", len(message.body))]
         done = [action for entry in page.entries for action in self._hear(entry.received(), now)]

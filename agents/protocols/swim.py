@@ -10,8 +10,8 @@ answers carry these opinions, and multicasts. Each node sends each of them 4 log
 A member that leaves says goodbye to all others itself, so nobody has to find out.
 
 A node writes a note when it takes a member for dead, when the member says goodbye, and when it is
-back (`agents.parts.members`). With `suspicion=0`, a member that does not answer is declared dead at
-once, as in the first version of the protocol.
+back (`agents.parts.membership_notes`). With `suspicion=0`, a member that does not answer is
+declared dead at once, as in the first version of the protocol.
 
 Decided here: if a sender suspects the receiver of its message or takes it for dead, the message
 says so first. After it has pinged all members, a node also pings a dead one, so both sides of a
@@ -49,9 +49,9 @@ from agents.api import (
 from agents.options import option
 from agents.parts import swim_news, targets
 from agents.parts.buffer import DUPLICATES
-from agents.parts.members import FAILED, JOINED, LEFT
+from agents.parts.membership_notes import FAILED, JOINED, LEFT
+from agents.parts.message_store import UNNAMED
 from agents.parts.piggyback import Piggyback
-from agents.parts.stores import UNNAMED
 from agents.parts.swim_news import (
     ABOUT,
     ALIVE,

@@ -33,7 +33,7 @@ Decided here: everything but the model. Left out: epochs, since messages from a 
 good as the new parent's; and the order of routers between subnets, for example in a chain.
 
 Reference: lecture, "Tree-Based"; Birman et al. 1999.
-Timers: retransmission (`agents.parts.outstanding`); query to a child (`agents.parts.tree_acks`);
+Timers: retransmission (`agents.parts.retransmission`); query to a child (`agents.parts.tree_acks`);
 request for repair; heartbeats, whose interval doubles after each multicast; silence of the parent;
 first message of a child (`nak`).
 Order: FIFO by origin with repair=ack and nak; the order of arrival with none.
@@ -57,9 +57,8 @@ from agents.api import (
     Store,
     View,
 )
-from agents.parts.branches import HEAD_BYTES, NODE, Branch, Head, early, named, ranges, read
 from agents.parts.ordering import FIRST, Fifo, Unordered
-from agents.parts.outstanding import PREFIX
+from agents.parts.retransmission import PREFIX
 from agents.parts.tree_acks import Acks
 from agents.parts.tree_messages import (
     TreeAck,
@@ -74,6 +73,7 @@ from agents.parts.tree_messages import (
     TreeRepair,
 )
 from agents.parts.tree_naks import ASK, Naks
+from agents.parts.tree_state import HEAD_BYTES, NODE, Branch, Head, early, named, ranges, read
 from agents.parts.trees import Trees
 from agents.wire import MAX_BODY
 

@@ -59,7 +59,7 @@ for each in (
 
 def main(arguments: Sequence[str] | None = None) -> int:
     """Runs one command; returns its exit code."""
-    from testbed.lab.world import complete_environment
+    from testbed.emulator.lab.init_process import complete_environment
 
     complete_environment()
     given = None if arguments is None else list(arguments)

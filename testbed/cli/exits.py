@@ -16,7 +16,7 @@ import click
 from testbed.errors import Notice, TestbedError, UsageError
 
 if TYPE_CHECKING:
-    from testbed.runs.outcome import Outcome
+    from testbed.reports.outcome import Outcome
 
 INTERRUPTED = 130
 
@@ -31,7 +31,7 @@ def in_lab(work: Callable[[], int], runs: Path | None = None, *, kept: str = "")
 
     Raises LabRefused if no lab can be made.
     """
-    from testbed import lab
+    from testbed.emulator import lab
 
     since_s = time.time()
     status = lab.run(lambda: worded(work))
@@ -67,7 +67,7 @@ def present(outcome: Outcome, as_json: bool, junit: Path | None = None) -> int:
     else:
         outcome.show()
     if junit is not None:
-        from testbed.runs import junit as report
+        from testbed.reports import junit as report
 
         report.write(junit, outcome)
     return status_of(outcome.summary) or exit_code(outcome.bounds, registered=False)
@@ -123,9 +123,9 @@ def worded(work: Callable[[], Any]) -> int:
         os.dup2(os.open(os.devnull, os.O_WRONLY), sys.stdout.fileno())
         return 0
     except (OSError, MemoryError) as error:
-        from testbed.records import disk
+        from testbed.records import atomic_files
 
-        if words := disk.shortage(error):
+        if words := atomic_files.shortage(error):
             return say(_noted(words, error), 1)
         raise
 
@@ -142,10 +142,10 @@ def _noted(words: str, error: BaseException) -> str:
 def _as_setting(error: click.ClickException) -> str:
     """How to write an unknown option that is a setting of experiments."""
     if isinstance(error, click.NoSuchOption):
-        from testbed.experiment import document
+        from testbed.experiment import experiment_file
 
         key = error.option_name.lstrip("-").replace("-", "_")
-        if key in (*document.GRID, *document.RUN):
+        if key in (*experiment_file.GRID, *experiment_file.RUN):
             return f" It is a setting: --set {key}=VALUE"
     return ""
 

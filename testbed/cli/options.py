@@ -10,7 +10,7 @@ import click
 from click.shell_completion import CompletionItem
 
 from testbed.errors import UsageError
-from testbed.files import text
+from testbed.experiment.files import text
 
 if TYPE_CHECKING:
     pass
@@ -35,11 +35,11 @@ def names_of(kind: str) -> Complete:
     def complete(_: click.Context, __: click.Parameter, typed: str) -> list[CompletionItem]:
         if typed.startswith((".", "/", "~")):
             return [CompletionItem(typed, type="file")]
-        from testbed import listing
+        from testbed.experiment import plugin_index
 
         return [
             CompletionItem(name, help=entry["about"])
-            for entry in listing.entries(kind)
+            for entry in plugin_index.entries(kind)
             for name in {entry["name"], entry.get("id", entry["name"])}  # a claim has a number, too
             if name.startswith(typed)
         ]
@@ -49,10 +49,10 @@ def names_of(kind: str) -> Complete:
 
 def runs(ctx: click.Context, _: click.Parameter, typed: str) -> list[CompletionItem]:
     """Completes the name of an experiment that was run, or of one of its runs."""
-    from testbed.records import results as directories
+    from testbed.records import run_directory
 
     folder = ctx.params.get("results") or Path("results")
-    whole = [manifest.parent.relative_to(folder) for manifest in directories.whole_runs(folder)]
+    whole = [manifest.parent.relative_to(folder) for manifest in run_directory.whole_runs(folder)]
     names = dict.fromkeys(["latest", *(str(path.parent) for path in whole), *map(str, whole)])
     return [CompletionItem(name) for name in names if name.startswith(typed)]
 
@@ -161,6 +161,6 @@ def experiment_options(command: Callable[..., Any]) -> Callable[..., Any]:
 
 
 def check_results(results: Path) -> None:
-    from testbed.records import results as directories
+    from testbed.records import run_directory
 
-    directories.check_writable(results)
+    run_directory.check_writable(results)

@@ -2,8 +2,8 @@
 
 Several multicasts of a cell spread at the same time, and a killed agent is dead for all of them. So
 the faults are drawn once for a batch, while each multicast draws its own source and targets.
-`testbed.faults.drawing` says why the runs are still independent. If no fault happens after the
-start, the runs of a batch may also take place one after another.
+`testbed.experiment.faults.sampling` says why the runs are still independent. If no fault happens
+after the start, the runs of a batch may also take place one after another.
 """
 
 from __future__ import annotations
@@ -13,9 +13,9 @@ from dataclasses import dataclass, replace
 from typing import Any
 
 from testbed.experiment.cells import Cell
+from testbed.experiment.faults.sampling import Drawing
+from testbed.experiment.faults.timeline import Timeline
 from testbed.experiment.replicates import Replicate, concurrency, derive_seed, replicates
-from testbed.faults.drawing import Drawing
-from testbed.faults.timeline import Timeline
 
 
 @dataclass(frozen=True)

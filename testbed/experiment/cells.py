@@ -8,9 +8,10 @@ from functools import lru_cache
 from typing import Any
 
 from testbed.experiment.expectations import Bound
+from testbed.experiment.faults import Fault
 from testbed.experiment.settings import RunSettings
-from testbed.faults import Fault
-from topologies import catalog, stored
+from topologies import catalog
+from topologies.formats import manifest_json
 from topologies.graph import Graph
 
 
@@ -32,12 +33,13 @@ class Cell:
     run: RunSettings
     faults: tuple[Fault, ...] = ()
     network: str = ""
-    """The network as a text, if the topology came from a user's file; see `topologies.stored`."""
+    """The network as a text, if the topology came from a user's file; see
+    `topologies.formats.manifest_json`."""
 
     def graph(self) -> Graph:
         """The network of this cell; equal cells share one object."""
         if self.network:
-            return stored.from_text(self.network)
+            return manifest_json.from_text(self.network)
         parameters = tuple(sorted(self.parameters.items()))
         return build_graph(self.topology, self.nodes, self.loss_ratio, parameters)
 

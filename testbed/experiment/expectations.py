@@ -4,7 +4,7 @@
     seconds_to_all = { most = 10 }                       # in at least 95% of the runs
     false_convictions = { most = 0, share = 0.99 }
 
-`testbed.judging.expected` judges the runs by them.
+`testbed.analysis.verdicts.bounds` judges the runs by them.
 """
 
 from __future__ import annotations
@@ -14,8 +14,8 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Any
 
-from testbed import listing
 from testbed.errors import UsageError, near
+from testbed.experiment import plugin_index
 
 SHARE = 0.95
 EXAMPLE = "{ most = 10 }"
@@ -48,7 +48,7 @@ def read(source: str, table: Mapping[str, Any]) -> tuple[Bound, ...]:
     """The bounds of a table [expect]. Raises `UsageError`."""
     if not table:
         return ()
-    known = {entry["name"] for entry in listing.entries("metrics") if entry["of"] == "run"}
+    known = {entry["name"] for entry in plugin_index.entries("metrics") if entry["of"] == "run"}
     return tuple(_bound(source, metric, fields, known) for metric, fields in table.items())
 
 

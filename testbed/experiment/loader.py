@@ -14,8 +14,8 @@ The file has these tables:
   A 0 among the repeats leaves out that protocol or size.
 - `[quick]`, `[default]` and `[full]` change single values for that variant. `full` first takes the
   changes of `default`.
-- `[[faults]]`: what goes wrong in every run, see `testbed.faults`. A list in place of a number is
-  an axis.
+- `[[faults]]`: what goes wrong in every run, see `testbed.experiment.faults`. A list in place of a
+  number is an axis.
 - `[expect]`: bounds that the runs should keep, see `testbed.experiment.expectations`.
 
 Everything is checked here, before a network is built; each error is a `UsageError` of one line.
@@ -35,16 +35,16 @@ from typing import Any
 
 from agents.api import Protocol
 from agents.options import OptionError, describe, make
-from testbed import faults, listing
 from testbed.errors import PluginWarning, UsageError
-from testbed.experiment import document
+from testbed.experiment import experiment_file, faults, plugin_index
 from testbed.experiment.cells import Cell, Experiment, build_graph
-from testbed.experiment.document import DEFAULT, Document, as_list
+from testbed.experiment.experiment_file import DEFAULT, Document, as_list
+from testbed.experiment.faults import Fault, sampling
+from testbed.experiment.programs import catalog as programs
+from testbed.experiment.programs.description import Program, check_commands
 from testbed.experiment.settings import Grid, RunSettings, check_type, make_settings
-from testbed.faults import Fault, drawing
-from testbed.programs import catalog as programs
-from testbed.programs.description import Program, check_commands
-from topologies import catalog, stored
+from topologies import catalog
+from topologies.formats import manifest_json
 from topologies.graph import GraphError
 
 MOST_CELLS = 10_000
@@ -71,7 +71,7 @@ def load(
     network, and for sizes that no network can have. Raises `UsageError`.
     """
     try:
-        tables = document.read(name, variant)
+        tables = experiment_file.read(name, variant)
     except (OptionError, GraphError) as error:
         raise UsageError(f"{name}: {error}") from error
     try:
@@ -81,14 +81,14 @@ def load(
             key, equals, value = setting.partition("=")
             if not equals or not key.strip():
                 raise UsageError(f"--set {setting}: write --set key=value")
-            tables.assign(key.strip(), document.from_text(value.strip()))
+            tables.assign(key.strip(), experiment_file.from_text(value.strip()))
         if repeats is not None:
             tables.assign("run.repeats", repeats)
         tables.pair_lists()
         _keep_sizes(tables, settings)
         for old, new in stand_ins.items():
             _replace(tables, old, new)
-        claims = listing.check_claims(tables.claims) if tables.claims else ()
+        claims = plugin_index.check_claims(tables.claims) if tables.claims else ()
         cells = tuple(_cells(tables, network))
         if not cells:
             raise UsageError(f"{name}: [run] repeats: 0 for every protocol and size; raise one")
@@ -165,7 +165,7 @@ def without(loaded: Experiment, protocols: Collection[str], why: str) -> Experim
 
 def names() -> list[str]:
     """Lists the experiments shipped, sorted."""
-    return document.names()
+    return experiment_file.names()
 
 
 def _compared(protocols: Sequence[str], first: str) -> Sequence[str]:
@@ -200,7 +200,7 @@ def _replace(tables: Document, old: str, new: str) -> None:
     if old not in tables.names("protocol"):
         return
     tables.grid["protocol"] = [new if name == old else name for name in tables.names("protocol")]
-    known = {info.name for info in document.describe_owner("protocol", new)}
+    known = {info.name for info in experiment_file.describe_owner("protocol", new)}
     options = tables.protocol.get(old, {})
     tables.protocol[new] = {key: options[key] for key in options if key in known}
     name = programs.load(new).name
@@ -210,7 +210,9 @@ def _replace(tables: Document, old: str, new: str) -> None:
 
 
 def _cells(tables: Document, network: bool) -> Iterator[Cell]:
-    axes = {name: as_list(tables.grid.get(name, getattr(Grid(), name))) for name in document.GRID}
+    axes = {
+        name: as_list(tables.grid.get(name, getattr(Grid(), name))) for name in experiment_file.GRID
+    }
     for kind in ("protocol", "topology"):
         axes[kind] = tables.names(kind)
     for axis, values in axes.items():
@@ -236,7 +238,7 @@ def _cells(tables: Document, network: bool) -> Iterator[Cell]:
             if "nodes" not in tables.grid:
                 nodes = catalog.own_size(point[1], parameters) or nodes
             grid = make_settings(Grid, {**dict(zip(order, point, strict=True)), "nodes": nodes})
-            if not document.left_out(tables, grid.protocol, grid.nodes):
+            if not experiment_file.left_out(tables, grid.protocol, grid.nodes):
                 yield _cell(tables, next(index), grid, options, parameters, chosen, network)
 
 
@@ -262,7 +264,7 @@ def _check_number(
 
 def _axes(tables: Document, kind: str, name: str) -> dict[str, list[Any]]:
     """The options of one protocol, or the parameters of one topology: lists are axes."""
-    known = {info.name: info.kind for info in document.describe_owner(kind, name)}
+    known = {info.name: info.kind for info in experiment_file.describe_owner(kind, name)}
     owners: dict[str, dict[str, Any]] = getattr(tables, kind)
     values = {**owners.get(DEFAULT, {}), **owners.get(name, {})}
     mine = {key: _axis(known[key], value) for key, value in values.items() if key in known}
@@ -305,7 +307,7 @@ def _cell(
     source = str(plugin.path) if program is None else program.source
     foreign = program is not None
     run = {
-        key: document.resolve(tables, key, plugin.name, grid.nodes, program=foreign)
+        key: experiment_file.resolve(tables, key, plugin.name, grid.nodes, program=foreign)
         for key in tables.run
     }
     settings = make_settings(RunSettings, run)
@@ -325,7 +327,9 @@ def _cell(
         timing=grid.timing if program is None else programs.TIMING,
         run=settings,
         faults=faults,
-        network=stored.to_text(build_graph(name, *sized, tuple(filled.items()))) if own else "",
+        network=manifest_json.to_text(build_graph(name, *sized, tuple(filled.items())))
+        if own
+        else "",
     )
     cell.run.check(cell.nodes)
     if cell.run.held and plugin.protocol.hold is Protocol.hold:
@@ -339,7 +343,7 @@ def _cell(
             'the kind "flip"'
         )
     if network:  # fails if there are too many hosts for the addresses
-        drawing.check(
+        sampling.check(
             cell.faults,
             cell.graph(),
             kind=cell.run.kind,

@@ -15,12 +15,11 @@ from typing import Any
 
 from agents.options import make
 from agents.seeds import derive_seed as derive_seed
-from testbed import faults
 from testbed.errors import UsageError
+from testbed.experiment import faults, void_reasons
 from testbed.experiment.cells import Cell
 from testbed.experiment.orders import Order
-from testbed.fidelity import causes
-from testbed.programs import catalog
+from testbed.experiment.programs import catalog
 
 MEAN_ACTIVITY = 2 / 3
 """The share of nodes that send, on average over a dissemination, with a margin. The true value for
@@ -61,7 +60,7 @@ class Replicate:
             "survivors": cell.nodes - len(self.faulty),
             "faulty": sorted(self.faulty),
             "reasons": "; ".join(self.reasons),
-            "causes": causes.joined(map(causes.of, self.reasons)),
+            "causes": void_reasons.joined(map(void_reasons.of, self.reasons)),
         }
 
 

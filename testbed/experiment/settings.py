@@ -93,8 +93,9 @@ class RunSettings:
 
     @property
     def planned_round_s(self) -> float:
-        """The round for virtual time and for estimates. On hosts, `testbed.runs.pace` decides how
-        long a round is if `round_s` is "auto"."""
+        """The round for virtual time and for estimates. On hosts,
+        `testbed.runner.emulation.load_control` decides how long a round is if `round_s` is
+        "auto"."""
         return AUTO_ROUND_S if self.round_s is None else self.round_s
 
     def check(self, nodes: int) -> None:

@@ -11,15 +11,16 @@ import numpy as np
 import numpy.typing as npt
 import pandas as pd
 
-from agents import journal, trace
+from agents import trace
+from agents.runtime import shared_trace
 from agents.trace import Event
 from agents.wire import Reason
-from testbed.fidelity.accounts import AgentTerms, Count
+from testbed.records.fidelity.packet_counts import AgentTerms, Count
 from testbed.records.tables import COLUMNS
 from topologies.graph import Graph
 
 RECORD = np.dtype(trace.DTYPE)
-JOURNAL = np.dtype(journal.DTYPE)
+JOURNAL = np.dtype(shared_trace.DTYPE)
 EVENTS = [event.name for event in Event]
 SAMPLE_COLUMNS = COLUMNS["counters"]
 BATCH_COLUMNS = (
@@ -67,7 +68,7 @@ def pieces(folder: Path, read: dict[Path, int] | None = None) -> Iterator[Piece]
         read[path] = read.get(path, 0) + len(data) // RECORD.itemsize * RECORD.itemsize
         records, torn = records_of(data)
         yield records, np.full(len(records), int(path.stem), dtype=np.int32), torn
-    for path in sorted(folder.glob(f"*{journal.SUFFIX}")):
+    for path in sorted(folder.glob(f"*{shared_trace.SUFFIX}")):
         while True:
             records, hosts = _journal(path, read.get(path, 0))
             read[path] = read.get(path, 0) + len(records) * JOURNAL.itemsize

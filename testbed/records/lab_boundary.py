@@ -1,6 +1,7 @@
 """Whether this process runs in a lab, and which paths a lab hides.
 
-`testbed.lab` makes labs. Code that writes results must know these facts without importing it.
+`testbed.emulator.lab` makes labs. Code that writes results must know these facts without importing
+it.
 """
 
 from __future__ import annotations

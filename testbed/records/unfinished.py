@@ -1,8 +1,8 @@
 """Unfinished runs: `results/<experiment>/unfinished-<UTC time>-<seed>/`.
 
-Such a folder begins with a run, grows with the finished cells (`testbed.records.parts`), and is
-removed when the run directory is complete. If the run is interrupted or killed, the folder stays.
-Then every command that opens runs can open it, and a run with the same plan can continue it.
+Such a folder begins with a run, grows with the finished cells (`testbed.records.checkpoints`), and
+is removed when the run directory is complete. If the run is interrupted or killed, the folder
+stays. Then every command that opens runs can open it, and a run with the same plan can continue it.
 
 The plan is everything that the manifest says before the first run. `asked` has what else must be
 equal, and does not go into the manifest.
@@ -22,9 +22,9 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from testbed.errors import UsageError
-from testbed.records import disk, intact
-from testbed.records.intact import RunError
-from testbed.records.parts import LINES, Parts
+from testbed.records import atomic_files, schema_checks
+from testbed.records.checkpoints import LINES, Parts
+from testbed.records.schema_checks import RunError
 from testbed.records.tables import COLUMNS, FORMAT, RunTables
 
 if TYPE_CHECKING:
@@ -60,12 +60,12 @@ def growing(folder: Path, plan: Mapping[str, Any], *, resume: bool = False) -> I
     if taken is None:
         begun = datetime.now(UTC).strftime("%Y%m%dT%H%M%S.%fZ")
         place = folder / name / f"{PREFIX}{begun}-{plan['seed']}"
-        with disk.writing(place):
-            lock = disk.locked(place)
+        with atomic_files.writing(place):
+            lock = atomic_files.locked(place)
         taken = Parts(place, plan), lock
     run, lock = taken
     try:
-        with disk.enough(name):
+        with atomic_files.enough(name):
             yield run
     except BaseException as error:
         if len(run) and run.folder is not None and is_one(run.folder):
@@ -137,7 +137,7 @@ def load(path: Path) -> RunTables:
             raise RunError(f"{path}: no cell is finished yet; wait for the first one")
         tables = {name: run.table(name) for name in COLUMNS}
         for name, table in tables.items():
-            intact.columns(table, name, path / f"{name}.arrows")
+            schema_checks.columns(table, name, path / f"{name}.arrows")
         state = health(run, tables["runs"])
         reasons = [f"unfinished: {progress(run)}", *state["reasons"]]
         state |= {"ok": False, "reasons": reasons}
@@ -155,7 +155,7 @@ def manifest(run: Parts) -> dict[str, Any]:
 
 def health(run: Parts, runs: pd.DataFrame) -> dict[str, Any]:
     """The document `health.json`. Notes of several parts are added up."""
-    from testbed.fidelity import health  # loads pandas
+    from testbed.records.fidelity import health  # loads pandas
 
     notes: dict[str, Any] = {}
     for part in run.joined("notes"):
@@ -191,7 +191,7 @@ def continuing(path: Path, moved: Path | None = None) -> str:
 def _opened(path: Path) -> Iterator[Parts]:
     """The parts of an unfinished run, to read them. Raises `RunError` if the plan is damaged."""
     with closing(Parts(path, reads=True)) as run:
-        intact.manifest(run.header, path / LINES, FORMAT)
+        schema_checks.manifest(run.header, path / LINES, FORMAT)
         yield run
 
 
@@ -209,7 +209,7 @@ def _taken(folder: Path, plan: Mapping[str, Any]) -> tuple[Parts, int] | None:
     """The newest unfinished run with the same plan and seed, and its lock. Runs that are still
     going on are locked."""
     for path in newest_first(folder / plan["experiment"]["name"]):
-        if (lock := disk.lock_of(path, fcntl.LOCK_NB)) >= 0:
+        if (lock := atomic_files.lock_of(path, fcntl.LOCK_NB)) >= 0:
             run = Parts(path)
             if run.header["seed"] == plan["seed"] and not _differences(run.header, plan):
                 return run, lock

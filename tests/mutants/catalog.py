@@ -15,13 +15,13 @@ import numpy as np
 import pandas as pd
 
 from agents import registry
-from agents.parts import stores, targets
-from agents.parts.rumours import Rumours
+from agents.parts import message_store, targets
+from agents.parts.rumor_set import Rumours
 from agents.timing import Timing
+from testbed.analysis.metrics import rounds_to_all
 from testbed.experiment import replicates
-from testbed.metrics import rounds_to_all
 from testbed.records.tables import RunTables
-from testbed.simulator import paths
+from testbed.simulator.events import unicast_paths
 from tests.mutants import checks
 from tests.mutants.databases import DATABASES
 from tests.mutants.estimators import ESTIMATORS
@@ -195,7 +195,7 @@ PROTOCOLS = (
     (
         "push-pull passes on a multicast in the instant of its arrival",
         "push_pull chain",
-        wrapped(stores.Store, "missing", _passes_on_at_once),
+        wrapped(message_store.Store, "missing", _passes_on_at_once),
     ),
 )
 
@@ -247,14 +247,14 @@ NETWORKS = (
     (
         "the loss of a link applies twice",
         "push chain, loss",
-        wrapped(paths.Path, "carry", _lost_again),
+        wrapped(unicast_paths.Path, "carry", _lost_again),
     ),
     (
         "the configured loss does not happen",
         "push chain, loss",
-        wrapped(paths.Path, "carry", _without_loss),
+        wrapped(unicast_paths.Path, "carry", _without_loss),
     ),
-    ("each datagram arrives twice", "crossed", wrapped(paths.Path, "carry", _twice)),
+    ("each datagram arrives twice", "crossed", wrapped(unicast_paths.Path, "carry", _twice)),
     ("agents are late by 15% of a round", "gates", spoiling(_busy)),
     ("a clock is 15% slow", "C1 recorded", spoiling(_slow)),
 )

@@ -17,22 +17,24 @@ import numpy as np
 
 from agents import registry
 from agents.trace import Event
-from testbed import claims, experiment
+from testbed import experiment
+from testbed.analysis import claims
+from testbed.analysis.stats import estimates
+from testbed.analysis.stats.estimates import Estimate, Proportion
+from testbed.analysis.theory.chain import Chain
+from testbed.analysis.theory.pull_chain import pull_chain
+from testbed.analysis.theory.push_chain import push_chain
+from testbed.analysis.theory.push_pull_chain import push_pull_chain
+from testbed.analysis.verdicts import selection, target_check, verdict
 from testbed.experiment import replicates
-from testbed.fidelity import health
-from testbed.judging import contacts, selection, stats, verdict
-from testbed.judging.stats import Estimate, Proportion
 from testbed.progress import Progress
+from testbed.records.fidelity import health
 from testbed.records.tables import RunTables
-from testbed.runs import simulation
-from testbed.runs._conclusion import message_types
-from testbed.simulator.event import Simulation
-from testbed.simulator.paths import Network
-from testbed.simulator.recorder import Recorder
-from testbed.theory.chain import Chain
-from testbed.theory.pull_chain import pull_chain
-from testbed.theory.push_chain import push_chain
-from testbed.theory.push_pull_chain import push_pull_chain
+from testbed.runner import simulation
+from testbed.runner._finish import message_types
+from testbed.simulator.events.engine import Simulation
+from testbed.simulator.events.trace_recorder import Recorder
+from testbed.simulator.events.unicast_paths import Network
 from tests.mutants.databases import replicas_of
 from tests.mutants.members import TESTED
 from tests.mutants.multicasts import deliveries_of_pbcast, star_of_srm, windows_of_srm
@@ -106,7 +108,7 @@ def c11() -> str:
 def c11_targets() -> str:
     """Of C11 only what the check of targets says, or leaves doubts about."""
     found = claims.judge(["C11"], [simulated(*LOAD)])
-    return "; ".join(text for row in found for text in row.reasons if contacts.CHECK in text)
+    return "; ".join(text for row in found for text in row.reasons if target_check.CHECK in text)
 
 
 def c9() -> str:
@@ -168,7 +170,7 @@ def chain(protocol: str, loss_ratio: float = 0.0) -> Callable[[], str]:
         observed = np.bincount(rounds(protocol, loss_ratio), minlength=len(pmf))
         if len(observed) > len(pmf):
             return "times that are all but impossible"
-        p = stats.g_test(observed, pmf)
+        p = estimates.g_test(observed, pmf)
         return f"p = {p:.1g}" if p < LEAST_P else ""
 
     return check
@@ -179,7 +181,7 @@ def sources() -> str:
     cell = experiment.load("latency", settings=("nodes=8", "protocol=push")).cells[0]
     runs = replicates.replicates(1, count(1), 0, cell, 2000, 0.5)
     begun = Counter(run.order.sources[0] for run in runs)
-    p = stats.g_test([begun[node] for node in range(8)], [1 / 8] * 8)
+    p = estimates.g_test([begun[node] for node in range(8)], [1 / 8] * 8)
     return f"p = {p:.1g}" if p < LEAST_P else ""
 
 
@@ -236,10 +238,10 @@ def coverage() -> str:
     drawn = np.random.default_rng(1).normal(size=(4000, 4))
     held = 0
     for sample in drawn:
-        low, high = stats.mean(sample).interval(0.9)
+        low, high = estimates.mean(sample).interval(0.9)
         held += low <= 0 <= high
-    p = float(stats.Proportion(held, 4000).p_below(0.9))
-    p = min(p, float(stats.Proportion(held, 4000).p_above(0.9)))
+    p = float(estimates.Proportion(held, 4000).p_below(0.9))
+    p = min(p, float(estimates.Proportion(held, 4000).p_above(0.9)))
     return f"{held / 4000:.1%} of intervals at 90% hold the truth" if p < LEAST_P else ""
 
 
@@ -257,7 +259,7 @@ def familywise() -> str:
     wrong = 0
     for _ in range(400):
         at_the_bound = [Estimate(1.1 + 0.01 * float(rng.normal()), 0.01) for _ in range(10)]
-        steps = stats.holm([each.p_within(0.9, 1.1) for each in at_the_bound], 10)
+        steps = estimates.holm([each.p_within(0.9, 1.1) for each in at_the_bound], 10)
         wrong += any(step.rejected for step in steps)
     p = Proportion(wrong, 400).p_above(0.05)
     return f"{wrong / 400:.0%} of validations support what is not so" if p < LEAST_P else ""
@@ -267,7 +269,7 @@ def uniform_p() -> str:
     """The G-test of fair dice calls one in a hundred unfair."""
     rng = np.random.default_rng(1)
     rolls = rng.multinomial(60, [1 / 6] * 6, 3000)
-    small = sum(stats.g_test(roll, [1 / 6] * 6) < 0.01 for roll in rolls)
+    small = sum(estimates.g_test(roll, [1 / 6] * 6) < 0.01 for roll in rolls)
     p = float(Proportion(small, 3000).p_above(0.02))
     return f"{small / 3000:.1%} of fair dice are called unfair at 1%" if p < LEAST_P else ""
 

@@ -6,12 +6,12 @@ from collections.abc import Callable
 from typing import Any
 
 from agents import registry
-from agents.parts import ledgers
+from agents.parts import write_log
 from agents.protocols import bayou, clearinghouse, refdbms
-from testbed.checking import examine
-from testbed.checking.invariants import violations
-from testbed.checking.schedule import Crash, Partition, Schedule
-from testbed.checking.world import World
+from testbed.simulator.sandbox.driver import World
+from testbed.simulator.sandbox.schedule import Crash, Partition, Schedule
+from testbed.teaching.checker import promises
+from testbed.teaching.checker.invariants import violations
 from tests.mutants.patching import put, wrapped
 from tests.property.test_databases import final_states, fixed
 
@@ -54,7 +54,7 @@ def replicas_of(name: str) -> Callable[[], str]:
 
 def played(name: str, schedule: Schedule) -> World:
     plugin = registry.load(name)
-    world = World(plugin, examine.options(plugin, schedule, {}), schedule)
+    world = World(plugin, promises.options(plugin, schedule, {}), schedule)
     world.advance(END_S)
     return world
 
@@ -83,7 +83,7 @@ DATABASES = (
     (
         "bayou executes writes as they arrive",
         "bayou",
-        put(ledgers.Ledger, "add", _at_the_end),
+        put(write_log.Ledger, "add", _at_the_end),
     ),
     (
         "each server of bayou numbers the commits itself",

@@ -10,9 +10,10 @@ import numpy as np
 from scipy import special
 from scipy import stats as sps
 
-from testbed.judging import selection, stats
-from testbed.metrics import rounds_to_all
-from testbed.theory import coupon_collector
+from testbed.analysis.metrics import rounds_to_all
+from testbed.analysis.stats import estimates
+from testbed.analysis.theory import coupon_collector
+from testbed.analysis.verdicts import selection
 from tests.mutants.patching import put, wrapped
 
 
@@ -29,17 +30,17 @@ def _lenient(self: Any, least: int = 1) -> tuple[str, ...]:
 
 
 def _plain(p_values: Any, family: int, alpha: float = 0.05) -> Any:
-    return [stats.Step(alpha, float(p), bool(p <= alpha)) for p in p_values]
+    return [estimates.Step(alpha, float(p), bool(p <= alpha)) for p in p_values]
 
 
-def _one_sided(self: Any, level: float) -> stats.Interval:
+def _one_sided(self: Any, level: float) -> estimates.Interval:
     reach = self.se * float(special.stdtrit(self.df, level))
-    return stats.Interval(self.value - reach, self.value + reach)
+    return estimates.Interval(self.value - reach, self.value + reach)
 
 
-def _normal(self: Any, level: float) -> stats.Interval:
+def _normal(self: Any, level: float) -> estimates.Interval:
     reach = self.se * float(special.ndtri((1 + level) / 2))
-    return stats.Interval(self.value - reach, self.value + reach)
+    return estimates.Interval(self.value - reach, self.value + reach)
 
 
 def _spread_of_runs(true: Any) -> Any:
@@ -50,10 +51,10 @@ def _spread_of_runs(true: Any) -> Any:
     return mean
 
 
-def _wald(self: Any, level: float) -> stats.Interval:
+def _wald(self: Any, level: float) -> estimates.Interval:
     share = self.successes / self.trials
     reach = special.ndtri((1 + level) / 2) * math.sqrt(share * (1 - share) / self.trials)
-    return stats.Interval(share - reach, share + reach)
+    return estimates.Interval(share - reach, share + reach)
 
 
 def _point_inside(self: Any, low: float, high: float) -> float:
@@ -76,29 +77,37 @@ ESTIMATORS = (
         wrapped(rounds_to_all, "compute", _survivors),
     ),
     ("voided runs are judged too", "voided", put(selection.Arm, "blocks", _lenient)),
-    ("levels are not adjusted for the number of claims", "familywise", put(stats, "holm", _plain)),
+    (
+        "levels are not adjusted for the number of claims",
+        "familywise",
+        put(estimates, "holm", _plain),
+    ),
     (
         "intervals use the quantile for one side",
         "coverage",
-        put(stats.Estimate, "interval", _one_sided),
+        put(estimates.Estimate, "interval", _one_sided),
     ),
     (
         "intervals of four numbers use normal quantiles",
         "coverage",
-        put(stats.Estimate, "interval", _normal),
+        put(estimates.Estimate, "interval", _normal),
     ),
     (
         "the standard deviation of runs counts as the error of their mean",
         "coverage",
-        wrapped(stats, "mean", _spread_of_runs),
+        wrapped(estimates, "mean", _spread_of_runs),
     ),
-    ("rare events get normal intervals", "rare", put(stats.Proportion, "interval", _wald)),
+    ("rare events get normal intervals", "rare", put(estimates.Proportion, "interval", _wald)),
     (
         "a claim is supported even if its interval leaves the margin",
         "familywise",
-        put(stats.Estimate, "p_within", _point_inside),
+        put(estimates.Estimate, "p_within", _point_inside),
     ),
-    ("the G-test has too few degrees of freedom", "uniform p", put(stats, "g_test", _all_cells)),
+    (
+        "the G-test has too few degrees of freedom",
+        "uniform p",
+        put(estimates, "g_test", _all_cells),
+    ),
     (
         "a prediction is 15% too high",
         "C1 recorded",

@@ -6,8 +6,8 @@ from collections.abc import Callable
 from typing import Any
 
 from agents.api import Actions, Message, NodeId, Protocol
-from agents.parts.accrual import Arrivals
-from agents.parts.members import FAILED, JOINED
+from agents.parts.membership_notes import FAILED, JOINED
+from agents.parts.phi_accrual import Arrivals
 from agents.protocols.cassandra import Cassandra
 from agents.protocols.hyparview import Hyparview
 from agents.protocols.plumtree import Plumtree, PlumtreeData

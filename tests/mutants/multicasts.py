@@ -10,13 +10,18 @@ from typing import Any
 import numpy as np
 
 from agents.api import Message, Send
-from agents.parts import distances, rmtp_tree, srm_timers
+from agents.parts import delay_estimates, rmtp_tree, srm_timers
 from agents.protocols import pbcast, srm
-from testbed.judging import stats
-from testbed.theory import pbcast as theory
+from testbed.analysis.stats import estimates
+from testbed.analysis.theory import pbcast as theory
 from tests.mutants.patching import put, wrapped
 from tests.unit.agents.protocols.test_srm import WINDOWS, adapting
-from tests.unit.testbed.simulator.test_recovery import D_MS, LEAST_P, pbcast_ends, srm_star_of
+from tests.unit.testbed.simulator.events.test_recovery import (
+    D_MS,
+    LEAST_P,
+    pbcast_ends,
+    srm_star_of,
+)
 
 
 def star_of_srm() -> str:
@@ -40,7 +45,7 @@ def deliveries_of_pbcast() -> str:
     nodes, rounds, loss = 12, 3, 0.3
     ends = pbcast_ends(nodes, rounds, loss)
     exact = theory.delivered(nodes, rounds, loss_ratio=loss)
-    p = stats.g_test(np.bincount(ends, minlength=nodes + 1)[1:], exact[1:])
+    p = estimates.g_test(np.bincount(ends, minlength=nodes + 1)[1:], exact[1:])
     return f"p = {p:.1g}" if p < LEAST_P else ""
 
 
@@ -143,7 +148,7 @@ MULTICASTS = (
     (
         "SRM takes the round trip for the distance",
         "SRM star",
-        put(distances.Distances, "to", lambda self, peer: D_MS / 500),
+        put(delay_estimates.Distances, "to", lambda self, peer: D_MS / 500),
     ),
     (
         "in SRM, the node that asks first does not count as the closest",

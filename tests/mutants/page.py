@@ -26,7 +26,7 @@ correct code, by the health check of the runs, or by a test. All these checks pa
 correct code.
 
 Two other files have further mutants: `tests/network/test_mutant_networks.py` for real hosts, and
-`tests/unit/testbed/claims/test_engine_claims.py` for each part of each claim. `python -m
+`tests/unit/testbed/analysis/claims/test_engine_claims.py` for each part of each claim. `python -m
 tests.mutants.page` writes this page.
 
 | error | in | noticed by | kind of check |

@@ -177,7 +177,7 @@ PULL = (
         "delivers what a request only names",
         "            return self._answer(message.body, sender, now)",
         "            done = list(self._answer(message.body, sender, now))\n"
-        "            from agents.parts.stores import RANGE\n"
+        "            from agents.parts.message_store import RANGE\n"
         "            for origin, first, last in RANGE.iter_unpack(message.body):\n"
         "                if self.store.add(MessageId(origin, last), 1, b'', now):\n"
         "                    done.append(Deliver(MessageId(origin, last)))\n"

@@ -19,12 +19,13 @@ from dataclasses import dataclass, field, replace
 from pathlib import Path
 
 from agents.registry import FOLDER
-from testbed import claims, experiment
-from testbed.judging.verdict import NOT_RUN, REFUTED, SUPPORTED, VERIFIED, Verdict
+from testbed import experiment
+from testbed.analysis import claims
+from testbed.analysis.verdicts.verdict import NOT_RUN, REFUTED, SUPPORTED, VERIFIED, Verdict
 from testbed.progress import Progress
-from testbed.records import results
+from testbed.records import run_directory
 from testbed.records.tables import RunTables
-from testbed.runs import simulation
+from testbed.runner import simulation
 from tests.mutants.edits import edited, whole
 from tests.mutants.slips import HARMLESS, SLIPS
 
@@ -172,7 +173,9 @@ def _tables(each: Experiment, stand_ins: dict[str, str], folder: Path) -> RunTab
     (protocol,) = stand_ins.values()
     cells = [cell for cell in loaded.cells if cell.protocol_source == protocol]
     loaded = replace(loaded, cells=tuple(cells))
-    return results.load(simulation.simulate(loaded, seed=1, folder=folder, progress=Progress()))
+    return run_directory.load(
+        simulation.simulate(loaded, seed=1, folder=folder, progress=Progress())
+    )
 
 
 def kept() -> dict[str, dict[str, list[str]]]:

@@ -16,8 +16,8 @@ from pathlib import Path
 
 import pytest
 
-from testbed import lab
-from testbed.hosts import session
+from testbed.emulator import lab
+from testbed.emulator.hosts import session
 from tests import packages
 
 

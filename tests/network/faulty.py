@@ -8,11 +8,11 @@ from pathlib import Path
 import pandas as pd
 
 from testbed import experiment
-from testbed.fidelity import health
 from testbed.progress import Progress
-from testbed.records import results
+from testbed.records import run_directory
+from testbed.records.fidelity import health
 from testbed.records.tables import RunTables
-from testbed.runs.emulation import emulate
+from testbed.runner.emulation import emulate
 
 FILE = """
 [grid]
@@ -34,7 +34,7 @@ def run(folder: Path, faults: str, *settings: str, linger: int = 0) -> RunTables
     path = folder / "mine.toml"
     path.write_text(FILE.format(faults=faults, linger=linger))
     loaded = experiment.load(str(path), settings=settings)
-    return results.load(emulate(loaded, seed=3, folder=folder, progress=Progress()))
+    return run_directory.load(emulate(loaded, seed=3, folder=folder, progress=Progress()))
 
 
 def fault(**fields: object) -> str:

@@ -19,13 +19,13 @@ from math import inf
 from pathlib import Path
 from random import Random
 
-from testbed import lab
-from testbed.kernel import namespaces
-from testbed.lab import world
-from testbed.records import results
-from testbed.records.disk import PARTIAL
-from testbed.shaping.nfqueue import Nfqueue
-from testbed.shaping.pick import choose
+from testbed.emulator import lab
+from testbed.emulator.kernel import namespaces
+from testbed.emulator.lab import init_process
+from testbed.emulator.shaping.backend_choice import choose
+from testbed.emulator.shaping.nfqueue import Nfqueue
+from testbed.records import run_directory
+from testbed.records.atomic_files import PARTIAL
 from topologies import two_subnets
 
 ROOT = Path(__file__).parents[2]
@@ -217,7 +217,7 @@ def _find(role: str, top: int) -> int:
         return chain[place] if place < len(chain) else 0
     if len(chain) < 5:
         return 0
-    inits = [pid for pid in _children(chain[4]) if _name(pid) == world.NAME]
+    inits = [pid for pid in _children(chain[4]) if _name(pid) == init_process.NAME]
     payloads = [pid for init in inits for pid in _children(init)]
     helpers = [pid for payload in payloads for pid in _children(payload)]
     zygotes = [pid for pid in helpers if _runs(pid, b"zygote.py")]
@@ -321,8 +321,8 @@ def _kept(folder: Path) -> list[str]:
     for path in folder.glob("*/*"):
         if not path.name.startswith(PARTIAL):
             try:
-                results.load(path.resolve())
+                run_directory.load(path.resolve())
             except Exception as error:
                 wrong.append(f"result {path}: {error}")
-    results.remove_abandoned(folder)
+    run_directory.remove_abandoned(folder)
     return wrong + [f"partial run {path}, locked" for path in folder.glob(f"*/{PARTIAL}*")]

@@ -7,7 +7,7 @@ from typing import Any
 
 from mininet import topo
 
-from testbed.network import Bridge, Host, Link, Network
+from testbed.emulator.network import Bridge, Host, Link, Network
 
 FAST = {"host": Host, "link": Link, "switch": Bridge, "controller": None}
 

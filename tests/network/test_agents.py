@@ -15,16 +15,16 @@ from typing import Any
 
 import pytest
 
-from agents.hosts import Hosts
+from agents.address_table import Hosts
 from agents.protocols.push import PushRumour
 from agents.registry import load
 from agents.trace import Event, Record, read
 from agents.wire import Reason, encode
+from testbed.emulator.hosts._fleet import last_words
+from testbed.emulator.hosts._process_per_host import Processes
+from testbed.emulator.kernel.namespaces import entered
+from testbed.emulator.network import Network
 from testbed.errors import TestbedError
-from testbed.hosts._fleet import last_words
-from testbed.hosts._processes import Processes
-from testbed.kernel.namespaces import entered
-from testbed.network import Network
 from topologies import two_subnets
 
 pytestmark = [pytest.mark.network, pytest.mark.in_lab]

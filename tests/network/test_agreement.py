@@ -8,11 +8,11 @@ import pytest
 
 from benchmarks import agreement
 from testbed import experiment
-from testbed.fidelity import health
 from testbed.progress import Progress
-from testbed.records import results
-from testbed.runs import simulation
-from testbed.runs.emulation import emulate
+from testbed.records import run_directory
+from testbed.records.fidelity import health
+from testbed.runner import simulation
+from testbed.runner.emulation import emulate
 
 pytestmark = [pytest.mark.network, pytest.mark.in_lab]
 
@@ -29,8 +29,10 @@ than they say: of 15 simulated pairs one had p = 0.004."""
 def test_streams_on_hosts_differ_in_no_figure_from_simulated_ones(tmp_path: Path) -> None:
     hosts = experiment.load("third_approach", settings=SETTINGS, repeats=12)
     twins = experiment.load("third_approach", settings=SETTINGS, repeats=48)
-    emulated = results.load(emulate(hosts, seed=7, folder=tmp_path / "hosts", progress=Progress()))
-    simulated = results.load(
+    emulated = run_directory.load(
+        emulate(hosts, seed=7, folder=tmp_path / "hosts", progress=Progress())
+    )
+    simulated = run_directory.load(
         simulation.simulate(twins, seed=8, folder=tmp_path / "simulated", progress=Progress())
     )
     assert emulated.health["unexplained"] == []

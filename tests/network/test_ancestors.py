@@ -1,4 +1,5 @@
-"""Tests of testbed.lab.ancestors with real processes; what follows from it is in test_keeper."""
+"""Tests of testbed.emulator.lab.parent_watch with real processes; what follows from it is in
+test_keeper."""
 
 from __future__ import annotations
 
@@ -14,7 +15,7 @@ import pytest
 pytestmark = pytest.mark.network
 
 ROOT = Path(__file__).parents[2]
-CODE = "from testbed.lab import ancestors; print(len(ancestors.watched()))"
+CODE = "from testbed.emulator.lab import parent_watch as ancestors; print(len(ancestors.watched()))"
 WAIT = '"$@"; exit $?'
 
 
@@ -73,7 +74,7 @@ SESSION = """
 import os, signal, subprocess, sys
 command = '''
 import os, sys
-from testbed.lab import ancestors
+from testbed.emulator.lab import parent_watch as ancestors
 print("up", flush=True)
 sys.stdin.readline()
 try:
@@ -124,7 +125,7 @@ def test_who_was_killed_before_the_command_looked_has_left_it_an_orphan(
 
 
 def test_a_command_that_starts_as_an_orphan_ends_at_once() -> None:
-    code = "import sys; from testbed import __main__ as m\nfrom testbed.lab import ancestors\n"
+    code = "import sys; from testbed import __main__ as m\nfrom testbed.emulator.lab import parent_watch as ancestors\n"
     code += "ancestors._orphaned = lambda pid, parent: True\nsys.exit(m.main())"
     done = subprocess.run([sys.executable, "-c", code], cwd=ROOT, capture_output=True, text=True)
     assert done.returncode == 129
@@ -135,7 +136,7 @@ def test_what_was_held_is_watched_though_it_has_ended(named: Path) -> None:
     """Between the start of a command and that of its lab."""
     code = """
 import os, select, signal
-from testbed.lab import ancestors
+from testbed.emulator.lab import parent_watch as ancestors
 ancestors.hold()
 os.kill(os.getppid(), signal.SIGKILL)
 (descriptor,) = ancestors.held()

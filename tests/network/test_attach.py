@@ -1,4 +1,4 @@
-"""Tests of testbed.lab.attach with a lab in another process."""
+"""Tests of testbed.emulator.lab.attach with a lab in another process."""
 
 from __future__ import annotations
 
@@ -13,10 +13,10 @@ from typing import Any
 
 import pytest
 
-from testbed import lab
+from testbed.emulator import lab
+from testbed.emulator.kernel import namespaces
+from testbed.emulator.lab import attach
 from testbed.errors import LabError, UsageError
-from testbed.kernel import namespaces
-from testbed.lab import attach
 
 pytestmark = pytest.mark.network
 
@@ -24,9 +24,9 @@ ROOT = Path(__file__).parents[2]
 
 PROGRAM = """
 import subprocess, sys
-from testbed import lab
-from testbed.kernel import namespaces
-from testbed.lab import attach
+from testbed.emulator import lab
+from testbed.emulator.kernel import namespaces
+from testbed.emulator.lab import attach
 
 def main():
     networks = {name: namespaces.new_network() for name in ("h1", "h2")}
@@ -104,7 +104,7 @@ def test_a_program_attached_to_a_host_knows_that_it_is_in_a_lab(
     start: Callable[[str], object],
 ) -> None:
     start("one")
-    code = "import sys; from testbed import lab; sys.exit(5 if lab.inside() else 6)"
+    code = "import sys; from testbed.emulator import lab; sys.exit(5 if lab.inside() else 6)"
     assert attach.main("h1", [sys.executable, "-c", code]) == 5
 
 
@@ -118,7 +118,7 @@ def test_the_command_ends_with_the_lab(start: Callable[[str], subprocess.Popen[s
     process = start("one")
     code = f"import os, signal; os.write(1, b'in'); signal.pause() # {process.pid}"
     called = f"'h1', ['{sys.executable}', '-c', {code!r}], '{process.pid}'"
-    program = f"from testbed.lab import attach; attach.main({called})"
+    program = f"from testbed.emulator.lab import attach; attach.main({called})"
     attached = subprocess.Popen([sys.executable, "-c", program], cwd=ROOT, stdout=subprocess.PIPE)
     assert attached.stdout and attached.stdout.read(2) == b"in"
     process.kill()

@@ -16,8 +16,8 @@ import pandas as pd
 import pytest
 
 from testbed import cli
-from testbed.campaigns import sweep  # noqa: F401  (what a sweep without a cluster loads)
-from testbed.remote import parcel
+from testbed.runner import sweep  # noqa: F401  (what a sweep without a cluster loads)
+from testbed.runner.remote import job_archive
 from tests.sshd import PORT, Machine
 
 pytestmark = [pytest.mark.network, pytest.mark.in_lab]
@@ -30,7 +30,7 @@ SMALL = ("--set", "nodes=8", "--set", "repeats=2", "--set", "round_s=0.2")
 VALIDATION = ("validate", "C3", "C6", *SMALL, "--seed", "1")
 
 APART = """
-from testbed.remote import worker
+from testbed.runner.remote import dask_worker as worker
 def apart(hosts, facts=worker.facts):
     return {{**facts(hosts), "machine": {name!r}}}
 worker.facts = apart
@@ -52,15 +52,15 @@ def dask(kind: str, *options: str, **variables: str) -> subprocess.Popen[bytes]:
 
 def after_the_first_run(monkeypatch: pytest.MonkeyPatch, act: Callable[[], None]) -> None:
     """Acts when the first run directory has arrived, before a further trial is handed out."""
-    receive = parcel.receive
+    receive = job_archive.receive
 
     def first(*arguments: Any) -> Path:
-        monkeypatch.setattr(parcel, "receive", receive)
+        monkeypatch.setattr(job_archive, "receive", receive)
         path = receive(*arguments)
         act()
         return path
 
-    monkeypatch.setattr(parcel, "receive", first)
+    monkeypatch.setattr(job_archive, "receive", first)
 
 
 def planned(results: Path) -> dict[str, pd.DataFrame]:

@@ -10,10 +10,10 @@ from collections.abc import Sequence
 
 import pytest
 
-from testbed import lab, shaping
+from testbed.emulator import lab, shaping
 from tests.network import weather
 from tests.network.weather import Figure, Place, Run
-from topologies.impairments import Distribution, Impairment
+from topologies.parts.impairments import Distribution, Impairment
 
 pytestmark = pytest.mark.network
 

@@ -8,18 +8,19 @@ from typing import Any
 
 import pytest
 
-from agents.hosts import PORT
-from testbed import shaping
-from testbed.fidelity.accounts import AgentTerms, Terms
-from testbed.fidelity.conservation import explain
-from testbed.hosts import _terms, counters
-from testbed.kernel.namespaces import entered
-from testbed.kernel.nft import Nft
-from testbed.network import Network
-from testbed.shaping import Shaping
+from agents.address_table import PORT
+from testbed.emulator import shaping
+from testbed.emulator.counters import routers
+from testbed.emulator.hosts import _kernel_counts
+from testbed.emulator.kernel.namespaces import entered
+from testbed.emulator.kernel.nft import Nft
+from testbed.emulator.network import Network
+from testbed.emulator.shaping import Shaping
+from testbed.records.fidelity.conservation import explain
+from testbed.records.fidelity.packet_counts import AgentTerms, Terms
 from tests.network.traffic import Sockets, two_subnets
-from topologies.elements import Impairment
 from topologies.graph import Graph
+from topologies.parts.elements import Impairment
 
 pytestmark = [pytest.mark.network, pytest.mark.in_lab]
 
@@ -38,11 +39,11 @@ class Bench:
     def __init__(self, net: Any, graph: Graph, per_s: float | None = None) -> None:
         self.net, self.graph = net, graph
         self.shaping: Shaping = shaping.apply(net, graph)
-        self.counters = counters.install(net, graph)
+        self.counters = routers.install(net, graph)
         self.sockets = Sockets(net, graph, per_s)
 
     def terms(self) -> Terms:
-        return _terms.read(self.net, self.graph, self.counters, self.shaping)
+        return _kernel_counts.read(self.net, self.graph, self.counters, self.shaping)
 
     def agents(self) -> dict[int, AgentTerms]:
         return {
@@ -175,6 +176,6 @@ def test_datagrams_stand_still_when_nothing_is_under_way() -> None:
     graph = two_subnets(4)
     with Network(graph) as net:
         sockets = Sockets(net, graph)
-        assert _terms.datagrams(net, graph) == (0, 0)
+        assert _kernel_counts.datagrams(net, graph) == (0, 0)
         sockets.send([(0, 1), (0, 2)], count=10)
-        assert _terms.datagrams(net, graph) == (20, 20)
+        assert _kernel_counts.datagrams(net, graph) == (20, 20)

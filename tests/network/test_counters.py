@@ -1,4 +1,5 @@
-"""Tests of testbed.hosts.counters on live networks, against packets captured independently."""
+"""Tests of testbed.emulator.counters.routers on live networks, against packets captured
+independently."""
 
 from __future__ import annotations
 
@@ -8,15 +9,15 @@ from pathlib import Path
 
 import pytest
 
-from agents.hosts import PORT
-from testbed import shaping
-from testbed.fidelity.accounts import Count
-from testbed.hosts import counters
-from testbed.kernel.nft import Nft
-from testbed.network import Network
+from agents.address_table import PORT
+from testbed.emulator import shaping
+from testbed.emulator.counters import routers
+from testbed.emulator.kernel.nft import Nft
+from testbed.emulator.network import Network
+from testbed.records.fidelity.packet_counts import Count
 from tests.network.capture import Ring, Tcpdump
 from tests.network.traffic import Sockets, two_subnets
-from topologies.elements import Impairment
+from topologies.parts.elements import Impairment
 
 pytestmark = [pytest.mark.network, pytest.mark.in_lab]
 
@@ -27,7 +28,7 @@ def test_counts_at_the_core_equal_a_capture_to_the_packet() -> None:
     graph = two_subnets(4, receive=Impairment(loss_ratio=0.5))
     with Network(graph) as net:
         shaping.apply(net, graph)
-        counted = counters.install(net, graph)
+        counted = routers.install(net, graph)
         core = net.get("r0").netns
         with Ring(core, "d-r1") as left, Ring(core, "d-r2") as right:
             Sockets(net, graph).send(EVERY_PAIR, types=3, count=3000)
@@ -58,7 +59,7 @@ def test_counts_at_the_core_equal_a_capture_to_the_packet() -> None:
 def test_counts_at_the_core_equal_what_tcpdump_saw(tmp_path: Path) -> None:
     graph = two_subnets(4)
     with Network(graph) as net:
-        counted = counters.install(net, graph)
+        counted = routers.install(net, graph)
         core = net.get("r0").netns
         dumps = [
             Tcpdump(core, device, tmp_path / device, f"udp port {PORT}")
@@ -79,7 +80,7 @@ def test_packets_that_are_lost_afterwards_are_counted() -> None:
     graph = two_subnets(4, receive=Impairment(loss_ratio=1))
     with Network(graph) as net:
         shaping.apply(net, graph)
-        counted = counters.install(net, graph)
+        counted = routers.install(net, graph)
         sockets = Sockets(net, graph)
         sockets.send([(0, 1), (0, 2)], count=500)
         ways = {(row.input, row.output): row.packets for row in counted.read("r1")}
@@ -100,7 +101,7 @@ def test_packets_that_a_filter_drops_are_counted() -> None:
         nft = Nft(net.get("r1").netns)
         nft.change("table ip f {\nchain c {\ntype filter hook forward priority -299;\ndrop\n}\n}\n")
         nft.close()
-        counted = counters.install(net, graph)
+        counted = routers.install(net, graph)
         sockets = Sockets(net, graph)
         sockets.send([(0, 1)], count=50)
         assert counted.totals("r1").datagrams == 50
@@ -110,7 +111,7 @@ def test_packets_that_a_filter_drops_are_counted() -> None:
 def test_every_message_type_has_a_count_of_its_own() -> None:
     graph = two_subnets(4)
     with Network(graph) as net:
-        counted = counters.install(net, graph)
+        counted = routers.install(net, graph)
         Sockets(net, graph).send([(0, 1), (0, 3)], types=256, count=512)
         rows = counted.read("r1")
         assert counted.complaints() == []
@@ -123,7 +124,7 @@ def test_every_message_type_has_a_count_of_its_own() -> None:
 def test_a_set_that_was_full_is_noticed() -> None:
     graph = two_subnets(4)
     with Network(graph) as net:
-        counted = counters.Counters(net, graph, size=2)
+        counted = routers.Counters(net, graph, size=2)
         sockets = Sockets(net, graph)
         sockets.send([(0, 1)], types=2, count=100)
         assert counted.complaints() == []
@@ -138,21 +139,21 @@ def test_a_set_that_was_full_is_noticed() -> None:
 def test_icmp_and_foreign_datagrams_are_counted_apart() -> None:
     graph = two_subnets(4)
     with Network(graph) as net:
-        counted = counters.install(net, graph)
+        counted = routers.install(net, graph)
         sockets = Sockets(net, graph)
         for _ in range(5):
             # Nobody listens there: each is answered by an ICMP message.
             sockets.send_one(graph.hosts[0], graph.hosts[2], b"\0", port=PORT + 1)
         sockets.send([(0, 2)], count=7)
         totals = {router: counted.totals(router) for router in ("r0", "r1", "r2")}
-    assert set(totals.values()) == {counters.Totals(datagrams=7, icmp=5, other=5)}
+    assert set(totals.values()) == {routers.Totals(datagrams=7, icmp=5, other=5)}
 
 
 def test_reading_works_with_more_descriptors_than_select_takes() -> None:
     graph = two_subnets(4)
     with Network(graph) as net:
         held = [os.open("/dev/null", os.O_RDONLY) for _ in range(1500)]
-        counted = counters.install(net, graph)
+        counted = routers.install(net, graph)
         Sockets(net, graph).send([(0, 2)], count=3)
         assert [row.packets for row in counted.read("r0")] == [3]
         for descriptor in held:
@@ -162,10 +163,10 @@ def test_reading_works_with_more_descriptors_than_select_takes() -> None:
 def test_a_set_that_is_gone_is_an_error() -> None:
     graph = two_subnets(4)
     with Network(graph) as net:
-        counted = counters.install(net, graph)
+        counted = routers.install(net, graph)
         nft = Nft(net.get("r0").netns)
-        nft.change(f"delete table ip {counters.TABLE}")
-        with pytest.raises(counters.CountersError, match="r0: "):
+        nft.change(f"delete table ip {routers.TABLE}")
+        with pytest.raises(routers.CountersError, match="r0: "):
             counted.read("r0")
         nft.close()
 
@@ -194,7 +195,7 @@ def test_a_set_may_be_longer_than_a_message_to_the_kernel() -> None:
 def test_datagrams_between_two_readings_are_no_complaint(monkeypatch: pytest.MonkeyPatch) -> None:
     graph = two_subnets(4)
     with Network(graph) as net:
-        counted, sockets = counters.install(net, graph), Sockets(net, graph)
+        counted, sockets = routers.install(net, graph), Sockets(net, graph)
         read = counted.read
 
         def read_amid_traffic(router: str) -> list[Count]:

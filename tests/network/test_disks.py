@@ -10,13 +10,14 @@ from typing import Any
 
 import pytest
 
-from testbed import experiment, lab
+from testbed import experiment
+from testbed.emulator import lab
+from testbed.emulator.kernel import namespaces
 from testbed.errors import TestbedError
-from testbed.kernel import namespaces
 from testbed.progress import Progress
-from testbed.records import results
-from testbed.records.disk import PARTIAL
-from testbed.runs import emulation
+from testbed.records import run_directory
+from testbed.records.atomic_files import PARTIAL
+from testbed.runner import emulation
 
 pytestmark = pytest.mark.network
 
@@ -63,11 +64,17 @@ def test_a_full_disk_ends_a_sweep_in_one_line_and_more_room_lets_it_go_on(tmp_pa
     def full_then_larger() -> tuple[int, str, list[str], int, int]:
         status, words = said(*start, *more)
         left = [str(path) for path in disk.glob(f"sweeps/*/*/{PARTIAL}*")]
-        for manifest in results.whole_runs(next(disk.glob("sweeps/*"))):
-            results.load(manifest.parent)  # what is there is whole
+        for manifest in run_directory.whole_runs(next(disk.glob("sweeps/*"))):
+            run_directory.load(manifest.parent)  # what is there is whole
         larger(disk)
         later, _ = said(*start, *more)
-        return status, words, left, later, len(results.whole_runs(next(disk.glob("sweeps/*"))))
+        return (
+            status,
+            words,
+            left,
+            later,
+            len(run_directory.whole_runs(next(disk.glob("sweeps/*")))),
+        )
 
     status, words, left, later, trials = on_a_disk(disk, "200k", full_then_larger)
     assert (status, words.count("\n"), left) == (1, 1, [])
@@ -106,7 +113,7 @@ def test_a_full_disk_ends_a_run_in_one_line_and_the_run_is_kept_elsewhere(
     assert (status, text.count("\n"), left) == (1, 1, [])
     (kept,) = spare.glob("*/latency/2*")
     assert f"No space left on device; make room; the complete run is in {kept}; move it to " in text
-    assert len(results.load(kept).runs) == 2
+    assert len(run_directory.load(kept).runs) == 2
 
 
 def test_a_disk_that_is_full_when_plots_are_drawn_keeps_the_run(tmp_path: Path) -> None:

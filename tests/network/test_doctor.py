@@ -8,7 +8,7 @@ import pytest
 
 from testbed.cli import main
 from testbed.cli.commands import doctor
-from testbed.kernel.nft import Nft, NftError
+from testbed.emulator.kernel.nft import Nft, NftError
 
 pytestmark = pytest.mark.network
 

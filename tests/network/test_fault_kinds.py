@@ -11,9 +11,9 @@ from scipy.stats import binomtest
 
 from testbed import experiment
 from testbed.progress import Progress
-from testbed.records import results
-from testbed.runs.emulation import emulate
-from testbed.runs.simulation import simulate
+from testbed.records import run_directory
+from testbed.runner.emulation import emulate
+from testbed.runner.simulation import simulate
 from tests.network.faulty import FILE, busy, fault, heard, run, signalled, span, steps
 
 pytestmark = [pytest.mark.network, pytest.mark.in_lab]
@@ -108,7 +108,7 @@ def test_faults_of_routers_mean_the_same_on_hosts_and_in_the_simulator(tmp_path:
     settings = ("grid.topology=chain", "topology.subnets=4", "run.horizon_rounds=5")
     loaded = experiment.load(str(path), settings=settings)
     for carry_out in (emulate, simulate):
-        tables = results.load(carry_out(loaded, seed=3, folder=tmp_path, progress=Progress()))
+        tables = run_directory.load(carry_out(loaded, seed=3, folder=tmp_path, progress=Progress()))
         assert tables.health["unexplained"] == []
         sent = tables.events[tables.events["event"] == "send"]
         for frame, all_of_them in ((sent, False), (heard(tables), True)):
@@ -171,7 +171,7 @@ def test_a_router_loses_multicasts_alike_on_hosts_and_in_the_simulator(tmp_path:
     settings = ("nodes=9", "grid.topology=star", "topology.subnets=3", "run.repeats=1")
     loaded = experiment.load(str(path), protocols=[str(protocol)], settings=settings)
     for carry_out in (emulate, simulate):
-        tables = results.load(carry_out(loaded, seed=3, folder=tmp_path, progress=Progress()))
+        tables = run_directory.load(carry_out(loaded, seed=3, folder=tmp_path, progress=Progress()))
         assert tables.health["unexplained"] == []
         # The last words may still be under way when the run ends.
         names = [(me, k) for me in range(9) for k in range(1, 13)]

@@ -6,12 +6,13 @@ from pathlib import Path
 
 import pytest
 
-from testbed import experiment, shaping
-from testbed.metrics import per_run
+from testbed import experiment
+from testbed.analysis.metrics import per_run
+from testbed.emulator import shaping
 from testbed.progress import Progress
-from testbed.records import results
-from testbed.runs.emulation import emulate
-from testbed.runs.simulation import simulate
+from testbed.records import run_directory
+from testbed.runner.emulation import emulate
+from testbed.runner.simulation import simulate
 from tests.network.faulty import FILE, busy, fault, heard, run, signalled, span, steps, voided_for
 from tests.network.pairs import due
 from topologies import two_subnets
@@ -249,8 +250,10 @@ def test_a_clock_that_is_stepped_is_seen_by_the_protocol_alone(tmp_path: Path) -
         str(path), protocols=[str(mine)], settings=("run.repeats=4", "run.concurrent=2")
     )
     runs = [
-        results.load(emulate(loaded, seed=3, folder=tmp_path / "emulated", progress=Progress())),
-        results.load(simulate(loaded, seed=3, folder=tmp_path / "sim", progress=Progress())),
+        run_directory.load(
+            emulate(loaded, seed=3, folder=tmp_path / "emulated", progress=Progress())
+        ),
+        run_directory.load(simulate(loaded, seed=3, folder=tmp_path / "sim", progress=Progress())),
     ]
     for tables in runs:
         notes = tables.events[tables.events["event"] == "note"]
@@ -277,8 +280,12 @@ def test_twins_have_the_same_faults_and_rounds(tmp_path: Path) -> None:
     )
     path.write_text(FILE.format(faults=several, linger=0))
     loaded = experiment.load(str(path))
-    hosts = results.load(emulate(loaded, seed=4, folder=tmp_path / "hosts", progress=Progress()))
-    twin = results.load(simulate(loaded, seed=4, folder=tmp_path / "twin", progress=Progress()))
+    hosts = run_directory.load(
+        emulate(loaded, seed=4, folder=tmp_path / "hosts", progress=Progress())
+    )
+    twin = run_directory.load(
+        simulate(loaded, seed=4, folder=tmp_path / "twin", progress=Progress())
+    )
     assert hosts.health["unexplained"] == []
     for mine, other in zip(hosts.manifest["timelines"], twin.manifest["timelines"], strict=True):
         assert mine["steps"] == other["steps"]

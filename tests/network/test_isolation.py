@@ -14,8 +14,8 @@ from pathlib import Path
 import pandas as pd
 import pytest
 
-from testbed.lab import attach
-from testbed.records import results
+from testbed.emulator.lab import attach
+from testbed.records import run_directory
 from tests import containers, packages
 
 pytestmark = pytest.mark.network
@@ -55,7 +55,9 @@ def test_four_runs_at_once_do_not_see_each_other(tmp_path: Path) -> None:
     assert [command.returncode for command in commands] == [0] * 4, said
     for out, _ in said:
         explained(json.loads(out))
-    assert len({json.loads(out)["run_dir"] for out, _ in said}) == len(results.whole_runs(tmp_path))
+    assert len({json.loads(out)["run_dir"] for out, _ in said}) == len(
+        run_directory.whole_runs(tmp_path)
+    )
     assert seen == 4, "all four had a lab at one time"
     assert sorted(os.listdir("/sys/class/net")) == before
 

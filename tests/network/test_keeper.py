@@ -1,4 +1,5 @@
-"""Tests of testbed.lab.keeper: however a lab's command ends, nothing of the lab is left."""
+"""Tests of testbed.emulator.lab.supervisor: however a lab's command ends, nothing of the lab is
+left."""
 
 from __future__ import annotations
 
@@ -26,7 +27,7 @@ DEADLINE_S = 10.0
 # mount; it says "up", and answers each line it reads. SHELL and GRACE are filled in.
 PROGRAM = """
 import os, subprocess, sys
-from testbed import lab
+from testbed.emulator import lab
 
 def answer():
     for line in sys.stdin:
@@ -227,8 +228,8 @@ def test_signals_close_together_interrupt_the_payload_once(start: Callable[..., 
 def test_a_signal_while_the_lab_is_made_reaches_the_payload() -> None:
     code = """
 import os, signal, sys, time
-from testbed import lab
-from testbed.lab import world
+from testbed.emulator import lab
+from testbed.emulator.lab import init_process as world
 
 def interrupted():
     os.kill(0, signal.SIGINT)
@@ -322,7 +323,7 @@ def test_a_terminal_gets_its_echo_back_from_a_killed_payload() -> None:
 
 RAW = """
 import os, signal, tty
-from testbed import lab
+from testbed.emulator import lab
 
 def main():
     tty.setraw(0)
@@ -334,7 +335,7 @@ lab.run(main)
 
 PROMPT = """
 import readline, sys
-from testbed import lab
+from testbed.emulator import lab
 
 def main():
     while True:

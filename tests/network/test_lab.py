@@ -1,4 +1,5 @@
-"""Tests of testbed.lab with real namespaces: what is private, and what comes out of a lab."""
+"""Tests of testbed.emulator.lab with real namespaces: what is private, and what comes out of a
+lab."""
 
 from __future__ import annotations
 
@@ -17,9 +18,9 @@ from pathlib import Path
 
 import pytest
 
-from testbed import lab
+from testbed.emulator import lab
+from testbed.emulator.kernel import namespaces
 from testbed.errors import LabError
-from testbed.kernel import namespaces
 
 pytestmark = pytest.mark.network
 
@@ -43,7 +44,7 @@ def test_the_payload_has_the_name_of_its_command() -> None:
 
 
 def test_a_program_started_in_a_lab_knows_that_it_is_inside() -> None:
-    code = "from testbed import lab; print(lab.inside())"
+    code = "from testbed.emulator import lab; print(lab.inside())"
 
     def inside() -> bytes:
         return subprocess.check_output([sys.executable, "-c", code])
@@ -171,7 +172,7 @@ def test_an_uncaught_exception_is_shown_and_gives_status_1(
 
 def test_output_comes_through_once_and_in_order() -> None:
     code = """
-from testbed import lab
+from testbed.emulator import lab
 print("before", end=" ")
 lab.run(lambda: print("inside", end=" ") or 0)
 print("after")

@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 from testbed.cli import main
-from testbed.runs.figures import ABOUT
+from testbed.reports.text_tables import ABOUT
 
 pytestmark = pytest.mark.network
 

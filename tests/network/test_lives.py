@@ -9,8 +9,8 @@ from typing import Any
 import pandas as pd
 import pytest
 
+from testbed.emulator.hosts.session import Session
 from testbed.experiment.orders import Order
-from testbed.hosts.session import Session
 from testbed.records import collector
 from topologies import two_subnets
 

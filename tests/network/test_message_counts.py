@@ -17,9 +17,9 @@ from agents.parts.tree_messages import TreeAck, TreeData, TreeReceipt
 from agents.protocols.centralized import CentralizedAck, CentralizedData
 from testbed import experiment
 from testbed.progress import Progress
-from testbed.records import results
+from testbed.records import run_directory
 from testbed.records.tables import RunTables
-from testbed.runs.emulation import emulate
+from testbed.runner.emulation import emulate
 
 pytestmark = [pytest.mark.network, pytest.mark.in_lab]
 
@@ -75,7 +75,7 @@ def expected(protocol: str, options: dict[str, object], source: int) -> Counter[
 def run(folder: Path) -> RunTables:
     file = folder / "counts.toml"
     file.write_text(STREAM)
-    return results.load(
+    return run_directory.load(
         emulate(experiment.load(str(file)), seed=5, folder=folder, progress=Progress())
     )
 

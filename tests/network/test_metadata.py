@@ -13,7 +13,8 @@ pytestmark = pytest.mark.network
 NOBODY = 65534
 IN_LAB = """
 import os
-from testbed import lab, metadata
+from testbed.emulator import lab
+from testbed import metadata
 print(lab.call(lambda: (os.getuid(), metadata.describe()["machine"]["root"])))
 """
 

@@ -20,9 +20,9 @@ from mininet import log, topo, topolib, util
 from mininet import net as stock_net
 from mininet import node as stock_nodes
 
+from testbed.emulator.kernel.netlink import NetlinkError
+from testbed.emulator.network import Host, Network, Router, TCLink
 from testbed.errors import UsageError
-from testbed.kernel.netlink import NetlinkError
-from testbed.network import Host, Network, Router, TCLink
 from tests.network.mininets import FAST, running_shells, single
 from topologies import two_subnets
 

@@ -21,10 +21,10 @@ import pytest
 from mininet import link as stock
 from mininet import util
 
+from testbed.emulator.kernel import raw_sockets
+from testbed.emulator.kernel.namespaces import entered
+from testbed.emulator.network import Network, TCIntf, TCLink
 from testbed.errors import ShapingError, UsageError
-from testbed.kernel import frames
-from testbed.kernel.namespaces import entered
-from testbed.network import Network, TCIntf, TCLink
 from tests.network.mininets import running_shells, single
 
 pytestmark = [pytest.mark.network, pytest.mark.in_lab]
@@ -176,12 +176,12 @@ def test_a_delayed_link_keeps_the_tags_of_frames() -> None:
         taps = []
         for name in ("h1", "h2"):
             with entered(net[name].netns):
-                taps.append(frames.tap(f"{name}-eth0"))
+                taps.append(raw_sockets.tap(f"{name}-eth0"))
         taps[0].send(frame)
         taps[1].settimeout(10)
-        came = frames.read(taps[1])[0]
+        came = raw_sockets.read(taps[1])[0]
         while came[16:22] != frame[16:22]:  # from another sender: new hosts speak IPv6 unasked
-            came = frames.read(taps[1])[0]
+            came = raw_sockets.read(taps[1])[0]
         assert came[10:] == frame[10:]
 
 

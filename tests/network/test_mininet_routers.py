@@ -11,9 +11,9 @@ from typing import Any
 import pytest
 from mininet import node as stock
 
+from testbed.emulator.kernel import namespaces
+from testbed.emulator.network import Network, OSPFRouter, Router, Topo, ospf
 from testbed.errors import TestbedError, UsageError
-from testbed.kernel import namespaces
-from testbed.network import Network, OSPFRouter, Router, Topo, ospf
 from tests import packages
 from topologies import two_subnets
 

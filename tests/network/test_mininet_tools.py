@@ -20,8 +20,8 @@ from mininet import net as stock_net
 from mininet import node as stock_nodes
 from mininet import nodelib as stock_switches
 
+from testbed.emulator.network import Bridge, Host, Intf, Link, Network, Node, Router
 from testbed.errors import TestbedError
-from testbed.network import Bridge, Host, Intf, Link, Network, Node, Router
 from tests.network.mininets import single
 from topologies import two_subnets
 

@@ -10,18 +10,19 @@ from typing import Any
 import pytest
 
 from agents import groups
-from agents.hosts import PORT, Hosts
-from agents.runner import open_udp
-from testbed import shaping
-from testbed.fidelity.accounts import AgentTerms
-from testbed.fidelity.conservation import explain
-from testbed.hosts import _terms, counters
-from testbed.kernel.namespaces import entered
-from testbed.kernel.nft import Nft
-from testbed.network import Network
-from testbed.network.multicast import Multicast
-from testbed.simulator.paths import Network as Virtual
-from testbed.simulator.paths import Paths
+from agents.address_table import PORT, Hosts
+from agents.runtime.udp_driver import open_udp
+from testbed.emulator import shaping
+from testbed.emulator.counters import routers
+from testbed.emulator.hosts import _kernel_counts
+from testbed.emulator.kernel.namespaces import entered
+from testbed.emulator.kernel.nft import Nft
+from testbed.emulator.network import Network
+from testbed.emulator.network.multicast import Multicast
+from testbed.records.fidelity.conservation import explain
+from testbed.records.fidelity.packet_counts import AgentTerms
+from testbed.simulator.events.unicast_paths import Network as Virtual
+from testbed.simulator.events.unicast_paths import Paths
 from tests.network.capture import Ring
 from topologies.graph import Graph, Impairment, Router
 
@@ -79,13 +80,13 @@ class Bench:
     def __init__(self, net: Any, graph: Graph) -> None:
         self.net, self.graph = net, graph
         self.shaping = shaping.apply(net, graph)
-        self.counters = counters.install(net, graph)
+        self.counters = routers.install(net, graph)
         self.multicast = Multicast(net, graph)
         self.members = Members(net, graph)
 
     def complaints(self) -> list[str]:
         places = self.net, self.graph, self.counters, self.shaping
-        found = _terms.read(*places, None, self.multicast)
+        found = _kernel_counts.read(*places, None, self.multicast)
         agents = {
             node: AgentTerms(sent, heard.total())
             for node, (sent, heard) in enumerate(

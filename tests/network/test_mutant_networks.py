@@ -8,11 +8,11 @@ from pathlib import Path
 
 import pytest
 
+from testbed.emulator.hosts.session import Session
+from testbed.emulator.kernel.nft import Nft
 from testbed.experiment.orders import Order
-from testbed.fidelity.accounts import AgentTerms
-from testbed.hosts.session import Session
-from testbed.kernel.nft import Nft
 from testbed.records.collector import agent_terms
+from testbed.records.fidelity.packet_counts import AgentTerms
 from topologies import two_subnets
 
 pytestmark = [pytest.mark.network, pytest.mark.in_lab]
@@ -95,5 +95,5 @@ def test_a_single_line_that_a_trace_has_lost_is_missed(
         agent = found[5]
         return found | {5: AgentTerms(agent.sent, agent.received - 1, agent.kills)}
 
-    monkeypatch.setattr("testbed.hosts._accounting.agent_terms", one_less)
+    monkeypatch.setattr("testbed.emulator.hosts._accounting.agent_terms", one_less)
     assert "h6" in run(nothing, tmp_path)

@@ -1,4 +1,4 @@
-"""Tests of testbed.kernel.namespaces and testbed.kernel.ports in a lab."""
+"""Tests of testbed.emulator.kernel.namespaces and testbed.emulator.kernel.open_ports in a lab."""
 
 from __future__ import annotations
 
@@ -8,8 +8,8 @@ import threading
 
 import pytest
 
-from testbed.kernel import namespaces as ns
-from testbed.kernel import ports
+from testbed.emulator.kernel import namespaces as ns
+from testbed.emulator.kernel import open_ports
 
 pytestmark = [pytest.mark.network, pytest.mark.in_lab]
 
@@ -94,7 +94,7 @@ def test_a_failed_mount_names_its_target() -> None:
 @pytest.mark.parametrize("family", [socket.AF_INET, socket.AF_INET6])
 def test_a_port_is_open_once_a_socket_takes_datagrams_or_connections(family):
     def opened():
-        return ports.opened(os.getpid(), "udp"), ports.opened(os.getpid(), "tcp")
+        return open_ports.opened(os.getpid(), "udp"), open_ports.opened(os.getpid(), "tcp")
 
     if family == socket.AF_INET6 and not os.path.exists("/proc/net/tcp6"):
         pytest.skip("this kernel has no IPv6")

@@ -1,4 +1,5 @@
-"""Tests of testbed.network: what a graph becomes in the kernel, and that nothing of it stays."""
+"""Tests of testbed.emulator.network: what a graph becomes in the kernel, and that nothing of it
+stays."""
 
 from __future__ import annotations
 
@@ -18,10 +19,10 @@ from typing import Any
 import pytest
 from mininet.link import TCLink
 
+from testbed.emulator.kernel import namespaces, rtnetlink, sysctls
+from testbed.emulator.kernel.netlink import Channel, NetlinkError
+from testbed.emulator.network import Network, bulk_build
 from testbed.errors import TestbedError, UsageError
-from testbed.kernel import namespaces, rtnetlink, sysctls
-from testbed.kernel.netlink import Channel, NetlinkError
-from testbed.network import Network, bulk
 from topologies import hierarchy, two_subnets
 
 pytestmark = [pytest.mark.network, pytest.mark.in_lab]
@@ -91,7 +92,7 @@ def test_hosts_of_a_switched_subnet_talk_directly() -> None:
 @pytest.mark.parametrize("lan", ["routed", "switched"])
 def test_a_subnet_may_need_several_bridges(lan: str, monkeypatch: pytest.MonkeyPatch) -> None:
     """With five ports a bridge: h1 to h3 on the first, h4 to h7 and h8 to h10 on others."""
-    monkeypatch.setattr(bulk, "BRIDGE_PORTS", 5)
+    monkeypatch.setattr(bulk_build, "BRIDGE_PORTS", 5)
     with Network(two_subnets.build(hosts_per_subnet=[10, 2], lan=lan)) as net:
         within = 1 if lan == "routed" else 0
         for source, target in (("h1", "h2"), ("h1", "h4"), ("h7", "h4"), ("h7", "h10")):
@@ -261,7 +262,7 @@ def test_start_waits_for_interfaces_that_pass_no_frames_yet(
 
 
 def test_interfaces_that_never_pass_frames_are_an_error(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(bulk, "_READY_S", 0.0)
+    monkeypatch.setattr(bulk_build, "_READY_S", 0.0)
     monkeypatch.setattr(
         rtnetlink,
         "links",

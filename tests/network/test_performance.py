@@ -9,7 +9,7 @@ from functools import partial
 import pytest
 
 from benchmarks import agents, bringup
-from testbed import lab
+from testbed.emulator import lab
 
 pytestmark = [pytest.mark.network, pytest.mark.quiet]
 

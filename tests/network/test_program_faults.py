@@ -13,11 +13,11 @@ import pandas as pd
 import pytest
 
 from testbed import experiment
-from testbed.fidelity import causes
+from testbed.experiment import void_reasons
 from testbed.progress import Progress
-from testbed.records import results
+from testbed.records import run_directory
 from testbed.records.tables import RunTables
-from testbed.runs import emulation
+from testbed.runner import emulation
 from tests import packages
 
 pytestmark = [pytest.mark.network, pytest.mark.in_lab]
@@ -73,7 +73,7 @@ def played(folder: Path) -> RunTables:
         cells += [dataclasses.replace(cell, index=number) for cell in loaded.cells]
     together = dataclasses.replace(loaded, cells=tuple(cells))
     path = emulation.emulate(together, seed=3, folder=folder / "results", progress=Progress())
-    return results.load(path)
+    return run_directory.load(path)
 
 
 def arrivals(tables: RunTables, fault: str) -> pd.DataFrame:
@@ -109,10 +109,10 @@ def serf(tmp_path: Path) -> Path:
 
 def test_each_fault_does_to_serf_what_it_says(tmp_path, monkeypatch, serf) -> None:
     monkeypatch.setenv("PATH", str(serf), prepend=":")
-    monkeypatch.setattr("testbed.runs.emulation.networks.IDLE_S", 0.3)
+    monkeypatch.setattr("testbed.runner.emulation.networks.IDLE_S", 0.3)
     tables = played(tmp_path)
     assert tables.health["unexplained"] == []
-    assert set(tables.runs["causes"]) <= {"", causes.LATE}, set(tables.runs["reasons"])
+    assert set(tables.runs["causes"]) <= {"", void_reasons.LATE}, set(tables.runs["reasons"])
 
     for fault in ("pause", "loss"):  # the host hears nothing, the others everything
         found = arrivals(tables, fault)

@@ -6,11 +6,12 @@ from pathlib import Path
 
 import pytest
 
-from testbed import experiment, metrics
-from testbed.measures import black_boxes
+from testbed import experiment
+from testbed.analysis import metrics
+from testbed.analysis.queries import program_runs
 from testbed.progress import Progress
-from testbed.records import results
-from testbed.runs import emulation
+from testbed.records import run_directory
+from testbed.runner import emulation
 
 pytestmark = [pytest.mark.network, pytest.mark.in_lab]
 
@@ -103,13 +104,13 @@ def test_a_program_that_must_be_asked_is_described_without_a_script(tmp_path: Pa
         settings=["mood=calm,wild"],
     )
     folder = emulation.emulate(loaded, seed=1, folder=tmp_path / "results", progress=Progress())
-    tables = results.load(folder)
+    tables = run_directory.load(folder)
     assert tables.health["ok"], tables.health["reasons"]
     mine = metrics.per_run(tables).query("protocol == 'asked'")
     assert len(mine) == 2 and (mine["delivery_ratio"] == 1).all()
     assert (mine["duplicates_per_message"] == 0).all()
     # Two multicasts reach two others, in each of two runs.
-    assert black_boxes.own_events(tables)["name"].tolist() == ["mail"] * 8
+    assert program_runs.own_events(tables)["name"].tolist() == ["mail"] * 8
     logs = {path: path.read_text().splitlines() for path in folder.glob("logs/*/h*.log")}
     lines = {(path.stem, line) for path, log in logs.items() for line in log}
     started = {(host, line) for host, line in lines if line.startswith("started")}

@@ -10,14 +10,16 @@ from pathlib import Path
 
 import pytest
 
-from testbed import experiment, metrics, programs
-from testbed.hosts.session import SessionError
-from testbed.judging import own
-from testbed.kernel import namespaces
+from testbed import experiment
+from testbed.analysis import metrics
+from testbed.analysis.verdicts import user_protocols
+from testbed.emulator import programs
+from testbed.emulator.hosts.session import SessionError
+from testbed.emulator.kernel import namespaces
 from testbed.progress import Progress
-from testbed.records import results
+from testbed.records import run_directory
 from testbed.records.tables import RunTables
-from testbed.runs import emulation
+from testbed.runner import emulation
 from tests import packages
 
 pytestmark = [pytest.mark.network, pytest.mark.in_lab]
@@ -37,7 +39,7 @@ repeats = 3
 
 @pytest.fixture(autouse=True)
 def short_idle_times(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("testbed.runs.emulation.networks.IDLE_S", 0.3)
+    monkeypatch.setattr("testbed.runner.emulation.networks.IDLE_S", 0.3)
 
 
 @pytest.fixture
@@ -80,7 +82,7 @@ def play(
     loaded = experiment.load(
         str(file), settings=[f"{key}={value}" for key, value in settings.items()]
     )
-    return results.load(
+    return run_directory.load(
         emulation.emulate(loaded, seed=1, folder=folder / "results", progress=Progress())
     )
 
@@ -140,7 +142,7 @@ def test_a_node_for_maelstrom_in_python_is_not_taken_for_a_protocol(tmp_path: Pa
     loaded = experiment.load("latency", settings=settings, repeats=2)
     outcome = emulation.run(loaded, folder=tmp_path, progress=Progress(), seed=1)
     assert outcome.headline.startswith("Glomers reached all 4 hosts")
-    assert own.protocols([results.load(outcome.run_dir)]) == []
+    assert user_protocols.protocols([run_directory.load(outcome.run_dir)]) == []
 
 
 def test_a_node_for_maelstrom_that_prints_other_things_is_told_so(tmp_path: Path) -> None:

@@ -8,8 +8,8 @@ import pytest
 
 from testbed import experiment
 from testbed.progress import Progress
-from testbed.records import results
-from testbed.runs.emulation import emulate
+from testbed.records import run_directory
+from testbed.runner.emulation import emulate
 from topologies import catalog
 
 pytestmark = [pytest.mark.network, pytest.mark.in_lab]
@@ -19,7 +19,7 @@ FLOODING = ["topology=grid", "nodes=9", "p=1.0", "copies=0", "repeats=4", "horiz
 
 def test_hosts_hear_their_neighbours_alone(tmp_path: Path) -> None:
     loaded = experiment.load("radio_flood", settings=FLOODING)
-    tables = results.load(emulate(loaded, seed=1, folder=tmp_path, progress=Progress()))
+    tables = run_directory.load(emulate(loaded, seed=1, folder=tmp_path, progress=Progress()))
     assert tables.health["unexplained"] == []
     assert (tables.deliveries.groupby("run")["host"].nunique() == 9).all()
     events, near = tables.events, catalog.build("grid", hosts=9).near

@@ -10,12 +10,13 @@ import pytest
 
 from agents import groups
 from agents.protocols.srm import SrmRepair, SrmRequest
-from testbed import experiment, metrics
-from testbed.network import Network
+from testbed import experiment
+from testbed.analysis import metrics
+from testbed.emulator.network import Network
 from testbed.progress import Progress
-from testbed.records import results
+from testbed.records import run_directory
 from testbed.records.tables import RunTables
-from testbed.runs.emulation import emulate
+from testbed.runner.emulation import emulate
 from tests.network.test_multicast import Bench
 from topologies import star
 
@@ -47,7 +48,7 @@ def stream(
     file = folder / f"{protocol}.toml"
     file.write_text(STREAM.format(protocol=protocol, horizon=horizon, **values | chosen) + text)
     loaded = experiment.load(str(file))
-    return results.load(emulate(loaded, seed=3, folder=folder, progress=Progress()))
+    return run_directory.load(emulate(loaded, seed=3, folder=folder, progress=Progress()))
 
 
 def sequences(tables: RunTables) -> list[list[int]]:

@@ -16,10 +16,10 @@ from pathlib import Path
 import pytest
 
 from testbed import cli
-from testbed.kernel import namespaces as ns
-from testbed.records import results
-from testbed.remote import connection, machines, there, tunnel
-from testbed.remote.errors import RemoteError
+from testbed.emulator.kernel import namespaces as ns
+from testbed.records import run_directory
+from testbed.runner.remote import connection, machines, ssh_endpoint, tunnel
+from testbed.runner.remote.errors import RemoteError
 from tests.sshd import PORT, ROOT, Machine
 
 pytestmark = [pytest.mark.network, pytest.mark.in_lab]
@@ -60,7 +60,7 @@ def test_a_run_survives_its_connection_and_the_command_that_asked_for_it(
     assert status == 0, err
     (run,) = json.loads(out)["runs"]
     assert (run["seed"], run["summary"][0]["runs"]) == (5, 4)
-    tables = results.load(machine.here / run["run_dir"])
+    tables = run_directory.load(machine.here / run["run_dir"])
     assert tables.manifest["experiment"]["cells"][0]["protocol_source"] == str(mine)
     assert tables.manifest["command"].startswith("testbed remote run lab1 latency")
     assert not list(jobs.iterdir()), "what has arrived is removed there"
@@ -108,7 +108,7 @@ def test_what_stands_in_the_way_is_said_in_a_line(sshd: Path, tmp_path: Path) ->
 
     machine.with_libraries()
     assert machine.remote("setup", "lab1")[0] == 0
-    (home / "code" / Path(there.STAMP).name).write_text("older")
+    (home / "code" / Path(ssh_endpoint.STAMP).name).write_text("older")
     assert "has another version of the testbed" in says("run", "lab1", "latency")
     assert machine.remote("setup", "lab1")[0] == 0
     Path("/proc/sys/user/max_net_namespaces").write_text("0")

@@ -12,15 +12,16 @@ from pathlib import Path
 
 import pytest
 
-from testbed import shaping
+from testbed.emulator import shaping
+from testbed.emulator.hosts.session import Session
+from testbed.emulator.shaping.nfqueue import Nfqueue
 from testbed.experiment.orders import Order
-from testbed.hosts.session import Session
-from testbed.shaping.nfqueue import Nfqueue
 from tests.network.capture import Ring, Tcpdump
 from tests.unit.topologies.trees import campus
-from topologies import topo, two_subnets
-from topologies.elements import Impairment, link_device
+from topologies import two_subnets
+from topologies.formats import mininet_topo
 from topologies.graph import Graph
+from topologies.parts.elements import Impairment, link_device
 
 pytestmark = [pytest.mark.network, pytest.mark.in_lab]
 
@@ -60,7 +61,7 @@ def test_core_counts_equal_an_independent_capture_to_the_packet(tmp_path: Path) 
 @pytest.mark.skipif(os.getuid() != 0, reason="tcpdump cannot change its user in a user's lab")
 @pytest.mark.parametrize(
     ("graph", "least"),
-    [(two_subnets.build(hosts=16), 200), (topo.read(campus(loss=20), "campus"), 50)],
+    [(two_subnets.build(hosts=16), 200), (mininet_topo.read(campus(loss=20), "campus"), 50)],
     ids=["two_subnets", "campus"],
 )
 def test_core_counts_equal_tcpdump_to_the_packet(tmp_path: Path, graph: Graph, least: int) -> None:
@@ -85,7 +86,7 @@ def test_core_counts_equal_tcpdump_to_the_packet(tmp_path: Path, graph: Graph, l
 def test_agents_that_do_not_fall_silent_are_a_complaint_and_no_crash(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("testbed.hosts._accounting.DRAIN_S", 0.3)
+    monkeypatch.setattr("testbed.emulator.hosts._accounting.DRAIN_S", 0.3)
     with Session(two_subnets.build(hosts=4), ["push"], tmp_path) as session:
         session.start([order(1, round_s=0.02)])  # no glance of 50 ms falls between two rounds
         session.wait_until(time.monotonic() + 0.5)

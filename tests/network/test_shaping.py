@@ -1,4 +1,5 @@
-"""Tests of testbed.shaping on live networks: what each backend of this kernel really does."""
+"""Tests of testbed.emulator.shaping on live networks: what each backend of this kernel really
+does."""
 
 from __future__ import annotations
 
@@ -15,22 +16,22 @@ from statistics import median
 
 import pytest
 
-from agents.hosts import PORT
-from testbed import shaping
+from agents.address_table import PORT
+from testbed.emulator import shaping
+from testbed.emulator.kernel.namespaces import entered
+from testbed.emulator.kernel.netlink import Channel
+from testbed.emulator.kernel.nft import Nft
+from testbed.emulator.kernel.rtnetlink import link
+from testbed.emulator.network import Network
+from testbed.emulator.shaping import backend_choice
+from testbed.emulator.shaping.netem import LIMIT_PACKETS, replaced
+from testbed.emulator.shaping.nfqueue import Nfqueue
+from testbed.emulator.shaping.nftables import TABLE
 from testbed.errors import ShapingError
-from testbed.kernel.namespaces import entered
-from testbed.kernel.netlink import Channel
-from testbed.kernel.nft import Nft
-from testbed.kernel.rtnetlink import link
-from testbed.network import Network
-from testbed.shaping import pick
-from testbed.shaping.netem import LIMIT_PACKETS, replaced
-from testbed.shaping.nfqueue import Nfqueue
-from testbed.shaping.nftables import TABLE
 from tests.network.traffic import Sockets, plausible, two_subnets
 from tests.network.weather import Place, placed, problem, read_stamped, stamping_socket
-from topologies.elements import Impairment
 from topologies.graph import Graph
+from topologies.parts.elements import Impairment
 
 pytestmark = [pytest.mark.network, pytest.mark.in_lab]
 
@@ -64,7 +65,7 @@ def only(name: str) -> pytest.MarkDecorator:
 
 def test_some_backend_works_on_this_kernel() -> None:
     # Else all tests that are skipped for a missing backend would hide a broken one.
-    assert [name for name in BACKENDS if not pick.probed(BACKENDS[name])] != []
+    assert [name for name in BACKENDS if not backend_choice.probed(BACKENDS[name])] != []
 
 
 def test_loss_of_each_host_is_what_was_asked_for(backend: str) -> None:
@@ -361,7 +362,7 @@ def test_a_program_may_impair_the_links_of_a_running_network_anew(
         pytest.skip(f"{own}: {reason}")
     graph = two_subnets(2, h2=loss(0.5))
     with monkeypatch.context() as patched:
-        patched.setattr(pick, "BACKENDS", (BACKENDS[own],))
+        patched.setattr(backend_choice, "BACKENDS", (BACKENDS[own],))
         net = Network(graph)
         net.start()
     assert net.shaping and net.shaping.backend == own
@@ -426,7 +427,7 @@ def test_tc_lists_what_was_asked_for(backend: str) -> None:
 def test_what_no_backend_gives_is_refused_before_a_network_is_built(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    monkeypatch.setattr(pick, "BACKENDS", (BACKENDS["nftables"],))
+    monkeypatch.setattr(backend_choice, "BACKENDS", (BACKENDS["nftables"],))
     graph = two_subnets(4, h2=Impairment(loss_ratio=0.1, delay_ms=20))
     with pytest.raises(ShapingError, match=r"^h2: loss_ratio = 0.1, delay_ms = 20: no backend"):
         shaping.choose(graph)

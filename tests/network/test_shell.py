@@ -183,7 +183,9 @@ def test_a_file_with_a_topo_gets_a_command_line(write: Callable[[str], str]) -> 
 def test_a_script_with_a_network_of_the_testbed_opens_no_second_one(
     write: Callable[[str], str],
 ) -> None:
-    own = "from testbed.network import Network\nwith Network(Two()) as net: print('was up')"
+    own = (
+        "from testbed.emulator.network import Network\nwith Network(Two()) as net: print('was up')"
+    )
     said = piped("left echo again\n", write(TOPO + own))
     assert said.stdout == "was up\n"
 

@@ -7,13 +7,14 @@ from pathlib import Path
 import pytest
 
 from agents import registry
-from testbed import experiment, metrics
-from testbed.judging import summary
+from testbed import experiment
+from testbed.analysis import metrics
+from testbed.analysis.summaries import cell_summary
 from testbed.progress import Progress
-from testbed.records import results
+from testbed.records import run_directory
 from testbed.records.tables import RunTables
-from testbed.runs import simulation
-from testbed.runs.emulation import emulate
+from testbed.runner import simulation
+from testbed.runner.emulation import emulate
 
 pytestmark = [pytest.mark.network, pytest.mark.in_lab]
 
@@ -57,7 +58,7 @@ def both(
     simulated = simulation.simulate(
         loaded, seed=5, folder=folder / "simulated", progress=Progress()
     )
-    return results.load(emulated), results.load(simulated)
+    return run_directory.load(emulated), run_directory.load(simulated)
 
 
 def test_a_stream_ends_when_everybody_has_it(tmp_path: Path) -> None:
@@ -74,7 +75,7 @@ def test_a_stream_ends_when_everybody_has_it(tmp_path: Path) -> None:
 def test_multicasts_of_protocols_are_accounted_for_and_cross_the_core_once(tmp_path: Path) -> None:
     for tables in both(tmp_path, CASTING):
         assert tables.health["unexplained"] == []
-        for row in summary.rows(tables):
+        for row in cell_summary.rows(tables):
             assert row["delivery_ratio"]["mean"] == 1.0, row["protocol"]
             assert row["core_data_per_message"]["mean"] >= 1.0, row["protocol"]
 
@@ -93,7 +94,7 @@ def test_a_stream_goes_on_through_faults(fault: str, tmp_path: Path) -> None:
     file.write_text(f'{text}[[faults]]\nkind = "{fault}"\nnodes = 1\nat_s = 0.25\nfor_s = 0.5\n')
     loaded = experiment.load(str(file))
     final = emulate(loaded, seed=5, folder=tmp_path, progress=Progress())
-    tables = results.load(final)
+    tables = run_directory.load(final)
     assert tables.health["unexplained"] == []
     sent = tables.events[tables.events["event"] == "multicast"].groupby("run").size()
     assert list(sent) == [8] * 4
@@ -118,7 +119,7 @@ def test_multicasts_that_meet_a_link_that_is_down_are_accounted_for(
     text = text.replace("repeats = 2", "repeats = 1")
     file.write_text(f'{text}[[faults]]\nkind = "link_down"\n{where}\nat_s = 0.55\nfor_s = 0.5\n')
     loaded = experiment.load(str(file))
-    tables = results.load(emulate(loaded, seed=5, folder=tmp_path, progress=Progress()))
+    tables = run_directory.load(emulate(loaded, seed=5, folder=tmp_path, progress=Progress()))
     assert tables.health["unexplained"] == []
     # Afterwards the source's multicasts are heard by its own subnet and by the other one again.
     events = tables.events

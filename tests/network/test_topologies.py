@@ -10,7 +10,7 @@ from typing import Any
 
 import pytest
 
-from testbed.network import Network
+from testbed.emulator.network import Network
 from topologies import catalog
 from topologies.graph import Graph, Impairment
 
@@ -238,12 +238,14 @@ def _delayed() -> Graph:
 def test_a_delay_that_no_backend_gives_ends_a_shell_with_one_line(
     capfd: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    from testbed import shell
-    from testbed.network import bulk
-    from testbed.shaping import BACKENDS, pick
+    from testbed.emulator import shell
+    from testbed.emulator.network import bulk_build
+    from testbed.emulator.shaping import BACKENDS, backend_choice
 
-    monkeypatch.setattr(pick, "BACKENDS", [each for each in BACKENDS if each.name == "nftables"])
-    monkeypatch.setattr(bulk, "make", None)  # it is not come to that
+    monkeypatch.setattr(
+        backend_choice, "BACKENDS", [each for each in BACKENDS if each.name == "nftables"]
+    )
+    monkeypatch.setattr(bulk_build, "make", None)  # it is not come to that
     assert shell.open_on(_delayed(), ["nodes"]) == 1
     out, err = capfd.readouterr()
     assert out == "" and err.startswith("slow: ") and err.count("\n") == 1

@@ -10,10 +10,10 @@ from pathlib import Path
 import pytest
 
 from testbed import experiment
+from testbed.analysis.queries import networks
 from testbed.errors import UsageError
-from testbed.measures import networks
 from topologies import catalog
-from topologies.errors import GraphError
+from topologies.parts.errors import GraphError
 
 Write = Callable[[str], str]
 
@@ -97,12 +97,14 @@ def test_a_script_is_read_up_to_its_network(write: Write) -> None:
 
 
 def test_a_network_that_starts_without_main_is_read_too(write: Write) -> None:
-    started = "from testbed.network import Network\nNetwork(topo=Office(3)).start()\nraise OSError"
+    started = "from testbed.emulator.network import Network\nNetwork(topo=Office(3)).start()\nraise OSError"
     assert catalog.own_size(write(TOPO + started), {}) == 6
 
 
 def test_routers_of_our_topo_are_routers(write: Write) -> None:
-    text = TOPO.replace("mininet.topo", "testbed.network").replace('addHost("r")', 'addRouter("r")')
+    text = TOPO.replace("mininet.topo", "testbed.emulator.network").replace(
+        'addHost("r")', 'addRouter("r")'
+    )
     graph = catalog.build(write(text))
     assert (graph.core.name, [host.name for host in graph.hosts][::3]) == ("r", ["h0a", "h1b"])
 

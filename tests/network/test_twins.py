@@ -9,10 +9,10 @@ import pytest
 from agents import registry
 from testbed import experiment
 from testbed.progress import Progress
-from testbed.records import results
+from testbed.records import run_directory
 from testbed.records.tables import RunTables
-from testbed.runs import simulation
-from testbed.runs.emulation import emulate
+from testbed.runner import simulation
+from testbed.runner.emulation import emulate
 from tests.network.pairs import due, seeds
 
 pytestmark = [pytest.mark.network, pytest.mark.in_lab]
@@ -34,7 +34,7 @@ def both(protocol: str, folder: Path) -> tuple[RunTables, RunTables]:
     simulated = simulation.simulate(
         loaded, seed=7, folder=folder / "simulated", progress=Progress()
     )
-    return results.load(emulated), results.load(simulated)
+    return run_directory.load(emulated), run_directory.load(simulated)
 
 
 def targets(tables: RunTables, kinds: list[int]) -> dict[tuple[int, int], list[int]]:

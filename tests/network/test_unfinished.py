@@ -15,11 +15,11 @@ from pathlib import Path
 import pytest
 
 from testbed import experiment
+from testbed.emulator.hosts.session import Session
 from testbed.experiment.orders import SessionReport
-from testbed.hosts.session import Session
 from testbed.progress import Progress
-from testbed.records import results, unfinished
-from testbed.runs.emulation import emulate
+from testbed.records import run_directory, unfinished
+from testbed.runner.emulation import emulate
 
 pytestmark = pytest.mark.network
 
@@ -62,11 +62,11 @@ def test_a_run_on_hosts_goes_on_after_its_finished_networks(tmp_path: Path) -> N
         f"testbed: interrupted; finished runs are kept in {path} (1 of 2 cells are complete); the "
         "same command with --resume continues\n"
     )
-    before = results.load(path)
+    before = run_directory.load(path)
     process = begun(*words, "--resume")
     _, said = process.communicate(timeout=280)
     assert process.returncode == 0, said
-    after = results.load(results.find("latency", tmp_path))
+    after = run_directory.load(run_directory.find("latency", tmp_path))
     assert set(after.runs["nodes"]) == {8, 12}
     kept = after.runs[after.runs["nodes"] == 8]
     assert list(kept["start_ns"]) == list(before.runs["start_ns"])
@@ -83,12 +83,12 @@ def test_a_run_goes_on_after_the_finished_cells_of_a_network(tmp_path: Path) -> 
     process.send_signal(signal.SIGINT)
     assert "1 of 2 cells are complete" in process.communicate(timeout=60)[1]
     (path,) = unfinished.newest_first(tmp_path / "latency")
-    before = results.load(path)
+    before = run_directory.load(path)
     assert set(before.runs["protocol"]) == {"push"}
     process = begun(*words, "--repeats", "20", "--resume")
     _, said = process.communicate(timeout=280)
     assert process.returncode == 0, said
-    after = results.load(results.find("latency", tmp_path))
+    after = run_directory.load(run_directory.find("latency", tmp_path))
     kept = after.runs[after.runs["protocol"] == "push"]
     assert list(kept["start_ns"]) == list(before.runs["start_ns"])
     assert after.runs.groupby("protocol")["boot"].unique().map(list).to_dict() == {
@@ -111,7 +111,7 @@ def test_an_unexplained_datagram_voids_all_cells_of_its_network(tmp_path, monkey
     loaded = experiment.load(
         "latency", settings=("nodes=8", "round_s=0.1"), protocols=["push", "pull"], repeats=3
     )
-    tables = results.load(emulate(loaded, seed=1, folder=tmp_path, progress=Progress()))
+    tables = run_directory.load(emulate(loaded, seed=1, folder=tmp_path, progress=Progress()))
     first, *others = tables.runs["reasons"]
     assert "unexplained; it hung" in first and len(others) == 5
     assert all("unexplained" in reasons and "hung" not in reasons for reasons in others)

@@ -11,15 +11,16 @@ from pathlib import Path
 
 import pytest
 
-from testbed import claims, experiment
-from testbed.judging import stats
-from testbed.judging.verdict import INCONCLUSIVE, REFUTED, Verdict
-from testbed.metrics import per_run
+from testbed import experiment
+from testbed.analysis import claims
+from testbed.analysis.metrics import per_run
+from testbed.analysis.stats import estimates
+from testbed.analysis.verdicts.verdict import INCONCLUSIVE, REFUTED, Verdict
 from testbed.progress import Progress
-from testbed.records import results
+from testbed.records import run_directory
 from testbed.records.tables import RunTables
-from testbed.runs.emulation import emulate, expected_s
-from testbed.runs.pace import Pace
+from testbed.runner.emulation import emulate, expected_s
+from testbed.runner.emulation.load_control import Pace
 
 pytestmark = [pytest.mark.network, pytest.mark.in_lab]
 
@@ -62,7 +63,7 @@ def run(
 ) -> RunTables:
     loaded = experiment.load(name, settings=settings, protocols=[protocol])
     path = emulate(loaded, seed=1, folder=folder, progress=Progress(), nice=nice)
-    return results.load(path)
+    return run_directory.load(path)
 
 
 def verdict_of(tables: RunTables, claim: str, part: str) -> Verdict:
@@ -83,7 +84,7 @@ def test_a_topology_aware_that_picks_uniformly_refutes_c12(tmp_path: Path) -> No
 def test_the_parts_of_a_long_cell_are_independent_runs(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("testbed.runs.emulation._retries.PART_S", 1.0)
+    monkeypatch.setattr("testbed.runner.emulation._retries.PART_S", 1.0)
     settings = ("nodes=16", "run.rounds=30", "run.concurrent=2", "run.round_s=0.2")
     tables = run(tmp_path, "core_load", *settings)
     batches = tables.batches.groupby("batch")
@@ -122,7 +123,7 @@ def test_starved_agents_make_the_claim_inconclusive(
 ) -> None:
     """Agents of the lowest priority get 3% of a processor each. These runs need twice as much."""
     # Further attempts are just as late.
-    monkeypatch.setattr("testbed.runs.emulation._retries.ATTEMPTS", 2)
+    monkeypatch.setattr("testbed.runner.emulation._retries.ATTEMPTS", 2)
     settings = ("grid.nodes=[128]", "run.rounds=4", "run.round_s=0.5", "run.concurrent=4")
     with busy_loops(4 * len(os.sched_getaffinity(0))):
         tables = run(tmp_path, "core_load", *settings, nice=19)
@@ -153,7 +154,7 @@ def test_multicasts_at_once_have_the_times_of_multicasts_alone(tmp_path: Path) -
     alone = rounds_to_all(tmp_path / "alone", concurrent=1, repeats=60)
     together = rounds_to_all(tmp_path / "together", concurrent=20, repeats=300)
     assert len(alone) > 50 and len(together) > 250
-    assert stats.same_distribution(alone, together) > 1e-3
+    assert estimates.same_distribution(alone, together) > 1e-3
 
 
 class Counted(Progress):

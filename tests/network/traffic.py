@@ -10,11 +10,11 @@ from typing import Any
 
 from scipy.stats import binom
 
-from agents.hosts import PORT
-from testbed.kernel.namespaces import entered
-from topologies.elements import PERFECT, Host, Impairment, Router
+from agents.address_table import PORT
+from testbed.emulator.kernel.namespaces import entered
 from topologies.graph import Graph
-from topologies.layout import lay_out
+from topologies.parts.elements import PERFECT, Host, Impairment, Router
+from topologies.parts.layout import lay_out
 
 FAMILYWISE_ERROR = 1e-4
 FALSE_ALARM = 1e-7

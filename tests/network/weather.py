@@ -21,15 +21,15 @@ from typing import Any, Literal
 import numpy as np
 from scipy import stats
 
-from agents.hosts import PORT
-from testbed import lab, shaping
-from testbed.kernel.namespaces import entered
-from testbed.network import Network
-from testbed.shaping import pick
-from testbed.simulator.medium import FRAME_BYTES, quantile
+from agents.address_table import PORT
+from testbed.emulator import lab, shaping
+from testbed.emulator.kernel.namespaces import entered
+from testbed.emulator.network import Network
+from testbed.emulator.shaping import backend_choice
 from tests.network.traffic import BUFFER_BYTES, FAMILYWISE_ERROR, two_subnets
 from topologies.graph import Graph
-from topologies.impairments import Impairment
+from topologies.parts.impairments import Impairment
+from topologies.parts.link_model import FRAME_BYTES, quantile
 
 SO_TIMESTAMPNS = 35
 HEADERS = 28
@@ -98,7 +98,7 @@ class Sample:
 def problem(name: str) -> str | None:
     """Why this kernel cannot give a backend; None if it can."""
     backend = next(each for each in shaping.BACKENDS if each.name == name)
-    return lab.call(lambda: pick.probed(backend))
+    return lab.call(lambda: backend_choice.probed(backend))
 
 
 def placed(what: Impairment, place: Place) -> tuple[Graph, str]:

@@ -13,7 +13,7 @@ from pathlib import Path
 
 import pytest
 
-from testbed import lab
+from testbed.emulator import lab
 from tests import containers
 from tests.vm import emulated
 

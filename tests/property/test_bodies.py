@@ -12,22 +12,22 @@ from hypothesis import strategies as st
 
 from agents.api import MessageId
 from agents.parts import (
-    branches,
+    cassandra_messages,
     digests,
-    endpoints,
     push_pull_bodies,
     rmtp_status,
     srm_sessions,
     swim_news,
+    tree_state,
 )
-from agents.parts.branches import ANCESTORS, RANGES, Head
+from agents.parts.cassandra_messages import Digest, State
+from agents.parts.delay_estimates import Echo
 from agents.parts.digests import Span
-from agents.parts.distances import Echo
-from agents.parts.endpoints import Digest, State
 from agents.parts.push_pull_bodies import DIGEST_BYTES, Brought
 from agents.parts.rmtp_status import WIDEST, Status
 from agents.parts.srm_sessions import ECHOES_TOLD, ORIGINS_TOLD, Session
 from agents.parts.swim_news import News, Opinion
+from agents.parts.tree_state import ANCESTORS, RANGES, Head
 from agents.wire import MAX_BODY
 
 U16, U32 = (st.integers(0, 2**bits - 1) for bits in (16, 32))
@@ -69,12 +69,12 @@ CODECS = {
             st.binary(),
         ),
         lambda value: value[0].encode() + value[1],
-        lambda body: branches.read(body, NODES),
+        lambda body: tree_state.read(body, NODES),
     ),
     "tree ranges": Codec(
         st.sets(st.sampled_from(NUMBERS), max_size=RANGES).map(sorted),
-        branches.ranges,
-        lambda body: branches.named(body, NUMBERS),
+        tree_state.ranges,
+        lambda body: tree_state.named(body, NUMBERS),
     ),
     "srm session": Codec(
         st.builds(
@@ -113,8 +113,10 @@ CODECS = {
             st.lists(st.builds(Digest, U32, U32, U32), max_size=MAX_BODY // 12),
             st.lists(st.builds(State, U32, U32, U32, U32, U32, U16, st.binary(max_size=999))),
         ),
-        lambda value: endpoints.pack(*value),
-        lambda bodies: tuple(map(_joined, zip(*map(endpoints.unpack, bodies), strict=True))),
+        lambda value: cassandra_messages.pack(*value),
+        lambda bodies: tuple(
+            map(_joined, zip(*map(cassandra_messages.unpack, bodies), strict=True))
+        ),
     ),
 }
 

@@ -10,7 +10,8 @@ from typing import Any
 from hypothesis import given
 from hypothesis import strategies as st
 
-from testbed.fidelity.accounts import (
+from testbed.records.fidelity.conservation import explain
+from testbed.records.fidelity.packet_counts import (
     AgentTerms,
     Fanned,
     HostTerms,
@@ -19,10 +20,9 @@ from testbed.fidelity.accounts import (
     RouterTerms,
     Terms,
 )
-from testbed.fidelity.conservation import explain
-from topologies.elements import PERFECT, Router
 from topologies.graph import Graph
-from topologies.layout import lay_out
+from topologies.parts.elements import PERFECT, Router
+from topologies.parts.layout import lay_out
 
 ROUTERS = [
     Router("r0", 0, None),

@@ -16,13 +16,13 @@ from hypothesis import strategies as st
 
 from agents import registry
 from agents.api import MessageId, NodeId, Send, Store
-from agents.parts import ledgers, replicas
-from agents.parts.ledgers import TENTATIVE
+from agents.parts import replicas, write_log
+from agents.parts.write_log import TENTATIVE
 from agents.protocols import bayou, refdbms
-from testbed.checking import examine
-from testbed.checking.invariants import violations
-from testbed.checking.schedule import CALM_S, ClockStep, Crash, Partition, Schedule
-from testbed.checking.world import World
+from testbed.simulator.sandbox.driver import World
+from testbed.simulator.sandbox.schedule import CALM_S, ClockStep, Crash, Partition, Schedule
+from testbed.teaching.checker import promises
+from testbed.teaching.checker.invariants import violations
 
 DATABASES = [name for name in registry.names() if registry.load(name).protocol.AGREES]
 NODES = 6
@@ -113,7 +113,7 @@ def fixed(world: World, node: NodeId) -> list[MessageId]:
         if me != node or not isinstance(action, Store):
             continue
         if action.key.startswith(bayou.LOGGED):
-            write = ledgers.decode(action.value)
+            write = write_log.decode(action.value)
             found += [write.id] if write.number != TENTATIVE else []
         elif action.key.startswith(refdbms.ITEM):
             found += [entry.id for entry in replicas.decode(action.value)]
@@ -154,7 +154,7 @@ def settled(name: str, schedule: Schedule) -> World:
     An update may have to wait until all clocks are past its date, which can be ahead.
     """
     plugin = registry.load(name)
-    options = examine.options(plugin, schedule, {})
+    options = promises.options(plugin, schedule, {})
     fifo, _ = plugin.protocol.promised(options)  # of each writer, a replica has a prefix
     world = World(plugin, options, schedule)
     since_s = 2 * CALM_S + sum(abs(step.seconds) for step in schedule.clock_steps)

@@ -28,13 +28,13 @@ from agents.api import (
     Store,
 )
 from agents.registry import Plugin
-from agents.run import Run, RunSpec
+from agents.runtime.protocol_run import Run, RunSpec
 from agents.timing import MODES
 from agents.trace import Event, Trace
 from agents.wire import Packet
-from testbed.simulator.event import Simulation
-from testbed.simulator.paths import Network
-from testbed.simulator.recorder import Row, What
+from testbed.simulator.events.engine import Simulation
+from testbed.simulator.events.trace_recorder import Row, What
+from testbed.simulator.events.unicast_paths import Network
 from tests.scripted import Word, play
 from topologies.graph import Graph, Impairment, Router
 

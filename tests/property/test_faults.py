@@ -11,13 +11,13 @@ from hypothesis import strategies as st
 
 from agents import registry
 from agents.trace import Event
-from testbed import faults
 from testbed.errors import UsageError
-from testbed.faults.drawing import Drawing
-from testbed.faults.timeline import State, Timeline
-from testbed.simulator.event import Simulation
-from testbed.simulator.paths import Network
-from testbed.simulator.player import VirtualPlayer
+from testbed.experiment import faults
+from testbed.experiment.faults.sampling import Drawing
+from testbed.experiment.faults.timeline import State, Timeline
+from testbed.simulator.events.engine import Simulation
+from testbed.simulator.events.fault_injector import VirtualPlayer
+from testbed.simulator.events.unicast_paths import Network
 from topologies import two_subnets
 
 GRAPH = two_subnets.build(hosts=8)

@@ -13,8 +13,8 @@ from hypothesis import assume, given, settings
 from hypothesis import strategies as st
 
 from agents import registry
-from testbed.checking import examine
-from testbed.checking.schedule import CALM_S, Crash, Schedule
+from testbed.simulator.sandbox.schedule import CALM_S, Crash, Schedule
+from testbed.teaching.checker import promises
 
 NAMES = registry.names()
 MOST = 24
@@ -23,7 +23,7 @@ MOST = 24
 
 def variants(name: str) -> list[dict[str, Any]]:
     """Those of a protocol, evenly thinned out if there are many."""
-    found = list(examine.variants(registry.load(name), Schedule(nodes=9)))
+    found = list(promises.variants(registry.load(name), Schedule(nodes=9)))
     return found[:: -(-len(found) // MOST)] if found else found
 
 
@@ -60,7 +60,7 @@ schedules = st.builds(
 @settings(max_examples=30, deadline=None)
 @given(schedule=schedules)
 def test_a_protocol_keeps_its_promises(name: str, schedule: Schedule) -> None:
-    assert examine.wrong(registry.load(name), schedule) == []
+    assert promises.wrong(registry.load(name), schedule) == []
 
 
 @pytest.mark.parametrize(("name", "values"), VARIANTS, ids=str)
@@ -70,8 +70,8 @@ def test_it_keeps_them_with_other_options_as_far_as_these_leave_them(
     name: str, values: dict[str, Any], schedule: Schedule
 ) -> None:
     plugin = registry.load(name)
-    assume(examine.fits(plugin, schedule, values))
-    assert examine.wrong(plugin, schedule, values) == []
+    assume(promises.fits(plugin, schedule, values))
+    assert promises.wrong(plugin, schedule, values) == []
 
 
 @pytest.mark.parametrize("name", NAMES)
@@ -81,4 +81,4 @@ def test_strange_datagrams_neither_stop_it_nor_make_it_invent(
     name: str, schedule: Schedule
 ) -> None:
     plugin = registry.load(name)
-    assert examine.hostile_wrong(plugin, schedule) == []
+    assert promises.hostile_wrong(plugin, schedule) == []

@@ -22,9 +22,9 @@ def build() -> Shape:
     routers = [Router("r0", 0, None), Router("r1", 1, "r0"), Router("r2", 2, "r1")]
     return routers, routers
 ''',
-    "testbed/metrics/quality.py": '''"""How well runs end."""
+    "testbed/analysis/metrics/quality.py": '''"""How well runs end."""
 
-from testbed.metrics import metric
+from testbed.analysis.metrics import metric
 
 
 @metric(unit="nodes")
@@ -39,7 +39,7 @@ def failing(tables):
     return 1 / 0
 ''',
     # As metrics were written once: a file for each.
-    "testbed/metrics/doubled.py": '''"""Twice the nodes."""
+    "testbed/analysis/metrics/doubled.py": '''"""Twice the nodes."""
 
 UNIT = "nodes"
 OF = "run"
@@ -48,24 +48,24 @@ OF = "run"
 def compute(tables):
     return tables.runs.set_index("run")["nodes"] * 2
 ''',
-    "testbed/metrics/load.py": 'UNIT, OF = "nodes", "run"\n\n\ndef compute(tables): ...\n',
-    "testbed/metrics/misspelt.py": "def compute(:\n",
+    "testbed/analysis/metrics/load.py": 'UNIT, OF = "nodes", "run"\n\n\ndef compute(tables): ...\n',
+    "testbed/analysis/metrics/misspelt.py": "def compute(:\n",
 }
 CASE = """                case "reboot":
                     for node in {}:
                         {}
 """
 INSERTED = {
-    "testbed/runs/figures.py": ("SHOWN = (", '"correct_nodes", "doubled", "failing", '),
-    "testbed/faults/kinds.py": (
+    "testbed/reports/text_tables.py": ("SHOWN = (", '"correct_nodes", "doubled", "failing", '),
+    "testbed/experiment/faults/kinds.py": (
         "KINDS: dict[str, Kind] = {\n",
         '    "reboot": Kind(("reboot",), (*WHEN, *_NODES)),\n',
     ),
-    "testbed/simulator/player.py": (
+    "testbed/simulator/events/fault_injector.py": (
         "            match step.do:\n",
         CASE.format("nodes", "simulation.crash(node); simulation.restart(node)"),
     ),
-    "testbed/hosts/player.py": (
+    "testbed/emulator/hosts/fault_injector.py": (
         "            match step.do:\n",
         CASE.format("numbers", "self._kill([node]); self._restart([node])"),
     ),
@@ -87,7 +87,7 @@ at_round = 1
 nodes = 3
 """
 LEFT_OUT = [
-    "metrics of load.py are left out: NameError: testbed.metrics has another load; rename the file",
+    "metrics of load.py are left out: NameError: testbed.analysis.metrics has another load; rename the file",
     "metrics of misspelt.py are left out: SyntaxError: invalid syntax (misspelt.py, line 1)",
     "metric failing is left out: ZeroDivisionError: division by zero (quality.py, line 15)",
 ]

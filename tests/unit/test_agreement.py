@@ -10,9 +10,9 @@ import pytest
 from benchmarks import agreement
 from testbed import experiment
 from testbed.progress import Progress
-from testbed.records import results
+from testbed.records import run_directory
 from testbed.records.tables import RunTables
-from testbed.runs import simulation
+from testbed.runner import simulation
 
 SMALL = ("protocol=push,tree", "nodes=8", "loss_ratio=0.1", "messages=4", "concurrent=3")
 
@@ -20,7 +20,7 @@ SMALL = ("protocol=push,tree", "nodes=8", "loss_ratio=0.1", "messages=4", "concu
 def simulated(folder: Path, seed: int, *settings: str) -> RunTables:
     loaded = experiment.load("third_approach", settings=[*SMALL, *settings], repeats=9)
     path = simulation.simulate(loaded, seed=seed, folder=folder, progress=Progress())
-    return results.load(path)
+    return run_directory.load(path)
 
 
 @pytest.fixture(scope="module")

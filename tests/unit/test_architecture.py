@@ -11,7 +11,7 @@ from pathlib import Path
 
 import pytest
 
-from testbed.checking import purity
+from testbed.teaching.checker import purity
 from topologies import catalog
 
 ROOT = Path(__file__).parents[2]
@@ -134,7 +134,7 @@ def measuring_does_not_judge(files: Files) -> list[str]:
         f"{path} imports {name}"
         for path, text in python(files, r"testbed/(measures|metrics)/.*\.py").items()
         for name in imports(text)
-        if name.startswith(("testbed.judging", "testbed.claims"))
+        if name.startswith(("testbed.analysis.verdicts", "testbed.analysis.claims"))
     ]
 
 
@@ -215,33 +215,54 @@ Rule = Callable[[Files], list[str]]
 
 BAD: list[tuple[Rule, Files]] = [
     (agents_stand_alone, {"agents/x.py": "import numpy"}),
-    (agents_stand_alone, {"agents/x.py": "def f():\n    from testbed import lab"}),
+    (agents_stand_alone, {"agents/x.py": "def f():\n    from testbed.emulator import lab"}),
     (agents_stand_alone, {"agents/protocols/x.py": "import topologies.graph"}),
     (protocols_are_pure, {"agents/protocols/x.py": "import socket"}),
     (protocols_are_pure, {"agents/protocols/x.py": "from time import monotonic"}),
     (protocols_are_pure, {"agents/protocols/x.py": "import asyncio, os, threading"}),
     (protocols_are_pure, {"agents/protocols/x.py": "import random"}),
     (protocols_are_pure, {"agents/protocols/x.py": "from random import choice"}),
-    (protocols_are_pure, {"agents/protocols/x.py": "from agents import runner"}),
+    (
+        protocols_are_pure,
+        {"agents/protocols/x.py": "from agents.runtime import udp_driver as runner"},
+    ),
     (protocols_are_pure, {"agents/protocols/x.py": "from agents.protocols.push import Push"}),
     (protocols_are_pure, {"agents/protocols/x.py": "open('/etc/hosts')"}),
-    (protocols_are_pure, {"agents/parts/targets.py": "from agents.runner import Runner"}),
-    (topologies_are_data, {"topologies/x.py": "from testbed.network import Network"}),
-    (topologies_are_data, {"topologies/x.py": "from topologies.layout import lay_out"}),
+    (
+        protocols_are_pure,
+        {"agents/parts/targets.py": "from agents.runtime.udp_driver import Runner"},
+    ),
+    (topologies_are_data, {"topologies/x.py": "from testbed.emulator.network import Network"}),
+    (topologies_are_data, {"topologies/x.py": "from topologies.parts.layout import lay_out"}),
     (topologies_are_data, {"topologies/graph.py": "import mininet.topo"}),
     (topologies_are_data, {"topologies/mn.py": "import numpy"}),
-    (judging_starts_nothing, {"testbed/claims/x.py": "import subprocess"}),
+    (judging_starts_nothing, {"testbed/analysis/claims/x.py": "import subprocess"}),
     (
         judging_starts_nothing,
-        {"testbed/metrics/x.py": "from testbed import y", "testbed/y.py": "import socket"},
+        {"testbed/analysis/metrics/x.py": "from testbed import y", "testbed/y.py": "import socket"},
     ),
-    (measuring_does_not_judge, {"testbed/metrics/x.py": "from testbed.judging import stats"}),
-    (measuring_does_not_judge, {"testbed/measures/x.py": "import testbed.claims.load"}),
-    (few_know_mininet, {"testbed/hosts/counters.py": "from mininet.net import Mininet"}),
-    (rooms_import_downwards, {"testbed/lab/x.py": "from testbed import cli"}),
-    (rooms_import_downwards, {"testbed/faults/x.py": "from testbed.hosts import session"}),
-    (rooms_import_downwards, {"testbed/runs/x.py": "from testbed.hosts._rest import settle"}),
-    (every_python_has_what_is_used, {"testbed/lab/x.py": "def f():\n    os.pidfd_open(1)"}),
+    (
+        measuring_does_not_judge,
+        {"testbed/analysis/metrics/x.py": "from testbed.analysis.stats import estimates as stats"},
+    ),
+    (
+        measuring_does_not_judge,
+        {"testbed/analysis/queries/x.py": "import testbed.analysis.claims.load"},
+    ),
+    (few_know_mininet, {"testbed/emulator/counters/routers.py": "from mininet.net import Mininet"}),
+    (rooms_import_downwards, {"testbed/emulator/lab/x.py": "from testbed import cli"}),
+    (
+        rooms_import_downwards,
+        {"testbed/experiment/faults/x.py": "from testbed.emulator.hosts import session"},
+    ),
+    (
+        rooms_import_downwards,
+        {"testbed/runner/x.py": "from testbed.emulator.hosts._quiescence import settle"},
+    ),
+    (
+        every_python_has_what_is_used,
+        {"testbed/emulator/lab/x.py": "def f():\n    os.pidfd_open(1)"},
+    ),
     (nothing_names_a_machine, {"docs/x.md": "see /home/me/notes"}),
     (nothing_names_a_machine, {"requirements.lock": "--index-url https://example.org/simple"}),
 ]

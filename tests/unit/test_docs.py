@@ -12,9 +12,9 @@ import pytest
 from agents import registry
 from agents.api import Deliver, Send, View
 from testbed import experiment
-from testbed.checking import report
 from testbed.cli import app
 from testbed.progress import Progress
+from testbed.teaching.checker import report
 
 ROOT = Path(__file__).parents[2]
 README = (ROOT / "README.md").read_text(encoding="utf-8")

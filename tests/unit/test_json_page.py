@@ -7,10 +7,11 @@ import re
 from collections import defaultdict
 from pathlib import Path
 
-from testbed import lab, metrics
+from testbed.analysis import metrics
 from testbed.cli import main
 from testbed.cli.commands.list import KINDS
-from testbed.remote import dispatch, machines
+from testbed.emulator import lab
+from testbed.runner.remote import dispatch, machines
 
 PAGE = (Path(__file__).parents[2] / "docs" / "json.md").read_text(encoding="utf-8")
 SWEPT = "protocol.push.fan_out"

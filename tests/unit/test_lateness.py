@@ -7,7 +7,7 @@ from pathlib import Path
 import pandas as pd
 import pytest
 
-from testbed.fidelity import causes
+from testbed.experiment import void_reasons
 from tests import lateness
 
 pytest_plugins = "pytester"
@@ -38,7 +38,11 @@ def emulate(tmp_path, pytestconfig):
         return not cause
     return emulate
 """
-LATE, OTHER, BOTH = causes.LATE, causes.OTHER, f"{causes.LATE} {causes.OTHER}"
+LATE, OTHER, BOTH = (
+    void_reasons.LATE,
+    void_reasons.OTHER,
+    f"{void_reasons.LATE} {void_reasons.OTHER}",
+)
 
 
 @pytest.fixture(scope="module")

@@ -11,10 +11,12 @@ from pathlib import Path
 
 import pytest
 
-from testbed import claims, experiment, plots
+from testbed import experiment
+from testbed.analysis import claims
 from testbed.cli import main
 from testbed.progress import Progress
-from testbed.runs import simulation
+from testbed.reports import plots
+from testbed.runner import simulation
 
 DOCS = Path(__file__).parents[2] / "docs"
 PAGE = (DOCS / "lecture.md").read_text(encoding="utf-8")

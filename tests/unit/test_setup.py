@@ -29,7 +29,7 @@ case "$1 $2" in
     printf '#!/bin/sh\\n' >.venv/bin/testbed
     chmod +x .venv/bin/testbed
     ;;
-testbed/libraries.py*)
+testbed/_install_venv.py*)
     log "$@"
     case "${FAIL:-}" in fetching) exit 1 ;; installing) >.venv/.unfinished; exit 1 ;; esac
     ;;
@@ -41,7 +41,7 @@ NEEDED = (
     *("rm", "sed", "sh", "sha256sum", "sort", "stat", "tr", "uname"),
 )
 LOCKS = ("requirements.lock", "requirements-dev.lock")
-MAIN = f"testbed/libraries.py {LOCKS[0]}"
+MAIN = f"testbed/_install_venv.py {LOCKS[0]}"
 ALL = f"{MAIN} {LOCKS[1]}"
 VENV = "-m venv --without-pip .venv"
 COMMANDS = ("brctl", "iperf", "tc", "ping", "mnexec", "ifconfig", "nft", "tcpdump")

@@ -17,7 +17,7 @@ from pathlib import Path
 
 import pytest
 
-from testbed.kernel import namespaces as ns
+from testbed.emulator.kernel import namespaces as ns
 from tests import packages
 
 HERE = Path(__file__).parent

@@ -8,8 +8,8 @@ from pathlib import Path
 
 import pytest
 
-from testbed import lab
-from testbed.records import results
+from testbed.emulator import lab
+from testbed.records import run_directory
 from tests.vm import emulated
 
 pytestmark = pytest.mark.vm
@@ -35,7 +35,7 @@ def life(computer: emulated.Computer) -> None:
     there(".venv/bin/testbed doctor")
     there(f".venv/bin/{RUN}")
     (run,) = computer.project.glob("results/latency/2*")
-    tables = results.load(run)
+    tables = run_directory.load(run)
     assert tables.manifest["kernel"] != platform.release()
     assert set(tables.deliveries["host"]) == {0, 1, 2, 3}, "the source delivers, too"
     shutil.rmtree(run / "plots")

@@ -14,8 +14,8 @@ from pathlib import Path
 
 import pytest
 
-from testbed import lab
-from testbed.kernel import namespaces as ns
+from testbed.emulator import lab
+from testbed.emulator.kernel import namespaces as ns
 from tests import packages
 from tests.sshd import PORT, Machine
 

@@ -37,8 +37,8 @@ def check(protocol: str, schedules: int, task: str | None, seed: int, as_json: b
     or a name of `testbed list protocols`.
     """
     from testbed import progress
-    from testbed.checking import report
-    from testbed.grading import assignment as assignments
+    from testbed.teaching.checker import report
+    from testbed.teaching.grading import assignment as assignments
 
     question = assignments.question(protocol, task)
     with progress.shown() as shown:

@@ -14,7 +14,7 @@ from testbed.cli.options import PlaceType, as_json, names_of, results_option, ru
 from testbed.errors import UsageError, near
 
 if TYPE_CHECKING:
-    from testbed.judging.differences import Comparison, Difference, Group
+    from testbed.analysis.summaries.differences import Comparison, Difference, Group
     from testbed.records.tables import RunTables
 
 
@@ -59,13 +59,13 @@ def compare(
     A and B are runs, named as for `testbed plot`. With --run, they are two protocols of that run.
     Only results under the same conditions are compared, such as the same number of nodes.
     """
-    from testbed.runs import figures
+    from testbed.reports import text_tables
 
-    found = figures.compared(*_groups(first, second, run, results), _known(metrics))
+    found = text_tables.compared(*_groups(first, second, run, results), _known(metrics))
     if output is not None:
-        from testbed import report
+        from testbed.reports import html
 
-        report.write_comparison(found, output)
+        html.write_comparison(found, output)
     if as_json:
         print_json(document(found, output))
     else:
@@ -74,24 +74,24 @@ def compare(
 
 
 def _groups(first: str, second: str, run: str | None, results: Path) -> tuple[Group, Group]:
-    from testbed.judging.differences import Group
-    from testbed.records import results as directories
+    from testbed.analysis.summaries.differences import Group
+    from testbed.records import run_directory
 
     if run is not None:
-        tables = directories.load(directories.find(run, results))
+        tables = run_directory.load(run_directory.find(run, results))
         return _protocol(first, tables), _protocol(second, tables)
     try:
-        paths = [directories.find(name, results) for name in (first, second)]
+        paths = [run_directory.find(name, results) for name in (first, second)]
     except UsageError as error:
         raise UsageError(f"{error}; for protocols of one run add --run RUN") from error
     one, other = (
-        Group(f"{path.parent.name}/{path.name}", directories.load(path)) for path in paths
+        Group(f"{path.parent.name}/{path.name}", run_directory.load(path)) for path in paths
     )
     return one, other
 
 
 def _protocol(name: str, tables: RunTables) -> Group:
-    from testbed.judging.differences import Group
+    from testbed.analysis.summaries.differences import Group
 
     known = sorted(set(tables.runs["protocol"]))
     if name not in known:
@@ -100,7 +100,7 @@ def _protocol(name: str, tables: RunTables) -> Group:
 
 
 def _known(metrics: tuple[str, ...]) -> tuple[str, ...]:
-    from testbed import metrics as measured
+    from testbed.analysis import metrics as measured
 
     for name in metrics:
         measured.load(name)
@@ -132,9 +132,9 @@ def show(found: Comparison, output: Path | None) -> None:
     from rich.console import Console
     from rich.text import Text
 
-    from testbed.judging.differences import words
-    from testbed.runs import figures
-    from testbed.runs.figures import Column
+    from testbed.analysis.summaries.differences import words
+    from testbed.reports import text_tables
+    from testbed.reports.text_tables import Column
 
     console = Console()
     console.print(Text(found.headline, style="bold"))
@@ -156,7 +156,7 @@ def show(found: Comparison, output: Path | None) -> None:
         Column("interval", [f"[{row.low:.2g}, {row.high:.2g}]" for row in rows]),
         Column("verdict", [_verdict(row) for row in rows], folds=True),
     ]
-    console.print(figures.table(columns, console.width))
+    console.print(text_tables.table(columns, console.width))
     if found.alone:
         console.print(f"{found.alone} cells have no counterpart, and are left out.")
     for name in found.never:

@@ -1,7 +1,7 @@
 """`testbed doctor`: tests what this machine can do, and names the remedy for what it cannot do.
 
-Each ability is tried out in a lab (`testbed.hosts.trials`), so nothing changes on the machine. An
-ability is *needed* if `testbed validate --quick` does not work without it.
+Each ability is tried out in a lab (`testbed.emulator.hosts.self_test`), so nothing changes on the
+machine. An ability is *needed* if `testbed validate --quick` does not work without it.
 """
 
 from __future__ import annotations
@@ -17,12 +17,12 @@ from typing import Any
 
 import click
 
-from testbed import lab
 from testbed.cli.exits import print_json
 from testbed.cli.options import as_json
+from testbed.emulator import lab
+from testbed.emulator.kernel.netlink import NetlinkError
+from testbed.emulator.kernel.nft import NftError
 from testbed.errors import TestbedError
-from testbed.kernel.netlink import NetlinkError
-from testbed.kernel.nft import NftError
 
 HOST_KB = 2_300
 """Memory for one host: 270 kB in the kernel, and up to 2 MB for an agent in its own process."""
@@ -192,21 +192,21 @@ NFTABLES = "sudo apt-get install nftables, or use a kernel with {}".format
 
 def _features() -> list[Check]:
     """Tries the features of the kernel that every run needs. It runs inside a lab."""
-    from testbed.hosts import trials
+    from testbed.emulator.hosts import self_test
 
     needed = [
-        ("veth", "links", trials.veth, MODULE("veth")),
-        ("bridge", "subnets", trials.bridge, MODULE("bridge")),
+        ("veth", "links", self_test.veth, MODULE("veth")),
+        ("bridge", "subnets", self_test.bridge, MODULE("bridge")),
         (
             "nft counters",
             "counts at routers",
-            trials.router_counters,
+            self_test.router_counters,
             NFTABLES("CONFIG_NF_TABLES and CONFIG_NF_TABLES_IPV4"),
         ),
         (
             "nft at bridges",
             "counts on the way to hosts",
-            trials.bridge_counters,
+            self_test.bridge_counters,
             NFTABLES("CONFIG_NF_TABLES_BRIDGE"),
         ),
     ]
@@ -215,14 +215,14 @@ def _features() -> list[Check]:
 
 def _kernel() -> list[Check]:
     """Tries all that runs need of the kernel. It runs inside a lab."""
-    from testbed.hosts import trials
+    from testbed.emulator.hosts import self_test
 
     return [
         *_features(),
         _tried(
             "run",
             "a multicast to a host",
-            trials.run,
+            self_test.run,
             "first get the other missing things, or use the virtual machine: vagrant up",
             cost=NO_HOSTS,
             needed=True,
@@ -231,14 +231,14 @@ def _kernel() -> list[Check]:
         _tried(
             "faults",
             "partitions, loss for a time",
-            trials.faults,
+            self_test.faults,
             NFTABLES("CONFIG_NF_TABLES_BRIDGE and CONFIG_NFT_NUMGEN"),
             cost="experiments with such faults",
         ),
         _tried(
             "IP multicast",
             "srm, rmtp, pbcast",
-            trials.multicast,
+            self_test.multicast,
             NFTABLES("CONFIG_NFT_DUP_IPV4"),
             cost="these protocols on hosts",
         ),
@@ -246,7 +246,7 @@ def _kernel() -> list[Check]:
             _tried(
                 f"sch_{kind}",
                 "TCLink bandwidth",
-                partial(trials.program, f"tc qdisc replace dev lo root {options}"),
+                partial(self_test.program, f"tc qdisc replace dev lo root {options}"),
                 MODULE(f"sch_{kind}"),
                 cost="Mininet's TCLink(bw=...)",
             )
@@ -260,13 +260,13 @@ def _kernel() -> list[Check]:
 
 def _shaping() -> list[Check]:
     """The shaping backends that work here."""
-    from testbed.shaping import pick
+    from testbed.emulator.shaping import backend_choice
 
     problems = {}
-    for backend in pick.BACKENDS:
-        problem, _ = _parted(pick.probed(backend) or "")
+    for backend in backend_choice.BACKENDS:
+        problem, _ = _parted(backend_choice.probed(backend) or "")
         problems[backend.name] = problem and f"{backend.name}: {problem}"
-    delaying = [backend.name for backend in pick.BACKENDS if "delay_ms" in backend.can]
+    delaying = [backend.name for backend in backend_choice.BACKENDS if "delay_ms" in backend.can]
 
     def by(name: str, purpose: str, backends: Sequence[str], remedy: str, cost: str) -> Check:
         able = [each for each in backends if not problems[each]]

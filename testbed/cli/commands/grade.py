@@ -14,7 +14,7 @@ from testbed.errors import LabRefused, UsageError
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-    from testbed.grading.grade import Grade
+    from testbed.teaching.grading.grade import Grade
 
 
 @click.command()
@@ -47,10 +47,10 @@ def grade(folder: Path, name: str, output: Path, hosts: int, as_json: bool) -> i
     FOLDER has a .py file, or a folder with one, for each student. The same command continues after
     an interruption, and grades only new and changed solutions.
     """
-    from testbed.grading import assignment, course
+    from testbed.teaching.grading import assignment, grade_class
 
     chosen = assignment.load(name)
-    course.solutions(folder)
+    grade_class.solutions(folder)
     if hosts and "notices" in chosen.points:
         raise UsageError(f"--hosts: {name} spreads no multicasts; leave --hosts out")
 
@@ -58,9 +58,9 @@ def grade(folder: Path, name: str, output: Path, hosts: int, as_json: bool) -> i
         from testbed import progress
 
         with progress.shown() as bar:
-            grades = course.grade(folder, chosen, output, bar, on_hosts=hosts)
+            grades = grade_class.grade(folder, chosen, output, bar, on_hosts=hosts)
         if as_json:
-            print_json(course.document(grades))
+            print_json(grade_class.document(grades))
         else:
             _show(grades, sum(chosen.points.values()))
             click.echo(f"feedback: {output}")
@@ -84,7 +84,7 @@ def assignment(name: str | None, folder: Path, answer: bool) -> int:
 
     Without NAME, lists the assignments.
     """
-    from testbed.grading import assignment as assignments
+    from testbed.teaching.grading import assignment as assignments
 
     if name is None:
         for each in assignments.names():

@@ -21,11 +21,11 @@ KINDS = ("protocols", "programs", "topologies", "experiments", "claims", "metric
 @as_json
 def list_(kind: str, as_json: bool) -> int:
     """Lists all protocols, topologies and so on, with their options."""
-    from testbed import listing
+    from testbed.experiment import plugin_index
 
     if kind not in KINDS:
         raise UsageError(f"unknown kind {kind}; {near(kind, KINDS)}")
-    entries = listing.entries(kind)
+    entries = plugin_index.entries(kind)
     if as_json:
         print_json({"schema": 1, "kind": kind, "entries": entries})
     else:

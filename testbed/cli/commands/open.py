@@ -27,7 +27,7 @@ def open_(port: int, results: Path) -> int:
     The page lists all runs with their answers, compares two of them, and shows how far a run under
     way has got. Only this machine can open it. Ctrl-C ends the command.
     """
-    from testbed.report.home import Home
+    from testbed.reports.html.results_server import Home
 
     if not results.is_dir():
         raise UsageError(f"results folder {results}: there is none; name another --results DIR")

@@ -23,11 +23,11 @@ from testbed.cli.options import (
 from testbed.errors import UsageError
 
 if TYPE_CHECKING:
-    from testbed.runs.outcome import Outcome
+    from testbed.reports.outcome import Outcome
 
 
 def _names(_: click.Context, __: click.Parameter, typed: str) -> list[CompletionItem]:
-    from testbed.remote import machines
+    from testbed.runner.remote import machines
 
     return [CompletionItem(name) for name in machines.known() if name.startswith(typed)]
 
@@ -55,7 +55,7 @@ def add(machine: str, address: str | None, vagrant: bool) -> int:
 
     HOST may be a name of ~/.ssh/config.
     """
-    from testbed.remote import connection, machines
+    from testbed.runner.remote import connection, machines
 
     if (address is None) != vagrant:
         raise UsageError("name either an address, USER@HOST, or --vagrant")
@@ -78,7 +78,7 @@ def add(machine: str, address: str | None, vagrant: bool) -> int:
 @machine_argument
 def remove(machine: str) -> int:
     """Forgets a machine. Its files stay as they are."""
-    from testbed.remote import machines
+    from testbed.runner.remote import machines
 
     machines.remove(machine)
     return 0
@@ -88,7 +88,7 @@ def remove(machine: str) -> int:
 @as_json
 def list_(as_json: bool) -> int:
     """Lists the machines that were added."""
-    from testbed.remote import machines
+    from testbed.runner.remote import machines
 
     known = machines.known()
     if as_json:
@@ -107,7 +107,7 @@ def setup(machine: str) -> int:
     The script setup.sh installs the libraries there. It names missing Debian packages, and installs
     them through sudo.
     """
-    from testbed.remote import dispatch, machines, terminal
+    from testbed.runner.remote import dispatch, machines, terminal
 
     dispatch.set_up(machines.find(machine), terminal.execute)
     return 0
@@ -126,7 +126,7 @@ def run(machine: str, results: Path, as_json: bool, seed: int | None, **asked: A
     Ctrl-C ends the run.
     """
     from testbed import experiment, progress
-    from testbed.remote import dispatch, machines
+    from testbed.runner.remote import dispatch, machines
 
     found = machines.find(machine)
     loaded = experiment.load(**asked)
@@ -148,7 +148,7 @@ def _concluded(run_dirs: Sequence[Path]) -> list[Outcome]:
     """Judges runs that have arrived, and draws their plots."""
     if not run_dirs:
         return []
-    from testbed.runs import emulation  # loads pandas
+    from testbed.runner import emulation  # loads pandas
 
     return [emulation.conclude(run_dir) for run_dir in run_dirs]
 
@@ -160,7 +160,7 @@ def _concluded(run_dirs: Sequence[Path]) -> list[Outcome]:
 def fetch(machine: str, results: Path, as_json: bool) -> int:
     """Fetches the results of runs whose connection broke. Waits until the runs have ended."""
     from testbed import progress
-    from testbed.remote import dispatch, machines
+    from testbed.runner.remote import dispatch, machines
 
     found = machines.find(machine)
     check_results(results)
@@ -181,7 +181,7 @@ def fetch(machine: str, results: Path, as_json: bool) -> int:
 @machine_argument
 def stop(machine: str) -> int:
     """Ends the run that is in progress on a machine."""
-    from testbed.remote import dispatch, machines
+    from testbed.runner.remote import dispatch, machines
 
     if not dispatch.stop(machines.find(machine)):
         say(f"{machine}: no run is in progress", 0)
@@ -192,7 +192,7 @@ def stop(machine: str) -> int:
 @machine_argument
 def shell(machine: str) -> int:
     """Opens a shell on a machine, as ssh does."""
-    from testbed.remote import connection, machines, terminal
+    from testbed.runner.remote import connection, machines, terminal
 
     with connection.connect(machines.find(machine)) as connected:
         return terminal.execute(connected, None)

@@ -38,11 +38,11 @@ def plot(
     of all). PLOT is a name of `testbed list plots`; without one, it draws all plots that fit the
     run.
     """
-    from testbed.records import results as directories
-    from testbed.runs import redraw
+    from testbed.records import run_directory
+    from testbed.reports import redraw
 
-    run_dir = directories.find(run, results)
-    others = [directories.find(each, results) for each in further]
+    run_dir = run_directory.find(run, results)
+    others = [run_directory.find(each, results) for each in further]
     files = {name: str(path) for name, path in redraw.redraw(run_dir, names, others).items()}
     if as_json:
         print_json({"schema": 1, "run_dir": str(run_dir), "plots": files})
@@ -73,11 +73,11 @@ def report(run: str, output: Path | None, results: Path, as_json: bool) -> int:
     RUN is named as for `testbed plot`, or is the folder of a sweep. The default is the newest run
     of all.
     """
-    from testbed import report as reports
-    from testbed.records import results as directories
+    from testbed.records import run_directory
+    from testbed.reports import html
 
-    run_dir = directories.sweep(run, results) or directories.find(run, results)
-    file = reports.write(run_dir, output)
+    run_dir = run_directory.sweep(run, results) or run_directory.find(run, results)
+    file = html.write(run_dir, output)
     if as_json:
         print_json({"schema": 1, "run_dir": str(run_dir), "report": str(file)})
     else:

@@ -54,12 +54,13 @@ def run(
     check_results(results)
 
     def emulate() -> int:
-        from testbed import lasting, progress
-        from testbed import live as picture
+        from testbed import progress
+        from testbed.reports import live as picture
+        from testbed.runner import fast_imports
 
         with picture.shown() if live else progress.shown() as bar:
-            with lasting.imports("numpy"):  # this takes longer than all steps before
-                from testbed.runs import emulation
+            with fast_imports.imports("numpy"):  # this takes longer than all steps before
+                from testbed.runner import emulation
 
             outcome = emulation.run(
                 loaded,

@@ -23,7 +23,7 @@ def shell(
     TOPOLOGY is a name of `testbed list topologies`, or ./file.py. A script that was written for
     stock Mininet runs as it is, with the ARGUMENTS, in private namespaces.
     """
-    from testbed import shell as shells
+    from testbed.emulator import shell as shells
 
     return shells.main(topology, nodes=nodes, settings=settings, arguments=arguments)
 
@@ -43,7 +43,7 @@ def attach(lab: str | None, host: str, command: tuple[str, ...]) -> int:
     HOST is a name such as h3. COMMAND may have arguments. Without COMMAND, a shell opens on the
     host.
     """
-    from testbed.lab import attach as attaching
+    from testbed.emulator.lab import attach as attaching
 
     status = attaching.main(host, command, lab)
     return status if status >= 0 else 128 - status  # like a shell after a signal

@@ -21,7 +21,7 @@ from testbed.cli.options import (
 from testbed.errors import LabRefused
 
 ENGINES = ("event", "rounds", "counts")
-"""The same as in `testbed.runs.simulation`, which takes a second to import. A test compares
+"""The same as in `testbed.runner.simulation`, which takes a second to import. A test compares
 them."""
 
 LEAN = {"OPENBLAS_NUM_THREADS": "1", "ARROW_DEFAULT_MEMORY_POOL": "system"}
@@ -69,14 +69,15 @@ def simulate(
     check_results(results)
 
     def work() -> int:
-        from testbed import lasting, progress
+        from testbed import progress
+        from testbed.runner import fast_imports
 
         if "numpy" not in sys.modules:
             os.environ.update(LEAN | os.environ)
 
         with progress.shown() as bar:
-            with lasting.imports("numpy"):
-                from testbed.runs import simulation
+            with fast_imports.imports("numpy"):
+                from testbed.runner import simulation
 
             outcome = simulation.run(
                 loaded,

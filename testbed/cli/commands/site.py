@@ -30,7 +30,7 @@ def site(folder: Path, pyodide: Path, one_file: bool) -> int:
     DIR gets static files, which any web server can serve. Readers need no Linux and no
     installation.
     """
-    from testbed import site as pages
+    from testbed.teaching import site as pages
 
     click.echo(pages.write(folder, pyodide, one_file=one_file))
     return 0

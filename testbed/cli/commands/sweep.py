@@ -13,7 +13,7 @@ from testbed.cli.options import check_results, cluster_options, experiment_optio
 from testbed.errors import UsageError
 
 if TYPE_CHECKING:
-    from testbed.campaigns.cluster import ClusterCrew
+    from testbed.runner.remote.dask_cluster import ClusterCrew
 
 KEPT = "finished trials are kept; the same command continues the sweep"
 
@@ -68,8 +68,8 @@ def sweep(
 
     The same command continues a sweep that was interrupted; finished trials are not run again.
     """
-    from testbed import lab
-    from testbed.campaigns import sweep as sweeps
+    from testbed.emulator import lab
+    from testbed.runner import sweep as sweeps
 
     plan = sweeps.prepare(over=over, number=number, seed=seed, simulated=simulated, **asked)
     check_results(results)
@@ -79,7 +79,7 @@ def sweep(
 
     def work(crew: ClusterCrew | None = None) -> int:
         from testbed import progress
-        from testbed.campaigns.sweep import shown
+        from testbed.runner.sweep import text_table
 
         try:
             with progress.shown() as bar:
@@ -89,15 +89,15 @@ def sweep(
         if as_json:
             print_json(found.document())
         else:
-            shown.show(found, list(plan.trials[0].point))
+            text_table.show(found, list(plan.trials[0].point))
         return status_of(found.rows)
 
     if cluster or remote:
         if workers:
             raise UsageError("--workers: the other machines have their own; leave it out")
-        from testbed.campaigns import cluster as clusters
+        from testbed.runner.remote import dask_cluster
 
-        with clusters.joined(cluster, remote, simulated=simulated) as crew:
+        with dask_cluster.joined(cluster, remote, simulated=simulated) as crew:
             return work(crew)
     # A simulation needs no network. It runs in a lab so that all of its processes end with the
     # command.

@@ -23,7 +23,7 @@ from testbed.cli.options import (
 from testbed.errors import UsageError
 
 if TYPE_CHECKING:
-    from testbed.campaigns.cluster import ClusterCrew
+    from testbed.runner.remote.dask_cluster import ClusterCrew
 
 
 @click.command()
@@ -75,9 +75,9 @@ def validate(
     none refuted. Some constants are expected to be refuted, so the exit status is usually 3 without
     --registered.
     """
-    from testbed import listing
+    from testbed.experiment import plugin_index
 
-    names = listing.check_claims(claims, checks=variant == "full")
+    names = plugin_index.check_claims(claims, checks=variant == "full")
     stand_ins = dict(map(_pair, replace))
     check_results(results)
 
@@ -86,11 +86,9 @@ def validate(
 
         try:
             with progress.shown() as shown:
-                from testbed.campaigns import (
-                    validate as validation,  # loads pandas, which takes long
-                )
+                from testbed.runner.validation import entry
 
-                outcome = validation.validate(
+                outcome = entry.validate(
                     names,
                     folder=results,
                     progress=shown,
@@ -111,9 +109,9 @@ def validate(
         return exit_code(outcome.verdicts, registered=registered)
 
     if cluster or remote:
-        from testbed.campaigns import cluster as clusters
+        from testbed.runner.remote import dask_cluster
 
-        with clusters.joined(cluster, remote, simulated=False) as crew:
+        with dask_cluster.joined(cluster, remote, simulated=False) as crew:
             return judge(crew)
     if not hosts and (obstacle := doctor.obstacle()):
         say(f"no hosts can be emulated here, so simulations judge the claims: {obstacle}", 0)

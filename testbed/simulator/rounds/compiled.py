@@ -16,9 +16,9 @@ from typing import Any
 
 import numpy as np
 
-from testbed.simulator.compiling import compiled, uniform
-from testbed.simulator.mixing import Mixing
-from testbed.simulator.outcome import Outcome
+from testbed.simulator.jit import compiled, uniform
+from testbed.simulator.rounds.curves import Outcome
+from testbed.simulator.rounds.parameters import Mixing
 from testbed.simulator.rounds.population import DEAD, SUSCEPTIBLE
 
 SHARE = 1 << 18

@@ -17,9 +17,9 @@ import numpy as np
 from numpy.typing import NDArray
 
 from testbed.errors import UsageError
-from testbed.simulator.memory import check_memory
-from testbed.simulator.mixing import LAST_ROUND
-from testbed.simulator.outcome import Outcome, join
+from testbed.simulator.memory_limit import check_memory
+from testbed.simulator.rounds.curves import Outcome, join
+from testbed.simulator.rounds.parameters import LAST_ROUND
 from testbed.simulator.rounds.population import CHUNK, Population
 from testbed.simulator.rounds.uniform import blocks
 

@@ -12,7 +12,7 @@ from __future__ import annotations
 import numpy as np
 from numpy.typing import NDArray
 
-from testbed.simulator.outcome import Outcome
+from testbed.simulator.rounds.curves import Outcome
 
 Ints = NDArray[np.int64]
 Bools = NDArray[np.bool_]

@@ -22,9 +22,9 @@ import numpy as np
 from numpy.typing import NDArray
 
 from testbed.errors import UsageError, near
-from testbed.simulator.memory import check_memory
-from testbed.simulator.mixing import PROTOCOLS
-from testbed.simulator.rounds.contacts import connect
+from testbed.simulator.memory_limit import check_memory
+from testbed.simulator.rounds.limited_connections import connect
+from testbed.simulator.rounds.parameters import PROTOCOLS
 from testbed.simulator.rounds.uniform import blocks
 
 Ints = NDArray[np.int64]

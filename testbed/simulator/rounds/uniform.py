@@ -1,8 +1,8 @@
 """Push, pull and push-pull with uniform targets, for 10^3 to 10^8 nodes. It draws every node.
 
-Model: see `testbed.simulator.mixing`. NumPy draws many runs of a small group at once. The compiled
-loop of `rounds.compiled` draws large groups. The source and the dead nodes have fixed numbers,
-which makes no difference if targets are uniform.
+Model: see `testbed.simulator.rounds.parameters`. NumPy draws many runs of a small group at once.
+The compiled loop of `rounds.compiled` draws large groups. The source and the dead nodes have fixed
+numbers, which makes no difference if targets are uniform.
 """
 
 from __future__ import annotations
@@ -13,11 +13,11 @@ from typing import Any
 import numpy as np
 from numpy.typing import NDArray
 
-from testbed.simulator.memory import check_memory
-from testbed.simulator.mixing import Mixing
-from testbed.simulator.outcome import Outcome, join
-from testbed.simulator.rounds.draws import others
+from testbed.simulator.memory_limit import check_memory
+from testbed.simulator.rounds.curves import Outcome, join
+from testbed.simulator.rounds.parameters import Mixing
 from testbed.simulator.rounds.population import CHUNK, SUSCEPTIBLE, Population
+from testbed.simulator.rounds.target_sampling import others
 
 Ints = NDArray[np.int64]
 

@@ -12,7 +12,7 @@ from pathlib import Path
 import pytest
 
 from agents.__main__ import main
-from agents.runner import open_udp
+from agents.runtime.udp_driver import open_udp
 from agents.trace import Event, read
 
 ROOT = Path(__file__).parents[3]

@@ -13,7 +13,7 @@ import pytest
 
 import testbed.errors
 from testbed import moved
-from testbed.kernel import snmp
+from testbed.emulator.kernel import snmp
 
 ONCE = Path(__file__).parents[2] / "recorded" / "modules.txt"
 """Every module of an earlier version, whose names programs may still use."""
@@ -29,7 +29,8 @@ for name in sys.argv[1:]:
 
 @pytest.fixture
 def renamed(monkeypatch):
-    """`testbed.errors` was once `testbed.mistakes`, and `testbed.kernel` was `testbed.core`."""
+    """`testbed.errors` was once `testbed.mistakes`, and `testbed.emulator.kernel` was
+    `testbed.core`."""
     before = set(sys.modules)
     monkeypatch.setitem(moved.MOVED, "mistakes", "errors")
     monkeypatch.setitem(moved.MOVED, "core", "kernel")

@@ -16,19 +16,21 @@ import pandas as pd
 import pytest
 
 from agents.parts.buffer import AGE_AT_LOSS, INVERSIONS
-from agents.parts.ledgers import TENTATIVES
-from agents.parts.members import FAILED, JOINED, LEFT
+from agents.parts.membership_notes import FAILED, JOINED, LEFT
 from agents.parts.sessions import LOG
+from agents.parts.write_log import TENTATIVES
 from agents.protocols.pbbf import AWAKE
-from testbed import claims, experiment, metrics, plots, theory
+from testbed import experiment
+from testbed.analysis import claims, metrics, theory
+from testbed.analysis.theory import chain
+from testbed.analysis.verdicts import target_check
+from testbed.analysis.verdicts.claim import Claim
+from testbed.analysis.verdicts.selection import CONDITIONS
+from testbed.analysis.verdicts.verdict import INCONCLUSIVE, NOT_RUN, REFUTED, SUPPORTED
 from testbed.errors import PluginWarning
-from testbed.judging import contacts
-from testbed.judging.claim import Claim
-from testbed.judging.selection import CONDITIONS
-from testbed.judging.verdict import INCONCLUSIVE, NOT_RUN, REFUTED, SUPPORTED
-from testbed.programs.notes import MEMORY, PROCESSOR
+from testbed.experiment.programs.note_names import MEMORY, PROCESSOR
 from testbed.records.tables import RunTables
-from testbed.theory import chain
+from testbed.reports import plots
 from tests import synthetic
 
 SAID = {"kill": ((3.0, FAILED), (9.0, JOINED)), "leave": ((3.0, LEFT), (9.0, JOINED))}
@@ -44,7 +46,7 @@ def only(tables: RunTables, *, idle: bool) -> RunTables:
 
 
 def theory_module(name: str) -> ModuleType:
-    return importlib.import_module(f"testbed.theory.{name}")
+    return importlib.import_module(f"testbed.analysis.theory.{name}")
 
 
 def public_functions(module: ModuleType) -> Iterator[tuple[str, Any]]:
@@ -161,7 +163,7 @@ def test_a_claim_predicts_each_of_its_parts(name: str) -> None:
     values = ("emulated", "two_subnets", 2, "free", 2, True, "forever", 0.0, "")
     conditions = dict(zip(CONDITIONS, values, strict=True)) | {"sizes": [8, 16, 32]}
     predicted = module.predict(conditions)
-    assert set(predicted) == set(module.CLAIM.parts) - {contacts.CHECK}  # a law, whatever runs
+    assert set(predicted) == set(module.CLAIM.parts) - {target_check.CHECK}  # a law, whatever runs
     assert all(np.isfinite(list(predicted.values())))
 
 

@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 
 from topologies import catalog
-from topologies.elements import GraphError
+from topologies.parts.elements import GraphError
 
 ROOT = Path(__file__).parents[3]
 TOPOLOGIES = catalog.names()

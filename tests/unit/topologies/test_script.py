@@ -9,7 +9,7 @@ from typing import Any
 import pytest
 
 from topologies import script
-from topologies.elements import GraphError
+from topologies.parts.elements import GraphError
 
 
 def test_options_are_those_of_the_build() -> None:

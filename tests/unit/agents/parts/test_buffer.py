@@ -20,7 +20,7 @@ from agents.parts.buffer import (
     BufferOptions,
 )
 from agents.parts.bundles import MAX_PAYLOAD, Entry, pack, unpack
-from agents.parts.stores import UNNAMED
+from agents.parts.message_store import UNNAMED
 from agents.protocols.buffered_push import RumourBundle
 from agents.seeds import derive
 

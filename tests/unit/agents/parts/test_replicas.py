@@ -7,8 +7,8 @@ from random import Random
 import pytest
 
 from agents.api import MessageId
-from agents.parts import operations
-from agents.parts.operations import Operation
+from agents.parts import database_operations
+from agents.parts.database_operations import Operation
 from agents.parts.replicas import MAX_ENTRY, Entry, Replica, decode
 
 ENTRIES = [
@@ -71,9 +71,9 @@ def test_entries_come_back_from_their_bytes_and_damaged_ones_are_refused() -> No
     ],
 )
 def test_a_payload_is_an_operation_or_an_item_of_its_own(payload: bytes, asked: Operation) -> None:
-    assert operations.read(MessageId(1, 2), payload) == asked
+    assert database_operations.read(MessageId(1, 2), payload) == asked
 
 
 def test_a_key_that_no_entry_holds_is_refused() -> None:
     with pytest.raises(ValueError, match="key of 300 bytes; choose at most 255"):
-        operations.read(MessageId(1, 2), b"delete " + b"k" * 300)
+        database_operations.read(MessageId(1, 2), b"delete " + b"k" * 300)

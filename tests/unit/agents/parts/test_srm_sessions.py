@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from agents.parts.distances import Echo
+from agents.parts.delay_estimates import Echo
 from agents.parts.srm_sessions import ECHOES_TOLD, ORIGINS_TOLD, Session, Turns, pack, unpack
 from agents.wire import MAX_BODY
 

@@ -8,7 +8,7 @@ import pytest
 
 from agents.api import View
 from agents.parts.trees import KINDS, Trees
-from testbed.theory import k_ary_tree
+from testbed.analysis.theory import k_ary_tree
 
 SUBNETS = (range(5), range(5, 6), range(6, 13), range(13, 20))
 

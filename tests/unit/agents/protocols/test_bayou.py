@@ -10,14 +10,14 @@ from agents.options import OptionError, make
 from agents.parts.sessions import Sessions
 from agents.protocols.bayou import BASE, MOST_NODES, Bayou, BayouWrites
 from agents.seeds import derive
-from testbed.checking import examine
-from testbed.checking.schedule import Crash, Schedule
-from testbed.checking.world import World
+from testbed.simulator.sandbox.driver import World
+from testbed.simulator.sandbox.schedule import Crash, Schedule
+from testbed.teaching.checker import promises
 
 
 def played(schedule: Schedule, until_s: float = 12.0, **values: int) -> World:
     plugin = registry.load("bayou")
-    world = World(plugin, examine.options(plugin, schedule, values), schedule)
+    world = World(plugin, promises.options(plugin, schedule, values), schedule)
     world.advance(until_s)
     return world
 

@@ -12,8 +12,8 @@ from numpy.typing import NDArray
 from agents import registry
 from agents.parts.buffer import POLICIES
 from agents.trace import Event
-from testbed.simulator.event import Simulation
-from testbed.simulator.paths import Network
+from testbed.simulator.events.engine import Simulation
+from testbed.simulator.events.unicast_paths import Network
 from topologies import two_subnets
 
 SECOND = 1_000_000_000

@@ -6,7 +6,7 @@ import pytest
 
 from agents.api import Deliver, Message, MessageId, NodeId, Note, Send, Store, View
 from agents.options import make
-from agents.parts.members import FAILED, JOINED
+from agents.parts.membership_notes import FAILED, JOINED
 from agents.protocols.cassandra import KEPT, Cassandra, CassandraAck, CassandraSyn
 from agents.seeds import derive
 from tests.groups import Group

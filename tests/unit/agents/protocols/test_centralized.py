@@ -11,9 +11,9 @@ from agents.api import Actions, Deliver, Lost, MessageId, Note, Send, SetTimer, 
 from agents.options import OptionError, make
 from agents.protocols.centralized import LOW, PACE, Centralized, CentralizedAck, CentralizedData
 from agents.seeds import derive
-from testbed.checking.examine import options as chosen
-from testbed.checking.schedule import Schedule
-from testbed.checking.world import World
+from testbed.simulator.sandbox.driver import World
+from testbed.simulator.sandbox.schedule import Schedule
+from testbed.teaching.checker.promises import options as chosen
 
 FIRST = MessageId(1, 1)
 

@@ -6,7 +6,7 @@ import pytest
 
 from agents.api import Message, NodeId, Protocol, Store, View
 from agents.options import make
-from agents.parts.members import FAILED, JOINED, LEFT
+from agents.parts.membership_notes import FAILED, JOINED, LEFT
 from agents.protocols.cassandra import Cassandra
 from agents.protocols.swim import Swim
 from agents.seeds import derive

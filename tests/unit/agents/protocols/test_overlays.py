@@ -7,8 +7,8 @@ from typing import Any
 import pytest
 
 from agents.api import Message, MessageId, NodeId, Protocol
-from agents.parts.cycles import neighbours
-from agents.parts.overlay import Overlay
+from agents.parts.hyparview_views import Overlay
+from agents.parts.initial_overlay import neighbours
 from agents.protocols.gossipsub import Gossipsub, GossipsubData
 from agents.protocols.hyparview import Hyparview
 from agents.protocols.lpbcast import Lpbcast

@@ -13,7 +13,7 @@ from agents.api import Action, Deliver, Lost, Message, MessageId, NodeId, Note, 
 from agents.options import OptionError, make
 from agents.parts import digests
 from agents.parts.digests import Span
-from agents.parts.stores import UNNAMED
+from agents.parts.message_store import UNNAMED
 from agents.protocols.pbcast import (
     MOST_ASKED,
     ROUND,

@@ -6,7 +6,7 @@ from typing import Any
 
 from agents.api import Deliver, MessageId, Note, Send, Store, View
 from agents.options import make
-from agents.parts.stores import RANGE, UNNAMED
+from agents.parts.message_store import RANGE, UNNAMED
 from agents.protocols.pull import Pull, PullAnswer, PullRequest
 from agents.seeds import derive
 

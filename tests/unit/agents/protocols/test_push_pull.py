@@ -8,9 +8,9 @@ import pytest
 
 from agents.api import Deliver, Message, MessageId, Note, Send, Store, View
 from agents.options import OptionError, make
+from agents.parts.message_store import RANGE, UNNAMED
 from agents.parts.push_pull_bodies import DIGEST_BYTES, HEAD
 from agents.parts.retention import MAX_AGE
-from agents.parts.stores import RANGE, UNNAMED
 from agents.protocols.push_pull import (
     PushPull,
     PushPullCall,

@@ -9,9 +9,9 @@ from agents.api import View
 from agents.options import OptionError, make
 from agents.protocols.refdbms import MOST_NODES, Refdbms
 from agents.seeds import derive
-from testbed.checking import examine
-from testbed.checking.schedule import Crash, Schedule
-from testbed.checking.world import World
+from testbed.simulator.sandbox.driver import World
+from testbed.simulator.sandbox.schedule import Crash, Schedule
+from testbed.teaching.checker import promises
 
 WRITES = tuple((0.1 * number, number % 4) for number in range(20))
 
@@ -20,7 +20,7 @@ def replicas(*crashes: Crash, session_bytes: int = 10_000) -> World:
     """Five replicas for 12 s; the first four write for 2 s."""
     plugin = registry.load("refdbms")
     schedule = Schedule(3, nodes=5, loss_ratio=0.3, multicasts=WRITES, crashes=crashes)
-    options = examine.options(plugin, schedule, {"session_bytes": session_bytes})
+    options = promises.options(plugin, schedule, {"session_bytes": session_bytes})
     world = World(plugin, options, schedule)
     world.advance(12.0)
     return world

@@ -11,8 +11,8 @@ import pytest
 
 from agents.api import Message, MessageId, NodeId, Note, View
 from agents.options import OptionError, make
+from agents.parts.message_store import UNNAMED
 from agents.parts.rmtp_status import Status, pack
-from agents.parts.stores import UNNAMED
 from agents.protocols.rmtp import (
     Rmtp,
     RmtpAckTxNow,

@@ -9,7 +9,7 @@ import pytest
 
 from agents.api import Action, Deliver, Message, MessageId, Note, Send, Store, View
 from agents.options import OptionError, make
-from agents.parts.stores import UNNAMED
+from agents.parts.message_store import UNNAMED
 from agents.protocols.rumor import (
     ANSWER,
     BUSY,

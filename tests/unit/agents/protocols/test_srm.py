@@ -22,7 +22,7 @@ from agents.protocols.srm import (
     SrmSession,
 )
 from agents.seeds import derive
-from testbed.theory import srm_star
+from testbed.analysis.theory import srm_star
 from tests.groups import Group
 
 D = 0.05  # one way, between any two

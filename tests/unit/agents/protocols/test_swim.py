@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from agents.api import Message, MessageId, NodeId, Store, View
 from agents.options import make
-from agents.parts.members import FAILED, JOINED
+from agents.parts.membership_notes import FAILED, JOINED
 from agents.parts.swim_news import ALIVE
 from agents.protocols.swim import Swim, SwimPing
 from agents.seeds import derive

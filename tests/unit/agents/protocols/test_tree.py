@@ -9,7 +9,6 @@ import pytest
 from agents import registry
 from agents.api import Actions, CancelTimer, Deliver, MessageId, Note, Send, SetTimer, Store, View
 from agents.options import OptionError, make
-from agents.parts.branches import Head
 from agents.parts.tree_acks import BELOW
 from agents.parts.tree_messages import (
     TreeAck,
@@ -22,11 +21,12 @@ from agents.parts.tree_messages import (
     TreeReceipt,
     TreeRepair,
 )
+from agents.parts.tree_state import Head
 from agents.protocols.tree import ANCESTORS, Tree
 from agents.seeds import derive
-from testbed.checking.schedule import Crash, Schedule
-from testbed.checking.world import World
-from testbed.theory import k_ary_tree
+from testbed.analysis.theory import k_ary_tree
+from testbed.simulator.sandbox.driver import World
+from testbed.simulator.sandbox.schedule import Crash, Schedule
 from tests.groups import Group
 
 ID = MessageId(0, 1)

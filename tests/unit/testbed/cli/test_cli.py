@@ -13,13 +13,16 @@ from pathlib import Path
 import pytest
 from click.shell_completion import ShellComplete
 
-from testbed import claims, cli, lab, listing
+from testbed import cli
+from testbed.analysis import claims
 from testbed.cli import exits, main
 from testbed.cli.commands import simulate
 from testbed.cli.commands.list import KINDS
 from testbed.cli.commands.validate import exit_code
+from testbed.emulator import lab
 from testbed.errors import LabError, UsageError
-from testbed.runs import simulation
+from testbed.experiment import plugin_index
+from testbed.runner import simulation
 
 
 @dataclass
@@ -114,24 +117,26 @@ def test_list_shows_options_with_their_domains(capsys: pytest.CaptureFixture[str
 
 
 def test_claims_may_be_typed_in_lower_case() -> None:
-    first = listing.entries("claims")[0]
-    assert listing.check_claims([first["id"].lower()]) == (first["id"],)
-    assert listing.check_claims([first["name"]]) == (first["id"],)
+    first = plugin_index.entries("claims")[0]
+    assert plugin_index.check_claims([first["id"].lower()]) == (first["id"],)
+    assert plugin_index.check_claims([first["name"]]) == (first["id"],)
 
 
 def test_a_claim_is_listed_as_it_registers_itself() -> None:
-    listed = {entry["name"]: entry["id"] for entry in listing.entries("claims")}
+    listed = {entry["name"]: entry["id"] for entry in plugin_index.entries("claims")}
     assert listed == {name: claims.load(name).CLAIM.id for name in claims.names()}
 
 
 def test_no_claim_named_means_all_of_them() -> None:
-    assert list(listing.check_claims([])) == [each["id"] for each in listing.entries("claims")]
+    assert list(plugin_index.check_claims([])) == [
+        each["id"] for each in plugin_index.entries("claims")
+    ]
 
 
 def test_a_check_of_the_testbed_has_to_be_named_in_a_short_validation() -> None:
-    claims = listing.check_claims([], checks=False)
+    claims = plugin_index.check_claims([], checks=False)
     assert "C1" in claims and "twins" not in claims
-    assert listing.check_claims(["twins"], checks=False) == ("twins",)
+    assert plugin_index.check_claims(["twins"], checks=False) == ("twins",)
 
 
 @pytest.mark.parametrize(

@@ -12,7 +12,7 @@ from agents import registry
 from agents.options import OptionInfo, describe
 from testbed import experiment
 from testbed.errors import UsageError
-from testbed.experiment import Experiment, document
+from testbed.experiment import Experiment, experiment_file
 from testbed.experiment.settings import AUTO_ROUND_S
 
 MINE = """
@@ -345,7 +345,7 @@ def test_a_missing_file_is_named() -> None:
 
 @pytest.mark.parametrize(("text", "value"), [(".5", 0.5), ("0.5", 0.5), ("1.", 1.0), ("a.", "a.")])
 def test_a_number_may_be_typed_short(text: str, value: object) -> None:
-    assert document.from_text(text) == value
+    assert experiment_file.from_text(text) == value
 
 
 def test_a_file_that_is_no_text_is_named(tmp_path: Path) -> None:

@@ -5,10 +5,10 @@ from __future__ import annotations
 import pytest
 
 from testbed import experiment
-from testbed.campaigns import _plans
 from testbed.errors import PluginWarning, UsageError
 from testbed.experiment import replicates
-from testbed.runs import simulation
+from testbed.runner import simulation
+from testbed.runner.validation import _plans
 
 
 def protocols(*asked: str) -> list[str]:

@@ -11,18 +11,19 @@ from typing import Any
 import pandas as pd
 import pytest
 
-from testbed import claims
-from testbed.campaigns import _plans
-from testbed.campaigns import sweep as sweeps
-from testbed.campaigns.sweep.plan import Plan
-from testbed.campaigns.validate import validate
+from testbed.analysis import claims
+from testbed.analysis.summaries import cell_summary
 from testbed.errors import UsageError
 from testbed.experiment import Experiment
-from testbed.judging import summary
 from testbed.progress import Progress
-from testbed.records import results
-from testbed.runs import emulation, redraw, simulation
-from testbed.runs.outcome import Outcome
+from testbed.records import run_directory
+from testbed.reports import redraw
+from testbed.reports.outcome import Outcome
+from testbed.runner import emulation, simulation
+from testbed.runner import sweep as sweeps
+from testbed.runner.sweep.plan import Plan
+from testbed.runner.validation import _plans
+from testbed.runner.validation.entry import validate
 
 STORED = Path(__file__).parents[3] / "data" / "format2"
 SETTINGS = ("nodes=4,8", "protocol=push", "repeats=2", "rounds=2", "round_s=0.2")
@@ -42,24 +43,24 @@ def stored(tmp_path: Path) -> Path:
 
 
 def test_every_run_directory_stored_is_opened_here() -> None:
-    named = {str(path.parent.relative_to(STORED)) for path in results.whole_runs(STORED)}
+    named = {str(path.parent.relative_to(STORED)) for path in run_directory.whole_runs(STORED)}
     assert named == {*RUNS, "validation/20261217T211924.529438Z-7"}
 
 
 @pytest.mark.parametrize("name", RUNS)
 def test_a_run_directory_opens_with_all_its_rows(name: str) -> None:
     evidence, runs, deliveries = RUNS[name]
-    tables = results.load(STORED / name)
+    tables = run_directory.load(STORED / name)
     assert tables.evidence == evidence
     assert len(tables.runs) == runs
     assert len(tables.deliveries) == deliveries
     assert len(tables.healthy()) == len(tables.runs) > 0
-    assert summary.rows(tables)
+    assert cell_summary.rows(tables)
 
 
 def test_a_run_is_found_by_name_and_plotted(stored: Path) -> None:
     (stored / "latency" / "20261217T212217.939955Z-11").rename(stored / "thin")
-    run = results.find("latency", stored)
+    run = run_directory.find("latency", stored)
     assert run.name == "20261217T211919.312544Z-7"
     drawn = redraw.redraw(run, ["infection_curve"])
     assert drawn["infection_curve"].is_file()
@@ -69,7 +70,7 @@ def test_a_validation_is_plotted_and_judged_from_any_folder(
     stored: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.chdir("/")  # it names its runs by relative paths
-    validation = results.find("validation", stored)
+    validation = run_directory.find("validation", stored)
     assert redraw.redraw(validation, ["core_load"])["core_load"].is_file()
     tables = redraw.tables_of(validation)
     assert [each.manifest["experiment"]["name"] for each in tables] == ["latency", "core_load"]
@@ -128,8 +129,8 @@ def test_a_sweep_opens_and_is_gone_on_with_by_its_own_code_only(stored: Path) ->
     (folder,) = stored.glob("sweeps/*")
     table = pd.read_parquet(folder / sweeps.TABLE)
     for row in table.itertuples():
-        tables = results.load(folder / row.run_dir)
-        (now,) = summary.rows(tables)
+        tables = run_directory.load(folder / row.run_dir)
+        (now,) = cell_summary.rows(tables)
         assert now["rounds_to_all"]["mean"] == pytest.approx(row.rounds_to_all_mean)
     assert redraw.redraw(folder / table["run_dir"][0], ["infection_curve"])
 

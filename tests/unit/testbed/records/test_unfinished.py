@@ -13,8 +13,8 @@ from testbed import experiment
 from testbed.errors import TestbedError, UsageError
 from testbed.experiment import Experiment
 from testbed.progress import Progress
-from testbed.records import results, unfinished
-from testbed.runs import simulation
+from testbed.records import run_directory, unfinished
+from testbed.runner import simulation
 
 SIZES = "nodes=8,12,16"
 
@@ -97,7 +97,7 @@ def test_a_run_that_goes_on_has_the_files_of_one_in_one_go(tmp_path: Path, engin
         settings, folder=two, progress=Progress(), plots=False, seed=5, engine=engine
     )
     assert resumed.seed == 5
-    for name in results.TABLES:
+    for name in run_directory.TABLES:
         files = [each.run_dir / f"{name}.parquet" for each in (resumed, whole)]
         assert files[0].read_bytes() == files[1].read_bytes(), name
     assert resumed.document()["summary"] == whole.document()["summary"]
@@ -107,7 +107,7 @@ def test_a_run_that_goes_on_has_the_files_of_one_in_one_go(tmp_path: Path, engin
 def test_finished_runs_of_a_long_cell_are_not_simulated_again(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("testbed.runs.simulation._events.PART_EVENTS", 0)  # each run is a part
+    monkeypatch.setattr("testbed.runner.simulation._events.PART_EVENTS", 0)  # each run is a part
     begun: list[int] = []
     start = simulation.EventSimulation._start
 
@@ -132,12 +132,14 @@ def test_finished_runs_of_a_long_cell_are_not_simulated_again(
 
 def test_an_unfinished_run_is_opened_with_its_finished_cells(tmp_path: Path) -> None:
     path = interrupted(tmp_path)
-    assert results.find("latency", tmp_path) == path == results.find(str(path), tmp_path)
-    tables = results.load(path)
+    assert (
+        run_directory.find("latency", tmp_path) == path == run_directory.find(str(path), tmp_path)
+    )
+    tables = run_directory.load(path)
     assert set(tables.runs["nodes"]) == {8, 12} and len(tables.runs) == 6
     assert not tables.health["ok"]
     assert tables.health["reasons"][0].startswith("unfinished: finished runs are kept")
-    assert results.whole_runs(tmp_path) == []
+    assert run_directory.whole_runs(tmp_path) == []
 
 
 def test_a_run_that_has_finished_nothing_says_so(tmp_path: Path) -> None:
@@ -145,7 +147,7 @@ def test_a_run_that_has_finished_nothing_says_so(tmp_path: Path) -> None:
         def note(self, text: str) -> None:
             (path,) = tmp_path.glob("latency/unfinished-*")
             with pytest.raises(UsageError, match="no cell is finished yet; wait for the first one"):
-                results.load(path)
+                run_directory.load(path)
             raise KeyboardInterrupt
 
     with pytest.raises(KeyboardInterrupt):
@@ -157,7 +159,7 @@ def test_a_whole_run_is_found_before_an_unfinished_one(tmp_path: Path) -> None:
         loaded(), folder=tmp_path, progress=Progress(), plots=False, seed=1
     ).run_dir
     interrupted(tmp_path)
-    assert results.find("latency", tmp_path) == whole
+    assert run_directory.find("latency", tmp_path) == whole
 
 
 @pytest.mark.parametrize(
@@ -209,14 +211,14 @@ def test_a_folder_that_was_left_beside_its_whole_run_is_cleared_away(tmp_path: P
         loaded(), folder=tmp_path, progress=Progress(), plots=False, seed=5
     ).run_dir
     whole.rename(path.with_name(path.name.removeprefix(unfinished.PREFIX)))
-    assert results.remove_abandoned(tmp_path) == [path]
+    assert run_directory.remove_abandoned(tmp_path) == [path]
 
 
 def test_the_plan_is_the_manifest_without_options_of_the_command(tmp_path: Path) -> None:
     path = interrupted(tmp_path)
-    manifest = results.load(path).manifest
+    manifest = run_directory.load(path).manifest
     whole = simulation.run(
         loaded(), folder=tmp_path, progress=Progress(), plots=False, seed=5
     ).run_dir
-    assert {*results.load(whole).manifest} == {*manifest}
-    assert isinstance(results.load(path).events, pd.DataFrame)
+    assert {*run_directory.load(whole).manifest} == {*manifest}
+    assert isinstance(run_directory.load(path).events, pd.DataFrame)

@@ -17,19 +17,19 @@ from numpy.typing import NDArray
 
 from agents import registry
 from agents.timing import MODES
-from testbed.judging import stats
-from testbed.simulator.event import Simulation
-from testbed.simulator.paths import Network
-from testbed.simulator.recorder import DELIVER, DUPLICATE, RECEIVE, SEND, Recorder
-from testbed.simulator.reference import sample
+from testbed.analysis.stats import estimates
+from testbed.analysis.theory import coupon_collector
+from testbed.analysis.theory.chain import Chain
+from testbed.analysis.theory.pull_chain import pull_chain
+from testbed.analysis.theory.push_chain import push_chain
+from testbed.analysis.theory.push_pull_chain import push_pull_chain
+from testbed.analysis.theory.topology_aware_crossings import topology_aware_crossings
+from testbed.analysis.theory.uniform_crossings import uniform_crossings
+from testbed.simulator.events.engine import Simulation
+from testbed.simulator.events.trace_recorder import DELIVER, DUPLICATE, RECEIVE, SEND, Recorder
+from testbed.simulator.events.unicast_paths import Network
+from testbed.simulator.oracles.reference import sample
 from testbed.simulator.rounds import rumor as rounds
-from testbed.theory import coupon_collector
-from testbed.theory.chain import Chain
-from testbed.theory.pull_chain import pull_chain
-from testbed.theory.push_chain import push_chain
-from testbed.theory.push_pull_chain import push_pull_chain
-from testbed.theory.topology_aware_crossings import topology_aware_crossings
-from testbed.theory.uniform_crossings import uniform_crossings
 from topologies import two_subnets
 
 SECOND = 1_000_000_000
@@ -131,7 +131,7 @@ def test_synchronous_times_follow_the_exact_chain(
     ):
         observed = np.bincount(times.astype(int), minlength=len(pmf))
         assert len(observed) == len(pmf)
-        assert stats.g_test(observed, pmf) > LEAST_P
+        assert estimates.g_test(observed, pmf) > LEAST_P
 
 
 @pytest.mark.parametrize("protocol", ["pull", "push_pull"])
@@ -150,10 +150,10 @@ def test_free_running_times_follow_the_reference(
     chosen: dict[str, Any] = {"fan_out": fan_out, "loss_ratio": loss_ratio}
     drawn = spread(protocol, 300, timing="free", **forever(protocol), **chosen)
     known = sample(NODES, runs=2000, topology_aware=protocol == "topology_aware", **chosen)
-    assert stats.same_distribution(drawn.rounds_to(NODES), known.rounds_to_all) > LEAST_P
+    assert estimates.same_distribution(drawn.rounds_to(NODES), known.rounds_to_all) > LEAST_P
     half = known.infected_at[:, NODES // 2 - 1]
-    assert stats.same_distribution(drawn.rounds_to(NODES // 2), half) > LEAST_P
-    assert stats.same_distribution(drawn.sends, known.sends) > LEAST_P
+    assert estimates.same_distribution(drawn.rounds_to(NODES // 2), half) > LEAST_P
+    assert estimates.same_distribution(drawn.sends, known.sends) > LEAST_P
 
 
 @pytest.mark.parametrize("loss_ratio", [0.0, 0.5])
@@ -256,6 +256,6 @@ def test_synchronous_rumors_follow_the_engine_of_rounds(options: dict[str, Any])
     missed = np.isinf(drawn.at).sum(axis=1)
     last = np.where(np.isfinite(drawn.at), drawn.at, 0.0).max(axis=1)
     # Whole numbers again: ratios that are equal may differ in their last bit.
-    assert stats.same_distribution(missed, np.rint(known.residue * nodes)) > LEAST_P
-    assert stats.same_distribution(drawn.total, np.rint(known.traffic * nodes)) > LEAST_P
-    assert stats.same_distribution(last, known.t_last) > LEAST_P
+    assert estimates.same_distribution(missed, np.rint(known.residue * nodes)) > LEAST_P
+    assert estimates.same_distribution(drawn.total, np.rint(known.traffic * nodes)) > LEAST_P
+    assert estimates.same_distribution(last, known.t_last) > LEAST_P

@@ -7,15 +7,16 @@ from dataclasses import replace
 import pytest
 
 from agents import registry
-from testbed import claims, lab
-from testbed.campaigns import _plans
+from testbed.analysis import claims
 from testbed.cli.commands import doctor
 from testbed.cli.commands.doctor import Check
+from testbed.emulator import lab
+from testbed.emulator.hosts import self_test
+from testbed.emulator.kernel.nft import NftError
+from testbed.emulator.lab.init_process import complete_environment
+from testbed.emulator.shaping.backend import asked, ports
 from testbed.errors import TestbedError
-from testbed.hosts import trials
-from testbed.kernel.nft import NftError
-from testbed.lab.world import complete_environment
-from testbed.shaping.interface import asked, ports
+from testbed.runner.validation import _plans
 
 
 def check(ok: bool, *, needed: bool) -> Check:
@@ -71,7 +72,7 @@ def test_a_command_that_is_missing_or_fails_is_worded(command, found, tmp_path, 
     (tmp_path / "closed").mkdir(0)
     monkeypatch.setenv("PATH", f"{tmp_path}/closed", prepend=":")
     complete_environment()
-    check = doctor._tried("it", "this", lambda: trials.program(command), "mend it", cost="that")
+    check = doctor._tried("it", "this", lambda: self_test.program(command), "mend it", cost="that")
     assert (check.found, check.ok) == (found, found == "works")
 
 

@@ -7,11 +7,12 @@ from pathlib import Path
 
 import pytest
 
-from testbed import experiment, lab
+from testbed import experiment
 from testbed.cli import exits
+from testbed.emulator import lab
 from testbed.progress import Progress
 from testbed.records import unfinished
-from testbed.runs import simulation
+from testbed.runner import simulation
 
 
 @pytest.mark.parametrize("status", [137, 134])

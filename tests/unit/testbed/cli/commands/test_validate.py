@@ -6,8 +6,9 @@ from pathlib import Path
 
 import pytest
 
-from testbed import cli, lab
+from testbed import cli
 from testbed.cli.commands import doctor
+from testbed.emulator import lab
 from testbed.errors import LabRefused
 
 REFUSED = "the kernel refuses namespaces; start the container with --privileged"

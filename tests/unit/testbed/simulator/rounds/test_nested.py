@@ -11,11 +11,11 @@ from typing import Any
 import numpy as np
 import pytest
 
+from testbed.analysis.stats.estimates import g_test, same_distribution
 from testbed.errors import UsageError
-from testbed.judging.stats import g_test, same_distribution
-from testbed.simulator.mixing import Mixing
 from testbed.simulator.rounds import nested, uniform
 from testbed.simulator.rounds.nested import Nested, two_subnets
+from testbed.simulator.rounds.parameters import Mixing
 
 
 def choices(levels: tuple[tuple[int, ...], ...], aware: bool) -> np.ndarray:

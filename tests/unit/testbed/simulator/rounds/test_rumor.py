@@ -14,18 +14,18 @@ from typing import Any
 import numpy as np
 import pytest
 
-from testbed.errors import UsageError
-from testbed.judging.stats import g_test
-from testbed.simulator.rounds import rumor
-from testbed.simulator.rounds.rumor import Rumor
-from testbed.theory.demers_1987 import PUBLISHED, SITES, Row
-from testbed.theory.rumor import (
+from testbed.analysis.stats.estimates import g_test
+from testbed.analysis.theory.demers_1987 import PUBLISHED, SITES, Row
+from testbed.analysis.theory.rumor import (
     blind_coin_residue,
     feedback_coin_residue,
     push_counter_residue,
     residue_of_limited_traffic,
     residue_of_traffic,
 )
+from testbed.errors import UsageError
+from testbed.simulator.rounds import rumor
+from testbed.simulator.rounds.rumor import Rumor
 
 FAMILY = 1e-3
 

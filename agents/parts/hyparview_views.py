@@ -1,0 +1,235 @@
+"""The views of HyParView, for protocols that spread multicasts over them.
+
+Model: Leitao, Pereira & Rodrigues, HyParView (DSN 2007). A node has a small *active* view, whose
+links are symmetric, and a larger *passive* one with spare nodes. A node joins through a contact,
+which sends the new name on random walks through the active views. The nodes where these walks end
+become further neighbours of the new node. A neighbour that fails is replaced from the passive view.
+From time to time, two nodes that are a random walk apart exchange parts of their views.
+
+The original notices failures through its TCP connections. Here neighbours send each other a
+datagram in each round. A neighbour that is silent for `SILENCE` rounds has failed. A node that is
+asked for a link has to answer by the next round.
+
+A protocol inherits from `Overlay`, and defines its own type of message for links. `Overlay` calls
+the methods `up` and `down` when neighbours come and go.
+"""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from random import Random
+from struct import Struct
+from typing import Any, ClassVar
+
+from agents.api import Action, Actions, Message, NodeId, Note, Protocol, Send, Store, View
+from agents.options import option
+from agents.parts import initial_overlay, targets
+from agents.parts.message_store import UNNAMED
+
+HEAD = Struct(">BBI")  # kind of message, steps that a walk has left, the node it names
+NODE = Struct(">I")
+JOIN, WALK, ASK, LINK, UNLINK, SHUFFLE, SHUFFLED = range(7)
+URGENT = 1
+"""This value replaces the steps if the sender has no other neighbour."""
+LONG_WALK, SHORT_WALK = 6, 3
+"""Steps until a new node gets a neighbour, and steps left where it enters a passive view."""
+SHUFFLE_ROUNDS = 10
+ACTIVE_TOLD, PASSIVE_TOLD = 3, 4
+"""How many nodes of each view an exchange contains."""
+SILENCE = 3
+MET = "met"
+"""The key under which a node stores that it has been a member before."""
+
+
+@dataclass(frozen=True)
+class OverlayOptions:
+    """The sizes of the views."""
+
+    active: int = option(5, unit="nodes", low=2, high=100, help="most neighbours of a node")
+    passive: int = option(30, unit="nodes", low=1, high=300, help="most spare nodes that it knows")
+
+
+class Overlay(Protocol):
+    """A node with its neighbours."""
+
+    LINKS: ClassVar[type[Message]]
+    """The message that keeps links, see `HEAD`."""
+
+    def __init__(self, view: View, options: Any, rng: Random) -> None:
+        super().__init__(view, options, rng)
+        near = initial_overlay.neighbours(view.nodes, options.active // 2)[
+            view.me - view.everyone.start
+        ]
+        self.active: dict[NodeId, int] = dict.fromkeys(sorted(near), 0)
+        """The neighbours, each with the round in which it was last heard."""
+        spare = [node for node in self._others(options.passive) if node not in self.active]
+        self.passive: dict[NodeId, None] = dict.fromkeys(spare)
+        self.asked: set[NodeId] = set()
+        """Nodes that were asked for a link in this round."""
+        self.round = 0
+
+    def up(self, node: NodeId) -> None:
+        """Called when a node becomes a neighbour."""
+
+    def down(self, node: NodeId) -> None:
+        """Called when a node is no longer a neighbour."""
+
+    def on_stored(self, key: str, value: bytes) -> None:
+        if key == MET:
+            self.active.clear()
+            self.passive.clear()
+        else:
+            super().on_stored(key, value)
+
+    def on_start(self, now: float) -> Actions:
+        for node in self.active:
+            self.up(node)
+        return [Store(MET, b""), *self._look_for_links()]
+
+    def on_round(self, k: int, now: float) -> Actions:
+        self.round = k
+        for node in [node for node, heard in self.active.items() if k - heard > SILENCE]:
+            self._drop(node)
+        for node in self.asked:  # and has not answered
+            self.passive.pop(node, None)
+        self.asked.clear()
+        done: list[Action] = [self.link(node, LINK) for node in self.active]
+        done += self._look_for_links()
+        if self.active and k % SHUFFLE_ROUNDS == 0:
+            done.append(self._shuffle())
+        return done
+
+    def link(self, to: NodeId, what: int, steps: int = 0, about: NodeId | None = None) -> Send:
+        head = HEAD.pack(what, steps, self.view.me if about is None else about)
+        return Send(to, self.LINKS(self.view.me, UNNAMED, 0, self.round, head))
+
+    def on_link(self, body: bytes, sender: NodeId) -> Actions:
+        """Takes a message of `LINKS`."""
+        if len(body) < HEAD.size or (len(body) - HEAD.size) % NODE.size:
+            return [Note("bad_body", len(body))]
+        what, steps, about = HEAD.unpack_from(body)
+        told = [node for (node,) in NODE.iter_unpack(body[HEAD.size :])]
+        if about not in self.view.everyone or what > SHUFFLED:
+            return [Note("bad_body", len(body))]
+        if what == LINK:
+            return self._linked(sender)
+        if what == UNLINK:
+            self._unlinked(sender)
+            return ()
+        if what == JOIN:
+            walks = [
+                self.link(node, WALK, LONG_WALK, sender) for node in self.active if node != sender
+            ]
+            return [*self._accept(sender), *walks]
+        if what == ASK:
+            urgent = steps == URGENT
+            return self._accept(sender) if urgent else self._linked(sender, new=True)
+        if what == WALK:
+            return self._walk(about, steps, sender)
+        return self._exchange(what, steps, about, told, sender)
+
+    # Links
+
+    def _linked(self, node: NodeId, new: bool = False) -> Actions:
+        """Handles a node that confirms a link, or asks for a new one (`new`)."""
+        self.asked.discard(node)
+        if node in self.active:
+            self.active[node] = self.round
+        elif node == self.view.me or len(self.active) >= self.options.active:
+            return [self.link(node, UNLINK)]
+        else:
+            self._add(node)
+            new = True
+        return [self.link(node, LINK)] if new else ()
+
+    def _accept(self, node: NodeId) -> list[Action]:
+        """Makes room for a node that needs a link."""
+        done: list[Action] = []
+        if node not in self.active and len(self.active) >= self.options.active:
+            other = self.rng.choice([*self.active])
+            self._unlinked(other)
+            done.append(self.link(other, UNLINK))
+        return [*done, *self._linked(node, new=True)]
+
+    def _add(self, node: NodeId) -> None:
+        self.active[node] = self.round
+        self.passive.pop(node, None)
+        self.up(node)
+
+    def _drop(self, node: NodeId) -> None:
+        del self.active[node]
+        self.down(node)
+
+    def _unlinked(self, node: NodeId) -> None:
+        """Handles a node that has ended or refused a link."""
+        self.asked.discard(node)
+        if node in self.active:
+            self._drop(node)
+        self._keep([node])
+
+    def _look_for_links(self) -> list[Action]:
+        """Asks a spare node for each free place, or a contact if there is no spare node."""
+        free = self.options.active - len(self.active)
+        if free <= 0:
+            return []
+        if not self.passive:
+            return [] if self.active else [self.link(self._others(1)[0], JOIN)]
+        chosen = self.rng.sample([*self.passive], min(free, len(self.passive)))
+        self.asked.update(chosen)
+        return [self.link(node, ASK, 0 if self.active else URGENT) for node in chosen]
+
+    def _walk(self, node: NodeId, steps: int, sender: NodeId) -> Actions:
+        """Handles the name of a new node on its random walk."""
+        if node == self.view.me:
+            return ()
+        further = [other for other in self.active if other not in (sender, node)]
+        if steps == 0 or not further:
+            return [] if node in self.active else [self.link(node, ASK)]
+        if steps == SHORT_WALK:
+            self._keep([node])
+        return [self.link(self.rng.choice(further), WALK, min(steps, LONG_WALK) - 1, node)]
+
+    # Spare nodes
+
+    def _others(self, number: int) -> list[NodeId]:
+        most = min(number, self.view.nodes - 1)
+        return targets.others(self.rng, self.view, most, replacement=False)
+
+    def _keep(self, nodes: list[NodeId]) -> None:
+        """Takes nodes into the passive view, in place of random ones if it is full."""
+        for node in nodes:
+            known = node == self.view.me or node in self.active or node in self.passive
+            if known or node not in self.view.everyone:
+                continue
+            if len(self.passive) >= self.options.passive:
+                del self.passive[self.rng.choice([*self.passive])]
+            self.passive[node] = None
+
+    def _some(self) -> bytes:
+        """Returns random nodes of both views."""
+        found = []
+        for view, most in ((self.active, ACTIVE_TOLD), (self.passive, PASSIVE_TOLD)):
+            found += self.rng.sample([*view], min(most, len(view)))
+        return b"".join(map(NODE.pack, found))
+
+    def _told(self, to: NodeId, what: int, steps: int, about: NodeId, nodes: bytes) -> Send:
+        body = HEAD.pack(what, steps, about) + nodes
+        return Send(to, self.LINKS(self.view.me, UNNAMED, 0, self.round, body))
+
+    def _shuffle(self) -> Send:
+        """Begins an exchange with a node that is a random walk away."""
+        first = self.rng.choice([*self.active])
+        return self._told(first, SHUFFLE, LONG_WALK, self.view.me, self._some())
+
+    def _exchange(
+        self, what: int, steps: int, about: NodeId, told: list[NodeId], sender: NodeId
+    ) -> Actions:
+        further = [node for node in self.active if node not in (sender, about)]
+        if what == SHUFFLE and steps and further:
+            nodes = b"".join(map(NODE.pack, told[: ACTIVE_TOLD + PASSIVE_TOLD]))
+            on = self.rng.choice(further)
+            return [self._told(on, SHUFFLE, min(steps, LONG_WALK) - 1, about, nodes)]
+        answer = what == SHUFFLE and about != self.view.me
+        done = [self._told(about, SHUFFLED, 0, self.view.me, self._some())] if answer else []
+        self._keep([about, *told[: ACTIVE_TOLD + PASSIVE_TOLD]])
+        return done

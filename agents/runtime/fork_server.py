@@ -1,0 +1,150 @@
+"""A crew that gives each node a process of its own, which it forks from itself.
+
+    python -I -S -B agents/runtime/fork_server.py --hosts FILE --trace DIR --number 0 [NAME...]
+    0<>SOCKET
+
+The harness speaks to it as to any crew, see `agents.runtime.shared_process`. It passes commands on
+to its nodes, and their reports to the harness. The nodes share the memory of the protocols and
+modules that it has loaded. When it ends, they end with it.
+"""
+
+from __future__ import annotations
+
+import gc
+import json
+import os
+import signal
+import socket
+import sys
+from collections import deque
+from collections.abc import Sequence
+from pathlib import Path
+from select import EPOLLIN, EPOLLOUT
+from typing import Any, NoReturn
+
+if __name__ == "__main__":  # the process is started by its path and with -I
+    sys.path.insert(0, str(Path(__file__).resolve().parent.parent))
+
+from agents.runtime.protocol_run import watch
+from agents.runtime.shared_process import PR_SET_PDEATHSIG, Crew, main, prctl
+from agents.runtime.stable_storage import Kept
+from agents.runtime.udp_driver import COMMAND_BYTES, Runner
+from agents.trace import Trace
+
+
+class Child:
+    """The process of one node, as the crew sees it."""
+
+    def __init__(self, crew: Zygote, node: int, pid: int, channel: socket.socket) -> None:
+        self.crew = crew
+        self.node = node
+        self.pid = pid
+        self.channel = channel
+        self.unsent: deque[bytes] = deque()
+        """Commands that found the channel full."""
+
+    def order(self, command: bytes) -> None:
+        """Sends a command, later if the node is busy or paused."""
+        self.unsent.append(command)
+        self._flush()
+
+    def receive(self) -> None:
+        """Passes on a report, or notes that the process has ended."""
+        self._flush()
+        try:
+            data = self.channel.recv(COMMAND_BYTES)
+        except BlockingIOError:
+            return
+        except ConnectionError:  # it ended before it read everything
+            data = b""
+        if data:
+            self.crew.report({**json.loads(data), "pid": self.pid})
+        else:
+            self.crew.bury(self)
+
+    def _flush(self) -> None:
+        try:
+            while self.unsent:
+                self.channel.send(self.unsent[0])
+                self.unsent.popleft()
+        except BlockingIOError:
+            pass
+        except ConnectionError:  # the next read shows that it has ended
+            self.unsent.clear()
+        self.crew.epoll.modify(self.channel, EPOLLIN | (EPOLLOUT if self.unsent else 0))
+
+
+class Zygote(Crew):
+    """The process that forks itself."""
+
+    def __init__(self, *given: Any) -> None:
+        super().__init__(*given)
+        self.children: dict[int, Child] = {}
+
+    def lives(self, node: int) -> bool:
+        return node in self.children
+
+    def join(self, node: int, udp: socket.socket) -> None:
+        ours, theirs = socket.socketpair(socket.AF_UNIX, socket.SOCK_SEQPACKET)
+        ours.setblocking(False)
+        theirs.setblocking(False)
+        parent = os.getpid()
+        pid = os.fork()
+        if pid == 0:
+            self._become(Runner(node, self.hosts, udp, theirs), parent)
+        theirs.close()
+        udp.close()
+        child = self.children[node] = Child(self, node, pid, ours)
+        self.readers[ours.fileno()] = child
+        self.epoll.register(ours, EPOLLIN)
+
+    def bury(self, child: Child) -> None:
+        """Reports the end of a node's process."""
+        del self.readers[child.channel.fileno()], self.children[child.node]
+        child.channel.close()
+        status = os.waitstatus_to_exitcode(os.waitpid(child.pid, 0)[1])
+        self.report({"is": "died", "node": child.node, "status": status})
+
+    def close(self) -> None:
+        """Ends the nodes and waits for them, so that no process is left on a host."""
+        for child in self.children.values():
+            os.kill(child.pid, signal.SIGKILL)
+        for child in self.children.values():
+            os.waitpid(child.pid, 0)
+        super().close()
+
+    def _do(self, command: dict[str, Any], descriptors: Sequence[int]) -> None:
+        if command["do"] == "spawn":
+            super()._do(command, descriptors)
+            return
+        nodes, data = command["nodes"], json.dumps(command).encode()
+        for node in sorted(self.children) if nodes is None else nodes:
+            if child := self.children.get(node):
+                if command["do"] == "signal":
+                    os.kill(child.pid, command["number"])  # not reaped, so the number is still its
+                else:
+                    child.order(data)
+
+    def _become(self, runner: Runner, parent: int) -> NoReturn:
+        """The life of a forked node. It never returns."""
+        status = 1
+        try:
+            prctl(PR_SET_PDEATHSIG, signal.SIGKILL)
+            if os.getppid() != parent:
+                os._exit(1)
+            self.channel.close()
+            gc.enable()
+            watch().start()
+            self.stage.play(rounds=3)
+            runner.kept = Kept(f"{self.folder}/{runner.node}.kept")
+            runner.loop(Trace(f"{self.folder}/{runner.node}.trace"))
+            status = 0
+        except BaseException as error:
+            text = f"agent {runner.node}: {type(error).__name__}: {error}"
+            print(text, file=sys.stderr, flush=True)
+        finally:
+            os._exit(status)
+
+
+if __name__ == "__main__":
+    sys.exit(main(sys.argv[1:], Zygote))

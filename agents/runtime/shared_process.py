@@ -1,0 +1,451 @@
+"""Runs the agents of many nodes in one process. Each has a socket in its own host's namespace.
+
+    python -I -S -B agents/runtime/shared_process.py --hosts FILE --trace DIR --number 0 [NAME...]
+    0<>SOCKET
+
+A process for each host costs more than the protocol that runs in it. So all nodes of a crew share
+one loop and one heap of timers, but no state. To kill a node, its socket is closed and its protocol
+object is discarded. The socket of a paused node is not read, so it fills. The harness side is
+`testbed.emulator.hosts._shared_processes`. On the socket (SOCK_SEQPACKET, the standard input) go
+JSON messages:
+
+    {"do": "spawn", "nodes": [3, 4], "nice": 0}   with one network namespace descriptor a node
+    {"do": "signal", "nodes": [3], "number": 9}   9, 18 and 19: kill, go on, pause
+    {"do": "start", "nodes": null, ...}           as in `agents.runtime.udp_driver`, for some nodes
+    or for all
+
+The crew answers with lists of the reports in `agents.runtime.udp_driver`, and with {"is": "died",
+"node": 3, "status": -9}. It ends when the harness closes its socket.
+"""
+
+from __future__ import annotations
+
+import argparse
+import ctypes
+import gc
+import json
+import os
+import resource
+import signal
+import socket
+import sys
+from collections import deque
+from collections.abc import Sequence
+from heapq import heappop, heappush
+from pathlib import Path
+from select import EPOLLIN, epoll, select
+from struct import Struct
+from time import monotonic_ns, sleep
+from typing import Any, Protocol
+
+if __name__ == "__main__":  # the process is started by its path and with -I
+    sys.path.insert(0, str(Path(__file__).resolve().parent.parent))
+
+from agents import registry
+from agents.address_table import Hosts
+from agents.api import MessageId
+from agents.runtime.protocol_run import Run, RunSpec, watch
+from agents.runtime.shared_trace import SUFFIX, Journal, Pages
+from agents.runtime.stable_storage import Kept
+from agents.runtime.udp_driver import COMMAND_BYTES, GOODBYE_S, Runner, open_udp
+from agents.runtime.warm_up import Stage
+from agents.runtime.watchdog import Hung
+
+CLONE_NEWNET = 0x40000000
+PR_SET_PDEATHSIG = 1
+MAX_DESCRIPTORS = 253  # SCM_MAX_FD: the most descriptors in one message
+SCHED_SETATTR = {"x86_64": 314, "aarch64": 274, "riscv64": 274}  # glibc has it only since 2.41
+SCHED_ATTR = Struct("IIQiIQQQ")  # size, policy, flags, nice, priority, runtime, deadline, period
+
+libc = ctypes.CDLL(None, use_errno=True)
+prctl = libc.prctl
+prctl.argtypes = [ctypes.c_int, ctypes.c_ulong]
+
+SLICE_NS = 700_000
+"""A process that wakes may interrupt one with longer turns (Linux's sched-eevdf.rst). Otherwise it
+may wait for the next tick of the kernel, up to 4 ms, even behind work of the lowest priority. Usual
+turns take 1.4 ms or more. With 0.1 ms, crews interrupt each other, and receipts are later."""
+
+FIRINGS = 64
+"""The most timers that fire before the crew looks at the harness's socket again. They take 2 ms, so
+an order to kill or pause a node does not wait for the rounds of a thousand others."""
+
+READS = 256
+"""The most sockets that one look returns."""
+
+OPENINGS = 8
+"""The most runs that are opened between two looks at timers and sockets. They take half a
+millisecond. If many datagrams are waiting, more runs are opened: one for `DATAGRAMS` datagrams.
+Otherwise a backlog would delay the start of runs."""
+DATAGRAMS = 4
+
+PATIENCE = 50
+"""How often a crew tries to set its niceness."""
+
+REPORT_NS = 5_000_000
+"""Reports within this time are sent together, so that the harness reads one message instead of a
+thousand."""
+
+REPORTS = 500
+"""The most reports in one message. Each takes some 70 of the 200,000 bytes that the socket
+holds."""
+
+
+class Reader(Protocol):
+    """What a crew calls when there is something to read."""
+
+    def receive(self) -> None: ...
+
+
+class Member(Runner):
+    """One node of a crew: a runner whose timers, trace and reports go through the crew."""
+
+    def __init__(self, crew: Crew, node: int, udp: socket.socket) -> None:
+        super().__init__(node, crew.hosts, udp)
+        self.crew = crew
+        self.sockets = crew.sockets
+        self.wakes = crew.wakes
+        self.trace = Pages(crew.journal, node)
+        self.kept = Kept(f"{crew.folder}/{node}.kept")
+        self.unopened: dict[int, RunSpec] = {}
+        """Runs that were ordered and are not opened yet."""
+        self.paused = False
+        self.inbox: list[dict[str, Any]] = []
+        """Commands that arrived while the node was paused."""
+        self.held: list[tuple[int, int, Run, str | int]] = []
+        """Timers that were due while it was paused."""
+
+    def report(self, message: dict[str, Any]) -> None:
+        if message["is"] != "stopped":  # the crew reports this once for all its nodes
+            self.crew.report(message)
+
+    def settled(self, run: int) -> set[MessageId]:
+        return self.crew.settled.get((self.node, run), set())
+
+    def fire(self, now_ns: int) -> None:
+        """Fires all timers of the crew that are due."""
+        self.crew.fire(now_ns)
+
+    def receive(self) -> None:
+        if self.unopened:  # a start comes before its messages
+            for run in list(self.unopened):
+                self.open(run)
+        super().receive()
+
+    def order(self, command: dict[str, Any]) -> None:
+        """Carries out a command of the harness. If the node is paused, the command waits."""
+        if self.paused:
+            self.inbox.append(command)
+        elif command["do"] == "start":
+            for spec in command["runs"]:
+                self.unopened[spec.run] = spec
+                self.crew.openings.append((self, spec.run))
+        else:
+            if command["do"] == "stop":
+                for run in command["runs"]:
+                    self.unopened.pop(run, None)
+            self.command(dict(command))
+
+    def stop(self, id: int) -> None:
+        """Ends a run and breaks the cycles in its protocol, so that its memory is free at once."""
+        run = self.runs.get(id)
+        super().stop(id)
+        if run is not None:
+            getattr(run.protocol, "__dict__", {}).clear()
+
+    def open(self, run: int) -> None:
+        """Opens a run that was ordered, unless it was stopped or opened meanwhile."""
+        spec = None if self.paused else self.unopened.pop(run, None)
+        if spec is None:
+            return
+        try:
+            self.start(spec)
+        except (Exception, Hung) as error:
+            text = f"{type(error).__name__}: {error}".splitlines()[0]
+            self.report({"is": "error", "node": self.node, "run": run, "text": text})
+
+    def resume(self) -> None:
+        """Continues after a pause, and handles everything that has waited."""
+        self.paused = False
+        for wake in self.held:
+            heappush(self.wakes, wake)
+        self.held.clear()
+        self.crew.openings.extend((self, run) for run in self.unopened)
+        inbox, self.inbox = self.inbox, []
+        for command in inbox:
+            self.order(command)
+
+    def die(self) -> None:
+        """Ends at once, like a process by SIGKILL. Nothing more is recorded."""
+        for run in self.runs.values():
+            run.over = True
+            run.waiting.clear()
+            self.crew.settled[self.node, run.id] = run.settled
+        self.unopened.clear()
+        self.udp.close()
+
+
+class Crew:
+    """The process: its nodes, their common timers, and the connection to the harness."""
+
+    def __init__(
+        self, channel: socket.socket, hosts: Hosts, folder: str, number: int, stage: Stage
+    ) -> None:
+        self.channel = channel
+        self.hosts = hosts
+        self.sockets = list(hosts.sockets)
+        self.folder = folder
+        self.stage = stage
+        self.journal = Journal(f"{folder}/{number}{SUFFIX}")
+        self.members: dict[int, Member] = {}
+        self.readers: dict[int, Reader] = {}
+        """The nodes that read their sockets, by descriptor."""
+        self.wakes: list[tuple[int, int, Run, str | int]] = []
+        self.openings: deque[tuple[Member, int]] = deque()
+        self.settled: dict[tuple[int, int], set[MessageId]] = {}
+        """By node and run, the multicasts that an earlier life delivered or declared lost."""
+        self.said: list[dict[str, Any]] = []
+        self.said_ns = 0
+        """When the reports are sent."""
+        self.exiting = False
+        self.niced = 0
+        self.home = os.open("/proc/self/ns/net", os.O_RDONLY | os.O_CLOEXEC)
+        self.channel_fd = channel.fileno()
+        self.epoll = epoll()
+        self.epoll.register(self.channel_fd, EPOLLIN)
+
+    def serve(self) -> None:
+        """Serves until all nodes were told to exit, or the harness closes its end."""
+        poll, readers, wakes = self.epoll.poll, self.readers, self.wakes
+        while not self.exiting:
+            now_ns = monotonic_ns()
+            if wakes and wakes[0][0] <= now_ns:
+                self.fire(now_ns)
+            ready = poll(0, READS)
+            if not ready and not self.openings:
+                self._rest()
+            for fd, _ in ready:
+                if fd == self.channel_fd:
+                    self._obey()
+                elif fd in readers:  # a command may have just ended or paused the node
+                    readers[fd].receive()
+            openings = max(OPENINGS, len(ready) // DATAGRAMS)
+            for _ in range(min(openings, len(self.openings))):
+                member, run = self.openings.popleft()
+                member.open(run)
+            if self.said and monotonic_ns() >= self.said_ns:
+                self._flush()
+
+    def _rest(self) -> None:
+        """Waits for the next timer, report, command or datagram."""
+        due = [self.wakes[0][0]] if self.wakes else []
+        if self.said:
+            due.append(self.said_ns)
+        patience = max(0.0, (min(due) - monotonic_ns()) / 1e9) if due else None
+        # epoll_wait(2) counts in milliseconds, select(2) in microseconds.
+        select([self.epoll], [], [], patience)
+
+    def fire(self, now_ns: int) -> None:
+        """Fires all timers that were due at `now_ns`. Each gets the time at which it really
+        fires."""
+        wakes = self.wakes
+        # The number is limited, so that a timer that is always set in the past does not block other
+        # nodes.
+        for number in range(1, 4096 + 8 * len(self.members)):
+            if not wakes or wakes[0][0] > now_ns:
+                return
+            wake = due_ns, serial, run, name = heappop(wakes)
+            member = run.outlet
+            assert isinstance(member, Member)
+            if member.paused:
+                member.held.append(wake)
+            else:
+                run.fire(serial, name, due_ns, monotonic_ns())
+            if not number % FIRINGS and select([self.channel_fd], [], [], 0)[0]:
+                self._obey()
+
+    # The harness
+
+    def report(self, message: dict[str, Any]) -> None:
+        """Queues a report. It is sent with all others of the next milliseconds."""
+        if not self.said:
+            self.said_ns = monotonic_ns() + REPORT_NS
+        self.said.append(message)
+
+    def _flush(self) -> None:
+        """Sends the reports. If the socket is full, the rest waits for the next time."""
+        while self.said:
+            try:
+                self.channel.send(json.dumps(self.said[:REPORTS]).encode())
+            except (BlockingIOError, TimeoutError):
+                self.said_ns = monotonic_ns() + REPORT_NS
+                return
+            except ConnectionError:  # the harness is gone, which the next read will show
+                self.said.clear()
+                return
+            del self.said[:REPORTS]
+
+    def _obey(self) -> None:
+        """Carries out one command of the harness. Ends if the harness is gone."""
+        try:
+            data, descriptors, _, _ = socket.recv_fds(self.channel, COMMAND_BYTES, MAX_DESCRIPTORS)
+        except BlockingIOError:  # `fire` has already read it
+            return
+        except ConnectionResetError:  # the harness closed the socket before it read our reports
+            data = b""
+        if not data:
+            self.exiting = True
+            return
+        try:
+            self._do(json.loads(data), descriptors)
+        except Exception as error:
+            text = f"{type(error).__name__}: {error}".splitlines()[0]
+            self.report({"is": "error", "node": None, "run": None, "text": text})
+        finally:
+            for descriptor in descriptors:
+                os.close(descriptor)
+
+    def _do(self, command: dict[str, Any], descriptors: Sequence[int]) -> None:
+        do, nodes = command["do"], command.pop("nodes")
+        if do == "spawn":
+            self._spawn(nodes, descriptors, command["nice"])
+            return
+        if do == "start":
+            runs = command.pop("runs")
+            command["runs"] = [RunSpec.of({**command, **one}) for one in runs]
+        for node in sorted(self.members) if nodes is None else nodes:
+            member = self.members.get(node)
+            if member is None:
+                continue
+            if do == "signal":
+                self._signal(member, command["number"])
+            else:
+                member.order(command)
+                if member.exiting:
+                    self._leave(member)
+        if do == "stop":
+            for run in command["runs"]:
+                self.report({"is": "stopped", "node": None, "run": run})
+            if not any(member.runs for member in self.members.values()):
+                gc.collect()
+        if do == "exit" and not self.members:
+            self.exiting = True
+
+    def _spawn(self, nodes: Sequence[int], namespaces: Sequence[int], nice: int) -> None:
+        if nice > self.niced:  # added once to the niceness with which the crew was started
+            settle(os.nice(nice - self.niced))
+            self.niced = nice
+        try:
+            for node, namespace in zip(nodes, namespaces, strict=True):
+                if self.lives(node):
+                    raise ValueError(f"node {node} lives; kill it first")
+                enter(namespace)
+                member_of = self.hosts.member_of(node) if self.stage.casts else ()
+                self.join(node, open_udp(self.hosts.address(node), self.hosts.port, member_of))
+        finally:
+            enter(self.home)
+
+    def lives(self, node: int) -> bool:
+        return node in self.members
+
+    def join(self, node: int, udp: socket.socket) -> None:
+        """Starts a node with this socket."""
+        self.members[node] = Member(self, node, udp)
+        self._listen(self.members[node])
+        self.report({"is": "ready", "node": node})
+
+    def _signal(self, member: Member, number: int) -> None:
+        if number == signal.SIGSTOP and not member.paused:
+            self._ignore(member)
+            member.paused = True
+        elif number == signal.SIGCONT and member.paused:
+            self._listen(member)
+            member.resume()
+        elif number == signal.SIGKILL:
+            self._ignore(member)
+            del self.members[member.node]
+            member.die()
+            self.report({"is": "died", "node": member.node, "status": -number})
+
+    def _listen(self, member: Member) -> None:
+        self.readers[member.udp_fd] = member
+        self.epoll.register(member.udp_fd, EPOLLIN)
+
+    def _ignore(self, member: Member) -> None:
+        if self.readers.pop(member.udp_fd, None) is not None:
+            self.epoll.unregister(member.udp_fd)
+
+    def _leave(self, member: Member) -> None:
+        self._ignore(member)
+        del self.members[member.node]
+        member.leave()
+        member.udp.close()
+
+    def close(self) -> None:
+        """Sends the last reports, and closes the journal."""
+        self.channel.settimeout(GOODBYE_S)
+        self._flush()
+        self.journal.close()
+
+
+def settle(niceness: int) -> None:
+    """Gives the session of this process the niceness of the process. If the kernel divides the
+    processors among sessions, a process is only nice to others of its own session."""
+    for _ in range(PATIENCE if niceness else 0):
+        try:
+            Path("/proc/self/autogroup").write_text(str(niceness))
+            return
+        except BlockingIOError:  # the kernel allows one change in 0.1 s, on the whole machine
+            sleep(0.1)
+        except OSError:  # it does not know sessions, or only root may ask for priority
+            return
+
+
+def ask_for_short_turns() -> None:
+    """Asks the kernel for turns of `SLICE_NS`. This needs no privilege, and gives no more processor
+    time. Kernels before 6.12 ignore it, and if it is refused, agents are only later."""
+    number = SCHED_SETATTR.get(os.uname().machine)
+    if number and sys.maxsize > 2**32 and os.sched_getscheduler(0) == os.SCHED_OTHER:
+        asked = SCHED_ATTR.pack(SCHED_ATTR.size, os.SCHED_OTHER, 0, os.nice(0), 0, SLICE_NS, 0, 0)
+        libc.syscall(number, 0, asked, 0)
+
+
+def enter(namespace: int) -> None:
+    """Moves this process into a network namespace (os.setns came with Python 3.12)."""
+    if libc.setns(namespace, CLONE_NEWNET):
+        code = ctypes.get_errno()
+        raise OSError(code, f"setns to a network namespace: {os.strerror(code)}")
+
+
+def main(arguments: list[str], kind: type[Crew] = Crew) -> int:
+    parser = argparse.ArgumentParser(prog="crew", description="Drives agents in one process.")
+    parser.add_argument("--hosts", type=Path, required=True)
+    parser.add_argument("--trace", required=True)
+    parser.add_argument("--number", type=int, required=True)
+    parser.add_argument("protocols", nargs="*")
+    options = parser.parse_args(arguments)
+    prctl(PR_SET_PDEATHSIG, signal.SIGKILL)
+    signal.signal(signal.SIGINT, signal.SIG_IGN)  # Ctrl-C is for the harness, which ends us
+    settle(os.nice(0))
+    ask_for_short_turns()
+    _, most = resource.getrlimit(resource.RLIMIT_NOFILE)
+    resource.setrlimit(resource.RLIMIT_NOFILE, (most, most))
+    for name in options.protocols:
+        registry.load(name)
+    stage = Stage(options.protocols)
+    watch().start()
+    stage.play()
+    channel = socket.socket(fileno=0)
+    channel.setblocking(False)
+    hosts = Hosts.load(options.hosts)
+    crew = kind(channel, hosts, options.trace, options.number, stage)
+    gc.collect()
+    gc.freeze()
+    gc.disable()  # a collection halts a thousand nodes for 0.1 s; see `Member.stop`
+    crew.serve()
+    crew.close()
+    return 0
+
+
+if __name__ == "__main__":
+    sys.exit(main(sys.argv[1:]))

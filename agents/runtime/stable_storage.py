@@ -1,0 +1,151 @@
+"""The values that protocols store. They survive the death of the agent; each is one line of JSON.
+
+    python -m agents.runtime.stable_storage FILE COPY     copies a file without its damaged lines
+
+A line has the run, the key, the value in hexadecimal and a checksum, which older files lack. If a
+process is killed while it writes, the last line may be incomplete. That value does not count as
+stored, and the actions after its `Store` were not done either, so the next start cuts the line off.
+Any other damage is an error: a node that started without one of its values would break its
+promises.
+"""
+
+from __future__ import annotations
+
+import errno
+import json
+import os
+import sys
+from collections.abc import Iterator, Mapping, Sequence
+from pathlib import Path
+from typing import NamedTuple
+from zlib import crc32
+
+
+class KeptError(ValueError):
+    """Stored values are damaged; the text names the file, the place and the remedy."""
+
+
+class Line(NamedTuple):
+    """One stored value; `damage` is "" if there is none."""
+
+    at: int
+    """Where the line begins in the file, in bytes."""
+    text: bytes
+    run: int
+    key: str
+    value: bytes
+    damage: str
+
+
+class Kept:
+    """The stored values of one node. Without a path they are lost when the process ends."""
+
+    def __init__(self, path: Path | str | None = None) -> None:
+        self._path = path
+        self._fd = -1
+        self._found: dict[int, dict[str, bytes]] | None = None
+        """The latest values by run. They are read once for all runs: a node that starts again in
+        ten runs would otherwise be deaf for a second."""
+        self.torn_bytes = 0
+        """Length of an incomplete last line that was cut off."""
+
+    def store(self, run: int, key: str, value: bytes) -> None:
+        """Stores a value in place of an older one with that key. Raises `OSError` if the disk has
+        no room for it."""
+        if self._path is None:
+            return
+        if self._fd < 0:
+            self._mend()
+            mode = os.O_WRONLY | os.O_APPEND | os.O_CREAT | os.O_CLOEXEC
+            self._fd = os.open(self._path, mode, 0o644)
+        line = _encode(run, key, value)
+        if (written := os.write(self._fd, line)) < len(line):
+            os.ftruncate(self._fd, os.fstat(self._fd).st_size - written)
+            raise OSError(errno.ENOSPC, os.strerror(errno.ENOSPC), str(self._path))
+        if self._found is not None:
+            self._found.setdefault(run, {})[key] = value
+
+    def of(self, run: int) -> Mapping[str, bytes]:
+        """The latest value of each key of a run, in the order in which the keys were first stored.
+
+        Raises `KeptError` if a line is damaged.
+        """
+        if self._found is None:
+            self._found = self._read()
+        return dict(self._found.get(run, {}))
+
+    def _read(self) -> dict[int, dict[str, bytes]]:
+        found: dict[int, dict[str, bytes]] = {}
+        for line in lines(self._mend()):
+            if line.damage:
+                raise KeptError(
+                    f"{self._path}, byte {line.at}: {line.damage}; start with another file, or "
+                    f"with a copy without that value: python -m agents.runtime.stable_storage {self._path} COPY"
+                )
+            found.setdefault(line.run, {})[line.key] = line.value
+        return found
+
+    def _mend(self) -> bytes:
+        """Cuts off the last line if it is incomplete. Returns the rest of the file."""
+        if self._path is None or not os.path.exists(self._path):
+            return b""
+        data = Path(self._path).read_bytes()
+        end = data.rfind(b"\n") + 1
+        if end == len(data):
+            return data
+        if _decode(end, data[end:]).damage:
+            self.torn_bytes = len(data) - end
+            os.truncate(self._path, end)
+            return data[:end]
+        # Only the line feed is missing, as in older files.
+        with open(self._path, "ab") as file:
+            file.write(b"\n")
+        return data + b"\n"
+
+
+def lines(data: bytes) -> Iterator[Line]:
+    """All lines that are not empty."""
+    at = 0
+    for text in data.split(b"\n"):
+        if text:
+            yield _decode(at, text)
+        at += len(text) + 1
+
+
+def _encode(run: int, key: str, value: bytes) -> bytes:
+    said = json.dumps([run, key, value.hex()]).encode()
+    return said[:-1] + b", %d]\n" % crc32(said)
+
+
+def _decode(at: int, text: bytes) -> Line:
+    try:
+        run, key, value, *checksum = json.loads(text)
+        said, _, _ = text.rpartition(b", ")
+        if checksum and checksum != [crc32(said + b"]")]:
+            return Line(at, text, 0, "", b"", f"the checksum of {key!r} is wrong")
+        return Line(at, text, int(run), str(key), bytes.fromhex(value), "")
+    except (ValueError, TypeError):
+        return Line(at, text, 0, "", b"", "this is not a stored value")
+
+
+def main(arguments: Sequence[str]) -> int:
+    """Copies a file without its damaged lines, and prints them."""
+    if len(arguments) != 2:
+        print("usage: python -m agents.runtime.stable_storage FILE COPY", file=sys.stderr)
+        return 2
+    source, target = arguments
+    try:
+        every = list(lines(Path(source).read_bytes()))
+        with open(target, "xb") as copy:
+            copy.writelines(line.text + b"\n" for line in every if not line.damage)
+    except OSError as error:
+        print(f"agents.runtime.stable_storage: {error.filename}: {error.strerror}", file=sys.stderr)
+        return 2
+    for line in every:
+        if line.damage:
+            print(f"{source}, byte {line.at}: left out, since {line.damage}: {line.text[:60]!r}")
+    return 0
+
+
+if __name__ == "__main__":
+    sys.exit(main(sys.argv[1:]))

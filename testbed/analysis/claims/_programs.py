@@ -1,0 +1,123 @@
+"""The claims that apply to programs: how time and load grow, and whether a multicast reaches
+everybody.
+
+A claim about push predicts a form (T is O(log N), the load of the core is O(N)) and constants. Any
+implementation can be tested for the form. The constants and checks come from a model of push, which
+a program need not follow. So they are left out for programs, with a reason.
+"""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Callable, Mapping, Sequence
+from dataclasses import replace
+
+import numpy as np
+
+from testbed.analysis.claims import (
+    atomicity,
+    node_failure,
+    packet_loss,
+    push_latency,
+    uniform_core_load,
+)
+from testbed.analysis.stats import estimates
+from testbed.analysis.verdicts import rules, selection
+from testbed.analysis.verdicts.claim import Claim
+from testbed.analysis.verdicts.selection import Arm
+from testbed.analysis.verdicts.verdict import Finding
+from testbed.records.tables import RunTables
+
+NO_MODEL = "a program need not send like push, so the model of push does not apply"
+
+Judge = Callable[[Sequence[RunTables], str], list[Finding]]
+
+
+def findings(tables: Sequence[RunTables], program: str, claim: str = "") -> list[Finding]:
+    """Judges the runs of a program by one claim, or by all claims that apply to programs."""
+    chosen = [JUDGES[claim]] if claim in JUDGES else [] if claim else JUDGES.values()
+    return [finding for judge in chosen for finding in judge(tables, program)]
+
+
+def _latency(tables: Sequence[RunTables], program: str) -> list[Finding]:
+    calm = [arm for arm in _arms(tables, program) if not arm.conditions["faults"]]
+    found = []
+    for arm in calm:
+        half_lost = arm.conditions["loss_ratio"] == packet_loss.LOSS
+        claim = packet_loss.CLAIM if half_lost else push_latency.CLAIM
+        grown = rules.log_growth(arm).report(math.nan)
+        words = f"A multicast of {program} reaches all N hosts in a time that grows like log N."
+        found.append(replace(claim.finding("form", arm, **grown), statement=words))
+        found += _left_out(claim, arm)
+    return found
+
+
+def _reliability(tables: Sequence[RunTables], program: str) -> list[Finding]:
+    calm = [arm for arm in _arms(tables, program) if not arm.conditions["faults"]]
+    words = f"A multicast of {program} reaches all hosts."
+    return [_whole(atomicity.CLAIM, atomicity.WHOLE, arm, words) for arm in calm]
+
+
+def _survival(tables: Sequence[RunTables], program: str) -> list[Finding]:
+    hit = [arm for arm in _arms(tables, program) if arm.faults in node_failure.HALF_DEAD]
+    words = f"A multicast of {program} reaches all survivors when half of the hosts are dead."
+    return [_whole(node_failure.CLAIM, node_failure.REACH, arm, words) for arm in hit]
+
+
+def _whole(claim: Claim, part: str, arm: Arm, words: str) -> Finding:
+    """Judges the share of the runs in which a multicast reaches every correct node."""
+    times = arm.healthy["rounds_to_all"].to_numpy(dtype=float)
+    whole = estimates.Proportion(int(np.isfinite(times).sum()), len(times))
+    finding = claim.finding(
+        part,
+        arm,
+        predicted=1.0,
+        measured=whole,
+        unit="share of runs that reach every node that lives",
+        blocks=arm.blocks(),
+    )
+    return replace(finding, statement=words)
+
+
+def _load(tables: Sequence[RunTables], program: str) -> list[Finding]:
+    claim, found = uniform_core_load.CLAIM, []
+    for whole in selection.spreading(tables, program):
+        arm = replace(whole, rows=whole.rows[whole.rows["core_packets_per_round"].notna()])
+        blocks = list(arm.blocks(least=2))
+        if len(arm.sizes) < rules.LEAST_SIZES:
+            blocks.append(f"sizes {arm.sizes}: needs {rules.LEAST_SIZES} or more")
+        if blocks:
+            found.append(claim.finding("form", arm, blocks=tuple(blocks)))
+            continue
+        loads = {n: estimates.mean(arm.values("core_packets_per_round", n)) for n in arm.sizes}
+        measured = estimates.exponent(list(loads), list(loads.values()))
+        finding = claim.finding(
+            "form",
+            arm,
+            predicted=1.0,
+            measured=measured,
+            unit="exponent of packets per period in N",
+            notes=(", ".join(f"N={n}: {load.value:.1f}" for n, load in loads.items()),),
+        )
+        words = f"The packets of {program} that cross the core in a period grow in proportion to N."
+        found.append(replace(finding, statement=words, plot="core_traffic"))
+    return found
+
+
+JUDGES: Mapping[str, Judge] = {"C1": _latency, "C6": _survival, "C11": _load, "C20": _reliability}
+"""By claim. `_latency` judges C5 instead of C1 if half of the packets are lost."""
+
+
+def _arms(tables: Sequence[RunTables], program: str) -> list[Arm]:
+    """The disseminations of a program. Times are in seconds, because not every program has a
+    period."""
+    return [
+        replace(arm, rows=arm.rows.assign(rounds_to_all=arm.rows["seconds_to_all"]))
+        for arm in selection.dissemination(tables, program)
+    ]
+
+
+def _left_out(claim: Claim, arm: Arm) -> list[Finding]:
+    """The checks of a claim that are left out, each with the reason."""
+    checks = [part for part, registered in claim.parts.items() if registered.check]
+    return [claim.finding(part, arm, skipped=NO_MODEL) for part in checks]

@@ -1,0 +1,231 @@
+"""Finds the claims by their files, and judges runs and samples by them."""
+
+from __future__ import annotations
+
+import importlib
+import pkgutil
+from collections.abc import Collection, Mapping, Sequence
+from dataclasses import replace
+from functools import cache
+from pathlib import Path
+from types import ModuleType
+
+import numpy as np
+
+from testbed.analysis.queries import program_runs
+from testbed.analysis.verdicts import target_check, verdict
+from testbed.analysis.verdicts.claim import Claim
+from testbed.analysis.verdicts.model_samples import Engines
+from testbed.analysis.verdicts.user_protocols import protocols as users
+from testbed.errors import UsageError, leave_out, near
+from testbed.records.tables import RunTables
+
+MODEL_S = 2.0
+"""Roughly how many seconds the engines take for a claim, for the progress bar. All claims together
+take 30 s."""
+
+
+def names() -> list[str]:
+    """File names, in the order of the claims' numbers."""
+    return sorted(_modules(), key=lambda name: (len(_id(name)), _id(name)))
+
+
+def load(name: str) -> ModuleType:
+    """The claim of that file name or number (`C1`, `c1`); raises `UsageError`."""
+    found = _known()
+    if name.lower() not in found:
+        raise UsageError(f"unknown claim {name!r}; {near(name, [*map(_id, names()), *names()])}")
+    return _module(found[name.lower()])
+
+
+def registered() -> dict[str, int]:
+    """The number of tests of every claim, without checks, for Holm's procedure."""
+    return {claim.id: claim.tests for claim in _all()}
+
+
+def expected_s(name: str, engines: Engines) -> float:
+    """Roughly how long it takes to judge a claim."""
+    return MODEL_S * engines.factor if hasattr(load(name), "model") else 0.0
+
+
+def experiments() -> dict[str, tuple[str, ...]]:
+    """The experiments that each claim is judged from."""
+    return {claim.id: claim.experiments for claim in _all()}
+
+
+def families() -> dict[str, str]:
+    """The family of each claim. Claims of a family share an error rate."""
+    return {claim.id: claim.family for claim in _all()}
+
+
+def judge(
+    chosen: Sequence[str],
+    tables: Sequence[RunTables],
+    stand_in: Mapping[str, str] | None = None,
+    engines: Engines | None = None,
+    *,
+    left_out: Collection[str] = (),
+    alphas: Mapping[str, float] | None = None,
+) -> list[verdict.Verdict]:
+    """The verdicts of these claims on these runs. Without names, of all claims.
+
+    `alphas` are the error rates of families that are judged more than once. The other arguments are
+    those of `on_runs` and `on_samples`.
+    """
+    found: list[verdict.Finding] = []
+    for name in files(chosen):
+        found += on_runs(name, tables, stand_in, left_out=left_out)
+        found += on_samples(name, engines, stand_in)
+    return settle(found, alphas)
+
+
+def files(chosen: Sequence[str]) -> list[str]:
+    """The file names of these claims, each once. Without names, of all claims."""
+    return list(dict.fromkeys(load(n).__name__.rpartition(".")[2] for n in chosen or names()))
+
+
+def on_runs(
+    name: str,
+    tables: Sequence[RunTables],
+    stand_in: Mapping[str, str] | None = None,
+    *,
+    left_out: Collection[str] = (),
+    checks: int = 1,
+) -> list[verdict.Finding]:
+    """The findings of a claim on runs. If some are from the claim's own experiments, only these
+    count.
+
+    `stand_in` maps a protocol of the claim to the one that takes its place, so that the claim can
+    judge a user's own protocol. `left_out` are experiments that a short validation does not run.
+    Parts that need them are "not run". `checks` is the number of checks of targets in the whole
+    validation, which share one error rate.
+    """
+    module = load(name)
+    if not hasattr(module, "judge"):
+        return []
+    claim: Claim = module.CLAIM
+    missing = [name for name in claim.experiments if name in left_out]
+    because = f"its runs on hosts take longer than this: {', '.join(missing)}"
+    if missing and len(missing) == len(claim.experiments):
+        return [] if hasattr(module, "model") else claim.skipped(because=because)
+    own = [t for t in tables if _experiment(t) in claim.experiments] or tables
+    if program := next((new for new in (stand_in or {}).values() if new in programs(own)), ""):
+        return _judge_programs(own, program, claim.id)
+    try:
+        with np.errstate(invalid="ignore"):  # a run that never finishes has infinite times
+            found: list[verdict.Finding] = module.judge(own, stand_in or {})
+    except Exception as error:
+        return _failed(module, error)
+    if target_check.CHECK in claim.parts and any(each.runs for each in found):
+        if claim.parts[target_check.CHECK].choices:
+            checked = target_check.as_assumed(claim, own, stand_in or {}, checks)
+        else:
+            protocols = [str(each.conditions["protocol"]) for each in found if each.runs]
+            checked = target_check.assess(claim, own, protocols)
+        found = target_check.guarded(found, checked)
+    if mine := [each for each in found if each.conditions.get("protocol") in users(own)]:
+        # All other checks compare agents and network with a model of the claim's own protocol.
+        asked = [each for each in mine if not each.check or each.part == target_check.CHECK]
+        return [replace(each, own=each.conditions["protocol"]) for each in asked]
+    if missing:
+        found = [f if f.runs else replace(f, blocks=(), skipped=because) for f in found]
+    return found
+
+
+def on_experiment(name: str, tables: RunTables) -> list[verdict.Finding]:
+    """The findings of a claim on the runs of one experiment. If a claim is about one protocol, it
+    also judges the protocols that a user wrote, whatever their names."""
+    own = users([tables])
+    about = load(name).CLAIM.protocols.get(_experiment(tables), ())
+    found = [] if {*about} & {*own} else on_runs(name, [tables])
+    if len(about) == 1:
+        found += [each for new in own for each in on_runs(name, [tables], {about[0]: new})]
+    return found
+
+
+def programs(tables: Sequence[RunTables]) -> list[str]:
+    """The programs that were nodes in these runs."""
+    return sorted({name for each in tables for name in program_runs.programs(each)})
+
+
+def of_programs(tables: Sequence[RunTables]) -> list[verdict.Finding]:
+    """What claims find on the programs among the nodes, whatever claims the runs were made for."""
+    return [each for name in programs(tables) for each in _judge_programs(tables, name)]
+
+
+def _judge_programs(
+    tables: Sequence[RunTables], program: str, claim: str = ""
+) -> list[verdict.Finding]:
+    from testbed.analysis.claims import _programs  # which imports claims
+
+    return _programs.findings(tables, program, claim)
+
+
+def on_samples(
+    name: str, engines: Engines | None, stand_in: Mapping[str, str] | None = None
+) -> list[verdict.Finding]:
+    """The findings of a claim on samples of the engines. Without `engines` none are drawn."""
+    module = load(name)
+    if not hasattr(module, "model"):
+        return []
+    claim: Claim = module.CLAIM
+    if engines is None:
+        return claim.skipped(because="it takes samples of the engines, see `testbed validate`")
+    if stand_in:
+        return claim.skipped(because=f"the engines do not know {', '.join(stand_in.values())}")
+    try:
+        found: list[verdict.Finding] = module.model(engines)
+    except Exception as error:
+        return _failed(module, error)
+    return found
+
+
+def _failed(module: ModuleType, error: Exception) -> list[verdict.Finding]:
+    """The findings of a claim whose file raised an exception. It gets no verdict, and the other
+    claims are not affected."""
+    claim: Claim = module.CLAIM
+    reason = leave_out(f"claim {claim.id} is", error, module.__file__)
+    return [claim.finding(part, blocks=(f"its file failed: {reason}",)) for part in claim.parts]
+
+
+def settle(
+    found: Sequence[verdict.Finding], alphas: Mapping[str, float] | None = None, among: int = 1
+) -> list[verdict.Verdict]:
+    """Turns the findings of several claims into verdicts, see `judging.verdict.settle`."""
+    return verdict.settle(found, registered(), families(), alphas, among)
+
+
+def tables(verdicts: Sequence[verdict.Verdict]) -> dict[str, list[list[str]]]:
+    """The additional tables of claims: a head and rows, by the claim's title."""
+    shown = {}
+    for id in dict.fromkeys(row.claim for row in verdicts if row.details):
+        module = load(id)
+        if hasattr(module, "table"):
+            shown[module.CLAIM.title] = module.table([row for row in verdicts if row.claim == id])
+    return shown
+
+
+def _experiment(tables: RunTables) -> str:
+    return str(tables.manifest.get("experiment", {}).get("name", ""))
+
+
+def _all() -> list[Claim]:
+    return [load(name).CLAIM for name in names()]
+
+
+@cache
+def _known() -> dict[str, str]:
+    """The file of each claim, by its name and by its number."""
+    return {n: n for n in _modules()} | {_id(n).lower(): n for n in _modules()}
+
+
+def _modules() -> list[str]:
+    return [m.name for m in pkgutil.iter_modules([str(Path(__file__).parent)]) if m.name[0] != "_"]
+
+
+def _module(name: str) -> ModuleType:
+    return importlib.import_module(f"{__package__}.{name}")
+
+
+def _id(name: str) -> str:
+    return str(_module(name).CLAIM.id)

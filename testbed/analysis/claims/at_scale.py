@@ -1,0 +1,166 @@
+"""C23: gossip suits large groups with losses: nobody's load grows much, and everything arrives.
+
+This is the lecture's summary. The load is the number of datagrams that the busiest node sends and
+receives for a multicast, including everything that a protocol adds to the data. An additional table
+compares gossip with the other protocols. They also deliver, but the load of a central sender and of
+RMTP's source grows in proportion to the group.
+"""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Mapping, Sequence
+from typing import Any
+
+from testbed.analysis import metrics
+from testbed.analysis.stats import estimates
+from testbed.analysis.stats.estimates import Estimate, Interval
+from testbed.analysis.verdicts import rules, selection
+from testbed.analysis.verdicts.claim import Claim, Part
+from testbed.analysis.verdicts.selection import Arm
+from testbed.analysis.verdicts.verdict import Finding, Verdict
+from testbed.records.tables import RunTables
+
+LOAD, ARRIVES, CENTRAL = "load", "arrives", "central sender"
+GOSSIP, SENDER = "push", "centralized"
+OTHERS = (SENDER, "tree", "srm", "rmtp")
+LOSS, LEVEL = 0.3, 0.95
+LEAST_RUNS, SIZES, SPAN = 3, 3, 8
+
+CLAIM = Claim(
+    id="C23",
+    title="gossip is attractive at scale",
+    statement=(
+        "With 30% of the datagrams lost, more than 99% of gossip's deliveries take place. The "
+        "load of its busiest node for a multicast grows more slowly than the square root of the "
+        "group, while the load of a central sender grows in proportion to the group."
+    ),
+    source='lecture, "Summary": when concerned about scale and fault-tolerance, gossip is an '
+    "attractive solution",
+    assumptions=(
+        "a stream of multicasts from one source; nodes gossip each multicast for c ln n rounds, "
+        "with b = c = 2",
+        "the load is the number of datagrams of all types that a node sends and receives until "
+        "every node has delivered everything",
+    ),
+    parts={
+        LOAD: Part(
+            says="the load of the busiest host grew like N^{}",
+            margin=Interval(-math.inf, rules.EXPONENT_REFUTES),
+            reason="exponent in N of the busiest node's load. A load that grows like log N has "
+            "the exponent 0.4 over 8 to 64 nodes",
+        ),
+        ARRIVES: Part(
+            margin=Interval(0.99, math.inf),
+            reason="share of all deliveries that took place",
+        ),
+        CENTRAL: Part(
+            margin=Interval(0.75, math.inf),
+            reason="the same exponent for a central sender with acknowledgements. It sends N-1 "
+            "copies and receives N-1 answers, which gives 1; a load like N / log N would give "
+            "0.75",
+        ),
+    },
+    refuted_if="the interval of the exponent or of the share lies outside its margin",
+    evidence=("emulated", "simulated"),
+    estimator="exponent: log-log slope of the mean load over the sizes; share: mean over runs",
+    expect=(
+        "the load of RMTP's source grows like that of the central sender, and the loads of "
+        "SRM and of a tree as slowly as with gossip",
+    ),
+    family="comparison",
+    experiments=("at_scale",),
+)
+
+
+def predict(conditions: Mapping[str, Any]) -> dict[str, float]:
+    return {LOAD: 0.4, ARRIVES: 1.0, CENTRAL: 1.0}
+
+
+def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Finding]:
+    frames = [selection.marked(metrics.per_run(t), t, i) for i, t in enumerate(tables)]
+    streams = [f[(f["kind"] == "stream") & (f["loss_ratio"] == LOSS)] for f in frames]
+    arms = {
+        name: [
+            arm
+            for arm in selection.arms(streams, stand_in.get(name, name))
+            if not arm.faults and arm.conditions["retention"] in ("rounds", None)
+        ]
+        for name in (GOSSIP, *OTHERS)
+    }
+    if not (arms[GOSSIP] and arms[SENDER]):
+        because = "no streams of push and of a central sender at 30% loss"
+        return CLAIM.not_run(LOAD, ARRIVES, CENTRAL, because=because)
+    rows = tuple(_row(arm) for alike in arms.values() for arm in alike if not _blocks(arm))
+    return [
+        *(assess_load(LOAD, arm, rows) for arm in arms[GOSSIP]),
+        *map(_arrives, arms[GOSSIP]),
+        *(assess_load(CENTRAL, arm) for arm in arms[SENDER]),
+    ]
+
+
+def _blocks(arm: Arm) -> tuple[str, ...]:
+    blocks = arm.blocks(LEAST_RUNS)
+    if len(arm.sizes) < SIZES or max(arm.sizes) < SPAN * min(arm.sizes):
+        blocks += (f"sizes {arm.sizes}: needs {SIZES}, the largest {SPAN} times the smallest",)
+    return blocks
+
+
+def _growth(arm: Arm) -> Estimate:
+    means = [rules.mean_of(arm, "busiest_node", n) for n in arm.sizes]
+    return estimates.exponent(arm.sizes, means)
+
+
+def assess_load(part: str, arm: Arm, rows: Sequence[Mapping[str, Any]] = ()) -> Finding:
+    if blocks := _blocks(arm):
+        return CLAIM.finding(part, arm, blocks=blocks)
+    each = ", ".join(f"N={n}: {arm.values('busiest_node', n).mean():.1f}" for n in arm.sizes)
+    return CLAIM.finding(
+        part,
+        arm,
+        predicted=predict({})[part],
+        measured=_growth(arm),
+        unit="exponent in N of the datagrams of the busiest node for a multicast",
+        notes=(each,),
+        details=tuple(rows),
+    )
+
+
+def _arrives(arm: Arm) -> Finding:
+    if blocks := _blocks(arm):
+        return CLAIM.finding(ARRIVES, arm, blocks=blocks)
+    share = estimates.mean(arm.healthy["delivery_ratio"])
+    unit = "share of the deliveries that were made"
+    return CLAIM.finding(ARRIVES, arm, predicted=1.0, measured=share, unit=unit)
+
+
+def _row(arm: Arm) -> dict[str, Any]:
+    """One protocol of the comparison."""
+    low, high = _growth(arm).interval(LEVEL)
+    largest = max(arm.sizes)
+    return {
+        "protocol": arm.protocol,
+        "exponent": _growth(arm).value,
+        "low": low,
+        "high": high,
+        "busiest": float(arm.values("busiest_node", largest).mean()),
+        "nodes": largest,
+        "arrives": float(arm.healthy["delivery_ratio"].mean()),
+    }
+
+
+def table(verdicts: Sequence[Verdict]) -> list[list[str]]:
+    """A head and a row for each protocol that ran, with the load of its busiest node."""
+    rows = [row for verdict in verdicts for row in verdict.details]
+    return [
+        ["protocol", "busiest node", "grows like N to the", "arrives"],
+        *(
+            [
+                row["protocol"],
+                f"{row['busiest']:.0f} datagrams at {row['nodes']} nodes",
+                f"{row['exponent']:.2f} [{row['low']:.2f}, {row['high']:.2f}]",
+                f"{row['arrives']:.1%}",
+            ]
+            for row in rows
+        ),
+    ]

@@ -1,0 +1,108 @@
+"""C20: everybody gets a multicast that each node gossips for c ln n rounds and then forgets.
+
+The lecture demands atomicity, which means that all nodes get a multicast, and it ends the gossip
+after c ln n rounds. So no node may be missing when the last one has stopped. Nodes that are
+infected late gossip for as long as the others. So fewer nodes are missing in the end than c ln n
+rounds after the start (C2).
+"""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Mapping, Sequence
+from typing import Any
+
+import numpy as np
+
+from agents.parts.retention import round_limit
+from testbed.analysis.stats.estimates import Interval, Proportion
+from testbed.analysis.verdicts import rules, target_check
+from testbed.analysis.verdicts.claim import Claim, Part
+from testbed.analysis.verdicts.model_samples import Engines, conditions
+from testbed.analysis.verdicts.selection import Arm, dissemination
+from testbed.analysis.verdicts.verdict import Finding
+from testbed.records.tables import RunTables
+
+WHOLE, ALL = "whole", "100% receipt"
+C, FAN_OUT = 2.0, 2
+RUNS = {64: 10_000}
+"""Runs of the model of rounds, for each size."""
+PROTOCOL = "push"
+
+CLAIM = Claim(
+    id="C20",
+    title="gossip for c ln n rounds reaches everybody",
+    statement=(
+        "If each node gossips a multicast for c ln n of its own rounds and then stops, all nodes "
+        "get it, with small c and b that do not depend on n."
+    ),
+    source='lecture, "Multicast": atomicity, 100% receipt; "Analysis (contd.)": c and b small and '
+    "independent of n",
+    assumptions=("c = b = 2, no loss, no failures",),
+    parts={
+        WHOLE: Part(
+            says="{:.0%} of the runs reached every host",
+            margin=Interval(rules.COMPLETE, math.inf),
+            reason="as for C1, 95% of the runs must reach every node. The reference leaves out a "
+            "node in less than one run of 10,000; with c = 1/2 it does so in most runs",
+        ),
+        ALL: Part(
+            margin=Interval(0.999, math.inf),
+            reason="the same share in synchronous rounds, with ten thousand runs of 64 nodes. No "
+            "number of runs can show 100%. With a third of the rounds it would be 0.87",
+        ),
+        target_check.CHECK: target_check.part(push=target_check.UNIFORM),
+    },
+    refuted_if="fewer than 95% of the runs reach every node; 100% receipt: fewer than 99.9%",
+    evidence=("emulated", "simulated"),
+    estimator="share of the runs that reach every node, over all sizes [Clopper-Pearson]",
+    expect=("each node sends b ceil(c ln n) messages: 18 at 64 nodes (C3)",),
+    family="push analysis",
+    experiments=("atomicity",),
+)
+
+
+def predict(conditions: Mapping[str, Any]) -> dict[str, float]:
+    return {WHOLE: 1.0, ALL: 1.0}
+
+
+def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Finding]:
+    found = [
+        assess(arm)
+        for arm in dissemination(tables, stand_in.get(PROTOCOL, PROTOCOL))
+        if arm.conditions["retention"] == "rounds"
+        and not (arm.conditions["loss_ratio"] or arm.conditions["faults"])
+    ]
+    because = "no runs of push that stops after some rounds"
+    return found or CLAIM.not_run(WHOLE, because=because)
+
+
+def model(engines: Engines) -> list[Finding]:
+    found = []
+    for nodes, runs in RUNS.items():
+        rounds = round_limit(C, nodes)
+        drawn = engines.rounds(runs, nodes=nodes, fan_out=FAN_OUT, own_rounds=rounds)
+        whole = Proportion(int(np.isfinite(drawn.rounds_to_all).sum()), drawn.runs)
+        found.append(
+            CLAIM.modelled(
+                ALL,
+                conditions(fan_out=FAN_OUT, retention="rounds", c=C, sizes=[nodes]),
+                whole,
+                predicted=1.0,
+                unit="share of runs that reach every node",
+                runs=drawn.runs,
+            )
+        )
+    return found
+
+
+def assess(arm: Arm) -> Finding:
+    reach = arm.healthy["reach"]
+    return CLAIM.finding(
+        WHOLE,
+        arm,
+        predicted=1.0,
+        measured=Proportion(int((reach == 1).sum()), len(reach)),
+        unit="share of runs that reach every node",
+        blocks=arm.blocks(),
+    )

@@ -1,0 +1,116 @@
+"""bayou: replicas that accept conflicting writes on their own still end with one result.
+
+In the experiment, all servers book the same room while the network is partitioned.
+"""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Iterable, Mapping, Sequence
+from itertools import permutations
+from typing import Any
+
+import pandas as pd
+
+from agents.api import MessageId
+from agents.parts.digests import NAME
+from agents.parts.replicas import MODULUS
+from agents.parts.write_log import BOOK
+from testbed.analysis.claims import _replica_contents
+from testbed.analysis.stats.estimates import Interval
+from testbed.analysis.verdicts import proportions
+from testbed.analysis.verdicts.claim import Claim, Part
+from testbed.analysis.verdicts.verdict import Finding
+from testbed.records.tables import RunTables
+
+PARTED, AGREED, COMMITTED, BOOKED = "while parted", "in the end", "committed", "every hour"
+PROTOCOL = "bayou"
+REASON = "share of the runs. It should be 1, and 40 runs can show this bound"
+
+CLAIM = Claim(
+    id="bayou",
+    title="conflicting writes on both sides of a partition become one result",
+    statement=(
+        "Servers accept writes even while the network is partitioned, so their databases differ. "
+        "When the network is whole again, all servers agree on one order of the writes, and so "
+        "on the result of each write. They ignore no write."
+    ),
+    source='lecture, "Some implementations": Bayou; Terry et al., SOSP 1995; Petersen et al., SOSP '
+    "1997",
+    system="Bayou",
+    assumptions=(
+        "all servers book a room at once, with the same alternatives",
+        "the primary stays up; nobody writes after the partition",
+    ),
+    parts={
+        PARTED: Part(margin=Interval(0.85, math.inf), reason=REASON, plot="meeting_room"),
+        AGREED: Part(margin=Interval(0.85, math.inf), reason=REASON, plot="meeting_room"),
+        COMMITTED: Part(margin=Interval(0.85, math.inf), reason=REASON, plot="meeting_room"),
+        BOOKED: Part(margin=Interval(0.85, math.inf), reason=REASON, plot="meeting_room"),
+    },
+    refuted_if="the interval of a share lies outside its margin",
+    evidence=("emulated", "simulated"),
+    estimator="share of the runs that have different databases at the end of the partition, a "
+    "single database at the end of the run, no tentative write left then, and each hour booked by "
+    "another server [Clopper-Pearson]",
+    expect=("two databases while the network has two sides, one afterwards",),
+    family="replicated data",
+    experiments=("meeting_room",),
+)
+
+
+def predict(conditions: Mapping[str, Any]) -> dict[str, float]:
+    return dict.fromkeys(CLAIM.parts, 1.0)
+
+
+def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Finding]:
+    protocol = stand_in.get(PROTOCOL, PROTOCOL)
+    arms = [
+        arm
+        for arm in proportions.arms(tables, protocol)
+        if "partition" in str(arm.conditions["faults"]) and len(arm.healthy)
+    ]
+
+    def differ(runs: pd.DataFrame) -> pd.Series[bool]:
+        return runs["states_while_parted"] > 1
+
+    def agree(runs: pd.DataFrame) -> pd.Series[bool]:
+        return runs["different_states"] == 1
+
+    def are_committed(runs: pd.DataFrame) -> pd.Series[bool]:
+        return runs["tentative_writes"] == 0
+
+    asked = {PARTED: differ, AGREED: agree, COMMITTED: are_committed}
+    found = [
+        finding
+        for part, happened in asked.items()
+        for finding in proportions.findings(
+            *(CLAIM, part, arms, happened), predicted=1.0, unit="share of runs"
+        )
+    ]
+    if arms:
+        found += _replica_contents.findings(CLAIM, BOOKED, tables, arms, calendars, _booking)
+    because = f"no run of {protocol} with a partition"
+    return found or CLAIM.not_run(*CLAIM.parts, because=because)
+
+
+def calendars(writes: _replica_contents.Writes) -> Iterable[int]:
+    """The checksums of all calendars in which each hour is booked by another server. All servers
+    name the same hours."""
+    hours = _hours(next(iter(writes.values())))
+    each = [
+        [_replica_contents.checksum([(hour, NAME.pack(*id))]) for id in writes] for hour in hours
+    ]
+    return {
+        sum(each[hour][who] for hour, who in enumerate(chosen)) % MODULUS
+        for chosen in permutations(range(len(writes)), min(len(hours), len(writes)))
+    }
+
+
+def _booking(id: MessageId, payload: bytes) -> int:
+    """The checksum of a calendar with a single booking."""
+    return _replica_contents.checksum([(_hours(payload)[0], NAME.pack(*id))])
+
+
+def _hours(payload: bytes) -> list[bytes]:
+    return [hour.strip() for hour in payload.removeprefix(BOOK).split(b"|")]

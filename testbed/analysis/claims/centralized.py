@@ -1,0 +1,162 @@
+"""C13: a centralized multicast costs its sender O(N), in messages and in time.
+
+Runs of the protocol on a stream without loss measure three numbers: the copies that the source
+sends, the acknowledgements that it receives, and the delay that each further receiver adds to the
+last one. That delay is compared with the time that the sender's link takes for a copy.
+"""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Mapping, Sequence
+from typing import Any
+
+from testbed.analysis import metrics
+from testbed.analysis.queries import networks
+from testbed.analysis.stats import estimates
+from testbed.analysis.stats.estimates import Estimate, Interval
+from testbed.analysis.verdicts import rules, selection
+from testbed.analysis.verdicts.claim import Claim, Part
+from testbed.analysis.verdicts.selection import Arm
+from testbed.analysis.verdicts.verdict import Finding
+from testbed.records.tables import RunTables
+from topologies.parts.link_model import FRAME_BYTES
+
+LOAD, IMPLOSION, LATENCY, ARRIVES = "load", "implosion", "latency", "arrives"
+PROTOCOL = "centralized"
+SIZES, SPAN = 3, 8
+LEAST_RUNS = 4
+"""A few runs are enough, because counts are exact and times differ only by a millisecond."""
+
+CLAIM = Claim(
+    id="C13",
+    title="a centralized multicast costs the sender O(N)",
+    statement=(
+        "If the source itself sends to all other nodes, it sends N-1 messages and gets N-1 "
+        "acknowledgements, and the last receiver waits for a time that grows in proportion to N."
+    ),
+    source='lecture, "Centralized"',
+    assumptions=(
+        "one sender with a limited rate, which sends to each receiver separately; nothing is lost",
+        "latency: the sender passes all copies to its link at once, and the link has a limited "
+        "rate",
+    ),
+    parts={
+        LOAD: Part(
+            says="the source sent {} (N-1) copies of a multicast",
+            margin=Interval(0.999, 1.001),
+            reason="messages that the source sends for a multicast, over N-1. The count is "
+            "exact, so the margin only allows for rounding",
+        ),
+        IMPLOSION: Part(
+            margin=Interval(0.999, 1.001),
+            reason="acknowledgements that the source receives for a multicast, over N-1. This "
+            "count is also exact",
+        ),
+        LATENCY: Part(
+            margin=Interval(0.9, 1.1),
+            reason="delay that each further receiver adds, over the time that the link takes for "
+            "a copy. If hosts are late by 1 ms, that adds 2% over 8 to 64 nodes",
+        ),
+        ARRIVES: Part(
+            margin=Interval(0.999, math.inf),
+            reason="share of the deliveries that took place. Nothing is lost, so it must be 1",
+        ),
+    },
+    refuted_if="the sender does not send N-1 messages or does not receive N-1 answers, or each "
+    "further receiver delays the last delivery by a time that differs by more than 10% from the "
+    "link's time for a copy",
+    evidence=("emulated",),
+    estimator="counts: over N-1, geometric mean over the sizes; latency: least-squares slope of "
+    "the mean time of the last delivery over N",
+    expect=(
+        "latency: 8 * 150 bytes / 1 Mbit/s = 1.2 ms for each receiver, with the Ethernet header",
+    ),
+    family="tree-based multicast",
+    experiments=("slow_link",),
+)
+
+
+def predict(conditions: Mapping[str, Any]) -> dict[str, float]:
+    """All as ratios."""
+    return dict.fromkeys(CLAIM.parts, 1.0)
+
+
+def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Finding]:
+    streams = []
+    for place, one in enumerate(tables):
+        rows = selection.marked(metrics.per_run(one), one, place)
+        rows = rows.assign(link_mbit=rows["cell"].map(_rates(one)))
+        streams.append(rows[(rows["kind"] == "stream") & (rows["loss_ratio"] == 0.0)])
+    protocol = stand_in.get(PROTOCOL, PROTOCOL)
+    found = [
+        finding
+        for arm in selection.arms(streams, protocol)
+        if arm.options.get("mode") == "ack"
+        for finding in assess(arm)
+    ]
+    because = f"no stream of {protocol} without loss and with acknowledgements"
+    return found or CLAIM.not_run(*CLAIM.parts, because=because)
+
+
+def _rates(tables: RunTables) -> dict[int, float]:
+    """The rate of a host's link towards its router, in Mbit/s, by cell; infinite if it has no
+    limit."""
+    cells = tables.manifest["experiment"].get("cells", ())
+    return {
+        cell["index"]: networks.graph(cell).hosts[0].send.rate_mbit or math.inf for cell in cells
+    }
+
+
+def assess(arm: Arm) -> list[Finding]:
+    """The findings on one arm. Latency is judged only if the sender's link has a limited rate."""
+    blocks = arm.blocks(LEAST_RUNS)
+    if len(arm.sizes) < SIZES or max(arm.sizes) < SPAN * min(arm.sizes):
+        blocks += (f"sizes {arm.sizes}: needs {SIZES}, the largest {SPAN} times the smallest",)
+    if blocks:
+        return [CLAIM.finding(part, arm, blocks=blocks) for part in CLAIM.parts]
+    found = [
+        _ratio(arm, LOAD, "source_data_per_message", "copies the source sends"),
+        _ratio(arm, IMPLOSION, "source_heard_control_per_message", "acknowledgements it hears"),
+        CLAIM.finding(
+            ARRIVES,
+            arm,
+            predicted=1.0,
+            measured=estimates.mean(arm.healthy["delivery_ratio"]),
+            unit="share of the deliveries that took place",
+        ),
+    ]
+    if math.isfinite(arm.rows["link_mbit"].iloc[0]) and not arm.options.get("rate_mbit"):
+        return [*found, _slope(arm)]
+    because = "the sender's link has no rate, or the sender a pace of its own"
+    return found + CLAIM.not_run(LATENCY, because=because)
+
+
+def _ratio(arm: Arm, part: str, column: str, words: str) -> Finding:
+    means = {n: estimates.mean(arm.values(column, n)) for n in arm.sizes}
+    measured = rules.pooled_ratio([mean.scaled(1 / (n - 1)) for n, mean in means.items()])
+    return _held(arm, part, measured, f"{words} a multicast, over N-1", means)
+
+
+def _slope(arm: Arm) -> Finding:
+    """Seconds for each receiver more, over the seconds that the link takes for a copy."""
+    rows = arm.healthy
+    bits = 8 * (float(rows["data_bytes"].mean()) + FRAME_BYTES)
+    copy_s = bits / (float(rows["link_mbit"].iloc[0]) * 1e6)
+    round_s = float(rows["round_s"].iloc[0])
+    means = {n: estimates.mean(arm.values("t_last", n)).scaled(round_s) for n in arm.sizes}
+    slope = estimates.slope(arm.sizes, list(means.values())).scaled(1 / copy_s)
+    return _held(arm, LATENCY, slope, f"slope of the last delivery, over {copy_s:.3g} s", means)
+
+
+def _held(
+    arm: Arm, part: str, measured: Estimate, unit: str, means: Mapping[int, Estimate]
+) -> Finding:
+    return CLAIM.finding(
+        part,
+        arm,
+        predicted=1.0,
+        measured=measured,
+        unit=unit,
+        notes=(", ".join(f"N={n}: {mean.value:.4g}" for n, mean in means.items()),),
+    )

@@ -1,0 +1,205 @@
+"""clearinghouse: comparing replicas repairs what mail and rumors miss.
+
+Three sentences of the paper are judged: anti-entropy is a backup of mail and rumors; deletions need
+death certificates; and near partners spare a long-distance link, here the links between the two
+halves of a tree of routers.
+"""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Mapping, Sequence
+from typing import Any
+
+import pandas as pd
+
+from testbed.analysis import metrics
+from testbed.analysis.queries import networks
+from testbed.analysis.stats import estimates
+from testbed.analysis.stats.estimates import Estimate, Interval
+from testbed.analysis.theory.near_partners import far_share
+from testbed.analysis.verdicts import proportions, selection
+from testbed.analysis.verdicts.claim import Claim, Part
+from testbed.analysis.verdicts.selection import Arm
+from testbed.analysis.verdicts.verdict import Finding
+from testbed.records.tables import RunTables
+
+MAIL, BACKUP = "mail alone", "backup"
+RETURNS, DELETED = "no certificate", "certificates"
+LINK = "long-distance link"
+PROTOCOL = "clearinghouse"
+
+CLAIM = Claim(
+    id="clearinghouse",
+    title="anti-entropy repairs what mail and rumors miss",
+    statement=(
+        "Mail and rumors leave some replicas without an update, and anti-entropy brings it to "
+        "all. A deleted item comes back from a node that missed the deletion, unless a death "
+        "certificate is left. If partners are mostly near, a long-distance link has less load."
+    ),
+    source='lecture, "Some implementations": Clearinghouse; Demers et al., PODC 1987',
+    system="Clearinghouse",
+    assumptions=(
+        "backup: a tenth of the datagrams is lost, and nodes compare replicas in every fifth round",
+        "certificates: some nodes are cut off when the item is deleted, and return later",
+        "link: a partner at distance d is chosen with probability Q(d)^-2; nodes compare "
+        "replicas in every round, and the replicas mostly agree",
+    ),
+    parts={
+        MAIL: Part(
+            margin=Interval(0.8, 1.2),
+            reason="share of the nodes without the update, over the loss ratio. Each node gets "
+            "one datagram, and is left out if that is lost",
+            plot="missed_updates",
+        ),
+        BACKUP: Part(
+            margin=Interval(-math.inf, 0.1),
+            reason="share of the runs that leave out a node after 30 rounds. It should be 0, and "
+            "60 runs can show this bound",
+            plot="missed_updates",
+        ),
+        RETURNS: Part(
+            margin=Interval(0.9, math.inf),
+            reason="share of the runs that end with the deleted item. It should be 1, with the "
+            "same bound",
+            plot="deleted_item",
+        ),
+        DELETED: Part(
+            margin=Interval(-math.inf, 0.1),
+            reason="share of the runs that end with the deleted item at any node. It should be "
+            "0, with the same bound",
+            plot="deleted_item",
+        ),
+        LINK: Part(
+            margin=Interval(0.8, 1.25),
+            reason="factor by which near partners reduce the load of the link, over the factor "
+            "by which they reduce the calls across it. Answers add some packets while the update "
+            "spreads. With uniform choice the load would not fall",
+            plot="long_distance_link",
+        ),
+    },
+    refuted_if="the interval of a share or of a ratio lies outside its margin",
+    evidence=("emulated", "simulated"),
+    estimator="mean share of the nodes without the update, over the loss ratio; shares of runs "
+    "[Clopper-Pearson]; packets at the core router in a round with uniform partners, over those "
+    "with near partners",
+    expect=(
+        "mail alone misses a share of the nodes that equals the loss ratio",
+        "with groups of 8, 16, 32 and 64 nodes, 51% of the partners are across the core with "
+        "uniform choice, and 4.8% with a = 2",
+    ),
+    family="replicated data",
+    experiments=("missed_updates", "deleted_item", "long_distance_link"),
+)
+
+
+def predict(conditions: Mapping[str, Any]) -> dict[str, float]:
+    return {MAIL: 1.0, BACKUP: 0.0, RETURNS: 1.0, DELETED: 0.0, LINK: 1.0}
+
+
+def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Finding]:
+    protocol = stand_in.get(PROTOCOL, PROTOCOL)
+    arms = proportions.arms(tables, protocol)
+    backed, mailed, deleted, kept = list[Arm](), list[Arm](), list[Arm](), list[Arm]()
+    for arm in arms:
+        if "partition" in str(arm.conditions["faults"]):
+            (kept if remembered(proportions.cell_of(tables, arm)) else deleted).append(arm)
+        elif float(arm.conditions["loss_ratio"]) > 0:
+            if arm.options.get("anti_entropy") != "none":
+                backed.append(arm)
+            elif arm.options.get("spread") == "mail":
+                mailed.append(arm)
+    found = [
+        *_mail(mailed),
+        *_share(BACKUP, backed, "residue"),
+        *_share(RETURNS, deleted, "outdated"),
+        *_share(DELETED, kept, "outdated"),
+        *_link(tables, protocol),
+    ]
+    missing = [part for part in CLAIM.parts if part not in {finding.part for finding in found}]
+    return [*found, *CLAIM.not_run(*missing, because=f"no such runs of {protocol}")]
+
+
+def _mail(arms: Sequence[Arm]) -> list[Finding]:
+    found = []
+    for arm in arms:
+        if len(arm.healthy) < 2:
+            continue
+        left_out = estimates.mean(arm.healthy["residue"])
+        nodes = arm.healthy["nodes"].iloc[0]
+        others = (nodes - 1) / nodes * float(arm.conditions["loss_ratio"])
+        unit = "nodes left out over the loss"
+        share = left_out.scaled(1 / others)
+        found.append(_held(MAIL, arm, share, unit))
+    return found
+
+
+def _share(part: str, arms: Sequence[Arm], metric: str) -> list[Finding]:
+    """The share of the runs in which some replica lacks the update at the end."""
+
+    def happened(runs: pd.DataFrame) -> pd.Series[bool]:
+        return runs[metric] > 0
+
+    unit = "share of runs that end with a wrong replica"
+    return proportions.findings(CLAIM, part, arms, happened, predicted=predict({})[part], unit=unit)
+
+
+def _link(tables: Sequence[RunTables], protocol: str) -> list[Finding]:
+    found = []
+    for arms in proportions.by_evidence(comparing(tables, protocol)):
+        powers = {distance_power(arm): arm for arm in arms}
+        if not {0.0, 2.0} <= powers.keys():
+            continue
+        uniform, near = powers[0.0], powers[2.0]
+        expected = expected_load(tables, uniform) / expected_load(tables, near)
+        ratio = estimates.ratio(load(uniform), load(near)).scaled(1 / expected)
+        words = ", ".join(f"a = {a:g}: {load(arm).value:.1f}" for a, arm in powers.items())
+        unit = "factor over the formula's"
+        notes = (f"packets a round: {words}",)
+        found.append(_held(LINK, near, ratio, unit, *notes))
+    return found
+
+
+def comparing(tables: Sequence[RunTables], protocol: str) -> list[Arm]:
+    """Arms in which nodes compare replicas and nothing else spreads updates, with a row for each
+    batch."""
+    having = selection.having(tables, protocol)
+    frames = [selection.marked(metrics.per_batch(t), t, i) for i, t in having]
+    return [
+        arm
+        for arm in selection.arms(frames, protocol)
+        if arm.options.get("spread") == "none" and not arm.conditions["faults"]
+    ]
+
+
+def distance_power(arm: Arm) -> float:
+    return float(arm.options["distance_power"])
+
+
+def load(arm: Arm) -> Estimate:
+    """Packets at the core router per round and run."""
+    return arm.core_load()
+
+
+def expected_load(tables: Sequence[RunTables], arm: Arm) -> float:
+    """Calls per round that cross the core router."""
+    graph = networks.graph(proportions.cell_of(tables, arm))
+    groups = [[*map(len, graph.groups(host.node))] for host in graph.hosts]
+    return sum(far_share(each, distance_power(arm)) for each in groups)
+
+
+def _held(part: str, arm: Arm, measured: Estimate, unit: str, *notes: str) -> Finding:
+    blocks = arm.blocks(least=1)
+    return CLAIM.finding(
+        part, arm, predicted=1.0, measured=measured, unit=unit, blocks=blocks, notes=notes
+    )
+
+
+def remembered(cell: Mapping[str, Any]) -> bool:
+    """Whether a death certificate is left when the last node returns."""
+    options, run = cell["options"], cell["run"]
+    deleted_s = (run["messages"] - 1) * run["interval_s"]
+    back_s = max((fault["at_s"] or 0) + (fault["for_s"] or 0) for fault in cell["faults"])
+    if options["certificates"] == "expiring":
+        return bool(back_s < deleted_s + options["certificate_s"])
+    return bool(options["certificates"] == "dormant")

@@ -1,0 +1,357 @@
+"""C7: an epidemic may die out, but only while it is small.
+
+If nodes gossip for ever, loss alone never ends an epidemic, because the source keeps trying. If
+nodes stop after one round, or crash, a branching process gives the probability that it dies out: q0
+from one node, and q0^m from m nodes.
+
+There are three kinds of runs on hosts: push with loss that never stops; infect-and-die on 64 nodes;
+and SIGKILL for a fifth of the remaining hosts in every round. The last kind hits hosts at any time
+of their round, infected or not, so the independent reference makes the prediction. The source's own
+round shows that the probability falls like q0^m: afterwards m nodes have the multicast from the
+source, and the source is silent.
+"""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Callable, Mapping, Sequence
+from dataclasses import replace
+from typing import Any
+
+from testbed.analysis.stats import estimates
+from testbed.analysis.stats.estimates import Estimate, Interval, Proportion
+from testbed.analysis.theory.branching import crash_extinction, infect_and_die_extinction
+from testbed.analysis.verdicts import target_check
+from testbed.analysis.verdicts.claim import Claim, Part
+from testbed.analysis.verdicts.model_samples import Engines, conditions
+from testbed.analysis.verdicts.selection import Arm, dissemination
+from testbed.analysis.verdicts.verdict import Finding
+from testbed.experiment.faults import Fault
+from testbed.records.tables import RunTables
+from testbed.simulator.rounds.curves import Outcome
+
+NEVER, STOPPING, CRASHING, DECAY = "loss alone", "infect and die", "crashes", "decay"
+STOPPING_HOSTS, CRASHING_HOSTS = "infect and die: hosts", "crashes: hosts"
+DECAY_HOSTS = "decay: hosts"
+SELDOM, ESTABLISHED = "possible, improbable", "a few infected"
+A_FEW = 3
+"""The number of nodes that the source must reach for an epidemic with "a few" infected nodes."""
+PROTOCOL = "push"
+HARRIS = "Harris 1963"
+NODES, LOSS, CRASH = 1000, 0.5, 0.1
+CRASHES = (Fault("kill", each_round=0.2, nodes="all", source="any"),)
+"""The faults of the experiment early_death."""
+CRASH_HOSTS_DIES = 0.114
+"""With these faults, 64 nodes and b = 2, a share of 0.1141 +- 0.0018 of 30,000 reference epidemics
+dies out."""
+SMALL = 0.1
+"""A multicast that reaches less than this share of the nodes has died out. All others reach over
+half."""
+RUNS, DECAY_RUNS = 4000, 8000
+
+CLAIM = Claim(
+    id="C7",
+    title="dying out is possible, improbable, and early",
+    statement=(
+        "With failures an epidemic may die out, but that is improbable. Once m nodes are "
+        "infected, the probability falls like q0^m. Packet loss alone never ends an epidemic as "
+        "long as nodes continue to gossip."
+    ),
+    source='lecture, "Fault-tolerance": possible, but improbable, once a few nodes are infected; '
+    "Harris, The Theory of Branching Processes, 1963",
+    assumptions=(
+        "infect and die: each node gossips in one round only, to different targets, with 50% loss",
+        "crashes: an infected node fails with probability 0.1 at the start of each round",
+        "an epidemic has died out if fewer than a tenth of the nodes were ever infected",
+    ),
+    parts={
+        SELDOM: Part(
+            margin=Interval(0.0, 0.5),
+            reason="share of runs that die out. Possible means more than none, and improbable "
+            "fewer than half. Theory says 0.09 if nodes gossip in one round only, and 0.11 if a "
+            "fifth of the nodes crash in each round",
+            plot="early_death",
+        ),
+        ESTABLISHED: Part(
+            margin=Interval(-math.inf, 0.05),
+            reason="share that dies out among the runs whose source reached three nodes or more. "
+            "With high probability means 95%, as for C1. Theory says 0.0007 for three nodes",
+        ),
+        NEVER: Part(
+            margin=Interval(-math.inf, 0.005),
+            reason="share of runs that leave out a node. The true value is 0, and 4000 runs can "
+            "show this bound at the family's level",
+        ),
+        STOPPING: Part(
+            says="{:.1%} of the epidemics died out",
+            margin=Interval(0.0587, 0.1161),
+            reason="share of runs that die out. Theory says 0.0874 for very large groups, and "
+            "0.004 more for a thousand nodes. 4000 runs can tell 0.014 more or less, half of the "
+            "margin",
+            source=HARRIS,
+        ),
+        CRASHING: Part(
+            margin=Interval(0.0723, 0.1297),
+            reason="share of runs that die out. Theory says 0.101. If nodes gossiped only once "
+            "it would be 0.19, and without crashes 0; both lie outside",
+            source=HARRIS,
+        ),
+        DECAY: Part(
+            margin=Interval(0.75, 1.25),
+            reason="change of ln(share that dies out) for each further node at the start, over "
+            "ln q0. If the probability did not fall with m, this would be 0",
+            source=HARRIS,
+        ),
+        STOPPING_HOSTS: Part(
+            margin=Interval(0.055, 0.13),
+            reason="share of runs that die out. Theory says 0.092 at 64 nodes and 0.087 for very "
+            "large groups, for any timing. With b = 3 it would be 0.24, and without loss 0; both "
+            "lie outside",
+            plot="early_death",
+            source=HARRIS,
+        ),
+        CRASHING_HOSTS: Part(
+            margin=Interval(0.07, 0.155),
+            reason="share of runs that die out. The reference gives 0.114. Without crashes it "
+            "would be 0, and with crashes only at the start of a round 0.21; both lie outside",
+            plot="early_death",
+            source=HARRIS,
+        ),
+        DECAY_HOSTS: Part(
+            margin=Interval(0.5, 1.5),
+            reason="change of ln(share that dies out) from m = 1 to 2, over ln q0. If the "
+            "probability did not fall with m, this would be 0",
+            plot="early_death",
+            source=HARRIS,
+        ),
+        target_check.CHECK: target_check.part(push=target_check.UNIFORM),
+    },
+    refuted_if="the interval of the share that dies out, or of its fall with m, lies outside the "
+    "margin",
+    evidence=("emulated", "simulated"),
+    estimator="share of the runs that reach less than a tenth of the nodes [Clopper-Pearson]; "
+    "slope of its logarithm over m = 1, 2, 3 nodes at the start, or on hosts over the number of "
+    "nodes that the source reached in its round; for loss alone on hosts: share of the runs that "
+    "leave out a node",
+    expect=(
+        "forever, loss only: 0",
+        "infect and die: 0.0123, 0.0010, 0.0001 for b = 2, 3, 4 at loss 0.1; 1, 0.236, 0.0874, "
+        "0.0376 for b = 2..5 at loss 0.5",
+        "crashes before sending, b = 2: 0.101, 0.207, 0.324, 0.618 for f = 0.1, 0.2, 0.3, 0.5",
+        "crashes of any nodes at any time, b = 2: 0.11 for f = 0.2; in 0.10 of the runs the "
+        "source crashes before its first round",
+    ),
+    family="fault tolerance",
+    experiments=("infect_and_die", "early_death", "half_the_packets_die"),
+)
+
+
+def predict(conditions: Mapping[str, Any]) -> dict[str, float]:
+    """Extinction probabilities of the branching process, and the decay over ln q0."""
+    return {
+        NEVER: 0.0,
+        STOPPING: infect_and_die_extinction(4, LOSS),
+        CRASHING: crash_extinction(2, CRASH),
+        DECAY: 1.0,
+        STOPPING_HOSTS: infect_and_die_extinction(4, LOSS),
+        CRASHING_HOSTS: CRASH_HOSTS_DIES,
+        DECAY_HOSTS: 1.0,
+        SELDOM: infect_and_die_extinction(4, LOSS),
+        ESTABLISHED: infect_and_die_extinction(4, LOSS) ** A_FEW,
+    }
+
+
+def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Finding]:
+    arms = dissemination(tables, stand_in.get(PROTOCOL, PROTOCOL))
+    findings = assess(arms, lambda arm, infected: died_after(tables, arm, infected))
+    on_hosts = {SELDOM, ESTABLISHED, STOPPING_HOSTS, CRASHING_HOSTS, DECAY_HOSTS}
+    missing = on_hosts - {f.part for f in findings}
+    because = "no such runs of push"
+    return findings + CLAIM.not_run(*(p for p in CLAIM.parts if p in missing), because=because)
+
+
+def assess(arms: Sequence[Arm], after: Callable[[Arm, int], Proportion]) -> list[Finding]:
+    """The findings on arms. `after` gives the runs that died out, among those whose source reached
+    a given number of nodes."""
+    never: list[Arm] = []
+    findings = []
+    for arm in arms:
+        c = arm.conditions
+        lossy = not c["faults"] and float(c["loss_ratio"]) == LOSS
+        part = ""
+        if lossy and c["retention"] == "forever":
+            never.append(arm)
+        elif lossy and c["retention"] == "infect_and_die" and c["fan_out"] == 4:
+            part = STOPPING_HOSTS
+        elif lossy and c["retention"] == "infect_and_die" and c["fan_out"] == 3:
+            findings.append(_decay_on_hosts(arm, {m: after(arm, m) for m in (1, 2)}))
+        elif arm.faults == CRASHES and c["retention"] == "forever" and c["fan_out"] == 2:
+            part = CRASHING_HOSTS
+        if part:
+            unit = "share of runs that die out"
+            exact = _share(part, arm, died_out(arm), unit, arm.blocks())
+            seldom = _share(SELDOM, arm, died_out(arm), unit, arm.blocks())
+            findings += [exact, replace(seldom, predicted=exact.predicted)]
+        if part == STOPPING_HOSTS:
+            share = _together([after(arm, m) for m in range(A_FEW, int(c["fan_out"]) + 1)])
+            unit = f"share that dies out if the source reached {A_FEW} nodes or more"
+            findings.append(_share(ESTABLISHED, arm, share, unit, arm.blocks()))
+    return [*_never(never), *findings]
+
+
+def died_out(arm: Arm) -> Proportion:
+    reach = arm.healthy["reach"]
+    return Proportion(int((reach < SMALL).sum()), len(reach))
+
+
+def _together(shares: Sequence[Proportion]) -> Proportion:
+    return Proportion(sum(s.successes for s in shares), sum(s.trials for s in shares))
+
+
+def _left_out(arm: Arm) -> Proportion:
+    return Proportion(int((arm.healthy["reach"] < 1).sum()), len(arm.healthy))
+
+
+def _never(arms: Sequence[Arm]) -> list[Finding]:
+    """The finding for loss alone, over all fan-outs and sizes. Hosts and simulation are
+    separate."""
+    found = []
+    for evidence in dict.fromkeys(arm.conditions["evidence"] for arm in arms):
+        mine = [arm for arm in arms if arm.conditions["evidence"] == evidence]
+        share = _together([_left_out(arm) for arm in mine])
+        blocks = tuple(dict.fromkeys(text for arm in mine for text in arm.blocks()))
+        finding = _share(NEVER, mine[0], share, "share of runs that left any node out", blocks)
+        found.append(replace(finding, runs=sum(arm.runs for arm in mine)))
+    return found
+
+
+def _share(part: str, arm: Arm, share: Proportion, unit: str, blocks: tuple[str, ...]) -> Finding:
+    return CLAIM.finding(
+        part,
+        arm,
+        predicted=predict({})[part],
+        measured=share,
+        unit=unit,
+        blocks=blocks,
+    )
+
+
+def _decay_on_hosts(arm: Arm, shares: Mapping[int, Proportion]) -> Finding:
+    """How much less often a multicast dies out if its source has reached 2 nodes instead of 1."""
+    step = math.log(infect_and_die_extinction(3, LOSS))
+    unit = f"fall of ln(share that dies out) from m = 1 to 2, over ln q0 = {step:.3f}"
+    blocks = arm.blocks()
+    if any(share.successes == 0 for share in shares.values()):
+        blocks = blocks or ("too few runs die out to tell their fall; more repeats",)
+    if blocks:
+        return CLAIM.finding(DECAY_HOSTS, arm, predicted=1.0, unit=unit, blocks=blocks)
+    fall = estimates.combine([1.0, -1.0], [_log(shares[2]), _log(shares[1])]).scaled(1 / step)
+    return CLAIM.finding(
+        DECAY_HOSTS,
+        arm,
+        predicted=1.0,
+        measured=fall,
+        unit=unit,
+        notes=(", ".join(f"m={m}: {s.successes} of {s.trials}" for m, s in shares.items()),),
+    )
+
+
+def died_after(tables: Sequence[RunTables], arm: Arm, infected: int) -> Proportion:
+    """The runs that died out, among those in which the source itself reached this number of
+    nodes."""
+    died = trials = 0
+    for place, rows in arm.healthy.groupby("directory"):
+        deliveries = tables[int(str(place))].deliveries
+        first = deliveries[deliveries["hop"] == 1].groupby("run")["host"].nunique()
+        mine = rows[rows["run"].map(first).fillna(0) == infected]
+        died += int((mine["reach"] < SMALL).sum())
+        trials += len(mine)
+    return Proportion(died, trials)
+
+
+def model(engines: Engines) -> list[Finding]:
+    predicted = predict({})
+    unit = "share of runs that die out"
+    stopping = {"retention": "infect_and_die", "replacement": False}
+    cases: tuple[tuple[str, dict[str, Any], dict[str, Any]], ...] = (
+        (NEVER, conditions(loss_ratio=LOSS), {"loss_ratio": LOSS}),
+        (
+            STOPPING,
+            conditions(fan_out=4, loss_ratio=LOSS) | stopping,
+            {"fan_out": 4, "loss_ratio": LOSS, "own_rounds": 1, "replacement": False},
+        ),
+        (
+            CRASHING,
+            conditions(fan_out=2, crash_ratio=CRASH, replacement=False),
+            {"fan_out": 2, "crash_ratio": CRASH, "replacement": False},
+        ),
+    )
+    findings = []
+    for part, stated, settings in cases:
+        outcome = engines.rounds(RUNS, nodes=NODES, **settings)
+        findings.append(
+            CLAIM.modelled(
+                part,
+                stated | {"sizes": [NODES]},
+                _died(outcome),
+                predicted=predicted[part],
+                unit=unit,
+                runs=outcome.runs,
+                notes=(_gap(outcome),),
+            )
+        )
+    return [*findings, _decay(engines)]
+
+
+def _decay(engines: Engines) -> Finding:
+    """The logarithm of the share that dies out, which should fall by ln q0 with each further node
+    at the start."""
+    fan_out, starts = 3, (1, 2, 3)
+    outcomes = [
+        engines.rounds(
+            DECAY_RUNS,
+            nodes=NODES,
+            fan_out=fan_out,
+            loss_ratio=LOSS,
+            own_rounds=1,
+            replacement=False,
+            sources=m,
+        )
+        for m in starts
+    ]
+    stated = conditions(
+        fan_out=fan_out, loss_ratio=LOSS, retention="infect_and_die", sizes=[NODES]
+    ) | {"replacement": False}
+    shares = [_died(outcome) for outcome in outcomes]
+    if any(share.successes == 0 for share in shares):
+        return CLAIM.not_run(DECAY, because="too few runs die out to fit their fall")[0]
+    fall = estimates.slope(starts, [_log(share) for share in shares])
+    step = math.log(infect_and_die_extinction(fan_out, LOSS))
+    return CLAIM.modelled(
+        DECAY,
+        stated,
+        fall.scaled(1 / step),
+        predicted=1.0,
+        unit=f"fall of ln(share that dies out) per node at the start, over ln q0 = {step:.3f}",
+        runs=sum(outcome.runs for outcome in outcomes),
+        notes=(", ".join(f"m={m}: {s.value:.4f}" for m, s in zip(starts, shares, strict=True)),),
+    )
+
+
+def _died(outcome: Outcome) -> Proportion:
+    return Proportion(int((1.0 - outcome.residue < SMALL).sum()), outcome.runs)
+
+
+def _gap(outcome: Outcome) -> str:
+    reach = 1.0 - outcome.residue
+    small, large = reach[reach < SMALL], reach[reach >= SMALL]
+    return (
+        f"reach: at most {small.max() if len(small) else 0:.3f} where it died out, at least "
+        f"{large.min() if len(large) else 1:.3f} elsewhere"
+    )
+
+
+def _log(share: Proportion) -> Estimate:
+    """ln of a share, by the delta method."""
+    error = math.sqrt((1 - share.value) / share.successes)
+    return Estimate(math.log(share.value), error)

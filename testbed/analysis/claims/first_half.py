@@ -1,0 +1,183 @@
+"""C8: the first half takes O(log N) rounds in all forms of gossip.
+
+No form can be faster than a tree grows. With b messages a round, one infected node becomes at most
+1 + b, so push needs log_(1+b) (N/2) rounds in each run. With pull, many nodes may ask the same one
+in a round. So there a single run can be faster, but each doubling of the group still adds to the
+mean.
+"""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Mapping, Sequence
+from functools import lru_cache
+from typing import Any
+
+from testbed.analysis.claims import _concurrent_multicasts
+from testbed.analysis.stats import estimates
+from testbed.analysis.stats.estimates import Estimate, Interval
+from testbed.analysis.theory.chain import mean
+from testbed.analysis.theory.pull_chain import pull_chain
+from testbed.analysis.theory.push_chain import push_chain
+from testbed.analysis.theory.push_pull_chain import push_pull_chain
+from testbed.analysis.verdicts import rules, target_check
+from testbed.analysis.verdicts.claim import Claim, Part
+from testbed.analysis.verdicts.selection import Arm, undisturbed
+from testbed.analysis.verdicts.verdict import Finding
+from testbed.records.tables import RunTables
+
+FORM, BOUND, FASTEST, EXACT = "form", "bound", "no faster", "constant"
+CHAINS = {"push": push_chain, "pull": pull_chain, "push_pull": push_pull_chain}
+HALF = "rounds_to_half"
+LATE = 0.1
+"""As a share of a round. If the first delivery is recorded late, the measured time is shorter by
+this much."""
+
+CLAIM = Claim(
+    id="C8",
+    title="the first half takes O(log N) rounds in every form",
+    statement=(
+        "With push, pull and push-pull, the number of rounds until half of the nodes have the "
+        "multicast grows like log N. Push cannot take fewer than log_(1+b) (N/2) rounds."
+    ),
+    source='lecture, "Pull Gossip: Analysis": in all forms O(log(N)) rounds before about N/2 '
+    "processes get the gossip",
+    assumptions=(
+        "synchronous rounds, in which no node passes on what it has received in the same round "
+        "(with immediate timing the bound holds for hops, but not for periods)",
+        "nodes answer any number of pulls",
+    ),
+    parts={
+        FORM: Part(
+            margin=Interval(-math.inf, rules.EXPONENT_SUPPORTS),
+            reason="exponent of the rounds in N, with the margin of C1. The exact exponents over "
+            "16..256 nodes are 0.26",
+        ),
+        EXACT: Part(
+            says="half of the hosts had the multicast after {} times the rounds of theory",
+            margin=Interval(0.9, 1.1),
+            reason="mean rounds over the exact mean at the same sizes. One round more or less "
+            "would change it by at least 12%",
+        ),
+        BOUND: Part(
+            margin=Interval(-math.inf, 0.5),
+            reason="number of runs of push that are faster than the bound. In synchronous rounds "
+            "there can be none",
+        ),
+        FASTEST: Part(
+            margin=Interval(0.5, math.inf),
+            reason="rounds that each doubling of N adds to the mean, in each form. It is 1 for "
+            "push and pull and 0.63 for push-pull. If the time grew like log log N, it would be "
+            "0.2 over 64 to 256 nodes",
+        ),
+        _concurrent_multicasts.PART: Part(
+            margin=Interval(0.9, 1.1),
+            reason="the ratio of `constant`, for each of eight multicasts that spread at the same "
+            "time. Push-pull that does not answer calls which bring a multicast would need 1.4 "
+            "times as long",
+        ),
+        target_check.CHECK: target_check.part(
+            push=target_check.UNIFORM, pull=target_check.UNIFORM, push_pull=target_check.UNIFORM
+        ),
+    },
+    refuted_if="form: as for C1, for any of the three protocols; constant: the interval of the "
+    "ratio to the exact mean lies outside 5%; bound: any run of push is faster",
+    evidence=("emulated", "simulated"),
+    estimator="as for C1, with the rounds until half of the nodes are infected; mean over the "
+    "exact mean, geometric mean over the sizes; number of runs below the bound",
+    expect=(
+        "synchronous rounds, b = k = 1, N = 64 and 256: 6.07 and 8.04 rounds for push, 6.29 and "
+        "8.37 for pull, 4.02 and 5.31 for push-pull",
+        "push and pull have the same mean number of infected nodes in every round, but their "
+        "times differ",
+    ),
+    family="push analysis",
+    experiments=("in_step", _concurrent_multicasts.EXPERIMENT),
+)
+
+
+def predict(conditions: Mapping[str, Any]) -> dict[str, float]:
+    """The exponent of the exact means over `sizes`, a ratio to them of 1, and no run below the
+    bound."""
+    exact = [_exact(conditions.get("protocol", "push"), n) for n in conditions["sizes"]]
+    exponent = estimates.exponent(conditions["sizes"], [Estimate(t, 1e-9) for t in exact])
+    added = estimates.slope(
+        [math.log2(n) for n in conditions["sizes"]], [Estimate(t, 0) for t in exact]
+    )
+    return {
+        FORM: exponent.value,
+        EXACT: 1.0,
+        BOUND: 0.0,
+        FASTEST: added.value,
+        _concurrent_multicasts.PART: 1.0,
+    }
+
+
+def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Finding]:
+    found = [
+        finding
+        for form in CHAINS
+        for arm in undisturbed(tables, stand_in.get(form, form), "sync")
+        if arm.conditions["fan_out"] == 1
+        for finding in assess(form, arm)
+    ]
+    found += [
+        _exactly(_concurrent_multicasts.PART, form, arm)
+        for form in CHAINS
+        for arm in _concurrent_multicasts.arms(tables, stand_in.get(form, form))
+        if arm.conditions["fan_out"] == 1
+    ]
+    missing = [part for part in CLAIM.parts if part not in {each.part for each in found}]
+    missing = [part for part in missing if part not in (BOUND, target_check.CHECK) or not found]
+    because = "no runs in synchronous rounds, with one contact a round"
+    return found + CLAIM.not_run(*missing, because=because)
+
+
+def assess(form: str, arm: Arm) -> list[Finding]:
+    """The findings on one form of gossip: push, pull or push_pull."""
+    predicted = predict({"protocol": form, "sizes": arm.sizes})
+    grown = rules.log_growth(arm, HALF).report(predicted[FORM])
+    times = {n: arm.values(HALF, n) for n in arm.sizes}
+    found = [
+        CLAIM.finding(FORM, arm, **grown | {"unit": "exponent of the rounds to half in N"}),
+        _exactly(EXACT, form, arm),
+        _fastest(arm, predicted[FASTEST]),
+    ]
+    if form == "push":
+        fast = sum(int((t < math.log2(n / 2) - LATE).sum()) for n, t in times.items())
+        found.append(
+            CLAIM.finding(
+                BOUND,
+                arm,
+                predicted=0.0,
+                measured=Estimate(float(fast), 0.0),
+                unit="runs that beat log2 (N/2)",
+                blocks=arm.blocks(),
+            )
+        )
+    return found
+
+
+def _exactly(part: str, form: str, arm: Arm) -> Finding:
+    """The mean number of rounds over that of the exact chain."""
+    means = {f"N={n}": rules.mean_of(arm, HALF, n).scaled(1 / _exact(form, n)) for n in arm.sizes}
+    unit = "mean rounds to half, over the exact chain's"
+    return CLAIM.compared(part, [arm], means, predicted=1.0, unit=unit)
+
+
+def _fastest(arm: Arm, predicted: float) -> Finding:
+    """What each doubling of the group adds to the mean."""
+    means = [rules.mean_of(arm, HALF, n) for n in arm.sizes]
+    return CLAIM.finding(
+        FASTEST,
+        arm,
+        predicted=predicted,
+        measured=estimates.slope([math.log2(n) for n in arm.sizes], means),
+        unit="rounds to half for each doubling of N",
+        blocks=arm.blocks(),
+    )
+
+
+@lru_cache(maxsize=64)
+def _exact(form: str, nodes: int) -> float:
+    return mean(CHAINS[form](nodes, replacement=True).rounds_to_half())

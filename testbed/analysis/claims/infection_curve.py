@@ -1,0 +1,99 @@
+"""C21: the infected grow like the logistic curve, at the rate b.
+
+The lecture solves the equations of the simple epidemic. Its curve has one parameter, the rate b,
+and two halves that mirror each other. Runs differ mostly in the time when they take off, which the
+equations do not model. So each run is aligned at the time when half of its nodes have the
+multicast. How long before that did a tenth of the nodes have it, and how long after that nine
+tenths?
+"""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Mapping, Sequence
+from typing import Any
+
+import numpy as np
+
+from testbed.analysis.stats import estimates
+from testbed.analysis.stats.estimates import Estimate, Interval
+from testbed.analysis.verdicts import target_check
+from testbed.analysis.verdicts.claim import Claim, Part
+from testbed.analysis.verdicts.selection import Arm, undisturbed
+from testbed.analysis.verdicts.verdict import Finding
+from testbed.records.tables import RunTables
+
+RISE, FALL = "growth", "saturation"
+PROTOCOL = "push"
+SPANS = {RISE: (0.1, 0.5), FALL: (0.5, 0.9)}
+FROM = 64
+"""The smallest size. In smaller groups a tenth of the nodes would be only a few."""
+
+CLAIM = Claim(
+    id="C21",
+    title="the infected follow the logistic curve at rate b",
+    statement=(
+        "The share of nodes that have a multicast grows at the rate b until half of them have it, "
+        "and the share that lacks it falls at the same rate after that."
+    ),
+    source='lecture, "Epidemic Multicast Analysis": y = (n+1) / (1 + n e^(-b t)); Bailey, The '
+    "Mathematical Theory of Infectious Diseases, 1975",
+    assumptions=(
+        "timers are not synchronised, nothing is lost, and no node stops",
+        "runs are aligned at the time when half of the nodes are infected, because chance "
+        "decides when a run takes off",
+    ),
+    parts={
+        RISE: Part(
+            says="from 10% to 50% of the hosts took {} times as long as on the logistic curve",
+            margin=Interval(0.9, 1.1),
+            reason="periods from 10% to 50% of the nodes, over ln 9 / b. Synchronous rounds, "
+            "whose rate is ln(1+b), would take 1.4 to 1.8 times as long",
+            plot="infection_curve",
+        ),
+        FALL: Part(
+            margin=Interval(0.9, 1.1),
+            reason="periods from 50% to 90% of the nodes, over ln 9 / b, because the curve is "
+            "symmetric",
+            plot="infection_curve",
+        ),
+        target_check.CHECK: target_check.part(push=target_check.UNIFORM),
+    },
+    refuted_if="the interval of the ratio lies outside 10%",
+    evidence=("emulated", "simulated"),
+    estimator="mean over the runs of each size, geometric mean over the sizes",
+    expect=("0.98 to 1.01 at 64 to 512 nodes, by the independent reference",),
+    family="push analysis",
+    experiments=("latency",),
+    protocols={"latency": (PROTOCOL,)},
+)
+
+
+def predict(conditions: Mapping[str, Any]) -> dict[str, float]:
+    return {RISE: 1.0, FALL: 1.0}
+
+
+def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Finding]:
+    arms = undisturbed(tables, stand_in.get(PROTOCOL, PROTOCOL), "free")
+    found = [finding for arm in arms if max(arm.sizes) >= FROM for finding in assess(arm)]
+    because = f"no runs of push in free timing, with {FROM} nodes or more"
+    return found or CLAIM.not_run(RISE, FALL, because=because)
+
+
+def assess(arm: Arm) -> list[Finding]:
+    found = []
+    for part, span in SPANS.items():
+        ratios = {f"N={n}": _took(arm, n, span) for n in arm.sizes if n >= FROM}
+        unit = f"periods from {span[0]:.0%} to {span[1]:.0%} of the nodes, over ln 9 / b"
+        found.append(CLAIM.compared(part, [arm], ratios, predicted=1.0, unit=unit))
+    return found
+
+
+def _took(arm: Arm, nodes: int, span: tuple[float, float]) -> Estimate:
+    """The mean number of periods from one share of the nodes to another, over that of the logistic
+    curve."""
+    times = arm.curves(nodes)
+    if len(times) < 2:
+        return Estimate(math.nan, math.nan)
+    first, last = (times[:, math.ceil(share * nodes) - 1] for share in span)
+    return estimates.mean(last - first).scaled(int(arm.conditions["fan_out"]) / float(np.log(9)))

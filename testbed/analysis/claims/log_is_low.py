@@ -1,0 +1,94 @@
+"""C4: log N is low: 10, 20, 30, 32 and 128 for a thousand nodes up to all IPv6 addresses.
+
+The slide's table is arithmetic, with logarithms to base 2. Gossip over all IPv4 addresses takes
+some fifty rounds; that is sampled from the exact chain for the number of infected nodes.
+"""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Mapping
+from typing import Any
+
+from testbed.analysis.stats import estimates
+from testbed.analysis.stats.estimates import Estimate, Interval
+from testbed.analysis.theory.asymptotics import push_rounds_bounds
+from testbed.analysis.verdicts.claim import Claim, Part
+from testbed.analysis.verdicts.model_samples import Engines, conditions
+from testbed.analysis.verdicts.verdict import Finding
+
+FIGURES, ADDRESSES = "figures", "rounds: IPv4"
+TABLE = {10**3: 10, 10**6: 20, 10**9: 30, 2**32: 32, 2**128: 128}
+IPV4 = 2**32
+RUNS = 60
+
+CLAIM = Claim(
+    id="C4",
+    title="log N is low: 32 for all IPv4 addresses",
+    statement=(
+        "The logarithm to base 2 is about 10 for a thousand nodes, 20 for a million, 30 for a "
+        "billion, 32 for all IPv4 addresses and 128 for all IPv6 addresses. Push with fan-out 1 "
+        "reaches every IPv4 address in a few times 10 rounds."
+    ),
+    source='lecture, "Why is log(N) low?"; Doerr & Kuennemann, ANALCO 2014',
+    assumptions=(
+        "logarithms have base 2; push takes log2 N + ln N rounds and a constant, not only log2 N",
+        "rounds: synchronous, with uniform choice and no loss. They are sampled from the exact "
+        "chain for the number of infected nodes: no computer can run a protocol for 2^32 nodes",
+    ),
+    parts={
+        FIGURES: Part(
+            says="the lecture's figures for log N differ by {:.1%} at most from the true ones",
+            margin=Interval(-math.inf, 0.005),
+            reason="largest relative error of the five figures. The slide rounds them: 9.97, "
+            "19.93 and 29.90 are within 0.5%",
+        ),
+        ADDRESSES: Part(
+            margin=Interval(*push_rounds_bounds(IPV4)),
+            reason="mean number of rounds. These are the proven bounds for 2^32 nodes",
+        ),
+    },
+    refuted_if="figures: one of them is off by more than 0.5%; rounds: the interval of the mean "
+    "lies outside the proven bounds",
+    evidence=("arithmetic", "simulated"),
+    estimator="largest relative difference of the five figures; mean number of rounds to reach "
+    "all of 2^32 nodes",
+    expect=(
+        "figures: 0.34%, for log2 1000",
+        "rounds: 32 + 22.2 + about 1.2 with b = 1 in synchronous rounds; fewer with a larger "
+        "fan-out",
+    ),
+    family="push analysis",
+)
+
+
+def predict(conditions: Mapping[str, Any]) -> dict[str, float]:
+    """The largest relative difference, and the middle of the bounds on the rounds."""
+    return {
+        FIGURES: max(abs(math.log2(n) - figure) / figure for n, figure in TABLE.items()),
+        ADDRESSES: sum(push_rounds_bounds(IPV4)) / 2,
+    }
+
+
+def model(engines: Engines, table: Mapping[int, float] = TABLE) -> list[Finding]:
+    predicted = predict({})
+    off = max(abs(math.log2(n) - figure) / figure for n, figure in table.items())
+    rounds = engines.rounds(RUNS, nodes=IPV4).rounds_to_all
+    return [
+        CLAIM.modelled(
+            FIGURES,
+            {"base": 2},
+            Estimate(off, 0.0),
+            predicted=predicted[FIGURES],
+            unit="largest relative difference",
+            evidence="arithmetic",
+        ),
+        CLAIM.modelled(
+            ADDRESSES,
+            conditions(sizes=[IPV4]),
+            estimates.mean(rounds),
+            predicted=predicted[ADDRESSES],
+            unit="rounds to all of 2^32 nodes",
+            runs=len(rounds),
+        ),
+    ]

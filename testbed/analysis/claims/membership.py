@@ -1,0 +1,152 @@
+"""membership: whether a group notices the death of a member, and how much traffic that takes.
+
+In SWIM, a member probes one other member in a round, whatever the size of the group. Cassandra's
+digests name every member. In the runs that judge both, members die, pause and lose packets.
+"""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Mapping, Sequence
+from typing import Any
+
+import pandas as pd
+
+from testbed.analysis import metrics
+from testbed.analysis.stats import estimates
+from testbed.analysis.stats.estimates import Interval
+from testbed.analysis.verdicts import proportions, selection
+from testbed.analysis.verdicts.claim import Claim, Part
+from testbed.analysis.verdicts.selection import Arm
+from testbed.analysis.verdicts.verdict import Finding
+from testbed.records.tables import RunTables
+
+KNOWN, FALSE, CONSTANT, LINEAR = "deaths", "false alarms", "swim load", "cassandra load"
+PROBING, DIGESTING = "swim", "cassandra"
+LOAD = "core_bytes_per_node"
+FROM = 16
+"""The smallest group in which false alarms are judged. In a smaller one, too many members lose
+packets."""
+
+CLAIM = Claim(
+    id="membership",
+    title="a death gets known to all; probes cost a member O(1), digests O(N)",
+    statement=(
+        "All members learn that one has died, and hardly ever take a living one for dead. What a "
+        "member sends for that does not depend on the size of the group with SWIM, and grows with "
+        "it in Cassandra, whose gossip names everybody."
+    ),
+    source='lecture, "Some implementations": Cassandra; Das, Gupta & Motivala, SWIM, DSN 2002; '
+    "apache/cassandra, gms/Gossiper.java",
+    system="Cassandra",
+    assumptions=(
+        "a round of one second: a probe, or an exchange of digests",
+        "one member leaves for 6 s; then one dies for 45 s, and meanwhile one pauses for 3 s, and "
+        "four lose 80% for 10 s",
+        "a multicast a second travels with the probes or digests, and is counted with them",
+    ),
+    parts={
+        KNOWN: Part(
+            margin=Interval(0.75, math.inf),
+            reason="share of the deaths that all members know before the dead member is back. It "
+            "should be 1, and 11 to 15 runs can show this bound",
+            plot="membership",
+        ),
+        FALSE: Part(
+            margin=Interval(-math.inf, 0.05),
+            reason="share of the other members that a member wrongly takes for dead. The four that "
+            "lose 80% may take each other for dead, which is 0.05 among 16 members",
+            plot="membership",
+        ),
+        CONSTANT: Part(
+            margin=Interval(-0.25, 0.25),
+            reason="exponent in N of the bytes for each member. O(1) means 0; the number of copies "
+            "of each piece of news grows like log N",
+            plot="membership",
+        ),
+        LINEAR: Part(
+            margin=Interval(0.5, 1.1),
+            reason="exponent in N of the bytes for each member. O(N) means 1; headers, which do "
+            "not grow, make it 0.7 to 0.9 for 16 to 64 members",
+            plot="membership",
+        ),
+    },
+    refuted_if="the interval of the share, or of the power, lies outside its margin",
+    evidence=("emulated", "simulated"),
+    estimator="share of the runs [Clopper-Pearson]; mean over the runs; slope of the bytes through "
+    "the core router in a second and for each member, over N in log-log axes",
+    expect=(
+        "SWIM is sure after 9 to 14 s, later in larger groups: its suspicion lasts O(log N) rounds",
+        "Cassandra is sure after 18 s of silence, times the mean gap between fresh heartbeats",
+    ),
+    family="membership",
+    experiments=("membership",),
+)
+
+
+def predict(conditions: Mapping[str, Any]) -> dict[str, float]:
+    return {KNOWN: 1.0, FALSE: 0.0, CONSTANT: 0.0, LINEAR: 1.0}
+
+
+def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Finding]:
+    names = [stand_in.get(name, name) for name in (PROBING, DIGESTING)]
+    told = [arm for name in names for arm in proportions.arms(tables, name) if _has_deaths(arm)]
+    found = proportions.findings(
+        *(CLAIM, KNOWN, told, _known),
+        predicted=1.0,
+        unit="share of the runs in which all members know of the death",
+    )
+    found += [_false_alarms(arm) for arm in told if (arm.healthy["nodes"] >= FROM).sum() > 1]
+    for part, name in zip((CONSTANT, LINEAR), names, strict=True):
+        found += [_load(part, arm) for arm in loads(tables, name) if len(arm.sizes) > 1]
+    missing = [part for part in CLAIM.parts if part not in {finding.part for finding in found}]
+    because = "no runs of several sizes in which a member dies; `testbed run membership` makes them"
+    return [*found, *CLAIM.not_run(*missing, because=because)]
+
+
+def loads(tables: Sequence[RunTables], protocol: str) -> list[Arm]:
+    """The arms of a protocol, with a row for each count of the core router."""
+    frames = [selection.marked(metrics.per_batch(t), t, i) for i, t in enumerate(tables)]
+    return [
+        arm
+        for arm in selection.arms([f[f[LOAD].notna()] for f in frames if LOAD in f], protocol)
+        if "kill" in str(arm.conditions["faults"])
+    ]
+
+
+def _has_deaths(arm: Arm) -> bool:
+    return bool(arm.healthy["seconds_to_conviction"].notna().any())
+
+
+def _known(runs: pd.DataFrame) -> pd.Series[bool]:
+    return runs["seconds_to_conviction"] < math.inf
+
+
+def _false_alarms(arm: Arm) -> Finding:
+    """How often members take another one for dead that is not, in all runs together."""
+    runs = arm.healthy[arm.healthy["nodes"] >= FROM]
+    pairs = runs["nodes"] * (runs["nodes"] - 1)
+    return CLAIM.finding(
+        FALSE,
+        arm,
+        predicted=0.0,
+        measured=estimates.mean(runs["false_convictions"] / pairs),
+        unit="share of the members that another one wrongly takes for dead",
+        blocks=arm.blocks(),
+    )
+
+
+def _load(part: str, arm: Arm) -> Finding:
+    """Judges how the load of a member grows with the group."""
+    blocks = arm.blocks(least=2)
+    if blocks:
+        return CLAIM.finding(part, arm, blocks=blocks)
+    means = {nodes: estimates.mean(arm.values(LOAD, nodes)) for nodes in arm.sizes}
+    return CLAIM.finding(
+        part,
+        arm,
+        predicted=predict({})[part],
+        measured=estimates.exponent(list(means), list(means.values())),
+        unit="power of N with which the bytes for each member grow",
+        notes=(", ".join(f"N={nodes}: {mean.value:.0f} B/s" for nodes, mean in means.items()),),
+    )

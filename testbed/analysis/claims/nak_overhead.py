@@ -1,0 +1,347 @@
+"""C15: trees, SRM and RMTP cost O(N) acknowledgements, negative or positive.
+
+- Tree: acknowledgements in the whole network. Either each node acknowledges to the source, or inner
+  nodes collect the acknowledgements of their subtrees.
+- SRM: requests for one packet that all receivers lost, in a star with a fixed C2, measured in runs
+  and by a model. If receivers lose packets independently: the share of the multicasts that cause a
+  request and a repair, and the number of members that receive these.
+- RMTP: status messages in the whole network while the source multicasts. The source itself only
+  gets those of its own subnet and of the designated receivers (DRs) of other subnets. A DR repairs
+  the losses of its subnet.
+"""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Mapping, Sequence
+from dataclasses import replace
+from typing import Any
+
+from testbed.analysis import metrics
+from testbed.analysis.queries import rmtp_statuses, srm_losses
+from testbed.analysis.stats import estimates
+from testbed.analysis.stats.estimates import Estimate, Interval
+from testbed.analysis.theory import srm_star
+from testbed.analysis.verdicts import rules, selection, srm_arms
+from testbed.analysis.verdicts.claim import Claim, Part
+from testbed.analysis.verdicts.model_samples import Engines
+from testbed.analysis.verdicts.selection import Arm
+from testbed.analysis.verdicts.verdict import Finding
+from testbed.records.tables import RunTables
+
+FORM, CONSTANT, PROVOKED = "requests: form", "requests: constant", "control"
+SIZED, RMTP = "requests: each size", "RMTP"
+SPOKEN = "requests and repairs"
+TREE, HEARD, SOURCE, REPAIRS = "tree", "heard by all", "RMTP: source", "RMTP: repairs"
+ARRIVES = "arrives"
+LEAST = {TREE: 2, RMTP: 10, ARRIVES: 2}
+"""The fewest runs for each size. Two are enough if all runs are equal: those of a tree without
+loss, and the deliveries of a protocol that repairs every loss."""
+C2 = 2.0
+SIZES = (64, 128, 256, 512, 1024)
+RUNS = 400
+
+CLAIM = Claim(
+    id="C15",
+    title="trees, SRM and RMTP cost O(N) ACKs or NAKs",
+    statement=(
+        "Trees need O(N) acknowledgements for each multicast, and the other protocols do not "
+        "avoid that growth. With fixed timers, SRM's requests for one packet grow in proportion "
+        "to the group. In a large group nearly every packet causes a request and a repair, which "
+        "all members receive. RMTP's status messages also grow like N, but not at the source. In "
+        "return, more than 99% of the deliveries take place although packets are lost."
+    ),
+    source='lecture, "Tree-based Multicast Protocols": still cause an O(N) ACK/NAK overhead; Floyd '
+    "et al., IEEE/ACM ToN 5(6), 1997; Paul et al., IEEE JSAC 15(3), 1997",
+    assumptions=(
+        "requests: a star with equal delays in which all receivers lose the packet; timers are "
+        "uniform in a window of C2 d with C2 = 2, without backoff",
+        "control: each of the N-1 receivers loses a packet independently, with probability p = 0.1",
+    ),
+    parts={
+        TREE: Part(
+            margin=Interval(0.9, 1.2),
+            reason="exponent in N of the acknowledgements in the whole network. N-1 "
+            "acknowledgements give 1.05 over 8 to 64 nodes, and inner nodes also confirm their "
+            "own copies; sqrt N would give 0.5",
+            plot="ack_implosion",
+        ),
+        FORM: Part(
+            says="SRM's requests for a lost multicast grew like N^{}",
+            margin=Interval(0.9, 1.1),
+            reason="exponent of the requests in the group's size G. If C2 grew like sqrt G, it "
+            "would be 0.5",
+        ),
+        CONSTANT: Part(
+            margin=Interval(0.98, 1.02),
+            reason="requests over the exact formula 1 + (G-1)/C2 - C2^-(G-1). The paper's "
+            "approximation is smaller by 1/C2, which is 1.5% at 64 nodes",
+        ),
+        SIZED: Part(
+            margin=Interval(0.85, 1.15),
+            reason="requests in runs over 1 + (G-1)/C2 - C2^-(G-1), at each size. If the "
+            "requests grew like sqrt G and agreed at the middle one of 6, 12 and 24 nodes, they "
+            "would be 26% off at the smallest size and 29% at the largest",
+            plot="nak_implosion",
+        ),
+        PROVOKED: Part(
+            margin=Interval(0.75, 1.25),
+            reason="share of the multicasts that some node requests, over 1 - (1-p)^(N-1), at "
+            "each size. That is 0.52, 0.79 and 0.96 at 8, 16 and 32 nodes; a constant share "
+            "would be 36% off at the smallest size and 26% at the largest",
+        ),
+        HEARD: Part(
+            margin=Interval(0.9, 1.1),
+            reason="members that receive a request or a repair, over the (1-p)(N-1) members that "
+            "a multicast reaches, at each size. A unicast would reach one",
+        ),
+        SPOKEN: Part(
+            margin=Interval(0.75, 1.25),
+            reason="requests and repairs sent for a multicast, over the formulas for both, at each "
+            "size. If every member that has the packet repaired it at once, this would be 2 to 4",
+        ),
+        SOURCE: Part(
+            margin=Interval(0.9, 1.1),
+            reason="status messages that the source receives, over the number that it should "
+            "get: from each node of its own subnet, and one from each other subnet. Without "
+            "designated receivers this would be 1.7 to 4",
+            plot="rmtp_status",
+        ),
+        REPAIRS: Part(
+            margin=Interval(0.95, math.inf),
+            reason="share of the repairs that come from the nearest designated receiver; a few "
+            "come from the source first, which multicasts what several subnets miss. Without "
+            "designated receivers it would be 0.2 to 0.5",
+        ),
+        ARRIVES: Part(
+            margin=Interval(0.99, math.inf),
+            reason="share of the deliveries that took place, with SRM's NAKs and with the ACKs or "
+            "NAKs of a tree at 10% loss, and with RMTP's ACKs at 5%. Without repairs it would be "
+            "0.9 or less, and 0.95",
+        ),
+        RMTP: Part(
+            margin=Interval(0.9, 1.1),
+            reason="exponent in N of the status messages in the whole network. N-1 messages give "
+            "1.05 over 8 to 64 nodes; sqrt N would give 0.5",
+            plot="rmtp_status",
+        ),
+    },
+    refuted_if="the interval of the exponent or of the ratio lies outside its margin",
+    evidence=("emulated", "simulated"),
+    estimator="requests at each size: mean over the losses, over the formula, at the size where "
+    "they differ most. A loss is a replicate, because SRM draws new timers for it; for the share "
+    "of requested multicasts, a multicast is a replicate. Form: log-log slope of the mean "
+    "requests or status messages over the sizes, unweighted. Constant: ratio to the formula, "
+    "geometric mean over the sizes",
+    expect=(
+        "with a fixed C2 there are O(G) requests, with slope 1/C2; if C2 grows like sqrt G, "
+        "there are O(sqrt G)",
+        "with independent losses, a share 1 - (1-p)^(N-1) of the packets causes requests, which "
+        "go to all nodes",
+        "RMTP: N-1 status messages in each period; the sender only gets those of its top level",
+    ),
+    family="tree-based multicast",
+    experiments=("nak_implosion", "nak_provoked", "rmtp_status", "ack_implosion", "tree_repairs"),
+)
+
+
+def predict(conditions: Mapping[str, Any]) -> dict[str, float]:
+    """The exact exponents over `sizes`; the rest are ratios to their formulas."""
+    sizes = conditions["sizes"]
+    exact = [Estimate(srm_star.requests(n, C2), 1e-9) for n in sizes]
+    others = estimates.exponent(sizes, [Estimate(n - 1.0, 1e-9) for n in sizes]).value
+    ratios = dict.fromkeys(
+        (CONSTANT, SIZED, PROVOKED, HEARD, SPOKEN, SOURCE, REPAIRS, ARRIVES), 1.0
+    )
+    return {FORM: estimates.exponent(sizes, exact).value, RMTP: others, TREE: others, **ratios}
+
+
+def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Finding]:
+    srm, rmtp = (stand_in.get(name, name) for name in (srm_losses.PROTOCOL, rmtp_statuses.PROTOCOL))
+    tree = stand_in.get("tree", "tree")
+    findings = [
+        assess_sizes(arm) for arm in srm_arms.lost_by_all(tables, srm) if srm_arms.plain(arm)
+    ]
+    if not findings:
+        missing = "no run of srm, nothing switched off, in which all lost a packet"
+        findings += CLAIM.not_run(SIZED, because=missing)
+    chance = [arm for arm in srm_arms.lost_by_chance(tables, srm) if srm_arms.plain(arm)]
+    missing = "no run of srm in which each receiver loses packets by itself"
+    for part, assess in (
+        (PROVOKED, assess_provoked),
+        (HEARD, assess_heard),
+        (SPOKEN, assess_spoken),
+    ):
+        findings += map(assess, chance) if chance else CLAIM.not_run(part, because=missing)
+    frames = [selection.marked(metrics.per_run(t), t, i) for i, t in enumerate(tables)]
+    reports = [f[f["status_per_message"].notna()] for f in frames]
+    for arm in selection.arms(reports, rmtp):
+        findings += [assess_growth(RMTP, arm, "status_per_message"), assess_source(arm)]
+        findings.append(assess_repairs(arm))
+    if not any(f.part == RMTP for f in findings):
+        findings += CLAIM.not_run(RMTP, SOURCE, REPAIRS, because="no stream of rmtp")
+    calm = [f[(f["kind"] == "stream") & (f["loss_ratio"] == 0.0)] for f in frames]
+    trees = [
+        assess_growth(TREE, arm, "control_per_message")
+        for arm in selection.arms(calm, tree)
+        if arm.options.get("repair") == "ack" and not arm.faults
+    ]
+    because = "no stream of tree without loss and with acknowledgements"
+    findings += trees or CLAIM.not_run(TREE, because=because)
+    lossy = [f[(f["kind"] == "stream") & (f["loss_ratio"] > 0.0)] for f in frames]
+    repaired = [
+        assess_arrives(arm) for name in (srm, rmtp, tree) for arm in selection.arms(lossy, name)
+    ]
+    because = "no stream of srm, rmtp or tree with losses"
+    return findings + (repaired or CLAIM.not_run(ARRIVES, because=because))
+
+
+def assess_sizes(arm: Arm) -> Finding:
+    """Requests for packets that all receivers lost, over the formula."""
+    c2 = float(arm.options["c2"])
+    formula = {n: srm_star.requests(n, c2) for n in arm.sizes}
+    unit = "first requests over 1 + (G-1)/C2 - C2^-(G-1)"
+    return _each_size(SIZED, arm, "requests", formula, unit)
+
+
+def assess_provoked(arm: Arm) -> Finding:
+    """The share of the multicasts that some node requests, over the probability that some node lost
+    it."""
+    formula = {n: srm_star.provoked(n, float(arm.conditions["loss_ratio"])) for n in arm.sizes}
+    heard = {n: arm.values("heard", n) for n in arm.sizes}
+    words = ", ".join(f"N={n}: {each.mean():.1f}" for n, each in heard.items() if len(each))
+    return _each_size(
+        PROVOKED,
+        arm,
+        "asked",
+        formula,
+        "share of multicasts asked for over 1 - (1-p)^(N-1)",
+        f"copies of requests and repairs heard, all members, per multicast: {words}",
+    )
+
+
+def assess_heard(arm: Arm) -> Finding:
+    """The members that hear a request or a repair, over those that a multicast reaches."""
+    sent = replace(arm, rows=arm.rows.dropna(subset="listeners"))
+    reached = 1 - float(arm.conditions["loss_ratio"])
+    formula = {n: reached * (n - 1) for n in arm.sizes}
+    return _each_size(HEARD, sent, "listeners", formula, "members that hear one over (1-p)(N-1)")
+
+
+def assess_spoken(arm: Arm) -> Finding:
+    """The requests and repairs for a multicast, over what the windows of their timers allow."""
+    loss_ratio = float(arm.conditions["loss_ratio"])
+    windows = float(arm.options["c2"]), float(arm.options["d2"])
+    formula = {
+        n: (1 - loss_ratio) * (n - 1) * srm_star.messages(n, loss_ratio, *windows)
+        for n in arm.sizes
+    }
+    unit = "requests and repairs that arrive over those that the timers allow"
+    return _each_size(SPOKEN, arm, "heard", formula, unit)
+
+
+def assess_source(arm: Arm) -> Finding:
+    """Status messages that the source receives, over the number that designated receivers should
+    leave to it."""
+    subnets, kept = int(arm.conditions["subnets"]), 1 - float(arm.conditions["loss_ratio"])
+    formula = {n: kept * (n / subnets - 1 + subnets - 1) for n in arm.sizes}
+    unit = "status messages at the source over those of its subnet and of the other subnets' heads"
+    return _each_size(SOURCE, arm, "source_status_per_message", formula, unit)
+
+
+def assess_repairs(arm: Arm) -> Finding:
+    """Who sends again what nodes miss, in all runs together."""
+    shares = arm.healthy["designated_repairs"].dropna()
+    blocks = arm.blocks() or (() if len(shares) > 1 else ("nothing was lost, so nothing repaired",))
+    if blocks:
+        return CLAIM.finding(REPAIRS, arm, blocks=blocks)
+    unit = "share of the repairs that come from the nearest designated receiver"
+    return CLAIM.finding(REPAIRS, arm, predicted=1.0, measured=estimates.mean(shares), unit=unit)
+
+
+def assess_arrives(arm: Arm) -> Finding:
+    """Whether repairs bring every multicast to every member, in all runs together."""
+    if blocks := arm.blocks(LEAST[ARRIVES]):
+        return CLAIM.finding(ARRIVES, arm, blocks=blocks)
+    share = estimates.mean(arm.healthy["delivery_ratio"])
+    unit = "share of the deliveries that took place"
+    return CLAIM.finding(ARRIVES, arm, predicted=1.0, measured=share, unit=unit)
+
+
+def _each_size(
+    part: str, arm: Arm, column: str, formula: Mapping[int, float], unit: str, *notes: str
+) -> Finding:
+    """The means over the formula, which must lie within the margin at every size
+    (intersection-union test)."""
+    blocks = (*arm.blocks(), *_too_few(arm, sizes=3, span=4))
+    if blocks:
+        return CLAIM.finding(part, arm, blocks=blocks)
+    margin = CLAIM.parts[part].margin
+    ratios = {n: estimates.mean(arm.values(column, n)).scaled(1 / formula[n]) for n in arm.sizes}
+    worst = max(ratios, key=lambda n: abs(ratios[n].value - 1))
+    outside = min(ratio.p_outside(*margin) for ratio in ratios.values())
+    return CLAIM.finding(
+        part,
+        arm,
+        predicted=1.0,
+        measured=ratios[worst],
+        unit=f"{unit} (the worst size, {worst} nodes)",
+        p_support=max(ratio.p_within(*margin) for ratio in ratios.values()),
+        p_refute=min(1.0, len(ratios) * outside),
+        notes=(", ".join(f"N={n}: {ratio.value:.2f}" for n, ratio in ratios.items()), *notes),
+    )
+
+
+def assess_growth(part: str, arm: Arm, column: str) -> Finding:
+    """The exponent in N of the messages that the whole network sends for a multicast."""
+    blocks = (*arm.blocks(LEAST[part]), *_too_few(arm, sizes=3, span=8))
+    if blocks:
+        return CLAIM.finding(part, arm, blocks=blocks)
+    predicted = predict({**arm.conditions, "sizes": arm.sizes})[part]
+    if predicted >= CLAIM.parts[part].margin.high:
+        small = (
+            f"sizes {arm.sizes}: N-1 itself has the exponent {predicted:.2f}; take larger groups"
+        )
+        return CLAIM.finding(part, arm, blocks=(small,))
+    means = {n: estimates.mean(arm.values(column, n)) for n in arm.sizes}
+    return CLAIM.finding(
+        part,
+        arm,
+        predicted=predicted,
+        measured=estimates.exponent(list(means), list(means.values())),
+        unit="exponent in N of the messages for a multicast",
+        notes=(", ".join(f"N={n}: {mean.value:.1f}" for n, mean in means.items()),),
+    )
+
+
+def _too_few(arm: Arm, *, sizes: int, span: int) -> tuple[str, ...]:
+    if len(arm.sizes) >= sizes and max(arm.sizes) >= span * min(arm.sizes):
+        return ()
+    return (f"sizes {arm.sizes}: needs {sizes} or more, the largest {span} times the smallest",)
+
+
+def model(engines: Engines) -> list[Finding]:
+    sent = {n: estimates.mean(engines.star(RUNS, group=n, c2=C2).sent) for n in SIZES}
+    runs = engines.runs(RUNS)
+    stated = {"protocol": "srm", "topology": "star", "c2": C2, "sizes": list(SIZES)}
+    predicted = predict(stated)
+    ratios = [mean.scaled(1 / srm_star.requests(n, C2)) for n, mean in sent.items()]
+    return [
+        CLAIM.modelled(
+            FORM,
+            stated,
+            estimates.exponent(SIZES, list(sent.values())),
+            predicted=predicted[FORM],
+            unit="exponent of requests in the group's size",
+            runs=runs * len(SIZES),
+        ),
+        CLAIM.modelled(
+            CONSTANT,
+            stated,
+            rules.pooled_ratio(ratios),
+            predicted=1.0,
+            unit="requests over 1 + (G-1)/C2 - C2^-(G-1)",
+            runs=runs * len(SIZES),
+            notes=(", ".join(f"G={n}: {mean.value:.1f}" for n, mean in sent.items()),),
+        ),
+    ]

@@ -1,0 +1,289 @@
+"""C16: SRM's random delays and backoff keep requests from coming in a storm.
+
+A storm is measured by its peak, the largest number of requests within one network delay. Without
+randomness all G-1 receivers ask at once. A window of C2 d spreads the requests, and each backoff
+doubles the window. So the peak falls to 1 + (G-1)/(C2 2^i), which is still proportional to G.
+Suppression lowers the total but not the peak, because nodes that ask within the first delay cannot
+know of each other. In runs of the protocol, these mechanisms are switched off one at a time.
+"""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Mapping, Sequence
+from typing import Any
+
+import numpy as np
+
+from testbed.analysis.queries import srm_losses
+from testbed.analysis.stats import estimates
+from testbed.analysis.stats.estimates import Estimate, Interval
+from testbed.analysis.theory import srm_star
+from testbed.analysis.verdicts import rules, srm_arms
+from testbed.analysis.verdicts.claim import Claim, Part
+from testbed.analysis.verdicts.model_samples import Engines
+from testbed.analysis.verdicts.selection import Arm
+from testbed.analysis.verdicts.verdict import Finding
+from testbed.records.tables import RunTables
+
+STORM, SPREAD, BACKOFF, SUPPRESSION = "storm", "random delays", "backoff", "suppression"
+RUN_STORM, RUN_SPREAD, RUN_SUPPRESSION, RUN_BACKOFF = (
+    f"{part}: runs" for part in (STORM, SPREAD, SUPPRESSION, BACKOFF)
+)
+RUN_DELAY = "delay: runs"
+GROUP, C2 = 256, 2.0
+BACKOFFS = (0, 1, 2, 3, 4)
+RUNS = 400
+
+CLAIM = Claim(
+    id="C16",
+    title="random delays and exponential backoff avoid NAK storms",
+    statement=(
+        "If all receivers lose a packet, random delays divide the largest number of requests "
+        "within one network delay by C2, and each backoff halves that number again. Without "
+        "randomness all receivers ask at once. The first request comes after C1 + C2/G delays."
+    ),
+    source='lecture, "Tree-based Multicast Protocols": random delays and exponential backoff to '
+    "avoid NAK storms; Floyd et al., IEEE/ACM ToN 5(6), 1997",
+    assumptions=(
+        "a star with equal delays d, in which all receivers lose the packet and notice that "
+        "together",
+        "requests with backoff i are counted before a repair arrives",
+    ),
+    parts={
+        STORM: Part(
+            margin=Interval(0.999, 1.001),
+            reason="requests within one delay with C2 = 0, over the G-1 receivers",
+        ),
+        SPREAD: Part(
+            says="with random delays there were {} times the requests of theory",
+            margin=Interval(0.95, 1.05),
+            reason="requests within one delay, over 1 + (G-1)/C2",
+        ),
+        BACKOFF: Part(
+            margin=Interval(0.9, 1.1),
+            reason="exponent with which the peak, without the first request, falls with the "
+            "window. It should halve with each backoff, which gives 1; a linear backoff would "
+            "give 0.6",
+        ),
+        SUPPRESSION: Part(
+            margin=Interval(0.95, 1.05),
+            reason="total number of requests without suppression (G-1) over the total with it, "
+            "over the formula for this ratio",
+        ),
+        RUN_STORM: Part(
+            margin=Interval(0.95, 1.05),
+            reason="in runs without randomness: requests within one delay, over the G-1 "
+            "receivers. With random delays and C2 = 2 it would be half of them",
+            plot="nak_implosion",
+        ),
+        RUN_SPREAD: Part(
+            margin=Interval(0.9, 1.1),
+            reason="in runs: requests within one delay, over 1 + (G-1)/C2. Single losses scatter "
+            "by 20% to 30%, and a validation has 420. Without random delays this would be "
+            "1.4 at 6 nodes and 1.8 at 24",
+            plot="nak_implosion",
+        ),
+        RUN_SUPPRESSION: Part(
+            margin=Interval(0.9, 1.1),
+            reason="in runs: requests without suppression over those with it, over the formula "
+            "for this ratio. If suppression had no effect, it would be off by a factor of 1.4 to "
+            "1.8",
+            plot="nak_implosion",
+        ),
+        RUN_DELAY: Part(
+            margin=Interval(0.7, 1.3),
+            reason="time that the first request waits beyond C1, over C2/G delays. Without "
+            "random delays this would be 0, and with timers from half of the window 0.5. Single "
+            "losses scatter by as much as the mean. A timer that is 1 ms late adds 0.05 at 6 "
+            "nodes and 0.2 at 24",
+        ),
+        RUN_BACKOFF: Part(
+            margin=Interval(-math.inf, 0.25),
+            reason="requests with backoff over those without, from the second backoff on. By "
+            "then the windows are 4 and 8 times as wide, so there are fewer requests",
+            plot="nak_backoff",
+        ),
+    },
+    refuted_if="the interval of the peak, of its fall, or of the total lies outside its margin",
+    evidence=("emulated", "simulated"),
+    estimator="runs: means over the losses, geometric mean over the sizes; delay: (delay - C1) "
+    "G/C2, mean over the losses of all sizes; engine: largest number of requests within any "
+    "interval of one delay, mean over the losses, over the formula; its fall: log-log slope of "
+    "that number minus 1 over the window",
+    expect=(
+        "with a fixed C2 the peak is O(G); to make it smaller, C2 must grow with G, or there "
+        "must be more backoffs",
+        "without suppression there are G-1 requests in total, and the peak is about the same",
+    ),
+    family="tree-based multicast",
+    experiments=("nak_implosion", "nak_unsuppressed", "nak_storm", "nak_backoff"),
+)
+
+
+def predict(conditions: Mapping[str, Any]) -> dict[str, float]:
+    """All as ratios to their formulas."""
+    return {**dict.fromkeys(CLAIM.parts, 1.0), RUN_BACKOFF: relieved(max(conditions["sizes"]))}
+
+
+def relieved(group: int, until: float = 60.0) -> float:
+    """The number of requests with backoff over that without, from the second backoff until the
+    repair.
+
+    With backoff, window number i begins at C1 2^i, ends at (C1 + C2) 2^i, and has 1 + (G-1)/(C2
+    2^i) requests. Without backoff a new window begins every C1 + C2 delays. relieved(16) = 0.047
+    """
+    length, at = 4.0, srm_losses.LATE
+    fewer, i = 0.0, 2
+    while at < until:
+        fewer += srm_star.requests(group, C2 * 2.0**i) * min(1.0, (until - at) / (length * 2**i))
+        at += length * 2**i
+        i += 1
+    return fewer / (srm_star.requests(group, C2) * (until - srm_losses.LATE) / length)
+
+
+def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Finding]:
+    arms = srm_arms.lost_by_all(tables, stand_in.get(srm_losses.PROTOCOL, srm_losses.PROTOCOL))
+    soon = [arm for arm in arms if not srm_arms.slow(arm)]
+    late = [arm for arm in arms if srm_arms.slow(arm)]
+    findings = [assess_storm(arm) for arm in soon if srm_arms.plain(arm, but="randomness")]
+    findings += [assess_spread(arm) for arm in soon if srm_arms.plain(arm)]
+    findings += [assess_delay(arm) for arm in soon if srm_arms.plain(arm)]
+    findings += [
+        assess_pair(RUN_SUPPRESSION, arm, other)
+        for arm in soon
+        if srm_arms.plain(arm)
+        for other in soon
+        if srm_arms.plain(other, but="suppression") and alike(arm, other, "suppression")
+    ]
+    findings += [
+        assess_pair(RUN_BACKOFF, arm, other)
+        for arm in late
+        if srm_arms.plain(arm)
+        for other in late
+        if srm_arms.plain(other, but="backoff") and alike(arm, other, "backoff")
+    ]
+    judged = {finding.part for finding in findings}
+    wanted = (RUN_STORM, RUN_SPREAD, RUN_DELAY, RUN_SUPPRESSION, RUN_BACKOFF)
+    missing = [part for part in wanted if part not in judged]
+    return [*findings, *CLAIM.not_run(*missing, because="no run of srm in which all lost a packet")]
+
+
+def alike(arm: Arm, other: Arm, but: str) -> bool:
+    """Whether two arms differ only in this switch, and perhaps in their sizes."""
+    mine, theirs = ({**each.options, but: None} for each in (arm, other))
+    return (mine, arm.conditions, arm.parameters) == (theirs, other.conditions, other.parameters)
+
+
+def assess_storm(arm: Arm) -> Finding:
+    """Without randomness: all receivers ask within one delay."""
+    ratios = {n: estimates.mean(arm.values("peak", n) / (n - 1)) for n in _judged(arm)}
+    return _finding(RUN_STORM, arm, ratios, "most requests within one delay, over G-1")
+
+
+def assess_spread(arm: Arm) -> Finding:
+    """With randomness: a share of 1/C2 of the receivers asks within one delay, and one more."""
+    ratios = {
+        n: estimates.mean(arm.values("peak", n)).scaled(1 / srm_star.requests(n, C2))
+        for n in _judged(arm)
+    }
+    return _finding(RUN_SPREAD, arm, ratios, "most requests within one delay, over 1 + (G-1)/C2")
+
+
+def assess_delay(arm: Arm) -> Finding:
+    """The time from the notice of a loss to the first request, minus C1, in distances. C1 is
+    subtracted because it is most of the delay: if C2/G were wrong by half, the whole delay would
+    only change by 4%.
+    """
+    c1, c2 = (float(arm.options[name]) for name in ("c1", "c2"))
+    beyond = {n: (arm.values("delay", n) - c1) * n / c2 for n in _judged(arm)}
+    pooled = estimates.mean(np.concatenate(list(beyond.values()))) if beyond else None
+    ratios = {n: estimates.mean(values) for n, values in beyond.items()}
+    return _finding(RUN_DELAY, arm, ratios, "delay beyond C1 over C2/G", pooled=pooled)
+
+
+def assess_pair(part: str, arm: Arm, other: Arm) -> Finding:
+    """The effect of a switch, which is on in `arm` and off in `other`."""
+    ratios = {}
+    for n in set(_judged(arm)) & set(_judged(other)):
+        if part == RUN_SUPPRESSION:
+            above, below = other.values("requests", n), arm.values("requests", n)
+            formula = srm_star.requests(n, C2) / (n - 1)
+        else:
+            above, below = arm.values("late", n), other.values("late", n)
+            formula = 1.0
+        ratios[n] = estimates.ratio(estimates.mean(above), estimates.mean(below)).scaled(formula)
+    unit = "requests with backoff over those without, from the second on"
+    if part == RUN_SUPPRESSION:
+        unit = "requests without suppression over those with it, over the formula"
+    return _finding(part, arm, ratios, unit, blocks=other.blocks())
+
+
+def _judged(arm: Arm) -> list[int]:
+    """The sizes of an arm with enough losses; empty if the arm must not be judged."""
+    return [] if arm.blocks() else arm.sizes
+
+
+def _finding(
+    part: str,
+    arm: Arm,
+    ratios: Mapping[int, Estimate],
+    unit: str,
+    blocks: tuple[str, ...] = (),
+    pooled: Estimate | None = None,
+) -> Finding:
+    """`pooled` is the value to judge for all sizes together; None means their geometric mean."""
+    blocks = (*arm.blocks(), *blocks)
+    if blocks or not ratios:
+        return CLAIM.finding(part, arm, blocks=blocks or ("no sizes in common",))
+    pooled = _pooled(list(ratios.values())) if pooled is None else pooled
+    return CLAIM.finding(
+        part,
+        arm,
+        predicted=predict({"sizes": arm.sizes})[part],
+        measured=pooled,
+        unit=unit,
+        notes=(", ".join(f"G={n}: {ratio.value:.2f}" for n, ratio in sorted(ratios.items())),),
+    )
+
+
+def _pooled(ratios: list[Estimate]) -> Estimate:
+    return ratios[0] if len(ratios) == 1 else rules.pooled_ratio(ratios)
+
+
+def model(engines: Engines) -> list[Finding]:
+    receivers = GROUP - 1
+    peaks = {
+        i: estimates.mean(engines.star(RUNS, group=GROUP, c2=C2, backoff=i).peak) for i in BACKOFFS
+    }
+    together = engines.star(RUNS, group=GROUP, c2=0.0, suppression=False).peak
+    formula = [srm_star.requests(GROUP, C2 * 2.0**i) for i in BACKOFFS]
+    ratios = [p.scaled(1 / f) for p, f in zip(peaks.values(), formula, strict=True)]
+    above = [Estimate(p.value - 1, p.se, p.df) for p in peaks.values()]
+    fall = estimates.slope([i * math.log(2) for i in BACKOFFS], [estimates.log(p) for p in above])
+    alone = estimates.mean(engines.star(RUNS, group=GROUP, c2=C2, suppression=False).sent)
+    suppressed = estimates.mean(engines.star(RUNS, group=GROUP, c2=C2).sent)
+    cut = estimates.ratio(alone, suppressed).scaled(srm_star.requests(GROUP, C2) / receivers)
+    stated = {"protocol": "srm", "topology": "star", "c2": C2, "sizes": [GROUP]}
+    words = ", ".join(f"i={i}: {p.value:.1f}" for i, p in peaks.items())
+    measured = {
+        STORM: (
+            estimates.mean(together).scaled(1 / receivers),
+            "peak over G-1, without randomness",
+        ),
+        SPREAD: (rules.pooled_ratio(ratios), "peak over 1 + (G-1)/(C2 2^i)"),
+        BACKOFF: (fall.scaled(-1.0), "exponent of the peak's fall in the window"),
+        SUPPRESSION: (cut, "requests without suppression over those with it, over the formula"),
+    }
+    return [
+        CLAIM.modelled(
+            part,
+            stated,
+            value,
+            predicted=1.0,
+            unit=unit,
+            runs=engines.runs(RUNS),
+            notes=(f"peak of {receivers} receivers: {words}",) if part == BACKOFF else (),
+        )
+        for part, (value, unit) in measured.items()
+    ]

@@ -1,0 +1,101 @@
+"""C22: with topology-aware choice the core carries b packets a round for each of its branches.
+
+The lecture's picture has two subnets. With m subnets below the core, each of them sends b packets a
+round to the others once all of its nodes spread the multicast, whatever its size. That makes m b
+packets, which is O(1) in N and O(m) in m. With nested routers the rule holds for each group at its
+own level, and only the groups directly below the core matter for its load.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from typing import Any
+
+from testbed.analysis import metrics
+from testbed.analysis.claims import uniform_core_load
+from testbed.analysis.queries import networks
+from testbed.analysis.stats.estimates import Interval
+from testbed.analysis.verdicts import selection, target_check
+from testbed.analysis.verdicts.claim import Claim, Part
+from testbed.analysis.verdicts.selection import Arm
+from testbed.analysis.verdicts.verdict import Finding
+from testbed.records.tables import RunTables
+
+LOAD = "load"
+PROTOCOL = "topology_aware"
+
+CLAIM = Claim(
+    id="C22",
+    title="topology-aware choice: b packets a round for each branch of the core",
+    statement=(
+        "If each node chooses a target outside a group of g nodes around it with probability "
+        "1/g, the core router carries b packets a round for each group directly below it, "
+        "whatever the number of nodes and however deep the groups are nested."
+    ),
+    source='lecture, "Topology-Aware Gossip": network topology is hierarchical, subnet i with n_i '
+    "nodes, router load O(1)",
+    assumptions=("groups of equal size", "every node spreads (saturated rounds)"),
+    parts={
+        LOAD: Part(
+            says="each branch of the core router carried up to {} b packets a round",
+            margin=Interval(0.9, 1.1),
+            reason="packets a round at the core over m b, at every size, where m is the number "
+            "of branches of the core. One branch more or less of 8 would change it by 12%",
+        ),
+        target_check.CHECK: target_check.part(topology_aware=target_check.NESTED),
+    },
+    refuted_if="at some size the interval of packets per round lies outside 10% of m b",
+    evidence=("emulated", "simulated"),
+    estimator="as for C11, at the size where the load differs most",
+    expect=(
+        "with b = 2: 8 packets a round for 4 subnets, 16 for 8 subnets, and 4 for 4 subnets "
+        "in 2 groups",
+    ),
+    family="hierarchies",
+    experiments=("nested_subnets",),
+)
+
+
+def predict(conditions: Mapping[str, Any]) -> dict[str, float]:
+    return {LOAD: 1.0}
+
+
+def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Finding]:
+    frames = []
+    for place, one in enumerate(tables):
+        rows = selection.marked(metrics.per_batch(one), one, place)
+        rows = rows.assign(branches=rows["cell"].map(_branches(one)))
+        spreading = (rows["sources"] == "all") & (rows["kind"] != "stream")
+        frames.append(rows[spreading & rows["branches"].notna()])
+    arms = selection.arms(frames, stand_in.get(PROTOCOL, PROTOCOL))
+    because = "no saturated run of topology_aware"
+    return [assess(arm) for arm in arms] or CLAIM.not_run(LOAD, because=because)
+
+
+def _branches(tables: RunTables) -> dict[int, int]:
+    """The number of routers directly below the core, by cell."""
+    found = {}
+    for cell in tables.manifest["experiment"].get("cells", ()):
+        graph = networks.graph(cell)
+        found[cell["index"]] = sum(r.parent == graph.core.name for r in graph.routers)
+    return found
+
+
+def assess(arm: Arm) -> Finding:
+    """The load within the margin of m b at every size (intersection-union)."""
+    if blocks := arm.blocks(least=1):
+        return CLAIM.finding(LOAD, arm, blocks=blocks)
+    branches, margin = int(arm.rows["branches"].iloc[0]), CLAIM.parts[LOAD].margin
+    expected = branches * int(arm.conditions["fan_out"])
+    loads = {n: uniform_core_load.load(arm, n).scaled(1 / expected) for n in arm.sizes}
+    worst = max(loads, key=lambda n: abs(loads[n].value - 1))
+    return CLAIM.finding(
+        LOAD,
+        arm,
+        predicted=1.0,
+        measured=loads[worst],
+        unit=f"core packets per round over {branches} b (the worst size, N={worst})",
+        p_support=max(load.p_within(*margin) for load in loads.values()),
+        p_refute=min(1.0, len(loads) * min(load.p_outside(*margin) for load in loads.values())),
+        notes=(", ".join(f"N={n}: {load.value:.2f}" for n, load in loads.items()),),
+    )

@@ -1,0 +1,168 @@
+"""C6: half of the nodes failed is like half the group with half the fan-out.
+
+Half of the nodes are dead from the start, and the survivors do not know that. So every second
+datagram goes to a dead node, which is like half of the packets lost in a group of half the size.
+About the number of rounds the lecture says "same as above": for the same reliability it takes twice
+as many as without failures. Reliability is measured by the share of the survivors that lack the
+multicast.
+
+On hosts half of the agents are killed with SIGKILL before the start, in free timing. Samples of the
+engines are in synchronous rounds.
+"""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Mapping, Sequence
+from dataclasses import replace
+from typing import Any
+
+import numpy as np
+
+from testbed.analysis.claims.packet_loss import LEFT, rounds_until
+from testbed.analysis.stats import estimates
+from testbed.analysis.stats.estimates import Interval
+from testbed.analysis.verdicts import rules, target_check
+from testbed.analysis.verdicts.claim import Claim, Part
+from testbed.analysis.verdicts.model_samples import Engines
+from testbed.analysis.verdicts.selection import Arm, dissemination
+from testbed.analysis.verdicts.verdict import Finding
+from testbed.experiment.faults import Fault
+from testbed.records.tables import RunTables
+
+REACH, HALVED, RELIABILITY = "reach", "half the group", "same reliability"
+PROTOCOL = "push"
+HALF_DEAD = (
+    (Fault("kill", at_round=0.0, nodes=0.5, source="excluded"),),
+    (Fault("kill", at_s=0.0, nodes=0.5, source="excluded"),),
+)
+"""Half of the nodes are killed before the start, but not the source."""
+SIZES = (64, 128, 256)
+RUNS = 2000
+
+CLAIM = Claim(
+    id="C6",
+    title="50% of the nodes failed: as with n/2 nodes and half the fan-out",
+    statement=(
+        "If half of the nodes have failed and the others do not know that, push needs the same "
+        "time to reach all survivors as a group of half the size with half the fan-out. For the "
+        "same share of missing nodes, it needs twice as many rounds as without failures."
+    ),
+    source='lecture, "Fault-tolerance": 50% of the nodes fail: n replaced with n/2, b with b/2, '
+    "the rest as with packet loss",
+    assumptions=(
+        "nodes crash before the start, but not the source; targets are still drawn from all N "
+        "nodes",
+        "nodes gossip for ever; C7 is about failures during the epidemic",
+    ),
+    parts={
+        REACH: Part(
+            margin=Interval(rules.COMPLETE, math.inf),
+            reason="as for C1, 95% of the runs must reach every survivor",
+            plot="half_the_nodes_die",
+        ),
+        HALVED: Part(
+            says="half of the group dead took {} times as long as half the group at 50% loss",
+            margin=Interval(0.9, 1.1),
+            reason="mean time over that of N/2 nodes with 50% loss. Theory says 1.01 to 1.02. "
+            "The whole group instead of half of it would give 1.16 to 1.2",
+            plot="half_the_nodes_die",
+        ),
+        RELIABILITY: Part(
+            margin=Interval(1.5, 2.5),
+            reason="factor by which the number of rounds grows. As for C5, the nearest whole "
+            "number must be 2. Theory says 1.8 in synchronous rounds and 1.9 in free timing, and "
+            "more if fewer nodes may be missing",
+            plot="half_the_nodes_die",
+        ),
+        target_check.CHECK: target_check.part(push=target_check.UNIFORM),
+    },
+    refuted_if="reach: fewer than 95% of the runs reach all survivors; other parts: the interval "
+    "lies outside the margin",
+    evidence=("emulated", "simulated"),
+    estimator="share of the runs that reach all survivors; mean time over that of N/2 nodes with "
+    "50% loss; rounds until 1/N of the nodes is missing on average, over those without failures; "
+    "geometric means over the sizes",
+    expect=(
+        "half the group: 1.00 for any b in synchronous rounds",
+        "same reliability, in synchronous rounds with b = 1 and N = 64: 1.79 if 1/N of the nodes "
+        "may be missing, 1.94 if n^-2 nodes may be missing; the limit is 2",
+    ),
+    family="fault tolerance",
+    experiments=("half_the_nodes_die", "half_the_packets_die"),
+)
+
+
+def predict(conditions: Mapping[str, Any]) -> dict[str, float]:
+    """The values for large groups in continuous time."""
+    return {REACH: 1.0, HALVED: 1.0, RELIABILITY: 2.0}
+
+
+def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Finding]:
+    arms = [
+        arm
+        for arm in dissemination(tables, stand_in.get(PROTOCOL, PROTOCOL))
+        if arm.conditions["retention"] == "forever" and arm.conditions["timing"] == "free"
+    ]
+    failed = [arm for arm in arms if arm.faults in HALF_DEAD]
+    found = [
+        finding
+        for arm in failed
+        for finding in assess(arm, unharmed(arm, arms, loss_ratio=0.5), unharmed(arm, arms))
+    ]
+    because = "no run of push with half of the nodes killed before the start"
+    return found or CLAIM.not_run(HALVED, RELIABILITY, because=because)
+
+
+def unharmed(failed: Arm, arms: Sequence[Arm], loss_ratio: float = 0.0) -> Arm | None:
+    """The arm with the same conditions in which no node fails, and this share of the packets is
+    lost."""
+    conditions = {**failed.conditions, "faults": "", "loss_ratio": loss_ratio}
+    alike = replace(failed, conditions=conditions)
+    return next((arm for arm in arms if arm.matches(alike)), None)
+
+
+def assess(failed: Arm, lossy: Arm | None, clean: Arm | None) -> list[Finding]:
+    """The findings on runs with half of the nodes dead.
+
+    They are compared with runs in which half of the packets are lost instead, and with runs in
+    which nothing fails.
+    """
+    times = failed.healthy["rounds_to_all"].to_numpy(dtype=float)
+    whole = estimates.Proportion(int(np.isfinite(times).sum()), len(times))
+    found = [
+        CLAIM.finding(
+            REACH,
+            failed,
+            predicted=1.0,
+            measured=whole,
+            unit="share of runs that reach every survivor",
+            blocks=failed.blocks(),
+        )
+    ]
+    if lossy is None or clean is None:
+        because = "no runs without dead nodes, with and without 50% loss"
+        return found + CLAIM.not_run(HALVED, RELIABILITY, because=because)
+    halved = {
+        f"N={n}": estimates.ratio(rules.mean_time(failed, n), rules.mean_time(lossy, n // 2))
+        for n in failed.sizes
+        if n // 2 in lossy.sizes
+    }
+    longer = {
+        f"N={n}": estimates.ratio(rounds_until(LEFT / 2, failed, n), rounds_until(LEFT, clean, n))
+        for n in failed.sizes
+        if n in clean.sizes
+    }
+    unit = "mean T over that of N/2 nodes at 50% loss"
+    found.append(CLAIM.compared(HALVED, [failed, lossy], halved, predicted=1.0, unit=unit))
+    unit = "rounds until 1/N of the nodes is missing, over those without failures"
+    found.append(CLAIM.compared(RELIABILITY, [failed, clean], longer, predicted=2.0, unit=unit))
+    return found
+
+
+def model(engines: Engines) -> list[Finding]:
+    sizes = dict.fromkeys(SIZES, RUNS)
+    halves = dict.fromkeys([n // 2 for n in SIZES], RUNS)
+    return assess(
+        engines.arm(sizes, crashed=0.5), engines.arm(halves, loss_ratio=0.5), engines.arm(sizes)
+    )

@@ -1,0 +1,137 @@
+"""overlays: a few neighbours for each node are enough, even if most nodes die at once.
+
+HyParView floods its overlay, and Plumtree finds a tree in it. In the runs that judge both, 10% to
+90% of the nodes die before the first multicast.
+"""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Callable, Mapping, Sequence
+from dataclasses import replace
+from typing import Any
+
+import pandas as pd
+
+from testbed.analysis.stats import estimates
+from testbed.analysis.stats.estimates import Interval
+from testbed.analysis.verdicts import proportions, rules
+from testbed.analysis.verdicts.claim import Claim, Part
+from testbed.analysis.verdicts.selection import Arm
+from testbed.analysis.verdicts.verdict import Finding
+from testbed.records.tables import RunTables
+
+Measure = Callable[[pd.DataFrame], "pd.Series[float]"]
+
+REPAIR, TREE, ARRIVES = "repair", "one copy", "tree: repair"
+FLOOD, PLUMTREE = "hyparview", "plumtree"
+
+CLAIM = Claim(
+    id="overlays",
+    title="an overlay of a few neighbours repairs itself, and gossip finds a tree in it",
+    statement=(
+        "When up to nine of ten nodes die at once, HyParView soon brings multicasts to all others "
+        "again. Over the same overlay, Plumtree brings each node a single copy."
+    ),
+    source="Leitao, Pereira & Rodrigues, DSN 2007 (HyParView) and SRDS 2007 (Plumtree)",
+    assumptions=(
+        "the nodes die before the first multicast of a run, and their neighbours do not know it",
+        "a multicast in every round; soon means after 30 rounds",
+        "a neighbour is dead when it has been silent for three rounds, not when TCP says so",
+    ),
+    parts={
+        REPAIR: Part(
+            margin=Interval(rules.COMPLETE, math.inf),
+            reason="share of the deliveries of the last quarter of the multicasts, with the 95% "
+            "of C1",
+            plot="most_nodes_die",
+        ),
+        TREE: Part(
+            margin=Interval(0.95, 1.25),
+            reason="copies for each delivery. Flooding over five neighbours gives three or "
+            "more. The first multicast of a run is flooded, which adds 0.1",
+            plot="most_nodes_die",
+        ),
+        ARRIVES: Part(
+            margin=Interval(rules.COMPLETE, math.inf),
+            reason="the same share as for the repair, with Plumtree",
+        ),
+    },
+    refuted_if="the interval of the mean over the runs lies outside its margin",
+    evidence=("emulated", "simulated"),
+    estimator="mean over the runs, with all numbers of dead nodes together: share of the (node, "
+    "multicast) pairs delivered; copies of payloads that arrive, over those delivered",
+    expect=("the more nodes die, the longer the repair takes: most spare nodes are dead, too",),
+    family="overlays",
+    experiments=("most_nodes_die",),
+)
+
+
+def predict(conditions: Mapping[str, Any]) -> dict[str, float]:
+    return dict.fromkeys(CLAIM.parts, 1.0)
+
+
+def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Finding]:
+    found = []
+    for part, protocol, measure, unit in (
+        (REPAIR, FLOOD, _late, "share of the survivors that get the last multicasts"),
+        (TREE, PLUMTREE, copies, "copies of a multicast that a node gets"),
+        (ARRIVES, PLUMTREE, _late, "share of the survivors that get the last multicasts"),
+    ):
+        arms = [
+            arm
+            for arm in proportions.arms(tables, stand_in.get(protocol, protocol))
+            if deaths(arm) is not None
+        ]
+        for mine in proportions.by_evidence(arms):
+            arm = _together(mine)
+            if len(arm.healthy) > 1:
+                found.append(
+                    CLAIM.finding(
+                        part,
+                        arm,
+                        predicted=1.0,
+                        measured=estimates.mean(measure(arm.healthy)),
+                        unit=unit,
+                        blocks=arm.blocks(),
+                        notes=(_each(mine, measure),),
+                    )
+                )
+    missing = [part for part in CLAIM.parts if part not in {finding.part for finding in found}]
+    because = "no runs in which a share of the nodes dies before the first multicast"
+    return [*found, *CLAIM.not_run(*missing, because=because)]
+
+
+def deaths(arm: Arm) -> float | None:
+    """The share of the nodes that die before the first multicast of a stream, or None if no such
+    fault was planned."""
+    if len(arm.faults) != 1 or arm.rows["kind"].iloc[0] != "stream":
+        return None
+    fault = arm.faults[0]
+    early = fault.kind == "kill" and 0 in (fault.at_round, fault.at_s) and fault.for_s is None
+    return fault.nodes if early and isinstance(fault.nodes, float) else None
+
+
+def copies(runs: pd.DataFrame) -> pd.Series[float]:
+    """For each run, the copies of a multicast's payload that reach a node, among the nodes that get
+    it."""
+    delivered = runs["delivery_ratio"] * (runs["survivors"] - 1)
+    return 1 + runs["duplicates_per_message"] / delivered
+
+
+def _late(runs: pd.DataFrame) -> pd.Series[float]:
+    return runs["final_delivery_ratio"]
+
+
+def _together(arms: Sequence[Arm]) -> Arm:
+    """Joins the runs with all shares of dead nodes in one arm."""
+    killed = [deaths(arm) for arm in arms]
+    conditions = {**arms[0].conditions, "faults": f"kill {', '.join(map(str, killed))} at_round 0"}
+    rows = pd.concat([arm.rows for arm in arms], ignore_index=True)
+    return replace(arms[0], rows=rows, conditions=conditions)
+
+
+def _each(arms: Sequence[Arm], measure: Measure) -> str:
+    """The mean for each share of dead nodes."""
+    means = {deaths(arm): measure(arm.healthy).mean() for arm in arms if len(arm.healthy)}
+    return ", ".join(f"{share:.0%} dead: {mean:.3f}" for share, mean in means.items())

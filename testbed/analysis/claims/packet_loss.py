@@ -1,0 +1,214 @@
+"""C5: half of the packets lost is like half the fan-out, and the same reliability takes twice the
+rounds.
+
+The lecture compares rounds at equal reliability: the number of rounds until equally few nodes are
+missing. By the exact chain, loss multiplies that number by 1.98 at 64 nodes and b = 1. The mean
+time until the last node has the multicast is a different quantity. It doubles in free timing. In
+synchronous rounds it grows only by 1.84, because there infection grows by the factor 1 + b q in a
+round.
+
+Runs on hosts are in free timing, samples of the engines in synchronous rounds.
+"""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Callable, Mapping, Sequence
+from functools import partial
+from typing import Any
+
+import numpy as np
+
+from testbed.analysis.stats import estimates
+from testbed.analysis.stats.estimates import Estimate, Interval
+from testbed.analysis.verdicts import infection_curves, rules, target_check
+from testbed.analysis.verdicts.claim import Claim, Part
+from testbed.analysis.verdicts.model_samples import Engines
+from testbed.analysis.verdicts.selection import Arm, dissemination
+from testbed.analysis.verdicts.verdict import Finding
+from testbed.records.tables import RunTables
+
+FORM, HALVED, RELIABILITY = "form", "half the fan-out", "same reliability"
+MESSAGES, TIME = "messages", "mean time"
+
+PROTOCOL = "push"
+LOSS, NODES = 0.5, 64
+SIZES = (16, 32, 64, 128, 256, 512)
+RUNS, GROWTH_RUNS = 4000, 200
+
+LEFT = 1.0
+"""Nodes missing on average at which reliability is compared, in groups of `FROM` nodes or more."""
+FROM = 16
+PERIODS = np.arange(0.0, 80.0)
+"""When the missing nodes of a run are counted."""
+
+CLAIM = Claim(
+    id="C5",
+    title="50% packet loss: as with half the fan-out, twice the rounds",
+    statement=(
+        "If half of the packets are lost, push behaves as if its fan-out were halved. The time "
+        "is still O(log N), and it takes twice as many rounds until equally few nodes are "
+        "missing."
+    ),
+    source='lecture, "Fault-tolerance": 50% packet loss: b replaced with b/2, the same reliability '
+    "takes twice as many rounds",
+    assumptions=(
+        "each datagram is lost independently with probability 1/2, from end to end",
+        "nodes gossip for ever; each factor is for one timing, fan-out and size",
+    ),
+    parts={
+        FORM: Part(
+            margin=Interval(-math.inf, rules.EXPONENT_SUPPORTS),
+            reason="exponent of the time in N, with the margin of C1. log N has the exponent "
+            "0.30 over 8..128 nodes, sqrt N has 0.5",
+            plot="half_the_packets_die",
+        ),
+        HALVED: Part(
+            margin=Interval(0.9, 1.1),
+            reason="mean time with fan-out 2b and 50% loss, over that with fan-out b and no "
+            "loss. Theory says 1.02 to 1.09, because the datagrams that arrive are distributed "
+            "less evenly. Half the fan-out without any compensation would make it 1.84",
+            plot="half_the_packets_die",
+        ),
+        RELIABILITY: Part(
+            says="with half of the packets lost, the same reliability took {} times the rounds",
+            margin=Interval(1.5, 2.5),
+            reason="factor by which the number of rounds grows. The nearest whole number must be "
+            "2. Theory says 1.82 to 2.2, depending on timing and fan-out",
+            plot="half_the_packets_die",
+        ),
+        MESSAGES: Part(
+            margin=Interval(1.9, 2.1),
+            reason="factor by which the number of messages grows. The coupon collector gives 2 "
+            "for any timing; the margin is 5%",
+            plot="half_the_packets_die",
+        ),
+        TIME: Part(
+            margin=Interval(0.93, 1.07),
+            reason="factor by which the mean time to the last node grows, over theory's factor: "
+            "1.84 in synchronous rounds, 2.03 in free timing. Without loss, the result would be "
+            "half as large",
+            source="Fountoulakis, Huber & Panagiotou, INFOCOM 2010, for synchronous rounds",
+            plot="half_the_packets_die",
+        ),
+        target_check.CHECK: target_check.part(push=target_check.UNIFORM),
+    },
+    refuted_if="form: as for C1; other parts: the interval of the factor lies outside the margin",
+    evidence=("emulated", "simulated"),
+    estimator="rounds until one node is missing on average, mean times, or messages, each with "
+    "loss over without loss. The runs are independent; delta method, geometric mean over the "
+    "sizes. Form: as for C1",
+    expect=(
+        "same reliability, with one node missing, in synchronous rounds with N = 64: 1.98 for b "
+        "= 1 and 1.83 for b = 2; with 1e-9 nodes missing: 2.01 and 1.96; free timing: 2.1",
+        "mean time: 1.84, 1.70, 1.58 for b = 1, 2, 4 at N = 64 in synchronous rounds; 2.0 in "
+        "free timing",
+        "messages: 2 for any timing and fan-out",
+    ),
+    family="fault tolerance",
+    experiments=("half_the_packets_die",),
+)
+
+
+LIMITS = {HALVED: 1.0, RELIABILITY: 2.0, MESSAGES: 2.0, TIME: 1.0}
+"""The factors for large groups in continuous time."""
+
+
+def predict(conditions: Mapping[str, Any]) -> dict[str, float]:
+    """The exponent at 50% loss that theory gives over `sizes`, and the limits of the factors."""
+    sizes = conditions["sizes"]
+    lossy = [rules.expected_time(n, {**conditions, "loss_ratio": LOSS}) for n in sizes]
+    return {FORM: estimates.exponent(sizes, lossy).value, **LIMITS}
+
+
+def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Finding]:
+    arms = [
+        arm
+        for arm in dissemination(tables, stand_in.get(PROTOCOL, PROTOCOL))
+        if arm.conditions["retention"] == "forever"
+        and arm.conditions["timing"] == "free"
+        and arm.conditions["replacement"]
+        and not arm.conditions["faults"]
+        and float(arm.conditions["loss_ratio"]) in (0.0, LOSS)
+    ]
+    networks: dict[str, list[Arm]] = {}
+    for each in arms:
+        networks.setdefault(repr((each.conditions["evidence"], each.parameters)), []).append(each)
+    found = [finding for alike in networks.values() for finding in assess(alike)]
+    because = "no runs of push with and without 50% loss that spread for ever"
+    return found or CLAIM.not_run(RELIABILITY, because=because)
+
+
+def model(engines: Engines) -> list[Finding]:
+    """Synchronous rounds with fan-out 1, and 2 under loss."""
+    few, many = dict.fromkeys(SIZES, GROWTH_RUNS), {NODES: RUNS}
+    lossy, clean, doubled = (
+        engines.arm(runs, fan_out=b, loss_ratio=loss)
+        for runs, b, loss in ((few | many, 1, LOSS), (many, 1, 0.0), (many, 2, LOSS))
+    )
+    return assess([lossy, clean, doubled])
+
+
+def assess(arms: Sequence[Arm]) -> list[Finding]:
+    """The findings on arms with and without loss, of one evidence, timing and network.
+
+    Times are compared at the smallest fan-out. At b = 4 the last of 64 nodes is reached after
+    little more than two rounds, so whole rounds distort the factor (1.91).
+    """
+    clean = {arm.conditions["fan_out"]: arm for arm in arms if not arm.conditions["loss_ratio"]}
+    lossy = {arm.conditions["fan_out"]: arm for arm in arms if arm.conditions["loss_ratio"]}
+    both = sorted(clean.keys() & lossy.keys())
+    if not both:
+        return []
+    b = both[0]
+    pair = lossy[b], clean[b]
+    predicted = predict({**lossy[b].conditions, "sizes": lossy[b].sizes})[FORM]
+    found = [
+        CLAIM.finding(FORM, lossy[b], **rules.log_growth(lossy[b]).report(predicted)),
+        _factor(RELIABILITY, "rounds until one node is missing, over those without", pair),
+        _factor(TIME, "mean T over that without loss, over theory's factor", pair),
+    ]
+    if 2 * b in lossy:
+        unit = "mean T at 2b and 50% loss over that at b without"
+        found.append(_factor(HALVED, unit, (lossy[2 * b], clean[b])))
+    if "sends_to_last_infection" in lossy[b].rows:
+        unit = "messages to the last infection, over those without"
+        found.append(_factor(MESSAGES, unit, *((lossy[each], clean[each]) for each in both)))
+    return found
+
+
+def _factor(part: str, unit: str, *pairs: tuple[Arm, Arm]) -> Finding:
+    """The ratio of two arms: its geometric mean over sizes and pairs."""
+    ratios = {
+        f"b={over.conditions['fan_out']} N={nodes}": estimates.ratio(
+            MEASURES[part](over, nodes), MEASURES[part](under, nodes)
+        )
+        for over, under in pairs
+        for nodes in sorted({*over.sizes} & {*under.sizes})
+        if part != RELIABILITY or nodes >= FROM
+    }
+    arms = [arm for pair in pairs for arm in pair]
+    return CLAIM.compared(part, arms, ratios, predicted=LIMITS[part], unit=unit)
+
+
+def rounds_until(left: float, arm: Arm, nodes: int) -> Estimate:
+    """Periods until this number of nodes is missing on average."""
+    return infection_curves.time_until(
+        infection_curves.missing(arm.curves(nodes), PERIODS), PERIODS, left
+    )
+
+
+def _messages(arm: Arm, nodes: int) -> Estimate:
+    return rules.mean_of(arm, "sends_to_last_infection", nodes)
+
+
+def _time_over_theory(arm: Arm, nodes: int) -> Estimate:
+    return estimates.ratio(rules.mean_time(arm, nodes), rules.expected_time(nodes, arm.conditions))
+
+
+MEASURES: dict[str, Callable[[Arm, int], Estimate]] = {
+    HALVED: rules.mean_time,
+    RELIABILITY: partial(rounds_until, LEFT),
+    MESSAGES: _messages,
+    TIME: _time_over_theory,
+}

@@ -1,0 +1,135 @@
+"""C9: in pull gossip the fraction not infected goes from p to p^(k+1) in a round.
+
+An uninfected node stays uninfected if all k nodes that it asks are uninfected too. This is tested
+round by round. If the number of uninfected nodes is given, the next number is binomial, so the
+rounds of all runs can be pooled, with the fraction as covariate. An uninfected node does not ask
+itself, so of s uninfected nodes, only s - 1 count.
+"""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Mapping, Sequence
+from typing import Any
+
+import numpy as np
+import pandas as pd
+import scipy
+
+from testbed.analysis.stats.estimates import Estimate, Interval
+from testbed.analysis.verdicts import infection_curves, target_check
+from testbed.analysis.verdicts.claim import Claim, Part
+from testbed.analysis.verdicts.model_samples import Engines
+from testbed.analysis.verdicts.selection import Arm, undisturbed
+from testbed.analysis.verdicts.verdict import Finding
+from testbed.records.tables import RunTables
+
+RECURRENCE = "recurrence"
+CALLS, RUNS = (2, 3), {1024: 100, 4096: 100}
+"""The calls in a round that the model of rounds adds, and its runs for each size."""
+PROTOCOL = "pull"
+MOST = 20.0
+"""The largest a that is looked for. Right runs have k, and one call more adds 1."""
+LEAST = 8
+"""The fewest uninfected nodes at the start of a round. With fewer, it is hard to distinguish
+exponents."""
+BETWEEN = np.arange(0.5, 80.0)
+"""The times at which nodes are counted: in the middle of each round, because a host may be late by
+a tenth of it."""
+
+CLAIM = Claim(
+    id="C9",
+    title="pull leaves p^(k+1) of a fraction p",
+    statement=(
+        "If a fraction p of the nodes lacks the multicast, and each of these nodes asks k random "
+        "others, a fraction p^(k+1) is left after the round."
+    ),
+    source='lecture, "Pull Gossip: Analysis": p_{i+1} = p_i^(k+1); Demers et al., PODC 1987',
+    assumptions=(
+        "synchronous rounds, all nodes answer, nothing is lost",
+        f"rounds that begin with {LEAST} uninfected nodes or more",
+    ),
+    parts={
+        RECURRENCE: Part(
+            says="in a round, the share p not infected became p^({} (k + 1))",
+            margin=Interval(0.93, 1.07),
+            reason="measured exponent over k + 1, for k = 1 in runs and for k = 2 and 3 in the "
+            "model of rounds. An exponent of 2k would be 1.33 and 1.5. Asking one node more would "
+            "change it by at least a quarter, and missing answers by half",
+        ),
+        target_check.CHECK: target_check.part(pull=target_check.UNIFORM),
+    },
+    refuted_if="the interval of the exponent lies outside its margin",
+    evidence=("emulated", "simulated"),
+    estimator="the exponent is 1 + a, where a is chosen so that the sum of s ((s-1)/(N-1))^a "
+    "over all rounds is the number of nodes that were left; s is the number of uninfected nodes "
+    "before a round. The error comes from the scatter between runs",
+    expect=(
+        "k + 1 for any k",
+        "if each datagram is lost with probability e: p (1 - r + r p)^k with r = (1-e)^2",
+    ),
+    family="pull",
+    experiments=("in_step",),
+    protocols={"in_step": (PROTOCOL,)},
+)
+
+
+def predict(conditions: Mapping[str, Any]) -> dict[str, float]:
+    return {RECURRENCE: 1.0}
+
+
+def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Finding]:
+    found = [assess(arm) for arm in undisturbed(tables, stand_in.get(PROTOCOL, PROTOCOL), "sync")]
+    because = "no runs of pull in synchronous rounds"
+    return found or CLAIM.not_run(RECURRENCE, because=because)
+
+
+def model(engines: Engines) -> list[Finding]:
+    """More than one call in a round, which tells p^(k+1) from p^(2k)."""
+    return [assess(engines.arm(RUNS, PROTOCOL, fan_out=k)) for k in CALLS]
+
+
+def assess(arm: Arm) -> Finding:
+    """The finding on all sizes of an arm together."""
+    k = int(arm.conditions["fan_out"])
+    blocks = arm.blocks()
+    steps = pd.concat([_steps(arm, n) for n in arm.sizes])
+    if not blocks and steps["run"].nunique() < 2:
+        blocks = (f"no rounds that begin with {LEAST} uninfected nodes or more",)
+    if blocks:
+        return CLAIM.finding(RECURRENCE, arm, blocks=blocks)
+    return CLAIM.finding(
+        RECURRENCE,
+        arm,
+        predicted=1.0,
+        measured=_exponent(steps).scaled(1 / (k + 1)),
+        unit="exponent of p, over k + 1",
+        notes=(f"{len(steps)} rounds",),
+    )
+
+
+def _steps(arm: Arm, nodes: int) -> pd.DataFrame:
+    """A row for each round: its run, the number of uninfected nodes `before` and `after` it, and
+    the `chance` that such a node asks another one."""
+    left = infection_curves.missing(arm.curves(nodes), BETWEEN)
+    run, at = np.nonzero(left[:, :-1] >= LEAST)
+    before, after = left[run, at], left[run, at + 1]
+    chance = (before - 1) / (nodes - 1)
+    columns = {"run": run, "before": before, "after": after, "chance": chance}
+    return pd.DataFrame(columns).assign(nodes=nodes)
+
+
+def _exponent(steps: pd.DataFrame) -> Estimate:
+    """1 + the a that solves sum(after) = sum(before * chance^a), its error by scores of runs."""
+    before, after, chance = (steps[name] for name in ("before", "after", "chance"))
+
+    def excess(a: float) -> float:
+        return float((after - before * chance**a).sum())
+
+    if excess(MOST) < 0:  # nearly all nodes at once, so the exponent is larger still
+        return Estimate(1 + MOST, 0.0)
+    a = float(scipy.optimize.brentq(excess, -1.0, MOST))
+    left = before * chance**a
+    scores = (after - left).groupby([steps["nodes"], steps["run"]]).sum()
+    slope = float((left * np.log(chance)).sum())
+    return Estimate(1 + a, math.sqrt(float((scores**2).sum())) / abs(slope), len(scores) - 1)

@@ -1,0 +1,200 @@
+"""C10: the second half of pull takes O(log log N) rounds, and is faster than that of push.
+
+Once half of the nodes are infected, the uninfected fraction is squared in each round (C9, k = 1),
+so log2 ln N rounds are left. With hundreds of nodes log log N and log N look alike, and no machine
+can run enough protocol objects to distinguish them. So the growth is sampled from the chain that C9
+tests on runs, up to 2^30 nodes. Runs show that pull is faster than push. With a fixed loss, each
+round leaves at least a fixed share of the nodes, and the second half takes O(log N).
+"""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Mapping, Sequence
+from functools import lru_cache
+from typing import Any
+
+import numpy as np
+
+from testbed.analysis.stats import estimates, growth_fit
+from testbed.analysis.stats.estimates import Estimate, Interval
+from testbed.analysis.theory.chain import mean
+from testbed.analysis.theory.pull_chain import answered, pull_chain
+from testbed.analysis.verdicts import rules, target_check
+from testbed.analysis.verdicts.claim import Claim, Part
+from testbed.analysis.verdicts.model_samples import Engines, conditions
+from testbed.analysis.verdicts.selection import Arm, undisturbed
+from testbed.analysis.verdicts.verdict import Finding
+from testbed.records.tables import RunTables
+
+FORM, RUNS_FORM, FASTER, LOSSY = "form", "runs", "faster than push", "with loss"
+PROTOCOLS = ("pull", "push")
+
+SIZES = tuple(2**power for power in range(10, 31, 4))
+RUNS, LOSSY_RUNS = 200, 100
+LOSS = 0.5
+FROM = 16
+"""The smallest size of runs. With 8 nodes, a single round is half of the time."""
+
+CLAIM = Claim(
+    id="C10",
+    title="the second half of pull takes O(log log N) rounds",
+    statement=(
+        "Once half of the nodes have the multicast, pull reaches the rest in O(log log N) rounds, "
+        "faster than push."
+    ),
+    source='lecture, "Pull Gossip: Analysis": second half of pull gossip finishes in time '
+    "O(log(log(N)), faster than push",
+    assumptions=(
+        "synchronous rounds, all nodes answer, k = 1",
+        "part with loss: 50% of the requests and 50% of the answers are lost (legs = 2); the "
+        "lecture does not mention this case",
+    ),
+    parts={
+        FORM: Part(
+            margin=Interval(0.7, 1.3),
+            reason="rounds of the second half for each unit of log2 ln N. If the rounds grew "
+            "like log N, this would be at least 10",
+        ),
+        RUNS_FORM: Part(
+            margin=Interval(0.9, 1.1),
+            reason="rounds of the second half in runs of the protocol, over the mean of the exact "
+            "chain, from 16 nodes on. `form` judges how that grows",
+        ),
+        FASTER: Part(
+            says="the second half took {} times as long by pull as by push",
+            margin=Interval(-math.inf, 1.0),
+            reason="rounds of pull's second half, over those of push. Theory says 0.60 at 16 "
+            "nodes and 0.49 at 128",
+        ),
+        LOSSY: Part(
+            margin=Interval(0.9, 1.1),
+            reason="rounds for each doubling of N, over 1 / log2 (1/e'). After each round a "
+            "share e' = 3/4 of the nodes is left",
+            source="Doerr & Kostrygin, ICALP 2017: with losses the second half takes O(log N)",
+        ),
+        target_check.CHECK: target_check.part(pull=target_check.UNIFORM, push=target_check.UNIFORM),
+    },
+    refuted_if="the interval of the slope or of the ratio lies outside its margin; form: log N "
+    "fits better than log log N",
+    evidence=("emulated", "simulated"),
+    estimator="least-squares slope of the mean number of rounds from half to all nodes, over "
+    "log2 ln N or log2 N, unweighted; Akaike's criterion between log log N and log N; ratio of "
+    "means, geometric mean over the sizes",
+    expect=(
+        "without loss: 2.1 to 3.3 rounds for N = 16..512, 5 at 2^30",
+        "with loss: 1/log2(1/e') rounds for each doubling of N, where e' = 1 - (1-loss)^legs. At "
+        "50% loss that is 2.4 if requests and answers can be lost, and 1 if only one of them can",
+    ),
+    family="pull",
+    experiments=("in_step",),
+    protocols={"in_step": PROTOCOLS},
+)
+
+
+def predict(conditions: Mapping[str, Any]) -> dict[str, float]:
+    """Slopes over their formulas; the ratio to push at 128 nodes, by the exact chains."""
+    return {FORM: 1.0, RUNS_FORM: 1.0, FASTER: 0.49, LOSSY: 1.0}
+
+
+def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Finding]:
+    pulls, pushes = (undisturbed(tables, stand_in.get(name, name), "sync") for name in PROTOCOLS)
+    found = [
+        assess(pull, push)
+        for pull in pulls
+        for push in pushes
+        if (pull.conditions["fan_out"], pull.conditions["evidence"])
+        == (push.conditions["fan_out"], push.conditions["evidence"])
+    ]
+    found += [assess_form(pull) for pull in pulls if pull.conditions["fan_out"] == 1]
+    because = "no runs of pull and push in synchronous rounds"
+    return found or CLAIM.not_run(FASTER, RUNS_FORM, because=because)
+
+
+def assess_form(pull: Arm) -> Finding:
+    """The second half in runs of the protocol against that of the exact chain."""
+    ratios = {
+        f"N={n}": _second_half(pull, n).scaled(1 / _exact(n)) for n in pull.sizes if n >= FROM
+    }
+    unit = "rounds from half to all, over the exact chain's"
+    return CLAIM.compared(RUNS_FORM, [pull], ratios, predicted=1.0, unit=unit)
+
+
+@lru_cache(maxsize=16)
+def _exact(nodes: int) -> float:
+    chain = pull_chain(nodes, 1, replacement=True)
+    return mean(chain.rounds_to_all()) - mean(chain.rounds_to_half())
+
+
+def assess(pull: Arm, push: Arm) -> Finding:
+    """The second half of pull against that of push, at the sizes of both."""
+    ratios = {
+        f"N={n}": estimates.ratio(_second_half(pull, n), _second_half(push, n))
+        for n in pull.sizes
+        if n in push.sizes
+    }
+    unit = "rounds from half to all, over those of push"
+    return CLAIM.compared(FASTER, [pull, push], ratios, predicted=predict({})[FASTER], unit=unit)
+
+
+def _second_half(arm: Arm, nodes: int) -> Estimate:
+    """The mean number of rounds from half of the nodes to all, measured in each run; nan for fewer
+    than two runs."""
+    times = arm.values("rounds_to_all", nodes) - arm.values("rounds_to_half", nodes)
+    return estimates.mean(times) if len(times) > 1 else Estimate(math.nan, math.nan)
+
+
+def model(engines: Engines) -> list[Finding]:
+    return [_form(engines), _lossy(engines)]
+
+
+def _form(engines: Engines) -> Finding:
+    tails = {n: _tail(engines, RUNS, n, "pull") for n in SIZES}
+    lead = _lead(tails)
+    stated = conditions("pull", sizes=list(SIZES))
+    doubt = f"log log N beats log N by dAIC {lead:.1f} only, not {rules.DELTA_AIC:g}"
+    return CLAIM.modelled(
+        FORM,
+        stated,
+        _slope(tails, lambda n: math.log2(math.log(n))),
+        predicted=predict(stated)[FORM],
+        unit="rounds of the second half per log2 ln N",
+        runs=engines.runs(RUNS) * len(SIZES),
+        doubts=() if lead > rules.DELTA_AIC else (doubt,),
+        notes=(f"log log N beats log N by dAIC {lead:.0f}", _words(tails)),
+    )
+
+
+def _lossy(engines: Engines) -> Finding:
+    tails = {n: _tail(engines, LOSSY_RUNS, n, "pull", LOSS) for n in SIZES}
+    floor = -1 / math.log2(1 - answered(LOSS, 2))
+    return CLAIM.modelled(
+        LOSSY,
+        conditions("pull", loss_ratio=LOSS, legs=2, sizes=list(SIZES)),
+        _slope(tails, math.log2).scaled(1 / floor),
+        predicted=1.0,
+        unit=f"rounds per doubling of N, over {floor:.2f}",
+        runs=engines.runs(LOSSY_RUNS) * len(SIZES),
+        notes=(_words(tails),),
+    )
+
+
+def _tail(
+    engines: Engines, runs: int, nodes: int, protocol: str, loss_ratio: float = 0.0
+) -> Estimate:
+    """The mean number of rounds from half of the nodes to all, measured in each run."""
+    drawn = engines.rounds(runs, nodes=nodes, protocol=protocol, loss_ratio=loss_ratio)
+    return estimates.mean(drawn.rounds_to_all - drawn.rounds_to_half)
+
+
+def _slope(tails: Mapping[int, Estimate], of: Any) -> Estimate:
+    return estimates.slope([of(n) for n in tails], list(tails.values()))
+
+
+def _lead(tails: Mapping[int, Estimate]) -> float:
+    laws = growth_fit.fit(list(tails), list(tails.values()))
+    return float(np.clip(laws["log N"].aic - laws["log log N"].aic, -9999, 9999))
+
+
+def _words(tails: Mapping[int, Estimate]) -> str:
+    return ", ".join(f"N=2^{round(math.log2(n))}: {t.value:.2f}" for n, t in tails.items())

@@ -1,0 +1,214 @@
+"""C1: push gossip reaches everyone in O(log N) rounds.
+
+At the sizes that can be emulated, log N looks like a power of N with an exponent of 0.24..0.35. So
+the rule demands an exponent below 0.4, and that log N fits better than sqrt N.
+
+Emulated agents run in `free` timing, for which there is no formula. So the claim has two checks.
+One compares the number of messages until the last infection with the coupon collector's count,
+which holds for any timing. The other compares the times with those of an independent reference. If
+a check fails, the agents or the network do not follow the model, and C1 cannot be supported. It can
+still be refuted, because no model is needed to see that a multicast did not reach all nodes or took
+too long.
+"""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Mapping, Sequence
+from dataclasses import replace
+from typing import Any
+
+from testbed.analysis.stats import estimates, growth_fit
+from testbed.analysis.stats.estimates import Estimate, Interval
+from testbed.analysis.theory import coupon_collector
+from testbed.analysis.verdicts import rules, target_check, user_protocols
+from testbed.analysis.verdicts.claim import Claim, Part
+from testbed.analysis.verdicts.model_samples import Engines, conditions
+from testbed.analysis.verdicts.selection import Arm, dissemination
+from testbed.analysis.verdicts.verdict import ALPHA, Finding
+from testbed.records.tables import RunTables
+
+PROTOCOL = "push"
+PER_LN = 1 / math.log(2) + 1
+"""Rounds for each unit of ln N with b = 1 [Frieze & Grimmett 1985]."""
+FORM, LARGE, SENDS, TIME = "form", "large groups", "check: sends", "check: time"
+SIZES = {2**power: 120 for power in range(4, 21, 4)}
+"""Runs for each size of the model of rounds. With 30 of them, chance left the part open in one of
+ten validations."""
+
+CLAIM = Claim(
+    id="C1",
+    title="push reaches everyone in O(log N) rounds",
+    statement=(
+        "If every node that has a multicast sends it to b random other nodes in each round, all "
+        "N nodes have it after a number of rounds that grows like log N."
+    ),
+    source='lecture, "Analysis (contd.)": within c log(n) rounds [low latency]',
+    assumptions=(
+        "nodes gossip for ever (retention forever)",
+        "datagrams are only lost as the experiment says",
+    ),
+    parts={
+        FORM: Part(
+            says="the time until all hosts had the multicast grew like N^{}",
+            margin=Interval(-math.inf, rules.EXPONENT_SUPPORTS),
+            reason="exponent of the time T in N. log N has the exponent 0.24 over 8..1024 "
+            "nodes, sqrt N has 0.5. Above 0.5 the claim is refuted; between 0.4 and 0.5 it is "
+            "inconclusive. These sizes cannot tell log N from N^0.25",
+            plot="dissemination_time",
+        ),
+        LARGE: Part(
+            margin=Interval(0.95, 1.05),
+            reason="rounds for each unit of ln N from 16 to 2^20 nodes, over 1/ln(1+b) + 1/b. "
+            "These sizes tell log N from all other laws that are tried, such as N^0.25 and log^2 N",
+        ),
+        SENDS: Part(
+            margin=Interval(0.9, 1.1),
+            reason="messages until the last infection, over the coupon collector's count. Late "
+            "timers do not change this count, so 10% is for the sampling error. The check fails "
+            "if nodes stop, lose a tenth of their datagrams or contact themselves",
+            plot="dissemination_time",
+            check=True,
+        ),
+        TIME: Part(
+            margin=Interval(0.9, 1.1),
+            reason="mean time over the reference's. Latency and late timers may add 3%. Another "
+            "timing mode (restart, immediate) would change it by 20% or more",
+            plot="dissemination_time",
+            check=True,
+        ),
+        target_check.CHECK: target_check.part(push=target_check.UNIFORM),
+    },
+    refuted_if="fewer than 95% of the runs reach every node, or the exponent of T in N exceeds "
+    "0.5, at the family's level",
+    evidence=("emulated", "simulated"),
+    estimator="log-log slope of the mean number of rounds over the sizes, unweighted; share of "
+    "the runs that reach every node; Akaike's criterion between laws fitted to the runs",
+    expect=(
+        "b = 1: log2 N + ln N periods in synchronous rounds, nearly 2 ln N in free timing; any "
+        "b: 1/ln(1+b) + 1/b for each unit of ln N in synchronous rounds",
+        "an exponent between 0.24 and 0.35, by sizes and fan-out; log N itself has 0.28 over "
+        "8..256 nodes",
+        "loss multiplies the time by a constant factor (C5); nodes that stop may leave out some "
+        "nodes",
+    ),
+    family="scaling",
+    experiments=("latency",),
+    protocols={"latency": (PROTOCOL,)},
+    looks=(0.3, 0.6, 1.0),
+)
+
+
+def predict(conditions: Mapping[str, Any]) -> dict[str, float]:
+    """The exponent of T that the reference gives over `sizes`, and agreement with both oracles."""
+    sizes = conditions["sizes"]
+    if conditions["timing"] != "free":  # the reference draws no other
+        return {FORM: math.nan, LARGE: 1.0, SENDS: 1.0, TIME: math.nan}
+    times = [reference_time(n, conditions) for n in sizes]
+    return {FORM: estimates.exponent(sizes, times).value, LARGE: 1.0, SENDS: 1.0, TIME: 1.0}
+
+
+def reference_time(nodes: int, conditions: Mapping[str, Any]) -> Estimate:
+    return estimates.mean(
+        rules.reference_sample(nodes, conditions, topology_aware=False).rounds_to_all
+    )
+
+
+def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Finding]:
+    protocol = stand_in.get(PROTOCOL, PROTOCOL)
+    arms = dissemination(tables, protocol)
+    if protocol in user_protocols.protocols(tables):
+        return [growth_of(user_protocols.like_push(arm)) for arm in arms]
+    arms = [arm for arm in arms if arm.conditions["retention"] == "forever"]
+    if not arms:
+        because = f'no run of {protocol} whose option retention is "forever"'
+        return CLAIM.not_run(FORM, because=because)
+    return [finding for arm in arms for finding in assess(arm)]
+
+
+def model(engines: Engines) -> list[Finding]:
+    """The growth in synchronous rounds with b = 1, in groups that no protocol object can run in."""
+    times = {
+        n: estimates.mean(engines.rounds(runs, nodes=n).rounds_to_all) for n, runs in SIZES.items()
+    }
+    laws = growth_fit.fit(list(times), list(times.values()))
+    lead = min(laws[law].aic for law in rules.RIVALS) - laws["log N"].aic
+    doubt = f"log N beats the next law by dAIC {lead:.1f} only, not {rules.DELTA_AIC:g}"
+    return [
+        CLAIM.modelled(
+            LARGE,
+            conditions(sizes=list(SIZES)),
+            estimates.slope([math.log(n) for n in SIZES], list(times.values())).scaled(1 / PER_LN),
+            predicted=1.0,
+            unit="rounds per ln N, over 1/ln 2 + 1",
+            runs=sum(map(engines.runs, SIZES.values())),
+            doubts=() if lead > rules.DELTA_AIC else (doubt,),
+            notes=(f"log N beats the next law by dAIC {lead:.0f}",),
+        )
+    ]
+
+
+def assess(arm: Arm) -> list[Finding]:
+    """The findings on one arm: the claim, and its two checks."""
+    form = growth_of(arm)
+    checks = [_sends_check(arm, form.blocks), _time_check(arm, form.blocks)]
+    failed = tuple(
+        f"{check.part} is not passed" for check in checks if check and check.p_support > ALPHA
+    )
+    form = replace(form, doubts=(*form.doubts, *failed))
+    return [form, *(check for check in checks if check)]
+
+
+def growth_of(arm: Arm) -> Finding:
+    """The claim itself: how the time grows with the size."""
+    predicted = predict({**arm.conditions, "sizes": arm.sizes})[FORM]
+    return CLAIM.finding(FORM, arm, **rules.log_growth(arm).report(predicted))
+
+
+def _sends_check(arm: Arm, blocks: tuple[str, ...]) -> Finding | None:
+    """Compares the messages until the last infection with the coupon collector's count.
+
+    That count does not hold if targets are drawn without replacement within a round.
+    """
+    if not arm.conditions["replacement"]:
+        return None
+    loss = float(arm.conditions["loss_ratio"])
+    return _check(
+        arm,
+        SENDS,
+        "sends to the last infection, over (N-1) H_(N-1) / q",
+        rules.against_oracle(
+            arm,
+            "sends_to_last_infection",
+            lambda nodes: Estimate(coupon_collector.mean_sends(nodes, loss), 0.0),
+        ),
+        blocks,
+    )
+
+
+def _time_check(arm: Arm, blocks: tuple[str, ...]) -> Finding | None:
+    """Compares the times with the reference, which only models `free` timing."""
+    if arm.conditions["timing"] != "free":
+        return None
+    ratios = rules.against_oracle(
+        arm, "rounds_to_all", lambda nodes: reference_time(nodes, arm.conditions)
+    )
+    return _check(arm, TIME, "mean T, over the reference's", ratios, blocks)
+
+
+def _check(
+    arm: Arm, part: str, unit: str, ratios: Mapping[int, Estimate], blocks: tuple[str, ...]
+) -> Finding:
+    if set(ratios) != set(arm.sizes):
+        blocks = blocks or ("too few runs reached every node",)
+        return CLAIM.finding(part, arm, predicted=1.0, unit=unit, blocks=blocks)
+    pooled = rules.pooled_ratio(list(ratios.values()))
+    return CLAIM.finding(
+        part,
+        arm,
+        predicted=1.0,
+        measured=pooled,
+        unit=unit,
+        blocks=blocks,
+        notes=(", ".join(f"N={n}: {r.value:.2f}" for n, r in ratios.items()),),
+    )

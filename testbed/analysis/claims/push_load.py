@@ -1,0 +1,125 @@
+"""C3: a node sends no more than c b ln n messages until everybody has the multicast.
+
+Each host counts its own messages. While no node stops, the source sends b messages a round, and no
+node sends more. So the bound for c ln n rounds holds for every right implementation, and only a
+wrong one can break it. Whether so few messages are enough is another question: then the messages
+that the busiest host sends until everybody has the multicast grow like ln n. Nodes that stop after
+c ln n of their own rounds send the same number in total, whenever they begin. The number of
+received messages has no such bound: in each round some node gets about ln n / ln ln n messages.
+"""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Mapping, Sequence
+from dataclasses import replace
+from typing import Any
+
+import numpy as np
+
+from agents.parts.retention import round_limit
+from testbed.analysis.claims import push_latency
+from testbed.analysis.stats.estimates import Estimate, Interval
+from testbed.analysis.verdicts import rules, target_check
+from testbed.analysis.verdicts.claim import Claim, Part
+from testbed.analysis.verdicts.selection import Arm, dissemination
+from testbed.analysis.verdicts.verdict import Finding
+from testbed.records.tables import RunTables
+
+ENOUGH, WITHIN, ALTOGETHER = "enough", "within c ln n rounds", "altogether"
+PROTOCOL = "push"
+COLUMNS = {WITHIN: "most_early_sends", ALTOGETHER: "most_sends"}
+
+CLAIM = Claim(
+    id="C3",
+    title="a node sends at most c b ln n messages",
+    statement=(
+        "If nodes gossip a multicast for c ln n rounds, no node sends it more than c b ln n "
+        "times, and everybody gets it, with a c that does not depend on n."
+    ),
+    source='lecture, "Analysis (contd.)": no more than cb log(n) gossip messages [lightweight]',
+    assumptions=(
+        "c ln n is rounded up to whole rounds; the first part counts the first c ln n rounds "
+        "with c = 1, in which push with b = 2 reaches nearly all nodes",
+        "sends of the multicast count from its start; receipts do not count",
+    ),
+    parts={
+        ENOUGH: Part(
+            margin=Interval(-math.inf, rules.EXPONENT_SUPPORTS),
+            reason="exponent in N of the most messages that a host sends until everybody has the "
+            "multicast, with the margin of C1",
+        ),
+        WITHIN: Part(
+            says="the busiest host sent {note} that it may send",
+            margin=Interval(-math.inf, 1.0 + 1e-9),
+            reason="most messages of any host over the bound. The bound always holds, so one "
+            "message too many at any host in any run refutes it",
+        ),
+        ALTOGETHER: Part(
+            margin=Interval(-math.inf, 1.0 + 1e-9),
+            reason="the same for nodes that stop after c ln n of their own rounds",
+        ),
+        target_check.CHECK: target_check.part(push=target_check.UNIFORM),
+    },
+    refuted_if="some host sends more than b messages in a round on average; enough: as for C1",
+    evidence=("emulated", "simulated"),
+    estimator="most messages that any host sends in any run, over b ceil(c ln n), at the size "
+    "where this is largest",
+    expect=(
+        "the source reaches the bound, and so does every node that stops after this number of "
+        "its own rounds",
+        "until all nodes have the multicast, a node sends (N-1) H_(N-1) / N messages on average, "
+        "which is 6.1 at N = 256 (C1)",
+    ),
+    family="push analysis",
+    experiments=("latency", "atomicity"),
+    protocols={"latency": (PROTOCOL,)},
+)
+
+
+def predict(conditions: Mapping[str, Any]) -> dict[str, float]:
+    """The exponent of C1, because the busiest host sends b messages a round; both bounds are
+    reached."""
+    exponent = push_latency.predict(conditions)[push_latency.FORM]
+    return {ENOUGH: exponent, WITHIN: 1.0, ALTOGETHER: 1.0}
+
+
+def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Finding]:
+    found = []
+    for arm in dissemination(tables, stand_in.get(PROTOCOL, PROTOCOL)):
+        if arm.conditions["retention"] == "rounds":
+            found.append(assess(ALTOGETHER, arm, float(arm.options["c"])))
+        elif arm.conditions["retention"] == "forever" and arm.conditions["timing"] == "free":
+            found += [assess_enough(arm), assess(WITHIN, arm, 1.0)]
+    missing = [part for part in COLUMNS if part not in {each.part for each in found}]
+    return found + CLAIM.not_run(*missing, because="no such runs of push")
+
+
+def assess_enough(arm: Arm) -> Finding:
+    """How the messages of the busiest host until the last infection grow with the group."""
+    rows = arm.rows
+    sent = rows["most_sends"].where(np.isfinite(rows["rounds_to_all"]), math.inf)
+    grown = rules.log_growth(replace(arm, rows=rows.assign(most_sends=sent)), "most_sends")
+    report = grown.report(predict({**arm.conditions, "sizes": arm.sizes})[ENOUGH])
+    unit = "exponent of the most messages of a host in N"
+    return CLAIM.finding(ENOUGH, arm, **report | ({"unit": unit} if grown.exponent else {}))
+
+
+def assess(part: str, arm: Arm, c: float) -> Finding:
+    """The host that sends most, compared with the bound for its time, in all runs of an arm."""
+    most = {
+        n: float(arm.values(COLUMNS[part], n).max(initial=0.0))
+        / (int(arm.conditions["fan_out"]) * round_limit(c, n))
+        for n in arm.sizes
+    }
+    worst = max(most, key=lambda n: most[n])
+    allowed = int(arm.conditions["fan_out"]) * round_limit(c, worst)
+    return CLAIM.finding(
+        part,
+        arm,
+        predicted=1.0,
+        measured=Estimate(most[worst], 0.0),
+        unit=f"most messages of a host over b ceil(c ln n) (the worst size, {worst} nodes)",
+        blocks=arm.blocks(),
+        notes=(f"{most[worst] * allowed:g} of the {allowed} messages",),
+    )

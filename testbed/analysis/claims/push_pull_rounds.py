@@ -1,0 +1,173 @@
+"""C19: push-pull reaches everyone in log3 N + O(log log N) rounds.
+
+In each round every node calls one other, and news travels both ways. So at first the number of
+infected nodes triples, and once half of them are infected, pulls square the remaining fraction.
+Runs show the time. To see how it grows, and how many transmissions it takes until the median
+counter has stopped all nodes, more nodes are needed than a machine can run. These are sampled from
+models of the same rules.
+"""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Mapping, Sequence
+from dataclasses import replace
+from typing import Any
+
+import numpy as np
+
+from testbed.analysis.claims import _concurrent_multicasts
+from testbed.analysis.stats import estimates
+from testbed.analysis.stats.estimates import Estimate, Interval, Proportion
+from testbed.analysis.verdicts import rules, target_check
+from testbed.analysis.verdicts.claim import Claim, Part
+from testbed.analysis.verdicts.model_samples import Engines, conditions
+from testbed.analysis.verdicts.selection import Arm, undisturbed
+from testbed.analysis.verdicts.verdict import Finding
+from testbed.records.tables import RunTables
+
+FORM, CONSTANT, SENDS = "form", "constant", "transmissions"
+PROTOCOL = "push_pull"
+SIZES = tuple(2**power for power in range(10, 31, 4))
+RUNS = 60
+FROM = 16
+"""The smallest size. From here on the formula, which leaves out constant terms, is right within
+5%."""
+MEDIAN_SIZES, MEDIAN_RUNS = tuple(2**power for power in (6, 8, 10, 12, 14, 16)), 40
+
+CLAIM = Claim(
+    id="C19",
+    title="push-pull takes log3 N + O(log log N) rounds",
+    statement=(
+        "If every node calls a random other node in each round and news travels both ways, all "
+        "nodes have the multicast after log3 N + O(log log N) rounds. With a rule that ends the "
+        "calls, this takes O(N log log N) transmissions."
+    ),
+    source='Karp et al., FOCS 2000; lecture, "Push vs. Pull": push-pull',
+    assumptions=(
+        "synchronous rounds, one call by each node in each round, all nodes answer, nothing is "
+        "lost",
+    ),
+    parts={
+        FORM: Part(
+            margin=Interval(0.9, 1.1),
+            reason="rounds without log2 ln N, for each unit of log3 N. Push would give 2.7 and "
+            "pull 1.6",
+        ),
+        CONSTANT: Part(
+            says="all hosts had the multicast after {} times (log3 N + log2 ln N) rounds",
+            margin=Interval(0.9, 1.1),
+            reason="mean rounds over log3 N + log2 ln N. The exact mean is 4% larger at 16 nodes "
+            "and 2% at 128. Pull alone would take 1.5 times as long",
+        ),
+        SENDS: Part(
+            margin=Interval(-math.inf, 1.4),
+            reason="exponent with which the transmissions of a node grow in ln ln N. The claim "
+            "allows up to 1, and growth like ln N would give 1.9; the margin ends between them. "
+            "Also 95% of the runs must reach every node, because stopping early would also save "
+            "transmissions",
+        ),
+        _concurrent_multicasts.PART: Part(
+            margin=Interval(0.9, 1.1),
+            reason="the ratio of `constant`, for each of eight multicasts that spread at the same "
+            "time",
+        ),
+        target_check.CHECK: target_check.part(push_pull=target_check.UNIFORM),
+    },
+    refuted_if="the interval of the slope or of a ratio lies outside its margin; transmissions: "
+    "or fewer than 95% of the runs reach every node",
+    evidence=("emulated", "simulated"),
+    estimator="least-squares slope of the mean time minus log2 ln N, over log3 N, unweighted; "
+    "mean time over the formula, geometric mean over the sizes; slope of the mean logarithm of "
+    "the transmissions of a node, over log ln ln N",
+    expect=("5.99 and 7.63 rounds at N = 64 and 256",),
+    family="pull",
+    experiments=("in_step", _concurrent_multicasts.EXPERIMENT),
+    protocols={"in_step": (PROTOCOL,), _concurrent_multicasts.EXPERIMENT: (PROTOCOL,)},
+)
+
+
+def predict(conditions: Mapping[str, Any]) -> dict[str, float]:
+    """Slope 1 and ratios of 1."""
+    return {part: 1.0 for part in CLAIM.parts if part != target_check.CHECK}
+
+
+def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Finding]:
+    protocol = stand_in.get(PROTOCOL, PROTOCOL)
+    found = []
+    for part, arms in (
+        (CONSTANT, undisturbed(tables, protocol, "sync")),
+        (_concurrent_multicasts.PART, _concurrent_multicasts.arms(tables, protocol)),
+    ):
+        judged = [assess(arm, part) for arm in arms if arm.conditions["fan_out"] == 1]
+        because = "no runs of push_pull in synchronous rounds"
+        found += judged or CLAIM.not_run(part, because=because)
+    return found
+
+
+def assess(arm: Arm, part: str = CONSTANT) -> Finding:
+    """The mean time over the formula."""
+    ratios = {
+        f"N={n}": rules.mean_time(arm, n).scaled(1 / formula(n)) for n in arm.sizes if n >= FROM
+    }
+    unit = "mean T over log3 N + log2 ln N"
+    return CLAIM.compared(part, [arm], ratios, predicted=1.0, unit=unit)
+
+
+def model(engines: Engines) -> list[Finding]:
+    return [_form(engines), _terminated(engines)]
+
+
+def formula(nodes: int) -> float:
+    """log3 N + log2 ln N."""
+    return math.log(nodes, 3) + math.log2(math.log(nodes))
+
+
+def _form(engines: Engines) -> Finding:
+    times = {
+        n: estimates.mean(engines.rounds(RUNS, nodes=n, protocol="push_pull").rounds_to_all)
+        for n in SIZES
+    }
+    beyond = [Estimate(t.value - math.log2(math.log(n)), t.se, t.df) for n, t in times.items()]
+    words = ", ".join(f"N=2^{round(math.log2(n))}: {t.value:.2f}" for n, t in times.items())
+    return CLAIM.modelled(
+        FORM,
+        conditions("push_pull", sizes=list(SIZES)),
+        estimates.slope([math.log(n, 3) for n in SIZES], beyond),
+        predicted=1.0,
+        unit="rounds less log2 ln N, per log3 N",
+        runs=engines.runs(RUNS) * len(SIZES),
+        notes=(words,),
+    )
+
+
+def _terminated(engines: Engines) -> Finding:
+    """The number of transmissions until the median counter has stopped all nodes. Calls do not
+    count."""
+    told = {n: engines.median(MEDIAN_RUNS, nodes=n) for n in MEDIAN_SIZES}
+    logs = [estimates.mean(np.log(each.transmissions / n)) for n, each in told.items()]
+    growth = estimates.slope([math.log(math.log(math.log(n))) for n in MEDIAN_SIZES], logs)
+    runs = sum(len(each.missed) for each in told.values())
+    whole = Proportion(sum(int((each.missed == 0).sum()) for each in told.values()), runs)
+    words = ", ".join(
+        f"N=2^{round(math.log2(n))}: {each.transmissions.mean() / n:.1f}"
+        for n, each in told.items()
+    )
+    found = CLAIM.modelled(
+        SENDS,
+        conditions("push_pull", termination="median_counter", sizes=list(MEDIAN_SIZES)),
+        growth,
+        predicted=1.0,
+        unit="exponent of the transmissions a node over ln ln N",
+        runs=runs,
+        notes=(f"transmissions a node: {words}",),
+    )
+    left_out = whole.p_below(rules.COMPLETE)
+    return replace(
+        found,
+        p_support=max(found.p_support, whole.p_above(rules.COMPLETE)),
+        p_refute=min(1.0, 2 * min(found.p_refute, left_out)),
+        refutation=f"{runs - whole.successes} of {runs} runs left a node out"
+        if left_out < found.p_refute
+        else "",
+    )

@@ -1,0 +1,157 @@
+"""C2: after c ln n rounds push has left out no more than a power of n that falls with c b.
+
+The lecture's bound, n^(2-cb), comes from a model in continuous time. It holds for nodes with
+independent timers. In synchronous rounds infection grows by the factor 1+b in a round, and not by
+e^b. So the first half of the nodes takes more rounds, and n^(1 + b/ln(1+b) - cb) nodes are missing
+at round c ln n. The form also holds there, but the constant is not 2.
+"""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Mapping, Sequence
+from typing import Any
+
+import numpy as np
+
+from testbed.analysis.stats import estimates
+from testbed.analysis.stats.estimates import Estimate, Interval
+from testbed.analysis.verdicts import infection_curves, target_check
+from testbed.analysis.verdicts.claim import Claim, Part
+from testbed.analysis.verdicts.selection import Arm, undisturbed
+from testbed.analysis.verdicts.verdict import Finding
+from testbed.records.tables import RunTables
+
+FORM, CONSTANT, SYNCHRONOUS = "form", "constant", "constant: synchronous"
+PROTOCOL = "push"
+FROM = 32
+"""The smallest size. From here on, c ln n rounds are in the part of the curve that the formula
+describes."""
+
+CLAIM = Claim(
+    id="C2",
+    title="after c ln n rounds push misses no more than a power of n",
+    statement=(
+        "If nodes send a multicast to b random others in each round, about n^(2 - cb) nodes have "
+        "not got it after c ln n rounds. That is a power of n, and each further ln n rounds make "
+        "it smaller by the factor n^-b."
+    ),
+    source='lecture, "Analysis (contd.)": all but 1/n^(cb-2) nodes receive it [reliability]',
+    assumptions=(
+        "nothing is lost, and no node stops before the round in question",
+        "rounds count from the source's multicast; timers are not synchronised, as in the lecture",
+    ),
+    parts={
+        FORM: Part(
+            says="in a round, the logarithm of the hosts still missing fell by {} b",
+            margin=Interval(0.75, 1.25),
+            reason="fall of ln(missing nodes) in a round, over b, between n^(1/2) missing nodes "
+            "and 1. With b = 2, one target more or less would make it 1.5 or 0.5",
+        ),
+        CONSTANT: Part(
+            margin=Interval(1.75, 2.25),
+            reason="exponent of n for c = 0. The lecture says 2, and beyond this margin 1.5 or "
+            "2.5 would be nearer. Rare slow starts make it 2.1 with b = 2 and 32 to 256 nodes",
+        ),
+        SYNCHRONOUS: Part(
+            margin=Interval(0.9, 1.1),
+            reason="exponent of n for c = 0 in synchronous rounds, over 1 + b/ln(1+b), which is "
+            "2.44 for b = 1. The exponent of continuous time is 0.82 of that",
+            source="Frieze & Grimmett, Discrete Appl. Math. 10, 1985, for the rounds that it takes",
+        ),
+        target_check.CHECK: target_check.part(push=target_check.UNIFORM),
+    },
+    refuted_if="form: in each round ln(missing nodes) falls by a number that differs from b by "
+    "more than 25%; constants: the interval of the exponent lies outside its margin",
+    evidence=("emulated", "simulated"),
+    estimator="mean number of missing nodes after (2/b) ln n rounds and, for the form, also "
+    "after (3/2b) ln n rounds; logarithms by the delta method, because the two numbers of a run "
+    "depend on each other; means over the sizes",
+    expect=(
+        "free timing: n^(2-cb) in a typical run; rare slow starts dominate the mean",
+        "synchronous or restarted timers: n^(1 + b/ln(1+b) - cb), where b/ln(1+b) is 1.44, 1.82, "
+        "2.16 and 2.49 for b = 1..4. At N = 256, b = 2 and 11 rounds, that is 120 times the "
+        "lecture's number",
+    ),
+    family="push analysis",
+    experiments=("latency", "in_step"),
+    protocols={"latency": (PROTOCOL,), "in_step": (PROTOCOL,)},
+)
+
+
+def predict(conditions: Mapping[str, Any]) -> dict[str, float]:
+    """The fall in a round over b, the exponent of n at c = 0, and the ratio of that exponent to the
+    one for synchronous rounds."""
+    return {FORM: 1.0, CONSTANT: 2.0, SYNCHRONOUS: 1.0}
+
+
+def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Finding]:
+    free, synchronous = (
+        [
+            arm
+            for arm in undisturbed(tables, stand_in.get(PROTOCOL, PROTOCOL), timing)
+            if max(arm.sizes) >= FROM
+        ]
+        for timing in ("free", "sync")
+    )
+    found = [finding for arm in free for finding in assess(arm)]
+    found = found or CLAIM.not_run(FORM, CONSTANT, because="no runs of push in free timing")
+    steps = [assess_synchronous(arm) for arm in synchronous]
+    because = "no runs of push in synchronous rounds"
+    return [*found, *(steps or CLAIM.not_run(SYNCHRONOUS, because=because))]
+
+
+def assess(arm: Arm) -> list[Finding]:
+    """Form and constant, in free timing."""
+    fan_out, sizes = int(arm.conditions["fan_out"]), [n for n in arm.sizes if n >= FROM]
+    blocks = arm.blocks()
+    if blocks:
+        return [CLAIM.finding(part, arm, blocks=blocks) for part in (FORM, CONSTANT)]
+    falls, exponents = {}, {}
+    for n in sizes:
+        before, at = (c / fan_out * math.log(n - 1) for c in (1.5, 2.0))
+        left = infection_curves.missing(arm.curves(n), np.array([before, at]))
+        falls[n] = estimates.log_contrast(left, [1.0, -1.0]).scaled(1 / (fan_out * (at - before)))
+        exponents[n] = _exponent(left[:, 1], n, fan_out * at)
+    return [
+        _mean(FORM, arm, falls, "fall of ln(missing) a round, over b"),
+        _mean(CONSTANT, arm, exponents, "exponent of n in the missing, at c = 0"),
+    ]
+
+
+def assess_synchronous(arm: Arm) -> Finding:
+    """The constant, from the round after which about one node is missing."""
+    if blocks := arm.blocks():
+        return CLAIM.finding(SYNCHRONOUS, arm, blocks=blocks)
+    fan_out = int(arm.conditions["fan_out"])
+    constant = 1 + fan_out / math.log1p(fan_out)
+    exponents = {}
+    for n in [n for n in arm.sizes if n >= FROM]:
+        at = round(constant / fan_out * math.log(n - 1))
+        left = infection_curves.missing(
+            arm.curves(n), np.array([at + 0.5])
+        )  # a host may be late by a tenth
+        exponents[n] = _exponent(left[:, 0], n, fan_out * at).scaled(1 / constant)
+    return _mean(SYNCHRONOUS, arm, exponents, "exponent of n in the missing over 1 + b/ln(1+b)")
+
+
+def _exponent(left: infection_curves.Floats, nodes: int, sent: float) -> Estimate:
+    """The exponent of n in the mean number of missing nodes, for c = 0. To get it, the fall by e^-b
+    in each round is taken out."""
+    log = estimates.log(estimates.mean(left))
+    return Estimate(log.value + sent, log.se, log.df).scaled(1 / math.log(nodes - 1))
+
+
+def _mean(part: str, arm: Arm, each: Mapping[int, Estimate], unit: str) -> Finding:
+    """A finding on the mean over the sizes."""
+    if missing := [n for n, estimate in each.items() if not math.isfinite(estimate.value)]:
+        because = f"N={missing[0]}: no run left a node out at that time; more repeats"
+        return CLAIM.finding(part, arm, blocks=(because,))
+    return CLAIM.finding(
+        part,
+        arm,
+        predicted=predict(arm.conditions)[part],
+        measured=estimates.combine([1 / len(each)] * len(each), list(each.values())),
+        unit=unit,
+        notes=(", ".join(f"N={n}: {estimate.value:.2f}" for n, estimate in each.items()),),
+    )

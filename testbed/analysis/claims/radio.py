@@ -1,0 +1,174 @@
+"""radio: gossip in place of flooding, among nodes that hear only their neighbours.
+
+Judged are what Haas, Halpern & Li say of their networks in the paper's summary, and the trade that
+PBBF makes for nodes that sleep.
+"""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Mapping, Sequence
+from typing import Any
+
+import pandas as pd
+
+from testbed.analysis.stats import estimates
+from testbed.analysis.stats.estimates import Interval
+from testbed.analysis.verdicts import proportions
+from testbed.analysis.verdicts.claim import Claim, Part
+from testbed.analysis.verdicts.selection import Arm
+from testbed.analysis.verdicts.verdict import Finding
+from testbed.records.tables import RunTables
+
+ALMOST, HUMPS, SAVED, AWAKE = "almost all", "two humps", "broadcasts", "awake"
+PATIENT = "next frame"
+GOSSIP, SLEEPING = "flood_gossip", "pbbf"
+FEW, MOST, NEARLY = 0.25, 0.75, 0.95
+"""Shares of the nodes: between FEW and MOST are no humps, from NEARLY on almost all have it."""
+HIGH, MIDDLE = 0.8, 0.7
+"""The probability that must suffice, and one at which both humps may occur."""
+
+CLAIM = Claim(
+    id="radio",
+    title="radio nodes that gossip reach almost all, with fewer broadcasts than flooding",
+    statement=(
+        "If nodes broadcast a multicast with a probability between 0.6 and 0.8, almost every node "
+        "gets it in almost every run, for up to 35% fewer broadcasts than flooding. When it fails, "
+        "hardly any node gets it. Nodes that sleep reach more if they stay awake longer, and "
+        "almost all if they wait until all are awake."
+    ),
+    source='lecture, "Some implementations": sensor networks; Haas, Halpern & Li, INFOCOM 2002 '
+    "(arXiv cs/0209011); Miller, Sengul & Gupta, ICDCS 2005",
+    system="sensor networks",
+    assumptions=(
+        "no collisions and no losses",
+        "225 nodes in a grid, or at random places with 10 neighbours on average",
+        "awake: 100 nodes in a grid pass on three of four multicasts at once",
+    ),
+    parts={
+        ALMOST: Part(
+            margin=Interval(0.9, math.inf),
+            reason="share of the runs that reach 95% of the nodes with p = 0.8, the end of the "
+            "range that must suffice",
+            plot="radio_flood",
+        ),
+        HUMPS: Part(
+            margin=Interval(-math.inf, 0.15),
+            reason="share of the runs that reach a quarter to three quarters of the nodes with p = "
+            "0.7. If all numbers were equally likely, it would be 0.5",
+            plot="radio_flood",
+        ),
+        SAVED: Part(
+            margin=Interval(0.15, 0.4),
+            reason="share of flooding's broadcasts that p = 0.8 saves: 0.2 by the definition of p, "
+            "and more if nodes are left out",
+            plot="radio_flood",
+        ),
+        AWAKE: Part(
+            margin=Interval(0.1, 1.0),
+            reason="share of the nodes reached with q = 0.75, minus that with q = 0.25. If staying "
+            "awake did not help, it would be 0",
+            plot="radio_sleep",
+        ),
+        PATIENT: Part(
+            margin=Interval(0.75, math.inf),
+            reason="share of the runs that reach 95% of the nodes with p = 0, when every broadcast "
+            "waits until all are awake. It should be 1, and 20 runs can show this bound",
+            plot="radio_sleep",
+        ),
+    },
+    refuted_if="the interval of the share, or of the mean, lies outside its margin",
+    evidence=("emulated", "simulated"),
+    estimator="shares of runs [Clopper-Pearson]; means over the runs",
+    expect=(
+        "the grid needs a higher p than random places: a node has four neighbours there, and site "
+        "percolation begins at 0.593",
+    ),
+    family="radio",
+    experiments=("radio_flood", "radio_sleep"),
+)
+
+
+def predict(conditions: Mapping[str, Any]) -> dict[str, float]:
+    return {ALMOST: 1.0, HUMPS: 0.0, SAVED: 1 - HIGH, AWAKE: 0.5, PATIENT: 1.0}
+
+
+def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Finding]:
+    gossip = proportions.arms(tables, stand_in.get(GOSSIP, GOSSIP))
+    high = _with(gossip, p=HIGH, copies=0)
+    found = [
+        *_almost_all(ALMOST, high),
+        *proportions.findings(
+            *(CLAIM, HUMPS, _with(gossip, p=MIDDLE, copies=0), _between),
+            predicted=0.0,
+            unit=f"share of the runs that reach {FEW:.0%} to {MOST:.0%} of the nodes",
+        ),
+        *_compared(
+            *(SAVED, high, _with(gossip, p=1.0, copies=0), "traffic"),
+            "broadcasts saved for each node",
+            sign=-1,
+        ),
+    ]
+    sleeping = proportions.arms(tables, stand_in.get(SLEEPING, SLEEPING))
+    found += _compared(
+        *(AWAKE, _with(sleeping, p=0.75, q=0.75), _with(sleeping, p=0.75, q=0.25), "reach"),
+        "further nodes reached, as a share of all",
+    )
+    found += _almost_all(PATIENT, _with(sleeping, p=0.0))
+    missing = [part for part in CLAIM.parts if part not in {finding.part for finding in found}]
+    because = "no runs with these probabilities; see the experiments radio_flood and radio_sleep"
+    return [*found, *CLAIM.not_run(*missing, because=because)]
+
+
+def _with(arms: Sequence[Arm], **options: float) -> list[Arm]:
+    """The arms with these options."""
+    return [
+        arm
+        for arm in arms
+        if len(arm.healthy)
+        and all(arm.options.get(name) == value for name, value in options.items())
+    ]
+
+
+def _almost_all(part: str, arms: Sequence[Arm]) -> list[Finding]:
+    return proportions.findings(
+        *(CLAIM, part, arms, lambda runs: runs["reach"] >= NEARLY),
+        predicted=1.0,
+        unit=f"share of the runs that reach {NEARLY:.0%} of the nodes",
+    )
+
+
+def _between(runs: pd.DataFrame) -> pd.Series[bool]:
+    return runs["reach"].between(FEW, MOST)
+
+
+def _compared(
+    part: str,
+    ones: Sequence[Arm],
+    others: Sequence[Arm],
+    column: str,
+    unit: str,
+    sign: int = 1,
+) -> list[Finding]:
+    """By how much a mean over all runs is higher in the first arms; `sign` -1: in the others."""
+    found = []
+    for mine in proportions.by_evidence(ones):
+        alike = [a for a in others if a.conditions["evidence"] == mine[0].conditions["evidence"]]
+        samples = [
+            pd.concat([arm.healthy[column] for arm in arms]) for arms in (mine, alike) if arms
+        ]
+        if len(samples) == 2 and min(map(len, samples)) > 1:
+            difference = estimates.combine(
+                [sign, -sign], [estimates.mean(each) for each in samples]
+            )
+            found.append(
+                CLAIM.finding(
+                    part,
+                    mine[0],
+                    predicted=predict({})[part],
+                    measured=difference,
+                    unit=unit,
+                    **proportions.pooled([*mine, *alike]),
+                )
+            )
+    return found

@@ -1,0 +1,128 @@
+"""refdbms: all replicas apply updates in one order, and a dead replica stops the purging of logs.
+
+In the experiment, a replica fails while others write. It returns after two seconds, or never.
+"""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Mapping, Sequence
+from typing import Any
+
+import pandas as pd
+
+from agents.api import MessageId
+from agents.parts import database_operations
+from testbed.analysis.claims import _replica_contents
+from testbed.analysis.stats import estimates
+from testbed.analysis.stats.estimates import Interval
+from testbed.analysis.verdicts import proportions
+from testbed.analysis.verdicts.claim import Claim, Part
+from testbed.analysis.verdicts.selection import Arm
+from testbed.analysis.verdicts.verdict import Finding
+from testbed.records.tables import RunTables
+
+ORDER, APPLIED, GROWS, PURGED = "one order", "applied", "dead replica", "returned replica"
+PROTOCOL = "refdbms"
+
+CLAIM = Claim(
+    id="refdbms",
+    title="replicas apply updates in one order, and a dead replica stops the purging",
+    statement=(
+        "With timestamped anti-entropy all replicas apply the same updates in the same order. An "
+        "update leaves the logs when every replica has it, so logs grow while one replica is dead."
+    ),
+    source='lecture, "Some implementations": refDBMS; Golding, PhD thesis, UC '
+    "Santa Cruz, 1992; Golding, Long & Wilkes, USENIX 1994",
+    system="refDBMS",
+    assumptions=(
+        "clocks are synchronised; updates of two nodes, each an item of its own",
+        "nobody removes the dead replica from the group",
+    ),
+    parts={
+        ORDER: Part(
+            margin=Interval(0.85, math.inf),
+            reason="share of the runs in which all replicas apply one order. It should be 1, and "
+            "40 runs can show this bound",
+        ),
+        APPLIED: Part(
+            margin=Interval(0.8, math.inf),
+            reason="share of the runs in which all databases end with all updates, after the "
+            "replica has returned. It should be 1, and 20 runs can show this bound",
+        ),
+        GROWS: Part(
+            margin=Interval(0.95, 1.2),
+            reason="length of the logs at the end, over the number of updates since the failure. "
+            "Logs also keep some updates from just before it, which the dead replica did not "
+            "confirm",
+            plot="dead_replica",
+        ),
+        PURGED: Part(
+            margin=Interval(-math.inf, 0.05),
+            reason="the same ratio, after the replica has returned and the writes have ended",
+            plot="dead_replica",
+        ),
+    },
+    refuted_if="the interval of a share lies outside its margin",
+    evidence=("emulated", "simulated"),
+    estimator="share of runs [Clopper-Pearson]; mean length of the logs at the end, over the "
+    "updates since the failure",
+    expect=("logs are empty soon after the last update if all replicas are there",),
+    family="replicated data",
+    experiments=("dead_replica",),
+)
+
+
+def predict(conditions: Mapping[str, Any]) -> dict[str, float]:
+    return {ORDER: 1.0, APPLIED: 1.0, GROWS: 1.0, PURGED: 0.0}
+
+
+def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Finding]:
+    arms = [
+        arm
+        for arm in proportions.arms(tables, stand_in.get(PROTOCOL, PROTOCOL))
+        if "kill" in str(arm.conditions["faults"]) and len(arm.healthy) > 1
+    ]
+
+    def in_one_order(runs: pd.DataFrame) -> pd.Series[bool]:
+        return runs["different_orders"] == 1
+
+    found = proportions.findings(
+        *(CLAIM, ORDER, arms, in_one_order),
+        predicted=1.0,
+        unit="share of runs in which all replicas apply one order",
+    )
+    back = [arm for arm in arms if not arm.healthy["faulty"].map(len).any()]
+    if back:
+        found += _replica_contents.findings(
+            CLAIM,
+            APPLIED,
+            tables,
+            back,
+            lambda writes: [_replica_contents.checksum(_item(*each) for each in writes.items())],
+            lambda id, payload: _replica_contents.checksum([_item(id, payload)]),
+        )
+    for arm in arms:
+        part = GROWS if arm.healthy["faulty"].map(len).all() else PURGED
+        kept = estimates.mean(arm.healthy["log_length"]).scaled(1 / since_failure(tables, arm))
+        unit = "updates in a log at the end, over those since the failure"
+        expected, blocks = predict({})[part], arm.blocks()
+        found.append(
+            CLAIM.finding(part, arm, predicted=expected, measured=kept, unit=unit, blocks=blocks)
+        )
+    missing = [part for part in CLAIM.parts if part not in {finding.part for finding in found}]
+    because = f"no run of {PROTOCOL} in which a replica is killed"
+    return [*found, *CLAIM.not_run(*missing, because=because)]
+
+
+def _item(id: MessageId, payload: bytes) -> tuple[bytes, bytes]:
+    key, value = database_operations.read(id, payload)
+    return key, value or b""
+
+
+def since_failure(tables: Sequence[RunTables], arm: Arm) -> int:
+    """The number of updates in a run after its first fault."""
+    cell = proportions.cell_of(tables, arm)
+    run, at_s = cell["run"], cell["faults"][0]["at_s"] or 0.0
+    after = [n for n in range(run["messages"]) if n * run["interval_s"] >= at_s]
+    return int(run["sources"]) * len(after)

@@ -1,0 +1,219 @@
+"""C17: rumor mongering misses a fraction of the nodes that falls exponentially with its patience k.
+
+The differential equations give s = e^(-(k+1)(1-s)) for push with feedback and coin. They describe
+contacts that happen one at a time, each clearly useful or not, as on hosts with timers of their
+own. There the fractions are judged, by runs of the protocol.
+
+The paper's own simulations have cycles. In a cycle several contacts may reach a node at once, and
+all of them are useful, so fewer nodes are missed. A recurrence says how many, and a model that
+draws whole cycles is compared with it. The formula s = e^(-m) for traffic m holds for any push
+without a connection limit.
+"""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Mapping, Sequence
+from dataclasses import replace
+from typing import Any
+
+from testbed.analysis.stats import estimates
+from testbed.analysis.stats.estimates import Estimate, Interval
+from testbed.analysis.theory.demers_1987 import SITES, rows
+from testbed.analysis.theory.rumor import feedback_coin_residue, push_coin_residue
+from testbed.analysis.verdicts import rules, target_check
+from testbed.analysis.verdicts.claim import Choice, Claim, Part
+from testbed.analysis.verdicts.model_samples import Engines, conditions
+from testbed.analysis.verdicts.selection import Arm, dissemination
+from testbed.analysis.verdicts.verdict import Finding
+from testbed.records.tables import RunTables
+from testbed.simulator.rounds.rumor import RumorOutcome
+
+FORM, CYCLES, TRAFFIC, TABLE = "form", "cycles", "traffic", "published"
+FREE_FORM, FREE_CONSTANT, FREE_TRAFFIC = "free: form", "free: constant", "free: traffic"
+PROTOCOL = "rumor"
+PATIENCE = (1, 2, 3)
+RUNS = 400
+
+CLAIM = Claim(
+    id="C17",
+    title="rumor mongering misses a fraction e^(-(k+1)(1-s))",
+    statement=(
+        "If nodes stop spreading a rumour after about k unnecessary contacts, a fraction s of "
+        "the nodes never gets it, with s = e^(-(k+1)(1-s)). If nodes send m updates each on "
+        "average, s = e^(-m), whatever rule stops them."
+    ),
+    source="Demers et al., PODC 1987, section 1.4",
+    assumptions=(
+        "push, feedback, coin; uniform partners, no connection limit, no loss; 1000 sites",
+        "cycles have a barrier: a contact is useful if its receiver did not know the rumour at "
+        "the start of the cycle",
+        "published: push, feedback, counter, table 1",
+        "free: nodes have timers of their own; 256 sites run the protocol, on hosts or in virtual "
+        "time",
+        "other parts: a model samples the cycles, because hosts have no common cycles",
+    ),
+    parts={
+        FORM: Part(
+            margin=Interval(0.9, 1.1),
+            reason="-ln s over (k+1)(1-s). The next value of k would change it by 25% or more",
+        ),
+        CYCLES: Part(
+            says="the share of missed nodes was {} times that of theory",
+            margin=Interval(0.9, 1.1),
+            reason="s over the recurrence for cycles (0.175, 0.050 and 0.016). The equations for "
+            "single contacts give 0.203, 0.060 and 0.020, which is 16 to 20% more",
+        ),
+        TRAFFIC: Part(
+            margin=Interval(0.97, 1.03),
+            reason="-ln s over m. With a connection limit it would be 1.58",
+        ),
+        TABLE: Part(
+            margin=Interval(0.9, 1.1),
+            reason="s over the published residues, which have two digits and no error bars",
+        ),
+        FREE_FORM: Part(margin=Interval(0.9, 1.1), reason="-ln s over (k+1)(1-s), as in cycles"),
+        FREE_CONSTANT: Part(
+            margin=Interval(0.9, 1.1),
+            reason="s over the solution of the equations. In cycles it would be 0.87, 0.82 and "
+            "0.81",
+        ),
+        FREE_TRAFFIC: Part(
+            margin=Interval(0.95, 1.05),
+            reason="-ln s over m. Hundreds of runs have an error of 1%",
+        ),
+        target_check.CHECK: target_check.part(rumor=Choice("uniform", steady=False)),
+    },
+    refuted_if="the interval of the ratio (geometric mean over k) lies outside its margin",
+    evidence=("emulated", "simulated"),
+    estimator="mean residue, and its logarithm, over runs; ratios by the delta method",
+    expect=(
+        "the equations give 0.2032, 0.0595, 0.0198, 0.0070, 0.0025 for k = 1..5 with feedback "
+        "and coin",
+        "blind and coin: e^(-k(1-s)); counter in cycles: 0.175, 0.037, 0.011 (table 1)",
+        "any push without a connection limit, for any k: s = e^(-m)",
+        "free timing, on hosts: the solutions of the equations",
+    ),
+    family="rumor mongering",
+    experiments=("rumor_residue",),
+)
+
+
+def predict(conditions: Mapping[str, Any]) -> dict[str, float]:
+    """All as ratios to their formulas."""
+    return {part: 1.0 for part in CLAIM.parts if part != target_check.CHECK}
+
+
+def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Finding]:
+    """Judges the parts for free timing, from runs on hosts of push with feedback and coin."""
+    parts = (FREE_FORM, FREE_CONSTANT, FREE_TRAFFIC)
+    arms = {}
+    for arm in dissemination(tables, stand_in.get(PROTOCOL, PROTOCOL)):
+        if (k := int(arm.options.get("k_counter", 0))) in PATIENCE and _is_of_the_claim(arm):
+            arms[k] = arm
+    if set(arms) != set(PATIENCE):
+        return CLAIM.not_run(*parts, because=f"no runs of push, feedback and coin for k {PATIENCE}")
+    size = min(min(arm.sizes) for arm in arms.values())
+    counts = {
+        "runs": sum(arm.runs for arm in arms.values()),
+        "voided": sum(arm.voided for arm in arms.values()),
+    }
+    if blocks := tuple(text for arm in arms.values() for text in arm.blocks()):
+        return [CLAIM.finding(part, arms[1], blocks=blocks, **counts) for part in parts]
+    residue = {k: estimates.mean(arm.values("residue", size)) for k, arm in arms.items()}
+    traffic = {k: estimates.mean(arm.values("updates", size)) for k, arm in arms.items()}
+    if whole := [k for k in PATIENCE if residue[k].value <= 0]:
+        because = "no run left a node out; take more nodes or runs"
+        unjudged = CLAIM.not_run(FREE_FORM, FREE_TRAFFIC, because=because)
+        return [_nobody_missed(arms[whole[0]], whole[0], size), *unjudged]
+    ratios = {
+        FREE_FORM: [_exponent(residue[k], k) for k in PATIENCE],
+        FREE_CONSTANT: [residue[k].scaled(1 / feedback_coin_residue(k)) for k in PATIENCE],
+        FREE_TRAFFIC: [_minus_log_over(residue[k], traffic[k]) for k in PATIENCE],
+    }
+    words = ", ".join(f"k={k}: s = {s.value:.4f}" for k, s in residue.items())
+    findings = []
+    for part, each in ratios.items():
+        finding = CLAIM.finding(
+            part,
+            arms[1],
+            predicted=1.0,
+            measured=rules.pooled_ratio(each),
+            unit="over its formula, geometric mean over k",
+            notes=(words,),
+            **counts,
+        )
+        options = {**finding.conditions["options"], "k_counter": PATIENCE}
+        findings.append(replace(finding, conditions={**finding.conditions, "options": options}))
+    return findings
+
+
+def _nobody_missed(arm: Arm, k: int, size: int) -> Finding:
+    """The finding if all runs with one patience reached every node. Then there is no logarithm.
+
+    A residue is at most 1. So if its mean is s, a run misses a node with probability s or more.
+    """
+    least = CLAIM.parts[FREE_CONSTANT].margin.low * feedback_coin_residue(k)
+    runs = len(arm.values("residue", size))
+    return CLAIM.finding(
+        FREE_CONSTANT,
+        arm,
+        predicted=1.0,
+        p_support=1.0,
+        p_refute=min(1.0, len(PATIENCE) * (1 - least) ** runs),
+        refutation=f"none of {runs} runs with k = {k} left a node out",
+    )
+
+
+def _is_of_the_claim(arm: Arm) -> bool:
+    wanted = {"direction": "push", "feedback": True, "interest": "coin", "connection_limit": 0}
+    asked = all(arm.options.get(name) == value for name, value in wanted.items())
+    return asked and arm.conditions["timing"] == "free"
+
+
+def model(engines: Engines) -> list[Finding]:
+    coin = {k: engines.rumor(RUNS, nodes=SITES, k=k, coin=True) for k in PATIENCE}
+    counter = {k: engines.rumor(RUNS, nodes=SITES, k=k) for k in PATIENCE}
+    published = {row.k: row.residue for row in rows(1)}
+    residue = {k: estimates.mean(outcome.residue) for k, outcome in coin.items()}
+    limit = {k: push_coin_residue(k, SITES) for k in PATIENCE}
+    exponent = [_exponent(residue[k], k) for k in PATIENCE]
+    tables = [estimates.mean(counter[k].residue).scaled(1 / published[k]) for k in PATIENCE]
+    measured = {
+        FORM: (exponent, "-ln s over (k+1)(1-s)", "coin"),
+        CYCLES: ([residue[k].scaled(1 / limit[k]) for k in PATIENCE], "s by cycles", "coin"),
+        TRAFFIC: ([_traffic(coin[k]) for k in PATIENCE], "-ln s over m", "coin"),
+        TABLE: (tables, "s over table 1", "counter"),
+    }
+    words = ", ".join(f"k={k}: {s.value:.4f} for {limit[k]:.4f}" for k, s in residue.items())
+    return [
+        CLAIM.modelled(
+            part,
+            conditions("rumor", retention=retention, k=list(PATIENCE), sizes=[SITES]),
+            rules.pooled_ratio(ratios),
+            predicted=1.0,
+            unit=unit,
+            runs=engines.runs(RUNS) * len(PATIENCE),
+            notes=(words,) if part == CYCLES else (),
+        )
+        for part, (ratios, unit, retention) in measured.items()
+    ]
+
+
+def _exponent(residue: Estimate, k: int) -> Estimate:
+    """-ln s / ((k+1)(1-s)), by the delta method in ln s alone: 1-s is near 1."""
+    value = -math.log(residue.value) / ((k + 1) * (1 - residue.value))
+    slope = (1 / residue.value + math.log(residue.value) / (1 - residue.value)) / (
+        (k + 1) * (1 - residue.value)
+    )
+    return Estimate(value, abs(slope) * residue.se, residue.df)
+
+
+def _traffic(outcome: RumorOutcome) -> Estimate:
+    """-ln of the mean residue over the mean traffic."""
+    return _minus_log_over(estimates.mean(outcome.residue), estimates.mean(outcome.traffic))
+
+
+def _minus_log_over(residue: Estimate, traffic: Estimate) -> Estimate:
+    exponent = Estimate(-math.log(residue.value), residue.se / residue.value, residue.df)
+    return estimates.ratio(exponent, traffic)

@@ -1,0 +1,128 @@
+"""state_gossip: one flipped bit misleads all servers and keeps them busy, if nobody checks states.
+
+Amazon published the symptoms of the outage: wrong states everywhere, and servers that did little
+but gossip. A flip in the *name* of a state reproduces both. A flip in its value only reproduces the
+first.
+"""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Mapping, Sequence
+from typing import Any
+
+import pandas as pd
+
+from testbed.analysis.stats import estimates
+from testbed.analysis.stats.estimates import Interval
+from testbed.analysis.verdicts import proportions
+from testbed.analysis.verdicts.claim import Claim, Part
+from testbed.analysis.verdicts.selection import Arm
+from testbed.analysis.verdicts.verdict import Finding
+from testbed.records.tables import RunTables
+
+MISLED, BUSY, CHECKED = "no checksum", "traffic", "checksum"
+PROTOCOL = "state_gossip"
+NAME_BITS = 32
+
+CLAIM = Claim(
+    id="state_gossip",
+    title="one flipped bit misleads all servers, unless states carry a checksum",
+    statement=(
+        "Servers gossip their states. If one bit flips in the state of one server, all servers "
+        "take the wrong state, and gossip may use all the traffic that their links allow. A "
+        "checksum that the origin adds to its state prevents both."
+    ),
+    source='lecture, "Some implementations": AWS EC2 and S3 Cloud (rumored); Amazon S3 '
+    "Availability Event: July 20, 2008",
+    system="AWS EC2 and S3 Cloud (rumored)",
+    assumptions=(
+        "the bit flips in memory, in the state that a server publishes",
+        "if a server receives a different state under its own name, it contradicts it",
+        "traffic: the last bit of the name flips, which turns it into a neighbour's name",
+    ),
+    parts={
+        MISLED: Part(
+            margin=Interval(0.75, math.inf),
+            reason="share of the runs in which all servers take the wrong state. It should be 1, "
+            "and 20 runs can show this bound",
+            plot="flipped_bit",
+        ),
+        BUSY: Part(
+            margin=Interval(0.25, 1.05),
+            reason="news that a server sends in a round, over the limit of its link. It is 0 "
+            "before the flip, and 0.15 would be enough for one contradiction a round",
+            plot="flipped_bit",
+        ),
+        CHECKED: Part(
+            margin=Interval(-math.inf, 0.15),
+            reason="share of the runs in which any server takes the wrong state. It should be 0, "
+            "and 40 runs can show this bound",
+            plot="flipped_bit",
+        ),
+    },
+    refuted_if="the interval of a share lies outside its margin",
+    evidence=("emulated", "simulated"),
+    estimator="shares of runs [Clopper-Pearson]; mean number of datagrams with data that a "
+    "server sends in a round after the flip, over the limit",
+    expect=(
+        "flip in the value: all servers take the wrong state, and no further traffic follows",
+        "flip in the name: two servers contradict each other for ever",
+    ),
+    family="replicated data",
+    experiments=("flipped_bit",),
+)
+
+
+def predict(conditions: Mapping[str, Any]) -> dict[str, float]:
+    return {MISLED: 1.0, BUSY: 1.0, CHECKED: 0.0}
+
+
+def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Finding]:
+    arms = [
+        arm
+        for arm in proportions.arms(tables, stand_in.get(PROTOCOL, PROTOCOL))
+        if "flip" in str(arm.conditions["faults"]) and len(arm.healthy)
+    ]
+    bare = [arm for arm in arms if arm.options["checksum"] == "off"]
+    checked = [arm for arm in arms if arm.options["checksum"] != "off"]
+
+    def all_misled(runs: pd.DataFrame) -> pd.Series[bool]:
+        return runs["misled"] == 1
+
+    def any_misled(runs: pd.DataFrame) -> pd.Series[bool]:
+        return runs["misled"] > 0
+
+    found = [
+        *proportions.findings(
+            *(CLAIM, MISLED, bare, all_misled),
+            predicted=1.0,
+            unit="share of runs in which all servers are misled",
+        ),
+        *_busy([arm for arm in bare if _bit(tables, arm) < NAME_BITS]),
+        *proportions.findings(
+            *(CLAIM, CHECKED, checked, any_misled),
+            predicted=0.0,
+            unit="share of runs in which any server is misled",
+        ),
+    ]
+    missing = [part for part in CLAIM.parts if part not in {finding.part for finding in found}]
+    return [*found, *CLAIM.not_run(*missing, because="no run of state_gossip in which a bit flips")]
+
+
+def _bit(tables: Sequence[RunTables], arm: Arm) -> float:
+    return float(proportions.cell_of(tables, arm)["faults"][0]["bit"])
+
+
+def _busy(arms: Sequence[Arm]) -> list[Finding]:
+    found = []
+    for arm in arms:
+        limit = arm.options["news_limit"]
+        if limit and len(arm.healthy) > 1:
+            sent = estimates.mean(arm.healthy["data_after_flip"]).scaled(1 / limit)
+            unit = "news sent after the flip, over the limit"
+            blocks = arm.blocks(least=1)
+            found.append(
+                CLAIM.finding(BUSY, arm, predicted=1.0, measured=sent, unit=unit, blocks=blocks)
+            )
+    return found

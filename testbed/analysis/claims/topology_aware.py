@@ -1,0 +1,225 @@
+"""C12: topology-aware choice loads the core router O(1) per round, and still takes O(log N) time.
+
+Load: when every node of two subnets spreads the multicast, 2b datagrams cross the core in a round,
+at any size. A slope that is not significant would be no evidence for O(1). So the rate must lie
+within 5% of 2b over all sizes together, and within 20% at *every* size. A load that grew like log N
+would become 2.5 times as large from 16 to 1,024 nodes. One packet at the core takes N/2 datagrams,
+so a narrower margin for large sizes would take most of the time and would not reject any further
+growth law.
+
+Time: the multicast spreads through one subnet, waits until a datagram crosses the core, and then
+spreads through the other subnet. So the time T grows like log N, but with a larger factor than with
+uniform choice. The ratio of the two factors tends to 1.5 in `free` timing (3/b against 2/b per ln
+N) and to 1.6 in synchronous rounds, but slowly: at 8..256 nodes it is 1.1..1.3. So the measured
+ratio is compared with the reference at the same sizes, not with the limit.
+"""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Mapping, Sequence
+from typing import Any
+
+from testbed.analysis.stats import estimates
+from testbed.analysis.stats.estimates import Estimate, Interval
+from testbed.analysis.theory.topology_aware_crossings import topology_aware_crossings
+from testbed.analysis.verdicts import rules, target_check
+from testbed.analysis.verdicts.claim import Claim, Part
+from testbed.analysis.verdicts.selection import Arm, dissemination, saturated
+from testbed.analysis.verdicts.verdict import Finding
+from testbed.records.tables import RunTables
+
+PROTOCOL, UNIFORM = "topology_aware", "push"
+TOPOLOGY = "two_subnets"
+LOAD, TIME, SLOWDOWN = "load: constant", "time: form", "time: constant"
+
+EACH_SIZE = Interval(0.8, 1.2)
+"""The load of every single size, over 2b."""
+
+SLOWDOWN_FROM = 16
+"""The smallest size for the slowdown. In two subnets of four nodes, the two phases cannot be
+distinguished."""
+
+CLAIM = Claim(
+    id="C12",
+    title="topology-aware choice: core load O(1) a round, time O(log N)",
+    statement=(
+        "If a node in a subnet of n_i members chooses each target inside the subnet with "
+        "probability 1 - 1/n_i, the number of packets through the core router in a round does "
+        "not depend on N. All nodes still have the multicast after a number of rounds that grows "
+        "like log N."
+    ),
+    source='lecture, "Topology-Aware Gossip": router load = O(1), dissemination time = O(log(N))',
+    assumptions=(
+        "two equal subnets joined by one core router",
+        "load: every node spreads the multicast (saturated rounds); the load is for a round, not "
+        "for a whole dissemination",
+        "time: nodes gossip for ever (retention forever)",
+    ),
+    parts={
+        LOAD: Part(
+            says="the core router carried {} packets a round, whatever the size",
+            margin=Interval(0.95, 1.05),
+            reason="packets a round at the core over 2b, for all sizes together, and within 20% "
+            "at every size; the verdicts show the packets. If the load grew like log N, it would "
+            "double from 16 to 256 nodes",
+            plot="core_load",
+        ),
+        TIME: Part(
+            margin=Interval(-math.inf, rules.EXPONENT_SUPPORTS),
+            reason="exponent of the time in N, with the margin of C1. The reference gives 0.34 "
+            "over 8..256 nodes",
+            plot="dissemination_time",
+        ),
+        SLOWDOWN: Part(
+            margin=Interval(0.9, 1.1),
+            reason="time over that of uniform choice, over the reference's value for this ratio, "
+            "which is 1.2 over 16..256 nodes; the verdicts show the first ratio. Uniform choice "
+            "itself (1.0) would lie outside",
+            plot="dissemination_time",
+        ),
+        target_check.CHECK: target_check.part(topology_aware=target_check.NESTED),
+    },
+    refuted_if="load: the interval of packets a round lies outside 5% of 2b for all sizes "
+    "together, or outside 20% at some size; time, form: as for C1; time, constant: the interval "
+    "of the slowdown lies outside 10% of the reference's value",
+    evidence=("emulated", "simulated"),
+    estimator="load: as for C11, for all sizes together; time: as for C1; slowdown: mean time "
+    "over that of uniform choice, geometric mean over the sizes",
+    expect=(
+        "load: 2b packets a round for two subnets and m b for m subnets, at any size and timing",
+        "time for each unit of ln N, with a fixed number of subnets: 2/ln(1+b) + 1/b in "
+        "synchronous rounds, 3/b in free timing",
+        "slowdown in free timing with b = 2: 1.08 at 8 nodes and 1.27 at 256; the limit is 1.5",
+    ),
+    family="scaling",
+    experiments=("core_load", "latency"),
+    protocols={"core_load": (PROTOCOL,)},
+    looks=(0.3, 0.6, 1.0),
+)
+
+
+def predict(conditions: Mapping[str, Any]) -> dict[str, float]:
+    """Packets per round, and over `sizes` the exponent of T and the slowdown, by the reference."""
+    sizes = conditions["sizes"]
+    load = core_packets(int(conditions["fan_out"]))
+    if conditions["timing"] != "free":  # the reference draws no other
+        return {LOAD: load, TIME: math.nan, SLOWDOWN: math.nan}
+    aware = {n: _reference_time(n, conditions, True) for n in sizes}
+    larger = [n for n in sizes if n >= SLOWDOWN_FROM]
+    ratios = [_ratio(aware[n], _reference_time(n, conditions, False)) for n in larger]
+    return {
+        LOAD: load,
+        TIME: estimates.exponent(sizes, list(aware.values())).value,
+        SLOWDOWN: rules.pooled_ratio(ratios).value if ratios else math.nan,
+    }
+
+
+def core_packets(fan_out: int) -> float:
+    """2b, whatever the size of the two subnets."""
+    return topology_aware_crossings((1, 1), fan_out)
+
+
+def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Finding]:
+    aware, uniform = (stand_in.get(name, name) for name in (PROTOCOL, UNIFORM))
+    loads = [a for a in saturated(tables, aware) if a.conditions["topology"] == TOPOLOGY]
+    spread = [a for a in dissemination(tables, aware) if _spreads(a)]
+    baselines = [a for a in dissemination(tables, uniform) if _spreads(a)]
+    findings = [assess_load(arm) for arm in loads]
+    if not loads:
+        missing = "no saturated run of topology_aware on two_subnets"
+        findings += CLAIM.not_run(LOAD, because=missing)
+    for arm in spread:
+        pair = next((b for b in baselines if b.matches(arm)), None)
+        findings += [assess_time(arm), assess_slowdown(arm, pair)]
+    if not spread:
+        missing = "no run of topology_aware on two_subnets that spreads for ever"
+        findings += CLAIM.not_run(TIME, SLOWDOWN, because=missing)
+    return findings
+
+
+def _around(margin: Interval, predicted: float) -> Interval:
+    """A margin about a prediction, in the prediction's unit."""
+    return Interval(margin.low * predicted, margin.high * predicted)
+
+
+def _spreads(arm: Arm) -> bool:
+    return bool(arm.conditions["topology"] == TOPOLOGY and arm.conditions["retention"] == "forever")
+
+
+def assess_load(arm: Arm) -> Finding:
+    """Core packets per round near 2b, together and at every size (intersection-union)."""
+    blocks = list(arm.blocks(least=1))
+    if len(arm.sizes) < rules.LEAST_SIZES or max(arm.sizes) < rules.LEAST_SPAN * min(arm.sizes):
+        blocks.append(
+            f"sizes {arm.sizes}: needs {rules.LEAST_SIZES} or more, the largest "
+            f"{rules.LEAST_SPAN} times the smallest"
+        )
+    if blocks:
+        return CLAIM.finding(LOAD, arm, blocks=tuple(blocks))
+    predicted = core_packets(int(arm.conditions["fan_out"]))
+    margin = _around(CLAIM.parts[LOAD].margin, predicted)
+    pooled = arm.core_load()
+    loads = {n: arm.core_load(n) for n in arm.sizes}
+    tests = [(pooled, margin)]
+    tests += [(load, _around(EACH_SIZE, predicted)) for load in loads.values()]
+    return CLAIM.finding(
+        LOAD,
+        arm,
+        predicted=predicted,
+        measured=pooled,
+        unit="core packets per round, all sizes together",
+        margin=margin,
+        p_support=max(load.p_within(*within) for load, within in tests),
+        p_refute=min(1.0, len(tests) * min(load.p_outside(*within) for load, within in tests)),
+        notes=(", ".join(f"N={n}: {load.value:.2f}" for n, load in loads.items()),),
+    )
+
+
+def assess_time(arm: Arm) -> Finding:
+    """The dissemination time grows like log N, by the rule of C1."""
+    predicted = predict({**arm.conditions, "sizes": arm.sizes})[TIME]
+    return CLAIM.finding(TIME, arm, **rules.log_growth(arm).report(predicted))
+
+
+def assess_slowdown(arm: Arm, baseline: Arm | None) -> Finding:
+    """The time over that of uniform choice, pooled over the sizes, compared with the reference."""
+    if baseline is None:
+        return CLAIM.finding(
+            SLOWDOWN, arm, blocks=("not run: no runs of push under the same conditions",)
+        )
+    if arm.conditions["timing"] != "free":
+        return CLAIM.finding(SLOWDOWN, arm, blocks=("the reference draws free timing only",))
+    sizes = [n for n in arm.sizes if n >= SLOWDOWN_FROM and n in baseline.sizes]
+    blocks = (*arm.blocks(), *baseline.blocks())
+    pairs = {n: (_finite(arm, n), _finite(baseline, n)) for n in sizes}
+    if not pairs or any(len(x) < 2 for pair in pairs.values() for x in pair):
+        blocks = blocks or ("too few runs reached every node",)
+    if blocks:
+        return CLAIM.finding(SLOWDOWN, arm, blocks=blocks)
+    ratios = {n: _ratio(estimates.mean(a), estimates.mean(b)) for n, (a, b) in pairs.items()}
+    pooled = rules.pooled_ratio(list(ratios.values()))
+    predicted = predict({**arm.conditions, "sizes": sizes})[SLOWDOWN]
+    return CLAIM.finding(
+        SLOWDOWN,
+        arm,
+        predicted=predicted,
+        measured=pooled,
+        unit=f"T over T of {baseline.protocol}, N={sizes[0]}..{sizes[-1]}",
+        margin=_around(CLAIM.parts[SLOWDOWN].margin, predicted),
+        notes=(", ".join(f"N={n}: {r.value:.2f}" for n, r in ratios.items()),),
+    )
+
+
+def _finite(arm: Arm, nodes: int) -> list[float]:
+    return [t for t in arm.values("rounds_to_all", nodes) if math.isfinite(t)]
+
+
+def _ratio(above: Estimate, below: Estimate) -> Estimate:
+    log = estimates.combine([1.0, -1.0], [estimates.log(above), estimates.log(below)])
+    return Estimate(math.exp(log.value), math.exp(log.value) * log.se, log.df)
+
+
+def _reference_time(nodes: int, conditions: Mapping[str, Any], aware: bool) -> Estimate:
+    drawn = rules.reference_sample(nodes, conditions, topology_aware=aware)
+    return estimates.mean(drawn.rounds_to_all)

@@ -1,0 +1,179 @@
+"""C14: a K-ary tree has depth O(log_K N), load O(K), and one failure cuts off a subtree.
+
+These are facts about trees, so they are computed and not tested statistically: at every size up to
+a thousand, and at powers of two up to a million. In runs of the protocol they must always hold. One
+run refutes them if a copy takes a hop too many, if a node has a receiver too many, or if the nodes
+that are cut off are not exactly those below a dead node. Only the time before the tree begins to
+repair itself counts.
+"""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Mapping, Sequence
+from typing import Any
+
+import pandas as pd
+
+from testbed.analysis import metrics
+from testbed.analysis.queries import cut_off_nodes
+from testbed.analysis.stats.estimates import Estimate, Interval
+from testbed.analysis.theory import k_ary_tree
+from testbed.analysis.verdicts import selection
+from testbed.analysis.verdicts.claim import Claim, Part
+from testbed.analysis.verdicts.model_samples import Engines
+from testbed.analysis.verdicts.selection import Arm
+from testbed.analysis.verdicts.verdict import Finding
+from testbed.records.tables import RunTables
+
+DEPTH, LOAD, CUT = "depth", "load", "failure"
+DEPTH_RUNS, LOAD_RUNS, CUT_RUNS = "depth: runs", "load: runs", "failure: runs"
+RUNS = (DEPTH_RUNS, LOAD_RUNS, CUT_RUNS)
+PROTOCOL = "tree"
+LEAST_RUNS, LEAST_SIZES = 2, 3
+"""The runs of a size differ only in their source, so two are enough."""
+ARITIES = (2, 3, 4, 8, 16)
+SIZES = (*range(2, 1001), *(2**power for power in range(10, 21)))
+
+CLAIM = Claim(
+    id="C14",
+    title="a tree has depth O(log_K N) and load O(K), and a failure cuts off a subtree",
+    statement=(
+        "In a complete K-ary spanning tree a multicast takes at most ceil(log_K N) hops, and a "
+        "node sends it to at most K others. If an interior node fails, all nodes below it miss "
+        "the multicast."
+    ),
+    source='lecture, "Tree-Based"; Knuth, TAOCP 1, 1997, 2.3.4.5',
+    assumptions=(
+        "the tree is complete before the multicast, and nobody repairs it",
+        "runs: nothing is lost. Depth and load are measured before the fault, and its effect "
+        "until a node first asks for another parent, or to the end if the tree is not repaired",
+    ),
+    parts={
+        DEPTH: Part(
+            says="{:.0f} trees were deeper than log_K N, rounded up",
+            margin=Interval(-math.inf, 0.5),
+            reason="number of trees that are deeper than ceil(log_K N). There may be none",
+        ),
+        LOAD: Part(
+            margin=Interval(-math.inf, 0.5),
+            reason="number of nodes with more than K children. There may be none",
+        ),
+        CUT: Part(
+            margin=Interval(0.99, 1.01),
+            reason="nodes that are cut off if a child of the root of a full tree fails, over "
+            "(N-1)/K",
+        ),
+        DEPTH_RUNS: Part(
+            margin=Interval(-math.inf, 0.5),
+            reason="hops beyond ceil(log_K N) of any copy in any run. There may be none",
+        ),
+        LOAD_RUNS: Part(
+            margin=Interval(-math.inf, 0.5),
+            reason="receivers beyond K of any node in any run. There may be none",
+        ),
+        CUT_RUNS: Part(
+            margin=Interval(-math.inf, 0.5),
+            reason="nodes that are cut off but not below the dead node, or below it but not cut "
+            "off, in the run with the most. There may be none",
+            plot="interior_node_dies",
+        ),
+    },
+    refuted_if="at any size a tree is deeper or a node has more children; or a failed child of "
+    "the root cuts off more or fewer nodes than its share; or any run shows one of these",
+    evidence=("emulated", "computed"),
+    estimator="depth and children: by following the parents in every tree; runs: the largest "
+    "value over all runs and sizes, without an interval, because chance has no influence",
+    expect=(
+        "the timing has no influence, because a tree has no rounds",
+        "in a full tree, each child of the root has 1/K of the other nodes in its subtree",
+    ),
+    family="tree-based multicast",
+    experiments=("interior_node_dies",),
+)
+
+
+def predict(conditions: Mapping[str, Any]) -> dict[str, float]:
+    return {DEPTH: 0.0, LOAD: 0.0, CUT: 1.0} | dict.fromkeys(RUNS, 0.0)
+
+
+def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Finding]:
+    protocol = stand_in.get(PROTOCOL, PROTOCOL)
+    found = [
+        finding
+        for arm in selection.arms([_rows(t, i) for i, t in enumerate(tables)], protocol)
+        for finding in assess(arm)
+    ]
+    because = f"no stream of {protocol} as a K-ary tree, without loss, in which a node is killed"
+    return found or CLAIM.not_run(*RUNS, because=because)
+
+
+def _rows(tables: RunTables, place: int) -> pd.DataFrame:
+    runs = selection.marked(metrics.per_run(tables), tables, place)
+    runs = runs[(runs["kind"] == "stream") & (runs["loss_ratio"] == 0.0)]
+    return runs.merge(cut_off_nodes.trees(tables), on="run")
+
+
+def assess(arm: Arm) -> list[Finding]:
+    """The findings from runs, on one arm."""
+    rows, k = arm.healthy, int(arm.options["k"])
+    blocks = arm.blocks(LEAST_RUNS)
+    if len(arm.sizes) < LEAST_SIZES:
+        blocks += (f"sizes {arm.sizes}: needs {LEAST_SIZES}",)
+    if (rows["multicasts"] < 1).any():
+        blocks += ("nothing was sent between the kill and the first repair of the tree",)
+    if blocks:
+        return [CLAIM.finding(part, arm, blocks=blocks) for part in RUNS]
+    hops = rows["most_hops"] - [k_ary_tree.bound(n, k) for n in rows["nodes"]]
+    return [
+        _asserted(arm, DEPTH_RUNS, hops, "hops beyond ceil(log_K N)", "most_hops"),
+        _asserted(
+            arm, LOAD_RUNS, rows["most_receivers"] - k, "receivers beyond K", "most_receivers"
+        ),
+        _asserted(arm, CUT_RUNS, rows["wrong"], "nodes wrongly cut off or not", "cut"),
+    ]
+
+
+def _asserted(arm: Arm, part: str, excess: pd.Series[float], unit: str, column: str) -> Finding:
+    measured = Estimate(float(excess.max()), 0.0)
+    sizes = arm.healthy.groupby("nodes")[column].max()
+    return CLAIM.finding(
+        part,
+        arm,
+        predicted=0.0,
+        measured=measured,
+        unit=f"{unit}, the worst run",
+        notes=(f"{column}: " + ", ".join(f"{most:.0f} at N={n}" for n, most in sizes.items()),),
+    )
+
+
+def model(engines: Engines) -> list[Finding]:
+    trees = [(n, k) for k in ARITIES for n in SIZES]
+    deep = sum(k_ary_tree.depth(n, k) > k_ary_tree.bound(n, k) for n, k in trees)
+    broad = sum(k_ary_tree.most_children(n, k) > k for n, k in trees)
+    shares = [k_ary_tree.cut_off(size, k) * k / (size - 1) for size, k in _full()]
+    worst = max(shares, key=lambda share: abs(share - 1))
+    stated = {"protocol": "tree", "arities": list(ARITIES), "sizes": [SIZES[0], SIZES[-1]]}
+    measured = {DEPTH: float(deep), LOAD: float(broad), CUT: worst}
+    units = {
+        DEPTH: "trees deeper than ceil(log_K N)",
+        LOAD: "trees with a node of more than K children",
+        CUT: "nodes cut off, over (N-1)/K, the worst full tree",
+    }
+    return [
+        CLAIM.modelled(
+            part,
+            stated,
+            Estimate(measured[part], 0.0),
+            predicted=predict(stated)[part],
+            unit=units[part],
+            evidence="computed",
+            notes=(f"{len(trees)} trees",),
+        )
+        for part in measured
+    ]
+
+
+def _full() -> list[tuple[int, int]]:
+    """Full trees of depth 3, in which every child of the root has as many nodes below it."""
+    return [(sum(k**level for level in range(4)), k) for k in ARITIES]

@@ -1,0 +1,277 @@
+"""twins: runs on hosts are distributed as the simulator's, of the same protocol objects.
+
+This is a check of the testbed, not of the lecture. An emulator needs an independent prediction to
+show that it is right, and a simulator without a comparison may have the same errors as the theory
+on which it is based. There are two questions for each protocol and statistic:
+
+- *Do they differ?* There is a G-test for each size and loss, with Holm's procedure over all
+  of them. If one of them finds a difference, the check fails: agents, network or simulator are
+  wrong.
+- *Do they agree?* A test that finds no difference is not enough evidence. So the ratio of the
+  means, as a geometric mean over sizes and losses, must lie within a margin (two one-sided tests).
+
+Unlike the simulator, hosts are slightly late. On average a tick comes 0.1 to 2 ms after it is due,
+and a datagram is read with the same delay (2 cores, periods of 250 and 500 ms). The rounds of a
+node follow their schedule, so delays do not add up. But if a node is infected just after its own
+tick instead of before, it loses a whole period. On average, a lateness of d therefore adds about d
+to each hop. A hop takes about a period, and we measured d up to 1% of that. So differences of up to
+three times as much (`STRETCH`) do not count. A run whose p99 of lateness is a tenth of a period is
+voided.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from dataclasses import asdict, dataclass, replace
+from typing import Any
+
+import numpy as np
+from numpy.typing import NDArray
+
+from testbed.analysis.stats import estimates
+from testbed.analysis.stats.estimates import Estimate, Interval
+from testbed.analysis.verdicts import rules
+from testbed.analysis.verdicts.claim import Claim, Part
+from testbed.analysis.verdicts.selection import LEAST_RUNS, Arm, dissemination
+from testbed.analysis.verdicts.verdict import ALPHA, Finding, Verdict
+from testbed.records.tables import RunTables
+
+Floats = NDArray[np.float64]
+
+SIMULATED = "simulated"
+LEVEL = 0.95
+PROTOCOLS = ("push", "pull", "push_pull", "topology_aware")
+STRETCH = (0.0, 0.01, 0.02, 0.03)
+"""Lateness that does not count as a difference, as a share of the time. C1 allows for the same."""
+
+
+@dataclass(frozen=True)
+class Statistic:
+    """A statistic to compare: a metric, the margin for its mean, and the effect of lateness on
+    it."""
+
+    metric: str
+    margin: Interval
+    reason: str
+    power: int
+    """The power of the stretch of time by which the metric is multiplied at most."""
+
+
+STATISTICS = {
+    "time": Statistic(
+        "rounds_to_all",
+        Interval(0.94, 1.06),
+        "mean on hosts over the simulated mean. Lateness adds up to 3%, and the sampling error "
+        "is 0.9%",
+        1,
+    ),
+    "sends": Statistic(
+        "sends_to_last_infection",
+        Interval(0.93, 1.07),
+        "mean on hosts over the simulated mean. With push, lateness does not change this count; "
+        "if nodes poll for ever, they send more when the run takes longer. The sampling error is "
+        "1.3%",
+        1,
+    ),
+    "crossings": Statistic(
+        "core_crossings_per_round",
+        Interval(0.92, 1.08),
+        "mean on hosts over the simulated mean. This is a count over a time, so lateness lowers "
+        "it. The sampling error is 1.5%",
+        -1,
+    ),
+}
+
+
+def _part(protocol: str, statistic: str) -> str:
+    return f"{protocol}: {statistic}"
+
+
+CLAIM = Claim(
+    id="twins",
+    title="hosts and simulator draw from the same distributions",
+    statement=(
+        "The time to the last infection, the number of sends until then and the core crossings "
+        "in a round have the same distributions on hosts and in the event engine, which runs the "
+        "same protocol code over the same paths in virtual time."
+    ),
+    source=f"{estimates.G_TEST}; {estimates.TWO_ONE_SIDED_TESTS}",
+    assumptions=(
+        "free timing, fan-out 1, nodes push or poll for ever; end-to-end loss of 0 and 30%",
+        "hosts and simulator have different seeds, and therefore different phases and sources",
+    ),
+    parts={
+        _part(protocol, name): Part(
+            margin=statistic.margin, reason=statistic.reason, plot="twins", check=True
+        )
+        for protocol in PROTOCOLS
+        for name, statistic in STATISTICS.items()
+    },
+    refuted_if="this is a check. It fails if the G-test finds a difference at some size and loss "
+    "that a lateness of up to 3% does not explain, at 5% over all tests together",
+    evidence=("emulated", "simulated"),
+    estimator="G-test on up to eight quantile bins for each size and loss, with the largest p "
+    "over the allowed lateness; ratio of the means, geometric mean over sizes and losses, delta "
+    "method",
+    expect=("equal, except that times are 1% longer on hosts",),
+    family="twins",
+    experiments=("twins",),
+    simulated={"twins": 2},
+)
+
+
+@dataclass(frozen=True)
+class Cell:
+    """One statistic at one size and loss, on hosts and simulated."""
+
+    nodes: int
+    loss_ratio: float
+    runs: int
+    twins: int
+    emulated: float
+    """The mean on hosts; `simulated` is the mean of the twin."""
+    simulated: float
+    ratio: Estimate
+    p: float
+    """The p-value of the hypothesis that both have the same distribution, after Holm's procedure
+    over all cells."""
+
+    def row(self) -> dict[str, Any]:
+        low, high = self.ratio.interval(LEVEL)
+        return asdict(self) | {"ratio": self.ratio.value, "low": low, "high": high}
+
+
+def predict(conditions: Mapping[str, Any]) -> dict[str, float]:
+    """All values are ratios to the twin."""
+    return dict.fromkeys(CLAIM.parts, 1.0)
+
+
+def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Finding]:
+    pairs = {
+        protocol: pairs_of(dissemination(tables, stand_in.get(protocol, protocol)))
+        for protocol in PROTOCOLS
+    }
+    cells = {
+        _part(protocol, name): _cells(statistic, pairs[protocol])
+        for protocol in PROTOCOLS
+        for name, statistic in STATISTICS.items()
+    }
+    cells = _adjusted(cells)
+    return [
+        _finding(_part(protocol, name), statistic, pairs[protocol], cells[_part(protocol, name)])
+        for protocol in PROTOCOLS
+        for name, statistic in STATISTICS.items()
+    ]
+
+
+def pairs_of(arms: Sequence[Arm]) -> list[tuple[Arm, Arm]]:
+    """Each arm on hosts, with its simulated twin."""
+    twins = [arm for arm in arms if arm.conditions["evidence"] == SIMULATED]
+    return [
+        (arm, twin)
+        for arm in arms
+        if arm.conditions["evidence"] != SIMULATED
+        for twin in twins
+        if replace(twin, conditions={**twin.conditions, "evidence": "emulated"}).matches(arm)
+    ]
+
+
+def _cells(statistic: Statistic, pairs: Sequence[tuple[Arm, Arm]]) -> list[Cell]:
+    """A cell for each size and loss in which enough runs finished."""
+    found = []
+    for arm, twin in pairs:
+        for nodes in arm.sizes:
+            mine, other = (_finite(each.values(statistic.metric, nodes)) for each in (arm, twin))
+            if min(len(mine), len(other)) >= LEAST_RUNS:
+                found.append(
+                    Cell(
+                        nodes=nodes,
+                        loss_ratio=float(arm.conditions["loss_ratio"]),
+                        runs=len(mine),
+                        twins=len(other),
+                        emulated=float(mine.mean()),
+                        simulated=float(other.mean()),
+                        ratio=estimates.ratio(estimates.mean(mine), estimates.mean(other)),
+                        p=same(mine, other, statistic.power),
+                    )
+                )
+    return found
+
+
+def same(mine: Floats, other: Floats, power: int = 1) -> float:
+    """The p-value of the hypothesis that the two are equal apart from a stretch of the time. It is
+    the largest one over all allowed stretches."""
+    return max(estimates.same_distribution(mine, other * (1 + s) ** power) for s in STRETCH)
+
+
+def _finite(values: Floats) -> Floats:
+    return values[np.isfinite(values)]
+
+
+def _adjusted(cells: Mapping[str, Sequence[Cell]]) -> dict[str, list[Cell]]:
+    """Holm's procedure over the cells of all parts."""
+    every = [cell for part in cells.values() for cell in part]
+    steps = iter(estimates.holm([cell.p for cell in every], len(every), ALPHA))
+    return {part: [replace(c, p=next(steps).p) for c in mine] for part, mine in cells.items()}
+
+
+def _finding(
+    part: str, statistic: Statistic, pairs: Sequence[tuple[Arm, Arm]], cells: Sequence[Cell]
+) -> Finding:
+    if not pairs:
+        protocol = part.partition(":")[0]
+        because = f"no runs of {protocol} with simulated twins; `testbed validate twins` makes them"
+        return CLAIM.not_run(part, because=because)[0]
+    first, _ = pairs[0]
+    frame = CLAIM.finding(part, first, runs=sum(arm.runs for arm, _ in pairs))
+    losses = sorted(float(arm.conditions["loss_ratio"]) for arm, _ in pairs)
+    stated = {**frame.conditions, "evidence": "emulated and simulated", "loss_ratio": losses}
+    frame = replace(
+        frame,
+        conditions=stated,
+        voided=sum(arm.voided for arm, _ in pairs),
+        details=tuple(cell.row() for cell in cells),
+    )
+    blocks = list(dict.fromkeys(text for arm, _ in pairs for text in arm.blocks()))
+    if wanting := sum(len(arm.sizes) for arm, _ in pairs) - len(cells):
+        blocks.append(f"{wanting} cells have fewer than {LEAST_RUNS} runs that reached every node")
+    if blocks:
+        return replace(frame, blocks=tuple(blocks))
+    pooled = rules.pooled_ratio([cell.ratio for cell in cells])
+    worst = min(cells, key=lambda cell: cell.p)
+    at = f"N={worst.nodes}, loss {worst.loss_ratio:.0%}"
+    return replace(
+        frame,
+        predicted=1.0,
+        measured=pooled,
+        unit=f"mean {statistic.metric} over the twin's, all sizes and losses",
+        p_support=pooled.p_within(*statistic.margin),
+        p_refute=worst.p,
+        refutation=f"not the twin's distribution at {at}",
+        notes=(f"the least likely to be one distribution: {at}, p = {worst.p:.2g} (Holm)",),
+    )
+
+
+def table(verdicts: Sequence[Verdict]) -> list[list[str]]:
+    """A head, and a row for each protocol, size and loss: hosts / simulator, and the p-value for
+    equal distributions.
+
+    The p-values are adjusted by Holm's procedure. Below 0.05 the two distributions differ.
+    """
+    rows: dict[tuple[str, int, float], dict[str, str]] = {}
+    for verdict in verdicts:
+        protocol, _, name = verdict.part.partition(": ")
+        for cell in verdict.details:
+            key = protocol, cell["nodes"], cell["loss_ratio"]
+            means = f"{cell['emulated']:.4g} / {cell['simulated']:.4g}"
+            rows.setdefault(key, {"runs": f"{cell['runs']} / {cell['twins']}"})[name] = (
+                f"{means}, p {cell['p']:.2g}"
+            )
+    names = ("runs", *STATISTICS)
+    return [
+        ["protocol", "nodes", "loss", *names],
+        *(
+            [protocol, str(nodes), f"{loss:.0%}", *(row.get(name, "") for name in names)]
+            for (protocol, nodes, loss), row in rows.items()
+        ),
+    ]

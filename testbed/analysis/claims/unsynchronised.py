@@ -1,0 +1,120 @@
+"""C18: the analysis holds without synchronised rounds.
+
+If timers run independently, a node that learns a multicast waits for half a period on average, not
+a whole one, and passes it on within the same round of its sender. So infection grows at the rate b
+and not ln(1+b), and the time is O(log N) with a smaller factor. Runs in free timing are compared
+with the exact chain of synchronous rounds.
+"""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Mapping, Sequence
+from typing import Any
+
+from testbed.analysis.stats import estimates
+from testbed.analysis.stats.estimates import Estimate, Interval
+from testbed.analysis.theory.coupon_collector import mean_sends
+from testbed.analysis.verdicts import rules, target_check
+from testbed.analysis.verdicts.claim import Claim, Part
+from testbed.analysis.verdicts.selection import Arm, undisturbed
+from testbed.analysis.verdicts.verdict import Finding
+from testbed.records.tables import RunTables
+
+FORM, PERIODS, MESSAGES = "form", "periods", "messages"
+PROTOCOL = "push"
+LARGEST = 256
+"""The largest size for the exact chain. With 1,024 nodes it takes several seconds."""
+
+CLAIM = Claim(
+    id="C18",
+    title="the analysis holds without synchronised rounds",
+    statement=(
+        "If the timers of the nodes are not synchronised, push also reaches all nodes in O(log "
+        "N) periods. It needs no more periods than with synchronous rounds, and the same number "
+        "of messages."
+    ),
+    source='lecture, "Analysis (contd.)": continuous time process',
+    assumptions=(
+        "free timing: each node has a timer with period 1 and a random phase, which does not "
+        "depend on its infection",
+        "comparison with synchronous rounds at the same fan-out; nothing is lost, and no node "
+        "stops",
+    ),
+    parts={
+        FORM: Part(
+            margin=Interval(-math.inf, rules.EXPONENT_SUPPORTS),
+            reason="exponent of the time in N, with the margin of C1. log N has the exponent "
+            "0.24 over 8..1024 nodes",
+        ),
+        PERIODS: Part(
+            says="without synchronised rounds, the last host took {} times as long",
+            margin=Interval(-math.inf, 1.0),
+            reason="mean time over that in synchronous rounds. For large groups this is 2/b over "
+            "1/ln(1+b) + 1/b, which is 0.82 for b = 1 and 0.71 for b = 2",
+        ),
+        MESSAGES: Part(
+            margin=Interval(0.9, 1.1),
+            reason="messages until the last infection, over (N-1) H_(N-1), the coupon "
+            "collector's count, which does not depend on the timing",
+        ),
+        target_check.CHECK: target_check.part(push=target_check.UNIFORM),
+    },
+    refuted_if="form: as for C1; other parts: the interval of the ratio lies outside its margin",
+    evidence=("emulated", "simulated"),
+    estimator="as for C1; mean time in free timing over the exact mean in synchronous rounds; "
+    "messages until the last infection over the coupon collector's count; geometric means over "
+    "the sizes",
+    expect=(
+        "mean periods to reach all of 256 nodes with b = 1: sync 14.67, restart 14.78, free "
+        "11.84, poisson 12.31, immediate 8.06",
+        "growth in a period: 1+b in synchronous or restarted rounds, e^b in free timing",
+    ),
+    family="push analysis",
+    experiments=("latency",),
+    protocols={"latency": (PROTOCOL,)},
+)
+
+
+def predict(conditions: Mapping[str, Any]) -> dict[str, float]:
+    """The values of the continuous model: the exponent of 2 ln n / b, and the ratio at the largest
+    size."""
+    sizes, b = conditions["sizes"], int(conditions["fan_out"])
+    continuous = [Estimate(2 * math.log(n - 1) / b, 1e-9) for n in sizes]
+    return {
+        FORM: estimates.exponent(sizes, continuous).value,
+        PERIODS: 2 / b / (1 / math.log1p(b) + 1 / b),
+        MESSAGES: 1.0,
+    }
+
+
+def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Finding]:
+    arms = undisturbed(tables, stand_in.get(PROTOCOL, PROTOCOL), "free")
+    found = [finding for arm in arms if arm.conditions["replacement"] for finding in assess(arm)]
+    because = "no runs of push in free timing that spread for ever"
+    return found or CLAIM.not_run(FORM, PERIODS, MESSAGES, because=because)
+
+
+def assess(arm: Arm) -> list[Finding]:
+    predicted = predict({**arm.conditions, "sizes": arm.sizes})
+    synchronous = {**arm.conditions, "timing": "sync"}
+    times = {
+        f"N={n}": estimates.ratio(rules.mean_time(arm, n), rules.expected_time(n, synchronous))
+        for n in arm.sizes
+        if n <= LARGEST
+    }
+    sends = {
+        f"N={n}": rules.mean_of(arm, "sends_to_last_infection", n).scaled(1 / mean_sends(n))
+        for n in arm.sizes
+    }
+    shown = {
+        PERIODS: ("mean T over that in synchronous rounds", times),
+        MESSAGES: ("messages to the last infection, over (N-1) H_(N-1)", sends),
+    }
+    return [
+        CLAIM.finding(FORM, arm, **rules.log_growth(arm).report(predicted[FORM])),
+        *(
+            CLAIM.compared(part, [arm], ratios, predicted=predicted[part], unit=unit)
+            for part, (unit, ratios) in shown.items()
+        ),
+    ]

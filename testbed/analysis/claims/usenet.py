@@ -1,0 +1,108 @@
+"""usenet: news servers that feed each other bring each article to all, and CHECK spares the core.
+
+The first is judged from INN and from the small news server
+`testbed/experiment/programs/shipped/nntp.py`, the second from the small one, which can do without
+CHECK. Both run on hosts alone.
+"""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Mapping, Sequence
+from typing import Any
+
+import pandas as pd
+
+from testbed.analysis import metrics
+from testbed.analysis.stats import estimates
+from testbed.analysis.stats.estimates import Interval
+from testbed.analysis.verdicts import proportions, rules, selection
+from testbed.analysis.verdicts.claim import Claim, Part
+from testbed.analysis.verdicts.selection import Arm
+from testbed.analysis.verdicts.verdict import Finding
+from testbed.records.tables import RunTables
+
+COMPLETE, SAVED = "every server", "CHECK"
+INN, ASKING, BLIND = "inn", "nntp", "nntp_blind"
+LOAD = "core_bytes_per_message"
+
+CLAIM = Claim(
+    id="usenet",
+    title="news servers bring each article to all, and CHECK keeps most copies off the network",
+    statement=(
+        "Servers that pass on each new article to their peers bring it to every server. If they "
+        "first ask whether a peer wants it, fewer bytes cross the network."
+    ),
+    source='lecture, "Some implementations": Usenet; RFC 4644 (2006)',
+    system="Usenet",
+    assumptions=(
+        "every server feeds every other",
+        "an article has 1,200 bytes beside its headers",
+        "INN's servers also lose 10% of their packets, which TCP sends again",
+    ),
+    parts={
+        COMPLETE: Part(
+            margin=Interval(rules.COMPLETE, math.inf),
+            reason="share of the runs that bring all articles to all servers, with the 95% of C1",
+            plot="news_check",
+        ),
+        SAVED: Part(
+            margin=Interval(-math.inf, 0.9),
+            reason="bytes that cross the core, over those without CHECK. The questions also cost "
+            "bytes, so a smaller saving would not be worth them",
+            plot="news_check",
+        ),
+    },
+    refuted_if="the interval of the share, or of the ratio, lies outside its margin",
+    evidence=("emulated",),
+    estimator="share of the runs [Clopper-Pearson]; bytes through the core router for each article "
+    "over those without CHECK, geometric mean over the groups of more than two servers",
+    expect=("with two servers CHECK saves nothing: nobody else could have brought the article",),
+    family="usenet",
+    experiments=("news", "news_check"),
+)
+
+
+def predict(conditions: Mapping[str, Any]) -> dict[str, float]:
+    return {COMPLETE: 1.0, SAVED: 0.5}
+
+
+def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Finding]:
+    asking, blind = (stand_in.get(name, name) for name in (ASKING, BLIND))
+    found = [
+        finding
+        for name in (INN, asking)
+        for finding in proportions.findings(
+            *(CLAIM, COMPLETE, [arm for arm in proportions.arms(tables, name) if len(arm.healthy)]),
+            _whole,
+            predicted=1.0,
+            unit="share of the runs in which all articles arrive everywhere",
+        )
+    ]
+    for one, other in zip(loads(tables, asking), loads(tables, blind), strict=False):
+        sizes = [nodes for nodes in one.sizes if nodes > 2 and nodes in other.sizes]
+        ratios = {
+            f"N={nodes}": estimates.ratio(
+                *(estimates.mean(arm.values(LOAD, nodes)) for arm in (one, other))
+            )
+            for nodes in sizes
+            if min(len(arm.values(LOAD, nodes)) for arm in (one, other)) > 1
+        }
+        if ratios:
+            unit = "bytes through the core for each article, over those without CHECK"
+            found.append(CLAIM.compared(SAVED, [one, other], ratios, predicted=0.5, unit=unit))
+    missing = [part for part in CLAIM.parts if part not in {finding.part for finding in found}]
+    because = "no runs of news servers with and without CHECK; `testbed run news_check` makes them"
+    return [*found, *CLAIM.not_run(*missing, because=because)]
+
+
+def loads(tables: Sequence[RunTables], protocol: str) -> list[Arm]:
+    """The arms of a program, with a row for each count of the core router."""
+    frames = [
+        selection.marked(metrics.per_batch(t), t, i) for i, t in selection.having(tables, protocol)
+    ]
+    return selection.arms([f[f[LOAD].notna()] for f in frames if LOAD in f], protocol)
+
+
+def _whole(runs: pd.DataFrame) -> pd.Series[bool]:
+    return runs["delivery_ratio"] == 1

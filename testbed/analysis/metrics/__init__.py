@@ -1,0 +1,27 @@
+"""What is measured: each metric gives one number for each run or batch.
+
+A metric is a function with `@metric` in a file of this folder. Its name is the function's, and the
+first line of its docstring is what `testbed list metrics` shows:
+
+    @metric(unit="periods")
+    def rounds_to_all(tables: RunTables) -> pd.Series[float]:
+        '''Time until the last correct node has the multicast.'''
+
+A file may also be one metric of its own name, with `UNIT`, `OF` ("run" or "batch") and
+`compute(tables)`.
+
+`@metric(..., traced=True)` marks a metric that counts sends, receipts or hops. Nobody writes these
+down for programs, so it is missing for their runs.
+
+`@metric(..., needs=streams.some)` names a condition on the tables. Where it is false, the metric is
+missing for all runs, and is not computed. Most metrics apply to one kind of run only, and computing
+all of them would take most of the time after a small run.
+
+A metric returns a series, indexed by run, or with a row for each row of `batches`. It is NaN where
+the metric does not apply, and infinite for something that never happened.
+"""
+
+from testbed.analysis.metrics._definition import Metric, always, metric
+from testbed.analysis.metrics._registry import load, names, per_batch, per_run
+
+__all__ = ["Metric", "always", "load", "metric", "names", "per_batch", "per_run"]

@@ -1,0 +1,103 @@
+"""Finds the metrics in the files of this folder, and computes them for runs and batches."""
+
+from __future__ import annotations
+
+import importlib
+import pkgutil
+import sys
+from functools import cache
+from typing import Any, cast
+
+import numpy as np
+import pandas as pd
+
+from testbed.analysis.metrics._definition import Metric, always
+from testbed.analysis.queries import program_runs
+from testbed.errors import UsageError, leave_out, near
+from testbed.records.tables import RunTables, once
+
+_PACKAGE = sys.modules[__package__]
+
+
+def names() -> list[str]:
+    return sorted(_METRICS)
+
+
+def load(name: str) -> Metric:
+    """The metric of that name; raises `UsageError` with the near matches."""
+    if name not in _METRICS:
+        raise UsageError(f"unknown metric {name!r}; {near(name, names())}")
+    return _METRICS[name]
+
+
+@once
+def per_run(tables: RunTables) -> pd.DataFrame:
+    """`tables.runs` with a column for each metric of a run. In a thin run directory, the columns
+    are already there."""
+    return _joined(tables, tables.runs, "run")
+
+
+@once
+def per_batch(tables: RunTables) -> pd.DataFrame:
+    """`tables.batches` with the parameters of each cell and a column for each metric of a batch."""
+    of_runs = ["run", "seed", "boot", "start_ns", "stop_ns", "voided", "reasons", "causes"]
+    parameters = tables.runs.drop_duplicates("cell").drop(columns=of_runs, errors="ignore")
+    # A batch has its own count of runs, and may have its own rounds.
+    clashing = [c for c in parameters if c in tables.batches and c != "cell"]
+    batches = tables.batches.merge(parameters.drop(columns=clashing), on="cell", how="left")
+    if "voided" not in batches:
+        batches["voided"] = False
+    return _joined(tables, batches, "batch")
+
+
+def _joined(tables: RunTables, frame: pd.DataFrame, of: str) -> pd.DataFrame:
+    """The frame with a column for each metric. If a metric raises an exception, it has no column,
+    and a warning names it."""
+    columns: dict[str, Any] = {}
+    applies = cache(lambda needs: len(frame) > 0 and needs(tables))
+    untold = program_runs.runs(tables) if of == "run" else program_runs.batches(tables)
+    some_untold = untold.any()
+    runs = pd.Index(frame["run"]) if of == "run" else None
+    for name, metric in _METRICS.items():
+        if of == metric.OF and name not in frame:
+            try:
+                if not applies(getattr(metric, "NEEDS", always)):
+                    columns[name] = np.full(len(frame), np.nan)
+                    continue
+                values = metric.compute(tables)
+                if some_untold and getattr(metric, "TRACED", False):
+                    values = values.where(~untold)
+                if runs is not None and not runs.equals(getattr(values, "index", None)):
+                    values = frame["run"].map(values)
+                columns[name] = values.to_numpy(float, na_value=np.nan).reshape(len(frame))
+            except Exception as error:
+                leave_out(f"metric {name} is", error, metric.__file__)
+    # In one block: 65 single columns would make each selection of rows slow.
+    return pd.concat([frame, pd.DataFrame(columns, index=frame.index, dtype=float)], axis=1)
+
+
+def _read(file: str) -> None:
+    """Adds the metrics of a file of this folder: its functions, or the file itself."""
+    if file in vars(_PACKAGE):
+        raise NameError(f"{__package__} has another {file}; rename the file")
+    module = importlib.import_module(f"{__package__}.{file}")
+    if hasattr(module, "compute"):
+        if module.OF not in ("run", "batch"):
+            raise ValueError(f'OF is {module.OF!r}; it must be "run" or "batch"')
+        _METRICS[file] = cast(Metric, module)
+    for name, each in vars(module).items():
+        if isinstance(each, Metric):
+            if vars(_PACKAGE).setdefault(name, each) is not each:
+                raise NameError(f"{__package__} has another {name}; rename the metric")
+            sys.modules[each.__name__] = _METRICS[name] = each
+
+
+_METRICS: dict[str, Metric] = {}
+for _file in pkgutil.iter_modules(_PACKAGE.__path__):
+    if not _file.name.startswith("_"):
+        try:
+            _read(_file.name)
+        except Exception as _error:
+            leave_out(
+                f"metrics of {_file.name}.py are", _error, f"{_PACKAGE.__path__[0]}/{_file.name}.py"
+            )

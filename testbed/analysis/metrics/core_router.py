@@ -1,0 +1,164 @@
+"""The load of the core router.
+
+Its kernel counts packets for a batch, because it cannot tell the runs of a batch apart. A packet
+that leaves through several interfaces, as a multicast does, counts once for each.
+"""
+
+from __future__ import annotations
+
+import numpy as np
+import pandas as pd
+
+from testbed.analysis.metrics import metric
+from testbed.analysis.queries import spread, streams
+from testbed.analysis.queries.by_run import by_row, counted, events_of, of_run
+from testbed.analysis.queries.program_runs import idle
+from testbed.analysis.queries.spread import last_infection_ns, periods_to
+from testbed.records.tables import RunTables
+
+
+@metric(unit="packets per period and multicast", of="batch")
+def core_packets_per_round(tables: RunTables) -> pd.Series[float]:
+    """Packets that the core router forwards in all directions while a multicast spreads.
+
+    In a saturated run every node spreads it all the time. A program's packets may carry several
+    multicasts at once, so they are counted for each period alone. Missing for a stream.
+    """
+    batches = tables.batches
+    packets: pd.Series[float] = batches["core_packets"] / (batches["rounds"] * batches["runs"])
+    return packets.where(~streams.of_streams(tables) & ~idle(tables))
+
+
+@metric(unit="bytes per period and multicast", of="batch")
+def core_bytes_per_round(tables: RunTables) -> pd.Series[float]:
+    """Bytes of the packets in `core_packets_per_round`, with their IP headers.
+
+    Missing also for older and for simulated runs.
+    """
+    batches = tables.batches
+    if "core_bytes" not in batches:
+        return pd.Series(np.nan, index=batches.index)
+    size: pd.Series[float] = batches["core_bytes"] / (batches["rounds"] * batches["runs"])
+    return size.where(~streams.of_streams(tables) & ~idle(tables))
+
+
+@metric(unit="packets per period", of="batch")
+def idle_core_packets_per_round(tables: RunTables) -> pd.Series[float]:
+    """Packets that the core router forwards while nobody multicasts.
+
+    Programs talk to each other all the time. Missing for protocols, which are silent then.
+    """
+    packets: pd.Series[float] = tables.batches["core_packets"] / tables.batches["rounds"]
+    return packets.where(idle(tables))
+
+
+@metric(unit="packets per multicast", of="batch")
+def added_core_packets(tables: RunTables) -> pd.Series[float]:
+    """Packets that a multicast adds to those that the core router forwards anyway.
+
+    So systems can be compared whose multicasts follow one another at different paces. Missing for
+    streams and saturated runs.
+    """
+    batches = tables.batches
+    runs = tables.runs.drop_duplicates("cell").set_index("cell")
+    group = batches["cell"].map(
+        runs[["protocol", "nodes", "loss_ratio", "options"]].agg(str, axis=1)
+    )
+    rates = (batches["core_packets"] / batches["rounds"]).where(idle(tables))
+    anyway = group.map(rates.groupby(group).mean()).fillna(0) * batches["rounds"] * batches["runs"]
+    added: pd.Series[float] = (batches["core_packets"] - anyway) / batches["runs"]
+    single = batches["cell"].map(runs["kind"]) == "dissemination"
+    return added.where(single & ~idle(tables))
+
+
+@metric(unit="packets per multicast", of="batch", needs=streams.some)
+def core_packets_per_message(tables: RunTables) -> pd.Series[float]:
+    """Packets that the core router forwards for each multicast of a stream.
+
+    They are counted from before the first packet until the network is quiet again.
+    Programs are never quiet, so their packets count from the start of the stream to its end.
+    """
+    with_data, without = (streams.core_per_message(tables, data=data) for data in (True, False))
+    return with_data + without
+
+
+@metric(unit="bytes per multicast", of="batch", needs=streams.some)
+def core_bytes_per_message(tables: RunTables) -> pd.Series[float]:
+    """Bytes that cross the core router in a stream, for each multicast that was to be sent.
+
+    With their IP headers. Missing for older runs.
+    """
+    batches = tables.batches
+    if "core_bytes" not in batches:
+        return pd.Series(np.nan, index=batches.index)
+    cells = tables.runs.drop_duplicates("cell").set_index("cell")
+    sent = batches["cell"].map(streams.should_send(cells)) * batches["runs"]
+    return (batches["core_bytes"] / sent).where(streams.of_streams(tables) & ~idle(tables))
+
+
+@metric(unit="bytes per second and node", of="batch", needs=streams.some)
+def core_bytes_per_node(tables: RunTables) -> pd.Series[float]:
+    """Bytes that cross the core router in a second of a stream, for each node of the group.
+
+    All packets count, with their IP headers. So this is the cost of a group that is never quiet.
+    Missing for older runs.
+    """
+    batches = tables.batches
+    if "core_bytes" not in batches:
+        return pd.Series(np.nan, index=batches.index)
+    cells = tables.runs.drop_duplicates("cell").set_index("cell")
+    seconds = batches["rounds"] * batches["runs"] * batches["cell"].map(cells["round_s"])
+    rates: pd.Series[float] = batches["core_bytes"] / seconds / batches["cell"].map(cells["nodes"])
+    return rates.where(streams.of_streams(tables) & ~idle(tables))
+
+
+@metric(unit="packets per multicast", of="batch", traced=True, needs=streams.some)
+def core_data_per_message(tables: RunTables) -> pd.Series[float]:
+    """Packets with data that the core router forwards for each multicast of a stream.
+
+    The counters are read in the silence before and after the stream. Multicasts that a source
+    failed to send also count. Missing for a batch that is not a stream.
+    """
+    return streams.core_per_message(tables, data=True)
+
+
+@metric(unit="packets per multicast", of="batch", traced=True, needs=streams.some)
+def core_control_per_message(tables: RunTables) -> pd.Series[float]:
+    """Packets without data that the core router forwards for each multicast of a stream.
+
+    Counted like `core_data_per_message`.
+    """
+    return streams.core_per_message(tables, data=False)
+
+
+@metric(unit="datagrams per period", traced=True, needs=spread.some)
+def core_crossings_per_round(tables: RunTables) -> pd.Series[float]:
+    """Datagrams sent to another subnet until the last correct node is infected.
+
+    This comes from the senders' traces, which tell runs apart. Each such datagram crosses the core
+    router if loss strikes at the receiver's link only, as it does by default. Missing for a run
+    that left a node unreached, and if the hosts' subnets were not recorded.
+    """
+    last = last_infection_ns(tables)
+    if tables.hosts.empty:
+        return last * np.nan
+    run, time_ns, host, peer = events_of(tables, "send", "run", "time_ns", "host", "peer")
+    until = (peer >= 0) & (time_ns <= by_row(last, run))
+    run, host, peer = run[until], host[until], peer[until]
+    homes, boot = _homes(tables), by_row(of_run(tables, "boot"), run).astype(int)
+    counts = counted(tables, run[homes[boot, host] != homes[boot, peer]])
+    periods = periods_to(tables, 1.0)
+    rates: pd.Series[float] = counts.where(np.isfinite(last)) / periods.where(periods > 0)
+    return rates
+
+
+def _homes(tables: RunTables) -> np.ndarray[tuple[int, int], np.dtype[np.int64]]:
+    """The number of each node's subnet: [boot, node]."""
+    hosts = tables.hosts
+    if "boot" not in hosts:
+        hosts = hosts.assign(boot=0)
+    boots, nodes = hosts["boot"].to_numpy(int), hosts["node"].to_numpy(int)
+    found = np.full((boots.max(initial=0) + 1, nodes.max(initial=0) + 1), -1)
+    codes, _ = pd.factorize(hosts["subnet"])
+    found[boots, nodes] = codes
+    return found

@@ -1,0 +1,142 @@
+"""What nodes send and hear.
+
+Datagrams with data are of types with `Message.DATA = True`; the others are requests,
+acknowledgements, digests and so on. A datagram for a group is sent once, and heard by each member.
+Counts per multicast are missing for a run that is not a stream.
+"""
+
+from __future__ import annotations
+
+from typing import Any
+
+import pandas as pd
+from numpy.typing import NDArray
+
+from agents.parts.buffer import DUPLICATES
+from agents.parts.retention import round_limit
+from testbed.analysis.metrics import metric
+from testbed.analysis.queries import notes, streams
+from testbed.analysis.queries.by_run import (
+    by_row,
+    counted,
+    events_of,
+    most_of_a_host,
+    of_run,
+    recorded,
+)
+from testbed.records.tables import RunTables
+
+HEADERS = 28
+"""Bytes of the IP and UDP headers."""
+
+
+@metric(unit="messages per node", traced=True)
+def traffic(tables: RunTables) -> pd.Series[float]:
+    """Messages of all types that a node sends, on average.
+
+    Messages sent while a protocol warms up do not count. Missing if no event was recorded.
+    """
+    run, time_ns = events_of(tables, "send", "run", "time_ns")
+    return _per_node(tables, run[time_ns >= 0])
+
+
+@metric(unit="messages per node", traced=True)
+def updates(tables: RunTables) -> pd.Series[float]:
+    """Messages with data that a node sends, on average.
+
+    This is m of [Demers et al. 1987, 1.4]. Missing if no event was recorded.
+    """
+    run, time_ns, kind = events_of(tables, "send", "run", "time_ns", "type")
+    data = _per_node(tables, run[(time_ns >= 0) & streams.carry_data(tables, kind)])
+    return data if "data_types" in tables.manifest else data * float("nan")
+
+
+@metric(unit="messages")
+def most_sends(tables: RunTables) -> pd.Series[float]:
+    """Most messages that any one node sends in a run.
+
+    Missing if no event was recorded.
+    """
+    run, time_ns, host = events_of(tables, "send", "run", "time_ns", "host")
+    return most_of_a_host(tables, run[time_ns >= 0], host[time_ns >= 0]).where(recorded(tables))
+
+
+@metric(unit="messages")
+def most_early_sends(tables: RunTables) -> pd.Series[float]:
+    """Most messages that any one node sends in the first ln(N-1) periods, rounded up.
+
+    That is the lecture's c ln n with c = 1. Missing if no event was recorded.
+    """
+    rounds = [round_limit(1.0, nodes) for nodes in tables.runs["nodes"]]
+    until_ns = of_run(tables, "round_s") * rounds * 1e9
+    run, time_ns, host = events_of(tables, "send", "run", "time_ns", "host")
+    early = (time_ns >= 0) & (time_ns <= by_row(until_ns, run))
+    return most_of_a_host(tables, run[early], host[early]).where(recorded(tables))
+
+
+def _per_node(tables: RunTables, run: NDArray[Any]) -> pd.Series[float]:
+    """By run, the number of these sends for each node."""
+    return (counted(tables, run) / of_run(tables, "nodes")).where(recorded(tables))
+
+
+@metric(unit="bytes", traced=True)
+def data_bytes(tables: RunTables) -> pd.Series[float]:
+    """Mean size of a datagram with data, with its IP and UDP headers."""
+    run, size, kind = events_of(tables, "send", "run", "bytes", "type")
+    data = streams.carry_data(tables, kind)
+    return counted(tables, run[data], size[data]) / counted(tables, run[data]) + HEADERS
+
+
+@metric(unit="datagrams per multicast", traced=True, needs=streams.some)
+def data_per_message(tables: RunTables) -> pd.Series[float]:
+    """Datagrams with data that all nodes together send, repairs included."""
+    return streams.per_message(tables, "send", data=True)
+
+
+@metric(unit="datagrams per multicast", traced=True, needs=streams.some)
+def control_per_message(tables: RunTables) -> pd.Series[float]:
+    """Datagrams without data that all nodes together send."""
+    return streams.per_message(tables, "send", data=False)
+
+
+@metric(unit="datagrams per multicast", traced=True, needs=streams.some)
+def source_data_per_message(tables: RunTables) -> pd.Series[float]:
+    """Datagrams with data that the sources send."""
+    return streams.per_message(tables, "send", data=True, by_sources=True)
+
+
+@metric(unit="datagrams per multicast", traced=True, needs=streams.some)
+def source_control_per_message(tables: RunTables) -> pd.Series[float]:
+    """Datagrams without data that the sources send."""
+    return streams.per_message(tables, "send", data=False, by_sources=True)
+
+
+@metric(unit="datagrams per multicast", traced=True, needs=streams.some)
+def source_heard_control_per_message(tables: RunTables) -> pd.Series[float]:
+    """Datagrams without data that the sources hear.
+
+    It grows with the group if every member acknowledges to the sender: ACK implosion.
+    """
+    return streams.control_heard(tables, by_sources=True)
+
+
+@metric(unit="datagrams per multicast", traced=True, needs=streams.some)
+def control_heard_per_member(tables: RunTables) -> pd.Series[float]:
+    """Datagrams without data that a node hears, on average over all nodes but the sources.
+
+    A datagram for a group costs its sender one datagram, and every member one as well [Birman et
+    al., TOCS 17(2), 1999, of SRM]. Missing also if every node multicasts.
+    """
+    return streams.control_heard_per_member(tables)
+
+
+@metric(unit="copies per multicast", needs=streams.some)
+def duplicates_per_message(tables: RunTables) -> pd.Series[float]:
+    """Copies of data that arrive at nodes which already have it.
+
+    The driver finds them by the multicast that a datagram's envelope names. If a datagram carries
+    several multicasts, the protocol notes how many it knew (`agents.parts.buffer`).
+    """
+    sent = streams.multicasts(tables).groupby("run").size()
+    bundled = (notes.total(tables, DUPLICATES) / sent).reindex(tables.runs["run"]).fillna(0.0)
+    return streams.per_message(tables, "duplicate", data=True) + bundled

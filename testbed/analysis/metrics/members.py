@@ -1,0 +1,65 @@
+"""How fast and how correctly nodes notice that another node is dead or back.
+
+Missing if the nodes do not report who is in the group.
+"""
+
+from __future__ import annotations
+
+import pandas as pd
+
+from agents.parts.membership_notes import FAILED, JOINED, LEFT
+from testbed.analysis.metrics import metric
+from testbed.analysis.queries import membership, notes
+from testbed.records.tables import RunTables
+
+
+@metric(unit="seconds", needs=notes.some)
+def seconds_to_conviction(tables: RunTables) -> pd.Series[float]:
+    """Time from a node's death until all correct nodes have reported it.
+
+    A node that a partition cuts off counts as dead for the other side. This is the mean over the
+    deaths of a run. It is infinite if a node never reports one; see `noticed`.
+    """
+    return membership.seconds_until_all_say(tables, FAILED)
+
+
+@metric(unit="ratio of (node, death) pairs", needs=notes.some)
+def noticed(tables: RunTables) -> pd.Series[float]:
+    """Share of the correct nodes that have reported a death, of all that should."""
+    return membership.notices(tables)["share"]
+
+
+@metric(unit="seconds", needs=notes.some)
+def seconds_to_last_notice(tables: RunTables) -> pd.Series[float]:
+    """Time from a node's death until the last node that reported it at all.
+
+    It equals `seconds_to_conviction` if all nodes reported it. This is the mean over the deaths of
+    a run.
+    """
+    return membership.notices(tables)["seconds"]
+
+
+@metric(unit="seconds", needs=notes.some)
+def seconds_to_goodbye(tables: RunTables) -> pd.Series[float]:
+    """Time from a node's goodbye until all correct nodes have reported that it has left.
+
+    This is the mean over the goodbyes of a run. It is infinite if a node never reports one.
+    """
+    return membership.seconds_until_all_say(tables, LEFT)
+
+
+@metric(unit="seconds", needs=notes.some)
+def seconds_to_return(tables: RunTables) -> pd.Series[float]:
+    """Time from the return of a dead, absent or cut-off node until all correct nodes report it.
+
+    After a partition, only nodes that had taken it for dead must report it.
+
+    This is the mean over the restarts of a run. It is infinite if a node never reports one.
+    """
+    return membership.seconds_until_all_say(tables, JOINED)
+
+
+@metric(unit="convictions", needs=notes.some)
+def false_convictions(tables: RunTables) -> pd.Series[float]:
+    """How often a correct node reports a failure of a node that runs, or that has said goodbye."""
+    return membership.false_convictions(tables)

@@ -1,0 +1,42 @@
+"""What is known of programs alone: the memory and processor time of a host's processes, and the
+messages that the testbed carries for nodes written for Maelstrom.
+
+The testbed measures memory and processor time every 2 s, so shorter runs have none.
+"""
+
+from __future__ import annotations
+
+import pandas as pd
+
+from testbed.analysis.metrics import metric
+from testbed.analysis.queries import notes, program_runs, streams
+from testbed.experiment.programs.note_names import EXCHANGED, MEMORY, PROCESSOR
+from testbed.records.tables import RunTables
+
+
+@metric(unit="MB", needs=notes.some)
+def memory_mb(tables: RunTables) -> pd.Series[float]:
+    """Mean memory of a host's processes.
+
+    Memory that several processes share is divided among them.
+    """
+    return notes.mean(tables, MEMORY)
+
+
+@metric(unit="cores", needs=notes.some)
+def processor(tables: RunTables) -> pd.Series[float]:
+    """Mean processor use of a host's processes; 1 is one core in full use."""
+    return notes.mean(tables, PROCESSOR)
+
+
+@metric(unit="messages per multicast", needs=streams.some)
+def exchanged_per_message(tables: RunTables) -> pd.Series[float]:
+    """Messages between nodes, answers included.
+
+    Missing for programs, except for nodes that were written for Maelstrom.
+    """
+    sent = notes.total(tables, EXCHANGED)
+    multicasts = streams.multicasts(tables).groupby("run").size()
+    carried: pd.Series[float] = (sent / multicasts.reindex(sent.index)).where(sent > 0)
+    data, control = (streams.per_message(tables, "send", data=data) for data in (True, False))
+    return carried.fillna((data + control).where(~program_runs.runs(tables)))

@@ -1,0 +1,97 @@
+"""Metrics that only some protocols have: SRM, RMTP, and protocols with a buffer.
+
+Missing for all others. Metrics of SRM are means over the losses of a run [Floyd et al. 1997], so
+they are missing if nothing was lost.
+"""
+
+from __future__ import annotations
+
+import pandas as pd
+
+from agents.parts.buffer import AGE_AT_LOSS, INVERSIONS
+from agents.protocols.pbbf import AWAKE
+from agents.protocols.rmtp import RmtpData, RmtpRepair
+from agents.protocols.srm import SrmData
+from testbed.analysis.metrics import metric
+from testbed.analysis.queries import message_types, notes, rmtp_repairs, rmtp_statuses, srm_losses
+from testbed.records.tables import RunTables
+
+
+@metric(unit="requests", needs=message_types.known(SrmData))
+def requests_per_loss(tables: RunTables) -> pd.Series[float]:
+    """SRM: requests for a lost multicast that are sent before any node backs off."""
+    return srm_losses.per_run(tables, "requests")
+
+
+@metric(unit="requests", needs=message_types.known(SrmData))
+def request_peak(tables: RunTables) -> pd.Series[float]:
+    """SRM: most requests for a lost multicast within one network delay, before any node backs off.
+
+    The delay is that of the first copies, see `testbed.analysis.queries.srm_losses`.
+    """
+    return srm_losses.per_run(tables, "peak")
+
+
+@metric(unit="one-way delays", needs=message_types.known(SrmData))
+def request_delay(tables: RunTables) -> pd.Series[float]:
+    """SRM: time from when a node notices a loss until it sends the first request for it."""
+    return srm_losses.per_run(tables, "delay")
+
+
+@metric(unit="repairs", needs=message_types.known(SrmData))
+def repairs_per_loss(tables: RunTables) -> pd.Series[float]:
+    """SRM: repairs that are sent for a lost multicast."""
+    return srm_losses.per_run(tables, "repairs")
+
+
+@metric(unit="status messages per multicast", needs=message_types.known(RmtpData))
+def status_per_message(tables: RunTables) -> pd.Series[float]:
+    """RMTP: status messages in the whole network while the source sends.
+
+    Missing for a single multicast, and for several sources.
+    """
+    return rmtp_statuses.per_multicast(tables, at_source=False)
+
+
+@metric(unit="status messages per multicast", needs=message_types.known(RmtpData))
+def source_status_per_message(tables: RunTables) -> pd.Series[float]:
+    """RMTP: status messages that the source itself hears while it sends.
+
+    The others go to designated receivers [Paul et al. 1997]. Missing for a single multicast, and
+    for several sources.
+    """
+    return rmtp_statuses.per_multicast(tables, at_source=True)
+
+
+@metric(unit="share", needs=message_types.known(RmtpRepair))
+def designated_repairs(tables: RunTables) -> pd.Series[float]:
+    """RMTP: share of the missing multicasts that the nearest designated receiver sent again.
+
+    Missing if nothing was repaired.
+    """
+    return rmtp_repairs.designated_share(tables)
+
+
+@metric(unit="rounds", needs=notes.some)
+def age_at_loss(tables: RunTables) -> pd.Series[float]:
+    """Buffers: mean age of a multicast when a full buffer discards it.
+
+    [Rodrigues et al. 2003]. It counts all nodes, also those that had delivered the multicast. A
+    multicast that is lost young has hardly spread. Missing if no buffer discarded anything.
+    """
+    return notes.mean(tables, AGE_AT_LOSS)
+
+
+@metric(unit="rumours per packet", needs=notes.some)
+def priority_inversions(tables: RunTables) -> pd.Series[float]:
+    """Buffers: rumours in a packet with a lower priority than a rumour that was left out.
+
+    A packet is what a node sends in one of its rounds, to all targets of that round.
+    """
+    return notes.mean(tables, INVERSIONS)
+
+
+@metric(unit="ratio of time", needs=notes.some)
+def awake_ratio(tables: RunTables) -> pd.Series[float]:
+    """PBBF: share of the time in which a node is awake, on average."""
+    return notes.mean(tables, AWAKE)

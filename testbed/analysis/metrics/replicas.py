@@ -1,0 +1,84 @@
+"""Whether the nodes of a replicated database agree at the end of a run.
+
+Only correct nodes count, those that are up and connected then. Missing for protocols that keep no
+replicas (`AGREES` in `agents.api`).
+"""
+
+from __future__ import annotations
+
+import pandas as pd
+
+from agents.parts.sessions import LOG
+from agents.parts.write_log import TENTATIVES
+from testbed.analysis.metrics import metric
+from testbed.analysis.queries import bit_flips, notes, replica_agreement
+from testbed.records.tables import RunTables
+
+
+@metric(unit="states", needs=notes.some)
+def different_states(tables: RunTables) -> pd.Series[float]:
+    """How many different states the replicas end with; 1 if all agree."""
+    return replica_agreement.differing(tables)
+
+
+@metric(unit="orders", needs=notes.some)
+def different_orders(tables: RunTables) -> pd.Series[float]:
+    """How many different sequences of states the replicas go through; 1 if all apply one order."""
+    return replica_agreement.orders(tables)
+
+
+@metric(unit="updates", needs=notes.some)
+def log_length(tables: RunTables) -> pd.Series[float]:
+    """Updates that a replica keeps in its log at the end, mean over the replicas.
+
+    Missing for protocols without such a log.
+    """
+    return replica_agreement.last_note(tables, LOG)
+
+
+@metric(unit="writes", needs=notes.some)
+def tentative_writes(tables: RunTables) -> pd.Series[float]:
+    """Bayou: writes that are not committed at the end, mean over the servers."""
+    return replica_agreement.last_note(tables, TENTATIVES)
+
+
+@metric(unit="states")
+def states_while_parted(tables: RunTables) -> pd.Series[float]:
+    """How many different states the replicas have when a partition ends.
+
+    Missing for runs without a partition.
+    """
+    return replica_agreement.while_parted(tables)
+
+
+@metric(unit="ratio of nodes", needs=notes.some)
+def outdated(tables: RunTables) -> pd.Series[float]:
+    """Share of the replicas that do not end in the state after the source's last update.
+
+    Missing if several nodes wrote.
+    """
+    return replica_agreement.outdated(tables)
+
+
+@metric(unit="periods", needs=notes.some)
+def rounds_to_agreement(tables: RunTables) -> pd.Series[float]:
+    """Time from the last update until all replicas agree for good; infinite if they never do."""
+    return replica_agreement.periods(tables)
+
+
+@metric(unit="ratio of nodes", needs=bit_flips.some)
+def misled(tables: RunTables) -> pd.Series[float]:
+    """Share of the nodes that take wrong data after a bit flips at one node.
+
+    Missing for runs without a fault `flip`.
+    """
+    return bit_flips.misled(tables).set_index("run")["misled"].reindex(tables.runs["run"])
+
+
+@metric(unit="datagrams per node and period", needs=bit_flips.some)
+def data_after_flip(tables: RunTables) -> pd.Series[float]:
+    """Datagrams with data that a node sends after a bit flips at one node.
+
+    Missing for runs without a fault `flip`.
+    """
+    return bit_flips.data_sent(tables)

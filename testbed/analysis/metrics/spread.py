@@ -1,0 +1,145 @@
+"""One multicast: how many nodes it reaches, how fast, and with how many messages.
+
+Correct nodes are those that are up and connected at the end of the run. Times are missing for runs
+in which every node is a source.
+"""
+
+from __future__ import annotations
+
+from typing import Any
+
+import numpy as np
+import pandas as pd
+from numpy.typing import NDArray
+
+from testbed.analysis.metrics import metric
+from testbed.analysis.queries import spread, streams
+from testbed.analysis.queries.by_run import by_row, counted, events_of, of_run
+from testbed.analysis.queries.program_runs import in_periods
+from testbed.analysis.queries.spread import (
+    delays,
+    ever_reached,
+    last_infection_ns,
+    no_stream,
+    periods_to,
+    reached,
+    seconds_to,
+)
+from testbed.records.tables import RunTables
+
+
+@metric(unit="periods", needs=spread.some)
+def rounds_to_half(tables: RunTables) -> pd.Series[float]:
+    """Time until half of the correct nodes have the multicast; infinite if that never happens.
+
+    Half of an odd number is rounded up.
+    """
+    return in_periods(tables, periods_to(tables, 0.5))
+
+
+@metric(unit="periods", needs=spread.some)
+def rounds_to_all(tables: RunTables) -> pd.Series[float]:
+    """Time until all correct nodes have the multicast; infinite if one never gets it.
+
+    A healthy run that left a node unreached never finished. Its time is infinite, not missing.
+    """
+    return in_periods(tables, periods_to(tables, 1.0))
+
+
+@metric(unit="seconds", needs=spread.some)
+def seconds_to_half(tables: RunTables) -> pd.Series[float]:
+    """The same as `rounds_to_half` in seconds; not every program has a period."""
+    return seconds_to(tables, 0.5)
+
+
+@metric(unit="seconds", needs=spread.some)
+def seconds_to_all(tables: RunTables) -> pd.Series[float]:
+    """The same as `rounds_to_all` in seconds; not every program has a period."""
+    return seconds_to(tables, 1.0)
+
+
+@metric(unit="ratio of nodes")
+def residue(tables: RunTables) -> pd.Series[float]:
+    """Share of the correct nodes that the multicast never reached.
+
+    [Demers et al. 1987, 1.4]. Missing for a stream, which has `delivery_ratio`.
+    """
+    return (1.0 - reached(tables) / of_run(tables, "survivors")).where(no_stream(tables))
+
+
+@metric(unit="ratio of nodes")
+def reach(tables: RunTables) -> pd.Series[float]:
+    """Share of all nodes that ever had the multicast, also of nodes that failed later.
+
+    An epidemic that dies out early has reached almost nobody [Harris 1963]. Under faults this is
+    not 1 - `residue`, which looks at correct nodes only. Missing for a stream.
+    """
+    return (ever_reached(tables) / of_run(tables, "nodes")).where(no_stream(tables))
+
+
+@metric(unit="periods")
+def t_ave(tables: RunTables) -> pd.Series[float]:
+    """Mean delay until the multicast arrives at a node that it reaches.
+
+    [Demers et al. 1987, 1.4]. The source counts with a delay of 0. In a stream, this is the mean
+    over all its multicasts without their senders.
+    """
+    found = delays(tables).groupby("run")["delay"].mean()
+    if streams.some(tables):
+        found = pd.concat([found, streams.delays(tables).groupby("run")["delay"].mean()])
+    return in_periods(tables, found.reindex(tables.runs["run"]))
+
+
+@metric(unit="periods")
+def t_last(tables: RunTables) -> pd.Series[float]:
+    """Delay until the multicast arrives at the last node that it reaches.
+
+    [Demers et al. 1987, 1.4]. Unlike `rounds_to_all` it is finite if some nodes are never reached.
+    In a stream, this is the mean over the multicasts that reached any node.
+    """
+    found = delays(tables).groupby("run")["delay"].max()
+    if streams.some(tables):
+        last = streams.delays(tables).groupby(streams.NAME)["delay"].max()
+        found = pd.concat([found, last.groupby("run").mean()])
+    return in_periods(tables, found.reindex(tables.runs["run"]))
+
+
+@metric(unit="messages", traced=True, needs=spread.some)
+def sends_to_last_infection(tables: RunTables) -> pd.Series[float]:
+    """Messages that all nodes together send until the last correct node is infected.
+
+    If targets are uniform, this is a coupon collector's count (`theory.coupon_collector`), whatever
+    the timers, phases and fan-out. That makes it the first check of a run on hosts.
+
+    The count ends with the datagram that infected the last node. Its sender may send more in the
+    same instant; with a fan-out of 4 and 8 nodes they would add 7%. If no datagram was addressed to
+    that node, for example because a group was, the count ends at the moment of the infection.
+    Missing for a run that left a node unreached.
+    """
+    last = last_infection_ns(tables)
+    last = last.where(np.isfinite(last))
+    run, time_ns, host, peer = events_of(tables, "send", "run", "time_ns", "host", "peer")
+    until = np.flatnonzero(time_ns <= by_row(last, run))
+    until = until[np.lexsort((time_ns[until], run[until]))]
+    run, host, peer = run[until], host[until], peer[until]
+    receiver, sender = _last_receipts(tables, last)
+    infecting = np.flatnonzero((peer == by_row(receiver, run)) & (host == by_row(sender, run)))
+    nth = infecting - np.searchsorted(run, run[infecting]) + 1.0
+    found = _latest(nth, run[infecting]).reindex(last.index).fillna(counted(tables, run))
+    return found.where(last.notna())
+
+
+def _last_receipts(
+    tables: RunTables, last: pd.Series[float]
+) -> tuple[pd.Series[float], pd.Series[float]]:
+    """By run, the receiver and the sender of the datagram that infected the last node, where one is
+    recorded."""
+    run, time_ns, host, peer = events_of(tables, "receive", "run", "time_ns", "host", "peer")
+    then = time_ns == by_row(last, run)
+    return _latest(host[then], run[then]), _latest(peer[then], run[then])
+
+
+def _latest(values: NDArray[Any], runs: NDArray[Any]) -> pd.Series[float]:
+    """The last of the values that each run has."""
+    found, places = np.unique(runs[::-1], return_index=True)
+    return pd.Series(values[::-1][places], found, float)

@@ -1,0 +1,189 @@
+"""A stream of multicasts: how much of it arrives, how steadily, and on which paths.
+
+Missing for a run that is not a stream.
+"""
+
+from __future__ import annotations
+
+import numpy as np
+import pandas as pd
+
+from testbed.analysis.metrics import metric
+from testbed.analysis.queries import cut_off_nodes, membership, streams
+from testbed.records.tables import RunTables
+
+
+@metric(unit="ratio of (node, multicast) pairs", needs=streams.some)
+def delivery_ratio(tables: RunTables) -> pd.Series[float]:
+    """Share of the stream that arrived at the correct nodes.
+
+    The sender of a multicast is left out. Multicasts that a dead source never sent do not count.
+    """
+    due = streams.wanted(tables).groupby("run")["hosts"].sum()
+    came = streams.pairs(tables).groupby("run").size().reindex(due.index, fill_value=0)
+    return (came / due).reindex(tables.runs["run"])
+
+
+@metric(unit="ratio of (node, multicast) pairs", needs=streams.some)
+def delivery_while_up(tables: RunTables) -> pd.Series[float]:
+    """The same as `delivery_ratio` for the nodes that were up when a multicast was sent.
+
+    A node on the other side of a partition does not count as up.
+    """
+    due = membership.reachable(tables)
+    came = due.merge(streams.pairs(tables), on=[*streams.NAME, "host"])
+    share = came.groupby("run").size() / due.groupby("run").size()
+    return share.reindex(tables.runs["run"]).astype(float)
+
+
+@metric(unit="seconds", needs=streams.some)
+def seconds_to_last(tables: RunTables) -> pd.Series[float]:
+    """Delay until a multicast arrives at the last node that it reaches, on average.
+
+    Multicasts that reached only their sender do not count.
+    """
+    return _to_last(tables).groupby("run").mean().reindex(tables.runs["run"]).astype(float)
+
+
+@metric(unit="seconds", needs=streams.some)
+def median_to_last(tables: RunTables) -> pd.Series[float]:
+    """Delay until the last node that it reaches has a multicast, for half of the multicasts.
+
+    The mean is `seconds_to_last`.
+    """
+    return _to_last(tables).groupby("run").median().reindex(tables.runs["run"]).astype(float)
+
+
+@metric(unit="seconds", needs=streams.some)
+def longest_to_last(tables: RunTables) -> pd.Series[float]:
+    """Longest delay between a multicast and its arrival at a node."""
+    return _to_last(tables).groupby("run").max().reindex(tables.runs["run"]).astype(float)
+
+
+def _to_last(tables: RunTables) -> pd.Series[float]:
+    """The delay of each multicast until the last node that it reaches."""
+    return streams.pairs(tables).groupby(streams.NAME)["delay_s"].max()
+
+
+@metric(unit="ratio of (node, multicast) pairs", needs=streams.some)
+def final_delivery_ratio(tables: RunTables) -> pd.Series[float]:
+    """The same as `delivery_ratio` for the last quarter of the multicasts.
+
+    By then a protocol has had time to repair what a fault at the start has broken.
+    """
+    due = streams.wanted(tables).sort_values("sent_ns")
+    place = due.groupby("run").cumcount(ascending=False)
+    due = due[place < due.groupby("run")["run"].transform("size") / 4]
+    came = streams.pairs(tables).merge(due[streams.NAME], on=streams.NAME).groupby("run").size()
+    total = due.groupby("run")["hosts"].sum()
+    return (came.reindex(total.index, fill_value=0) / total).reindex(tables.runs["run"])
+
+
+@metric(unit="hops", traced=True, needs=streams.some)
+def last_hop(tables: RunTables) -> pd.Series[float]:
+    """The most hops that a first copy has travelled, as a mean over the multicasts.
+
+    The literature on overlays calls it the last delivery hop.
+    """
+    mine = tables.deliveries[tables.deliveries["run"].isin(streams.streams(tables)["run"])]
+    furthest = mine.groupby(streams.NAME)["hop"].max()
+    return furthest.groupby("run").mean().reindex(tables.runs["run"]).astype(float)
+
+
+@metric(unit="ratio of multicasts", needs=streams.some)
+def atomicity(tables: RunTables) -> pd.Series[float]:
+    """Share of the multicasts that all correct nodes delivered, or none but the sender.
+
+    An atomic protocol promises all or none, a bimodal one almost all or almost none [Birman et al.,
+    Bimodal multicast, ACM TOCS 17(2), 1999].
+    """
+    due = streams.wanted(tables).set_index(streams.NAME)["hosts"]
+    came = streams.pairs(tables).groupby(streams.NAME).size().reindex(due.index, fill_value=0)
+    whole = (came == due) | (came == 0)
+    share: pd.Series[float] = whole.astype(float).groupby("run").mean().reindex(tables.runs["run"])
+    return share
+
+
+@metric(unit="multicasts per second", needs=streams.some)
+def member_throughput(tables: RunTables) -> pd.Series[float]:
+    """Rate at which the median member delivers, from its first delivery to its last.
+
+    One slow member does not move the median. So this shows what the slow member does to the others.
+    Sources are left out. Missing if the median member delivered fewer than two multicasts.
+    """
+    runs = streams.streams(tables)["run"]
+    if runs.empty:
+        return pd.Series(np.nan, index=tables.runs["run"])
+    mine = tables.deliveries[tables.deliveries["run"].isin(runs)]
+    mine = mine[mine["host"] != mine["origin"]]
+    each = mine.groupby(["run", "host"])["time_ns"]
+    span_s = (each.max() - each.min()) / 1e9
+    rates = ((each.size() - 1) / span_s).where(span_s > 0)
+    median = rates.groupby("run").median()
+    return median.replace(np.inf, np.nan).reindex(tables.runs["run"]).astype(float)
+
+
+@metric(unit="seconds", needs=streams.some)
+def longest_silence(tables: RunTables) -> pd.Series[float]:
+    """Longest time in which a correct node delivered nothing while others did.
+
+    This is the time from a node's delivery to its next one, or to the last delivery of the run.
+    Sources are left out. In a tree, nodes below a dead one are silent until they have a parent
+    again. Missing if a node never delivered anything.
+    """
+    runs = streams.streams(tables).set_index("run")
+    if runs.empty:
+        return pd.Series(float("nan"), index=tables.runs["run"])
+    pairs = streams.pairs(tables).merge(streams.multicasts(tables), on=streams.NAME)
+    pairs["at_s"] = pairs["sent_ns"] / 1e9 + pairs["delay_s"]
+    each = pairs.sort_values("at_s").groupby(["run", "host"])["at_s"]
+    gaps = each.diff().groupby(pairs["run"]).max()
+    last = each.max()
+    ends = (last.groupby("run").transform("max") - last).groupby("run").max()
+    longest = pd.concat([gaps, ends], axis=1).max(axis=1)
+    heard = last.groupby("run").size()
+    whole = heard.reindex(runs.index, fill_value=0) >= runs["survivors"] - 1
+    return longest.reindex(runs.index).where(whole).reindex(tables.runs["run"]).astype(float)
+
+
+@metric(unit="hops", traced=True, needs=streams.some)
+def most_hops(tables: RunTables) -> pd.Series[float]:
+    """Longest path of a first copy, of the multicasts sent before any kill.
+
+    A node that hears the source itself is one hop away. In a tree, this is the depth.
+    """
+    found = cut_off_nodes.before(tables, tables.deliveries)
+    if found.empty:
+        return pd.Series(float("nan"), index=tables.runs["run"])
+    return found.groupby("run")["hop"].max().reindex(tables.runs["run"]).astype(float)
+
+
+@metric(unit="nodes", needs=streams.some)
+def most_receivers(tables: RunTables) -> pd.Series[float]:
+    """Most nodes that one node sent the same multicast to, of the multicasts sent before any kill.
+
+    Only messages with data count. Further copies for the same node do not count, and a group is one
+    receiver.
+    """
+    events = tables.events
+    data = (events["event"] == "send") & streams.with_data(tables, events)
+    columns = [*streams.NAME, "host", "peer"]
+    sends = cut_off_nodes.before(tables, events.loc[data, columns].drop_duplicates())
+    if sends.empty:
+        return pd.Series(float("nan"), index=tables.runs["run"])
+    each = sends.groupby(columns[:-1]).size()
+    return each.groupby("run").max().reindex(tables.runs["run"]).astype(float)
+
+
+@metric(unit="datagrams per multicast", needs=streams.some)
+def busiest_node(tables: RunTables) -> pd.Series[float]:
+    """Datagrams that the busiest node sends and hears for a multicast, until all have it.
+
+    Datagrams of a warm-up do not count. Missing for a run that is not a stream.
+    """
+    sent = streams.multicasts(tables)
+    events = tables.events
+    mine = events["event"].isin(["send", "receive", "duplicate"]) & (events["time_ns"] >= 0)
+    busiest = events[mine].groupby(["run", "host"]).size().groupby("run").max()
+    each = busiest / sent.groupby("run").size()
+    return each.reindex(tables.runs["run"]).astype(float)

@@ -1,0 +1,64 @@
+"""The consequences if a bit of replicated data flips at a node: how many nodes take the wrong data,
+and how much traffic that causes.
+
+The right data are the data that most nodes had when the bit flipped.
+"""
+
+from __future__ import annotations
+
+import numpy as np
+import pandas as pd
+
+from testbed.analysis.queries.replica_agreement import states
+from testbed.analysis.queries.streams import with_data
+from testbed.records.tables import RunTables, once
+
+
+def times_ns(tables: RunTables) -> pd.Series[float]:
+    """When the first bit flipped, by run. Runs without a flip are left out."""
+    found = {
+        run: step["at_s"] * 1e9
+        for timeline in tables.manifest.get("timelines", ())
+        for step in reversed(timeline["steps"])
+        if step["do"] == "flip"
+        for run in timeline["runs"]
+    }
+    return pd.Series(found, dtype=float)
+
+
+def some(tables: RunTables) -> bool:
+    """Whether a bit flipped in any run."""
+    return not times_ns(tables).empty
+
+
+def right(tables: RunTables, run: int) -> float:
+    """The state that most nodes had when the bit flipped."""
+    rows = states(tables)
+    rows = rows[(rows["run"] == run) & (rows["time_ns"] <= times_ns(tables)[run])]
+    return float(rows.drop_duplicates("host", keep="last")["state"].mode()[0])
+
+
+@once
+def misled(tables: RunTables) -> pd.DataFrame:
+    """Columns run, misled: the share of the nodes that ever had other data after the flip."""
+    rows, nodes = states(tables), tables.runs.set_index("run")["nodes"].to_dict()
+    found = []
+    flips_ns = times_ns(tables)
+    for run, flipped_ns in zip(flips_ns.index, flips_ns, strict=True):
+        after = rows[(rows["run"] == run) & (rows["time_ns"] > flipped_ns)]
+        wrong = after[after["state"] != right(tables, run)]["host"].nunique()
+        found.append((run, wrong / nodes[run]))
+    return pd.DataFrame(found, columns=["run", "misled"])
+
+
+def data_sent(tables: RunTables) -> pd.Series[float]:
+    """Datagrams with data that a node sends per period after the flip; NaN for other runs."""
+    flipped_ns = times_ns(tables)
+    runs = tables.runs.set_index("run")
+    events = tables.events[tables.events["run"].isin(flipped_ns.index)]
+    sent = events[(events["event"] == "send") & with_data(tables, events)]
+    sent = sent[sent["time_ns"] > sent["run"].map(flipped_ns)]
+    left_ns = (runs["stop_ns"] - runs["start_ns"]) - flipped_ns.reindex(runs.index)
+    periods = left_ns / (runs["round_s"] * 1e9)
+    counts = sent.groupby("run").size().reindex(runs.index, fill_value=0)
+    return (counts / runs["nodes"] / periods).replace(np.inf, np.nan)

@@ -1,0 +1,25 @@
+"""The faults of the runs as data. The column `faults` has them in words."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from dataclasses import fields, replace
+from typing import Any
+
+from testbed.experiment.faults import Fault
+from testbed.records.tables import RunTables
+
+KNOWN = {field.name for field in fields(Fault)}
+
+
+def by_cell(tables: RunTables) -> dict[int, tuple[Fault, ...]]:
+    """The faults of each cell of the manifest; their `source` is filled in."""
+    cells = tables.manifest.get("experiment", {}).get("cells", ())
+    return {cell["index"]: tuple(map(_fault, cell.get("faults", ()))) for cell in cells}
+
+
+def _fault(stored: Mapping[str, Any]) -> Fault:
+    values = {name: value for name, value in stored.items() if name in KNOWN}
+    lists = {name: tuple(value) for name, value in values.items() if isinstance(value, list)}
+    fault = Fault(**{**values, **lists})
+    return replace(fault, source=fault.policy)

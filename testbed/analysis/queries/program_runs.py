@@ -1,0 +1,69 @@
+"""Runs whose nodes were programs. Such nodes write no trace, and some have no gossip period."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Any
+
+import pandas as pd
+
+from testbed.analysis.queries import notes
+from testbed.analysis.queries.by_run import of_run
+from testbed.records.tables import RunTables
+
+
+def programs(tables: RunTables) -> Mapping[str, Any]:
+    """Returns the programs that these runs used, with their descriptions."""
+    found: Mapping[str, Any] = tables.manifest.get("programs", {})
+    return found
+
+
+def runs(tables: RunTables) -> pd.Series[bool]:
+    """For each run, whether its nodes were programs."""
+    return of_run(tables, "protocol").isin([*programs(tables)])
+
+
+def batches(tables: RunTables) -> pd.Series[bool]:
+    """For each batch, whether its nodes were programs."""
+    protocols = tables.runs.drop_duplicates("cell").set_index("cell")["protocol"]
+    return tables.batches["cell"].map(protocols).isin([*programs(tables)])
+
+
+def idle(tables: RunTables) -> pd.Series[bool]:
+    """For each batch, whether no node multicast anything."""
+    if "idle" not in tables.batches:
+        return pd.Series(False, index=tables.batches.index)
+    return tables.batches["idle"].fillna(False).astype(bool)
+
+
+def in_periods(tables: RunTables, values: pd.Series[float]) -> pd.Series[float]:
+    """Keeps values that count gossip periods. They are NaN for runs whose nodes have no period."""
+    named = [name for name, program in programs(tables).items() if program["period_s"] is None]
+    if not named:
+        return values
+    return values.where(~of_run(tables, "protocol").isin(named))
+
+
+def own_events(tables: RunTables) -> pd.DataFrame:
+    """The events that descriptions of programs name, with the columns cell, name, run, host and
+    seconds since the start of the run. Voided runs are left out."""
+    runs = tables.runs[~tables.runs["voided"].astype(bool)].set_index("run")
+    found = []
+    for program, described in programs(tables).items():
+        mine = runs.index[runs["protocol"] == program]
+        for name in described.get("events", ()):
+            said = notes.named(tables.events, name)
+            said = said[said["run"].isin(mine)]
+            found.append(
+                pd.DataFrame(
+                    {
+                        "cell": said["run"].map(runs["cell"]),
+                        "name": name,
+                        "run": said["run"],
+                        "host": said["host"],
+                        "seconds": said["time_ns"] / 1e9,
+                    }
+                )
+            )
+    columns = ["cell", "name", "run", "host", "seconds"]
+    return pd.concat(found, ignore_index=True) if found else pd.DataFrame(columns=columns)

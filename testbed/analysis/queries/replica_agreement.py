@@ -1,0 +1,123 @@
+"""Whether the replicas of a database agree, from the checksums that its nodes note (`STATE`).
+
+Only correct nodes count: those that are up and connected at the end of the run.
+"""
+
+from __future__ import annotations
+
+import math
+
+import numpy as np
+import pandas as pd
+from numpy.typing import NDArray
+
+from agents.api import STATE
+from testbed.analysis.queries import notes
+from testbed.analysis.queries.spread import of_correct
+from testbed.records.tables import RunTables, once
+
+Times = NDArray[np.float64]
+
+
+@once
+def states(tables: RunTables) -> pd.DataFrame:
+    """Columns run, host, time_ns, state: a row for each change at a node, in order of time."""
+    found = notes.named(tables.events, STATE).reindex(columns=["run", "host", "time_ns", "value"])
+    return found.rename(columns={"value": "state"}).sort_values("time_ns", kind="stable")
+
+
+def latest(tables: RunTables) -> pd.DataFrame:
+    """Columns run, host, state: the state of each correct node at the end of its run."""
+    last = states(tables).drop_duplicates(["run", "host"], keep="last")
+    return of_correct(tables, last.loc[last["state"].notna(), ["run", "host", "state"]])
+
+
+def intended(tables: RunTables) -> pd.Series[float]:
+    """For each run, the state that all nodes should have in the end.
+
+    That is the state of the source after its last update. NaN unless exactly one node wrote.
+    """
+    own = tables.deliveries[tables.deliveries["host"] == tables.deliveries["origin"]]
+    writers = own.groupby("run")["host"].nunique()
+    last = own.groupby(["run", "host"])["time_ns"].max().rename("until_ns").reset_index()
+    mine = states(tables).merge(last[last["run"].map(writers) == 1], on=["run", "host"])
+    mine = mine[mine["time_ns"] <= mine["until_ns"]]
+    found = mine.drop_duplicates("run", keep="last").set_index("run")["state"]
+    return found.reindex(tables.runs["run"]).astype(float)
+
+
+def differing(tables: RunTables) -> pd.Series[float]:
+    """The number of different states of correct nodes at the end of each run; NaN if no state is
+    known."""
+    found = latest(tables).groupby("run")["state"].nunique()
+    return found.astype(float).reindex(tables.runs["run"])
+
+
+def outdated(tables: RunTables) -> pd.Series[float]:
+    """The share of the correct nodes that do not end with the `intended` state, 0..1."""
+    wanted, last = intended(tables), latest(tables)
+    wrong = (last["state"] != last["run"].map(wanted)).astype(float)
+    share = wrong.groupby(last["run"]).mean().reindex(tables.runs["run"])
+    return share.where(wanted.notna())
+
+
+def periods(tables: RunTables) -> pd.Series[float]:
+    """Periods from the last update of a run to the last change at a correct node; infinite if the
+    nodes still differ then."""
+    changed = of_correct(tables, states(tables)).groupby("run")["time_ns"].max()
+    own = tables.deliveries[tables.deliveries["host"] == tables.deliveries["origin"]]
+    sent = own.groupby("run")["time_ns"].max()
+    runs = tables.runs.set_index("run")
+    since = (changed - sent).clip(lower=0) / (runs["round_s"] * 1e9)
+    found = since.where(differing(tables) == 1, math.inf)
+    return found.where(since.notna()).reindex(runs.index)
+
+
+def orders(tables: RunTables) -> pd.Series[float]:
+    """How many different sequences of states the nodes of each run went through; NaN without
+    any."""
+    rows = of_correct(tables, states(tables))
+    again = rows["state"] == rows.groupby(["run", "host"])["state"].shift()
+    ways = rows[~again].groupby(["run", "host"])["state"].agg(tuple)
+    return ways.groupby("run").nunique().astype(float).reindex(tables.runs["run"])
+
+
+def last_note(tables: RunTables, name: str) -> pd.Series[float]:
+    """The mean over the correct nodes of each run of their last note of that name."""
+    rows = notes.named(tables.events, name).reindex(columns=["run", "host", "time_ns", "value"])
+    last = rows.sort_values("time_ns").drop_duplicates(["run", "host"], keep="last")
+    found = of_correct(tables, last).groupby("run")["value"].mean()
+    return found.reindex(tables.runs["run"]).astype(float)
+
+
+def counts(tables: RunTables, run: int, times_ns: Times) -> Times:
+    """How many different states the nodes of a run have at each of the times."""
+    rows = states(tables)
+    rows = rows[rows["run"] == run]
+    last = rows.pivot_table(index="time_ns", columns="host", values="state", aggfunc="last")
+    found = np.concatenate([[0], last.ffill().nunique(axis=1).to_numpy()])
+    return found[np.searchsorted(last.index.to_numpy(), times_ns, side="right")]
+
+
+def while_parted(tables: RunTables) -> pd.Series[float]:
+    """How many different states there are when a partition ends; NaN for runs without one."""
+    found = {
+        run: counts(tables, run, np.array([step["at_s"] * 1e9]))[0]
+        for timeline in tables.manifest.get("timelines", ())
+        for step in reversed(timeline["steps"])
+        if step["do"] == "join"
+        for run in timeline["runs"]
+    }
+    return pd.Series(found, dtype=float).reindex(tables.runs["run"])
+
+
+def curve(tables: RunTables, run: int, times_ns: Times, right: float) -> Times:
+    """The share of the nodes, faulty ones too, with another state than `right`, at each time."""
+    rows = states(tables)
+    rows = rows[rows["run"] == run]
+    wrong = (rows["state"] != right).astype(int)
+    change = wrong.groupby(rows["host"]).diff().fillna(wrong)
+    total = np.concatenate([[0], change.cumsum().to_numpy()])
+    nodes = tables.runs.set_index("run")["nodes"][run]
+    at = np.searchsorted(rows["time_ns"].to_numpy(), times_ns, side="right")
+    return np.asarray(total[at] / nodes)

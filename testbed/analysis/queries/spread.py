@@ -1,0 +1,154 @@
+"""How a multicast spread in each run: when each node got it, and how many messages were sent.
+
+Times count from the first delivery of a run, which is that of its source. A run must reach its
+correct nodes: those that are up and connected at its end.
+"""
+
+from __future__ import annotations
+
+import math
+
+import numpy as np
+import pandas as pd
+from numpy.typing import NDArray
+
+from testbed.analysis.queries.by_run import by_row, counted, of_run
+from testbed.records.tables import RunTables, once
+
+
+@once
+def single_source(tables: RunTables) -> pd.DataFrame:
+    """The runs with a single multicast, which one source sends."""
+    runs = tables.runs
+    return runs[(runs["sources"] != "all") & (runs["kind"] != "stream")]
+
+
+def some(tables: RunTables) -> bool:
+    """Whether any run has a single multicast, which one source sends."""
+    return not single_source(tables).empty
+
+
+@once
+def no_stream(tables: RunTables) -> pd.Series[bool]:
+    """Whether each run has a single multicast, by run."""
+    return of_run(tables, "kind") != "stream"
+
+
+@once
+def _from_one(tables: RunTables) -> pd.Series[bool]:
+    """Whether each run is one of `single_source`, by run."""
+    return no_stream(tables) & (of_run(tables, "sources") != "all")
+
+
+@once
+def _first_deliveries(tables: RunTables) -> pd.DataFrame:
+    """Columns run, host, time_ns: when each node first delivered a multicast, sorted by run and
+    host."""
+    run, host, time_ns = (tables.deliveries[name].to_numpy() for name in ("run", "host", "time_ns"))
+    order = np.lexsort((time_ns, host, run))
+    run, host, time_ns = run[order], host[order], time_ns[order]
+    first = np.ones(len(order), bool)
+    first[1:] = (run[1:] != run[:-1]) | (host[1:] != host[:-1])
+    return pd.DataFrame({"run": run[first], "host": host[first], "time_ns": time_ns[first]})
+
+
+@once
+def delays(tables: RunTables) -> pd.DataFrame:
+    """Columns run, host, delay: periods from the multicast to a node's first delivery of it."""
+    first = _first_deliveries(tables)
+    mine = np.isin(first["run"].to_numpy(), single_source(tables)["run"].to_numpy())
+    run, host, time_ns = (first[name].to_numpy()[mine] for name in ("run", "host", "time_ns"))
+    _, starts, sizes = np.unique(run, return_index=True, return_counts=True)
+    since_ns = time_ns - np.repeat(np.minimum.reduceat(time_ns, starts), sizes)
+    delay = since_ns / (by_row(of_run(tables, "round_s"), run) * 1e9)
+    return pd.DataFrame({"run": run, "host": host, "delay": delay})
+
+
+@once
+def curves(tables: RunTables) -> pd.DataFrame:
+    """Columns run, infected_at: an array of the times at which 1, 2, ... correct nodes had the
+    multicast, in periods; infinite for those that never had it.
+
+    Runs of which no delivery was recorded have no row.
+    """
+    found = of_correct(tables, delays(tables)).sort_values(["run", "delay"])
+    runs, first = np.unique(found["run"].to_numpy(), return_index=True)
+    survivors = of_run(tables, "survivors").reindex(runs).astype(int)
+    times = np.split(found["delay"].to_numpy(), first[1:]) if len(runs) else []
+    filled = [
+        np.append(each, np.full(nodes - len(each), math.inf))
+        for each, nodes in zip(times, survivors, strict=True)
+    ]
+    return pd.DataFrame({"run": runs, "infected_at": pd.Series(filled, dtype=object)})
+
+
+def of_correct(tables: RunTables, frame: pd.DataFrame) -> pd.DataFrame:
+    """The rows of a frame that belong to correct nodes. It must have the columns run and host."""
+    faulty = _faulty(tables)
+    if faulty.empty or frame.empty:
+        return frame
+    left_out = pd.MultiIndex.from_frame(faulty.astype("int64"))
+    mine = pd.MultiIndex.from_frame(frame[["run", "host"]].astype("int64"))
+    return frame[~mine.isin(left_out)]
+
+
+@once
+def _faulty(tables: RunTables) -> pd.DataFrame:
+    """Columns run, faulty: a row for each node that is not correct."""
+    return of_run(tables, "faulty").explode().dropna().reset_index()
+
+
+@once
+def reached(tables: RunTables) -> pd.Series[float]:
+    """The number of correct nodes that have the multicast at the end of each run."""
+    return counted(tables, of_correct(tables, _first_deliveries(tables))["run"])
+
+
+def ever_reached(tables: RunTables) -> pd.Series[float]:
+    """The number of nodes that ever had the multicast, also of nodes that failed later."""
+    return counted(tables, _first_deliveries(tables)["run"])
+
+
+@once
+def periods_to(tables: RunTables, share: float) -> pd.Series[float]:
+    """Periods until `share` (0..1) of the correct nodes are infected, their number rounded up."""
+    needed = np.ceil(share * of_run(tables, "survivors").to_numpy(float))
+    return _nth(tables, of_correct(tables, delays(tables)), "delay", needed)
+
+
+def _nth(
+    tables: RunTables, rows: pd.DataFrame, column: str, places: NDArray[np.float64]
+) -> pd.Series[float]:
+    """For each run, the value at its place among the sorted values of its rows, counted from 1.
+
+    Infinite if the run has no such place, and NaN unless the run has a single source.
+    """
+    from_one = _from_one(tables)
+    run, values = rows["run"].to_numpy(), rows[column].to_numpy(float)
+    order = np.lexsort((values, run))
+    first, end = (np.searchsorted(run[order], from_one.index, side) for side in ("left", "right"))
+    there = (places >= 1) & (places <= end - first)
+    found = np.full(len(places), math.inf)
+    found[there] = values[order[first[there] + places[there].astype(int) - 1]]
+    return pd.Series(np.where(from_one, found, np.nan), from_one.index)
+
+
+def seconds_to(tables: RunTables, share: float) -> pd.Series[float]:
+    """Seconds until `share` of the correct nodes are infected."""
+    return periods_to(tables, share) * of_run(tables, "round_s")
+
+
+@once
+def last_infection_ns(tables: RunTables) -> pd.Series[float]:
+    """When the last correct node was infected, on the run's clock; infinite if one never was."""
+    survivors = of_run(tables, "survivors").to_numpy(float)
+    places = np.maximum(reached(tables).to_numpy(), survivors)
+    last = _nth(tables, of_correct(tables, _first_deliveries(tables)), "time_ns", places)
+    return last.where(places > 0)
+
+
+def sends(tables: RunTables) -> pd.DataFrame:
+    """The send events of all runs, from their time 0 on."""
+    events = tables.events
+    mine = (events["event"] == "send") & (events["time_ns"] >= 0)
+    return events.loc[mine, ["run", "host", "time_ns", "type"]]

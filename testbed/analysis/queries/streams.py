@@ -1,0 +1,195 @@
+"""Streams: when each multicast was sent, when each node got it, and how many packets the network
+carried.
+
+A *pair* is a multicast and a node other than its origin. Only correct nodes count: those that are
+up and connected at the end of the run.
+"""
+
+from __future__ import annotations
+
+import numpy as np
+import pandas as pd
+from numpy.typing import ArrayLike, NDArray
+
+from testbed.analysis.queries.by_run import counted, events_of, pair
+from testbed.analysis.queries.spread import of_correct
+from testbed.records.tables import RunTables, once
+
+NAME = ["run", "origin", "sequence"]
+"""The columns that identify a multicast."""
+
+
+@once
+def streams(tables: RunTables) -> pd.DataFrame:
+    """The runs that are streams."""
+    return tables.runs[tables.runs["kind"] == "stream"]
+
+
+def some(tables: RunTables) -> bool:
+    """Whether any run is a stream."""
+    return not streams(tables).empty
+
+
+def of_streams(tables: RunTables) -> pd.Series[bool]:
+    """Whether each row of `batches` belongs to streams."""
+    kinds = tables.runs.drop_duplicates("cell").set_index("cell")["kind"]
+    return tables.batches["cell"].map(kinds) == "stream"
+
+
+@once
+def multicasts(tables: RunTables) -> pd.DataFrame:
+    """Columns run, origin, sequence, sent_ns: every multicast that was really sent."""
+    events = tables.events
+    if streams(tables).empty:
+        return pd.DataFrame(columns=[*NAME, "sent_ns"], dtype="int64")
+    mine = (events["event"] == "multicast") & events["run"].isin(streams(tables)["run"])
+    sent = events[mine][[*NAME, "time_ns"]].rename(columns={"time_ns": "sent_ns"})
+    return sent.drop_duplicates(NAME)
+
+
+@once
+def pairs(tables: RunTables) -> pd.DataFrame:
+    """Columns run, origin, sequence, host, delay_s: the first delivery of each pair."""
+    sent = multicasts(tables)
+    if sent.empty:
+        return pd.DataFrame(columns=[*NAME, "host", "delay_s"], dtype="float64")
+    mine = tables.deliveries[tables.deliveries["run"].isin(sent["run"])]
+    first = mine.groupby([*NAME, "host"])["time_ns"].min().reset_index()
+    found = first[first["host"] != first["origin"]].merge(sent, on=NAME)
+    found["delay_s"] = (found["time_ns"] - found["sent_ns"]) / 1e9
+    return of_correct(tables, found.drop(columns=["time_ns", "sent_ns"]))
+
+
+@once
+def delays(tables: RunTables) -> pd.DataFrame:
+    """`pairs` with `delay`, in periods."""
+    found = pairs(tables)
+    round_s = tables.runs.set_index("run")["round_s"]
+    return found.assign(delay=found["delay_s"] / found["run"].map(round_s))
+
+
+@once
+def wanted(tables: RunTables) -> pd.DataFrame:
+    """`multicasts` with `hosts`, the number of correct nodes that should get each."""
+    sent = multicasts(tables)
+    runs = streams(tables).set_index("run")
+    origins = sent.rename(columns={"origin": "host"})[["run", "host"]]
+    correct = pd.Series(sent.index.isin(of_correct(tables, origins).index), index=sent.index)
+    return sent.assign(hosts=sent["run"].map(runs["survivors"]) - correct.astype(int))
+
+
+@once
+def per_message(
+    tables: RunTables,
+    event: str,
+    *,
+    data: bool,
+    by_sources: bool = False,
+    sending: bool = False,
+) -> pd.Series[float]:
+    """The number of events of a kind for each multicast of a run; NaN if it is not a stream.
+
+    `data` selects message types with data (`Message.DATA`) or without. `by_sources` counts only
+    events at sources. `sending` counts only events `while_sending`, and gives NaN if there is a
+    single multicast. A send to a group counts once. Events while the protocol warms up do not
+    count.
+    """
+    sent = multicasts(tables)
+    if sent.empty:
+        return pd.Series(float("nan"), index=tables.runs["run"])
+    run, host, time_ns, kind = events_of(tables, event, "run", "host", "time_ns", "type")
+    wanted = (time_ns >= 0) & (carry_data(tables, kind) == data)
+    if by_sources:
+        wanted &= np.isin(pair(run, host), pair(sent["run"], sent["origin"]))
+    run = run[wanted]
+    if sending:
+        found = while_sending(pd.DataFrame({"run": run, "time_ns": time_ns[wanted]}), sent)
+        run, sent = found["run"].to_numpy(), while_sending(sent, sent, "sent_ns")
+    messages = counted(tables, sent["run"])
+    return counted(tables, run) / messages.where(messages > 0)
+
+
+def while_sending(rows: pd.DataFrame, sent: pd.DataFrame, column: str = "time_ns") -> pd.DataFrame:
+    """The rows between the first multicast of their run and its last one.
+
+    The number of events after that depends on the length of the run, which depends on the slowest
+    node.
+    """
+    each = sent.groupby("run")["sent_ns"]
+    first, last = (rows["run"].map(at) for at in (each.min(), each.max()))
+    return rows[(rows[column] >= first) & (rows[column] < last)]
+
+
+def of_sources(events: pd.DataFrame, sent: pd.DataFrame) -> pd.DataFrame:
+    """The events at the sources of their run. `sent` are its `multicasts`."""
+    sources = sent[["run", "origin"]].drop_duplicates()
+    return events.merge(sources.rename(columns={"origin": "host"}), on=["run", "host"])
+
+
+def control_heard(
+    tables: RunTables, *, by_sources: bool = False, sending: bool = False
+) -> pd.Series[float]:
+    """The number of datagrams without data that arrived for each multicast, at all nodes or at
+    sources."""
+    heard = [
+        per_message(tables, event, data=False, by_sources=by_sources, sending=sending)
+        # An ACK names a multicast that its receiver has already.
+        for event in ("receive", "duplicate")
+    ]
+    return heard[0] + heard[1]
+
+
+def control_heard_per_member(tables: RunTables, *, sending: bool = False) -> pd.Series[float]:
+    """The mean of `control_heard` over all nodes but the sources; NaN if all nodes are sources."""
+    heard, at_sources = (
+        control_heard(tables, by_sources=by_sources, sending=sending)
+        for by_sources in (False, True)
+    )
+    sources = multicasts(tables).groupby("run")["origin"].nunique()
+    members = tables.runs.set_index("run")["nodes"] - sources
+    return (heard - at_sources) / members.where(members > 0)
+
+
+def with_data(tables: RunTables, events: pd.DataFrame) -> pd.Series[bool]:
+    """Whether the type of each event is one that carries data (`Message.DATA`)."""
+    return pd.Series(carry_data(tables, events["type"]), events.index, name="type")
+
+
+def carry_data(tables: RunTables, types: ArrayLike) -> NDArray[np.bool_]:
+    """Whether each of these message types carries data."""
+    return np.isin(types, tables.manifest.get("data_types", ()))
+
+
+@once
+def core_packets(tables: RunTables) -> pd.DataFrame:
+    """Columns batch, type, packets, per_multicast: the packets that the core forwarded for streams.
+
+    A packet that leaves through several interfaces counts once for each. `per_multicast` divides by
+    the number of multicasts that the sources of all runs of the batch should send.
+    """
+    mine = tables.batches[of_streams(tables)]
+    counters = tables.counters[tables.counters["batch"].isin(mine["batch"])]
+    stood = counters[counters["level"] == 0].groupby(["batch", "time_ns", "type"])["packets"].sum()
+    # A type without packets at the batch's start may have no row there.
+    table = stood.unstack("type", fill_value=0)
+    each = table.groupby(level="batch")
+    grown = (each.last() - each.first()).reset_index()
+    found = grown.melt("batch", var_name="type", value_name="packets")
+    per_run = mine["cell"].map(should_send(tables.runs.drop_duplicates("cell").set_index("cell")))
+    planned = (per_run * mine["runs"]).groupby(mine["batch"]).first()
+    return found.assign(per_multicast=found["packets"] / found["batch"].map(planned))
+
+
+def core_per_message(tables: RunTables, *, data: bool) -> pd.Series[float]:
+    """The number of core packets with data, or without, for each multicast, by row of `batches`."""
+    found = core_packets(tables)
+    counts = found[with_data(tables, found) == data].groupby("batch")["per_multicast"].sum()
+    packets = tables.batches["batch"].map(counts).fillna(0).astype(float)
+    return packets.where(of_streams(tables))
+
+
+def should_send(runs: pd.DataFrame) -> pd.Series[float]:
+    """The number of multicasts that a run of each cell should have."""
+    words = runs["sources"].replace({"one": "1"})
+    senders = words.where(words != "all", runs["nodes"]).astype(float)
+    return senders * runs["messages"].astype(float)

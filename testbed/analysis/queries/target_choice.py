@@ -1,0 +1,228 @@
+"""Compares the nodes that protocols contacted with the law by which they should choose them.
+
+A *contact* is a datagram to one node that a node sends because a round of its own begins. Answers
+and copies that are passed on at once are no contacts. So contacts are found whatever messages a
+protocol has. If a node sends different datagrams to the same node in a row, they are one contact.
+"""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Callable, Mapping
+from typing import Any
+
+import numpy as np
+import pandas as pd
+from numpy.typing import NDArray
+
+from agents.api import LAWS
+from testbed.analysis.queries import networks
+from testbed.analysis.theory import target_laws
+from testbed.records.tables import RunTables, once
+from topologies.parts.errors import GraphError
+
+COLUMNS = ["protocol", "law", "nodes", "runs", "table", "chi_square", "freedom", "draws"]
+COLUMNS += ["impossible", "p"]
+
+SAME_ROUNDS = 0.1
+"""The largest deviation of the contacts in a round from the fan-out. Some nodes contact a target
+only once that they drew twice; with 8 nodes and a fan-out of 2, that makes 7%."""
+
+
+def fits(tables: RunTables) -> pd.DataFrame:
+    """`fits_of` for each protocol whose messages declare a law (`agents.api.Message.DRAWN`)."""
+    laws = {int(number): law for number, law in tables.manifest.get("drawn_types", {}).items()}
+    events = tables.events
+    sent = events.loc[events["type"].isin(laws) & (events["event"] == "send"), ["run", "type"]]
+    known = sent.drop_duplicates().merge(tables.runs[["run", "protocol"]], on="run")
+    declared = {str(protocol): laws[int(kind)] for _, kind, protocol in known.to_numpy()}
+    found = [fits_of(tables, *each) for each in sorted(declared.items())]
+    return pd.concat([pd.DataFrame(columns=COLUMNS), *found], ignore_index=True)
+
+
+@once
+def fits_of(tables: RunTables, protocol: str, law: str, steady: bool = True) -> pd.DataFrame:
+    """Tests of the contacts of a protocol in all healthy runs with single multicasts.
+
+    There are rows for each size of the group, with `COLUMNS`. The tables are those of
+    `testbed.analysis.theory.target_laws` and
+
+    - "repeats": the contacts of a node in a run. They meet again too often if the node knows only a
+      few others.
+    - "other runs": the same contact of a node in several runs.
+    - "other nodes": the same contact of several nodes in a run, counted by number or by round. They
+      are equal too often, as nodes or as distances, if the nodes share a random source.
+    - "rounds": the number of contacts in a round. With `steady`, a node that has begun makes as
+      many as its fan-out; otherwise it may also make fewer.
+    """
+    made = _contacts(tables)
+    made = made[made["protocol"] == protocol]
+    cells = {cell["index"]: cell for cell in tables.manifest["experiment"].get("cells", ())}
+    rows = []
+    for _, alike in made.groupby(made["cell"].map({i: _network(c) for i, c in cells.items()})):
+        cell = cells[alike["cell"].iloc[0]]
+        chances = _chances(law, cell)
+        if chances is not None:
+            senders, targets = (alike[name].to_numpy(np.int64) for name in ("host", "peer"))
+            found = dict(target_laws.fits(chances, senders, targets, _following(alike)))
+            found |= _pairs(alike, _pool(law, cell)) | _rounds(alike, steady)
+            frame = (protocol, law, int(cell["nodes"]), alike["run"].nunique())
+            rows += [
+                (*frame, name, fit.chi_square, fit.freedom, fit.draws, fit.impossible, fit.p)
+                for name, fit in found.items()
+            ]
+    return pd.DataFrame(rows, columns=COLUMNS)
+
+
+def recorded(tables: RunTables, protocol: str) -> bool:
+    """Whether rounds of a protocol were recorded, in a healthy run with a single multicast."""
+    runs = _single(tables)
+    mine = runs.loc[runs["protocol"] == protocol, "run"]
+    return bool((tables.events["run"].isin(mine) & (tables.events["event"] == "tick")).any())
+
+
+def _single(tables: RunTables) -> pd.DataFrame:
+    runs = tables.healthy()
+    return runs[runs["kind"] != "stream"]
+
+
+@once
+def _contacts(tables: RunTables) -> pd.DataFrame:
+    """All contacts in the order of run, node and time.
+
+    `k` is the number of the node's round, `nth` that of the contact in the run, `last` the node's
+    last round in the run; all count from 0.
+    """
+    runs, events = _single(tables), tables.events
+    kinds = ["tick", "send", "receive", "duplicate"]
+    wanted = (events["event"].isin(kinds) & events["run"].isin(runs["run"])).to_numpy()
+    if not wanted.any():
+        return pd.DataFrame(columns=["protocol", "cell"])
+    names = ("run", "host", "time_ns", "peer", "type", "sequence", "origin")
+    table = {name: events[name].to_numpy()[wanted] for name in names}
+    tick, send = ((events["event"] == kind).to_numpy()[wanted] for kind in ("tick", "send"))
+    node = table["run"].astype(np.int64) * (int(table["host"].max(initial=0)) + 1) + table["host"]
+    order = np.argsort(node, kind="stable")
+    table = {name: values[order] for name, values in table.items()}
+    node, tick, send = node[order], tick[order], send[order]
+    new = np.diff(node, prepend=-1) != 0
+    begun, which = np.flatnonzero(new), np.cumsum(new) - 1  # the first event of each node
+    place = np.arange(len(node))
+    cause = np.maximum.accumulate(np.where(send & ~new, 0, place))
+    made = send & tick[cause] & (table["time_ns"] == table["time_ns"][cause])
+    made &= table["peer"] >= 0
+    ticks: NDArray[np.int64] = np.cumsum(tick)
+    k = ticks - (ticks - tick)[begun][which] - 1
+    last = k[np.append(begun[1:], len(node)) - 1]
+    chosen = np.flatnonzero(made)
+    found = pd.DataFrame({name: values[chosen] for name, values in table.items()})
+    found = found.assign(k=k[chosen], last=last[which][chosen], call=cause[chosen])
+    again = (found["call"].diff() == 0) & (found["peer"].diff() == 0)
+    other = found[["type", "origin", "sequence"]].diff().ne(0).any(axis=1)
+    kept: pd.DataFrame = found.loc[~(again & other)]
+    kept = kept.join(_about(runs.set_index("run"), kept), on="run")
+    return kept.assign(nth=kept.groupby(["run", "host"]).cumcount())
+
+
+def _about(runs: pd.DataFrame, made: pd.DataFrame) -> pd.DataFrame:
+    """The conditions of each run. Each contact gets a copy, so none of them is a text."""
+    # A protocol without this option draws with replacement if contacts of a round are ever equal.
+    known = runs["replacement"].notna()
+    made = made[made["run"].isin(runs.index[~known])]
+    twice = made.loc[made.duplicated(["run", "host", "k", "peer"]), "run"].unique()
+    equal = runs["protocol"].isin(runs["protocol"].reindex(twice))
+    forever = runs["retention"].isna() | (runs["retention"] == "forever")
+    return runs[["cell", "fan_out"]].assign(
+        protocol=runs["protocol"].astype("category"),
+        replacement=runs["replacement"].astype(object).where(known, equal).astype(bool),
+        undisturbed=forever & (runs["faults"] == ""),
+    )
+
+
+def _network(cell: Mapping[str, Any]) -> str:
+    """A key for the network. The law depends on the groups of the nodes."""
+    return json.dumps([cell["topology"], cell["nodes"], cell["parameters"]], sort_keys=True)
+
+
+def _chances(law: str, cell: Mapping[str, Any]) -> Callable[[int], target_laws.Floats] | None:
+    """The law of each node; None for a law or a topology that is not known here."""
+    if law not in LAWS:
+        return None
+    if law == target_laws.UNIFORM:
+        everybody = [range(int(cell["nodes"]))]
+        return lambda me: target_laws.chances(law, me, everybody)
+    try:
+        graph = networks.graph(cell)
+    except GraphError:
+        return None
+    return lambda me: target_laws.chances(law, me, graph.groups(me))
+
+
+def _pool(law: str, cell: Mapping[str, Any]) -> NDArray[np.int64]:
+    """The first node and the size of the group in which each node draws uniformly: all nodes, or
+    its subnet."""
+    nodes = int(cell["nodes"])
+    if law == target_laws.UNIFORM:
+        return np.tile([0, nodes], (nodes, 1))
+    groups = map(networks.graph(cell).groups, range(nodes))
+    nearest = [next(group for group in each if len(group) > 1) for each in groups]
+    return np.array([(group.start, len(group)) for group in nearest])
+
+
+def _pairs(made: pd.DataFrame, pools: NDArray[np.int64]) -> dict[str, target_laws.Fit]:
+    """The contacts within the pool of their sender, compared in pairs."""
+    first, size = pools[made["host"].to_numpy()].T
+    peer = made["peer"].to_numpy(np.int64)
+    inside = (peer >= first) & (peer < first + size) & (size > 2)
+    made, first, size, peer = made[inside], first[inside], size[inside], peer[inside]
+    made = made.assign(within=made.groupby(["run", "host", "k"]).cumcount())
+    names = ("host", "run", "nth", "k", "within")
+    host, run, nth, k, within = (made[name].to_numpy(np.int64) for name in names)
+    distance = (peer - host) % size
+    others = (size - 1).astype(float)
+    # Two nodes cannot both choose each of the nodes that one of them could: not itself.
+    common = others**2 / (size - 2)
+    by_number, by_round = _key(run, first, nth), _key(run, first, k, within)
+    # Contacts of one round that must differ cannot meet again.
+    free = made["replacement"].to_numpy(dtype=bool) | (within == 0)
+    return {
+        "repeats": target_laws.equal_pairs(_key(run, host)[free], peer[free], others[free]),
+        "other runs": target_laws.equal_pairs(_key(host, nth), peer, others),
+        "other nodes": target_laws.equal_pairs(by_number, peer, common),
+        "other nodes, distances": target_laws.equal_pairs(by_number, distance, others),
+        "other nodes, by round": target_laws.equal_pairs(by_round, peer, common),
+        "other nodes, distances by round": target_laws.equal_pairs(by_round, distance, others),
+    }
+
+
+def _key(*parts: NDArray[np.int64]) -> NDArray[np.int64]:
+    """A number for each combination."""
+    key = np.zeros_like(parts[0])
+    for part in parts:
+        key = key * (int(part.max(initial=0)) + 1) + part
+    return np.unique(key, return_inverse=True)[1]
+
+
+def _rounds(made: pd.DataFrame, steady: bool) -> dict[str, target_laws.Fit]:
+    """The contacts between the first round in which a node made one and its last round, compared
+    with the fan-out."""
+    if made["fan_out"].isna().any():
+        return {}
+    first = made[made["nth"] == 0]
+    wanted = float(((first["last"] - first["k"] + 1) * first["fan_out"]).sum())
+    steady &= bool(first["undisturbed"].all())
+    share = len(made) / wanted
+    wrong = share > 1 + SAME_ROUNDS or (steady and share < 1 - SAME_ROUNDS)
+    return {
+        "rounds": target_laws.Fit(0.0, 1, len(made), round(abs(len(made) - wanted)) if wrong else 0)
+    }
+
+
+def _following(made: pd.DataFrame) -> target_laws.Ints:
+    """The places of draws that can be compared with the same node's draw before, because only the
+    law connects the two."""
+    same = [made[name].to_numpy()[1:] == made[name].to_numpy()[:-1] for name in ("run", "host")]
+    again = made["k"].to_numpy()[1:] != made["k"].to_numpy()[:-1]
+    again |= made["replacement"].to_numpy(dtype=bool)[1:]
+    places: target_laws.Ints = np.flatnonzero(np.logical_and.reduce([*same, again])) + 1
+    return places

@@ -1,0 +1,130 @@
+"""A row for each cell: mean, standard deviation and 95% interval of each metric over its healthy
+runs."""
+
+from __future__ import annotations
+
+import json
+import math
+from collections.abc import Iterable, Mapping, Sequence
+from typing import Any
+
+import numpy as np
+import pandas as pd
+
+from testbed.analysis import metrics
+from testbed.analysis.queries import networks
+from testbed.analysis.stats import estimates
+from testbed.analysis.verdicts.selection import told_apart
+from testbed.records.tables import CELL, RunTables
+
+LEVEL = 0.95
+
+
+STOPS = "infect_and_die"
+"""The retention with which a host spreads a multicast in one round only."""
+
+
+def rows(tables: RunTables) -> list[dict[str, Any]]:
+    """Summary rows of a run directory, in the order of its cells.
+
+    A metric is absent if it does not apply. Its mean is None if a run has an infinite value,
+    because a node was never reached. The mean of the other runs would hide that.
+    """
+    per_run = metrics.per_run(tables)
+    per_batch = metrics.per_batch(tables)
+    names: dict[str, list[str]] = {"run": [], "batch": []}
+    for name in metrics.names():
+        names[metrics.load(name).OF].append(name)
+    found = []
+    cells = {cell["index"]: cell for cell in tables.manifest.get("experiment", {}).get("cells", ())}
+    for cell, runs in per_run.groupby("cell"):
+        healthy = runs[~runs["voided"].astype(bool)]
+        batches = per_batch[(per_batch["cell"] == cell) & ~per_batch["voided"].astype(bool)]
+        parameters = {name: _plain(runs[name].iloc[0]) for name in (*CELL, "subnets", "round_s")}
+        row: dict[str, Any] = {
+            "cell": int(str(cell)),
+            **parameters,
+            "options": json.loads(parameters["options"]),
+            "runs": len(runs),
+            "voided": int(runs["voided"].sum()),
+        }
+        if loss := path_loss(cells.get(row["cell"], {})):
+            row["path_loss"] = loss
+        for table, of in ((healthy, "run"), (batches, "batch")):
+            present = [name for name in names[of] if name in table]
+            for name, column in zip(present, table[present].to_numpy(float).T, strict=True):
+                if len(values := column[~np.isnan(column)]):
+                    row[name] = describe(values)
+        found.append(row)
+    return found
+
+
+def path_loss(cell: Mapping[str, Any]) -> tuple[float, float] | None:
+    """The smallest and the largest loss on the way between two hosts.
+
+    None if links have no losses of their own. Then the loss is the cell's, and the group may be too
+    large for a network.
+    """
+    own = dict(cell.get("parameters", {}))
+    lossy = own.pop("loss", "") == "per_link" or own.pop("link_loss_ratio", 0)
+    if not lossy and "loss_ratio" not in f"{own.values()} {cell.get('network')}":
+        return None
+    losses = networks.graph(cell).loss_classes().values()
+    return min(losses), max(losses)
+
+
+def describe(values: Iterable[float]) -> dict[str, float | None]:
+    """Mean, standard deviation and Student's 95% interval; None if they do not exist."""
+    sample = np.asarray(list(values), float)
+    if not np.isfinite(sample).all():
+        return {"mean": None, "sd": None, "low": None, "high": None}
+    if len(sample) < 2:
+        return {"mean": float(sample[0]), "sd": None, "low": None, "high": None}
+    low, high = estimates.mean(sample).interval(LEVEL)
+    sd = float(sample.std(ddof=1))
+    return {"mean": float(sample.mean()), "sd": sd, "low": float(low), "high": float(high)}
+
+
+def _plain(value: Any) -> Any:
+    """A value of a table for JSON. NaN, which stands for an option that a protocol lacks, becomes
+    None."""
+    if isinstance(value, np.generic):
+        value = value.item()
+    if (isinstance(value, float) and math.isnan(value)) or value is pd.NA:
+        return None
+    return value
+
+
+def names(rows: Sequence[Mapping[str, Any]]) -> list[str]:
+    """The protocol of each row, and how the row differs from others of that protocol.
+
+    Size and loss are left out, because they have columns of their own.
+    """
+    found = []
+    for row in rows:
+        alike = [_conditions(other) for other in rows if other["protocol"] == row["protocol"]]
+        faults = _unlike(row["faults"], [other["faults"] for other in alike])
+        told = told_apart({**_conditions(row), "faults": faults}, alike)
+        # Without this, a reader would take hosts that stop early for a protocol that fails.
+        if row.get("retention") == STOPS and STOPS not in told:
+            told = ", ".join(filter(None, [told, STOPS]))
+        found.append(f"{row['protocol']} ({told})" if told else str(row["protocol"]))
+    return found
+
+
+def _unlike(faults: str, others: Sequence[str]) -> str:
+    """The words that others do not have at the same place, each after the word before it.
+
+    `kill 0.5 at_s 3` beside `kill 0.5 at_s 9` becomes `at_s 3`. Beside a text of another length,
+    such as that of another kind of fault, all words are left.
+    """
+    texts = [faults.split(), *(other.split() for other in others)]
+    if len(set(map(len, texts))) > 1:
+        return faults
+    differ = [place for place, words in enumerate(zip(*texts, strict=True)) if len(set(words)) > 1]
+    shown = {each for place in differ for each in (place - 1, place) if each >= 0}
+    return " ".join(texts[0][place] for place in sorted(shown))
+
+
+def _conditions(row: Mapping[str, Any]) -> dict[str, Any]:
+    return {name: row[name] for name in CELL if name not in ("protocol", "nodes", "loss_ratio")}

@@ -1,0 +1,268 @@
+"""Compares two groups of runs: each metric gets a difference with an interval and a verdict.
+
+Cells are compared in pairs, one from each group. The two cells of a pair agree in all conditions
+except those that differ between the whole groups. The test is Welch's on the means of runs, and
+Holm's procedure keeps the probability of any false difference below 5%. The interval of each
+difference has the level that the procedure gives it, so a reader can see the verdict in it.
+"""
+
+from __future__ import annotations
+
+import json
+import math
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass, replace
+from typing import Any
+
+import numpy as np
+
+from testbed.analysis import metrics
+from testbed.analysis.stats import estimates as stats
+from testbed.analysis.stats.estimates import Estimate, Interval
+from testbed.analysis.summaries import cell_summary, headline, wording
+from testbed.analysis.summaries.headline import ALIKE, Mean
+from testbed.analysis.verdicts import conditions
+from testbed.analysis.verdicts.selection import told_apart
+from testbed.records.tables import CELL, RunTables
+
+ALPHA = 0.05
+FEWEST = 2
+"""The fewest runs for an interval."""
+
+HIGHER, LOWER, SAME, OPEN = "higher", "lower", "alike", "open"
+
+Cell = dict[str, Any]
+"""The conditions of a cell by name."""
+
+
+@dataclass(frozen=True)
+class Group:
+    """Runs of one directory: all of them, or those of one protocol."""
+
+    name: str
+    tables: RunTables
+    protocol: str = ""
+
+
+@dataclass(frozen=True)
+class Difference:
+    """One metric under one set of conditions: the second group against the first."""
+
+    metric: str
+    unit: str
+    nodes: int
+    conditions: str
+    """Further conditions that distinguish this pair of cells from others; "" if there are none."""
+    first: float
+    second: float
+    runs: tuple[int, int]
+    difference: float
+    low: float
+    high: float
+    p: float
+    """The adjusted p-value of the test that the means are equal."""
+    verdict: str
+    more_runs: int = 0
+    """How many more runs of each would decide an open difference, if they are like these."""
+
+    @property
+    def label(self) -> str:
+        """The metric in words."""
+        return wording.metric(self.metric)
+
+
+@dataclass(frozen=True)
+class Comparison:
+    names: tuple[str, str]
+    changed: dict[str, tuple[Any, Any]]
+    """The conditions that differ between the whole groups, each with its two values."""
+    rows: list[Difference]
+    alone: int
+    """The number of cells that only one of the groups has."""
+    never: tuple[str, ...]
+    """Metrics that are infinite in some run, for example because a host was never reached. They are
+    not compared there."""
+    headline: str = ""
+    """What a reader wants to know first: which one is better, and at what cost."""
+
+    @property
+    def told(self) -> dict[str, tuple[Any, Any]]:
+        """`changed` without the options that only one of two protocols has."""
+        shared = {name: pair for name, pair in self.changed.items() if None not in pair}
+        return shared if "protocol" in self.changed else self.changed
+
+    @property
+    def sentence(self) -> str:
+        """The result in a sentence: `b against a: rounds to all higher in 6 of 8 cells, residue
+        alike.`"""
+        said = []
+        for metric in dict.fromkeys(row.label for row in self.rows):
+            verdicts = [row.verdict for row in self.rows if row.label == metric]
+            shown = [word for word in (HIGHER, LOWER, SAME) if word in verdicts] or [OPEN]
+            counts = [f"{verdicts.count(word)} of {len(verdicts)} cells" for word in shown]
+            words = [f"{word} in {count}" for word, count in zip(shown, counts, strict=True)]
+            alike = len(set(verdicts)) == 1
+            said.append(f"{metric} {shown[0] if alike else ' and '.join(words)}")
+        return f"{self.names[1]} against {self.names[0]}: {', '.join(said)}."
+
+
+def compare(first: Group, second: Group, wanted: Sequence[str]) -> Comparison:
+    """Compares the `wanted` metrics that both groups have. There are no rows if no cells match."""
+    one, other = _cells(first), _cells(second)
+    changed = _changed([*one.values()], [*other.values()])
+    pairs = list(_pairs(one, other, changed))
+    shared = [{k: v for k, v in one[a].items() if k not in changed} for a, _ in pairs]
+    samples = _samples(first, wanted), _samples(second, wanted)
+    found = []
+    for (a, b), mine in zip(pairs, shared, strict=True):
+        told = told_apart({**mine, "nodes": ""}, [{**each, "nodes": ""} for each in shared])
+        for name in wanted:
+            if (a, name) in samples[0] and (b, name) in samples[1]:
+                values = samples[0][a, name], samples[1][b, name]
+                found.append((name, int(one[a]["nodes"]), told, *values))
+    estimates = [_difference(a, b) for *_, a, b in found]
+    steps = stats.holm([estimate.p_outside(0, 0) for estimate in estimates], len(found), ALPHA)
+    rows = [
+        _row(name, nodes, told, a, b, estimate, step)
+        for (name, nodes, told, a, b), estimate, step in zip(found, estimates, steps, strict=True)
+    ]
+    rows.sort(key=lambda row: (wanted.index(row.metric), row.conditions, row.nodes))
+    alone = len(one) + len(other) - 2 * len(pairs)
+    never = [name for name in wanted if _never(first, name) or _never(second, name)]
+    names = (first.name, second.name)
+    result = Comparison(names, changed, rows, alone, tuple(never))
+    return replace(result, headline=_headline((first, second), pairs, rows) or result.sentence)
+
+
+def _headline(
+    groups: Sequence[Group], pairs: Sequence[tuple[int, int]], found: Sequence[Difference]
+) -> str:
+    """The same sentence as for one run with both. Empty if a group compares something itself."""
+    rows = []
+    gaps = {
+        (row.metric, row.nodes): Mean(row.difference, row.low, row.high, min(row.runs))
+        for row in found
+    }
+    for group, letter, paired in zip(groups, "AB", zip(*pairs, strict=True), strict=False):
+        mine = [row for row in cell_summary.rows(group.tables) if row["cell"] in paired]
+        if len(set(cell_summary.names(mine))) > 1:
+            return ""
+        rows += [{**row, "protocol": group.protocol or letter} for row in mine]
+    return headline.of(rows, gaps=gaps)
+
+
+def _cells(group: Group) -> dict[int, Cell]:
+    """The conditions of each cell of a group."""
+    tables = group.tables
+    parameters, further = conditions.parameters(tables), conditions.stated(tables)
+    found = {}
+    for row in tables.runs.drop_duplicates("cell").to_dict("records"):
+        if group.protocol in ("", row["protocol"]):
+            stated = {name: row[name] for name in CELL if name != "options"}
+            stated |= json.loads(row["options"])
+            stated |= {**parameters.get(row["cell"], {}), **further.get(row["cell"], {})}
+            known = {name: value for name, value in stated.items() if not _missing(value)}
+            found[int(row["cell"])] = {"evidence": tables.evidence, **known}
+    return found
+
+
+def _missing(value: Any) -> bool:
+    return value is None or (isinstance(value, float) and math.isnan(value))
+
+
+def _changed(one: Sequence[Cell], other: Sequence[Cell]) -> dict[str, tuple[Any, Any]]:
+    """The conditions that have one value in each group, and not the same one."""
+    found = {}
+    for name in dict.fromkeys(name for cell in (*one, *other) for name in cell):
+        values = [{str(cell.get(name)): cell.get(name) for cell in side} for side in (one, other)]
+        if len(values[0]) == len(values[1]) == 1 and values[0].keys() != values[1].keys():
+            found[name] = (next(iter(values[0].values())), next(iter(values[1].values())))
+    return found
+
+
+def _pairs(
+    one: Mapping[int, Cell], other: Mapping[int, Cell], changed: Mapping[str, Any]
+) -> Iterator[tuple[int, int]]:
+    """Pairs of cells that agree in all conditions that have not changed."""
+
+    def key(cell: Cell) -> str:
+        return repr(sorted((k, str(v)) for k, v in cell.items() if k not in changed))
+
+    twins = {key(cell): index for index, cell in other.items()}
+    for index, cell in one.items():
+        if key(cell) in twins:
+            yield index, twins[key(cell)]
+
+
+def _samples(group: Group, wanted: Sequence[str]) -> dict[tuple[int, str], stats.Floats]:
+    """The values of healthy runs or batches, by cell and metric. Metrics with an infinite value are
+    left out."""
+    found = {}
+    for frame, of in (
+        (metrics.per_run(group.tables), "run"),
+        (metrics.per_batch(group.tables), "batch"),
+    ):
+        names = [name for name in wanted if of == metrics.load(name).OF and name in frame]
+        for cell, rows in frame[~frame["voided"].astype(bool)].groupby("cell"):
+            for name in names:
+                values = rows[name].dropna().to_numpy(float)
+                if len(values) >= FEWEST and np.isfinite(values).all():
+                    found[int(str(cell)), name] = values
+    return found
+
+
+def _never(group: Group, name: str) -> bool:
+    """Whether a healthy run of the group has an infinite value."""
+    runs = metrics.per_run(group.tables)
+    runs = runs[~runs["voided"].astype(bool)]
+    if group.protocol:
+        runs = runs[runs["protocol"] == group.protocol]
+    return name in runs and bool(np.isinf(runs[name].to_numpy(float)).any())
+
+
+def _difference(one: stats.Floats, other: stats.Floats) -> Estimate:
+    return stats.combine([-1.0, 1.0], [stats.mean(one), stats.mean(other)])
+
+
+def _row(
+    name: str,
+    nodes: int,
+    told: str,
+    one: stats.Floats,
+    other: stats.Floats,
+    estimate: Estimate,
+    step: stats.Step,
+) -> Difference:
+    interval = estimate.interval(1 - step.alpha)
+    word = _word(interval, float(one.mean()), step.rejected)
+    half, margin = (interval.high - interval.low) / 2, ALIKE * abs(float(one.mean()))
+    more = stats.to_tell_apart(min(len(one), len(other)), estimate.value, half, margin)
+    return Difference(
+        metric=name,
+        unit=metrics.load(name).UNIT,
+        nodes=nodes,
+        conditions=told,
+        first=float(one.mean()),
+        second=float(other.mean()),
+        runs=(len(one), len(other)),
+        difference=estimate.value,
+        low=interval.low,
+        high=interval.high,
+        p=step.p,
+        verdict=word,
+        more_runs=more if word == OPEN else 0,
+    )
+
+
+def _word(interval: Interval, first: float, differ: bool) -> str:
+    """The verdict on a difference. If it certainly exists but is small, it still counts as a
+    difference."""
+    if differ:
+        return HIGHER if interval.low + interval.high > 0 else LOWER
+    margin = ALIKE * abs(first)
+    return SAME if -margin <= interval.low and interval.high <= margin else OPEN
+
+
+def words(value: Any) -> str:
+    """A condition that has changed, in words."""
+    return "none" if value in (None, "") else str(value)

@@ -1,0 +1,243 @@
+"""Verdicts in words and numbers, for a table in the terminal and for a page."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Mapping, Sequence
+from typing import Any
+
+from testbed.analysis.stats.estimates import Interval
+from testbed.analysis.verdicts.selection import told_apart
+from testbed.analysis.verdicts.verdict import (
+    ALPHA,
+    BOUND,
+    INCONCLUSIVE,
+    NOT_RUN,
+    REFUTED,
+    SUPPORTED,
+    VERIFIED,
+    Verdict,
+)
+
+SOURCE = {"emulated": "hosts"}
+"""A simpler word for a kind of evidence."""
+
+OPEN = "is still open"
+
+STANDINGS = {
+    "holds": "hold",
+    "holds in simulation": "hold in simulation",
+    "holds in part": "hold in part",
+    "is refuted": "are refuted",
+    OPEN: "are still open",
+    "was not run": "were not run",
+}
+"""The summary of the verdicts on all parts of a claim, in words for one claim and for several."""
+
+NAMED = 4
+"""The most claims that a sentence names. For more claims it only has the number."""
+
+
+METRICS = {"t_last": "rounds to last"}
+"""Metrics whose own name says too little."""
+
+
+def metric(name: str) -> str:
+    """A metric in words, for the head of a column."""
+    return METRICS.get(name, name.replace("_", " "))
+
+
+def name(row: Verdict, rows: Sequence[Verdict]) -> str:
+    """The name of a row among others: `C1 form`, or for a bound `seconds_to_all at most 10`."""
+    named = part(row, rows)
+    if row.own:
+        return f"{row.own}, as {row.claim} {named}"
+    return named if row.claim == BOUND else f"{row.claim} {named}"
+
+
+def part(row: Verdict, rows: Sequence[Verdict]) -> str:
+    """The name of a part. If it has several rows, the name also says how this one differs: first by
+    its kind of evidence, then by its conditions.
+    """
+    alike = [other for other in rows if (other.claim, other.part) == (row.claim, row.part)]
+    same = [_beside(row, other) for other in alike if other.evidence == row.evidence]
+    source = [SOURCE.get(row.evidence, row.evidence)] if len(same) < len(alike) else []
+    told = ", ".join(filter(None, [*source, told_apart(row.conditions, same)]))
+    return f"{row.part} ({told})" if told else row.part
+
+
+def _beside(row: Verdict, other: Verdict) -> Mapping[str, Any]:
+    """The conditions of another row. If its protocol is another one, only the conditions that both
+    protocols have."""
+    if row.conditions.get("protocol") == other.conditions.get("protocol"):
+        return other.conditions
+    shared = {
+        name: value
+        for name, value in other.conditions.items()
+        if name != "options" and value is not None and row.conditions.get(name) is not None
+    }
+    return {**row.conditions, **shared}
+
+
+def number(value: float | Interval) -> str:
+    """Three digits; "" for a number that does not exist."""
+    if isinstance(value, Interval):
+        return f"{number(value.low)}..{number(value.high)}"
+    return "" if math.isnan(value) else f"{value:.3g}"
+
+
+def measured(row: Verdict) -> str:
+    """The number with its interval, at the level for its family."""
+    if math.isnan(row.measured):
+        return "not run" if not row.runs and row.verdict != NOT_RUN else ""
+    if row.low == row.high:
+        return number(row.measured)
+    return f"{number(row.measured)} [{number(row.low)}, {number(row.high)}]"
+
+
+def decisive(rows: Sequence[Verdict], says: Mapping[str, str]) -> Verdict | None:
+    """The verdict that speaks for a claim: on a part that decides it, if possible one that `says`
+    has a sentence for. None if nothing was measured."""
+    told = [row for row in rows if not (row.check or math.isnan(row.measured))]
+    told = [row for row in told if row.verdict in (REFUTED, INCONCLUSIVE)] or told
+    return next((row for row in told if says.get(row.part)), told[0] if told else None)
+
+
+def fact(row: Verdict, words: str) -> str:
+    """A sentence on what a claim is about, with the number that was measured and those that are
+    allowed. `words` is `Part.says`."""
+    if "{note}" in words and row.notes:
+        said = words.format(note=row.notes[0])
+    else:
+        own = words and "{note}" not in words
+        said = words.replace("{}", "{:.3g}") if own else f"{row.unit}: {{:.3g}}"
+        place = said[said.index("{") : said.index("}") + 1]
+        said = said.format(row.measured) + _allowed(row.margin, place)
+    return f"{said[0].upper()}{said[1:]}."
+
+
+def _allowed(margin: Interval | None, place: str) -> str:
+    """The values for which a part holds; "" if there is only one."""
+    if margin is None or math.isclose(*margin, rel_tol=1e-6):
+        return ""
+    low, high = (place.format(end) for end in margin)
+    if math.isinf(margin.low):
+        return f"; the claim allows at most {high}"
+    return f"; the claim allows {low} {'or more' if math.isinf(margin.high) else f'to {high}'}"
+
+
+def word(row: Verdict) -> str:
+    """The verdict in a word. A user's protocol keeps a claim or breaks it; only the lecture's can
+    refute it."""
+    words = {SUPPORTED: "kept", VERIFIED: "kept", REFUTED: "broken"} if row.own else {}
+    return words.get(row.verdict, row.verdict)
+
+
+def standing(rows: Sequence[Verdict]) -> str:
+    """The summary of the verdicts on one claim: a key of `STANDINGS`. Checks only count if there is
+    nothing else."""
+    found = {row.verdict for row in rows if not row.check} or {row.verdict for row in rows}
+    held = found & {SUPPORTED, VERIFIED}
+    if REFUTED in found:
+        return "holds in part" if held else "is refuted"
+    if INCONCLUSIVE in found:
+        return OPEN
+    if not held:
+        return "was not run"
+    return "holds" if SUPPORTED in found else "holds in simulation"
+
+
+def judged(rows: Sequence[Verdict]) -> tuple[int, int]:
+    """How many parts of one claim were judged, of how many. Checks do not count."""
+    found = {row.part for row in rows if not row.check and row.verdict != NOT_RUN}
+    return len(found), max(len(found), *(row.parts for row in rows))
+
+
+def missing(rows: Sequence[Verdict]) -> str:
+    """The claims of which only some parts were judged: `C2 (2 of 3), C15 (2 of 10)`."""
+    found = {}
+    for claim in dict.fromkeys(row.claim for row in rows):
+        part, whole = judged([row for row in rows if row.claim == claim])
+        if 0 < part < whole:
+            found[claim] = f"{claim} ({part} of {whole})"
+    return ", ".join(found.values())
+
+
+def unsettled(rows: Sequence[Verdict]) -> list[str]:
+    """The claims that are still open."""
+    claims = {row.claim: [other for other in rows if other.claim == row.claim] for row in rows}
+    return [claim for claim, mine in claims.items() if standing(mine) == OPEN]
+
+
+def judgeable(rows: Sequence[Verdict]) -> list[Verdict]:
+    """The verdicts on claims that these runs decide, or would decide if there were more of them."""
+    stuck = {
+        row.claim
+        for row in rows
+        if row.claim != BOUND and not row.check
+        if row.verdict == INCONCLUSIVE and not row.more_runs
+    }
+    return [row for row in rows if row.claim not in stuck]
+
+
+def sum_up(rows: Sequence[Verdict]) -> str:
+    """One sentence on all claims: `12 claims hold; C2 and C5 hold in part, with 4 of 8 parts
+    judged; C7 is still open.`"""
+    claims: dict[str, list[str]] = {word: [] for word in STANDINGS}
+    bounds = [row for row in rows if row.claim == BOUND]
+    mine = [row for row in rows if row.own]
+    own = {row.claim for row in mine}
+    rows = [
+        row
+        for row in rows
+        if row.claim != BOUND and not row.own and (row.verdict != NOT_RUN or row.claim not in own)
+    ]
+    for claim in dict.fromkeys(row.claim for row in rows):
+        claims[standing([row for row in rows if row.claim == claim])].append(claim)
+    said = [
+        f"{listed(names)} {STANDINGS[word] if len(names) > 1 else word}{_share(names, rows)}"
+        for word, names in claims.items()
+        if names
+    ]
+    said += [
+        of_own([row for row in mine if (row.own, row.claim) == pair])
+        for pair in dict.fromkeys((row.own, row.claim) for row in mine)
+    ]
+    said = [_kept(bounds), *said] if bounds else said
+    return f"{'; '.join(said)}."
+
+
+def of_own(rows: Sequence[Verdict]) -> str:
+    """One sentence on a user's protocol, judged by one claim: `your mine does what C1 says`."""
+    first, found = rows[0], standing(rows)
+    if found == OPEN and any(row.check and row.p_refute <= ALPHA for row in rows):
+        return f"your {first.own} does not choose its targets as {first.claim} assumes"
+    if found == OPEN:
+        return f"it is still open whether your {first.own} does what {first.claim} says"
+    if found == "was not run":
+        return f"your {first.own} was not run"
+    does = {"holds in part": "does a part of", "is refuted": "does not do"}.get(found, "does")
+    return f"your {first.own} {does} what {first.claim} says"
+
+
+def _share(claims: Sequence[str], rows: Sequence[Verdict]) -> str:
+    """How many parts of these claims were judged, unless it is all or none."""
+    counts = [judged([row for row in rows if row.claim == claim]) for claim in claims]
+    part, whole = (sum(each) for each in zip(*counts, strict=True))
+    return f", with {part} of {whole} parts judged" if 0 < part < whole else ""
+
+
+def _kept(bounds: Sequence[Verdict]) -> str:
+    """How many of the experiment's bounds hold: `2 of 3 bounds are kept, 1 is broken`."""
+    words = {REFUTED: "broken", INCONCLUSIVE: "still open"}
+    counts = {word: sum(row.verdict == each for row in bounds) for each, word in words.items()}
+    kept = len(bounds) - sum(counts.values())
+    told = [f"{n} {'is' if n == 1 else 'are'} {word}" for word, n in counts.items() if n]
+    return ", ".join([f"{kept} of {len(bounds)} bounds {'is' if kept == 1 else 'are'} kept", *told])
+
+
+def listed(claims: Sequence[str], kind: str = "claims") -> str:
+    """`C1, C2 and C3`, or the number if there are many."""
+    if len(claims) > NAMED:
+        return f"{len(claims)} {kind}"
+    return " and ".join(filter(None, [", ".join(claims[:-1]), claims[-1]]))

@@ -1,0 +1,116 @@
+"""Compares runs of Bimodal Multicast with the exact distribution of the number of nodes reached.
+
+Only runs count that `testbed.analysis.theory.pbcast` models: synchronous rounds, the same age at
+all nodes, gossip among all nodes, no limit on retransmissions, and equal loss for all receivers and
+for all senders.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from dataclasses import dataclass
+from typing import Any
+
+import numpy as np
+import pandas as pd
+from numpy.typing import NDArray
+
+from testbed.analysis.queries import networks
+from testbed.analysis.stats import estimates
+from testbed.analysis.theory import pbcast
+from testbed.records.tables import RunTables
+
+Floats = NDArray[np.float64]
+PROTOCOL = "pbcast"
+OPTIONS = frozenset(
+    {"buffer_rounds", "fan_out", "first_phase", "independent_rounds", "multicast_after"}
+    | {"neighbours", "retransmission_limit"}
+)
+"""The options on which the exact distribution depends."""
+
+
+@dataclass(frozen=True)
+class Histogram:
+    """The runs of one cell: how many nodes each multicast reached, and the expected numbers."""
+
+    cell: Mapping[str, Any]
+    """The cell's entry in the manifest."""
+    runs: pd.DataFrame
+    """All runs, including voided ones. The counts leave out voided runs."""
+    loss_ratio: float
+    """The loss on the way into each receiver."""
+    send_loss_ratio: float
+    """The loss on the way out of each sender."""
+    counts: NDArray[np.int64]
+    """The number of multicasts that reached 0, 1, ... nodes, counting the source."""
+    exact: Floats
+    """The probabilities of these numbers of nodes."""
+
+    @property
+    def nodes(self) -> int:
+        return len(self.exact) - 1
+
+    @property
+    def multicasts(self) -> int:
+        return int(self.counts.sum())
+
+    @property
+    def p(self) -> float:
+        """The p-value of a G-test of the counts against the exact distribution."""
+        return estimates.g_test(self.counts[1:], self.exact[1:])
+
+
+def histograms(tables: RunTables, protocol: str = PROTOCOL) -> list[Histogram]:
+    """A histogram for each cell of the protocol that the theory models and that has a healthy
+    run."""
+    reached = tables.deliveries.groupby("run")["host"].nunique()
+    found = []
+    for cell in tables.manifest["experiment"].get("cells", ()):
+        runs = tables.runs[tables.runs["cell"] == cell["index"]]
+        healthy = runs.loc[~runs["voided"].astype(bool), "run"]
+        losses = _losses(cell) if len(healthy) and _is_modelled(cell, protocol) else None
+        if losses is not None:
+            of_each = reached.reindex(healthy).fillna(0).astype(int)
+            counts = np.bincount(of_each, minlength=cell["nodes"] + 1)
+            found.append(Histogram(cell, runs, *losses, counts, _exact(cell, *losses)))
+    return found
+
+
+def _exact(cell: Mapping[str, Any], loss_ratio: float, send_loss_ratio: float) -> Floats:
+    options = cell["options"]
+    return pbcast.delivered(
+        cell["nodes"],
+        options["buffer_rounds"],
+        fan_out=options["fan_out"],
+        loss_ratio=loss_ratio,
+        send_loss_ratio=send_loss_ratio,
+        shared_loss_ratio=0.0 if options["first_phase"] == "multicast" else 1.0,
+    )
+
+
+def _is_modelled(cell: Mapping[str, Any], protocol: str) -> bool:
+    options = cell["options"]
+    return bool(
+        cell["protocol"] == protocol
+        and options.keys() >= OPTIONS  # a stand-in without this option may follow another law
+        and cell["timing"] == "sync"
+        and cell["run"]["kind"] == "dissemination"
+        and cell["run"]["sources"] != "all"
+        and not cell.get("faults")
+        and not options["independent_rounds"]
+        and not options["retransmission_limit"]
+        and not (options["neighbours"] or options["multicast_after"])
+    )
+
+
+def _losses(cell: Mapping[str, Any]) -> tuple[float, float] | None:
+    """The loss at the receiver and at the sender; None if there is other loss, or loss in
+    bursts."""
+    graph = networks.graph(cell)
+    ends = {(host.receive, host.send) for host in graph.hosts}
+    if len(ends) > 1 or any(link.up.loss_ratio or link.down.loss_ratio for link in graph.links):
+        return None
+    receive, send = ends.pop()
+    if receive.burst_packets or send.burst_packets:
+        return None
+    return receive.loss_ratio, send.loss_ratio

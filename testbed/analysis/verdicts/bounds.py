@@ -1,0 +1,105 @@
+"""Judges runs by the bounds that their experiment expects, see `testbed.experiment.expectations`.
+
+A run keeps a bound or not. The verdict is about the share of the runs that do, with the exact
+interval of a proportion, for each protocol, size and set of conditions. Each bound is a question of
+its own, with the error rate `ALPHA`.
+"""
+
+from __future__ import annotations
+
+import math
+
+from testbed.analysis import metrics
+from testbed.analysis.stats.estimates import Interval, Proportion
+from testbed.analysis.verdicts.selection import Arm, arms, marked
+from testbed.analysis.verdicts.verdict import ALPHA, BOUND, Finding, Verdict, settle
+from testbed.experiment.expectations import Bound
+from testbed.records.tables import RunTables
+
+MOST_RUNS = 100_000
+"""If this many runs would not decide a bound either, the true share is about that of the bound."""
+
+
+def judge(tables: RunTables) -> list[Verdict]:
+    """A verdict for each bound in each cell; none if the experiment expects nothing."""
+    stored = tables.manifest.get("experiment", {}).get("expect", ())
+    bounds = [Bound(**fields) for fields in stored]
+    if not bounds:
+        return []
+    runs = marked(metrics.per_run(tables), tables, 0)
+    cells = [arm for protocol in runs["protocol"].unique() for arm in arms([runs], protocol)]
+    found = [
+        _finding(bound, arm, nodes) for bound in bounds for arm in cells for nodes in arm.sizes
+    ]
+    return [verdict for finding in found for verdict in settle([finding], {})]
+
+
+def _finding(bound: Bound, arm: Arm, nodes: int) -> Finding:
+    rows = arm.rows[arm.rows["nodes"] == nodes]
+    cell = Arm(arm.protocol, arm.conditions, rows, arm.options, arm.parameters, arm.faults)
+    values = cell.values(bound.metric, nodes) if bound.metric in rows else ()
+    kept = Proportion(sum(map(bound.keeps, values)), len(values))
+    missing = all(map(math.isnan, values))
+    blocks = cell.blocks(least=1)
+    if missing and not blocks:
+        blocks = (f"{arm.protocol} N={nodes}: these runs have no {bound.metric}",)
+    p_support, p_refute = kept.p_above(bound.share), kept.p_below(bound.share)
+    return Finding(
+        claim=BOUND,
+        part=str(bound),
+        statement=f"{bound}, in at least {bound.share:.4g} of the runs",
+        source="the experiment",
+        expected="supported",
+        conditions={
+            "protocol": arm.protocol,
+            "nodes": nodes,
+            **arm.conditions,
+            "options": arm.options,
+            "parameters": arm.parameters,
+        },
+        predicted=bound.share,
+        measured=None if missing else kept,
+        unit="share of the runs",
+        margin=Interval(bound.share, math.inf),
+        p_support=p_support,
+        p_refute=p_refute,
+        blocks=blocks,
+        doubts=() if min(p_support, p_refute) <= ALPHA else (_remedy(kept, bound.share),),
+        refutation=f"{kept.trials - kept.successes} of {kept.trials} runs broke it",
+        runs=cell.runs,
+        voided=cell.voided,
+        evidence=arm.conditions["evidence"],
+    )
+
+
+def _remedy(kept: Proportion, share: float) -> str:
+    """The number of runs that would decide, if further runs break the bound as often."""
+    needed = runs_needed(kept, share)
+    if needed is None:
+        return f"about as many runs broke it as may; more than {MOST_RUNS:,} runs would decide"
+    more = needed - kept.trials
+    return f"some {more:,} more runs would decide" if more > 1 else "one more run would decide"
+
+
+def runs_needed(kept: Proportion, share: float) -> int | None:
+    """The total number of runs that decides whether more than this share keeps a bound, if further
+    runs break it as often as these; None for more than `MOST_RUNS`.
+
+    59 runs show that 95% keep it, if none breaks it: 0.95^59 = 0.049.
+    """
+    low, high = kept.trials, max(kept.trials, 1)
+
+    def decides(runs: int) -> bool:
+        likely = Proportion(round(kept.value * runs), runs)
+        return min(likely.p_above(share), likely.p_below(share)) <= ALPHA
+
+    if not kept.trials:
+        return None
+    while not decides(high):
+        low, high = high, 2 * high
+        if low > MOST_RUNS:
+            return None
+    while high - low > 1:
+        middle = (low + high) // 2
+        low, high = (low, middle) if decides(middle) else (middle, high)
+    return high

@@ -1,0 +1,200 @@
+"""The data that a claim file registers before the first run: the claim, its parts and their
+margins."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, field, replace
+from typing import Any
+
+from testbed.analysis.stats.estimates import Estimate, Interval, Proportion, tested
+from testbed.analysis.verdicts.rules import pooled_ratio
+from testbed.analysis.verdicts.selection import Arm
+from testbed.analysis.verdicts.verdict import SUPPORTED, Finding
+
+
+@dataclass(frozen=True)
+class Choice:
+    """How a claim assumes that the nodes of a protocol choose whom they contact: independently of
+    earlier choices and of other nodes."""
+
+    law: str
+    """"uniform" from all others, which every node knows, or "nested" as in `topology_aware`."""
+    steady: bool = True
+    """Whether a node that has begun makes as many contacts in each round as its fan-out. Otherwise
+    it may stop by itself. In both cases it never makes more."""
+
+    def __str__(self) -> str:
+        whom = {
+            "uniform": "uniform over all others",
+            "nested": "outside of a group of g nodes with probability 1/g, else uniform in it",
+        }[self.law]
+        return (
+            f"{'' if self.steady else 'at most '}b contacts in each round of a node, {whom}, "
+            "independent of earlier contacts and of other nodes"
+        )
+
+
+@dataclass(frozen=True)
+class Part:
+    """One line of the verdict table: the *form* (order of growth), a *constant*, or a *check*."""
+
+    margin: Interval
+    """The part holds if the measured value lies between these bounds."""
+    reason: str
+    """The measured value that the margin is for, and the reason for the margin."""
+    plot: str = ""
+    """The name of the plot that shows it, if there is one."""
+    expected: str = SUPPORTED
+    check: bool = False
+    """Whether it only checks agents and network. If it fails, the claim cannot be supported, but it
+    is not a claim itself."""
+    source: str = ""
+    """The source of the sentence that it judges, if that is not the source of the claim."""
+    says: str = ""
+    """A sentence for readers, with a place {} for the measured value or {note} for the first note.
+    The first part that has one speaks for the claim."""
+    choices: Mapping[str, Choice] = field(default_factory=dict)
+    """For `judging.contacts`: how the nodes of each protocol are assumed to choose."""
+
+
+@dataclass(frozen=True)
+class Claim:
+    """A registered claim; `id` is its number in the list of claims, such as C1."""
+
+    id: str
+    title: str
+    statement: str
+    source: str
+    assumptions: tuple[str, ...]
+    parts: Mapping[str, Part]
+    refuted_if: str
+    evidence: tuple[str, ...]
+    """The kinds of evidence: emulated (runs on hosts), simulated (runs of the event engine, or
+    samples of `testbed.analysis.verdicts.model_samples`), computed (exact from a model),
+    arithmetic."""
+    estimator: str
+    """The measured value, and the method for its interval."""
+    expect: tuple[str, ...]
+    """The expectations of theory, which depend on the conditions."""
+    family: str
+    """The claims that share one error rate; see docs/decisions.md."""
+    experiments: tuple[str, ...] = ()
+    """The shipped experiments whose runs judge it. Each names the variants that run it."""
+    simulated: Mapping[str, int] = field(default_factory=dict)
+    """The experiments among them that are also simulated, with the number of simulated runs for
+    each run on hosts."""
+
+    system: str = ""
+    """The system whose gossip it judges, by the name that the lecture has for it."""
+
+    looks: tuple[float, ...] = (1.0,)
+    """A full validation judges the claim after these shares of its runs, and stops when its family
+    is decided. All claims of a family have the same looks, see
+    `testbed.analysis.stats.alpha_spending`."""
+    protocols: Mapping[str, tuple[str, ...]] = field(default_factory=dict)
+    """The protocols whose runs it needs, by experiment. Of an experiment that is not named here, it
+    needs all."""
+
+    @property
+    def tests(self) -> int:
+        """The number of its parts that count for Holm's procedure."""
+        return sum(not part.check for part in self.parts.values())
+
+    def finding(self, part: str, arm: Arm | None = None, **measured: Any) -> Finding:
+        """A finding on one part, with its registered data and the conditions of the arm.
+
+        If there is a `measured` number, it is tested against the margin, unless the claim gives its
+        own `p_support` and `p_refute`.
+        """
+        registered = self.parts[part]
+        frame: dict[str, Any] = {"margin": registered.margin, **measured}
+        if "measured" in frame and "p_support" not in frame:
+            frame["p_support"], frame["p_refute"] = tested(frame["measured"], frame["margin"])
+        if arm is not None:
+            frame = {
+                "conditions": {
+                    "protocol": arm.protocol,
+                    **arm.conditions,
+                    "options": arm.options,
+                    "sizes": arm.sizes,
+                },
+                "runs": arm.runs,
+                "voided": arm.voided,
+                "evidence": arm.conditions["evidence"],
+                **frame,
+            }
+        return Finding(
+            claim=self.id,
+            part=part,
+            statement=self.statement,
+            source=registered.source or self.source,
+            expected=registered.expected,
+            check=registered.check,
+            plot=registered.plot,
+            **frame,
+        )
+
+    def compared(
+        self,
+        part: str,
+        arms: Sequence[Arm],
+        ratios: Mapping[str, Estimate],
+        *,
+        predicted: float,
+        unit: str,
+    ) -> Finding:
+        """A finding on the geometric mean of ratios of arms, which are named for the notes.
+
+        It states the conditions of the first arm, and is blocked if one of them must not be judged.
+        """
+        blocks = [text for arm in arms for text in arm.blocks()]
+        blocks = blocks or [
+            f"{name}: no ratio, because a run never reached all nodes"
+            for name, ratio in ratios.items()
+            if not math.isfinite(ratio.value)
+        ]
+        frame: dict[str, Any] = {
+            "predicted": predicted,
+            "unit": unit,
+            "runs": sum(arm.runs for arm in arms),
+        }
+        if blocks or not ratios:
+            why = tuple(dict.fromkeys(blocks)) or ("no sizes in common",)
+            return self.finding(part, arms[0], blocks=why, **frame)
+        words = ", ".join(f"{name}: {ratio.value:.2f}" for name, ratio in ratios.items())
+        measured = pooled_ratio(list(ratios.values()))
+        return self.finding(part, arms[0], measured=measured, notes=(words,), **frame)
+
+    def modelled(
+        self,
+        part: str,
+        conditions: Mapping[str, Any],
+        measured: Estimate | Proportion,
+        *,
+        predicted: float,
+        runs: int = 0,
+        evidence: str = "simulated",
+        **more: Any,
+    ) -> Finding:
+        """A finding from samples of an engine, compared with the margin of the part."""
+        return self.finding(
+            part,
+            conditions={**conditions, "evidence": evidence},
+            measured=measured,
+            predicted=predicted,
+            runs=runs,
+            evidence=evidence,
+            **more,
+        )
+
+    def skipped(self, *parts: str, because: str) -> list[Finding]:
+        """Findings for parts that are not judged, with the reason. Without parts, one finding for
+        all."""
+        found = [self.finding(part, skipped=because) for part in parts or list(self.parts)[:1]]
+        return found if parts else [replace(found[0], part="all", plot="", margin=None)]
+
+    def not_run(self, *parts: str, because: str) -> list[Finding]:
+        """Findings for parts without runs."""
+        return [self.finding(part, blocks=(f"not run: {because}",)) for part in parts]

@@ -1,0 +1,159 @@
+"""Samples for claims, drawn by the simulator's engines, each once in a validation.
+
+A sample's seed depends on the validation's seed, the engine and the conditions. So a claim gets the
+same runs, no matter which other claims are judged. The manifest of the validation lists all
+samples. The engines are models, so they can only support "verified (model)".
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping
+from typing import Any, TypeVar
+
+import numpy as np
+import pandas as pd
+from numpy.typing import NDArray
+
+from agents.seeds import derive
+from testbed.analysis.verdicts.selection import Arm
+from testbed.simulator.oracles import reference, srm_star
+from testbed.simulator.rounds import counts, median, rumor, uniform
+from testbed.simulator.rounds.curves import Outcome
+from testbed.simulator.rounds.parameters import Mixing
+
+T = TypeVar("T")
+Floats = NDArray[np.float64]
+
+FACTOR = {"quick": 1.0, "default": 2.0, "full": 10.0}
+"""The factor for the number of runs that a claim asks for, by the variant of a validation."""
+
+PER_NODE = 1 << 14
+"""Up to this size every node is drawn. For larger groups only the numbers of nodes are drawn, which
+is just as exact."""
+
+
+class Engines:
+    """Draws samples and remembers them. `drawn` lists them for the manifest."""
+
+    def __init__(self, seed: int = 1, factor: float = 1.0) -> None:
+        self.seed, self.factor = seed, factor
+        self.drawn: list[dict[str, Any]] = []
+        self._samples: dict[str, Any] = {}
+
+    def runs(self, wanted: int) -> int:
+        """The number of runs that are drawn if a claim asks for `wanted`."""
+        return max(2, round(wanted * self.factor))
+
+    def rounds(self, runs: int, *, keep_nodes: bool = False, **conditions: Any) -> Outcome:
+        """Synchronous rounds; `conditions` are the fields of `Mixing`, targets may repeat.
+
+        `keep_nodes` keeps each node's round of infection, for groups of up to `PER_NODE`.
+        """
+        conditions = {"replacement": True, **conditions}
+        mixing = Mixing(**conditions)
+        if mixing.nodes > PER_NODE:
+            return self._draw("counts", runs, conditions, lambda n, s: counts.spread(mixing, n, s))
+        name = "rounds, each node" if keep_nodes else "rounds"
+        return self._draw(
+            name,
+            runs,
+            conditions,
+            lambda n, s: uniform.spread(mixing, n, s, keep_nodes=keep_nodes),
+        )
+
+    def arm(
+        self, runs: Mapping[int, int], protocol: str = "push", *, crashed: float = 0.0, **given: Any
+    ) -> Arm:
+        """Synchronous rounds as an arm. `runs` has the number of runs for each size, which `rounds`
+        draws. `crashed` is the share of the nodes that are dead from the start.
+        """
+        frames = []
+        for nodes, wanted in runs.items():
+            asked = {**given, "nodes": nodes, "protocol": protocol}
+            if crashed:
+                asked["crashed"] = int(nodes * crashed)
+            drawn = self.rounds(wanted, **asked)
+            columns = {
+                "rounds_to_all": drawn.rounds_to_all,
+                "rounds_to_half": drawn.rounds_to_half,
+                "infected_at": [*drawn.infected_at],
+            }
+            frames.append(pd.DataFrame({"nodes": nodes, **columns}))
+        rows = pd.concat(frames, ignore_index=True).assign(voided=False, unhealthy="")
+        stated = conditions(protocol, **given, evidence="simulated")
+        if crashed:
+            stated["crashed_ratio"] = crashed
+        return Arm(str(stated.pop("protocol")), stated, rows)
+
+    def free(self, runs: int, **conditions: Any) -> reference.Sample:
+        """`free` timing; `conditions` are the arguments of `reference.sample`."""
+        return self._draw(
+            "reference",
+            runs,
+            conditions,
+            lambda n, s: reference.sample(runs=n, seed=s, **conditions),
+        )
+
+    def rumor(self, runs: int, **conditions: Any) -> rumor.RumorOutcome:
+        """Rumor mongering in cycles; `conditions` are the fields of `Rumor`."""
+        spreads = rumor.Rumor(**conditions)
+        return self._draw("rumor", runs, conditions, lambda n, s: rumor.spread(spreads, n, s))
+
+    def median(self, runs: int, *, nodes: int) -> median.Told:
+        """Push-pull with the median-counter rule, which starts at one of `nodes` nodes."""
+        return self._draw("median", runs, {"nodes": nodes}, lambda n, s: median.spread(nodes, n, s))
+
+    def star(self, runs: int, **conditions: Any) -> srm_star.Requests:
+        """Requests of an SRM star; `conditions` are the arguments of `srm_star.sample`."""
+        return self._draw(
+            "srm_star", runs, conditions, lambda n, s: srm_star.sample(n, s, **conditions)
+        )
+
+    def _draw(
+        self, engine: str, runs: int, conditions: Mapping[str, Any], draw: Callable[[int, int], T]
+    ) -> T:
+        runs = self.runs(runs)
+        name = f"{engine} {runs} {sorted(conditions.items())}"
+        if name not in self._samples:
+            seed = derive(self.seed, name).getrandbits(48)
+            self._samples[name] = draw(runs, seed)
+            row = {"engine": engine, "runs": runs, "seed": seed, "conditions": dict(conditions)}
+            self.drawn.append(row)
+        sample: T = self._samples[name]
+        return sample
+
+
+def conditions(
+    protocol: str = "push",
+    *,
+    timing: str = "sync",
+    fan_out: int = 1,
+    loss_ratio: float = 0.0,
+    retention: str = "forever",
+    **more: Any,
+) -> dict[str, Any]:
+    """The conditions of a finding on samples. Targets may repeat unless stated otherwise."""
+    return {
+        "protocol": protocol,
+        "timing": timing,
+        "fan_out": fan_out,
+        "replacement": True,
+        "retention": retention,
+        "loss_ratio": loss_ratio,
+        **more,
+    }
+
+
+def arm(stated: Mapping[str, Any], times: Mapping[int, Floats]) -> Arm:
+    """An arm from times by size, for the rules about growth. A time is infinite if the run left out
+    a node."""
+    frames = [
+        pd.DataFrame({"nodes": n, "rounds_to_all": t, "voided": False, "unhealthy": ""})
+        for n, t in times.items()
+    ]
+    rest = {key: value for key, value in stated.items() if key != "protocol"}
+    return Arm(
+        str(stated["protocol"]),
+        {**rest, "evidence": "simulated"},
+        pd.concat(frames, ignore_index=True),
+    )

@@ -1,0 +1,90 @@
+"""For claims about the share of runs in which something happens.
+
+Runs of several arms are counted together, but runs on hosts separately from simulated ones.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping, Sequence
+from typing import Any
+
+import pandas as pd
+
+from testbed.analysis import metrics
+from testbed.analysis.stats.estimates import Proportion
+from testbed.analysis.verdicts import selection
+from testbed.analysis.verdicts.claim import Claim
+from testbed.analysis.verdicts.selection import Arm
+from testbed.analysis.verdicts.verdict import Finding
+from testbed.records.tables import RunTables
+
+
+@selection.remembered
+def arms(tables: Sequence[RunTables], protocol: str) -> list[Arm]:
+    """The arms of a protocol, for single multicasts and streams, with a row for each run."""
+    frames = [
+        selection.marked(metrics.per_run(t), t, i) for i, t in selection.having(tables, protocol)
+    ]
+    return selection.arms(frames, protocol)
+
+
+def cell_of(tables: Sequence[RunTables], arm: Arm) -> Mapping[str, Any]:
+    """The manifest's entry for the first cell of an arm."""
+    first = arm.rows.iloc[0]
+    cells = tables[first["directory"]].manifest["experiment"]["cells"]
+    found: Mapping[str, Any] = next(cell for cell in cells if cell["index"] == first["cell"])
+    return found
+
+
+def by_evidence(arms: Sequence[Arm]) -> list[list[Arm]]:
+    """The arms on hosts, and the simulated ones."""
+    found: dict[str, list[Arm]] = {}
+    for arm in arms:
+        found.setdefault(str(arm.conditions["evidence"]), []).append(arm)
+    return list(found.values())
+
+
+def findings(
+    claim: Claim,
+    part: str,
+    arms: Sequence[Arm],
+    happened: Callable[[pd.DataFrame], pd.Series[bool]],
+    *,
+    predicted: float,
+    unit: str,
+) -> list[Finding]:
+    """The share of the runs in which something happened, compared with the margin of the part."""
+    found = []
+    for mine in by_evidence(arms):
+        each = {_named(arm, mine): happened(arm.healthy) for arm in mine}
+        total = Proportion(
+            sum(int(values.sum()) for values in each.values()), sum(map(len, each.values()))
+        )
+        words = [f"{name}: {values.sum()} of {len(values)}" for name, values in each.items()]
+        found.append(
+            claim.finding(
+                part,
+                mine[0],
+                predicted=predicted,
+                measured=total,
+                unit=unit,
+                notes=(", ".join(words),),
+                **pooled(mine),
+            )
+        )
+    return found
+
+
+def pooled(arms: Sequence[Arm]) -> dict[str, Any]:
+    """The fields of a finding about several arms together."""
+    return {
+        "runs": sum(arm.runs for arm in arms),
+        "voided": sum(arm.voided for arm in arms),
+        "blocks": tuple(dict.fromkeys(text for arm in arms for text in arm.blocks())),
+    }
+
+
+def _named(arm: Arm, arms: Sequence[Arm]) -> str:
+    """How an arm differs from the others."""
+    every = [{**each.conditions, "options": each.options} for each in arms]
+    return selection.told_apart({**arm.conditions, "options": arm.options}, every) or arm.protocol

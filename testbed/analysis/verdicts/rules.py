@@ -1,0 +1,246 @@
+"""Decision rules that several claims use: logarithmic growth, and agreement with an oracle.
+
+The rules and their bounds are those of the registered claims. A claim file puts them in words and
+gives the reasons for its margins.
+"""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Callable, Mapping, Sequence
+from dataclasses import dataclass
+from functools import lru_cache
+from typing import Any
+
+import numpy as np
+
+from testbed.analysis.stats import estimates, growth_fit
+from testbed.analysis.theory.chain import mean
+from testbed.analysis.theory.push_chain import push_chain
+from testbed.analysis.verdicts.selection import Arm
+from testbed.simulator.oracles import reference
+
+COMPLETE = 0.95
+"""More than this share of the runs must reach every node. One in twenty may fail for reasons
+outside the protocol."""
+
+EXPONENT_SUPPORTS, EXPONENT_REFUTES = 0.4, 0.5
+"""A power law through log N has the exponent 0.24..0.35 at feasible sizes; sqrt N has 0.5."""
+
+DELTA_AIC = 10.0
+"""The difference in AIC by which log N must beat sqrt N. At 10 the loser has "essentially no
+support" [Burnham & Anderson 2002, 2.6]."""
+
+RIVALS = ("log log N", "log^2 N", "N^0.25", "sqrt N")
+"""Laws that look like log N if the groups are small."""
+
+LEAST_SIZES, LEAST_SPAN = 5, 16
+"""The fewest sizes, and the smallest ratio of the largest to the smallest size. Over less than four
+doublings log N and sqrt N look alike."""
+
+
+_FASTER = f"T grows faster than sqrt N: its exponent is above {EXPONENT_REFUTES:g}"
+
+
+@dataclass(frozen=True)
+class LogGrowth:
+    """The evidence of an arm's runs on T = O(log N)."""
+
+    exponent: estimates.Estimate | None
+    """The slope of the mean time over the sizes in log-log axes; None if too few runs reached every
+    node."""
+    complete: estimates.Proportion
+    p_support: float
+    p_refute: float
+    blocks: tuple[str, ...]
+    doubts: tuple[str, ...]
+    refutation: str
+    notes: tuple[str, ...]
+
+    def report(self, predicted: float) -> dict[str, Any]:
+        """The fields of a finding: the exponent or, if there is none, the share of the runs that
+        reached every node."""
+        shown: dict[str, Any] = {
+            "predicted": predicted,
+            "measured": self.exponent,
+            "unit": "exponent of T in N",
+        }
+        if self.exponent is None and self.complete.trials:
+            shown = {
+                "predicted": 1.0,
+                "measured": self.complete,
+                "unit": "share of runs that reach every node",
+                "margin": estimates.Interval(COMPLETE, math.inf),
+            }
+        return shown | {
+            "p_support": self.p_support,
+            "p_refute": self.p_refute,
+            "blocks": self.blocks,
+            "doubts": self.doubts,
+            "refutation": self.refutation,
+            "notes": self.notes,
+        }
+
+
+def log_growth(arm: Arm, column: str = "rounds_to_all") -> LogGrowth:
+    """Judges the growth of a time.
+
+    Supported: more than `COMPLETE` of the runs reach every node, the exponent is below
+    `EXPONENT_SUPPORTS`, and log N beats sqrt N by `DELTA_AIC`. Refuted: fewer runs reach every
+    node, or the exponent is above `EXPONENT_REFUTES`.
+    """
+    times = {n: arm.values(column, n) for n in arm.sizes}
+    finished = {n: t[np.isfinite(t)] for n, t in times.items()}
+    complete = estimates.Proportion(
+        sum(map(len, finished.values())), sum(len(t) for t in times.values())
+    )
+    notes = [f"{complete.successes} of {complete.trials} runs reached every node"]
+    blocks = list(arm.blocks())
+    if len(times) < LEAST_SIZES or max(times) < LEAST_SPAN * min(times):
+        blocks.append(
+            f"sizes {arm.sizes}: needs {LEAST_SIZES} or more, the largest {LEAST_SPAN} times the "
+            "smallest"
+        )
+    if blocks or any(len(t) < 2 for t in finished.values()):
+        measured, doubts = None, ["too few runs reached every node to fit their times"]
+        p_exponent = (1.0, 1.0)
+    else:
+        means = {n: estimates.mean(t) for n, t in finished.items()}
+        measured = estimates.exponent(list(means), list(means.values()))
+        doubts, fitted = _compare_laws(means)
+        notes += fitted
+        p_exponent = (measured.p_below(EXPONENT_SUPPORTS), measured.p_above(EXPONENT_REFUTES))
+    p_complete = (complete.p_above(COMPLETE), complete.p_below(COMPLETE))
+    incomplete = p_complete[1] <= p_exponent[1]
+    return LogGrowth(
+        exponent=measured,
+        complete=complete,
+        p_support=max(p_complete[0], p_exponent[0]),
+        p_refute=min(1.0, 2 * min(p_complete[1], p_exponent[1])),
+        blocks=tuple(blocks),
+        doubts=tuple(doubts),
+        refutation=f"T is infinite: only {notes[0]}" if incomplete else _FASTER,
+        notes=tuple(notes),
+    )
+
+
+def _compare_laws(means: Mapping[int, estimates.Estimate]) -> tuple[list[str], list[str]]:
+    """Doubts and notes on which law of growth the mean times follow."""
+    laws = growth_fit.fit(list(means), list(means.values()))
+    lead = laws["sqrt N"].aic - laws["log N"].aic
+    best = sorted(laws.values(), key=lambda f: f.aic)[:3]
+    near = [law for law, each in laws.items() if _rivals(law, each, laws["log N"])]
+    notes = [
+        f"log N beats sqrt N by dAIC {lead:.0f}",
+        *([f"these sizes do not tell log N from {', '.join(near)}"] if near else []),
+        "weights: " + ", ".join(f"{f.law} {f.weight:.2f}" for f in best),
+        _extrapolation(means),
+    ]
+    doubts = [f"log N beats sqrt N by dAIC {lead:.1f} only, not {DELTA_AIC:g}; more repeats decide"]
+    return (doubts if lead <= DELTA_AIC else []), notes
+
+
+def _rivals(law: str, fit: growth_fit.Fit, log: growth_fit.Fit) -> bool:
+    """Whether another law of growth fits the times nearly as well as log N."""
+    return law in RIVALS and fit.aic - log.aic <= DELTA_AIC
+
+
+def _extrapolation(means: Mapping[int, estimates.Estimate], up_to: int = 64) -> str:
+    """Fits a + b ln N to the small sizes, and says how well that predicts the largest."""
+    small, largest = [n for n in means if n <= up_to], max(means)
+    if len(small) < 3 or largest <= up_to:
+        return "no sizes to extrapolate between"
+    law = growth_fit.fit(small, [means[n] for n in small])["log N"]
+    predicted = float(law.predict(np.array([float(largest)]))[0])
+    return (
+        f"log N fitted up to N={up_to} gives {predicted:.2f} at N={largest}, measured "
+        f"{means[largest].value:.2f} +- {1.96 * means[largest].se:.2f}"
+    )
+
+
+def reference_runs(nodes: int) -> int:
+    """The number of reference epidemics to draw for a size, so that the error of their mean is
+    below 1%."""
+    return int(np.clip(100_000 // nodes, 200, 1000))
+
+
+def has_reference(arm: Arm) -> bool:
+    """Whether the independent reference models an arm: push that never stops, without faults other
+    than lost datagrams."""
+    c = arm.conditions
+    free = c["timing"] == "free" and c["retention"] == "forever" and not c["faults"]
+    return bool(arm.protocol in ("push", "topology_aware") and free and c["loss_ratio"] < 1)
+
+
+def mean_of(arm: Arm, column: str, nodes: int) -> estimates.Estimate:
+    """The mean of a column over the runs of a size; nan for fewer than two."""
+    values = arm.values(column, nodes)
+    return estimates.mean(values) if len(values) > 1 else estimates.Estimate(math.nan, math.nan)
+
+
+def mean_time(arm: Arm, nodes: int) -> estimates.Estimate:
+    """The mean time until a multicast has reached every node; infinite if a run left one out."""
+    return mean_of(arm, "rounds_to_all", nodes)
+
+
+def expected_time(nodes: int, conditions: Mapping[str, Any]) -> estimates.Estimate:
+    """The mean time until push has reached every node. It is exact in synchronous rounds, and drawn
+    by the reference otherwise."""
+    if conditions["timing"] == "sync":
+        return estimates.Estimate(
+            _exact_time(nodes, *(conditions[name] for name in _OF_CHAIN)), 0.0
+        )
+    return estimates.mean(reference_sample(nodes, conditions, topology_aware=False).rounds_to_all)
+
+
+_OF_CHAIN = ("fan_out", "replacement", "loss_ratio")
+
+
+@lru_cache(maxsize=64)
+def _exact_time(nodes: int, fan_out: int, replacement: bool, loss_ratio: float) -> float:
+    chain = push_chain(nodes, fan_out, replacement=replacement, loss_ratio=loss_ratio)
+    return mean(chain.rounds_to_all())
+
+
+def reference_sample(
+    nodes: int, conditions: Mapping[str, Any], *, topology_aware: bool
+) -> reference.Sample:
+    """Epidemics that the independent reference draws under an arm's conditions."""
+    return reference.sample(
+        nodes,
+        int(conditions["fan_out"]),
+        runs=reference_runs(nodes),
+        topology_aware=topology_aware,
+        subnets=int(conditions["subnets"]),
+        replacement=bool(conditions["replacement"]),
+        loss_ratio=float(conditions["loss_ratio"]),
+    )
+
+
+def pooled_ratio(ratios: Sequence[estimates.Estimate]) -> estimates.Estimate:
+    """The geometric mean of independent positive ratios, all with the same weight."""
+    middle = estimates.combine([1 / len(ratios)] * len(ratios), [estimates.log(r) for r in ratios])
+    value = math.exp(middle.value)
+    return estimates.Estimate(value, value * middle.se, middle.df)
+
+
+def against_oracle(
+    arm: Arm, column: str, oracle: Callable[[int], estimates.Estimate]
+) -> dict[int, estimates.Estimate]:
+    """Measured mean over predicted mean, for each size in which runs finished."""
+    ratios = {}
+    for nodes in arm.sizes:
+        values = arm.values(column, nodes)
+        values = values[np.isfinite(values)]
+        if len(values) >= 2 and values.mean() > 0:
+            measured, predicted = (
+                estimates.log(estimates.mean(values)),
+                estimates.log(oracle(nodes)),
+            )
+            ratios[nodes] = _exp(estimates.combine([1.0, -1.0], [measured, predicted]))
+    return ratios
+
+
+def _exp(estimate: estimates.Estimate) -> estimates.Estimate:
+    value = math.exp(estimate.value)
+    return estimates.Estimate(value, value * estimate.se, estimate.df)

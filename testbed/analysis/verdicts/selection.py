@@ -1,0 +1,271 @@
+"""Selects runs that belong together from run directories, for claims and plots.
+
+An *arm* is one protocol under one set of conditions, over all its sizes. Runs with the same
+conditions are one arm, even if they are in several run directories. But emulated and simulated runs
+are never in the same arm.
+"""
+
+from __future__ import annotations
+
+import json
+import math
+from collections.abc import Callable, Mapping, Sequence
+from dataclasses import dataclass, field, replace
+from functools import wraps
+from typing import Any
+from weakref import WeakKeyDictionary
+
+import numpy as np
+import pandas as pd
+from numpy.typing import NDArray
+
+from testbed.analysis import metrics
+from testbed.analysis.queries import faults
+from testbed.analysis.queries.spread import curves
+from testbed.analysis.stats import estimates
+from testbed.analysis.verdicts import conditions
+from testbed.experiment.faults import Fault
+from testbed.records.fidelity.health import MAX_VOIDED_SHARE
+from testbed.records.tables import RunTables, once
+
+CONDITIONS = (
+    "evidence",
+    "topology",
+    "subnets",
+    "timing",
+    "fan_out",
+    "replacement",
+    "retention",
+    "loss_ratio",
+    "faults",
+)
+"""The conditions on which the right answer depends, besides the size."""
+
+LEAST_RUNS = 10
+"""The fewest runs for a cell. With fewer, its standard deviation is too uncertain."""
+
+
+@dataclass(frozen=True)
+class Arm:
+    """The rows of one protocol under one set of conditions, including voided ones.
+
+    `rows.directory` is the index of the row's run directory in the given list.
+    """
+
+    protocol: str
+    conditions: dict[str, Any]
+    rows: pd.DataFrame
+    options: dict[str, Any] = field(default_factory=dict)
+    """The protocol's options that have no column of their own, such as `k_counter` of rumor."""
+    parameters: dict[str, Any] = field(default_factory=dict)
+    """The topology's parameters."""
+    faults: tuple[Fault, ...] = ()
+    """The faults as data; `conditions` has them as text."""
+
+    @property
+    def sizes(self) -> list[int]:
+        return sorted(int(n) for n in self.rows["nodes"].unique())
+
+    @property
+    def healthy(self) -> pd.DataFrame:
+        voided = self.rows["voided"].to_numpy(bool)
+        return self.rows[~voided] if voided.any() else self.rows.copy(deep=False)
+
+    @property
+    def runs(self) -> int:
+        """The number of multicasts, including voided ones. A row for a batch has several."""
+        return int(self.rows["runs"].sum()) if "runs" in self.rows else len(self.rows)
+
+    @property
+    def voided(self) -> int:
+        return int(self.rows["voided"].sum())
+
+    def values(self, column: str, nodes: int) -> NDArray[np.float64]:
+        """One number for each healthy row of a size."""
+        return self._of_size(column, nodes).to_numpy(dtype=float)
+
+    def _of_size(self, column: str, nodes: int) -> pd.Series[Any]:
+        rows = self.rows
+        wanted = (rows["nodes"].to_numpy() == nodes) & ~rows["voided"].to_numpy(bool)
+        return rows[column].take(np.flatnonzero(wanted))
+
+    def curves(self, nodes: int) -> NDArray[np.float64]:
+        """A row for each healthy run of a size: when 1, 2, ... correct nodes had the multicast, in
+        periods; infinite for those that never had it.
+        """
+        found = self._of_size("infected_at", nodes)
+        return np.array(found.dropna().tolist(), dtype=float)
+
+    def core_load(self, nodes: int | None = None) -> estimates.Estimate:
+        """Packets through the core router in a round of one multicast: of a size, or of all."""
+        rows = self.healthy if nodes is None else self.healthy[self.healthy["nodes"] == nodes]
+        return estimates.rate(rows["core_packets"], rows["rounds"] * rows["runs"])
+
+    def matches(self, other: Arm) -> bool:
+        """Whether the two arms differ only in the protocol, its own options, and the sizes."""
+        shared = self.options.keys() & other.options.keys()
+        alike = all(self.options[name] == other.options[name] for name in shared)
+        same = self.parameters == other.parameters and self.conditions == other.conditions
+        return alike and same
+
+    def blocks(self, least: int = LEAST_RUNS) -> tuple[str, ...]:
+        """Reasons against any verdict on the arm."""
+        found = list(dict.fromkeys(text for text in self.rows["unhealthy"] if text))
+        for nodes, cell in self.rows.groupby("nodes"):
+            share = cell["voided"].mean()
+            name = f"{self.protocol} N={nodes}"
+            if share > MAX_VOIDED_SHARE:
+                found.append(f"{name}: {share:.0%} of {len(cell)} voided{_example(cell)}")
+            elif (left := int((~cell["voided"].astype(bool)).sum())) < least:
+                found.append(f"{name}: {left} healthy runs, fewer than {least}; raise the repeats")
+        return tuple(found)
+
+
+def _example(cell: pd.DataFrame) -> str:
+    """The first reason for which a row was voided, if there is one."""
+    reasons = [text for text in cell.get("reasons", ()) if text]
+    return f", e.g. {reasons[0]}" if reasons else ", more than 5% allows no verdict"
+
+
+Select = Callable[[Sequence[RunTables], str], list[Arm]]
+
+
+def remembered(select: Select) -> Select:
+    """Caches the arms of a protocol in a single run directory, because a dozen claims and plots ask
+    for them. Each caller gets rows to which it may add columns."""
+    found: WeakKeyDictionary[RunTables, dict[str, list[Arm]]] = WeakKeyDictionary()
+
+    @wraps(select)
+    def known(tables: Sequence[RunTables], protocol: str) -> list[Arm]:
+        mine = found.setdefault(tables[0], {}) if len(tables) == 1 else {}
+        if protocol not in mine:
+            mine[protocol] = select(tables, protocol)
+        return [
+            replace(arm, conditions={**arm.conditions}, rows=arm.rows.copy(deep=False))
+            for arm in mine[protocol]
+        ]
+
+    return known
+
+
+@remembered
+def dissemination(tables: Sequence[RunTables], protocol: str) -> list[Arm]:
+    """Arms of runs that start at one node. There is a row for each run, with its metrics and its
+    curve."""
+    frames = [_runs(t).assign(directory=i) for i, t in having(tables, protocol)]
+    return arms([f[(f["sources"] != "all") & (f["kind"] != "stream")] for f in frames], protocol)
+
+
+@once
+def _runs(tables: RunTables) -> pd.DataFrame:
+    """The `marked` runs of a directory with their metrics and curves, for `dissemination`."""
+    return marked(metrics.per_run(tables).merge(curves(tables), how="left", on="run"), tables, 0)
+
+
+def undisturbed(tables: Sequence[RunTables], protocol: str, timing: str) -> list[Arm]:
+    """Arms of `dissemination` without losses and faults, in which nodes never stop."""
+    return [
+        arm
+        for arm in dissemination(tables, protocol)
+        if arm.conditions["timing"] == timing
+        and arm.conditions["retention"] in ("forever", None)  # pull has no such option
+        and not (arm.conditions["loss_ratio"] or arm.conditions["faults"])
+    ]
+
+
+def saturated(tables: Sequence[RunTables], protocol: str) -> list[Arm]:
+    """Arms of batches in which every node spreads the multicast. There is a row for each part of a
+    batch, with the metrics of batches."""
+    frames = [
+        marked(metrics.per_batch(t), t, i) for i, t in having(tables, protocol) if len(t.batches)
+    ]
+    return arms([f[(f["sources"] == "all") & (f["kind"] != "stream")] for f in frames], protocol)
+
+
+def spreading(tables: Sequence[RunTables], protocol: str) -> list[Arm]:
+    """Arms with the packets that the core forwarded while multicasts spread from single nodes, or
+    while there were none."""
+    frames = [
+        marked(metrics.per_batch(t), t, i) for i, t in having(tables, protocol) if len(t.batches)
+    ]
+    return arms([f[(f["sources"] != "all") & (f["kind"] != "stream")] for f in frames], protocol)
+
+
+def having(tables: Sequence[RunTables], protocol: str) -> list[tuple[int, RunTables]]:
+    """The run directories that have runs of a protocol, each with its index. Most claims and plots
+    look for protocols that a run does not have."""
+    return [(i, t) for i, t in enumerate(tables) if (t.runs["protocol"] == protocol).any()]
+
+
+def marked(frame: pd.DataFrame, tables: RunTables, place: int) -> pd.DataFrame:
+    """The rows of one run directory with the columns that an arm needs. `place` is the index of the
+    directory."""
+    # Unexplained datagrams concern all runs. Voided runs are counted for each cell.
+    unhealthy = "; ".join(tables.health.get("unexplained", ()))
+    parameters, happened = conditions.parameters(tables), faults.by_cell(tables)
+    return frame.assign(
+        evidence=tables.evidence,
+        unhealthy=unhealthy,
+        directory=place,
+        parameters=[json.dumps(parameters.get(cell, {}), sort_keys=True) for cell in frame["cell"]],
+        happened=frame["cell"].map(lambda cell: happened.get(cell, ())).astype(object),
+    )
+
+
+def arms(frames: Sequence[pd.DataFrame], protocol: str) -> list[Arm]:
+    """The arms of a protocol among `marked` rows."""
+    chosen = [f[f["protocol"] == protocol] for f in frames]
+    chosen = [f for f in chosen if len(f)]
+    if not chosen:
+        return []
+    rows = pd.concat(chosen, ignore_index=True)
+    keys = [*CONDITIONS, "options", "parameters"]
+    return [
+        Arm(
+            protocol,
+            _conditions(key),
+            group,
+            options=json.loads(str(key[-2])),
+            parameters=json.loads(str(key[-1])),
+            faults=group["happened"].iloc[0],
+        )
+        for key, group in rows.groupby(keys, dropna=False, sort=True)
+    ]
+
+
+def _conditions(key: Sequence[Any]) -> dict[str, Any]:
+    """The conditions by name. It is None if the protocol lacks one, because None equals itself and
+    NaN does not."""
+    named = zip(CONDITIONS, key, strict=False)
+    return {name: None if _missing(value) else value for name, value in named}
+
+
+def told_apart(mine: Mapping[str, Any], all_of_them: Sequence[Mapping[str, Any]]) -> str:
+    """The conditions, including options, in which these differ from the others, in words.
+
+    A parameter that another topology does not have is left out, because the topologies' names
+    already differ.
+    """
+    own = _flat(mine)
+    others = [{**(mine.get("parameters") or {}), **_flat(each)} for each in all_of_them]
+    return ", ".join(
+        str(value) if isinstance(value, str) else f"{SHORT.get(key, key)} = {value}"
+        for key, value in own.items()
+        if value != "" and any(other.get(key) != value for other in others)
+    )
+
+
+NESTED = ("options", "parameters")
+SHORT = {"fan_out": "b", "loss_ratio": "loss"}
+"""The lecture's names for these options."""
+
+
+def _flat(conditions: Mapping[str, Any]) -> dict[str, Any]:
+    stated = {key: value for key, value in conditions.items() if key not in NESTED}
+    for nest in NESTED:
+        stated |= conditions.get(nest) or {}
+    return {key: value for key, value in stated.items() if not _missing(value)}
+
+
+def _missing(value: Any) -> bool:
+    return value is None or (isinstance(value, float) and math.isnan(value))

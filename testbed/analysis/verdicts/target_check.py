@@ -1,0 +1,165 @@
+"""A check for each claim that rests on random choice: do nodes draw receivers as they should?
+
+Times, message counts and the load of the core can look right although nodes draw their targets
+wrongly. The recorded sends reveal that. A claim states as data how it assumes that the nodes of a
+protocol choose (`Choice`), and every protocol that takes part in the claim is compared with that,
+whatever its messages are and whatever it declares.
+"""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import replace
+
+import pandas as pd
+
+from testbed.analysis.queries import target_choice
+from testbed.analysis.stats.estimates import Deviation, Interval
+from testbed.analysis.theory.target_laws import Fit
+from testbed.analysis.verdicts.claim import Choice, Claim, Part
+from testbed.analysis.verdicts.verdict import ALPHA, Finding
+from testbed.records.tables import RunTables
+
+CHECK = "check: targets"
+SURE = 50
+"""The law is exact, so chance may fail the checks of a validation only once in 50 / 5% = 1,000
+validations, not once in 20."""
+
+COUNTED = ("targets", "distances", "steps")
+"""The tables whose deviation from the law is measured. The others can only fail."""
+
+MEANING = {
+    "targets": "some nodes are chosen too often",
+    "distances": "some distances are chosen too often",
+    "steps": "a choice depends on the one before",
+    "repeats": "nodes choose the same others again and again, as if they knew only a few",
+    "other runs": "nodes choose the same in several runs",
+    "other nodes": "several nodes choose the same, as if they shared a random source",
+    "rounds": "nodes do not make as many contacts in a round as their fan-out",
+}
+"""What a failed table shows, by the beginning of its name."""
+
+
+UNIFORM, NESTED = Choice("uniform"), Choice("nested")
+
+
+PART = Part(
+    margin=Interval(-math.inf, 0.25),
+    reason="root mean square deviation of the counts from the assumed law. The check also fails "
+    "if the law rules out one of the contacts, if nodes choose the same too often, if the number "
+    "of contacts in a round is not the fan-out, or if chance explains the choices in less than "
+    "one of 1,000 validations",
+    check=True,
+    choices={"push": UNIFORM, "pull": UNIFORM, "push_pull": UNIFORM, "topology_aware": NESTED},
+)
+
+
+def part(**choices: Choice) -> Part:
+    """The check for a claim that assumes these choices, by protocol."""
+    return replace(PART, choices=choices)
+
+
+def assess(claim: Claim, tables: Sequence[RunTables], protocols: Iterable[str]) -> list[Finding]:
+    """For a claim that assumes no law itself: a finding for each protocol that declares one,
+    separately for hosts and simulation."""
+    fits = [target_choice.fits(one).assign(evidence=one.evidence) for one in tables]
+    if not fits:
+        return []
+    rows = pd.concat(fits, ignore_index=True)
+    rows = rows[rows["protocol"].isin({*protocols}) & (rows["draws"] > 0)]
+    groups = rows.groupby(["protocol", "evidence"])
+    return [_finding(claim, own, str(evidence), 1) for (_, evidence), own in groups]
+
+
+def as_assumed(
+    claim: Claim, tables: Sequence[RunTables], stand_in: Mapping[str, str], among: int = 1
+) -> list[Finding]:
+    """A finding for each protocol of the check or what stands in for it, separately for hosts and
+    simulation. `among` is the number of such checks in the whole validation."""
+    found = []
+    for name, choice in claim.parts[CHECK].choices.items():
+        for evidence in sorted({each.evidence for each in tables}):
+            mine = [each for each in tables if each.evidence == evidence]
+            found += _findings(claim, mine, stand_in.get(name, name), choice, among)
+    return found
+
+
+def _findings(
+    claim: Claim, tables: Sequence[RunTables], protocol: str, choice: Choice, among: int
+) -> list[Finding]:
+    fits = [target_choice.fits_of(one, protocol, choice.law, choice.steady) for one in tables]
+    rows = pd.concat(fits, ignore_index=True)
+    rows = _together(rows[rows["draws"] > 0])
+    if len(rows):
+        return [_finding(claim, rows, tables[0].evidence, among)]
+    if not any(target_choice.recorded(one, protocol) for one in tables):
+        return []
+    why = f"{protocol} contacts nobody in its rounds"
+    stated = {"protocol": protocol, "evidence": tables[0].evidence}
+    return [claim.finding(CHECK, conditions=stated, evidence=stated["evidence"], blocks=(why,))]
+
+
+def _together(rows: pd.DataFrame) -> pd.DataFrame:
+    """Adds up the counts of several run directories. Each alone may have too few draws."""
+    alike = ["protocol", "law", "nodes", "table"]
+    added = ["runs", "chi_square", "freedom", "draws", "impossible"]
+    total = rows.groupby(alike, sort=False)[added].sum().reset_index()
+    fits = (Fit(*each) for each in zip(*(total[name] for name in added[1:]), strict=True))
+    return total.assign(p=[fit.p for fit in fits])
+
+
+def _finding(claim: Claim, rows: pd.DataFrame, evidence: str, among: int) -> Finding:
+    """The finding from the tables of one protocol."""
+    counted = rows[rows["table"].isin(COUNTED)]
+    sizes = zip(counted["chi_square"], counted["freedom"], counted["draws"], strict=True)
+    deviations = [Deviation(*each) for each in sizes]
+    worst, p = rows.iloc[int(rows["p"].argmin())], min(1.0, len(rows) * rows["p"].min())
+    meaning = next(text for name, text in MEANING.items() if worst["table"].startswith(name))
+    if worst["table"] == "targets" and worst["impossible"]:
+        meaning = f"{worst['impossible']} are ruled out by that, such as a choice of itself"
+    whole = rows[rows["table"] == "targets"]
+    return claim.finding(
+        CHECK,
+        conditions={
+            "protocol": worst["protocol"],
+            "evidence": evidence,
+            "sizes": sorted({*map(int, rows["nodes"])}),
+        },
+        evidence=evidence,
+        predicted=0.0,
+        measured=max(deviations, key=lambda each: each.value),
+        unit=f"deviation from the law {worst['law']!r} of receivers",
+        p_support=max(each.p_below(PART.margin.high) for each in deviations),
+        p_refute=min(1.0, SURE * among * p),
+        refutation=f"the claim assumes {worst['law']} choice, but at N={worst['nodes']} {meaning}",
+        runs=int(whole["runs"].sum()),
+        notes=(f"{whole['draws'].sum()} draws; the least likely table has p = {p:.2g}",),
+    )
+
+
+def guarded(findings: Sequence[Finding], checks: Sequence[Finding]) -> list[Finding]:
+    """The findings, followed by the checks. A check that fails adds doubts to the findings of its
+    evidence that are about its protocol. If there are none, the other findings are compared with
+    that protocol, and get the doubts."""
+    judged = {_whose(each) for each in findings}
+    doubts: dict[tuple[str, str], list[str]] = {}
+    for each in checks:
+        if each.p_refute <= ALPHA or each.p_support > ALPHA:
+            doubt = f"{CHECK} is not passed: {(each.refutation or each.blocks[0])}"
+            if each.p_refute > ALPHA and not each.blocks:
+                doubt = f"{CHECK}: these are too few contacts to judge them; raise the repeats"
+            whose = _whose(each)
+            for other in [whose] if whose in judged else judged:
+                if other[0] == whose[0]:
+                    doubts.setdefault(other, []).append(doubt)
+    return [
+        replace(each, doubts=(*each.doubts, *found))
+        if (found := doubts.get(_whose(each)))
+        else each
+        for each in findings
+    ] + list(checks)
+
+
+def _whose(finding: Finding) -> tuple[str, str]:
+    return finding.evidence, str(finding.conditions.get("protocol"))

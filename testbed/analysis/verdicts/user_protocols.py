@@ -1,0 +1,72 @@
+"""Protocols that a user wrote. A verdict on their runs says nothing about the lecture's claims."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from dataclasses import replace
+
+import numpy as np
+
+from testbed.analysis.queries import program_runs
+from testbed.analysis.stats import estimates
+from testbed.analysis.verdicts import rules
+from testbed.analysis.verdicts.selection import Arm, dissemination
+from testbed.records.tables import RunTables
+
+USUAL = {"fan_out": 2, "replacement": True, "retention": "forever"}
+"""The options with which the lecture's push runs. A protocol of one's own need not have them."""
+ALIKE = 1.1
+"""Times that differ by less are called equal."""
+LEVEL = 0.99
+"""Of the interval around the ratio of two times. If it includes 1, chance may explain the ratio."""
+VAGUE = 0.5
+"""If the interval is wider, the times are not called equal."""
+
+
+def protocols(tables: Sequence[RunTables]) -> list[str]:
+    """The protocols of these runs that a user wrote. A program in Python is no protocol."""
+    cells = [
+        cell for each in tables for cell in each.manifest.get("experiment", {}).get("cells", ())
+    ]
+    files = {cell["protocol"] for cell in cells if str(cell.get("protocol_source")).endswith(".py")}
+    return sorted(files.difference(*map(program_runs.programs, tables)))
+
+
+def like_push(arm: Arm) -> Arm:
+    """The same runs, with the lecture's value for each option that the protocol lacks."""
+    stated = {name: value for name, value in arm.conditions.items() if value is not None}
+    return replace(arm, conditions={**arm.conditions, **USUAL, **stated})
+
+
+def compared(tables: Sequence[RunTables]) -> Iterator[str]:
+    """A sentence on each of them: whether it reaches everybody, and how fast, beside push."""
+    for protocol in protocols(tables):
+        for arm in map(like_push, dissemination(tables, protocol)):
+            usual = arm.conditions["timing"] == "free" and not arm.conditions["faults"]
+            if usual and len(arm.healthy):
+                yield _compared(arm)
+
+
+def _compared(arm: Arm) -> str:
+    times = [time for nodes in arm.sizes for time in arm.values("rounds_to_all", nodes)]
+    missed = int(np.isinf(times).sum())
+    if missed:
+        return f"your {arm.protocol} misses a host in {missed} of {len(times)} runs"
+
+    def expected(nodes: int) -> estimates.Estimate:
+        sample = rules.reference_sample(nodes, arm.conditions, topology_aware=False)
+        return estimates.mean(sample.rounds_to_all)
+
+    found = rules.against_oracle(arm, "rounds_to_all", expected)
+    reaches = f"your {arm.protocol} reaches everybody"
+    if not found:
+        return reaches
+    ratio = rules.pooled_ratio([*found.values()])
+    low, high = ratio.interval(LEVEL)
+    if low > 1 and ratio.value > ALIKE:
+        return f"{reaches}, {ratio.value:.1f} times slower than the lecture's push"
+    if high < 1 and ratio.value < 1 / ALIKE:
+        return f"{reaches}, {1 / ratio.value:.1f} times faster than the lecture's push"
+    if high - low > VAGUE:
+        return f"{reaches}; more runs would tell how fast it is beside the lecture's push"
+    return f"{reaches}, as fast as the lecture's push"

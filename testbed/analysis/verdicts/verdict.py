@@ -1,0 +1,314 @@
+"""Makes verdicts of findings, by rules that all claims share.
+
+A claim's `judge` returns *findings*: an estimate, p for support, p for refutation, and reasons
+against a verdict. `settle` makes the verdicts of all claims together, because the level of each
+test depends on the others. Holm's procedure runs over the claim's registered family, even if only a
+part was run, once for support and once for refutation.
+"""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Mapping, Sequence
+from dataclasses import asdict, dataclass, field, fields
+from typing import Any
+
+from testbed.analysis.stats import estimates
+
+ALPHA = 0.05
+"""The error rate of a family, for wrong support and again for wrong refutation."""
+
+SUPPORTED, REFUTED, INCONCLUSIVE = "supported", "refuted", "inconclusive"
+NOT_RUN = "not run"
+"""For a claim that was not judged. This is neither a verdict nor a failure."""
+
+BOUND = "expect"
+"""Stands for the number of a claim if a verdict is about a bound that the experiment expects."""
+
+VERIFIED = "verified (model)"
+"""The best verdict from simulated evidence: it agrees with the theory from which it was built."""
+MODELLED = ("simulated", "computed")
+"""Kinds of evidence that come from a model. Arithmetic does not."""
+
+
+@dataclass(frozen=True)
+class Finding:
+    """One part of a claim, measured under one set of conditions, before its verdict."""
+
+    claim: str
+    part: str
+    statement: str
+    source: str
+    expected: str
+    conditions: Mapping[str, Any] = field(default_factory=dict)
+    predicted: float | estimates.Interval = math.nan
+    measured: estimates.Measured | None = None
+    unit: str = ""
+    margin: estimates.Interval | None = None
+    """The part holds if the value lies between these bounds. An infinite bound makes the test
+    one-sided."""
+    p_support: float = 1.0
+    p_refute: float = 1.0
+    skipped: str = ""
+    """The reason why it was not judged."""
+    blocks: tuple[str, ...] = ()
+    """Reasons against any verdict, because the runs may not be judged."""
+    doubts: tuple[str, ...] = ()
+    """Reasons against support, but not against refutation."""
+    refutation: str = ""
+    """The fact that refutes the claim, if it is not only the measured number."""
+    notes: tuple[str, ...] = ()
+    runs: int = 0
+    voided: int = 0
+    evidence: str = "emulated"
+    check: bool = False
+    """Whether it only checks the testbed. Then it is not in the family, and is never `refuted`."""
+    plot: str = ""
+    details: tuple[Mapping[str, Any], ...] = ()
+    """Rows for a table of the claim's own, with the parts of the number."""
+    own: str = ""
+    """The user's protocol that was judged in place of the claim's. Then the claim itself is neither
+    supported nor refuted."""
+
+
+@dataclass(frozen=True)
+class Verdict:
+    """One row of the table: a part of a claim under its conditions. `row` makes it ready for
+    JSON."""
+
+    claim: str
+    part: str
+    conditions: Mapping[str, Any]
+    statement: str
+    source: str
+    predicted: float | estimates.Interval
+    measured: float
+    low: float
+    high: float
+    level: float
+    """The level of the interval low..high, adjusted for the family: 1 - 2 alpha of a one-sided
+    test."""
+    margin: estimates.Interval | None
+    p: float
+    """The p of support, adjusted for the family and its looks, to be compared with `ALPHA`."""
+    p_refute: float
+    unit: str
+    runs: int
+    voided: int
+    evidence: str
+    verdict: str
+    reasons: tuple[str, ...]
+    notes: tuple[str, ...]
+    expected: str
+    check: bool
+    plot: str
+    details: tuple[Mapping[str, Any], ...] = ()
+    parts: int = 0
+    """The number of parts that the claim has, checks left out; 0 if it is not known."""
+    more_runs: int = 0
+    """How many more runs would decide, if they are like these; 0 if they would not."""
+    own: str = ""
+    """See `Finding.own`."""
+
+    def row(self) -> dict[str, Any]:
+        """The fields as plain values. Numbers that are not finite become None."""
+        return {name: _plain(value) for name, value in asdict(self).items()}
+
+    @classmethod
+    def of_row(cls, row: Mapping[str, Any]) -> Verdict:
+        """The verdict of a `row`. Fields that an older version did not write are empty."""
+        known = {each.name for each in fields(cls)}
+        return cls(**{**_EMPTY, **{name: _read(name, row[name]) for name in known & row.keys()}})
+
+
+_TEXTS = ("part", "statement", "source", "unit", "evidence", "expected", "plot", "own")
+_EMPTY: dict[str, Any] = {
+    **dict.fromkeys(_TEXTS, ""),
+    **dict.fromkeys(("predicted", "measured", "low", "high", "level", "p", "p_refute"), math.nan),
+    **dict.fromkeys(("reasons", "notes", "details"), ()),
+    "conditions": {},
+    "margin": None,
+    "runs": 0,
+    "voided": 0,
+    "parts": 0,
+    "more_runs": 0,
+    "check": False,
+}
+"""Values for missing fields. Every row has at least its claim and its verdict."""
+
+
+def settle(
+    findings: Sequence[Finding],
+    registered: Mapping[str, int],
+    families: Mapping[str, str] | None = None,
+    alphas: Mapping[str, float] | None = None,
+    among: int = 1,
+) -> list[Verdict]:
+    """Compares each finding with its level, and makes the verdict.
+
+    `registered` counts the parts of every registered claim, checks left out. `families` names the
+    family of a claim; claims that it does not name are one family. A claim that was run under
+    several sets of conditions adds its further findings to its family. `alphas` has the error rates
+    of families that were already judged at earlier looks. `among` is the number of families in the
+    whole validation: they share one error rate for the refutation of true claims.
+    """
+    of = families or {}
+    steps: dict[int, tuple[estimates.Step, estimates.Step]] = {}
+    for family in dict.fromkeys(of.get(f.claim, "") for f in findings):
+        members = [f for f in findings if of.get(f.claim, "") == family and not f.check]
+        parts = {claim: n for claim, n in registered.items() if of.get(claim, "") == family}
+        steps |= _steps(members, parts, (alphas or {}).get(family, ALPHA), among)
+    return [_verdict(f, *steps.get(id(f), _alone(f)), registered.get(f.claim, 0)) for f in findings]
+
+
+def _steps(
+    tests: Sequence[Finding], registered: Mapping[str, int], alpha: float, among: int
+) -> dict[int, tuple[estimates.Step, estimates.Step]]:
+    """The results of Holm's procedure for one family, by the finding's id."""
+    counts = {claim: sum(f.claim == claim for f in tests) for claim in {f.claim for f in tests}}
+    family = sum(max(parts, counts.get(claim, 0)) for claim, parts in registered.items())
+    family += sum(count for claim, count in counts.items() if claim not in registered)
+    support = _holm([f.p_support for f in tests], family, alpha)
+    refute = _holm([f.p_refute for f in tests], family, alpha / among)
+    return dict(zip(map(id, tests), zip(support, refute, strict=True), strict=True))
+
+
+def _holm(p_values: Sequence[float], family: int, alpha: float) -> list[estimates.Step]:
+    """Holm's procedure at this level. Each p is adjusted so that it is still compared with
+    `ALPHA`."""
+    steps = estimates.holm(p_values, family, alpha)
+    return [step._replace(p=min(1.0, step.p * ALPHA / alpha)) for step in steps]
+
+
+def _alone(finding: Finding) -> tuple[estimates.Step, estimates.Step]:
+    """A check has the unadjusted level, because it is not a claim and belongs to no family."""
+    support, refute = finding.p_support, finding.p_refute
+    return (
+        estimates.Step(ALPHA, support, support <= ALPHA),
+        estimates.Step(ALPHA, refute, refute <= ALPHA),
+    )
+
+
+def _verdict(
+    finding: Finding, support: estimates.Step, refute: estimates.Step, parts: int = 0
+) -> Verdict:
+    more = 0 if support.rejected or refute.rejected else _more_runs(finding, 1 - 2 * support.alpha)
+    word, reasons = _word(finding, support, refute, more)
+    step = refute if word == REFUTED else support
+    level = 1 - 2 * step.alpha
+    measured = finding.measured
+    low, high = measured.interval(level) if measured else estimates.Interval(math.nan, math.nan)
+    return Verdict(
+        claim=finding.claim,
+        part=finding.part,
+        conditions=dict(finding.conditions),
+        statement=finding.statement,
+        source=finding.source,
+        predicted=finding.predicted,
+        measured=measured.value if measured else math.nan,
+        low=low,
+        high=high,
+        level=level,
+        margin=finding.margin,
+        p=support.p,
+        p_refute=refute.p,
+        unit=finding.unit,
+        runs=finding.runs,
+        voided=finding.voided,
+        evidence=finding.evidence,
+        verdict=word,
+        reasons=reasons,
+        notes=finding.notes,
+        expected=finding.expected,
+        check=finding.check,
+        plot=finding.plot,
+        details=finding.details,
+        parts=parts,
+        more_runs=more,
+        own=finding.own,
+    )
+
+
+def _more_runs(finding: Finding, level: float) -> int:
+    """How many more runs would take the interval away from the bounds of the margin, if the number
+    stays as it is. 0 if something else is against a verdict."""
+    if finding.measured is None or finding.margin is None or not finding.runs:
+        return 0
+    low, high = finding.measured.interval(level)
+    value = finding.measured.value
+    bound = min(finding.margin, key=lambda bound: abs(value - bound))
+    room = abs(value - bound)
+    if (
+        finding.blocks
+        or finding.doubts
+        or finding.skipped
+        or not 0 < high - low < math.inf > room > 0
+    ):
+        return 0
+    # The interval of a share near 0 or 1 lies almost wholly on one side of it.
+    return estimates.further(finding.runs, high - value if bound > value else value - low, room)
+
+
+def _word(
+    finding: Finding, support: estimates.Step, refute: estimates.Step, more: int
+) -> tuple[str, tuple[str, ...]]:
+    if finding.skipped:
+        return NOT_RUN, (f"not run: {finding.skipped}",)
+    if finding.blocks:
+        return INCONCLUSIVE, finding.blocks
+    if refute.rejected and not finding.check:
+        what = finding.refutation or f"not {_bounds(finding.margin)}"
+        return REFUTED, (f"{what}; p = {refute.p:.2g}",)
+    if refute.rejected:
+        what = finding.refutation or f"not {_bounds(finding.margin)}"
+        if finding.own:
+            return INCONCLUSIVE, (what,)
+        return INCONCLUSIVE, (
+            f"{what}: the agents or the network do not do what this check models, so they cannot "
+            "support the claim",
+        )
+    if not support.rejected:
+        remedy = (
+            f"some {more:,} more runs would decide" if more else "more repeats narrow the interval"
+        )
+        return INCONCLUSIVE, (
+            f"not shown to be {_bounds(finding.margin)}, p = {support.p:.2g}; {remedy}",
+            *finding.doubts,
+        )
+    if finding.doubts:
+        return INCONCLUSIVE, finding.doubts
+    return (VERIFIED if finding.evidence in MODELLED else SUPPORTED), ()
+
+
+def _bounds(margin: estimates.Interval | None) -> str:
+    if margin is None:
+        return "within its margin"
+    if math.isinf(margin.low):
+        return f"below {margin.high:g}"
+    if math.isinf(margin.high):
+        return f"above {margin.low:g}"
+    return f"within {margin.low:.4g}..{margin.high:.4g}"
+
+
+def _plain(value: Any) -> Any:
+    if isinstance(value, float):
+        return value if math.isfinite(value) else None
+    if isinstance(value, Mapping):
+        return {str(k): _plain(v) for k, v in value.items()}
+    if isinstance(value, tuple | list):
+        return [_plain(v) for v in value]
+    return value.item() if hasattr(value, "item") else value
+
+
+def _read(name: str, value: Any) -> Any:
+    """The reverse of `_plain`, by the field's name."""
+    if name == "margin" and value is not None:
+        low, high = value
+        return estimates.Interval(
+            -math.inf if low is None else low, math.inf if high is None else high
+        )
+    if name == "predicted" and isinstance(value, list):
+        return estimates.Interval(*(math.nan if each is None else each for each in value))
+    if value is None and name in _EMPTY:
+        return _EMPTY[name]
+    return tuple(value) if isinstance(value, list) else value

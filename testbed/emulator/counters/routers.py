@@ -1,0 +1,266 @@
+"""Counts packets at routers with the kernel's own counters, before any rule can drop them.
+
+In each router's forward hook, an nftables set counts the testbed's datagrams by (device in, device
+out, message type). The type is the first byte of the UDP payload. Copies of multicasts are counted
+in the same way in the output hook (`testbed.emulator.network.multicast`). The set has room for
+every possible combination. A full set would drop keys silently, so a plain counter of the same
+datagrams checks the sum. ICMP and all other packets have their own counters. In the postrouting
+hook of the bridges, a second table counts the packets for each host before links can lose them.
+Bytes are those of the IP packet, with its headers.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping, Sequence
+from dataclasses import dataclass
+from typing import Any
+
+from agents.address_table import PORT
+from testbed.emulator.kernel.nft import Nft, NftError
+from testbed.emulator.shaping.backend import Nodes, WithNamespace
+from testbed.errors import TestbedError
+from testbed.records.fidelity import multicast_reach
+from testbed.records.fidelity.multicast_reach import device_names
+from testbed.records.fidelity.packet_counts import Count
+from topologies.graph import Graph
+from topologies.parts.elements import router_port
+
+TABLE = "testbed_counters"
+TYPES = 256
+PROTOCOLS = {"tcp": 6, "udp": 17, "icmp": 1}
+"""The numbers of the IP protocols that nftables lists by a name."""
+
+# Before every other rule of the forward hook, and before the loss (300) of postrouting.
+FORWARD_PRIORITY = -300
+_PORTS_PRIORITY = -300
+
+
+class CountersError(TestbedError):
+    """Counters cannot be created or read."""
+
+
+@dataclass(frozen=True, slots=True)
+class Totals:
+    """All packets that a router forwarded, from the plain counters."""
+
+    datagrams: int
+    """Datagrams of the testbed. Once traffic has stopped, this is the sum of all counts by type."""
+    icmp: int
+    other: int
+
+
+@dataclass(frozen=True, slots=True)
+class Offered:
+    """Packets for one host before links can lose them: UDP, and all others."""
+
+    udp: int
+    other: int
+
+
+class Counters:
+    """The counters of every router of one network."""
+
+    def __init__(self, net: Nodes, graph: Graph, *, size: int | None = None) -> None:
+        """`size` limits the set of each router; None means the number of possible keys."""
+        self._names = {router.name: device_names(graph, router.name) for router in graph.routers}
+        self._ports = {
+            router.name: {
+                router_port(host): host.name
+                for subnet in graph.subnets_of(router.name)
+                for host in graph.hosts_of(subnet.name)
+            }
+            for router in graph.routers
+        }
+        self._nft: dict[str, Nft] = {}
+        try:
+            for router, names in self._names.items():
+                nft = self._nft[router] = Nft(net.get(router).netns)
+                table = self._table([*names], size)
+                nft.change(table + ports_text(list(self._ports[router])))
+        except NftError as error:
+            self.close()
+            raise CountersError(
+                f"{router}: cannot count packets: {error}; it needs the package libnftables1 and "
+                "the kernel modules nf_tables and nf_tables_bridge"
+            ) from error
+
+    def _table(self, devices: Sequence[str], size: int | None = None) -> str:
+        """The commands that start the counters of a router with these devices."""
+        return table_text(size or len(devices) ** 2 * TYPES, PORT, devices)
+
+    def read(self, router: str) -> list[Count]:
+        """The counts so far, by devices and message type. Takes 0.1 ms."""
+        names = self._names[router]
+        listed = self._listed(router, f"set ip {TABLE} traffic")
+        return [
+            Count(router, names.get(came, came), names.get(went, went), kind, packets, size)
+            for came, went, kind, packets, size in parse_traffic(listed)
+        ]
+
+    def totals(self, router: str) -> Totals:
+        packets = parse_counters(self._listed(router, f"counters table ip {TABLE}"))
+        return Totals(packets["datagrams"], packets["pings"], packets["others"])
+
+    def datagrams(self, router: str) -> tuple[list[Count], int]:
+        """The counts of datagrams to be balanced, and how many other packets there were."""
+        totals = self.totals(router)
+        return self.read(router), totals.icmp + totals.other
+
+    def offered(self, router: str) -> dict[str, Offered]:
+        """The packets for each host below the router, before loss, by the host's name."""
+        listed = self._listed(router, f"table bridge {TABLE}")
+        udp, other = parse_ports(listed, "offered_udp"), parse_ports(listed, "offered_other")
+        return {host: Offered(udp[port], other[port]) for port, host in self._ports[router].items()}
+
+    def _listed(self, router: str, what: str) -> list[dict[str, Any]]:
+        try:
+            return self._nft[router].listed(what)
+        except NftError as error:
+            raise CountersError(
+                f"{router}: its counters are gone: {error}; did something flush the rules there?"
+            ) from error
+
+    def complaints(self) -> list[str]:
+        """Reasons why the counts cannot be trusted.
+
+        A host's kernel may still send TCP segments after its program has ended. So the counts by
+        type must lie between the totals before and after they were read.
+        """
+        found = []
+        for router in self._nft:
+            total = self.totals(router).datagrams
+            keyed = sum(count.packets for count in self.read(router))
+            if not total <= keyed <= self.totals(router).datagrams:
+                found.append(
+                    f"{router}: counted {total} datagrams, {keyed} of them by type; "
+                    "the set of counters is full or was changed during the run"
+                )
+        return found
+
+    def close(self) -> None:
+        """Closes the sockets. The counters end with the namespaces."""
+        for nft in self._nft.values():
+            nft.close()
+
+
+def install(net: Nodes, graph: Graph) -> Counters:
+    """Starts counting at every router of a running network. Raises CountersError."""
+    return Counters(net, graph)
+
+
+def table_text(keys: int, port: int, devices: Sequence[str] = ()) -> str:
+    """The commands that create the counters of one router, or reset them. `devices` are all devices
+    of the router, through which multicasts can arrive.
+    """
+    marks = multicast_reach.marks(devices)
+    inputs = "".join(
+        f"""chain copied_{mark} {{
+counter name datagrams
+update @traffic {{ "{device}" . oifname . @th,64,8 }}
+}}
+"""
+        for device, mark in marks.items()
+    )
+    ways = ", ".join(f"{mark} : goto copied_{mark}" for mark in marks.values())
+    return f"""table ip {TABLE}
+delete table ip {TABLE}
+table ip {TABLE} {{
+counter datagrams {{ }}
+counter pings {{ }}
+counter others {{ }}
+set traffic {{
+typeof iifname . oifname . @th,64,8; size {keys}; flags dynamic; counter;
+}}
+chain keyed {{
+counter name datagrams
+update @traffic {{ iifname . oifname . @th,64,8 }}
+}}
+chain rest {{
+meta l4proto icmp counter name pings accept
+counter name others
+}}
+chain forward {{
+type filter hook forward priority {FORWARD_PRIORITY};
+udp dport {port} goto keyed
+goto rest
+}}
+{inputs}chain copies {{
+type filter hook output priority {FORWARD_PRIORITY};
+{f"udp dport {port} meta mark vmap {{ {ways} }}" if ways else ""}
+{multicast_reach.COPIED} goto rest
+}}
+}}
+"""
+
+
+def ports_text(devices: Sequence[str]) -> str:
+    """The commands that count the packets through each bridge port of a router."""
+    start = f"table bridge {TABLE}\ndelete table bridge {TABLE}\ntable bridge {TABLE} {{\n"
+    if not devices:
+        return start + "}\n"
+    elements = ", ".join(f'"{device}"' for device in devices)
+    return (
+        start
+        + f"""set offered_udp {{ type ifname; counter; elements = {{ {elements} }}; }}
+set offered_other {{ type ifname; counter; elements = {{ {elements} }}; }}
+chain out {{
+type filter hook postrouting priority {_PORTS_PRIORITY};
+meta l4proto udp oifname @offered_udp accept
+oifname @offered_other accept
+}}
+}}
+"""
+    )
+
+
+def parse_traffic(
+    objects: Sequence[Mapping[str, Any]], name: str = "traffic"
+) -> list[tuple[str, str, int, int, int]]:
+    """(device in, device out, type, packets, bytes) of each key of the set, sorted."""
+
+    def rows(element: Mapping[str, Any]) -> tuple[str, str, int, int, int]:
+        came, went, kind = element["val"]["concat"]
+        packets, size = (int(element["counter"][name]) for name in ("packets", "bytes"))
+        return str(came), str(went), int(PROTOCOLS.get(kind, kind)), packets, size
+
+    return sorted(_elements(objects, name, rows))
+
+
+def parse_ports(objects: Sequence[Mapping[str, Any]], name: str) -> dict[str, int]:
+    """Packets by device of one of the sets of `ports_text`."""
+    return dict(
+        _elements(objects, name, lambda each: (str(each["val"]), int(each["counter"]["packets"])))
+    )
+
+
+def parse_counters(objects: Sequence[Mapping[str, Any]]) -> dict[str, int]:
+    """Packets by the counter's name."""
+    found = [each["counter"] for each in objects if "counter" in each]
+    try:
+        return {str(each["name"]): int(each["packets"]) for each in found}
+    except (KeyError, TypeError, ValueError, OverflowError) as error:
+        raise _strange("counters", error) from error
+
+
+def _elements(
+    objects: Sequence[Mapping[str, Any]], name: str, row: Callable[[Mapping[str, Any]], Any]
+) -> list[Any]:
+    try:
+        return [
+            row(element["elem"])
+            for each in objects
+            if each.get("set", {}).get("name") == name
+            for element in each["set"].get("elem", [])
+        ]
+    except (KeyError, TypeError, ValueError, AttributeError, OverflowError) as error:
+        raise _strange(f"set {name}", error) from error
+
+
+def _strange(what: str, error: Exception) -> CountersError:
+    return CountersError(
+        f"{what}: nftables lists it in a form that is not known ({error!r}); "
+        "is libnftables older than 1.0 or newer than what this was written for?"
+    )
+
+
+Node = WithNamespace  # its former name

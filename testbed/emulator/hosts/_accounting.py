@@ -1,0 +1,165 @@
+"""The accounting of a session's datagrams: each one was received, or dropped for a known reason.
+
+The kernel's counts agree with each other only while no datagram is under way. So the network is
+drained before they are read. `testbed.records.fidelity` judges the counts.
+"""
+
+from __future__ import annotations
+
+import signal
+import time
+from collections.abc import Callable, Sized
+from pathlib import Path
+
+from testbed.emulator.counters.program_ports import Loops, PortCounters
+from testbed.emulator.counters.routers import Counters
+from testbed.emulator.hosts import _kernel_counts
+from testbed.emulator.hosts._fault_rules import Cut
+from testbed.emulator.hosts._fleet import Fleet
+from testbed.emulator.hosts._quiescence import Rest
+from testbed.emulator.network import Network
+from testbed.emulator.network.multicast import Multicast
+from testbed.emulator.shaping import Shaping
+from testbed.records.collector import agent_terms
+from testbed.records.fidelity import achieved_loss, conservation
+from testbed.records.fidelity.packet_counts import Terms
+from testbed.records.fidelity.unplanned_loss import Reckoning
+from topologies.graph import Graph
+
+DRAIN_S = 5.0
+"""How long to wait at the end of a run until no datagram is under way, in addition to the delays of
+links and the packets that they hold."""
+DRAIN_STEP_S = 0.05
+
+
+class Accounting:
+    """Reads the counts of one running network, and finds the losses that nobody asked for."""
+
+    def __init__(
+        self,
+        net: Network,
+        graph: Graph,
+        fleet: Fleet,
+        reckoning: Reckoning,
+        *,
+        counters: Counters,
+        shaping: Shaping,
+        multicast: Multicast | None,
+        loops: Loops | None,
+        fault_drops: Callable[[], Cut | None],
+        kills: dict[int, int],
+        running: Sized,
+        listen: Callable[[float], None],
+        wait_until: Callable[[float], None],
+    ) -> None:
+        """The session keeps `kills` (by node) and `running` (the runs in progress) up to date.
+        `fault_drops` reads what the rules of faults have dropped. `listen` and `wait_until` receive
+        the reports of agents, which would otherwise block."""
+        self._net = net
+        self._graph = graph
+        self._fleet = fleet
+        self._reckoning = reckoning
+        self._counters = counters
+        self._shaping = shaping
+        self._multicast = multicast
+        self._loops = loops
+        self._fault_drops = fault_drops
+        self._kills = kills
+        self._running = running
+        self._listen = listen
+        self._wait_until = wait_until
+        self._restless = self._was_restless = ""
+        self._at_rest: tuple[int, int] | None = None
+        """The counts of datagrams when the network came to rest, unless a run has begun since."""
+
+    def note_start(self) -> None:
+        """Notes that a run begins, so the network is not at rest any more."""
+        self._at_rest = None
+
+    def mark_losses(self) -> None:
+        """Assigns all losses so far to the runs so far; see `discard_losses`."""
+        if self._fleet.rests:
+            self.drain()
+            self._reckoning.reckon(self.kernel_counts(), self._kills)
+        self._shaping.late_ms()
+        self._was_restless = self._restless
+
+    def lossless(self) -> bool:
+        """Whether the experiment asked for all losses since the mark. This waits until no datagram
+        is under way."""
+        self.drain()
+        return not self._reckoning.found(self.kernel_counts(), self._kills)
+
+    def discard_losses(self) -> None:
+        """Forgets the losses since the mark, because the runs since then will not be judged."""
+        if not self._fleet.rests:  # programs are never quiet, so there is no moment to count from
+            return
+        self.drain()
+        self._restless = self._was_restless
+        self._reckoning.forgive(self.kernel_counts())
+        self._shaping.forgive()
+
+    def note_links_up(self) -> None:
+        """Notes that all links are up again. From now on, losses at them are not expected any
+        more."""
+        if self._reckoning.unplugged and self._fleet.rests:
+            self.drain()
+            self._reckoning.reckon(self.kernel_counts(), self._kills)
+            self._reckoning.unplugged.clear()
+
+    def finish(self, trace: Path, end_agents: Callable[[], None]) -> tuple[list[str], int]:
+        """Drains the network, calls `end_agents`, and compares the agents' counts in `trace` with
+        the kernel's. Returns the complaints, and the number of datagrams that were sent."""
+        if isinstance(self._counters, PortCounters):
+            stood = self._stopped()
+            end_agents()
+            sent = sum(host.sent for host in stood.hosts.values())
+            # Only the first fragment of a datagram has ports. So with fragments, the counts do not
+            # match.
+            whole = not self._counters.fragments()
+            found = conservation.explain(self._graph, stood, kills=self._kills) if whole else []
+        else:
+            self.drain()
+            end_agents()
+            stood = self.kernel_counts()
+            agents = agent_terms(trace, self._kills)
+            sent = sum(agent.sent for agent in agents.values())
+            found = conservation.explain(self._graph, stood, agents)
+        complaints = [str(each) for each in found]
+        self._reckoning.reckon(stood, self._kills)
+        complaints += self._reckoning.complaints
+        complaints += self._counters.complaints() + self._shaping.complaints()
+        complaints += achieved_loss.complaints(self._shaping.by_ratio(independent=True))
+        if self._restless:
+            complaints.append(self._restless)
+        return complaints, sent
+
+    def _stopped(self) -> Terms:
+        """Reads the terms while all programs are stopped, because programs send all the time."""
+        everyone = range(self._graph.nodes)
+        self._fleet.signal(everyone, signal.SIGSTOP)
+        self.drain()
+        stood = self.kernel_counts()
+        self._fleet.signal(everyone, signal.SIGCONT)
+        return stood
+
+    def kernel_counts(self) -> Terms:
+        """The present counts of the whole network."""
+        cut = self._fault_drops()
+        looped = None if self._loops is None else self._loops.read()
+        places = self._net, self._graph, self._counters, self._shaping
+        return _kernel_counts.read(*places, cut, self._multicast, looped)
+
+    def drain(self) -> None:
+        """Waits until no link holds a packet and the datagram counts of all hosts stand still."""
+        rest = Rest(DRAIN_S + self._shaping.longest_s, self._at_rest)
+        self._listen(0)
+        while rest.awaited(
+            time.monotonic(),
+            self._shaping.held(),
+            counts := _kernel_counts.datagrams(self._net, self._graph),
+        ):
+            self._wait_until(time.monotonic() + DRAIN_STEP_S)
+        if self._fleet.rests and not (self._running or rest.complaint):
+            self._at_rest = counts
+        self._restless = self._restless or rest.complaint

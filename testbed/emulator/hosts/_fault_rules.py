@@ -1,0 +1,228 @@
+"""Rules at the routers for partitions, loss and broken links, which can be switched in
+microseconds.
+
+Every router has the rules of all faults of a run from the start. Each rule has its own set, and
+does nothing while that set is empty. So adding one element to one set switches the rule on. Every
+router gets the same message, and a partition of a thousand hosts takes no longer than one of four.
+Dropped packets are counted by the device through which they would have left, which explains these
+losses.
+
+The rules for packets to a host are on its port of the bridge, after the counters and before the
+loss of its link. So they also see copies of multicasts, and packets within a subnet. The rules for
+packets that a router forwards, and for hosts whose link is down, are in the forward hook. The rules
+for the router's copies of multicasts are in the output hook.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, field
+from ipaddress import IPv4Address
+from typing import Any
+
+from testbed.emulator.kernel.nft import Nft, NftError
+from testbed.emulator.kernel.nftset import SetSwitch
+from testbed.emulator.shaping.backend import Nodes
+from testbed.emulator.shaping.nftables import MODULUS, threshold
+from testbed.errors import TestbedError
+from testbed.experiment.faults import Fault
+from testbed.experiment.faults.timeline import Timeline
+from testbed.records.fidelity import multicast_reach
+from topologies.graph import Graph
+from topologies.parts.elements import router_port
+
+TABLE = "testbed_faults"
+OUT_OF_RANGE = "ip daddr 224.0.0.0/4 oifname . ip saddr != @near"
+"""Multicasts in a field of radio nodes on their way to a host that is too far from the sender."""
+_IPV4 = b"\x08\x00"
+_PRIORITY = 0
+"""After the counters (-300), before the loss of the link (300)."""
+
+
+@dataclass(frozen=True, slots=True)
+class Cut:
+    """Datagrams that rules for faults have dropped."""
+
+    ports: Mapping[str, int] = field(default_factory=dict)
+    """Datagrams to each host, by its name."""
+    forwarded: Mapping[str, Mapping[str, int]] = field(default_factory=dict)
+    """Forwarded datagrams, by router and by the device through which they would have left."""
+
+
+class Rules:
+    """The rules of one network. Raises `TestbedError` if nftables refuses them."""
+
+    def __init__(self, net: Nodes, graph: Graph) -> None:
+        self._graph = graph
+        self._routers = [router.name for router in graph.routers]
+        self._nft = {name: Nft(net.get(name).netns) for name in self._routers}
+        self._switches = {name: SetSwitch(net.get(name).netns, name) for name in self._routers}
+        self._sets: list[str] = []
+        """The sets of the present faults. All routers have the same."""
+        self._on: set[str] = set()
+        try:
+            for name in self._routers:
+                self._nft[name].change(self._frame(name))
+        except NftError as error:
+            self.close()
+            raise TestbedError(
+                f"faults: {error}; it needs nf_tables and nf_tables_bridge"
+            ) from None
+
+    def close(self) -> None:
+        for name in self._routers:
+            self._nft[name].close()
+            self._switches[name].close()
+
+    def arrange(self, faults: Sequence[Fault], timeline: Timeline) -> None:
+        """Makes the rules of a timeline. All of them are off."""
+        sets = ["down", *(f"on_{place}" for place in range(len(faults)))]
+        for name in self._routers:
+            self._nft[name].change(self._forget(name) + self._arranged(name, faults, timeline))
+        self._sets = sets
+        self._on = set()
+
+    def switch(self, fault: int, on: bool) -> None:
+        """Switches the rules of a fault on or off at every router."""
+        self._change("bridge", f"on_{fault}", [_IPV4], on)
+        self._change("ip", f"on_{fault}", [_IPV4], on)
+
+    def unplugged(self, addresses: Sequence[IPv4Address], down: bool) -> None:
+        """Drops and counts packets for hosts whose link is down. The bridge would drop them without
+        counting."""
+        if addresses:
+            self._change("ip", "down", [address.packed for address in addresses], down)
+
+    def cut(self) -> Cut:
+        """The datagrams that were dropped so far; exact after traffic has stopped."""
+        ports = {router_port(host): host.name for host in self._graph.hosts}
+        towards: dict[str, int] = {}
+        forwarded: dict[str, dict[str, int]] = {}
+        for name in self._routers:
+            listed = self._nft[name].listed(f"set bridge {TABLE} cut_udp")
+            towards |= {ports[device]: count for device, count in _counts(listed).items()}
+            forwarded[name] = _counts(self._nft[name].listed(f"set ip {TABLE} cut_udp"))
+        return Cut(towards, forwarded)
+
+    def _change(self, family: str, name: str, keys: Sequence[bytes], present: bool) -> None:
+        switches = self._switches.values()
+        for switch in switches:
+            switch.ask(family, TABLE, name, keys, present)
+        for switch in switches:
+            switch.answer()
+
+    def _frame(self, router: str) -> str:
+        """The permanent part: the hooks, and the counters of dropped packets."""
+        hosts = [router_port(host) for host in self._hosts(router)]
+        sides = [*multicast_reach.device_names(self._graph, router)]
+        copied = f"{multicast_reach.COPIED} goto out"
+        text = ""
+        for family, devices, hooks in (
+            ("bridge", hosts, {"postrouting": "goto out"}),
+            ("ip", sides, {"forward": "goto out", "output": copied}),
+        ):
+            text += (
+                f"table {family} {TABLE}\ndelete table {family} {TABLE}\n"
+                f"table {family} {TABLE} {{\n"
+                f"set cut_udp {{ type ifname; counter; {_elements(devices)} }}\n"
+                f"set cut_other {{ type ifname; counter; {_elements(devices)} }}\n"
+                "chain cut {\nmeta l4proto udp oifname @cut_udp drop\noifname @cut_other drop\n}\n"
+                "chain out {\n}\n"
+            )
+            if family == "bridge" and hosts and self._graph.near:
+                text += self._near(router)
+                hooks = {"postrouting": f"{OUT_OF_RANGE} goto cut\ngoto out"}
+            for hook, rule in hooks.items():
+                text += f"chain {hook} {{\ntype filter hook {hook} priority {_PRIORITY};\n"
+                text += f"{rule}\n}}\n"
+            text += "}\n"
+        return text
+
+    def _near(self, router: str) -> str:
+        """The set of the pairs (port of a host, sender) that are within range."""
+        hosts = self._graph.hosts
+        pairs = ", ".join(
+            f'"{router_port(host)}" . {hosts[other].address}'
+            for host in self._hosts(router)
+            for other in sorted(self._graph.near[host.node])
+        )
+        return f"set near {{ type ifname . ipv4_addr; elements = {{ {pairs} }}; }}\n"
+
+    def _forget(self, router: str) -> str:
+        text = f"flush chain bridge {TABLE} out\nflush chain ip {TABLE} out\n"
+        for family in ("bridge", "ip"):
+            listed = self._nft[router].listed(f"table {family} {TABLE}")
+            names = [each["set"]["name"] for each in listed if "set" in each]
+            text += "".join(
+                f"delete set {family} {TABLE} {name}\n"
+                for name in names
+                if name != "near" and not name.startswith("cut_")
+            )
+        return text
+
+    def _arranged(self, router: str, faults: Sequence[Fault], timeline: Timeline) -> str:
+        """The commands for the sets and rules of every fault."""
+        text = [f"add set ip {TABLE} down {{ type ipv4_addr; }}"]
+        text += [f"add rule ip {TABLE} out ip daddr @down goto cut"]
+        for place, fault in enumerate(faults):
+            for family in ("bridge", "ip"):
+                text.append(f"add set {family} {TABLE} on_{place} {{ type ether_type; }}")
+            if fault.sets is not None:
+                text += self._parted(router, place, timeline.sides[place])
+            elif fault.loss_ratio is not None:
+                text += self._lossy(router, place, fault, timeline.targets[place])
+        return "\n".join(text) + "\n"
+
+    def _parted(self, router: str, place: int, sides: Sequence[frozenset[int]]) -> list[str]:
+        named = set().union(*sides)
+        rest = frozenset(range(self._graph.nodes)) - named
+        text = [self._addresses(f"hosts_{place}", range(self._graph.nodes))]
+        for number, side in enumerate([*sides, rest]):
+            ports = [router_port(h) for h in self._hosts(router) if h.node in side]
+            if not side or not ports:
+                continue
+            name = f"{place}_{number}"
+            text += [
+                self._addresses(f"side_{name}", sorted(side)),
+                f"add set bridge {TABLE} ports_{name} {{ type ifname; {_elements(ports)} }}",
+                f"add rule bridge {TABLE} out meta protocol @on_{place} oifname @ports_{name} "
+                f"ip saddr @hosts_{place} ip saddr != @side_{name} goto cut",
+            ]
+        return text
+
+    def _lossy(self, router: str, place: int, fault: Fault, targets: Sequence[int]) -> list[str]:
+        x = threshold(fault.loss_ratio or 0.0)
+        chance = "" if x >= MODULUS else f"numgen random mod {MODULUS} < {x} "
+        if fault.router is not None:
+            rule = f"add rule ip {TABLE} out meta protocol @on_{place} {chance}goto cut"
+            return [rule] if fault.router == router else []
+        hit = set(targets)
+        ports = [router_port(h) for h in self._hosts(router) if h.node in hit]
+        if not ports:
+            return []
+        return [
+            f"add set bridge {TABLE} ports_{place} {{ type ifname; {_elements(ports)} }}",
+            f"add rule bridge {TABLE} out meta protocol @on_{place} oifname @ports_{place} "
+            f"{chance}goto cut",
+        ]
+
+    def _addresses(self, name: str, nodes: Sequence[int]) -> str:
+        addresses = ", ".join(str(self._graph.hosts[node].address) for node in nodes)
+        return f"add set bridge {TABLE} {name} {{ type ipv4_addr; elements = {{ {addresses} }}; }}"
+
+    def _hosts(self, router: str) -> list[Any]:
+        subnets = self._graph.subnets_of(router)
+        return [host for subnet in subnets for host in self._graph.hosts_of(subnet.name)]
+
+
+def _elements(names: Sequence[str]) -> str:
+    quoted = ", ".join(f'"{name}"' for name in names)
+    return f"elements = {{ {quoted} }};" if names else ""
+
+
+def _counts(objects: Sequence[Mapping[str, Any]]) -> dict[str, int]:
+    return {
+        element["elem"]["val"]: element["elem"]["counter"]["packets"]
+        for each in objects
+        for element in each.get("set", {}).get("elem", [])
+    }

@@ -1,0 +1,101 @@
+"""What a session needs from its agents.
+
+Three kinds: `testbed.emulator.hosts._shared_processes` drives the agents of many hosts in one
+process a core, `testbed.emulator.hosts._process_per_host` gives each host a process of its own, and
+`testbed.emulator.hosts._programs` has programs in place of agents.
+"""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Callable, Container, Iterable, Mapping, Sequence
+from pathlib import Path
+from typing import Any, NamedTuple, Protocol
+
+from agents.runtime.shared_trace import CHUNK_BYTES
+from testbed.errors import TestbedError
+
+BATCH = 200  # nodes in a message, each with a descriptor; at most SCM_MAX_FD (253)
+
+
+class Death(NamedTuple):
+    """One or more agents that have ended together."""
+
+    nodes: Sequence[int]
+    status: int
+    """The exit status, or minus the signal."""
+    process: bool = True
+    """Whether the process that ran these agents has ended too."""
+    said: str = ""
+    """A description of the death, if more is known than the status."""
+
+
+class Fleet(Protocol):
+    """The interface between a session and its agents. Each process has a number, and runs the
+    agents of one or more nodes."""
+
+    rests: bool
+    """Whether the network is silent between runs. Agents are silent then, but programs are not."""
+
+    @property
+    def pids(self) -> Mapping[int, int]:
+        """The process ids of the running processes, by their numbers."""
+
+    @property
+    def paused(self) -> Container[int]:
+        """The processes that `signal` has paused."""
+
+    def process_of(self, node: int) -> int:
+        """The number of the process that runs a node's agent."""
+
+    def nodes_of(self, process: int) -> Sequence[int]:
+        """The nodes whose agents a process runs."""
+
+    def sources(self) -> Sequence[int]:
+        """Descriptors that become readable when there are reports or deaths."""
+
+    def spawn(self, nodes: Sequence[tuple[int, int]], nice: int = 0) -> object:
+        """Starts an agent for each (node, network namespace descriptor).
+
+        `nice` is added to the niceness of the agents. Raises `TestbedError` if one cannot start.
+        """
+
+    def signal(self, nodes: Sequence[int], number: int) -> None:
+        """Kills, pauses or continues agents: `number` is SIGKILL, SIGSTOP or SIGCONT."""
+
+    def end(self, process: int) -> None:
+        """Kills a process and all its agents."""
+
+    def tell(
+        self, command: dict[str, Any], nodes: Sequence[int] | None, full: Callable[[], None]
+    ) -> None:
+        """Sends a command to some agents, or to all if `nodes` is None. Calls `full` as long as a
+        queue is full."""
+
+    def reports(self) -> Iterable[dict[str, Any]]:
+        """The reports since the last call. A process sends "stopped" once for all its agents."""
+
+    def deaths(self) -> list[Death]:
+        """The deaths since the last call."""
+
+    def lead_s(self, nodes: int, runs: int) -> float:
+        """How long before its start a run must be ordered, so that all agents can create their
+        objects in time."""
+
+    def close(self) -> None:
+        """Ends all agents."""
+
+
+def check_room(traces: Path) -> None:
+    """Raises `TestbedError` if there is no space for the journals to grow. Agents would die of
+    that."""
+    disk = os.statvfs(traces)
+    if disk.f_bavail * disk.f_frsize < CHUNK_BYTES:
+        remedy = "they are kept in memory: use fewer runs or nodes"
+        raise TestbedError(f"{traces}: no space left for the agents' traces; {remedy}")
+
+
+def last_words(traces: Path) -> str:
+    """The last line of the agents' log, for the end of an error message."""
+    said = (traces / "agents.log").read_text(errors="replace").split("\n")
+    return f"their log ends with {said[-2]!r}" if len(said) > 1 else "their log is empty"

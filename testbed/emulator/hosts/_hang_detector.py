@@ -1,0 +1,123 @@
+"""Finds agents that are alive but do not answer, because they are stopped or in an endless loop.
+
+These are agents that no fault has stopped. Such an agent must be ended, so that another one can
+take its place. Agents confirm the end of each run. The missing confirmations of a dead agent show
+which runs are void because of it, even if these runs seemed to be over.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Collection, Iterable
+from pathlib import Path
+from typing import NamedTuple
+
+from testbed.emulator.hosts._fleet import Fleet
+from testbed.experiment.void_reasons import STOPPED, Why
+
+STATES = {
+    "T": Why("was stopped by a signal (SIGSTOP?)", STOPPED),
+    "t": Why("was stopped by a debugger", STOPPED),
+}
+"""Words for the states in /proc."""
+
+STILL_S = 2.0
+"""Seconds. An agent that is stopped for a shorter time only counts as late."""
+
+SILENT_S = 60.0
+"""Seconds for which an agent may be too busy to answer."""
+
+PACE_S = 0.5
+PACE_A_NODE_S = 0.005
+"""Seconds between two looks at all agents. A look at one agent takes 35 us."""
+
+EXIT = 0
+"""The number for the end of the session, which agents also confirm. Runs count from 1."""
+
+
+class Stop(NamedTuple):
+    """An agent that is stopped, and when that was first seen."""
+
+    since_s: float
+    said: str
+    overflows: int
+
+
+class Watch:
+    """The missing confirmations of one session's agents, and the agents that do not answer."""
+
+    def __init__(self, overflows: Callable[[int], int]) -> None:
+        """`overflows` gives the number of datagrams so far that found the socket of a node full."""
+        self.spoilt: dict[int, str] = {}
+        """Runs that an agent did not finish, each with the reason."""
+        self.ended: dict[int, str] = {}
+        """Agents that must be ended, each with the way in which it does not answer."""
+        self._overflows = overflows
+        self._owed: dict[int, set[int]] = {}
+        self._heard_s: dict[int, float] = {}
+        self._stopped: dict[int, Stop] = {}
+        self._next_s = 0.0
+
+    def ask(self, nodes: Iterable[int], runs: Collection[int], now_s: float) -> None:
+        """Notes that these agents have been told to end these runs."""
+        for node in nodes:
+            owed = self._owed.setdefault(node, set())
+            if not owed:
+                self._heard_s[node] = now_s
+            owed.update(runs)
+
+    def answered(self, node: int, run: int, now_s: float) -> None:
+        """Notes that an agent has ended a run."""
+        self._owed.get(node, set()).discard(run)
+        self._heard_s[node] = now_s
+
+    def gone(self, node: int, why: str = "") -> int:
+        """Notes that an agent is dead. Without a reason, a fault has killed it, which spoils no
+        run.
+
+        Returns the number of datagrams that found its socket full while it was stopped.
+        """
+        for run in self._owed.pop(node, set()) - {EXIT}:
+            if why:
+                self.spoilt.setdefault(run, why)
+        self.ended.pop(node, None)
+        stopped = self._stopped.pop(node, None)
+        return 0 if stopped is None else self._overflows(node) - stopped.overflows
+
+    def look(self, fleet: Fleet, now_s: float) -> list[int]:
+        """Nodes whose agents must be ended. The agents are checked only from time to time."""
+        if now_s < self._next_s:
+            return []
+        self._next_s = now_s + PACE_S + PACE_A_NODE_S * len(fleet.pids)
+        found = []
+        for node, pid in fleet.pids.items():
+            if node in fleet.paused:  # a fault has paused it
+                self._heard_s[node] = now_s
+            elif node not in self.ended and (how := self._how(node, pid, now_s)):
+                self.ended[node] = how
+                found.append(node)
+        return found
+
+    def _how(self, node: int, pid: int, now_s: float) -> str:
+        """The way in which an agent does not answer; empty if it may still answer."""
+        state, said = _state(pid)
+        if state not in STATES:
+            self._stopped.pop(node, None)
+            silent = self._owed.get(node) and now_s - self._heard_s[node] > SILENT_S
+            return f"did not answer for {SILENT_S:.0f} s (state {state})" if silent else ""
+        known = self._stopped.get(node)
+        if known is None:
+            self._stopped[node] = Stop(now_s, said, self._overflows(node))
+        elif said != known.said:  # a debugger runs it step by step
+            self._stopped[node] = Stop(now_s, said, known.overflows)
+        elif now_s - known.since_s > STILL_S:
+            return STATES[state]
+        return ""
+
+
+def _state(pid: int) -> tuple[str, str]:
+    """The state of a process, and a text that changes if the process works."""
+    try:
+        text = Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2]
+    except OSError:  # it has just died
+        return "gone", ""
+    return text.split()[0], text

@@ -1,0 +1,253 @@
+"""Reads all counts for packet conservation from the kernel: sockets, devices, counters, shaping.
+
+The sources are /proc/net/snmp, netstat (names of RFC 4113 and 4293) and dev of each namespace. They
+are read through /proc/thread-self, which shows the namespace of the calling thread. The network
+keeps a descriptor of each namespace open, so this works even if the host's agent is dead.
+"""
+
+from __future__ import annotations
+
+import socket
+from collections.abc import Iterator, Mapping
+from typing import NamedTuple
+
+from testbed.emulator.counters.routers import Counters, Offered
+from testbed.emulator.hosts._fault_rules import Cut
+from testbed.emulator.kernel import namespaces, snmp
+from testbed.emulator.kernel.snmp import Counts
+from testbed.emulator.network.multicast import Multicast
+from testbed.emulator.shaping import Shaped, Shaping
+from testbed.emulator.shaping.backend import Nodes
+from testbed.records.fidelity.multicast_reach import device_names
+from testbed.records.fidelity.packet_counts import (
+    Fanned,
+    HostTerms,
+    Loss,
+    PortTerms,
+    RouterTerms,
+    Terms,
+)
+from topologies.graph import Graph
+from topologies.parts.elements import Host, Link, host_device, link_device, router_port
+
+_REFUSED = ("InHdrErrors", "InAddrErrors", "InDiscards", "OutDiscards", "OutNoRoutes", "FragFails")
+_NOT_SENT = ("OutDiscards", "OutNoRoutes")
+
+SMALLEST_BYTES = 576
+"""The least space that an empty datagram takes in a socket's buffer: SKB_TRUESIZE(0), which is 256
+bytes for its head and 320 for its shared info. On kernel 6.18 the smallest datagram takes 832."""
+
+
+class Device(NamedTuple):
+    """The counters of one interface in /proc/net/dev."""
+
+    received: int
+    receive_dropped: int
+    sent: int
+    send_dropped: int
+
+
+class Namespace(NamedTuple):
+    """The counts of one network namespace since it was made."""
+
+    snmp: Counts
+    """Routers also have "IpExt"."""
+    devices: dict[str, Device]
+    waiting_bytes: int = 0
+    """Memory of the datagrams that wait in sockets."""
+
+
+def read(
+    net: Nodes,
+    graph: Graph,
+    counters: Counters,
+    shaping: Shaping,
+    cut: Cut | None = None,
+    multicast: Multicast | None = None,
+    looped: Mapping[str, int] | None = None,
+) -> Terms:
+    """The present counts of a whole network. They are consistent once traffic has stopped.
+
+    `cut` has the datagrams that rules of faults have dropped, and `multicast` the copies that
+    routers have made. `looped` has the datagrams that each host sent to itself. It is None for
+    agents, because then the device `lo` carries nothing else.
+    """
+    cut = cut or Cut()
+    shaped = shaping.counted()
+    routers, hosts = {}, {}
+    with namespaces.at_home_again():
+        for router in graph.routers:
+            routers[router.name] = _visit(net.get(router.name).netns, "snmp", "netstat")
+        for host in graph.hosts:
+            hosts[host.name] = _visit(net.get(host.name).netns, "snmp")
+    offered: dict[str, Offered] = {}
+    for router in graph.routers:
+        offered.update(counters.offered(router.name))
+    return Terms(
+        {
+            host.name: host_terms(
+                host,
+                hosts[host.name],
+                routers[graph.router_of(host).name],
+                offered[host.name],
+                shaped.get((graph.router_of(host).name, router_port(host))),
+                shaped.get((graph.router_of(host).name, f"{router_port(host)} in")),
+                cut.ports.get(host.name, 0),
+                None if looped is None else looped[host.name],
+            )
+            for host in graph.hosts
+        },
+        {
+            router.name: _router_terms(
+                router.name,
+                graph,
+                routers,
+                counters,
+                shaped,
+                cut.forwarded.get(router.name, {}),
+                Fanned() if multicast is None else multicast.read(router.name),
+            )
+            for router in graph.routers
+        },
+        room(),
+    )
+
+
+def room() -> int:
+    """The most datagrams that a socket of the default size can hold. The kernel's limit is in
+    bytes.
+
+    With Linux's default of 212,992 bytes, that is 370. A socket accepts one more datagram as long
+    as it is not above its limit.
+    """
+    with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as udp:
+        return udp.getsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF) // SMALLEST_BYTES + 1
+
+
+def datagrams(net: Nodes, graph: Graph) -> tuple[int, int]:
+    """The UDP datagrams of all hosts so far: how many were sent, and how many were read, refused,
+    or sent to a closed port.
+
+    Both numbers stop growing when no datagram is under way. This takes some 50 us for each host.
+    """
+    sent = ended = 0
+    with namespaces.at_home_again():
+        for host in graph.hosts:
+            namespaces.setns(net.get(host.name).netns, namespaces.CLONE_NEWNET)
+            udp = snmp.udp()
+            sent += udp["OutDatagrams"]
+            ended += udp["InDatagrams"] + udp["NoPorts"] + udp["InErrors"]
+    return sent, ended
+
+
+def overflows(netns: int) -> int:
+    """The datagrams so far that found their socket full, in a namespace."""
+    with namespaces.entered(netns):
+        return snmp.udp()["RcvbufErrors"]
+
+
+def host_terms(
+    host: Host,
+    own: Namespace,
+    router: Namespace,
+    offered: Offered,
+    shaped: Shaped | None,
+    shaped_up: Shaped | None = None,
+    cut: int = 0,
+    looped: int | None = None,
+) -> HostTerms:
+    """Combines the counts for one host, from its own namespace and its router's."""
+    udp, ip = own.snmp["Udp"], own.snmp["Ip"]
+    near, far = own.devices[host_device(host)], router.devices[router_port(host)]
+    return HostTerms(
+        sent=udp["OutDatagrams"],
+        looped=own.devices["lo"].received if looped is None else looped,
+        read=udp["InDatagrams"],
+        no_port=udp["NoPorts"],
+        errors=udp["InErrors"],
+        overflows=udp["RcvbufErrors"],
+        offered=offered.udp,
+        offered_other=offered.other,
+        lost=_loss(shaped),
+        lost_up=_loss(shaped_up),
+        cut=cut,
+        dropped_up=near.send_dropped + far.receive_dropped + sum(ip[name] for name in _NOT_SENT),
+        dropped_down=far.send_dropped + near.receive_dropped + ip["InDiscards"],
+        unread=own.waiting_bytes // SMALLEST_BYTES,
+    )
+
+
+def parse_devices(text: str) -> dict[str, Device]:
+    """The table of /proc/net/dev: 8 columns received, 8 columns sent, after two lines of titles."""
+    found = {}
+    for line in text.splitlines()[2:]:
+        name, _, columns = line.partition(":")
+        numbers = columns.split()
+        found[name.strip()] = Device(
+            int(numbers[1]), int(numbers[3]), int(numbers[9]), int(numbers[11])
+        )
+    return found
+
+
+def _router_terms(
+    name: str,
+    graph: Graph,
+    routers: dict[str, Namespace],
+    counters: Counters,
+    shaped: dict[tuple[str, str], Shaped],
+    cut: Mapping[str, int],
+    fanned: Fanned,
+) -> RouterTerms:
+    own = routers[name]
+    names = device_names(graph, name)
+    forwarded: dict[tuple[str, str], int] = {}
+    datagrams, others = counters.datagrams(name)
+    for count in datagrams:
+        way = count.input, count.output
+        forwarded[way] = forwarded.get(way, 0) + count.packets
+    return RouterTerms(
+        forwarded,
+        {names.get(device, device): packets for device, packets in cut.items()},
+        sum(own.snmp["Ip"][each] for each in _REFUSED) + own.snmp["IpExt"]["InNoRoutes"],
+        others,
+        {
+            device: PortTerms(
+                _loss(shaped.get((name, device))),
+                own.devices[device].send_dropped + routers[peer].devices[far].receive_dropped,
+            )
+            for device, peer, far in _links_of(graph.links, name)
+        },
+        fanned,
+    )
+
+
+def _links_of(links: tuple[Link, ...], router: str) -> Iterator[tuple[str, str, str]]:
+    """(own device, other router, its device) of each link of a router."""
+    for link in links:
+        upper, lower = link_device(link, "upper"), link_device(link, "lower")
+        if link.upper == router:
+            yield upper, link.lower, lower
+        if link.lower == router:
+            yield lower, link.upper, upper
+
+
+def _loss(shaped: Shaped | None) -> Loss:
+    if shaped is None:
+        return Loss()
+    return Loss(
+        shaped.dropped_udp,
+        shaped.dropped,
+        shaped.full_udp,
+        shaped.copies_udp,
+        shaped.stranded_udp,
+        shaped.doubtful,
+        shaped.emptied,
+    )
+
+
+def _visit(netns: int, *files: str) -> Namespace:
+    namespaces.setns(netns, namespaces.CLONE_NEWNET)
+    with open("/proc/thread-self/net/dev") as devices, open("/proc/thread-self/net/udp") as sockets:
+        rows = sockets.readlines()[1:]
+        waiting = sum(int(row.split()[4].partition(":")[2], 16) for row in rows)
+        return Namespace(snmp.read(*files), parse_devices(devices.read()), waiting)

@@ -1,0 +1,48 @@
+"""Programs in place of agents: one process starts the programs of all hosts and reads their output.
+
+That process is `testbed.emulator.programs.driver`, which accepts the same orders as a crew.
+"""
+
+from __future__ import annotations
+
+import json
+import sys
+from collections.abc import Mapping, Sequence
+from pathlib import Path
+from typing import Any
+
+import testbed.emulator.programs.driver
+from agents.address_table import Hosts
+from testbed.emulator.hosts._shared_processes import Crews
+from testbed.experiment.programs import catalog
+
+
+class Programs(Crews):
+    """The `testbed.emulator.hosts._fleet.Fleet` of one program on all hosts."""
+
+    rests = False
+
+    def __init__(
+        self,
+        hosts: Hosts,
+        *,
+        control: Path,
+        trace: Path,
+        protocols: Sequence[str],
+        seed: int,
+        options: Mapping[str, Any],
+    ) -> None:
+        """`protocols` holds the name or path of one program, and `options` has its options. `trace`
+        also gets a log for each host."""
+        table = control / "hosts.json"
+        hosts.save(table)
+        self._nodes = len(hosts)
+        self._log = trace / "agents.log"
+        self._protocols = []
+        (program,) = map(catalog.find, protocols)
+        assert program is not None
+        driver = str(Path(testbed.emulator.programs.driver.__file__))
+        self._command = [sys.executable, "-I", "-S", "-B", driver, "--program", program.source]
+        self._command += ["--hosts", str(table), "--control", str(control), "--trace", str(trace)]
+        self._command += ["--options", json.dumps(dict(options)), "--seed", str(seed), "--number"]
+        self._begin(1)

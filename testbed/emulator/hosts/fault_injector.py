@@ -1,0 +1,279 @@
+"""Carries out a timeline of faults on hosts, by signals, links and rules at routers.
+
+A killed agent gets SIGKILL and loses its socket. A paused agent is stopped, and its socket fills.
+Links go down at both ends. Partitions and the loss of a fault are rules at the routers
+(`testbed.emulator.hosts._fault_rules`).
+
+Each step is done at its time, or some milliseconds later on a busy machine. `played` has the real
+times. If a step is too late, `late` has the reason to void the runs. If a step makes nodes late,
+that lateness is excused, see `testbed.records.fidelity.expected_lateness`. After the runs, all
+faults are undone.
+"""
+
+from __future__ import annotations
+
+import signal
+import time
+from collections.abc import Iterable, Mapping, Sequence
+from contextlib import AbstractContextManager, nullcontext
+from math import inf
+from typing import Any
+
+from testbed.emulator.hosts import _kernel_counts
+from testbed.emulator.hosts.session import Session
+from testbed.emulator.network.multicast import Port
+from testbed.experiment.faults import Fault
+from testbed.experiment.faults.timeline import Playback, State, Step, Timeline
+from testbed.experiment.faults.weather import Weather, places
+from testbed.records.fidelity import health
+from testbed.records.fidelity.expected_lateness import Window
+from topologies.graph import Graph
+
+
+class Player:
+    """The faults of the runs of one batch. Times are monotonic nanoseconds."""
+
+    def __init__(
+        self,
+        session: Session,
+        faults: Sequence[Fault],
+        timeline: Timeline,
+        round_s: float,
+        scale_s: float | None = None,
+    ) -> None:
+        """A step may be late by a tenth of `scale_s`, which is a round unless given."""
+        self.state = State(session.graph.nodes, timeline)
+        self.playback = Playback(timeline)
+        self._done: list[tuple[int, dict[str, Any]]] = []
+        """Each step that was done, with its time."""
+        self.windows: list[Window] = []
+        self.unplugged: set[int] = set()
+        """The nodes whose link was down at some time."""
+        self.late = ""
+        """The complaint about a step that was too late; empty if there was none."""
+        self.start_ns = 0
+        """The start of the runs, or of the first one; 0 until it is known."""
+        self._session = session
+        self._faults = faults
+        self._graph: Graph = session.graph
+        self._scale_s = scale_s or round_s
+        # After a pause, a node first handles its queue. Lateness in this time is excused too.
+        self._catch_up_ns = int(health.MAX_LATE_SHARE * round_s * 1e9)
+        self._since: dict[int, int] = {}
+        self._starting: set[int] = set()
+        self._parting: set[int] = set()
+        """The nodes that have said goodbye and are about to be killed."""
+        self._overflowed: dict[int, int] = {}
+        """For each node that is stopped or catching up: its number of overflows before."""
+        self._catching_up: dict[int, int] = {}
+        """For each node that continues after a fault: when it will have caught up."""
+        self._ahead_s: dict[int, float] = {}
+        """Seconds by which the clock of a node is ahead, if a fault has changed it."""
+        self._weathers = {
+            place: Weather(self._graph, fault.profile)
+            for place, fault in enumerate(faults)
+            if fault.profile is not None
+        }
+        if any(step.effect and step.effect.on in ("link", "path") for step in timeline.steps):
+            session.rules.arrange(faults, timeline)
+
+    @property
+    def played(self) -> list[dict[str, Any]]:
+        """Each step that was done: its time in ns since the start (negative before it), and its
+        duration."""
+        return [{"at_ns": began_ns - self.start_ns, **row} for began_ns, row in self._done]
+
+    def begin(self) -> None:
+        """Does the steps that are due before the start. Agents that are then dead get no orders."""
+        self._do(self.playback.take(0.0))
+
+    @property
+    def faulty(self) -> frozenset[int]:
+        """The nodes that are dead or stopped now. In a stream, nodes that are cut off still count
+        as correct."""
+        return frozenset(self.state.failed)
+
+    def seconds(self) -> float:
+        """The time on the timeline's clock."""
+        return (time.monotonic_ns() - self.start_ns) / 1e9
+
+    @property
+    def next_s(self) -> float:
+        """The time of the next action, on the timeline's clock; infinite if there is none."""
+        caught_up_ns = min(self._catching_up.values(), default=inf)
+        return min(self.playback.next_s, (caught_up_ns - self.start_ns) / 1e9)
+
+    def advance(self) -> None:
+        """Does all steps that are due."""
+        if ready := self._starting & self._session.ready:
+            self._starting -= ready
+            self._excuse(sorted(ready))
+        now_ns = time.monotonic_ns()
+        self._excuse_overflows([node for node, at in self._catching_up.items() if at <= now_ns])
+        self._do(self.playback.take(self.seconds()))
+
+    def end(self) -> None:
+        """Undoes all faults, and waits until all agents run again and no link holds packets of the
+        weather."""
+        self._links(sorted(self.state.down), up=True)
+        for router in sorted(self.state.severed):
+            self._router_link(router, up=True)
+        for fault in sorted(self.state.cuts | self.state.lossy):
+            self._session.rules.switch(fault, False)
+        for each in self._weathers.values():
+            self._session.impair(each.end())
+        self._resume(sorted(self.state.paused))
+        if self._catching_up:
+            self._session.wait_until(max(self._catching_up.values()) / 1e9)
+        self._excuse_overflows([*self._catching_up])
+        self._session.set_clocks(dict.fromkeys(self._ahead_s, 0.0))
+        dead = sorted(self.state.dead | self._parting)
+        if self._parting:
+            self._kill(sorted(self._parting))
+        if dead:
+            self._session.revive(dead)
+        self._session.await_ready(range(self._graph.nodes))
+        self._session.plugged()
+        if self._weathers:  # packets that links still hold would delay those of later runs
+            self._session.quieten()
+
+    def _do(self, steps: Sequence[Step]) -> None:
+        for step in steps:
+            began_ns = time.monotonic_ns()
+            changed = self.state.apply(step)
+            numbers = tuple(key for key in changed if isinstance(key, int))
+            match step.do:
+                case _ if step.effect and not changed:
+                    pass  # another fault has the same effect already
+                case "kill":
+                    self._kill(numbers)
+                case "restart":
+                    self._restart(numbers)
+                case "pause":
+                    self._pause(numbers)
+                case "resume":
+                    self._resume(numbers)
+                case "clock":
+                    self._step_clocks(numbers, self._faults[step.fault].seconds or 0.0)
+                case "down" | "up":
+                    self._links(numbers, up=step.do == "up")
+                    for router in (key for key in changed if isinstance(key, str)):
+                        self._router_link(router, up=step.do == "up")
+                case "cut" | "join" | "lossy" | "clear":
+                    for fault in numbers:
+                        self._session.rules.switch(fault, step.do in ("cut", "lossy"))
+                case "leave":
+                    self._parting |= set(numbers)
+                    self._session.leave(numbers)
+                case "flip":
+                    self._session.flip(numbers, int(self._faults[step.fault].bit or 0))
+                case "weather":
+                    self._session.impair(self._weathers[step.fault].take(numbers[0]))
+                case _:
+                    raise ValueError(f"{__name__} has no case for the step {step.do!r}")
+            took_ns = time.monotonic_ns() - began_ns
+            of_path = step.effect is not None and step.effect.on == "path"
+            nodes = step.nodes if of_path else numbers
+            row = {"do": step.do, "nodes": list(nodes), "fault": step.fault, "took_ns": took_ns}
+            self._done.append((began_ns, row))
+            if self.start_ns and not self.late:  # steps before the start are never late
+                what = f"step {step.do} of fault {step.fault}"
+                self.late = health.late(what, self.seconds() - step.at_s, self._scale_s, at="")
+
+    def _step_clocks(self, nodes: Sequence[int], seconds: float) -> None:
+        stepped = {node: self._ahead_s.get(node, 0.0) + seconds for node in nodes}
+        self._ahead_s |= stepped
+        self._session.set_clocks(stepped)
+
+    def _kill(self, nodes: Sequence[int]) -> None:
+        now_ns = time.monotonic_ns()
+        for node in self._starting & set(nodes):  # its delay began when it was killed
+            self._starting.discard(node)
+            self.windows.append(Window(node, self._since[node], now_ns))
+        self._since |= dict.fromkeys(nodes, now_ns)
+        self._parting -= set(nodes)
+        self._session.kill(nodes)
+        self._excuse_overflows(nodes)
+
+    def _restart(self, nodes: Sequence[int]) -> None:
+        self._session.revive(nodes)
+        self._starting |= set(nodes)
+
+    def _pause(self, nodes: Sequence[int]) -> None:
+        now_ns = time.monotonic_ns()
+        self._since |= dict.fromkeys(nodes, now_ns)
+        for node in nodes:
+            self._catching_up.pop(node, None)
+            self._overflowed.setdefault(node, self._overflows(node))
+        self._session.fleet.signal(nodes, signal.SIGSTOP)
+
+    def _resume(self, nodes: Sequence[int]) -> None:
+        self._session.fleet.signal(nodes, signal.SIGCONT)
+        self._catching_up |= dict.fromkeys(nodes, self._excuse(nodes))
+
+    def _excuse_overflows(self, nodes: Iterable[int]) -> None:
+        """Excuses the overflows since the nodes were stopped. The nodes have handled their queues,
+        or are dead."""
+        for node in nodes:
+            before = self._overflowed.pop(node, None)
+            self._catching_up.pop(node, None)
+            if before is not None:
+                self._session.reckoning.excused += self._overflows(node) - before
+
+    def _overflows(self, node: int) -> int:
+        return _kernel_counts.overflows(self._session.net.hosts[node].netns)
+
+    def _excuse(self, nodes: Sequence[int]) -> int:
+        """Notes the windows of nodes that continue. Returns the end of these windows."""
+        until_ns = time.monotonic_ns() + self._catch_up_ns
+        self.windows += [Window(node, self._since[node], until_ns) for node in nodes]
+        return until_ns
+
+    def _links(self, nodes: Sequence[int], *, up: bool) -> None:
+        """Switches both ends of the hosts' links."""
+        hosts = [self._graph.hosts[node] for node in nodes]
+        if not up:
+            self.unplugged |= set(nodes)
+            self._session.reckoning.unplugged |= {host.name for host in hosts}
+        addresses = [host.address for host in hosts]
+        ports = [(self._graph.router_of(host).name, host.subnet, host.name) for host in hosts]
+        if not up and addresses:
+            self._session.rules.unplugged(addresses, True)
+        links = {
+            (host.name, f"{host.name}>"): self._session.net.hosts[node].defaultIntf().link
+            for node, host in zip(nodes, hosts, strict=True)
+        }
+        self._switch(links, ports, up)
+        if up and addresses:
+            self._session.rules.unplugged(addresses, False)
+
+    def _router_link(self, router: str, *, up: bool) -> None:
+        """Switches both ends of the link from a router to the one above it."""
+        above = self._graph.router(router).parent
+        assert above is not None
+        self._session.reckoning.unplugged |= {router, above}
+        link = self._session.net.get(router).intf("up").link
+        links = {(f"{above}>{router}", f"{router}>{above}"): link}
+        self._switch(links, [(above, router, ""), (router, "up", "")], up)
+
+    def _switch(
+        self, links: Mapping[tuple[str, str], Any], ports: Sequence[Port], up: bool
+    ) -> None:
+        """Switches both ends of each link, which is named by its two directions.
+
+        `ports` are the ports through which routers send multicasts to these links.
+        """
+        multicast = self._session.multicast
+        if multicast is not None and not up:
+            multicast.withhold(ports)
+        for ways, link in links.items():
+            # Nothing else happens inside this context, because packets that are sent meanwhile may
+            # be lost uncounted.
+            with nullcontext() if up else self._going_down(ways):
+                for intf in (link.intf1, link.intf2):
+                    intf.ifconfig("up" if up else "down")
+        if multicast is not None and up:
+            multicast.resume(ports)
+
+    def _going_down(self, ways: Sequence[str]) -> AbstractContextManager[None]:
+        return self._session.shaping.going_down(places(self._graph, dict.fromkeys(ways)))

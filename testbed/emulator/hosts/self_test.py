@@ -1,0 +1,135 @@
+"""Small trials of everything that a run needs, for `testbed doctor`.
+
+They use the same code as runs, so they need the same features of the kernel. Each trial raises an
+exception if the kernel refuses something. They work only inside a lab, which removes everything
+that they make.
+"""
+
+from __future__ import annotations
+
+import os
+import subprocess
+import tempfile
+import time
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
+from pathlib import Path
+
+from testbed.emulator.counters import routers
+from testbed.emulator.hosts._fault_rules import Rules
+from testbed.emulator.hosts.session import Session
+from testbed.emulator.kernel import namespaces, rtnetlink
+from testbed.emulator.kernel.netlink import Channel, Request
+from testbed.emulator.kernel.nft import Nft
+from testbed.emulator.network import Network
+from testbed.emulator.network.multicast import Multicast
+from testbed.errors import TestbedError
+from testbed.experiment.faults import Fault
+from testbed.experiment.faults.sampling import Drawing
+from testbed.experiment.orders import Order
+from topologies import two_subnets
+
+GRAPH = two_subnets.build(hosts=2)
+
+PATIENCE_S = 5.0
+"""Seconds for a multicast to one other host. It takes some 0.1 s."""
+
+
+def veth() -> None:
+    _link(lambda netns: rtnetlink.veth("doctor0", 0, None, "doctor1", 0, None, netns))
+
+
+def bridge() -> None:
+    _link(lambda netns: rtnetlink.bridge("doctor0"))
+
+
+def router_counters() -> None:
+    _rules(routers.table_text(keys=64, port=9), f"table ip {routers.TABLE}")
+
+
+def bridge_counters() -> None:
+    _rules(routers.ports_text(["doctor0"]), f"table bridge {routers.TABLE}")
+
+
+def faults() -> None:
+    """Tries a partition, and loss that begins and ends."""
+    wrong = [
+        Fault("partition", at_s=0.0, sets=((0,),)),
+        Fault("loss", at_s=0.0, nodes="all", loss_ratio=0.5),
+    ]
+    with Network(GRAPH) as net:
+        rules = Rules(net, GRAPH)
+        rules.arrange(wrong, Drawing(wrong, GRAPH, 1.0, 1.0).draw(seed=1))
+        for on in (True, False):
+            rules.switch(0, on)
+        rules.close()
+
+
+def multicast() -> None:
+    with Network(GRAPH) as net:
+        Multicast(net, GRAPH).close()
+
+
+def run() -> None:
+    """Sends a multicast from one host to another, and accounts for all datagrams."""
+    options = {"fan_out": 1, "retention": "forever"}
+    order = Order(1, 1, "push", options, "free", 0.1, [0], payload_bytes=64)
+    with (
+        tempfile.TemporaryDirectory(prefix="trace-", dir="/run") as trace,
+        Session(GRAPH, ["push"], Path(trace)) as session,
+    ):
+        session.start([order])
+        reached: set[int] = set()
+        deadline = time.monotonic() + PATIENCE_S
+        while len(reached) < GRAPH.nodes and time.monotonic() < deadline:
+            reached |= {node for _, node in session.infections(0.1)}
+        session.stop([1])
+        complaints = session.finish().complaints
+    if len(reached) < GRAPH.nodes:
+        raise TestbedError(f"a multicast of h1 did not reach h2 in {PATIENCE_S:.0f} s")
+    if complaints:
+        raise TestbedError(complaints[0])
+
+
+def program(line: str) -> None:
+    """Runs a command. Raises an exception if it fails."""
+    command = line.split()
+    try:
+        done = subprocess.run(command, capture_output=True, text=True, timeout=10, check=False)
+    except FileNotFoundError:
+        raise TestbedError(f"{command[0]} is missing") from None
+    except subprocess.TimeoutExpired:
+        raise TestbedError(f"{command[0]} did not end in 10 s") from None
+    if done.returncode:
+        raise TestbedError(
+            (done.stderr.strip() or f"exit status {done.returncode}").splitlines()[0]
+        )
+
+
+def _link(request: Callable[[int], Request]) -> None:
+    with (
+        _namespace() as netns,
+        namespaces.entered(netns),
+        Channel("a network namespace") as channel,
+    ):
+        channel.ask([request(netns)])
+
+
+def _rules(text: str, table: str) -> None:
+    """Makes rules in the kernel, and reads them as runs do."""
+    with _namespace() as netns:
+        nft = Nft(netns)
+        try:
+            nft.change(text)
+            nft.listed(table)
+        finally:
+            nft.close()
+
+
+@contextmanager
+def _namespace() -> Iterator[int]:
+    netns = namespaces.new_network()
+    try:
+        yield netns
+    finally:
+        os.close(netns)

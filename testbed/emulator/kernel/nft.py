@@ -1,0 +1,168 @@
+"""Changes and reads nftables in the network namespace of a node.
+
+This process reads through libnftables.so.1 and ctypes. A small set takes 0.1 ms; forking `nft`
+would take 5 ms. The netlink socket belongs to the namespace in which the context is made, so later
+calls need not enter it again. Changes are made by `nft`, because libnftables waits for their answer
+with select(2). That aborts the process if the socket's number is 1,024 or more, and a network of a
+thousand hosts has a descriptor for each.
+"""
+
+from __future__ import annotations
+
+import ctypes
+import functools
+import json
+import re
+import subprocess
+import threading
+from collections.abc import Iterator
+from typing import Any
+
+from testbed.emulator.kernel.namespaces import entered
+from testbed.errors import TestbedError
+
+_JSON = 1 << 4  # NFT_CTX_OUTPUT_JSON of <nftables/libnftables.h>
+
+# libnftables keeps its parser's state in globals, so the whole process may make only one call at a
+# time.
+_lock = threading.Lock()
+
+
+LONG = 20_000
+"""Characters of commands that the kernel accepts in one piece. The kernel's form of a set's element
+is up to eight times as long as its text, and a message holds 212,992 bytes. Only root outside of a
+lab may send longer ones."""
+
+_PLACES = re.compile(
+    r"table (?P<family>\w+) (?P<table>\w+) \{|add set (?P<where>\w+ \w+ \w+) \{"
+    r"|(?:set|map) (?P<name>\w+) \{|elements = \{(?P<elements>[^{}]*)\};?"
+)
+
+
+class NftError(TestbedError):
+    """libnftables is missing or refused a command. The message has its first complaint."""
+
+
+@functools.cache
+def _library() -> ctypes.CDLL:
+    try:
+        library = ctypes.CDLL("libnftables.so.1")
+    except OSError as error:
+        raise NftError(
+            f"libnftables.so.1: {error}; install the Debian package libnftables1 (or nftables)"
+        ) from error
+    context, text = ctypes.c_void_p, ctypes.c_char_p
+    for name, result, arguments in (
+        ("nft_ctx_new", context, [ctypes.c_uint32]),
+        ("nft_ctx_free", None, [context]),
+        ("nft_ctx_buffer_output", ctypes.c_int, [context]),
+        ("nft_ctx_buffer_error", ctypes.c_int, [context]),
+        ("nft_ctx_get_output_buffer", text, [context]),
+        ("nft_ctx_get_error_buffer", text, [context]),
+        ("nft_ctx_output_set_flags", None, [context, ctypes.c_uint]),
+        ("nft_run_cmd_from_buffer", ctypes.c_int, [context, text]),
+    ):
+        function = getattr(library, name)
+        function.restype, function.argtypes = result, arguments
+    return library
+
+
+def problem() -> str | None:
+    """Why libnftables cannot be used here, with the remedy; None if it can."""
+    try:
+        _library()
+    except NftError as error:
+        return str(error)
+    return None
+
+
+class Nft:
+    """nftables in one network namespace. It holds one descriptor until it is closed."""
+
+    def __init__(self, netns: int) -> None:
+        library = _library()
+        self._netns = netns
+        with _lock, entered(netns):
+            self._context = library.nft_ctx_new(0)
+        if not self._context:
+            raise NftError("libnftables: no netlink socket; is `ulimit -n` used up?")
+        library.nft_ctx_buffer_output(self._context)
+        library.nft_ctx_buffer_error(self._context)
+        library.nft_ctx_output_set_flags(self._context, _JSON)
+
+    def change(self, commands: str) -> None:
+        """Does all of the commands, or none of them. Then it raises NftError with the first
+        complaint. If the commands are longer than `LONG`, the elements of sets follow in pieces, so
+        rules can see empty sets for a moment."""
+        for piece in [commands] if len(commands) <= LONG else pieces(commands):
+            self._change(piece)
+
+    def _change(self, commands: str) -> None:
+        try:
+            with entered(self._netns):
+                done = subprocess.run(
+                    ["nft", "-f", "-"], input=commands, capture_output=True, text=True, check=False
+                )
+        except FileNotFoundError as error:
+            raise NftError("nft: not found; install the Debian package nftables") from error
+        if done.returncode:
+            raise _refused(done.stderr, commands)
+
+    def listed(self, what: str) -> list[dict[str, Any]]:
+        """The objects that `nft list WHAT` prints, without its version line. Raises NftError."""
+        if not self._context:
+            raise NftError("libnftables: used after close()")
+        command = f"list {what}"
+        library = _library()
+        with _lock:
+            status = library.nft_run_cmd_from_buffer(self._context, command.encode())
+            output = library.nft_ctx_get_output_buffer(self._context) or b""
+            error = library.nft_ctx_get_error_buffer(self._context) or b""
+        if status:
+            raise _refused(error.decode(errors="replace"), command)
+        return parse_listing(output.decode())
+
+    def close(self) -> None:
+        if self._context:
+            _library().nft_ctx_free(self._context)
+            self._context = None
+
+
+def pieces(commands: str) -> Iterator[str]:
+    """Yields the commands without the elements of sets, and then commands that add these elements.
+    Each is shorter than `LONG`, if the rules alone are."""
+    later = []
+    family = table = where = ""
+    for found in _PLACES.finditer(commands):
+        if found["table"]:
+            family, table = found["family"], found["table"]
+        elif found["where"]:
+            where = found["where"]
+        elif found["name"]:
+            where = f"{family} {table} {found['name']}"
+        else:
+            later.append((where, found["elements"].strip().split(", ")))
+    yield re.sub(r"elements = \{[^{}]*\};?", "", commands)
+    for where, elements in later:
+        step = max(1, LONG * len(elements) // (2 * len(", ".join(elements))))
+        for first in range(0, len(elements), step):
+            yield f"add element {where} {{ {', '.join(elements[first : first + step])} }}"
+
+
+def parse_listing(text: str) -> list[dict[str, Any]]:
+    """The objects in the JSON of a `list` command. Raises NftError for any other text."""
+    try:
+        objects = json.loads(text)["nftables"]
+        if not all(isinstance(each, dict) for each in objects):
+            raise TypeError
+    except (ValueError, KeyError, TypeError, RecursionError) as error:
+        raise NftError(
+            f"libnftables: not the JSON expected: {text[:80]!r}; is it built with JSON support?"
+        ) from error
+    return [each for each in objects if "metainfo" not in each]
+
+
+def _refused(complaints: str, commands: str) -> NftError:
+    lines = complaints.strip().splitlines() or ["no reason given"]
+    line = " ".join(commands.split())
+    return NftError(f"nftables: {lines[0]} (in: {line if len(line) <= 80 else line[:77] + '...'})")

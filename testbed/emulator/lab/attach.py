@@ -1,0 +1,287 @@
+"""Enters a host of a running lab from another terminal, like Mininet's `m`.
+
+A lab is found by the name of its first process. So no file is needed, and none remains if a lab is
+killed. The payload writes the names of its hosts into the lab's own /run. A host need not have a
+process: the command enters the network namespace, which the payload holds open. A lab of another
+user cannot be entered. For a lab that was started with sudo, use sudo.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import json
+import os
+import pwd
+import shutil
+import signal
+import sys
+import traceback
+import warnings
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
+from pathlib import Path
+from typing import NoReturn
+
+from testbed.emulator.kernel import namespaces as ns
+from testbed.emulator.lab import init_process
+from testbed.errors import LabError, TestbedError, UsageError, near
+from testbed.records import lab_boundary
+
+_HOSTS = Path("/run/testbed/hosts.json")
+_NAMES = Path("/run/testbed/emulator/hosts")
+"""What attached commands find in the place of /etc/hosts."""
+
+
+@dataclass(frozen=True, slots=True)
+class Lab:
+    """A running lab."""
+
+    command: int
+    """Process number of the command. Users name the lab by it."""
+    init: int
+    """Process number of the lab's first process, as seen from outside."""
+    started: str
+    """When `init` started, in the kernel's ticks. A later process with the same number has another
+    time."""
+    arguments: str
+    owner: int = 0
+    """Number of the lab's user."""
+
+    def __str__(self) -> str:
+        return f"{self.command} ({self.arguments})"
+
+
+def register(hosts: Mapping[str, int], addresses: Mapping[str, str | None] | None = None) -> None:
+    """Publishes hosts for `main`, by the descriptors of their network namespaces.
+
+    Commands that are attached to a host can use the names in `addresses`.
+    The descriptors must stay open in the calling process, which is the payload of a lab. A second
+    call replaces the first one; a call without hosts removes them. Outside of a lab this does
+    nothing.
+    """
+    if not lab_boundary.inside():
+        return
+    if not hosts:
+        _HOSTS.unlink(missing_ok=True)
+        return
+    _HOSTS.parent.mkdir(exist_ok=True)
+    known = [f"{address} {name}\n" for name, address in (addresses or {}).items() if address]
+    with contextlib.suppress(FileNotFoundError):
+        known.insert(0, Path("/etc/hosts").read_text().rstrip("\n") + "\n")
+    _NAMES.write_text("".join(known))
+    whole = _HOSTS.with_suffix(".new")
+    whole.write_text(json.dumps({"pid": os.getpid(), "hosts": dict(hosts)}))
+    whole.rename(_HOSTS)
+
+
+def main(host: str, command: Sequence[str] = (), run: str | None = None) -> int:
+    """Runs a command, by default the user's shell, in a host; returns its exit status.
+
+    `run` is the number of a lab's command or a part of its command line; None means the only lab
+    with hosts. Raises UsageError for an unknown host or lab, and LabError if the kernel refuses
+    access.
+    """
+    lab = _find(labs(), run, host)
+    arguments = [*command] or [_shell()]
+    if not shutil.which(arguments[0]):
+        raise UsageError(f"attach: no command {arguments[0]}; give one that exists")
+    if not command and sys.stdin.isatty():
+        print(f"{host} of lab {lab}; exit leaves it running", file=sys.stderr)
+    refusal, refuse = os.pipe()
+    with warnings.catch_warnings():
+        # Python 3.12 warns about every fork in a process with threads. This one takes no lock
+        # before the exec, so it is safe.
+        warnings.simplefilter("ignore", DeprecationWarning)
+        sys.stdout.flush()
+        child = os.fork()
+    if not child:
+        os.close(refusal)
+        _enter(lab, host, arguments, refuse)
+    os.close(refuse)
+    before = {number: signal.signal(number, signal.SIG_IGN) for number in _KEYS}
+    try:
+        with open(refusal) as reasons:
+            kind, _, text = reasons.read().partition(" ")
+        _, status = os.waitpid(child, 0)
+    finally:
+        for number, handler in before.items():
+            signal.signal(number, handler)
+    if text:
+        raise UsageError(text) if kind == UsageError.__name__ else LabError(text)
+    return os.waitstatus_to_exitcode(status)
+
+
+_START = "testbed shell two_subnets"
+
+# Ctrl-C and Ctrl-\ are meant for the attached command.
+_KEYS = (signal.SIGINT, signal.SIGQUIT)
+
+
+def _enter(lab: Lab, host: str, command: list[str], refuse: int) -> NoReturn:
+    """Runs in a child with one thread, because the kernel requires that for a user namespace."""
+    try:
+        try:
+            _enter_lab(lab)
+            harness, descriptor = _known_host(lab, host)
+            ns.die_with_parent(signal.SIGKILL)
+            attached = os.fork()
+            if not attached:
+                ns.die_with_parent(signal.SIGHUP)
+                _enter_host(harness, descriptor)
+                os.environ[lab_boundary.MARK] = os.readlink("/proc/self/ns/pid")
+                for number in _KEYS:
+                    signal.signal(number, signal.SIG_DFL)
+                os.execvp(command[0], command)
+        except OSError as error:
+            raise LabError(f"attach: lab {lab}: {error}; try again with sudo") from error
+        os.close(refuse)
+        for number in _KEYS:
+            signal.signal(number, signal.SIG_IGN)
+        _, status = os.waitpid(attached, 0)
+        code = os.waitstatus_to_exitcode(status)
+        os._exit(code if code >= 0 else 128 - code)
+    except TestbedError as error:
+        os.write(refuse, f"{type(error).__name__} {error}".encode())
+    except BaseException:
+        traceback.print_exc()
+    os._exit(1)
+
+
+def _enter_lab(lab: Lab) -> None:
+    directory = os.getcwd()
+    process = ns.pidfd_open(lab.init)
+    if _started(lab.init) != lab.started:
+        raise ProcessLookupError("it has ended")
+    ns.setns(process, ns.CLONE_NEWUSER)
+    ns.setns(process, init_process.PRIVATE & ~ns.CLONE_NEWUSER)
+    os.close(process)
+    # The lab has the same files; only the root of its mounts differs.
+    with contextlib.suppress(OSError):
+        os.chdir(directory)
+
+
+def _known_host(lab: Lab, host: str) -> tuple[int, int]:
+    try:
+        table = json.loads(_HOSTS.read_text())
+    except FileNotFoundError:
+        raise LabError(
+            f"attach: lab {lab} has no hosts yet; wait until its network is up"
+        ) from None
+    hosts: dict[str, int] = table["hosts"]
+    if host not in hosts:
+        raise UsageError(f"attach: unknown host {host}; {near(host, hosts)}")
+    return table["pid"], hosts[host]
+
+
+def _enter_host(harness: int, descriptor: int) -> None:
+    network = os.open(f"/proc/{harness}/fd/{descriptor}", os.O_RDONLY | os.O_CLOEXEC)
+    ns.setns(network, ns.CLONE_NEWNET)
+    os.close(network)
+    # Like mnexec, so that /sys/class/net shows the host's interfaces and not the lab's.
+    ns.unshare(ns.CLONE_NEWNS)
+    init_process.mount_sys()
+    with contextlib.suppress(FileNotFoundError):  # a system without /etc/hosts
+        ns.mount(str(_NAMES), "/etc/hosts", "", ns.MS_BIND)
+
+
+def _find(running: Sequence[Lab], run: str | None, host: str) -> Lab:
+    if not running:
+        raise UsageError(f"attach: no lab of this user is running; {_elsewhere(host)}")
+    exact = [lab for lab in running if str(lab.command) == run]
+    found = exact or [lab for lab in running if run is None or run in lab.arguments]
+    if not found:
+        raise UsageError(f"attach: no lab matches --run {run}; there are {_listed(running)}")
+    running, found = found, [lab for lab in found if _has_hosts(lab)]
+    if not found:
+        raise UsageError(
+            f"attach: no network is up; wait for it, or start one, such as `{_START}`; there are "
+            f"only commands without hosts: {_listed(running)}"
+        )
+    if len(found) > 1:
+        number = found[0].command
+        raise UsageError(
+            f"attach: several networks are up: {_listed(found)}; choose one by its number or by "
+            f"a part of its command, such as `testbed attach --run {number} {host}`"
+        )
+    return found[0]
+
+
+def _listed(labs: Sequence[Lab]) -> str:
+    return ", ".join(str(lab) for lab in labs)
+
+
+def _has_hosts(lab: Lab) -> bool:
+    try:
+        return Path(f"/proc/{lab.init}/root{_HOSTS}").exists()
+    except OSError:  # the kernel refuses access, or the lab is ending
+        return False
+
+
+def _elsewhere(host: str) -> str:
+    """The remedy if this user has no lab. It names the labs of other users, and who may enter
+    them."""
+    others = [lab for lab in _everyones() if lab.owner != os.geteuid()]
+    if not others:
+        return f"start one, such as `{_START}`"
+    by_sudo = [lab for lab in others if lab.owner == 0]
+    if by_sudo:
+        # sudo looks for commands only in its own folders, not in a virtual environment.
+        return f"for {_listed(by_sudo)} use `sudo {sys.executable} -m testbed attach {host}`"
+    return f"{_listed(others)} can be entered by the user who started it, without sudo"
+
+
+def _shell() -> str:
+    return os.environ.get("SHELL") or pwd.getpwuid(os.geteuid()).pw_shell or "/bin/sh"
+
+
+def labs() -> list[Lab]:
+    """Returns this user's running labs, by the number of their command."""
+    return [lab for lab in _everyones() if lab.owner == os.geteuid()]
+
+
+def _everyones() -> list[Lab]:
+    found = []
+    for entry in Path("/proc").iterdir():
+        if entry.name.isdigit():
+            with contextlib.suppress(OSError):  # the process is ending, or is hidden
+                if (lab := _lab_of(entry)) is not None:
+                    found.append(lab)
+    return sorted(found, key=lambda lab: (lab.command, lab.init))
+
+
+def _lab_of(process: Path) -> Lab | None:
+    """The lab whose first process this is; None if it is another process."""
+    if (process / "comm").read_text() != f"{init_process.NAME}\n":
+        return None
+    fields = dict(
+        line.split(":", 1) for line in (process / "status").read_text().splitlines() if ":" in line
+    )
+    command, owner = int(fields["PPid"]), int(fields["Uid"].split()[0])
+    # If we are in a lab ourselves, the parent of its first process is not visible.
+    if command == 0:
+        return None
+    init = int(process.name)
+    return Lab(command, init, _started(init), " ".join(_arguments(command)), owner)
+
+
+def _arguments(pid: int) -> list[str]:
+    """The words of a command line without the interpreter and its code."""
+    line = Path(f"/proc/{pid}/cmdline").read_bytes().removesuffix(b"\0")
+    name, *words = [os.fsdecode(word) for word in line.split(b"\0")]
+    if not Path(name).name.startswith("python") or not words:
+        return [Path(name).name, *words]
+    if words[0] == "-c":
+        return ["-c", *words[2:]]
+    return words[1:] if words[0] == "-m" else [Path(words[0]).name, *words[1:]]
+
+
+def _started(pid: int) -> str:
+    """Raises ProcessLookupError when there is no such process."""
+    try:
+        text = Path(f"/proc/{pid}/stat").read_text()
+    except FileNotFoundError:
+        raise ProcessLookupError(f"no process {pid}") from None
+    fields = text.rpartition(")")[2].split()
+    if fields[0] in "ZX":  # it has ended, but is not reaped yet
+        raise ProcessLookupError(f"no process {pid}")
+    return fields[19]

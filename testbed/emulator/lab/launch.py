@@ -1,0 +1,86 @@
+"""Runs a function in a new lab."""
+
+from __future__ import annotations
+
+import os
+import pickle
+import sys
+import tempfile
+import traceback
+from collections.abc import Callable
+from typing import TypeVar, cast
+
+from testbed.emulator.lab.supervisor import Keeper
+from testbed.errors import LabError, LabRefused
+
+GRACE_S = 15.0
+"""Seconds in which the payload can save its results after a signal, before the lab is ended."""
+
+_Result = TypeVar("_Result")
+
+
+def run(main: Callable[[], int], *, shell: bool = False, grace_s: float = GRACE_S) -> int:
+    """Runs `main` in a new lab. Returns its exit status, or 128+n if signal n ended it.
+
+    The payload is a fork with the caller's memory, files and terminal. It has only the calling
+    thread, so a lock that another thread holds at the moment stays locked there. SIGINT, SIGTERM
+    and SIGHUP to the caller each raise KeyboardInterrupt in `main` once, and `grace_s` seconds
+    later the lab is ended. `shell` is for command lines: there Ctrl-C never ends the lab, and the
+    other two signals raise SystemExit. Raises LabRefused if no lab can be made. Signals are only
+    handled if this is called from the main thread.
+    """
+    if sys.platform != "linux":
+        raise LabRefused(
+            f"a lab needs Linux, not {sys.platform}; use a virtual machine: vagrant up"
+        )
+    return Keeper(shell, grace_s).run(main)
+
+
+def call(function: Callable[[], _Result]) -> _Result:
+    """Runs `function` in a new lab and returns its result, which must be picklable.
+
+    An exception in the lab is raised here, with its traceback from the lab as a note. For tests.
+    """
+    results = tempfile.TemporaryFile()
+
+    def main() -> int:
+        try:
+            outcome = pickle.dumps((True, function()))
+        except BaseException as error:
+            outcome = _pickled(error)
+        os.pwrite(results.fileno(), outcome, 0)
+        return 0
+
+    with results:
+        status = run(main)
+        written = results.read()
+    if not written:
+        raise LabError(f"the lab ended with status {status} before its function did")
+    returned, value = pickle.loads(written)
+    if not returned:
+        raise value
+    return cast(_Result, value)
+
+
+def _pickled(error: BaseException) -> bytes:
+    text = f"In the lab:\n{traceback.format_exc()}"
+    try:
+        error.add_note(text)
+        outcome = pickle.dumps((False, error))
+        pickle.loads(outcome)
+    except Exception:  # pickling an unusual exception may fail in any way
+        outcome = pickle.dumps((False, LabError(text)))
+    return outcome
+
+
+def problem() -> str | None:
+    """Returns one line that says why no lab can be made here, with the remedy; None if one can be
+    made.
+
+    It makes a lab to find out. That takes 10 ms, or 50 ms if pandas is loaded.
+    """
+    try:
+        status = run(lambda: 0)
+    except LabError as error:
+        return str(error)
+    return None if status == 0 else f"a lab was made, but ended with status {status}; run it again"

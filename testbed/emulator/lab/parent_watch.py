@@ -1,0 +1,143 @@
+"""Finds the processes with which a command must end.
+
+If `make`, `sudo` or `sh -c` started a run and is killed, the run must end too, although the kernel
+does not report that. A run from an interactive shell, or one in the background with nohup or `&`,
+continues when that shell ends.
+
+The command opens descriptors of these processes as its first action. If one was killed before that,
+while Python was starting, the command is an orphan. That can be seen, because an orphan's parent
+belongs to another session.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import os
+import signal
+from pathlib import Path
+
+from testbed.emulator.kernel import namespaces
+
+# Programs that wait for the command that they start. `env`, `nice` and `nohup` are not among them,
+# because the command replaces their process.
+_WAITERS = frozenset({"doas", "gmake", "make", "runuser", "su", "sudo", "time", "timeout"})
+_SHELLS = frozenset({"ash", "bash", "busybox", "dash", "ksh", "mksh", "sh", "zsh"})
+
+# Signals that a program ignores if it was started by nohup, or by `&` in a script.
+_DETACHING = (signal.SIGHUP, signal.SIGINT)
+
+# Variables that make and sudo set in the environment of their commands.
+_MARKS = ("MAKELEVEL=", "SUDO_COMMAND=")
+
+_held: tuple[int, list[int]] | None = None
+
+
+class OrphanError(Exception):
+    """A process that waited for this one has ended."""
+
+
+def hold() -> None:
+    """Watches the ancestors from now on. Call it at the start of a command. Raises
+    `OrphanError`."""
+    global _held
+    _held = os.getpid(), watched()
+
+
+def held() -> list[int]:
+    """The descriptors of `watched` from the time when this process called `hold`; without such a
+    call, from now.
+
+    If an ancestor has ended since then, its descriptor is readable. The caller closes them.
+    """
+    if _held is not None and _held[0] == os.getpid():
+        return [os.dup(descriptor) for descriptor in _held[1]]
+    with contextlib.suppress(OrphanError):
+        return watched()
+    return []
+
+
+def watched(pid: int | None = None) -> list[int]:
+    """Returns descriptors of the ancestors to watch. Each becomes readable when its process ends.
+
+    The first one is the parent of `pid` (default: the calling process). The last one is below the
+    first process that does not wait for a command, or from which nohup or `&` has detached the
+    command. The caller closes them. Raises `OrphanError` if one of them is gone already.
+    """
+    current = os.getpid() if pid is None else pid
+    descriptors: list[int] = []
+    try:
+        ignored = _ignored(current)
+        while True:
+            parent = _parent(current)
+            if not ignored and _orphaned(current, parent):
+                raise OrphanError(current)
+            if parent < 1 or not _waits(parent) or not ignored <= _ignored(parent):
+                break
+            descriptor = namespaces.pidfd_open(parent)
+            descriptors.append(descriptor)
+            if _parent(current) == parent:
+                current = parent
+            else:  # it has ended, and another process may have its number
+                os.close(descriptors.pop())
+    except OSError:  # the process has just ended, or is hidden
+        return descriptors
+    except OrphanError:
+        for descriptor in descriptors:
+            os.close(descriptor)
+        raise
+    return descriptors
+
+
+def _orphaned(pid: int, parent: int) -> bool:
+    """Whether a process has lost its parent unintentionally.
+
+    Only two kinds of processes have a parent in another session: the first process of a session,
+    and an orphan, which a reaper has adopted. A daemon is an orphan on purpose, in a session whose
+    first process has ended. A process that make or sudo started is not a daemon.
+    """
+    session = os.getsid(pid)
+    if session in (0, pid) or parent < 1 or os.getsid(parent) == session:
+        return False
+    environment = Path(f"/proc/{pid}/environ").read_bytes().split(b"\0")
+    if any(word.startswith(mark.encode()) for word in environment for mark in _MARKS):
+        return True
+    group = os.getpgid(pid)
+    return group not in (0, pid) and not _lives(group) and _lives(session)
+
+
+def _lives(pid: int) -> bool:
+    try:
+        return not _status(pid, "State").startswith(("Z", "X"))
+    except FileNotFoundError:
+        return False
+
+
+def _waits(pid: int) -> bool:
+    name = Path(f"/proc/{pid}/comm").read_text().strip()
+    if name in _WAITERS:
+        return True
+    if name not in _SHELLS:
+        return False
+    for argument in Path(f"/proc/{pid}/cmdline").read_bytes().split(b"\0")[1:]:
+        if not argument.startswith(b"-"):
+            return False
+        if not argument.startswith(b"--") and b"c" in argument:
+            return True
+    return False
+
+
+def _parent(pid: int) -> int:
+    return int(_status(pid, "PPid"))
+
+
+def _ignored(pid: int) -> set[signal.Signals]:
+    mask = int(_status(pid, "SigIgn"), 16)
+    return {number for number in _DETACHING if mask >> (number - 1) & 1}
+
+
+def _status(pid: int, field: str) -> str:
+    for line in Path(f"/proc/{pid}/status").read_text().splitlines():
+        name, _, value = line.partition(":")
+        if name == field:
+            return value.strip()
+    raise ProcessLookupError(pid)

@@ -1,0 +1,32 @@
+"""Mininet's classes, made over netlink. `net` has `Network`.
+
+A graph is built in bulk (`bulk_build`), any other network one piece at a time (`nodes`, `links`,
+`switches`). `tclinks` and `impaired_links` are links with loss and delay, `multicast` routes IP
+multicast, and `teardown` and `cleanup` remove a network.
+"""
+
+from testbed.emulator.network import _quick_import  # noqa: F401
+
+# isort: split
+from testbed.emulator.network.links import Intf, Link
+from testbed.emulator.network.net import Network
+from testbed.emulator.network.nodes import CPULimitedHost, Host, Node, Router
+from testbed.emulator.network.ospf import OSPFRouter
+from testbed.emulator.network.switches import Bridge
+from testbed.emulator.network.tclinks import TCIntf, TCLink
+from testbed.emulator.network.topo import Topo
+
+__all__ = [
+    "Bridge",
+    "CPULimitedHost",
+    "Host",
+    "Intf",
+    "Link",
+    "Network",
+    "Node",
+    "OSPFRouter",
+    "Router",
+    "TCIntf",
+    "TCLink",
+    "Topo",
+]

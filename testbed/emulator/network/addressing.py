@@ -1,0 +1,194 @@
+"""Addresses and routes for networks whose routers were added by `addRouter`.
+
+Each link, and each group of switches that are linked, is a subnet. It gets the next free /24 of the
+network's `ipBase`, or a larger one for more hosts. Hosts have its first addresses, routers its
+last. Addresses that a program has chosen are kept, and the rest of their subnet follows them.
+
+The routes are the shortest ones by the links' `igp_metric` (1 by default), as OSPF would find them.
+They are static. Only IPv4 is configured.
+"""
+
+from __future__ import annotations
+
+import heapq
+import itertools
+from collections.abc import Collection, Iterable, Iterator, Sequence
+from dataclasses import dataclass, field
+from ipaddress import IPv4Address, IPv4Interface, IPv4Network
+from typing import Any
+
+from testbed.emulator.kernel import rtnetlink
+from testbed.emulator.network.links import channel_of
+from testbed.emulator.network.ospf import OSPFRouter
+from testbed.errors import UsageError
+
+_LENGTH = 24
+
+
+@dataclass(eq=False)
+class Subnet:
+    """The interfaces of hosts and routers that reach each other without a router."""
+
+    interfaces: list[Any]
+    chosen: dict[Any, IPv4Interface] = field(default_factory=dict)
+    prefix: IPv4Network | None = None
+
+
+@dataclass(frozen=True)
+class Route:
+    """A way from a router to a subnet that it is not in."""
+
+    prefix: IPv4Network
+    via: IPv4Address
+    interface: Any
+
+
+def subnets(links: Iterable[Any], switches: Sequence[Any]) -> list[Subnet]:
+    """The subnets of a network, in the order of its links."""
+    ends = {end: link for link in links for end in (link.intf1, link.intf2)}
+    places = {end: place for place, end in enumerate(ends)}
+    ports: dict[Any, list[Any]] = {switch: [] for switch in switches}
+    for end in ends:
+        if end.node in ports:
+            ports[end.node].append(end)
+    found, seen = [], set()
+    for first in ends:
+        members, waiting = [], [first]
+        while waiting:
+            end = waiting.pop()
+            if end not in seen:
+                seen.add(end)
+                members.append(end)
+                waiting += [ends[end].intf1, ends[end].intf2, *ports.get(end.node, ())]
+        inside = sorted((end for end in members if end.node not in ports), key=places.__getitem__)
+        if inside:
+            found.append(Subnet(inside))
+    return found
+
+
+def number(found: Sequence[Subnet], base: IPv4Network, routers: Sequence[Any]) -> None:
+    """Gives each subnet its prefix, and each of its interfaces an address. Raises UsageError."""
+    for subnet in found:
+        prefixes = {own.network: end for end, own in subnet.chosen.items()}
+        if len(prefixes) > 1:
+            (one, first), (other, second), *_ = prefixes.items()
+            raise UsageError(
+                f"{first} has an address of {one}, {second} one of {other}, and no router is "
+                "between them; choose addresses of one subnet"
+            )
+        subnet.prefix = next(iter(prefixes), None)
+    largest = max((len(each.interfaces) for each in found if not each.prefix), default=0)
+    length = min(_LENGTH, 32 - (largest + 1).bit_length())
+    taken = [each.prefix for each in found if each.prefix]
+    free = (
+        prefix
+        for prefix in (base.subnets(new_prefix=length) if length >= base.prefixlen else ())
+        if not any(map(prefix.overlaps, taken))
+    )
+    for subnet in found:
+        subnet.prefix = subnet.prefix or next(free, None)
+        if subnet.prefix is None:
+            raise UsageError(
+                f"ipBase = {base}: has no room for {len(found)} subnets with a length of {length}; "
+                "give a larger block"
+            )
+        _address(subnet, subnet.prefix, routers)
+
+
+def _address(subnet: Subnet, prefix: IPv4Network, routers: Sequence[Any]) -> None:
+    taken = {own.ip for own in subnet.chosen.values()}
+    size = prefix.num_addresses
+    upwards = (prefix[place] for place in range(1, size - 1))
+    downwards = (prefix[place] for place in range(size - 2, 0, -1))
+    for end in subnet.interfaces:
+        if end not in subnet.chosen:
+            order = downwards if end.node in routers else upwards
+            own = next((each for each in order if each not in taken), None)
+            if own is None:
+                raise UsageError(f"{end}: {prefix} has no address left; choose a larger subnet")
+            taken.add(own)
+            subnet.chosen[end] = IPv4Interface((own, prefix.prefixlen))
+
+
+def routes(found: Sequence[Subnet], routers: Sequence[Any], start: Any) -> Iterator[Route]:
+    """The routes of the router `start`, by Dijkstra's algorithm."""
+    joined: dict[Any, list[tuple[Any, Subnet]]] = {router: [] for router in routers}
+    for subnet in found:
+        for end in subnet.interfaces:
+            if end.node in joined:
+                joined[end.node].append((end, subnet))
+    serials = itertools.count()
+    waiting: list[tuple[float, int, Any, tuple[Any, IPv4Address] | None]]
+    waiting = [(0, next(serials), start, None)]
+    passed, reached = set(), set()
+    while waiting:
+        cost, _, router, hop = heapq.heappop(waiting)
+        if router in passed:
+            continue
+        passed.add(router)
+        for end, subnet in joined[router]:
+            if subnet not in reached:
+                reached.add(subnet)
+                if hop:
+                    assert subnet.prefix
+                    yield Route(subnet.prefix, hop[1], hop[0])
+            cost_there = cost + float(end.params.get("igp_metric") or 1)
+            for peer in subnet.interfaces:
+                if peer.node in joined and peer.node not in passed:
+                    way = hop or (end, subnet.chosen[peer].ip)
+                    heapq.heappush(waiting, (cost_there, next(serials), peer.node, way))
+
+
+def configure(net: Any, addressed: Collection[str]) -> None:
+    """Gives the nodes of a network, which are linked, their addresses and routes.
+
+    `addressed` are the names of hosts whose parameter `ip` the program has chosen. Raises
+    UsageError.
+    """
+    found = subnets(net.links, net.switches)
+    for subnet in found:
+        for end in subnet.interfaces:
+            if own := _own(end, addressed):
+                subnet.chosen[end] = own
+    number(found, IPv4Network((net.ipBaseNum, net.prefixLen), strict=False), net.routers)
+    for subnet in found:
+        gateway = next(
+            (own.ip for end, own in subnet.chosen.items() if end.node in net.routers), None
+        )
+        for end, own in subnet.chosen.items():
+            end.setIP(str(own))
+            if end.node in net.hosts and end is end.node.defaultIntf():
+                end.node.params["ip"] = str(own)
+                if gateway and not end.node.params.get("defaultRoute"):
+                    end.node.params["defaultRoute"] = f"via {gateway}"
+                    _add(end, [Route(IPv4Network("0.0.0.0/0"), gateway, end)])
+    for router in net.routers:
+        if isinstance(router, OSPFRouter):
+            router.start_routing([each.prefix for each in found if each.prefix])
+            continue
+        by_interface: dict[Any, list[Route]] = {}
+        for route in routes(found, net.routers, router):
+            by_interface.setdefault(route.interface, []).append(route)
+        for end, its_routes in by_interface.items():
+            _add(end, its_routes)
+
+
+def _own(end: Any, addressed: Collection[str]) -> IPv4Interface | None:
+    """The address that the program has chosen for an interface."""
+    if end.IP():
+        return IPv4Interface(f"{end.IP()}/{end.prefixLen}")
+    if end.node.name not in addressed or end is not end.node.defaultIntf():
+        return None
+    text = end.node.params["ip"]
+    if "/" not in text:
+        raise UsageError(f"{end.node}: ip = {text}: has no prefix length; write {text}/{_LENGTH}")
+    return IPv4Interface(text)
+
+
+def _add(end: Any, its_routes: Sequence[Route]) -> None:
+    """Adds routes through one interface, which restores them when it is set up again."""
+    with channel_of(end.node) as channel:
+        index = rtnetlink.link(channel, end.name).index
+        requests = [rtnetlink.route(each.prefix, each.via, index, end.name) for each in its_routes]
+        channel.ask(requests)
+    end.setup = requests

@@ -1,0 +1,71 @@
+"""This package's classes in place of those of Mininet's that fail, or do nothing, on many machines.
+
+`from mininet.link import TCLink` is in every script. `Network` looks up here which class to use.
+"""
+
+from __future__ import annotations
+
+import inspect
+from functools import partial
+from pathlib import Path
+from typing import Any
+
+import mininet.link
+import mininet.node
+import mininet.nodelib
+
+from testbed.emulator.network.links import Link
+from testbed.emulator.network.nat import NAT
+from testbed.emulator.network.nodes import CPULimitedHost
+from testbed.emulator.network.tclinks import OPTIONS, TCIntf, TCLink
+
+_OURS = {
+    mininet.link.TCLink: TCLink,
+    mininet.link.TCIntf: TCIntf,
+    mininet.nodelib.NAT: NAT,
+    mininet.node.CPULimitedHost: CPULimitedHost,
+}
+
+
+def of(kind: Any) -> Any:
+    """The class to use for `kind`, which is often `kind` itself.
+
+    It may be a class derived from one of Mininet's, or one with parameters: by `functools.partial`
+    or Mininet's `custom`.
+    """
+    if isinstance(kind, partial):
+        return partial(of(kind.func), *kind.args, **kind.keywords)
+    if getattr(kind, "__qualname__", "").startswith("custom.<locals>"):
+        held = inspect.getclosurevars(kind).nonlocals
+        return partial(of(held["cls"]), **held["params"])
+    if kind is mininet.node.CPULimitedHost and Path("/sys/fs/cgroup/cpu/tasks").exists():
+        return kind  # the control groups that Mininet's own needs
+    if kind in _OURS:
+        return _OURS[kind]
+    for theirs, own in _OURS.items():
+        if isinstance(kind, type) and issubclass(kind, theirs) and not issubclass(kind, own):
+            return type(kind.__name__, (kind, own), {})
+    return kind
+
+
+def of_link(cls: Any, params: dict[str, Any]) -> tuple[Any, dict[str, Any]]:
+    """The class and the parameters of a link, for what a program asks of `addLink`.
+
+    A plain link becomes a TCLink if an option or an interface of a TCLink is given.
+    """
+    own = {name: of(params[name]) for name in ("intf", "cls1", "cls2") if params.get(name)}
+    interface = next(filter(_limits, own.values()), None)
+    given = {*params, *(params.get("params1") or ()), *(params.get("params2") or ())}
+    if cls in (Link, mininet.link.Link) and (interface or given & OPTIONS):
+        cls = TCLink
+    cls = of(cls)
+    if isinstance(cls, type) and not issubclass(cls, TCLink):
+        return cls, params | own
+    # A function may make a link of any class. These interfaces fit them all.
+    return cls, {"cls1": interface or TCIntf, "cls2": interface or TCIntf, **params, **own}
+
+
+def _limits(kind: Any) -> bool:
+    while isinstance(kind, partial):
+        kind = kind.func
+    return isinstance(kind, type) and issubclass(kind, TCIntf)

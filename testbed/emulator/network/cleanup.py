@@ -1,0 +1,73 @@
+"""Removes interfaces that a killed program has left in the caller's namespace.
+
+Almost all interfaces end with the program, because their namespaces do. But a switch is in the
+caller's namespace, as in Mininet, and so are both ends of a link between two switches. Each of them
+gets an alias that names a socket of the program. The kernel closes the socket when the program
+ends, however that happens, and the next program can tell.
+"""
+
+from __future__ import annotations
+
+import errno
+import functools
+import os
+import secrets
+import socket
+from collections.abc import Sequence
+
+from testbed.emulator.kernel import rtnetlink
+from testbed.emulator.kernel.netlink import Channel, NetlinkError, Request
+
+_MARK = "testbed-"
+
+
+def ask(channel: Channel, request: Request, staying: Sequence[str] = ()) -> None:
+    """Has the kernel make interfaces, in place of any leftovers.
+
+    `staying` are the names of those that would outlive the program, in the namespace of `channel`.
+    Raises NetlinkError, also if another running program has such a name.
+    """
+    try:
+        channel.ask([request])
+    except NetlinkError as error:
+        if error.errno != errno.EEXIST or not _remove():
+            raise
+        channel.ask([request])
+    if staying:
+        alias = _owner(os.getpid(), os.stat("/proc/thread-self/ns/net").st_ino)
+        indices = {name: rtnetlink.link(channel, name).index for name in staying}
+        channel.ask([rtnetlink.set_alias(indices[name], alias, name) for name in staying])
+
+
+def _remove() -> bool:
+    """Removes all leftovers. Returns whether there were any."""
+    found = False
+    with Channel("leftovers") as channel:
+        for link in rtnetlink.links(channel):
+            if link.alias.startswith(_MARK) and not _runs(link.alias):
+                found = True
+                try:
+                    channel.ask([rtnetlink.delete(link.index, link.name)])
+                except NetlinkError as error:
+                    if error.errno != errno.ENODEV:  # the other end of a deleted link
+                        raise
+    return found
+
+
+@functools.cache
+def _owner(_process: int, _namespace: int) -> str:
+    """The name of a socket that this process, and no forked one, keeps in this namespace."""
+    name = f"{_MARK}{secrets.token_hex(8)}"
+    made = socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM)
+    made.bind(f"\0{name}")
+    made.detach()  # so it stays open until the process ends
+    return name
+
+
+def _runs(alias: str) -> bool:
+    with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as probe:
+        try:
+            probe.bind(f"\0{alias}")
+        except OSError:
+            return True
+    return False

@@ -1,0 +1,254 @@
+"""IP multicast by rules of nftables: static trees in the routers, and counters.
+
+Each router has a rule for each of its sides, which sends a copy of a multicast there (`dup` of
+nftables), and a set for each group with the sides that have members. No packet is copied back to
+the side that it came from. This needs neither multicast routing, which many kernels lack, nor
+privileges outside the lab.
+
+The rules copy a packet before the kernel looks for a route, and drop the packet itself. A copy has
+a TTL that is lower by 1, and leaves through the output hook like a packet of the router's own. Its
+mark says through which device the packet came (`testbed.records.fidelity.multicast_reach.marks`),
+so that other rules can count or drop it.
+
+If a host's own subnet belongs to the group, the host sends the packet directly, and the bridge
+sends it to every port. Otherwise the host sends it to its gateway. So no host gets packets of a
+group that it does not belong to. The routers drop the hosts' IGMP reports, which the bridge would
+send to all hosts.
+
+If a link is down, the router neither makes nor counts the copies for it. There would have been at
+most as many copies as multicasts that arrived at the router during that time: see `withhold` and
+`resume`.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import replace
+from ipaddress import IPv4Address, IPv4Network
+from typing import Any, Protocol
+
+from agents import groups
+from agents.address_table import PORT
+from testbed.emulator.kernel import namespaces, rtnetlink
+from testbed.emulator.kernel.netlink import Channel
+from testbed.emulator.kernel.nft import Nft, NftError
+from testbed.errors import TestbedError
+from testbed.records.fidelity import multicast_reach
+from testbed.records.fidelity.multicast_reach import device_names as devices
+from testbed.records.fidelity.packet_counts import Fanned
+from topologies.graph import Graph
+from topologies.parts.elements import bridge_device, host_device
+
+TABLE = "testbed_multicast"
+PREFIX = IPv4Network((groups.BASE, 14))
+
+Port = tuple[str, str, str]
+"""A router, one of its sides, and the link there: a host's name, or "" if there is only one."""
+
+_PRIORITY = -300
+"""The same as in `testbed.emulator.counters.routers`: before all rules that drop packets."""
+
+
+class WithInterfaces(Protocol):
+    """The parts of a node that this needs: the descriptor of its network namespace, and its
+    interfaces."""
+
+    @property
+    def netns(self) -> int: ...
+
+    def intf(self, intf: str) -> Any: ...
+
+
+class Nodes(Protocol):
+    """The part of a network that this needs: its nodes by name."""
+
+    def get(self, name: str) -> WithInterfaces: ...
+
+
+class Multicast:
+    """The trees of a network that is up. They end with its namespaces."""
+
+    def __init__(self, net: Nodes, graph: Graph) -> None:
+        """Raises `TestbedError` if nftables refuses the rules."""
+        self._graph = graph
+        self._nft: dict[str, Nft] = {}
+        self._down: dict[Port, int] = {}
+        """For each port, the number of copies that were due when its link went down."""
+        self._withheld: dict[tuple[str, str], int] = {}
+        try:
+            for router in graph.routers:
+                self._route(router.name, net.get(router.name).netns)
+            for host in graph.hosts:
+                self._aim(host.node, net.get(host.name))
+        except (OSError, NftError) as error:
+            self.close()
+            raise TestbedError(
+                f"IP multicast: {error}; it needs a kernel with nf_tables and nft_dup_ipv4"
+            ) from error
+
+    def close(self) -> None:
+        """Closes the sockets that read the counters."""
+        for nft in self._nft.values():
+            nft.close()
+
+    def read(self, router: str) -> Fanned:
+        """The counts of a router so far."""
+        fanned = self._counted(router)
+        return replace(fanned, withheld=self._missed(router, fanned))
+
+    def _counted(self, router: str) -> Fanned:
+        names = devices(self._graph, router)
+        inputs = dict(enumerate(names.values(), 1))
+        return Fanned(
+            {
+                (names[came], _group(to)): packets
+                for (came, to), packets in self._set(router, "arrived").items()
+            },
+            {
+                (names[came], _group(to)): packets
+                for (came, to), packets in self._set(router, "ended").items()
+            },
+            {
+                (inputs[mark], names[went]): packets
+                for (mark, went), packets in self._set(router, "forwarded").items()
+            },
+        )
+
+    def withhold(self, ports: Sequence[Port]) -> None:
+        """Call this before links go down. Copies for them will not be made."""
+        for router, mine in _by_router(ports).items():
+            fanned = self._counted(router)
+            self._down |= {port: self._due(port, fanned) for port in mine if port not in self._down}
+
+    def resume(self, ports: Sequence[Port]) -> None:
+        """Call this when links are up again."""
+        for router, mine in _by_router(ports).items():
+            fanned = self._counted(router)
+            for port in mine:
+                if port in self._down:
+                    missed = self._due(port, fanned) - self._down.pop(port)
+                    self._withheld[port[:2]] = self._withheld.get(port[:2], 0) + missed
+
+    def _due(self, port: Port, fanned: Fanned) -> int:
+        """The number of multicasts so far of which a port should get a copy."""
+        router, side, _ = port
+        if side in (subnet.name for subnet in self._graph.subnets_of(router)):
+            return multicast_reach.spread(self._graph, side, fanned)
+        return multicast_reach.due(self._graph, router, side, fanned)
+
+    def _missed(self, router: str, fanned: Fanned) -> dict[str, int]:
+        """The largest number of copies that were not made so far, by side."""
+        found = dict.fromkeys(multicast_reach.sides(self._graph, router), 0)
+        found |= {side: missed for (at, side), missed in self._withheld.items() if at == router}
+        for port, before in self._down.items():
+            if port[0] == router:
+                found[port[1]] += self._due(port, fanned) - before
+        return found
+
+    def _set(self, router: str, name: str) -> dict[tuple[Any, str], int]:
+        listed = self._nft[router].listed(f"set ip {TABLE} {name}")
+        return _parse(listed)
+
+    def _route(self, router: str, netns: int) -> None:
+        with namespaces.entered(netns), Channel(router) as channel:
+            for subnet in self._graph.subnets_of(router):
+                device = bridge_device(subnet)
+                index = rtnetlink.link(channel, device).index
+                channel.ask([rtnetlink.no_snooping(index, device)])
+        nft = self._nft[router] = Nft(netns)
+        nft.change(_text(self._graph, router))
+
+    def _aim(self, node: int, own: WithInterfaces) -> None:
+        """The routes of a host: direct for groups with its own subnet, through the gateway for all
+        others."""
+        host = self._graph.hosts[node]
+        subnet = self._graph.subnet(host.subnet)
+        near = [groups.ALL, multicast_reach.subnets(self._graph).index(subnet.name) + 1]
+        name = host_device(host)
+        with namespaces.entered(own.netns), Channel(host.name) as channel:
+            index = rtnetlink.link(channel, name).index
+            requests = [
+                rtnetlink.route(IPv4Network(groups.address(group)), None, index, name)
+                for group in near
+            ]
+            requests.append(rtnetlink.route(PREFIX, subnet.gateway, index, name))
+            channel.ask(requests)
+        interface = own.intf(name)
+        interface.setup = (*interface.setup, *requests)  # the kernel forgets routes at `down`
+
+
+def _by_router(ports: Sequence[Port]) -> dict[str, list[Port]]:
+    found: dict[str, list[Port]] = {}
+    for port in ports:
+        found.setdefault(port[0], []).append(port)
+    return found
+
+
+def _text(graph: Graph, router: str) -> str:
+    """The commands for the rules that copy and count multicasts at a router, and drop IGMP."""
+    names = devices(graph, router)
+    marks = multicast_reach.marks(names)
+    numbers = {side: marks[device] for device, side in names.items()}
+    copies = {
+        mark: f'iifname != "{device}" dup to ip daddr device "{device}"\n'
+        for device, mark in marks.items()
+    }
+    chains = [f"chain to_{mark} {{\n{copy}drop\n}}\n" for mark, copy in copies.items()]
+    ways = [f"{groups.address(groups.ALL)} : goto to_all"]
+    for group in multicast_reach.groups(graph)[1:]:
+        (side,) = multicast_reach.towards(graph, router, group)
+        ways.append(f"{groups.address(group)} : goto to_{numbers[side]}")
+    came = [f'"{device}" : {mark}' for device, mark in marks.items()]
+    keyed = f"size {len(names) * len(ways)}; flags dynamic; counter;"
+    return f"""table ip {TABLE}
+delete table ip {TABLE}
+table ip {TABLE} {{
+set arrived {{ typeof iifname . ip daddr; {keyed} }}
+set ended {{ typeof iifname . ip daddr; {keyed} }}
+set forwarded {{ typeof meta mark . oifname; size {len(names) ** 2}; flags dynamic; counter; }}
+{"".join(chains)}chain to_all {{
+{"".join(copies.values())}drop
+}}
+chain arriving {{
+ip ttl 1 udp dport {PORT} update @ended {{ iifname . ip daddr }}
+ip ttl 1 drop
+udp dport {PORT} update @arrived {{ iifname . ip daddr }}
+meta mark set iifname map {{ {", ".join(came)} }}
+ip daddr vmap {{ {", ".join(ways)} }}
+drop
+}}
+chain came {{
+type filter hook prerouting priority {_PRIORITY};
+ip daddr {PREFIX} goto arriving
+}}
+chain went {{
+type filter hook output priority {_PRIORITY};
+{multicast_reach.COPIED} udp dport {PORT} update @forwarded {{ meta mark . oifname }}
+}}
+}}
+table bridge {TABLE}
+delete table bridge {TABLE}
+table bridge {TABLE} {{
+chain reports {{
+type filter hook prerouting priority {_PRIORITY};
+ip protocol igmp drop
+}}
+}}
+"""
+
+
+def _group(address: str) -> int:
+    return int(IPv4Address(address)) - groups.BASE
+
+
+def _parse(objects: list[dict[str, Any]]) -> dict[tuple[Any, str], int]:
+    """Packets by the two parts of the key of the set that is listed."""
+    found = {}
+    for each in objects:
+        for element in each.get("set", {}).get("elem", []):
+            first, second = element["elem"]["val"]["concat"]
+            found[first, second] = element["elem"]["counter"]["packets"]
+    return found
+
+
+Node = WithInterfaces  # its former name

@@ -1,0 +1,62 @@
+"""Mininet's NAT, by nftables: hosts reach what the machine reaches, with its address.
+
+Mininet's own needs iptables, writes into /etc/network/interfaces and restarts the network manager.
+This one changes nothing but the forwarding of the namespace it is in, and restores that. In a lab
+there is no network outside, so hosts reach only the NAT itself.
+"""
+
+from __future__ import annotations
+
+import shutil
+from typing import Any
+
+import mininet.nodelib
+from mininet.util import ipStr, netParse
+
+from testbed.emulator.kernel.nft import Nft
+from testbed.emulator.network.nodes import Node
+
+_TABLE = "testbed_nat"
+
+
+class NAT(Node, mininet.nodelib.NAT):
+    """A node between a subnet of hosts and the network outside. Mininet's `addNAT` makes one."""
+
+    _on = False
+
+    def config(self, *args: Any, **params: Any) -> Any:
+        """As any node's. It also switches the forwarding and the translation on."""
+        results = Node.config(self, *args, **params)
+        number, length = netParse(self.subnet)
+        inside = f"{ipStr(number)}/{length}"
+        self._change(
+            f"table ip {_TABLE}\ndelete table ip {_TABLE}\ntable ip {_TABLE} {{\n"
+            "chain leaving { type nat hook postrouting priority 100;\n"
+            f"ip saddr {inside} ip daddr != {inside} masquerade\n}}\n}}\n"
+        )
+        self._forwarded("-I")
+        self.cmd("sysctl -w net.ipv4.ip_forward=1")
+        self._on = True
+        return results
+
+    def terminate(self) -> None:
+        """Removes the rules, and ends the node."""
+        if self._on:
+            self._on = False
+            self._change(f"delete table ip {_TABLE}\n")
+            self._forwarded("-D")
+            self.cmd(f"sysctl -w net.ipv4.ip_forward={self.forwardState}")
+        Node.terminate(self)
+
+    def _change(self, text: str) -> None:
+        nft = Nft(self.netns)
+        try:
+            nft.change(text)
+        finally:
+            nft.close()
+
+    def _forwarded(self, how: str) -> None:
+        """Lets packets pass rules that other programs, such as Docker, have for forwarded ones."""
+        if shutil.which("iptables"):
+            for direction in ("-s", "-d"):
+                self.cmd(f"iptables {how} FORWARD {direction} {self.subnet} -j ACCEPT")

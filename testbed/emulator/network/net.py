@@ -1,0 +1,288 @@
+"""A Mininet network of routers and subnets, which is built and removed in bulk. That makes it fast.
+
+`Network(graph)` is a `mininet.net.Mininet`: its hosts are in `net.hosts`, its routers in
+`net.routers`, and programs for Mininet networks work on it. `Network(topo=...)` and
+`Mininet(topo=..., host=Host, link=Link, switch=Bridge, controller=None)` build one piece at a time,
+from the same classes. Measured by benchmarks/bringup.py.
+"""
+
+from __future__ import annotations
+
+import resource
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager
+from itertools import chain
+from types import TracebackType
+from typing import Any, Self
+
+import mininet.net
+import mininet.topo
+from mininet.log import output, warn
+from mininet.node import NullController
+
+from testbed.emulator import shaping
+from testbed.emulator.lab import attach
+from testbed.emulator.network import addressing, bulk_build, class_overrides, teardown
+from testbed.emulator.network.iperf import iperf
+from testbed.emulator.network.links import Intf, Link, cut_to_mtu
+from testbed.emulator.network.nodes import Host, Node, Router
+from testbed.emulator.network.ospf import OSPFRouter
+from testbed.emulator.network.switches import Bridge
+from testbed.errors import UsageError
+from topologies.graph import Graph
+
+# Descriptors that a build opens besides one for each node's namespace: sockets of routers, files, a
+# shell's pty.
+_SPARE_DESCRIPTORS = 128
+
+
+class Network(mininet.net.Mininet):
+    """A network of a graph, or of a Mininet topology.
+
+    Nodes and links are made by `build`, `start` or the `with` statement. With `topo`, Mininet makes
+    them at once.
+    """
+
+    def __init__(
+        self,
+        graph: Graph | mininet.topo.Topo | None = None,
+        *,
+        ipv6: bool = True,
+        shaped: bool = True,
+        **params: Any,
+    ) -> None:
+        """`graph` may also be a Mininet topology, as in `Mininet(topo)`.
+
+        Two options are for experiments with a graph: `ipv6=False` switches IPv6 off on all
+        nodes, and `shaped=False` leaves the impairments of the links to
+        `testbed.emulator.shaping.apply`.
+        """
+        if isinstance(graph, mininet.topo.Topo):
+            graph, params = None, {"topo": graph, **params}
+        self.graph = graph
+        self._ipv6 = ipv6
+        self._shaped = shaped
+        self.shaping: shaping.Shaping | None = None
+        """The impairments of the graph's links."""
+        self.built: bool
+        self.routers: list[Any] = []
+        self._addressed: set[str] = set()
+        defaults = {"host": Host, "switch": Bridge, "link": Link, "intf": Intf, "controller": None}
+        with _machine_left_alone():
+            super().__init__(**{**defaults, **params})
+
+    def build(self) -> None:
+        """Makes all nodes and links. A failure leaves nothing behind.
+
+        Raises UsageError if the limit of open files is too low, ShapingError if no backend supports
+        the impairments here, and TestbedError with the kernel's reason if it refuses something.
+        """
+        try:
+            if self.graph is None:
+                super().build()
+            elif not self.built:
+                self._build(self.graph)
+        except BaseException:
+            self.stop()
+            raise
+
+    def _build(self, graph: Graph) -> None:
+        _allow_descriptors(len(graph.hosts) + len(graph.routers))
+        if self._shaped:
+            shaping.choose(graph)  # raises its errors before there is a network
+        self._adopt(bulk_build.make(graph, self._ipv6), graph)
+        self.built = True
+        if self._shaped:
+            self.shaping = shaping.apply(self, graph)
+
+    def _adopt(self, world: bulk_build.World, graph: Graph) -> None:
+        """Makes Mininet's objects for the nodes and links that the kernel has."""
+        ports: dict[str, int] = {}
+        for router in graph.routers:
+            node = Router(router.name, netns=world.namespaces[router.name])
+            self.routers.append(node)
+            self.nameToNode[router.name] = node
+        for host in graph.hosts:
+            node = Host(
+                host.name, netns=world.namespaces[host.name], ip=str(host.address), mac=host.mac
+            )
+            self.hosts.append(node)
+            self.nameToNode[host.name] = node
+        for end in world.bridges:
+            _address(Intf.existing(*self._place(end, ports), None), end)
+        for wire in world.wires:
+            link = Link.existing([(*self._place(end, ports), end.setup) for end in wire])
+            for intf, end in zip((link.intf1, link.intf2), wire, strict=True):
+                _address(intf, end)
+            self.links.append(link)
+
+    def _place(self, end: bulk_build.End, ports: dict[str, int]) -> tuple[str, Any, int, str]:
+        # Ports are counted here, because Mininet's newPort looks at all ports of a node to find the
+        # next number.
+        port = ports[end.node] = ports.get(end.node, -1) + 1
+        return end.device, self.nameToNode[end.node], port, end.mac
+
+    def addHost(self, name: str, cls: Any = None, **params: Any) -> Any:
+        """Like Mininet's, for nodes of any class."""
+        if "ip" in params:
+            self._addressed.add(name)
+        return super().addHost(name, class_overrides.of(cls or self.host), **params)
+
+    def addRouter(self, name: str, cls: Any = None, **params: Any) -> Any:
+        """Adds a router, of the class `Router` by default, and returns it.
+
+        With a router, the network gives its nodes addresses and routes when it is built, see
+        `testbed.emulator.network.addressing`.
+        """
+        params.pop("isRouter", None)
+        router = (cls or Router)(name, **params)
+        self.routers.append(router)
+        self.nameToNode[name] = router
+        return router
+
+    def buildFromTopo(self, topo: Any = None) -> None:
+        """Like Mininet's, with the routers of a `Topo`."""
+        for name in topo.routers() if hasattr(topo, "routers") else ():
+            self.addRouter(name, **topo.nodeInfo(name))
+        super().buildFromTopo(topo)
+
+    def configHosts(self) -> None:
+        """Like Mininet's, with the addresses and routes that routers need."""
+        if self.routers:
+            for router in self.routers:
+                router.configDefault()
+            addressing.configure(self, self._addressed)
+        super().configHosts()
+
+    def addLink(
+        self,
+        node1: Any,
+        node2: Any,
+        port1: int | None = None,
+        port2: int | None = None,
+        cls: Any = None,
+        **params: Any,
+    ) -> Any:
+        """Like Mininet's, for links of any class. Packets on them are not larger than the MTU.
+
+        `bw`, `loss`, `delay`, `jitter` and `max_queue_size` need no `cls`, see `TCIntf.config`.
+        """
+        cls, params = class_overrides.of_link(cls or self.link, {"intf": self.intf, **params})
+        link = super().addLink(node1, node2, port1, port2, cls, **params)
+        if isinstance(link, Link) and not link.made:  # a derived class left out Link.__init__
+            link.made = True
+            link.settle()
+        if not (isinstance(link, Link) and link.fast):
+            for intf in (link.intf1, link.intf2):
+                cut_to_mtu(intf)
+        return link
+
+    def addController(self, name: Any = "c0", controller: Any = None, **params: Any) -> Any:
+        """Like Mininet's. If no class is named, there is no controller, because a `Bridge` needs
+        none."""
+        controller = controller or self.controller or NullController
+        return super().addController(name, controller, **params)
+
+    def start(self) -> None:
+        """Builds the network if that is not done, and starts its switches and controllers.
+
+        From then on `testbed attach` finds its hosts and routers.
+        """
+        super().start()
+        ours = [node for node in (*self.hosts, *self.routers) if isinstance(node, Node)]
+        for node in ours:
+            if node.add_waiting_route():
+                warn(
+                    f"{node}: no default route {node.waiting_route}: no interface leads there;"
+                    f" give {node} an address in the gateway's network\n"
+                )
+        for router in self.routers:
+            if isinstance(router, OSPFRouter):
+                router.wait_for_routes()
+        addresses = {node.name: node.IP() for node in ours if node.intfs}
+        attach.register({node.name: node.netns for node in ours}, addresses)
+
+    def stop(self) -> None:
+        """Removes everything, and returns when the kernel has finished."""
+        attach.register({})
+        if self.shaping is not None:
+            self.shaping.close()
+        nodes = [*self.hosts, *self.switches, *self.routers]
+        with teardown.awaited(nodes):
+            super().stop()
+            for router in self.routers:
+                router.terminate()
+
+    def __enter__(self) -> Self:
+        self.start()
+        return self
+
+    def __exit__(
+        self,
+        kind: type[BaseException] | None,
+        error: BaseException | None,
+        trace: TracebackType | None,
+    ) -> None:
+        self.stop()
+
+    def __iter__(self) -> Iterator[str]:
+        return chain(super().__iter__(), (router.name for router in self.routers))
+
+    def __len__(self) -> int:
+        count: int = super().__len__()
+        return count + len(self.routers)
+
+    def iperf(
+        self,
+        hosts: Sequence[Any] | None = None,
+        l4Type: str = "TCP",
+        udpBw: str = "10M",
+        fmt: str | None = None,
+        seconds: int = 5,
+        port: int = 5001,
+    ) -> list[str]:
+        """Like Mininet's: returns the rates of server and client. For UDP, the wanted rate comes
+        first."""
+        client, server = hosts or (self.hosts[0], self.hosts[-1])
+        if l4Type not in ("TCP", "UDP"):
+            raise UsageError(f"iperf: unknown l4Type {l4Type!r}; give TCP or UDP")
+        udp_rate = udpBw if l4Type == "UDP" else None
+        rates = iperf(client, server, udp_rate=udp_rate, fmt=fmt, seconds=seconds, port=port)
+        results = [udpBw, *rates] if udp_rate else [*rates]
+        output(
+            f"*** Iperf: {l4Type} bandwidth between {client} and {server}\n*** Results: {results}\n"
+        )
+        return results
+
+    def delNode(self, node: Any, nodes: list[Any] | None = None) -> None:
+        """Like Mininet's, with the routers."""
+        super().delNode(node, self.routers if node in self.routers else nodes)
+
+
+@contextmanager
+def _machine_left_alone() -> Iterator[None]:
+    """Keeps Mininet from raising limits of the whole machine, and from insisting on uid 0."""
+    before = mininet.net.Mininet.inited
+    mininet.net.Mininet.inited = True
+    try:
+        yield
+    finally:
+        mininet.net.Mininet.inited = before
+
+
+def _address(intf: Any, end: bulk_build.End) -> None:
+    if end.address is not None:
+        intf.ip, intf.prefixLen = str(end.address), end.length
+
+
+def _allow_descriptors(nodes: int) -> None:
+    """Raises this process's own limit of open files, as far as it may."""
+    wanted = nodes + _SPARE_DESCRIPTORS
+    soft, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
+    if hard != resource.RLIM_INFINITY and wanted > hard:
+        raise UsageError(
+            f"{nodes} nodes need {wanted} open files, the limit is {hard};"
+            " raise it (`ulimit -Hn`) or use fewer hosts"
+        )
+    if soft != resource.RLIM_INFINITY and wanted > soft:
+        resource.setrlimit(resource.RLIMIT_NOFILE, (wanted, hard))

@@ -1,0 +1,337 @@
+"""Mininet's nodes. Their namespace is made by a system call, and their shell starts on first use.
+
+Stock Mininet starts a bash for every node, and configures it by typing commands. Here a node is a
+descriptor of a network namespace; `shell`, `pid`, `stdin` and `stdout` start the bash when they are
+first asked for, so all of Mininet's methods work as they are. A stock node calls ifconfig, arp and
+route; these nodes use netlink. When a node is stopped, its processes end.
+"""
+
+from __future__ import annotations
+
+import errno
+import functools
+import ipaddress
+import os
+import select
+import signal
+import subprocess
+from collections.abc import Iterator, Mapping, Sequence, Set
+from contextlib import contextmanager
+from typing import Any
+
+import mininet.link
+import mininet.node
+from mininet.log import warn
+
+from testbed.emulator.kernel import namespaces, rtnetlink, sysctls
+from testbed.emulator.kernel.netlink import Channel, NetlinkError
+from testbed.emulator.network.bulk_build import namespace_problem
+from testbed.errors import TestbedError, UsageError
+
+# Like `mnexec -n`, but without a new network namespace: it makes private mounts (for privateDirs)
+# and a /sys with the node's interfaces. The exec keeps the pid.
+_OWN_MOUNTS = [
+    *("unshare", "--mount", "--propagation", "private", "sh", "-c"),
+    'mount -t sysfs sysfs /sys 2>/dev/null; exec "$@"',
+    "sh",
+]
+
+
+class Node(mininet.node.Node):
+    """A mininet.node.Node; see the module. `netns=FD` gives it an existing namespace."""
+
+    # These are set on the class, because Mininet's __init__ starts the shell before it returns.
+    settings: Mapping[str, str] = {}
+    _netns: int | None = None
+    ended = False
+    waiting_route: Any = None
+    """The default route that cannot be added yet."""
+    _starting = False
+    _shell: subprocess.Popen[bytes] | None = None
+    _pid: int | None = None
+    _stdin: Any = None
+    _stdout: Any = None
+    _poll: select.poll | None = None
+    _processes: list[subprocess.Popen[bytes]]
+
+    @classmethod
+    def setup(cls) -> None:
+        """Looks for no program, because only a shell needs one: `mnexec`."""
+
+    @property
+    def netns(self) -> int:
+        """Descriptor of the node's network namespace, open until the node is stopped."""
+        if self._netns is None:
+            raise TestbedError(f"{self.name}: its namespace is gone; the node was stopped")
+        return self._netns
+
+    @contextmanager
+    def channel(self) -> Iterator[Channel]:
+        """A netlink socket in the node's namespace."""
+        with namespaces.entered(self.netns):
+            channel = Channel(self.name)
+        with channel:
+            yield channel
+
+    # Processes
+
+    def startShell(self, mnopts: str | None = None) -> None:
+        """Starts the bash. If Mininet's __init__ calls this, it only makes the namespace."""
+        if self._netns is None:
+            self._processes = []
+            self._netns = self._open_namespace()
+            return
+        self._starting = True
+        try:
+            super().startShell(mnopts)
+        finally:
+            self._starting = False
+
+    def _open_namespace(self) -> int:
+        given: int | None = self.params.get("netns")
+        if given is not None:
+            return given
+        if not self.inNamespace:
+            return namespaces.network()
+        try:
+            descriptor = namespaces.new_network()
+        except OSError as error:
+            raise TestbedError(namespace_problem(self.name, error)) from error
+        with namespaces.entered(descriptor):
+            sysctls.apply(self.settings, self.name)
+            with Channel(self.name) as channel:
+                channel.ask([rtnetlink.switch(rtnetlink.LOOPBACK, True, "lo")])
+        return descriptor
+
+    def _started(self) -> bool:
+        if not (self._starting or self._shell or self._netns is None):
+            self.startShell()
+        return self._shell is not None
+
+    def _popen(self, cmd: list[str], **params: Any) -> subprocess.Popen[bytes]:
+        if self._starting:
+            if self.inNamespace:  # cmd: mnexec, its options, what to run
+                cmd = ["mnexec", "-cd", *_OWN_MOUNTS, *cmd[2:]]
+            try:
+                with namespaces.entered(self.netns):
+                    shell: subprocess.Popen[bytes] = super()._popen(cmd, **params)
+            except FileNotFoundError as error:
+                remedy = "install Debian's package mininet, or in a clone: make setup-all"
+                raise TestbedError(f"{self.name}: no {error.filename}; {remedy}") from error
+            return shell
+        process: subprocess.Popen[bytes] = super()._popen(cmd, **params)
+        self._processes = [old for old in self._processes if old.poll() is None]
+        self._processes.append(process)
+        return process
+
+    @property
+    def shell(self) -> subprocess.Popen[bytes] | None:
+        """The node's bash, started on first use; None after the node is stopped."""
+        self._started()
+        return self._shell
+
+    @shell.setter
+    def shell(self, value: subprocess.Popen[bytes] | None) -> None:
+        self._shell = value
+
+    @property
+    def pid(self) -> int | None:
+        """The process number of the node's bash, which is started on first use."""
+        self._started()
+        return self._pid
+
+    @pid.setter
+    def pid(self, value: int | None) -> None:
+        self._pid = value
+
+    @property
+    def stdin(self) -> Any:
+        self._started()
+        return self._stdin
+
+    @stdin.setter
+    def stdin(self, value: Any) -> None:
+        self._stdin = value
+
+    @property
+    def stdout(self) -> Any:
+        self._started()
+        return self._stdout
+
+    @stdout.setter
+    def stdout(self, value: Any) -> None:
+        self._stdout = value
+
+    @property
+    def pollOut(self) -> Any:
+        self._started()
+        return self._poll
+
+    @pollOut.setter
+    def pollOut(self, value: Any) -> None:
+        self._poll = value
+
+    def terminate(self) -> None:
+        """Ends the node's processes and closes its namespace. May be called again."""
+        if self.ended:
+            return
+        self.ended = True
+        for process in self._processes:
+            if process.poll() is None:
+                _kill(process)
+        self._processes.clear()
+        if self._shell is not None:
+            if self._shell.poll() is None:
+                os.killpg(self._shell.pid, signal.SIGHUP)
+            for table in (self.outToNode, self.inToNode):
+                table.pop(self._stdout.fileno(), None)
+            self.cleanup()
+        if self._netns is not None:
+            os.close(self._netns)
+            self._netns = None
+
+    # Configuration
+
+    def config(
+        self,
+        mac: str | None = None,
+        ip: str | None = None,
+        defaultRoute: Any = None,
+        lo: str = "up",
+        **_params: Any,
+    ) -> dict[str, Any]:
+        """As Mininet's; lo is up from the start."""
+        results: dict[str, Any] = {}
+        self.setParam(results, "setMAC", mac=mac)
+        self.setParam(results, "setIP", ip=ip)
+        self.setParam(results, "setDefaultRoute", defaultRoute=defaultRoute)
+        if lo != "up":
+            self.cmd("ifconfig lo " + lo)
+        return results
+
+    def setARP(self, ip: str, mac: str) -> str:
+        """Adds a permanent neighbour, on the interface that leads to it."""
+        address = ipaddress.IPv4Address(ip)
+        with self.channel() as channel:
+            index = rtnetlink.device_to(channel, address)
+            channel.ask([rtnetlink.neighbour(index, address, mac, f"interface {index}")])
+        return ""
+
+    def setDefaultRoute(self, intf: Any = None) -> None:
+        """Like Mininet's: takes an interface, or arguments for `ip route add default`.
+
+        If nothing leads to the gateway yet, the route waits until the node has an address in its
+        network.
+        """
+        self.waiting_route = None
+        words = str(intf).split() if " " in str(intf) else ["dev", str(intf)]
+        way = dict(zip(words[::2], words[1::2], strict=False))
+        if len(words) % 2 or not way.keys() <= {"dev", "via"} or ":" in way.get("via", ""):
+            super().setDefaultRoute(intf)
+            return
+        via = ipaddress.IPv4Address(way["via"]) if "via" in way else None
+        with self.channel() as channel:
+            try:
+                if "dev" in way:
+                    index = rtnetlink.link(channel, way["dev"]).index
+                else:
+                    assert via  # one of the two was given
+                    index = rtnetlink.device_to(channel, via)
+            except NetlinkError as error:
+                if error.errno not in (errno.ENETUNREACH, errno.ENODEV):
+                    raise
+                self.waiting_route = intf
+                return
+            route = rtnetlink.route(
+                ipaddress.IPv4Network("0.0.0.0/0"), via, index, way.get("dev", f"{index}")
+            )
+            channel.ask([route])
+
+    def add_waiting_route(self) -> bool:
+        """Tries again to add a default route that waits. Returns whether it still does."""
+        if self.waiting_route is not None:
+            self.setDefaultRoute(self.waiting_route)
+        return self.waiting_route is not None
+
+    def setHostRoute(self, ip: str, intf: Any) -> str:
+        """Adds a route to one host straight out of an interface."""
+        with self.channel() as channel:
+            index = rtnetlink.link(channel, str(intf)).index
+            channel.ask([rtnetlink.route(ipaddress.IPv4Network(ip), None, index, str(intf))])
+        return ""
+
+
+def _kill(process: subprocess.Popen[bytes]) -> None:
+    """Ends a process that popen() has started, and its children."""
+    # `mnexec -d` has made it the leader of its own group, unless the caller replaced that command.
+    if os.getpgid(process.pid) == process.pid:
+        os.killpg(process.pid, signal.SIGKILL)
+    else:
+        process.kill()
+    process.wait()
+
+
+class Host(Node, mininet.node.Host):
+    """A host."""
+
+
+@functools.cache
+def _warn_of_shares() -> None:
+    warn(
+        "cpu: hosts are not limited to a share of the processors, because that needs control groups"
+        " of version 1; `cores` limits them to some processors\n"
+    )
+
+
+class CPULimitedHost(Host):
+    """Mininet's host with a limit of its processor time, on machines without control groups of
+    version 1: it can be kept to some cores, not to a share of them."""
+
+    _cores: Set[int] = frozenset()
+
+    def __init__(self, name: str, sched: str | None = None, **params: Any) -> None:
+        super().__init__(name, **params)
+
+    def config(self, *args: Any, cpu: float = -1, cores: Any = None, **params: Any) -> Any:
+        """As any node's. Raises UsageError for cores that do not exist."""
+        results = super().config(*args, **params)
+        self.setParam(results, "setCPUFrac", cpu=cpu)
+        self.setParam(results, "setCPUs", cores=cores if cores is None else {"cores": cores})
+        return results
+
+    def setCPUFrac(self, f: float, sched: str | None = None) -> None:
+        """Warns, once, that a share over 0 is not applied."""
+        if f > 0:
+            _warn_of_shares()
+
+    def setCPUs(self, cores: int | Sequence[int] | str, mems: int = 0) -> None:
+        """Keeps the processes that are started from now on to these cores."""
+        text = str(cores).strip("[]()")
+        self._cores = {int(core) for core in text.split(",") if core.strip()}
+        there = os.sched_getaffinity(0)
+        if not self._cores <= there:
+            raise UsageError(
+                f"{self}: cores = {cores}: there are {sorted(there)}; choose from them"
+            )
+
+    def _popen(self, cmd: list[str], **params: Any) -> subprocess.Popen[bytes]:
+        before = os.sched_getaffinity(0)
+        if self._cores:
+            os.sched_setaffinity(0, self._cores)  # the process inherits it
+        try:
+            return super()._popen(cmd, **params)
+        finally:
+            os.sched_setaffinity(0, before)
+
+
+class Router(Node):
+    """A node that forwards: IPv4 forwarding on, redirects and reverse-path checks off."""
+
+    settings = sysctls.ROUTER
+
+
+def netns_of(node: Any) -> int:
+    """A new descriptor of a node's network namespace, stock nodes included."""
+    if isinstance(node, Node):
+        return os.dup(node.netns)
+    return os.open(f"/proc/{node.pid}/ns/net", os.O_RDONLY | os.O_CLOEXEC)

@@ -1,0 +1,92 @@
+"""Routers that find their routes by OSPF, with the daemons of Debian's package frr.
+
+Each router has a /run/frr of its own, where its daemons keep their sockets.
+"""
+
+from __future__ import annotations
+
+import errno
+import subprocess
+import time
+from collections.abc import Callable, Sequence
+from ipaddress import IPv4Network
+from pathlib import Path
+from typing import Any
+
+from testbed.emulator.kernel import rtnetlink
+from testbed.emulator.kernel.netlink import NetlinkError
+from testbed.emulator.network.nodes import Router
+from testbed.errors import TestbedError
+
+DAEMONS = Path("/usr/lib/frr")
+
+DEAD_S = 3
+"""Seconds without a hello until a neighbour is given up. It sends one a second. A larger value
+bears with a busier machine, and notices a broken link later."""
+
+_PATIENCE_S = 60.0
+_FOLDER = "/run/frr"
+
+
+class OSPFRouter(Router):
+    """A router for `addRouter(..., cls=OSPFRouter)`. The others must be of this class, too."""
+
+    def __init__(self, name: str, **params: Any) -> None:
+        # The daemons write into both folders. Those of the machine are left alone.
+        super().__init__(name, privateDirs=[_FOLDER, "/var/tmp"], **params)
+        self._prefixes: Sequence[IPv4Network] = ()
+
+    def start_routing(self, prefixes: Sequence[IPv4Network]) -> None:
+        """Starts the daemons, when all interfaces have their addresses. `prefixes` are those of the
+        network. Raises TestbedError."""
+        if not (DAEMONS / "ospfd").exists():
+            raise TestbedError(f"{self}: there is no {DAEMONS}/ospfd; install the package frr")
+        self._prefixes = prefixes
+        self.cmd(f"chown frr:frr {_FOLDER}; chmod 1777 /var/tmp")
+        zebra = self._start("zebra", "")
+        self._until(zebra, lambda: "zserv.api" in self.cmd(f"ls {_FOLDER}"))
+        lines = ["router ospf"]
+        for intf in self.intfList():
+            lines += [f"interface {intf}", "ip ospf area 0", "ip ospf hello-interval 1"]
+            lines += [f"ip ospf dead-interval {DEAD_S}"]
+            lines += [f"ip ospf cost {intf.params.get('igp_metric') or 1}"]
+            if all(isinstance(end.node, Router) for end in (intf.link.intf1, intf.link.intf2)):
+                lines += [
+                    "ip ospf network point-to-point"
+                ]  # needs no election, which takes seconds
+        self._ospfd = self._start("ospfd", "\n".join(lines))
+
+    def wait_for_routes(self) -> None:
+        """Waits until there is a route to every subnet. Raises TestbedError."""
+        with self.channel() as channel:
+            self._until(self._ospfd, lambda: all(_leads(channel, each) for each in self._prefixes))
+
+    def _start(self, daemon: str, text: str) -> subprocess.Popen[bytes]:
+        file = f"{_FOLDER}/{daemon}.conf"
+        self.popen(["tee", file], stdin=subprocess.PIPE).communicate(text.encode())
+        started: subprocess.Popen[bytes] = self.popen([str(DAEMONS / daemon), "-f", file])
+        return started
+
+    def _until(self, daemon: subprocess.Popen[bytes], done: Callable[[], bool]) -> None:
+        deadline = time.monotonic() + _PATIENCE_S
+        while not done():
+            if daemon.poll() is not None:
+                said = daemon.communicate()[1].decode(errors="replace").strip()
+                raise TestbedError(
+                    f"{self}: a daemon of frr ended: {said[-200:]!r}; it needs root, or sudo"
+                )
+            if time.monotonic() > deadline:
+                raise TestbedError(
+                    f"{self}: OSPF found no route to some subnet in {_PATIENCE_S:g} s; are all"
+                    " routers an OSPFRouter?"
+                )
+            time.sleep(0.05)
+
+
+def _leads(channel: Any, prefix: IPv4Network) -> bool:
+    try:
+        return bool(rtnetlink.device_to(channel, prefix[1]))
+    except NetlinkError as error:
+        if error.errno != errno.ENETUNREACH:
+            raise
+        return False

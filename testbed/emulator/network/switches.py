@@ -1,0 +1,94 @@
+"""Mininet's Linux bridge as a switch, made over netlink."""
+
+from __future__ import annotations
+
+import itertools
+from typing import Any
+
+import mininet.node
+
+from testbed.emulator.kernel import rtnetlink, sysctls
+from testbed.emulator.network import cleanup
+from testbed.emulator.network.links import Intf
+from testbed.emulator.network.nodes import Node
+
+
+class Bridge(Node, mininet.node.Switch):
+    """A Linux bridge. Like Mininet's LinuxBridge, it is in the network namespace of the caller.
+
+    With `inNamespace=True` it has its own namespace. `stp` runs the kernel's spanning tree with
+    priority `prio` (0..65535, lowest wins). Switches in a loop need that; they pass frames after 30
+    s, see `connected`.
+    """
+
+    settings = sysctls.BRIDGE
+    running = False
+    _priorities = itertools.count(100)
+
+    def __init__(
+        self,
+        name: str,
+        dpid: str | None = None,
+        opts: str = "",
+        listenPort: int | None = None,
+        stp: bool = False,
+        prio: int | None = None,
+        **params: Any,
+    ) -> None:
+        # Switch.__init__ is left out, because it would start the shell to set lo up.
+        mininet.node.Node.__init__(self, name, **params)
+        self.dpid = self.defaultDpid(dpid)
+        self.opts = opts
+        self.listenPort = listenPort
+        self.controlIntf = None if self.inNamespace else Intf("lo", self, port=0, up=None)
+        self.stp = stp
+        self.prio = next(self._priorities) if prio is None else prio
+
+    def start(self, _controllers: Any = None) -> None:
+        """Makes the bridge, with all interfaces of the switch as its ports."""
+        with self.channel() as channel:
+            bridge = rtnetlink.bridge(self.name, stp=self.stp, priority=self.prio)
+            cleanup.ask(channel, bridge, [] if self.inNamespace else [self.name])
+        self.running = True
+        for intf in self._ports():
+            self.attach(intf)
+
+    def stop(self, deleteIntfs: bool = True) -> None:
+        """Deletes the bridge; `start` makes it again."""
+        if self.running and not self.ended:
+            self.running = False
+            with self.channel() as channel:
+                channel.ask([rtnetlink.delete(rtnetlink.link(channel, self.name).index, self.name)])
+        super().stop(deleteIntfs and not self.ended)
+
+    def attach(self, intf: Any) -> None:
+        """Makes an interface of the node a port of the running bridge."""
+        with self.channel() as channel:
+            bridge = rtnetlink.link(channel, self.name).index
+            port = rtnetlink.link(channel, str(intf)).index
+            channel.ask([rtnetlink.join(port, bridge, str(intf))])
+
+    def detach(self, intf: Any) -> None:
+        """Takes a port out of the bridge."""
+        with self.channel() as channel:
+            channel.ask([rtnetlink.join(rtnetlink.link(channel, str(intf)).index, 0, str(intf))])
+
+    def addIntf(self, intf: Any, port: int | None = None, **params: Any) -> None:
+        """Like Mininet's. A link that is added to a running switch works at once."""
+        super().addIntf(intf, port=port, **params)
+        if self.running:
+            self.attach(intf)
+
+    def connected(self) -> bool:
+        """True when every port passes frames."""
+        names = {str(intf) for intf in self._ports()}
+        with self.channel() as channel:
+            return all(link.running for link in rtnetlink.links(channel) if link.name in names)
+
+    def dpctl(self, *args: Any) -> str:
+        """Runs brctl, as Mininet's LinuxBridge does."""
+        output: str = self.cmd("brctl", *args)
+        return output
+
+    def _ports(self) -> list[Any]:
+        return [intf for intf in self.intfList() if intf is not self.controlIntf]

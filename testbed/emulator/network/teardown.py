@@ -1,0 +1,108 @@
+"""Waits until network namespaces are gone.
+
+A network namespace ends with the last process, socket and descriptor in it. The kernel removes its
+interfaces later, in a work queue, for all ended namespaces together. A network that is built
+meanwhile would wait for the same locks.
+"""
+
+from __future__ import annotations
+
+import logging
+import os
+import time
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager
+from typing import Any
+
+from testbed.emulator.kernel import namespaces, rtnetlink
+from testbed.emulator.kernel.netlink import Channel
+from testbed.emulator.network.nodes import Node
+
+_GONE_S = 60.0
+"""Deadline. 8,192 hosts took 6.5 s."""
+
+_DYING_S = 1.0
+"""Seconds for which a process may still be in a stopped node. A process that an interrupted command
+has killed (an agent, `nft`) may take that long to end, especially on a busy machine."""
+
+# The most processes that a warning names.
+_NAMED = 5
+
+_WATCHER, _WATCHED = "watcher", "watched"
+
+_log = logging.getLogger(__name__)
+
+
+@contextmanager
+def awaited(nodes: Sequence[Any]) -> Iterator[None]:
+    """Ends the nodes' namespaces in the block. Returns when the kernel has removed them.
+
+    If a foreign process is still in a namespace, the namespace stays, and a warning names the
+    process.
+    """
+    inodes = {
+        os.fstat(node.netns).st_ino: node.name
+        for node in nodes
+        if isinstance(node, Node) and node.inNamespace and not node.ended
+    }
+    yield
+    if inodes:
+        _report_left_over(inodes)
+        # A closed netlink socket keeps its namespace for a grace period of RCU. That has passed
+        # after the first wait, so the second one also covers such namespaces.
+        _wait()
+        _wait()
+
+
+def _wait() -> None:
+    """Ends one more namespace after the others, and watches the far end of its only link.
+
+    The kernel removes namespaces in order, and the interfaces of a batch together, so this one is
+    in the last batch. Both ends are in new namespaces, so the caller's namespace is not touched.
+    """
+    near = namespaces.new_network()
+    try:
+        with namespaces.entered(near):
+            channel = Channel(_WATCHER)
+    finally:
+        os.close(near)
+    with channel:
+        far = namespaces.new_network()
+        try:
+            channel.ask([rtnetlink.veth(_WATCHER, 0, None, _WATCHED, 0, None, far)])
+        finally:
+            os.close(far)
+        deadline = time.monotonic() + _GONE_S
+        while any(link.name == _WATCHER for link in rtnetlink.links(channel)):
+            if time.monotonic() > deadline:
+                _log.warning("namespaces are still dying %g s after their end", _GONE_S)
+                return
+            time.sleep(0.002)
+
+
+def _report_left_over(inodes: dict[int, str]) -> None:
+    deadline = time.monotonic() + _DYING_S
+    while (found := _left_over(inodes)) and time.monotonic() < deadline:
+        time.sleep(0.01)
+    if found:
+        more = [f"and {len(found) - _NAMED} more"] if len(found) > _NAMED else []
+        _log.warning(
+            "these processes still run in stopped nodes and keep them; end each by its pid: %s",
+            ", ".join(found[:_NAMED] + more),
+        )
+
+
+def _left_over(inodes: dict[int, str]) -> list[str]:
+    found = []
+    for entry in os.listdir("/proc"):
+        if not entry.isdecimal():
+            continue
+        try:
+            inode = os.stat(f"/proc/{entry}/ns/net").st_ino
+            with open(f"/proc/{entry}/comm") as file:
+                command = file.read().strip()
+        except OSError:  # ended meanwhile, or another user's
+            continue
+        if inode in inodes:
+            found.append(f"{inodes[inode]}: {entry} ({command})")
+    return found

@@ -1,0 +1,113 @@
+"""Runs commands on hosts beside their programs: to multicast, to join, to ask, and for good."""
+
+from __future__ import annotations
+
+import os
+import re
+import signal
+from collections.abc import Callable, Sequence
+from functools import partial
+from time import monotonic_ns
+from typing import NamedTuple
+
+from testbed.emulator.programs import _host_sandbox
+from testbed.emulator.programs._event_loop import Loop
+from testbed.emulator.programs._node import READ_BYTES, HostProgram
+from testbed.emulator.programs._output_parser import printable
+
+PATIENCE_NS = 10_000_000_000
+"""The time limit for a command that is to end."""
+
+MOST_BYTES = 1 << 24
+"""The most bytes that are kept of a command's output."""
+
+
+COLOUR = re.compile(r"\x1b\[[0-9;]*m")
+
+
+class Result(NamedTuple):
+    """How a command ended."""
+
+    status: int
+    """The exit status, or minus the signal."""
+    said: str
+
+    def __str__(self) -> str:
+        late = self.status == -signal.SIGKILL
+        how = "did not end in time" if late else f"ended with {self.status}"
+        lines = [line for line in COLOUR.sub("", self.said).split("\n") if line.strip()]
+        return f"{how}: {printable(lines[-1]) if lines else ''!r}"
+
+
+class _Command(NamedTuple):
+    output: int
+    said: bytearray
+    hear: Callable[[bytes], None]
+    then: Callable[[Result], None]
+    ends: bool
+
+
+class Commands:
+    """The commands that run now, by the number of their process."""
+
+    def __init__(self, loop: Loop) -> None:
+        self._loop = loop
+        self._running: dict[int, _Command] = {}
+
+    def __len__(self) -> int:
+        """The number of commands that are to end."""
+        return sum(command.ends for command in self._running.values())
+
+    def run(
+        self,
+        node: HostProgram,
+        words: Sequence[str],
+        then: Callable[[Result], None] = lambda result: None,
+        hear: Callable[[bytes], None] | None = None,
+        *,
+        patient: bool = False,
+    ) -> None:
+        """Runs a command on a host, and calls `then` when it has ended. `hear` gets its output as
+        it comes. Such a command may run as long as it likes, and so may one for which the driver is
+        `patient`."""
+        assert node.life is not None
+        pid, output = _host_sandbox.run(node.life.pid, node.place, words, node.environment())
+        os.set_blocking(output, False)
+        said = bytearray()
+        self._running[pid] = _Command(output, said, hear or said.extend, then, hear is None)
+        self._loop.read(output, partial(self._hear, pid))
+        if hear is None and not patient:
+            self._loop.at(monotonic_ns() + PATIENCE_NS, partial(self._give_up, pid))
+
+    def ended(self, pid: int, status: int) -> bool:
+        """Handles the end of a process. Returns whether it was a command."""
+        command = self._running.get(pid)
+        if command is None:
+            return False
+        while self._read(pid):
+            pass
+        del self._running[pid]
+        self._loop.forget(command.output)
+        os.close(command.output)
+        command.then(Result(status, command.said.decode(errors="replace")))
+        return True
+
+    def _read(self, pid: int) -> bool:
+        """Reads some output. Returns whether there was any."""
+        command = self._running[pid]
+        try:
+            data = os.read(command.output, READ_BYTES)
+        except BlockingIOError:  # a process that it started may still hold the pipe open
+            return False
+        if not data:
+            self._loop.forget(command.output)
+        elif len(command.said) < MOST_BYTES:
+            command.hear(data)
+        return bool(data)
+
+    def _hear(self, pid: int, _now_ns: int) -> None:
+        self._read(pid)
+
+    def _give_up(self, pid: int, _due_ns: int) -> None:
+        if pid in self._running:
+            os.kill(pid, signal.SIGKILL)

@@ -1,0 +1,169 @@
+"""The multicasts of the current runs, and the journal of their deliveries.
+
+The id of a multicast travels inside the program's message. Time 0 of a multicast is the first
+delivery anywhere, which is the source's own. The order to multicast would be too early: it takes
+from 20 ms to a second to reach the program.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from dataclasses import dataclass, field
+from typing import Any, NamedTuple
+
+from agents.parts.buffer import DUPLICATES
+from agents.runtime.shared_trace import Journal, Pages
+from agents.streams import due_ns
+from agents.trace import Event
+
+
+class Multicast(NamedTuple):
+    """One multicast that a source is to send, and when."""
+
+    run: int
+    source: int
+    sequence: int
+    due_ns: int
+    payload_bytes: int
+
+    @property
+    def id(self) -> str:
+        """Only letters and digits. No id is a part of another."""
+        return f"m{self.run}s{self.source}n{self.sequence}e"
+
+
+@dataclass
+class ProgramRun:
+    """The multicasts that one order of the harness asks for."""
+
+    number: int
+    at_ns: int
+    """The start of the run. Its order arrives a little earlier."""
+    settles: bool
+    """Whether the harness wants to know which nodes have all multicasts."""
+    total: int
+    told: dict[str, int] = field(default_factory=dict)
+    """For each multicast that nobody has delivered yet, when its source was told to send it."""
+    has: dict[int, set[str]] = field(default_factory=dict)
+    """The ids that each node has delivered."""
+    asked: set[tuple[int, str]] = field(default_factory=set)
+    """The ids that nodes have delivered according to an answer, and not by themselves so far."""
+    witnessed: bool = False
+    """Whether a host's timer has fired since the start."""
+
+
+EARLY = 10_000
+"""The most unknown ids that are kept in case a multicast turns out to have them."""
+
+
+class Runs:
+    """All current runs."""
+
+    def __init__(
+        self,
+        journal: Journal,
+        nodes: int,
+        report: Callable[[dict[str, Any]], None],
+        renames: bool = False,
+    ) -> None:
+        """`renames` says whether the system gives ids of its own to multicasts."""
+        self.active: dict[int, ProgramRun] = {}
+        self._pages = [Pages(journal, node) for node in range(nodes)]
+        self._report = report
+        self._known: dict[str, Multicast] = {}
+        self._names: dict[str, str] = {}
+        """For each id that the system has chosen, the id of the multicast."""
+        self._renames = renames
+        self._early: dict[str, dict[int, int]] = {}
+        """When each node has delivered ids that are unknown so far."""
+        self._latest = 0, 0
+        """The last timer that fired: its host, and how late it was."""
+
+    def begin(self, order: Mapping[str, Any], at_ns: int) -> Iterator[Multicast]:
+        """Begins a run, and yields its multicasts."""
+        run, sources, messages = order["run"], order["sources"], order["messages"]
+        if run in self.active:  # the order is repeated for nodes that were restarted
+            return
+        self.active[run] = ProgramRun(run, at_ns, order["settle"], len(sources) * messages)
+        for source in sources:
+            for index in range(messages):
+                due = at_ns + due_ns(index, order["interval_s"], order["warm_up_s"])
+                each = Multicast(run, source, index + 1, due, order["payload_bytes"])
+                self._known[each.id] = each
+                yield each
+
+    def tell(self, multicast: Multicast, now_ns: int) -> None:
+        """Records that a source was told to send."""
+        run = self.active.get(multicast.run)
+        if run is not None:
+            run.told[multicast.id] = now_ns
+
+    def rename(self, multicast: Multicast, id: str, now_ns: int) -> None:
+        """Records that the system has given an id of its own to a multicast, and that the source
+        has the multicast. Others may have delivered it before the source's command ended."""
+        self._names[id] = multicast.id
+        early = self._early.pop(id, {})
+        self.deliver(multicast.source, id, min([now_ns, *early.values()]), asked=True)
+        for node, at_ns in early.items():
+            self.deliver(node, id, at_ns, asked=node == multicast.source)
+
+    def deliver(self, node: int, id: str, now_ns: int, *, asked: bool = False) -> None:
+        """Records that a program has delivered the multicast with that id.
+
+        `asked` says that the program did not report it by itself. If it does so as well, that is no
+        duplicate."""
+        if self._renames and id not in self._names and id not in self._known:
+            self._early.setdefault(id, {}).setdefault(node, now_ns)
+            if len(self._early) > EARLY:
+                del self._early[next(iter(self._early))]
+        id = self._names.get(id, id)
+        multicast = self._known.get(id)
+        run = None if multicast is None else self.active.get(multicast.run)
+        if multicast is None or run is None:  # unknown, or from a run that is over
+            return
+        had = run.has.setdefault(node, set())
+        if id in had:
+            if not asked and (node, id) not in run.asked:
+                self._pages[node].note(run.number, now_ns, DUPLICATES, 1.0)
+            run.asked.discard((node, id))
+            return
+        had.add(id)
+        if asked:
+            run.asked.add((node, id))
+        if not run.witnessed:  # the run may be over before the next timer fires
+            self.tick(*self._latest, now_ns)
+        if id in run.told:
+            self._sent(run, multicast, now_ns)
+        name = {"origin": multicast.source, "sequence": multicast.sequence}
+        self._pages[node].write(Event.deliver, run.number, now_ns, **name)
+        if len(had) == run.total:
+            kind = "settled" if run.settles else "infected"
+            self._report({"is": kind, "run": run.number, "node": node})
+
+    def note(self, node: int, name: str, value: float, now_ns: int) -> None:
+        """Records a number for all current runs."""
+        for run in self.active:
+            self._pages[node].note(run, now_ns, name, value)
+
+    def tick(self, node: int, late_ns: int, now_ns: int) -> None:
+        """Records how late a host's timer has fired."""
+        self._latest = node, late_ns
+        for run in self.active.values():
+            run.witnessed |= now_ns >= run.at_ns
+            self._pages[node].write(Event.tick, run.number, now_ns, value=float(late_ns))
+
+    def end(self, numbers: Sequence[int]) -> None:
+        """Ends runs. Later deliveries do not count."""
+        for number in numbers:
+            run = self.active.pop(number, None)
+            if run is not None:
+                for id in [*run.told]:  # nobody has delivered these
+                    self._sent(run, self._known[id], run.told[id])
+                self._known = {id: m for id, m in self._known.items() if m.run != number}
+            self._report({"is": "stopped", "node": None, "run": number})
+
+    def _sent(self, run: ProgramRun, multicast: Multicast, at_ns: int) -> None:
+        del run.told[multicast.id]
+        page = self._pages[multicast.source]
+        name = {"origin": multicast.source, "sequence": multicast.sequence}
+        page.write(Event.multicast, run.number, at_ns, **name)

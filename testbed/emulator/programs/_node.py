@@ -1,0 +1,327 @@
+"""One program on one host: starts and ends it, reads its output, and decides whether it is
+ready."""
+
+from __future__ import annotations
+
+import json
+import os
+import random
+import re
+import signal
+import socket
+from collections import deque
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from itertools import chain
+from pathlib import Path
+
+from testbed.emulator.kernel import open_ports
+from testbed.emulator.programs import _host_sandbox
+from testbed.emulator.programs._host_sandbox import Ending, Life, Place
+from testbed.emulator.programs._log import HostLog
+from testbed.emulator.programs._output_parser import Ear, Lines, Said, printable
+from testbed.emulator.programs._polling import Answers
+from testbed.emulator.programs._usage import children
+from testbed.experiment.programs.description import Program
+
+READ_BYTES = 1 << 16
+AT_ONCE = 1000
+"""Linux queues 10 lines of syslog by default, and at most 512 on common systems."""
+
+MOST_LINES, MOST_MB = 10_000, 10
+"""The most that a program may print in a second. More would delay the lines of the other hosts."""
+
+USUAL = {"PYTHONUNBUFFERED": "1", "GOMAXPROCS": "1"}
+"""Python would hold back its output until it has 8 kB. Go would start threads for all processors of
+the machine, which costs a fifth more processor time with many hosts."""
+
+
+class Group:
+    """The names and addresses of all hosts."""
+
+    def __init__(self, names: Sequence[str], addresses: Sequence[str]) -> None:
+        self.names = names
+        self.addresses = addresses
+        self._numbers: dict[str, int] = {}
+        for number, (name, address) in enumerate(zip(names, addresses, strict=True)):
+            self._numbers |= {name: number, f"{name}.test": number, address: number}
+
+    def number(self, word: str) -> int | None:
+        """Returns the number of the host with this name or address, with or without a port."""
+        return self._numbers.get(word, self._numbers.get(word.rpartition(":")[0]))
+
+    def table(self) -> str:
+        """Returns the text of /etc/hosts."""
+        rows = [f"{a} {n}.test {n}" for n, a in zip(self.names, self.addresses, strict=True)]
+        return "\n".join(["127.0.0.1 localhost", *rows, ""])
+
+
+class HostProgram:
+    """The program of one host, which may be started several times."""
+
+    apart = False
+    """Whether its standard error has a pipe of its own."""
+
+    def __init__(
+        self, program: Program, group: Group, number: int, control: Path, logs: Path, seed: int
+    ) -> None:
+        self.program = program
+        self.number = number
+        self.name = group.names[number]
+        self.place = Place(self.name, control / "own" / self.name, control, program.user)
+        self.values = _values(program, group, number, self.place.folder, seed)
+        self.life: Life | None = None
+        self.up = False
+        """Whether the program has reported that it is ready, or has opened its ports."""
+        self.ready = False
+        """Whether the program is up and, if it reports members, knows all others."""
+        self.known: set[int] = set()
+        self.since_ns = 0
+        self.why = ""
+        """The testbed's reason for ending the program, or ""."""
+        self.gone = ""
+        """How the program ended, if that was unexpected and it was not started again."""
+        self.steps = [
+            program.filled(words, self.values) for words in program.on(program.once_up, number)
+        ]
+        """The commands that the host still has to run when all programs are up."""
+        self.stumbled = ""
+        """How the first of them ended, if it failed the last time."""
+        self._group = group
+        self._lines, self._beside = Lines(), Lines()
+        self.answers = Answers()
+        self._ear = Ear({**program.patterns, **program.events})
+        self._log = HostLog(logs / f"{self.name}.log")
+        self._last: deque[str] = deque(maxlen=1)
+        self._second = self._count = self._bytes = 0
+        self.syslog = self._open_syslog()
+
+    def start(self, now_ns: int, first: str = "") -> None:
+        """Starts the program. `first` is the address of a host to join, if there is one. The caller
+        must be in the host's network namespace.
+        """
+        self.values["first"] = first or self.values["address"]
+        self.place.folder.mkdir(parents=True, exist_ok=True)
+        for name, text in self.program.files.items():
+            path = self.place.folder / name
+            path.parent.mkdir(parents=True, exist_ok=True)
+            path.write_text(text.format_map(self.values))
+        roles = chain.from_iterable(self.program.on(self.program.roles, self.number))
+        wanted = self.program.start + tuple(roles) + (self.program.join if first else ())
+        words = self.program.filled(wanted, self.values)
+        stop = signal.Signals[self.program.stop]
+        self.life = _host_sandbox.start(
+            self.place, words, self.environment(), stop, apart=self.apart
+        )
+        for descriptor in self.life.pipes:
+            os.set_blocking(descriptor, False)
+        self._lines, self._beside = Lines(), Lines()
+        self.answers = Answers()
+        self.up = self.ready = False
+        self.known = set()
+        self.why = self.gone = ""
+        self.since_ns = now_ns
+
+    @property
+    def runs(self) -> bool:
+        """Whether the host is set up, and its program has been started."""
+        return self.life is not None and bool(children(self.life.pid))
+
+    def sources(self) -> Mapping[int, Callable[[int], Iterator[Said]]]:
+        """The descriptors to watch while the program runs. Each has the method that reads it."""
+        assert self.life is not None
+        return {self.life.stdout: self.hear}
+
+    def tell(self, values: Mapping[str, object]) -> str:
+        """Has the program multicast by a line to its standard input. `values` are those of its
+        placeholders. Returns why that was not possible, or ""."""
+        assert self.life is not None
+        line = f"{self.program.tell.format_map(values)}\n".encode()
+        try:
+            whole = os.write(self.life.stdin, line) == len(line)
+        except BlockingIOError:
+            whole = False
+        except BrokenPipeError:
+            return "has closed its standard input, where ids come"
+        return "" if whole else "does not read its standard input, which is full"
+
+    def environment(self) -> dict[str, str]:
+        """The environment of the program: the harness's own, with `TESTBED_NAME` and so on. Its
+        home is the host's folder."""
+        folder = str(self.place.folder)
+        mine = {f"TESTBED_{key.upper()}": str(value) for key, value in self.values.items()}
+        mine |= {"HOME": folder, "TMPDIR": folder, "PATH": self.program.search_path}
+        return {**USUAL, **os.environ, **mine}
+
+    def hear(self, now_ns: int) -> Iterator[Said]:
+        """Reads the program's output so far."""
+        assert self.life is not None
+        try:
+            data = os.read(self.life.stdout, READ_BYTES)
+        except BlockingIOError:
+            return
+        yield from self._understand(self._lines.take(data), data, now_ns)
+
+    def hear_beside(self, data: bytes, now_ns: int) -> Iterator[Said]:
+        """Reads the output of the command that runs beside the program."""
+        yield from self._understand(self._beside.take(data), data, now_ns, "beside")
+
+    def hear_answer(self, answer: str) -> list[Said]:
+        """Reads what the program has answered to `ask`, and returns what is new in it. The log has
+        the first answer, so that patterns can be compared with it."""
+        if self.answers.none:
+            self._log.keep("answer", f"(first answer)\n{answer}\n".encode())
+        return self.answers.news(
+            said for line in answer.split("\n") for said in self._ear.understand(line)
+        )
+
+    def id_in(self, output: str) -> str:
+        """The id that the system has given to a multicast, in the output of the command that sent
+        it, or ""."""
+        found = re.search(self.program.patterns["sent"], output, re.MULTILINE)
+        return found["id"] if found else ""
+
+    def hear_syslog(self, now_ns: int) -> Iterator[Said]:
+        """Reads what the program has sent to syslog(3) so far, or the first `AT_ONCE` lines."""
+        for _ in range(AT_ONCE):
+            try:
+                data = self.syslog.recv(READ_BYTES)
+            except BlockingIOError:
+                return
+            line = data.rstrip(b"\0\n").partition(b">")[2] or data
+            text = line.decode(errors="replace")
+            yield from self._understand([text], line + b"\n", now_ns, "syslog")
+
+    def end(self) -> tuple[list[Said], str]:
+        """Closes the pipes of a program that has ended. Returns its last output and how it
+        ended."""
+        assert self.life is not None
+        said: list[Said] = []
+        while True:  # the pipe still holds all its output
+            try:
+                data = os.read(self.life.stdout, READ_BYTES)
+            except BlockingIOError:
+                data = b""
+            if not data:
+                break
+            said += self._understand(self._lines.take(data), data, 0)
+        said += self._understand(self._lines.end(), b"", 0)
+        try:
+            report = os.read(self.life.status, 1000)
+        except BlockingIOError:
+            report = b""
+        ending = Ending(*json.loads(report)) if report else None
+        self._log.end()
+        for descriptor in self.life.pipes:
+            os.close(descriptor)
+        self.life = None
+        self.up = self.ready = False
+        return said, self._worded(ending)
+
+    @property
+    def last_words(self) -> str:
+        return f"its last output: {self._last[0]!r}" if self._last else "it had printed nothing"
+
+    def look(self, others: int) -> bool:
+        """Checks whether the program is ready. `others` is the number of hosts that it must
+        know."""
+        if not self.up and "ready" not in self.program.patterns:
+            self.up = not self.closed_ports()
+        knows_all = not self.tells_members or len(self.known) >= others
+        self.ready = self.up and not self.steps and knows_all
+        return self.ready
+
+    @property
+    def tells_members(self) -> bool:
+        """Whether the program reports which hosts it knows."""
+        return "joined" in self.program.patterns
+
+    def missing(self, others: int) -> str:
+        """Says why a program is not ready. `others` is the number of hosts that it should know."""
+        if self.up and self.steps:
+            words = f"{self.steps[0][0]} {self.stumbled}" if self.stumbled else "others were not up"
+            return f"its step once_up is not done: {words}"
+        if self.up:
+            return f"it knows {len(self.known)} of {others} others"
+        if "ready" in self.program.patterns:
+            return "no line of its output matches the pattern ready"
+        closed = ", ".join(map(str, self.closed_ports()))
+        return f"it has not opened port {closed} (UDP or TCP)"
+
+    def closed_ports(self) -> list[int]:
+        """Returns the program's ports that are not open yet."""
+        assert self.life is not None
+        found = open_ports.opened(self.life.pid, "udp") | open_ports.opened(self.life.pid, "tcp")
+        return [port for port in self.program.ports if port not in found]
+
+    def other(self, word: str) -> int | None:
+        """Returns the number of another host that the program names, or None for itself or an
+        unknown host."""
+        number = self._group.number(word)
+        return None if number == self.number else number
+
+    def _understand(
+        self, lines: Sequence[str], data: bytes, now_ns: int, source: str = "output"
+    ) -> Iterator[Said]:
+        self._log.keep(source, data)
+        if self._is_too_much(len(lines), len(data), now_ns):
+            return
+        for line in lines:
+            if line.strip():
+                self._last.append(printable(line))
+                yield from self._ear.understand(line)
+
+    def _is_too_much(self, lines: int, data: int, now_ns: int) -> bool:
+        """Counts the output of each second, and notes in `why` if it is too long."""
+        if now_ns // 1_000_000_000 != self._second:
+            self._second, self._count, self._bytes = now_ns // 1_000_000_000, 0, 0
+        self._count += lines
+        self._bytes += data
+        if now_ns and (self._count > MOST_LINES or self._bytes > MOST_MB * 1_000_000):
+            self.why = f"printed more than {MOST_LINES:,} lines or {MOST_MB} MB in a second"
+            return True
+        return False
+
+    def _worded(self, ending: Ending | None) -> str:
+        who = f"{self.program.name} on {self.name}"
+        if self.why:
+            return f"{who} {self.why}, and was ended; {self.last_words}"
+        if ending is None:
+            return f"{who} was killed; {self.last_words}"
+        status, left = ending
+        if left and status == 0:
+            return (
+                f"{who} went into the background; start it with the option that keeps it in the "
+                f"foreground; {self.last_words}"
+            )
+        how = f"exit status {status}" if status >= 0 else signal.Signals(-status).name
+        return f"{who} ended ({how}); {self.last_words}"
+
+    def _open_syslog(self) -> socket.socket:
+        folder = self.place.control / self.name
+        folder.mkdir(exist_ok=True)
+        (folder / _host_sandbox.LOG).unlink(missing_ok=True)
+        syslog = socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM | socket.SOCK_NONBLOCK)
+        syslog.bind(str(folder / _host_sandbox.LOG))
+        os.chmod(folder / _host_sandbox.LOG, 0o666)
+        return syslog
+
+
+def _values(
+    program: Program, group: Group, number: int, folder: Path, seed: int
+) -> dict[str, object]:
+    """Returns the value of each of `description.PLACEHOLDERS` on one host."""
+    port = program.ports[0]
+    others = [address for other, address in enumerate(group.addresses) if other != number]
+    return {
+        "name": group.names[number],
+        "number": number,
+        "nodes": len(group.names),
+        "address": group.addresses[number],
+        "port": port,
+        "first": group.addresses[0],
+        "peers": ",".join(f"{address}:{port}" for address in others),
+        "folder": folder,
+        "here": program.path.parent,
+        "seed": random.Random(f"{seed}:{number}").getrandbits(31),
+        **program.options,
+    }

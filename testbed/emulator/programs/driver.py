@@ -1,0 +1,542 @@
+"""Runs a program on every host: starts it, tells it to multicast, reads its output, and ends it.
+
+    python -I -S -B testbed/emulator/programs/driver.py --program SOURCE --hosts FILE --control DIR
+        --trace DIR --seed 1 --number 0 0<>SOCKET
+
+It replaces `agents.runtime.shared_process` if the nodes are programs. The harness sends it the same
+orders over the same kind of socket, and gets the same reports and the same journal of events. The
+time of an event is the time when the driver reads its line. The journal lacks everything that
+programs do not print: sends, receipts and rounds.
+
+The driver also has a timer for each host. If it fires late, the machine had too little processor
+time for that host.
+"""
+
+from __future__ import annotations
+
+import argparse
+import json
+import os
+import resource
+import signal
+import socket
+import sys
+from collections import deque
+from collections.abc import Callable, Iterator, Sequence
+from dataclasses import replace
+from functools import partial
+from pathlib import Path
+from time import monotonic_ns
+from typing import Any
+
+if __name__ == "__main__":  # python -I does not put the package on the path
+    sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
+
+from agents.address_table import Hosts
+from agents.parts.membership_notes import JOINED
+from agents.runtime.shared_trace import SUFFIX, Journal
+from testbed.emulator.kernel import namespaces as ns
+from testbed.emulator.programs import _host_sandbox, _usage
+from testbed.emulator.programs._commands import Commands, Result
+from testbed.emulator.programs._deliveries import Multicast, Runs
+from testbed.emulator.programs._event_loop import Loop
+from testbed.emulator.programs._maelstrom import Cluster, MaelstromNode
+from testbed.emulator.programs._node import Group, HostProgram
+from testbed.emulator.programs._output_parser import Said
+from testbed.emulator.programs._polling import Get
+from testbed.experiment.programs import description
+from testbed.experiment.programs.note_names import EXCHANGED, MEMORY, PROCESSOR
+
+COMMAND_BYTES = 1 << 18
+MAX_DESCRIPTORS = 253  # SCM_MAX_FD
+REPORTS = 500  # in one message, as in `agents.runtime.shared_process`
+
+SECOND_NS = 1_000_000_000
+WITNESS_NS, SHORTEST_NS = SECOND_NS // 5, SECOND_NS // 100
+"""The time between two firings of a host's timer, and the shortest time between those of two
+hosts."""
+LOOK_NS = SECOND_NS // 20
+"""The time between two checks of starting programs."""
+ASK_NS = SECOND_NS // 50
+"""The time between two questions to a node that was written for Maelstrom."""
+USAGE_NS = 2 * SECOND_NS
+"""The time between two measurements of memory and processor time."""
+AGAIN_NS = SECOND_NS // 2
+"""The time after which a command that should have succeeded, or gone on, is run again."""
+REJOIN_NS = 2 * SECOND_NS
+"""The time that a host has to hear of all others, before it joins again."""
+STOP_NS = 5 * SECOND_NS
+"""The time that a program has to end before it is killed."""
+AT_ONCE = 8
+"""How many programs start at the same time. A hundred at once would delay each other."""
+
+
+class Driver:
+    """The driver's process: its programs, its timers, and its connection to the harness."""
+
+    def __init__(
+        self, channel: socket.socket, nodes: Sequence[HostProgram], journal: Journal
+    ) -> None:
+        self.nodes = nodes
+        self.program = nodes[0].program
+        self.over = False
+        self._channel = channel
+        self._runs = Runs(
+            journal, len(nodes), self._report, renames="sent" in self.program.patterns
+        )
+        self._loop = Loop()
+        self._commands = Commands(self._loop)
+        self._waiting: deque[tuple[HostProgram, int]] = deque()
+        """Programs to start, each with the descriptor of its host's network namespace."""
+        self._stepping: set[int] = set()
+        """Hosts that run their step `once_up`, or wait to try it again."""
+        self._asking: set[int] = set()
+        """Hosts whose program has not answered the last question yet."""
+        self._joined_ns: dict[int, int] = {}
+        """When a host was last told to join again."""
+        self._asked: set[int] = set()
+        """Nodes that the harness has asked to end."""
+        self._paused: set[int] = set()
+        """Nodes that a fault has paused. They cannot multicast."""
+        self._parting: set[int] = set()
+        """Nodes that a fault has asked to leave the group. The harness kills them later."""
+        self._leaving = False
+        self._said: list[dict[str, Any]] = []
+        self._usage: dict[int, _usage.Usage] = {}
+        """The last measured usage of each host, by its number."""
+        self._weighed = 0
+        self._witnesses = 0
+        self._inquiries = 0
+        self._home = os.open("/proc/self/ns/net", os.O_RDONLY | os.O_CLOEXEC)
+        self._deaths, ring = os.pipe2(os.O_NONBLOCK | os.O_CLOEXEC)
+        signal.signal(signal.SIGCHLD, lambda *_: None)
+        signal.set_wakeup_fd(ring, warn_on_full_buffer=False)
+        self._loop.read(self._deaths, self._bury)
+        self._loop.read(channel.fileno(), self._obey)
+        for node in nodes:
+            self._loop.read(node.syslog.fileno(), partial(self._hear_syslog, node))
+
+    def serve(self) -> None:
+        """Serves until all programs have ended on the harness's order, or the harness is gone."""
+        now_ns = monotonic_ns()
+        for start in (self._look, self._weigh, self._witness):
+            self._loop.at(now_ns, start)
+        if any(isinstance(node, MaelstromNode) for node in self.nodes):
+            self._loop.at(now_ns, self._ask)
+        if self.program.ask:
+            self._loop.at(now_ns, self._inquire)
+        while not self.over:
+            self._loop.turn()
+            self._flush()
+
+    # The life of the programs
+
+    def _look(self, due_ns: int) -> None:
+        """Checks which programs have become ready, and starts the next ones."""
+        self._loop.at(due_ns + LOOK_NS, self._look)
+        others = len(self._waiting) + sum(node.life is not None for node in self.nodes) - 1
+        patience_s = self.program.ready_s + len(self.nodes)
+        for node in self.nodes:
+            if node.life is None or node.ready or node.why:
+                continue
+            if node.look(others):
+                self._report({"is": "ready", "node": node.number})
+            elif due_ns - node.since_ns > patience_s * 1e9:
+                self._end(node, f"was not ready after {patience_s:.0f} s: {node.missing(others)}")
+            elif node.up and node.steps:
+                self._step(node)
+            elif self.program.rejoin and node.up:
+                self._rejoin(node, due_ns)
+        self._start_next()
+
+    def _start_next(self) -> None:
+        """Starts waiting programs. The first host's program starts alone, because the others may
+        join it."""
+        starting = [node for node in self.nodes if node.life is not None and not node.up]
+        while self._waiting and len(starting) < AT_ONCE:
+            if any(node.number == 0 for node in starting):
+                return
+            node, namespace = self._waiting.popleft()
+            # The program that restarts may be that of the first host.
+            first = next((str(other.values["address"]) for other in self.nodes if other.up), "")
+            _enter(namespace)
+            try:
+                node.start(monotonic_ns(), first)
+            finally:
+                _enter(self._home)
+                os.close(namespace)
+            for source, hear in node.sources().items():
+                self._loop.read(source, partial(self._hear, node, hear))
+            if self.program.beside:
+                self._stand_by(node)
+            starting.append(node)
+
+    def _rejoin(self, node: HostProgram, now_ns: int) -> None:
+        """Lets a host join again if it does not know all others some time after they are up. The
+        reason is that gossip about new members may miss a host, which would then wait long for
+        it."""
+        if self._waiting or len(self._commands) >= AT_ONCE:
+            return
+        started_ns = max(other.since_ns for other in self.nodes if other.life is not None)
+        if now_ns - max(started_ns, self._joined_ns.get(node.number, 0)) > REJOIN_NS:
+            self._joined_ns[node.number] = now_ns
+            self._commands.run(node, self.program.filled(self.program.rejoin, node.values))
+
+    def _step(self, node: HostProgram) -> None:
+        """Runs the next step `once_up` of a host if all programs are up, until it succeeds."""
+        if self._waiting or not all(each.up for each in self.nodes if each.life is not None):
+            return
+        if node.number not in self._stepping:
+            self._stepping.add(node.number)
+            node.stumbled = "has not ended"
+            self._commands.run(node, node.steps[0], partial(self._stepped, node), patient=True)
+
+    def _stepped(self, node: HostProgram, result: Result) -> None:
+        node.stumbled = str(result) if result.status else ""
+        if not result.status:
+            del node.steps[0]
+        again_ns = monotonic_ns() + (AGAIN_NS if result.status else 0)
+        self._loop.at(again_ns, lambda _due_ns: self._stepping.discard(node.number))
+
+    def _stand_by(self, node: HostProgram, _due_ns: int = 0, life: object = None) -> None:
+        """Runs the command `beside` the program, and again whenever it ends."""
+        if node.life is None or (life is not None and node.life is not life):
+            return
+        life = node.life
+        if not node.runs:
+            self._loop.at(monotonic_ns() + LOOK_NS, partial(self._stand_by, node, life=life))
+            return
+
+        def hear(data: bytes) -> None:
+            self._hear(node, partial(node.hear_beside, data), monotonic_ns())
+
+        def ended(_result: Result) -> None:
+            self._loop.at(monotonic_ns() + AGAIN_NS, partial(self._stand_by, node, life=life))
+
+        words = self.program.filled(self.program.beside, node.values)
+        self._commands.run(node, words, ended, hear)
+
+    def _end(self, node: HostProgram, why: str = "") -> None:
+        if node.life is not None:
+            node.why = node.why or why
+            os.kill(node.life.pid, signal.SIGKILL)
+
+    def _bury(self, now_ns: int) -> None:
+        """Handles the processes that have ended."""
+        os.read(self._deaths, 4096)
+        firsts = {node.life.pid: node for node in self.nodes if node.life is not None}
+        while True:
+            try:
+                pid, status = os.waitpid(-1, os.WNOHANG)
+            except ChildProcessError:
+                return
+            if pid == 0:
+                return
+            if not self._commands.ended(pid, os.waitstatus_to_exitcode(status)) and pid in firsts:
+                self._gone(firsts[pid], now_ns)
+
+    def _gone(self, node: HostProgram, now_ns: int) -> None:
+        assert node.life is not None
+        for source in node.sources():
+            self._loop.forget(source)
+        self._paused.discard(node.number)
+        self._hear_syslog(node, now_ns)  # its last lines may still be unread
+        words, how = node.end()
+        for said in words:
+            self._take(node, said, now_ns)
+        if self._leaving:
+            self._report({"is": "exited", "node": node.number})
+            self.over = not any(each.life for each in self.nodes)
+        elif node.number in self._parting:  # it has left; the harness hears that when it kills it
+            pass
+        elif node.number in self._asked:
+            self._asked.discard(node.number)
+            self._report({"is": "died", "node": node.number, "status": -signal.SIGKILL})
+        else:
+            node.gone = how
+            self._report({"is": "died", "node": node.number, "status": 1, "said": how})
+
+    # The output of the programs
+
+    def _hear(self, node: HostProgram, hear: Callable[[int], Iterator[Said]], now_ns: int) -> None:
+        for said in hear(now_ns):
+            self._take(node, said, now_ns)
+        if node.why:
+            self._end(node)
+
+    def _hear_syslog(self, node: HostProgram, now_ns: int) -> None:
+        for said in node.hear_syslog(now_ns):
+            self._take(node, said, now_ns)
+
+    def _take(self, node: HostProgram, said: Said, now_ns: int) -> None:
+        if said.kind == "ready":
+            node.up = True
+        elif said.kind == "delivered":
+            self._runs.deliver(node.number, said.what, now_ns)
+        elif said.kind in self.program.events:
+            self._runs.note(node.number, said.kind, 1.0, now_ns)
+        elif (other := node.other(said.what)) is not None:
+            if said.kind == JOINED:
+                node.known.add(other)
+            else:
+                node.known.discard(other)
+            self._runs.note(node.number, said.kind, float(other), now_ns)
+
+    def _ask(self, _due_ns: int) -> None:
+        """Asks the nodes that were written for Maelstrom which multicasts they have."""
+        now_ns = monotonic_ns()
+        self._loop.at(now_ns + ASK_NS, self._ask)
+        all_up = not self._waiting and all(node.up for node in self.nodes if node.life is not None)
+        for node in self.nodes:
+            if isinstance(node, MaelstromNode) and node.life is not None:
+                node.ask(now_ns, all_up)
+                if sent := node.count():
+                    self._runs.note(node.number, EXCHANGED, sent, now_ns)
+
+    def _inquire(self, due_ns: int) -> None:
+        """Asks the programs what they know, one after the other."""
+        node = self.nodes[self._inquiries % len(self.nodes)]
+        self._inquiries += 1
+        self._loop.at(due_ns + int(self.program.ask_s * 1e9) // len(self.nodes), self._inquire)
+        if not node.runs or node.number in self._asking or node.number in self._paused:
+            return
+        assert node.life is not None
+        words = self.program.filled(self.program.questions, node.values)
+        if isinstance(self.program.ask, tuple):
+            self._asking.add(node.number)
+            self._commands.run(node, words, lambda result: self._answered(node, result.said))
+            return
+        namespace = os.open(f"/proc/{node.life.pid}/ns/net", os.O_RDONLY | os.O_CLOEXEC)
+        _enter(namespace)
+        try:
+            request = Get(words[0])
+        finally:
+            _enter(self._home)
+            os.close(namespace)
+        self._asking.add(node.number)
+        self._loop.read(request.fileno(), partial(self._get, node, request))
+
+    def _get(self, node: HostProgram, request: Get, _now_ns: int) -> None:
+        answer = request.read()
+        if answer is not None:
+            self._loop.forget(request.fileno())
+            request.close()
+            self._answered(node, answer)
+
+    def _answered(self, node: HostProgram, answer: str) -> None:
+        self._asking.discard(node.number)
+        now_ns = monotonic_ns()
+        if node.life is None or not answer:
+            return
+        for said in node.hear_answer(answer):
+            if said.kind == "delivered":
+                self._runs.deliver(node.number, said.what, now_ns, asked=True)
+            else:
+                self._take(node, said, now_ns)
+
+    # Measurements
+
+    def _witness(self, due_ns: int) -> None:
+        """Fires the timers of the hosts one after the other."""
+        node = self.nodes[self._witnesses % len(self.nodes)]
+        self._witnesses += 1
+        now_ns = monotonic_ns()
+        if node.ready:
+            self._runs.tick(node.number, now_ns - due_ns, now_ns)
+        self._loop.at(due_ns + min(SHORTEST_NS, WITNESS_NS // len(self.nodes)), self._witness)
+
+    def _weigh(self, due_ns: int) -> None:
+        """Measures the usage of one host after the other, and ends a host that uses too much
+        memory."""
+        self._loop.at(due_ns + USAGE_NS // len(self.nodes), self._weigh)
+        node = self.nodes[self._weighed % len(self.nodes)]
+        self._weighed += 1
+        if node.life is None:
+            self._usage.pop(node.number, None)
+            return
+        before = self._usage.get(node.number)
+        usage = self._usage[node.number] = _usage.of(node.life.pid)
+        if not usage.pids:
+            return
+        if usage.resident_mb > self.program.memory_mb:
+            limit = f"memory_mb = {self.program.memory_mb:g}"
+            self._end(node, f"took {usage.resident_mb:.0f} MB of memory, above {limit}")
+        now_ns = monotonic_ns()
+        self._runs.note(node.number, MEMORY, usage.proportional_mb(), now_ns)
+        if before and usage.processor_s >= before.processor_s:  # otherwise it was restarted
+            share = (usage.processor_s - before.processor_s) / (usage.at_s - before.at_s)
+            self._runs.note(node.number, PROCESSOR, share, now_ns)
+
+    # Multicasts
+
+    def _multicast(self, multicast: Multicast, _due_ns: int = 0) -> None:
+        """Tells a source to multicast, unless it is dead or the run is over."""
+        node = self.nodes[multicast.source]
+        if node.life is None or multicast.run not in self._runs.active:
+            return
+        values = {**node.values, "id": multicast.id, "payload": "x" * multicast.payload_bytes}
+        self._runs.tell(multicast, monotonic_ns())
+        if self.program.multicast:
+            words = self.program.filled(self.program.multicast, values)
+            self._commands.run(node, words, partial(self._told, node, multicast))
+        elif why := node.tell(values):
+            self._spoil(node, multicast, why)
+
+    def _told(self, node: HostProgram, multicast: Multicast, result: Result) -> None:
+        """Checks whether a command that multicasts has succeeded."""
+        if node.life is None or node.number in self._paused:
+            return
+        command = self.program.multicast[0]
+        if result.status:
+            self._spoil(node, multicast, f"could not multicast: {command} {result}")
+        elif "sent" in self.program.patterns:
+            if id := node.id_in(result.said):
+                self._runs.rename(multicast, id, monotonic_ns())
+            else:
+                why = f"could not multicast: no line of {command} matches the pattern sent"
+                self._spoil(node, multicast, why)
+
+    def _spoil(self, node: HostProgram, multicast: Multicast, why: str) -> None:
+        text = f"{self.program.name} on {node.name} {why}"
+        self._report({"is": "error", "node": node.number, "run": multicast.run, "text": text})
+
+    # The harness
+
+    def _report(self, message: dict[str, Any]) -> None:
+        """Queues a report to the harness, which is sent at the end of this turn of the loop."""
+        self._said.append(message)
+
+    def _flush(self) -> None:
+        while self._said:
+            try:
+                self._channel.send(json.dumps(self._said[:REPORTS]).encode())
+            except BlockingIOError:
+                return
+            except ConnectionError:  # the harness is gone, which the next read will notice
+                self._said.clear()
+                return
+            del self._said[:REPORTS]
+
+    def _obey(self, _now_ns: int) -> None:
+        """Obeys one command of the harness, or ends if the harness is gone."""
+        try:
+            data, descriptors, _, _ = socket.recv_fds(self._channel, COMMAND_BYTES, MAX_DESCRIPTORS)
+        except ConnectionResetError:  # the harness closed the socket before it read all reports
+            data = b""
+        if not data:
+            self.over = True
+            return
+        command = json.loads(data)
+        nodes = command["nodes"]
+        mine = self.nodes if nodes is None else [self.nodes[node] for node in nodes]
+        do = command["do"]
+        if do == "spawn":
+            self._waiting.extend(zip(mine, descriptors, strict=True))
+        elif do == "signal":
+            for node in mine:
+                self._signal(node, command["number"])
+        elif do == "start":
+            for order in command["runs"]:
+                at_ns = order.get("at_ns", command.get("at_ns"))
+                for multicast in self._runs.begin(order, at_ns):
+                    self._loop.at(multicast.due_ns, partial(self._multicast, multicast))
+                for node in self.nodes:
+                    if node.gone:
+                        missing = {"node": node.number, "run": order["run"], "text": node.gone}
+                        self._report({"is": "error", **missing})
+        elif do == "stop":
+            self._runs.end(command["runs"])
+        elif do == "leave":
+            for node in mine:
+                if node.life is not None:
+                    self._parting.add(node.number)
+                    os.kill(node.life.pid, _host_sandbox.END)
+        elif do == "exit":
+            self._leave()
+
+    def _signal(self, node: HostProgram, number: int) -> None:
+        parting = node.number in self._parting
+        if number == signal.SIGKILL:
+            self._parting.discard(node.number)
+        if node.life is None:
+            if parting and number == signal.SIGKILL:
+                self._report({"is": "died", "node": node.number, "status": -signal.SIGKILL})
+            return
+        if number == signal.SIGKILL:
+            self._asked.add(node.number)
+            self._end(node)
+        elif number == signal.SIGSTOP:
+            self._paused.add(node.number)
+            os.kill(node.life.pid, _host_sandbox.PAUSE)
+        else:
+            self._paused.discard(node.number)
+            os.kill(node.life.pid, _host_sandbox.GO_ON)
+
+    def _leave(self) -> None:
+        """Ends all programs, and kills those that do not end in time."""
+        self._leaving = True
+        living = [node for node in self.nodes if node.life is not None]
+        for node in self.nodes:
+            if node.life is not None:
+                os.kill(node.life.pid, _host_sandbox.END)
+            else:
+                self._report({"is": "exited", "node": node.number})
+        self.over = not living
+        self._loop.at(monotonic_ns() + STOP_NS, self._end_all)
+
+    def _end_all(self, _due_ns: int = 0) -> None:
+        for node in self.nodes:
+            self._end(node)
+
+    def close(self) -> None:
+        """Kills all remaining programs, and sends the last reports."""
+        self._end_all()
+        self._channel.settimeout(1.0)
+        self._flush()
+
+
+def _enter(namespace: int) -> None:
+    ns.setns(namespace, ns.CLONE_NEWNET)
+
+
+def main(arguments: list[str]) -> int:
+    parser = argparse.ArgumentParser(prog="driver", description="Runs a program on every host.")
+    parser.add_argument("--program", required=True)
+    for name in ("hosts", "control", "trace"):
+        parser.add_argument(f"--{name}", type=Path, required=True)
+    parser.add_argument("--seed", type=int, default=0)
+    parser.add_argument("--options", type=json.loads, default={})
+    parser.add_argument("--number", type=int, required=True)
+    options = parser.parse_args(arguments)
+    ns.die_with_parent(signal.SIGKILL)
+    signal.signal(signal.SIGINT, signal.SIG_IGN)  # Ctrl-C is for the harness
+    _, most = resource.getrlimit(resource.RLIMIT_NOFILE)
+    resource.setrlimit(resource.RLIMIT_NOFILE, (most, most))
+    program = description.parse(options.program)
+    program = replace(program, options={**program.options, **options.options})
+    hosts = Hosts.load(options.hosts)
+    addresses = [hosts.address(node) for node in range(len(hosts))]
+    group = Group([f"h{node + 1}" for node in range(len(hosts))], addresses)
+    (options.control / "hosts").write_text(group.table())
+    (options.control / "resolv.conf").write_text("")
+    make: Callable[..., HostProgram] = HostProgram
+    if program.speaks:
+        make = partial(MaelstromNode, Cluster(addresses, program.ports[0], program.wires))
+    nodes = [
+        make(program, group, node, options.control, options.trace, options.seed)
+        for node in range(len(hosts))
+    ]
+    channel = socket.socket(fileno=0)
+    channel.setblocking(False)
+    journal = Journal(f"{options.trace}/{options.number}{SUFFIX}")
+    driver = Driver(channel, nodes, journal)
+    try:
+        driver.serve()
+    finally:
+        driver.close()
+        journal.close()
+    return 0
+
+
+if __name__ == "__main__":
+    sys.exit(main(sys.argv[1:]))

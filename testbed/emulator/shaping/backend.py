@@ -1,0 +1,240 @@
+"""The interface of all shaping backends: applies impairments to the ports of a router, and reads
+them back.
+
+A port is one direction of one link: the device through which packets leave a router. For packets
+from a host, it is the device through which they enter. Loss towards a host is only on the port of
+its own access link. So it hits each packet once, whether the packet comes from another subnet or
+from the host's own.
+"""
+
+from __future__ import annotations
+
+import abc
+import dataclasses
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import AbstractContextManager, nullcontext
+from dataclasses import dataclass
+from typing import ClassVar, Protocol
+
+from testbed.errors import ShapingError
+from topologies.graph import Graph
+from topologies.parts.elements import Impairment, link_device, router_port
+
+
+@dataclass(frozen=True, slots=True)
+class Port:
+    """One direction of one link, named by a router and its device."""
+
+    router: str
+    device: str
+    to: str
+    """The host or router at the far end."""
+    bridged: bool
+    """Whether the device is a port of a subnet's bridge (towards a host) or a routed link."""
+    impairment: Impairment
+    inward: bool = False
+    """Whether packets enter through the device. Otherwise they leave through it."""
+    far: str = ""
+    """The device at the far end, for a backend that sends copies from there."""
+    later: tuple[Impairment, ...] = ()
+    """The impairments that it may get later, while traffic runs."""
+
+    @property
+    def way(self) -> str:
+        """Device and direction in one word, unique in a router: `p3`, or `p3 in`."""
+        return f"{self.device} in" if self.inward else self.device
+
+    @property
+    def words(self) -> str:
+        return f"{self.router} {self.device} ({'from' if self.inward else 'towards'} {self.to})"
+
+
+@dataclass(frozen=True, slots=True)
+class Shaped:
+    """The backend's counts for one port since it was applied."""
+
+    passed: int
+    dropped: int
+    dropped_udp: int | None
+    """How many of `dropped` were UDP; None if the backend cannot tell."""
+    full: int = 0
+    """Datagrams dropped because of a wanted queue limit. They are not part of `dropped`."""
+    full_udp: int = 0
+    copies: int = 0
+    """The part of `passed` that are copies made by shaping."""
+    copies_udp: int = 0
+    held: int = 0
+    stranded: int = 0
+    """Datagrams dropped because their link went down while they were delayed. They are not part of
+    `dropped`."""
+    stranded_udp: int = 0
+    doubtful: int = 0
+    """The largest number of packets that it may have copied or damaged, if it does not count
+    them."""
+    emptied: int = 0
+    """The largest number of packets that may have been lost in the queue of a link that went down,
+    if it does not count them."""
+
+    @property
+    def offered(self) -> int:
+        ended = self.passed + self.dropped + self.full + self.stranded
+        return ended + self.held - self.copies
+
+
+class Backend(abc.ABC):
+    """A way to impair packets."""
+
+    name: ClassVar[str]
+    can: ClassVar[frozenset[str]]
+    """The fields of Impairment that it supports."""
+    resolution: ClassVar[float]
+    """The largest difference between a wanted ratio and the kernel's."""
+    changes: ClassVar[bool] = True
+    """Whether it can change the impairment of a port while traffic runs."""
+    unlisted: ClassVar[frozenset[str]] = frozenset()
+    """Supported fields that cannot be read back."""
+
+    @abc.abstractmethod
+    def probe(self, netns: int) -> str | None:
+        """Why it does not work on this kernel, with the remedy; None if it works.
+
+        This tries it out in a new namespace.
+        """
+
+    @abc.abstractmethod
+    def refusal(self, impairment: Impairment) -> str | None:
+        """Why the value of a supported field is impossible, with the remedy; None if it is
+        possible."""
+
+    def place(self, port: Port) -> Port:
+        """The port where this backend applies the impairment: the port itself, or another one that
+        the same packets pass."""
+        return port
+
+    def fresh(self) -> Backend:
+        """The backend for one network. It is the same object unless it has state for each
+        network."""
+        return self
+
+    @abc.abstractmethod
+    def apply(self, nodes: Nodes, node: str, ports: Sequence[Port], seed: int) -> None:
+        """Replaces all impairments of this backend in a node's namespace. Raises ShapingError.
+
+        `ports` belong to that node. `seed` is for a backend that draws random numbers itself.
+        """
+
+    def apply_all(self, nodes: Nodes, ports: Mapping[str, Sequence[Port]], seed: int) -> None:
+        """`apply` for every node, by its name."""
+        for node, its_ports in ports.items():
+            self.apply(nodes, node, its_ports, seed)
+
+    @abc.abstractmethod
+    def read_back(self, netns: int) -> dict[str, Impairment]:
+        """The present impairments by `Port.way`. Ports without one are not listed."""
+
+    @abc.abstractmethod
+    def counted(self, netns: int) -> dict[str, Shaped]:
+        """Packets passed and dropped by `Port.way`; exact once traffic has stopped."""
+
+    def change(self, netns: int, port: Port) -> None:
+        """Changes the impairment of a port. Packets that are being delayed keep their times. Raises
+        ShapingError."""
+        raise ShapingError(f"{port.words}: {self.name} cannot change while traffic runs")
+
+    def clear(self, netns: int) -> None:
+        """Removes all impairments of this backend from a namespace. Packets that are being delayed
+        may be lost. By default, `apply` replaces them with none."""
+        self.apply(_OneNode(netns), "shaping", (), seed=0)
+
+    def going_down(self, netns: int, way: str) -> AbstractContextManager[None]:
+        """A link goes down inside this context. A backend needs it if it then loses packets without
+        counting them."""
+        return nullcontext()
+
+    def held(self, netns: int) -> int:
+        """The number of packets that are being delayed in a node's namespace."""
+        return sum(shaped.held for shaped in self.counted(netns).values())
+
+    def dropped(self) -> dict[str, int]:
+        """The number of packets that it was too slow for, by node."""
+        return {}
+
+    def late_ms(self) -> float:
+        """How late packets left: the p99 of all packets since the last call.
+
+        0 if no packet was delayed, or if the kernel releases them and does not report it.
+        """
+        return 0.0
+
+    def dead(self) -> str | None:
+        """How the backend ended before the network did; None while it runs."""
+        return None
+
+    def close(self) -> None:  # noqa: B027 - most have nothing to let go of
+        """Closes the backend. The kernel's part ends with the namespaces."""
+
+
+class WithNamespace(Protocol):
+    """The part of a node that shaping needs: the descriptor of its network namespace."""
+
+    @property
+    def netns(self) -> int: ...
+
+
+class Nodes(Protocol):
+    """The part of a network that shaping needs: its nodes by name."""
+
+    def get(self, name: str) -> WithNamespace: ...
+
+
+@dataclass(frozen=True, slots=True)
+class _OneNode:
+    """A network in which every name stands for the same namespace."""
+
+    netns: int
+
+    def get(self, name: str) -> WithNamespace:
+        return self
+
+
+def asked(impairment: Impairment) -> dict[str, float | str]:
+    """The fields of an impairment that differ from their defaults, by name."""
+    return {
+        field.name: getattr(impairment, field.name)
+        for field in dataclasses.fields(impairment)
+        if getattr(impairment, field.name) != field.default
+    }
+
+
+Later = Mapping[tuple[str, str], Sequence[Impairment]]
+"""The impairments that ports may get later, by (router, `Port.way`)."""
+
+
+def ports(graph: Graph, later: Later | None = None) -> Iterator[Port]:
+    """Every port of the graph that has an impairment, now or later."""
+    later = later or {}
+    for port in _all_ports(graph):
+        changes = tuple(later.get((port.router, port.way), ()))
+        if asked(port.impairment) or changes:
+            yield dataclasses.replace(port, later=changes)
+
+
+def by_router(found: Sequence[Port]) -> Mapping[str, list[Port]]:
+    grouped: dict[str, list[Port]] = {}
+    for port in found:
+        grouped.setdefault(port.router, []).append(port)
+    return grouped
+
+
+def _all_ports(graph: Graph) -> Iterator[Port]:
+    router_of = {subnet.name: subnet.router for subnet in graph.subnets}
+    for host in graph.hosts:
+        router, device = router_of[host.subnet], router_port(host)
+        yield Port(router, device, host.name, True, host.receive)
+        yield Port(router, device, host.name, True, host.send, inward=True)
+    for link in graph.links:
+        yield Port(link.upper, link_device(link, "upper"), link.lower, False, link.down)
+        yield Port(link.lower, link_device(link, "lower"), link.upper, False, link.up)
+
+
+Node = WithNamespace  # its former name

@@ -1,0 +1,115 @@
+"""Picks the backend for a graph by trying what the kernel can do.
+
+It chooses the first backend that supports all impairments of the graph. nftables comes first: it
+can only lose packets, but it counts them by kind, and many kernels (microVMs, WSL2, minimal cloud
+images) lack netem. netem comes before nfqueue, because it needs no process. nfqueue works on every
+kernel with netfilter's queue.
+"""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Iterator, Sequence
+
+from testbed.emulator.kernel import namespaces
+from testbed.emulator.shaping.backend import Backend, Later, Port, asked, ports
+from testbed.emulator.shaping.frame_relay import Relay
+from testbed.emulator.shaping.netem import Netem
+from testbed.emulator.shaping.nfqueue import Nfqueue
+from testbed.emulator.shaping.nftables import Nftables
+from testbed.errors import ShapingError, UsageError, near
+from topologies.graph import Graph, Impairment
+
+BACKENDS: tuple[Backend, ...] = (Nftables(), Netem(), Nfqueue())
+"""For the links of a graph."""
+FOR_CABLES: tuple[Backend, ...] = (Nftables(), Netem(), Relay())
+"""For the links of Mininet's class TCLink, see `testbed.emulator.network.impaired_links`."""
+
+
+def choose(graph: Graph, only: str | None = None, later: Later | None = None) -> Backend | None:
+    """The backend that supports the impairments of `graph`; None if it has none.
+
+    The kernel is probed in new namespaces, so nothing is changed. `only` names the only backend to
+    consider. Raises ShapingError with the reason of each backend, and UsageError for an unknown
+    name.
+    """
+    candidates = [each for each in BACKENDS if only in (None, each.name)]
+    if not candidates:
+        names = [each.name for each in BACKENDS]
+        raise UsageError(f"shaping backend {only}: unknown; {near(str(only), names)}")
+    wanted = list(ports(graph, later))
+    return choose_for(wanted, candidates) if wanted else None
+
+
+def choose_for(wanted: list[Port], candidates: Sequence[Backend]) -> Backend:
+    """The first candidate that supports the impairments of all ports. Raises ShapingError."""
+    reasons = []
+    for backend in candidates:
+        reason = unable(backend, wanted) or probed(backend)
+        if reason is None:
+            return backend
+        reasons.append(f"{backend.name}: {reason}")
+    raise ShapingError(f"{_first(wanted)}: no backend supports it here; {'; '.join(reasons)}")
+
+
+def able() -> list[str]:
+    """The names of the backends that work on this kernel."""
+    return [backend.name for backend in BACKENDS if probed(backend) is None]
+
+
+def unable(backend: Backend, wanted: list[Port]) -> str | None:
+    """The first wanted field that the backend does not support on any kernel."""
+    for port, impairment in _impairments(wanted):
+        if port.later and not backend.changes:
+            return f"cannot change {port.to}'s link during a run"
+        for field in asked(impairment):
+            if field not in backend.can:
+                return f"gives {', '.join(sorted(backend.can))} only, not {port.to}'s {field}"
+        refusal = backend.refusal(impairment)
+        if refusal is not None:
+            return f"{port.to}: {_worded(impairment)}: {refusal}"
+    return None
+
+
+def _impairments(wanted: list[Port]) -> Iterator[tuple[Port, Impairment]]:
+    """All impairments that ports have or may get, each once."""
+    known: set[int] = set()
+    for port in wanted:
+        yield port, port.impairment
+        if id(port.later) not in known:
+            known.add(id(port.later))
+            yield from ((port, each) for each in port.later)
+
+
+_working: set[Backend] = set()
+"""The backends that have passed their probe. The kernel will not lose them."""
+
+
+def probed(backend: Backend) -> str | None:
+    """Calls `backend.probe` in a new network namespace."""
+    if backend in _working:
+        return None
+    try:
+        netns = namespaces.new_network()
+    except OSError as error:
+        return f"no network namespace to try it in: {error.strerror}; run as root or inside a lab"
+    try:
+        problem = backend.probe(netns)
+    finally:
+        os.close(netns)
+    if problem is None:
+        _working.add(backend)
+    return problem
+
+
+def _first(wanted: list[Port]) -> str:
+    # The impairment with the most fields tells the reader most.
+    port, impairment = max(_impairments(wanted), key=lambda each: len(asked(each[1])))
+    return f"{port.to}: {_worded(impairment)}"
+
+
+def _worded(impairment: Impairment) -> str:
+    return ", ".join(
+        f"{field} = {value if isinstance(value, str) else format(value, 'g')}"
+        for field, value in asked(impairment).items()
+    )

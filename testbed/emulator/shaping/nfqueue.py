@@ -1,0 +1,338 @@
+"""Supports every impairment, by netfilter's queues: the kernel asks a process about each packet.
+
+This is for kernels without sch_netem. It needs no root, since queues and rules belong to the lab's
+namespaces. `topologies.parts.link_model` draws the random numbers, with the same seeds and names as
+in the simulator. So the same thing happens to the n-th packet of a link in both.
+
+A host's link is impaired in the host's own namespace: incoming packets before the host's IP layer
+routes them, outgoing packets after that. So each host's copy of a multicast is impaired separately,
+and a packet is impaired exactly once for each link.
+
+If a packet was delayed on its way into a host, the process sends it to the host again, from the
+other end of the link. The reason is that the kernel puts a time stamp on a packet before it queues
+it, and agents use that stamp as the time of receipt. ARP, which a plain LAN (`lan="switched"`)
+uses, is not impaired.
+"""
+
+from __future__ import annotations
+
+import json
+import os
+import socket
+import subprocess
+import sys
+from collections.abc import Mapping, Sequence
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+from threading import Lock
+from typing import Any
+
+from testbed.emulator.kernel import nfqueue, rtnetlink
+from testbed.emulator.kernel.namespaces import entered
+from testbed.emulator.kernel.netlink import Channel, NetlinkError
+from testbed.emulator.shaping.backend import Backend, Nodes, Port, Shaped
+from testbed.errors import ShapingError
+from topologies.parts.elements import Impairment
+
+MOST_HELD = 1_000_000
+"""The most packets in one namespace's queue. Each takes some 2 kB of the kernel's memory."""
+
+HEADER_BYTES = 28
+"""The bytes of a packet that the process sees when it needs only the IP and UDP headers."""
+
+WHOLE = 65_531
+"""The most bytes that a queue shows of a packet."""
+
+MESSAGE_BYTES = 1 << 18
+AT_ONCE = 32
+"""The number of namespaces that get their rules at the same time."""
+_BUCKET_MS = 0.1  # of queue_process
+
+
+class Nfqueue(Backend):
+    name = "nfqueue"
+    can = frozenset(Impairment.__slots__)
+    resolution = 0.0
+
+    def __init__(self) -> None:
+        self._processes: list[QueueProcess] = []
+        self._dealt: dict[str, QueueProcess] = {}
+        """The process that handles the queue of each node."""
+        self._names: dict[int, str] = {}
+        self._owners: dict[int, int] = {}
+        self._rules: dict[int, dict[nfqueue.Queued, str]] = {}
+        self._whole: set[str] = set()
+
+    def fresh(self) -> Nfqueue:
+        return Nfqueue()
+
+    def probe(self, netns: int) -> str | None:
+        try:
+            with entered(netns):
+                rules = nfqueue.Rules()
+                rules.queue([nfqueue.Queued(nfqueue.POSTROUTING, "lo")])
+                rules.close()
+                nfqueue.open_queue(0, 1, HEADER_BYTES).close()
+        except (nfqueue.QueueingError, OSError) as error:
+            return (
+                f"{error}; the kernel needs nfnetlink_queue, and nft_queue or xt_NFQUEUE with "
+                "nft_compat: `modprobe nfnetlink_queue nft_queue`"
+            )
+        return None
+
+    def refusal(self, impairment: Impairment) -> str | None:
+        return None
+
+    def place(self, port: Port) -> Port:
+        """Links of hosts are shaped in the host's namespace."""
+        if not port.bridged:
+            return port
+        inward = not port.inward
+        return Port(
+            *(port.to, f"{port.to}-eth0", port.router, False, port.impairment),
+            inward=inward,
+            far=port.device,
+            later=port.later,
+        )
+
+    def apply_all(self, nodes: Nodes, ports: Mapping[str, Sequence[Port]], seed: int) -> None:
+        # For each rule the kernel waits some 30 ms until no processor uses the old ones. The waits
+        # of several namespaces overlap.
+        for node in ports:
+            self._process_of(node)
+        with ThreadPoolExecutor(AT_ONCE) as pool:
+            for done in [pool.submit(self.apply, nodes, *each, seed) for each in ports.items()]:
+                done.result()
+
+    def apply(self, nodes: Nodes, node: str, ports: Sequence[Port], seed: int) -> None:
+        netns = nodes.get(node).netns
+        whole = any(map(_needs_whole, ports))
+        rules = {nfqueue.Queued(_hook(port), port.device): port.way for port in ports}
+        descriptors: list[socket.socket] = []
+        try:
+            links = _links(netns, node)
+            with entered(netns):
+                table = nfqueue.Rules()
+                table.queue([*rules])
+                table.close()
+                queue = nfqueue.open_queue(0, MOST_HELD, WHOLE if whole else HEADER_BYTES)
+                descriptors.append(queue)
+            about = []
+            for port in ports:
+                if port.device not in links:
+                    raise ShapingError(f"{node} {port.device}: no such device; is the network up?")
+                about.append(_about(port, links[port.device]))
+                if whole:
+                    descriptors.append(_copies(nodes, port))
+            order = {"do": "shape", "node": node, "seed": seed, "links": about}
+            self._process_of(node).ask(order, [each.fileno() for each in descriptors])
+            self._owners[netns] = queue.getsockname()[0]
+        except (nfqueue.QueueingError, NetlinkError, OSError) as error:
+            raise ShapingError(f"{node}: {error}") from error
+        finally:
+            for each in descriptors:
+                each.close()
+        self._names[netns], self._rules[netns] = node, rules
+        self._whole |= {node} if whole else set()
+
+    def read_back(self, netns: int) -> dict[str, Impairment]:
+        with entered(netns):
+            table = nfqueue.Rules()
+            listed = table.listed()
+            table.close()
+            owner = nfqueue.owners().get(0)
+        if owner != self._owners[netns]:
+            return {}
+        held = self._count(netns)
+        return {
+            way: Impairment(**held[way]["impairment"])
+            for rule, way in self._rules[netns].items()
+            if rule in listed
+        }
+
+    def counted(self, netns: int) -> dict[str, Shaped]:
+        return {
+            way: Shaped(
+                passed=each["passed"],
+                dropped=each["lost"],
+                dropped_udp=each["lost_udp"],
+                full=each["full"],
+                full_udp=each["full_udp"],
+                copies=each["copies"],
+                copies_udp=each["copies_udp"],
+                held=each["held"],
+                stranded=each["stranded"],
+                stranded_udp=each["stranded_udp"],
+            )
+            for way, each in self._count(netns).items()
+        }
+
+    def change(self, netns: int, port: Port) -> None:
+        node = self._names[netns]
+        what = port.impairment
+        if node not in self._whole and (what.duplicate_ratio or what.corrupt_ratio):
+            raise ShapingError(
+                f"{port.words}: duplication and corruption cannot begin while traffic runs; name "
+                "them when shaping is applied"
+            )
+        impairment = plain(port.impairment)
+        order = {"do": "change", "node": node, "way": port.way, "impairment": impairment}
+        self._process_of(node).ask(order)
+
+    def clear(self, netns: int) -> None:
+        with entered(netns):
+            table = nfqueue.Rules()
+            table.remove()
+            table.close()
+
+    def dropped(self) -> dict[str, int]:
+        found = {}
+        for netns, node in self._names.items():
+            with entered(netns):
+                found[node] = nfqueue.overflows()
+        return found
+
+    def late_ms(self) -> float:
+        """The p99 of lateness. If that is larger than the counted range, the largest lateness."""
+        told = [process.ask({"do": "late"}) for process in self._processes]
+        if not told:
+            return 0.0
+        *late, beyond = (sum(each) for each in zip(*(each["late"] for each in told), strict=True))
+        wanted = 0.99 * (sum(late) + beyond)
+        for bucket, packets in enumerate(late):
+            wanted -= packets
+            if packets and wanted <= 0:
+                return (bucket + 1) * _BUCKET_MS
+        return max(float(each["latest_ns"]) for each in told) / 1e6 if beyond else 0.0
+
+    def held(self, netns: int) -> int:
+        # The count is for all namespaces together, so only the first of them reports it.
+        if netns != next(iter(self._names), None):
+            return 0
+        return sum(int(process.ask({"do": "held"})["held"]) for process in self._processes)
+
+    def dead(self) -> str | None:
+        return next(filter(None, (process.dead() for process in self._processes)), None)
+
+    @property
+    def pids(self) -> list[int]:
+        """The process ids of the queue processes; empty before they are started."""
+        return [process.pid for process in self._processes]
+
+    @property
+    def pid(self) -> int | None:
+        """The process id of the first queue process; None before one is started."""
+        return next(iter(self.pids), None)
+
+    def close(self) -> None:
+        for process in self._processes:
+            process.close()
+
+    def _process_of(self, node: str) -> QueueProcess:
+        """There is one process for each processor. Nodes are assigned to them in turn."""
+        if node not in self._dealt:
+            if len(self._processes) < len(os.sched_getaffinity(0)):
+                self._processes.append(QueueProcess())
+            self._dealt[node] = self._processes[len(self._dealt) % len(self._processes)]
+        return self._dealt[node]
+
+    def _count(self, netns: int) -> dict[str, Any]:
+        node = self._names[netns]
+        return self._process_of(node).ask({"do": "count", "node": node})
+
+
+class QueueProcess:
+    """A queue process, which ends when its socket is closed."""
+
+    def __init__(self) -> None:
+        self._socket, theirs = socket.socketpair(socket.AF_UNIX, socket.SOCK_SEQPACKET)
+        path = Path(__file__).with_name("queue_process.py")
+        with theirs:
+            # -I -S: no site-packages and no user's settings: 10 MB, and started in 50 ms.
+            self._process = subprocess.Popen(
+                [sys.executable, "-I", "-S", "-B", str(path)], stdin=theirs.fileno()
+            )
+        self.pid = self._process.pid
+        self._turn = Lock()
+
+    def ask(self, order: dict[str, Any], descriptors: Sequence[int] = ()) -> dict[str, Any]:
+        try:
+            with self._turn:
+                socket.send_fds(self._socket, [json.dumps(order).encode()], list(descriptors))
+                data = self._socket.recv(MESSAGE_BYTES)
+        except OSError:
+            data = b""
+        if not data:
+            self._process.wait()
+            raise ShapingError(f"{self.dead()}")
+        answer: dict[str, Any] = json.loads(data)
+        return answer
+
+    def dead(self) -> str | None:
+        status = self._process.poll()
+        if status is None:
+            return None
+        return (
+            f"a queue process (pid {self.pid}) ended with {status}: its hosts are cut off; "
+            "is the machine out of memory?"
+        )
+
+    def close(self) -> None:
+        self._socket.close()
+        self._process.wait()
+
+
+def _hook(port: Port) -> int:
+    return nfqueue.PREROUTING if port.inward else nfqueue.POSTROUTING
+
+
+def _needs_whole(port: Port) -> bool:
+    """Whether the process must see all of a packet, because it copies, damages or resends it."""
+    may_be = (port.impairment, *port.later)
+    return port.inward or any(each.duplicate_ratio or each.corrupt_ratio for each in may_be)
+
+
+def plain(impairment: Impairment) -> dict[str, Any]:
+    """The fields of an impairment, as the queue process takes them."""
+    return {name: getattr(impairment, name) for name in Impairment.__slots__}
+
+
+def _name(port: Port) -> str:
+    """The name of the same link's random source in the simulator."""
+    if not port.far:
+        return f"{port.router}>{port.to}"
+    return port.router if port.inward else f"{port.router}>"
+
+
+def _about(port: Port, link: rtnetlink.LinkInfo) -> dict[str, Any]:
+    """The description of a port for the process."""
+    return {
+        "way": port.way,
+        "hook": _hook(port),
+        "device": link.index,
+        "name": _name(port),
+        "impairment": plain(port.impairment),
+        "mac": link.mac.replace(":", "") if port.inward else None,
+    }
+
+
+def _copies(nodes: Nodes, port: Port) -> socket.socket:
+    """A socket for a port's copies. Packets that are sent through it do not pass the port again."""
+    if port.inward:
+        # From the other end of the host's link, with an address that the rule ignores.
+        with entered(nodes.get(port.to).netns):
+            frames = socket.socket(socket.AF_PACKET, socket.SOCK_RAW, 0)
+        frames.bind((port.far, 0))
+        return frames
+    with entered(nodes.get(port.router).netns):
+        raw = socket.socket(socket.AF_INET, socket.SOCK_RAW, socket.IPPROTO_RAW)
+        raw.setsockopt(socket.SOL_SOCKET, socket.SO_MARK, nfqueue.MARK)
+        raw.setsockopt(socket.SOL_SOCKET, socket.SO_BINDTODEVICE, port.device.encode())
+        raw.setsockopt(socket.IPPROTO_IP, socket.IP_MULTICAST_LOOP, 0)
+        raw.setsockopt(socket.SOL_SOCKET, socket.SO_BROADCAST, 1)
+    return raw
+
+
+def _links(netns: int, node: str) -> dict[str, rtnetlink.LinkInfo]:
+    with entered(netns), Channel(node) as channel:
+        return {link.name: link for link in rtnetlink.links(channel)}

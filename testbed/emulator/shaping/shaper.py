@@ -1,0 +1,269 @@
+"""The shaping of a live network: applies it, reads it back from the kernel, and counts its
+losses."""
+
+from __future__ import annotations
+
+import dataclasses
+import math
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import ExitStack, contextmanager
+from dataclasses import replace
+from typing import Any
+
+from testbed.emulator.shaping.backend import (
+    Backend,
+    Later,
+    Nodes,
+    Port,
+    Shaped,
+    asked,
+    by_router,
+    ports,
+)
+from testbed.emulator.shaping.backend_choice import choose
+from testbed.emulator.shaping.nfqueue import AT_ONCE
+from testbed.errors import ShapingError
+from topologies.graph import Graph
+from topologies.parts.elements import Impairment
+from topologies.parts.link_model import CUT
+
+NEARLY = 1e-5
+"""The relative difference that is allowed between a wanted value and the kernel's, unless it is a
+ratio."""
+
+MOST_LINKS = 8
+"""More links than any path has. A hierarchy of two levels has six between two hosts."""
+
+
+class Shaping:
+    """The impairments of one network. `backend` is "none" if the graph has none."""
+
+    def __init__(
+        self, net: Nodes, backend: Backend | None, wanted: Sequence[Port], seed: int = 0
+    ) -> None:
+        """`seed` is for a backend that draws random numbers itself. For the others the kernel does
+        that."""
+        self.backend = "none" if backend is None else backend.name
+        self._backend = None if backend is None else backend.fresh()
+        self._wanted = {(port.router, port.way): port for port in wanted}
+        self._placed = {
+            key: port if backend is None else backend.place(port)
+            for key, port in self._wanted.items()
+        }
+        # Most ports have one of a few impairments.
+        courses = {id(port.later): port.later for port in wanted}
+        self._later_ms = max(map(_longest_ms, courses.values()), default=0.0)
+        self._changed: set[tuple[str, str]] = set()
+        self._forgiven: dict[str, int] = {}
+        self._net, self._seed = net, seed
+        self._netns = {port.router: net.get(port.router).netns for port in self._placed.values()}
+
+    def apply(self) -> None:
+        """Applies and checks all impairments. Raises a ShapingError that names the device."""
+        if self._backend is not None:
+            self._backend.apply_all(self._net, by_router([*self._placed.values()]), self._seed)
+        self.check()
+
+    def change(self, router: str, way: str, impairment: Impairment) -> None:
+        """Changes the impairment of one port. Raises ShapingError."""
+        key = (router, way)
+        if self._backend is None or key not in self._wanted:
+            raise ShapingError(
+                f"{router} {way}: is not shaped; name its later impairments when shaping is applied"
+            )
+        self._wanted[key] = replace(self._wanted[key], impairment=impairment)
+        placed = self._placed[key] = replace(self._placed[key], impairment=impairment)
+        self._changed.add(key)
+        self._backend.change(self._netns[placed.router], placed)
+
+    @contextmanager
+    def going_down(self, ports: Iterable[tuple[str, str]]) -> Iterator[None]:
+        """Use this context to take a link down. Its two `ports` (router, way) then lose the packets
+        that they hold."""
+        with ExitStack() as stack:
+            for placed in (self._placed[port] for port in ports if port in self._placed):
+                assert self._backend is not None
+                netns = self._netns[placed.router]
+                stack.enter_context(self._backend.going_down(netns, placed.way))
+            yield
+
+    def check(self) -> None:
+        """Compares the kernel's settings with the wanted ones. Raises ShapingError."""
+        if self._backend is not None:
+            for node, its_ports in by_router([*self._placed.values()]).items():
+                held = self._backend.read_back(self._netns[node])
+                compare(self._backend, its_ports, held)
+
+    def counted(self) -> dict[tuple[str, str], Shaped]:
+        """Packets passed and dropped by (router, `Port.way`); exact once traffic has stopped.
+
+        Empty if the backend has ended.
+        """
+        if self._backend is None or self._backend.dead():
+            return {}
+        counted = {node: self._backend.counted(netns) for node, netns in self._netns.items()}
+        return {key: counted[placed.router][placed.way] for key, placed in self._placed.items()}
+
+    @property
+    def longest_s(self) -> float:
+        """The longest time that a packet may spend on all links together, in any weather, if no
+        link has a rate."""
+        now = _longest_ms(port.impairment for port in self._wanted.values())
+        return max(now, self._later_ms) / 1e3 * MOST_LINKS
+
+    def held(self) -> int:
+        """The number of packets that are being delayed."""
+        if self._backend is None or self._backend.dead():
+            return 0
+        return sum(self._backend.held(netns) for netns in self._netns.values())
+
+    def complaints(self) -> list[str]:
+        """Why the impairments of this network cannot be trusted: the backend was overloaded, or it
+        ended."""
+        if self._backend is None:
+            return []
+        if dead := self._backend.dead():
+            return [dead]
+        return [
+            f"{node}: the kernel dropped {more} packets that {self.backend} had no time for; use "
+            "fewer hosts, a longer round or netem"
+            for node, packets in self._backend.dropped().items()
+            if (more := packets - self._forgiven.get(node, 0))
+        ]
+
+    def forgive(self) -> None:
+        """Removes any overload so far from `complaints`."""
+        if self._backend is not None and not self._backend.dead():
+            self._forgiven = self._backend.dropped()
+
+    def late_ms(self) -> float:
+        """`Backend.late_ms`; 0 without a backend, or after its end."""
+        if self._backend is None or self._backend.dead():
+            return 0.0
+        return self._backend.late_ms()
+
+    def dead(self) -> str | None:
+        """How the backend ended before the network did; None while it works."""
+        return None if self._backend is None else self._backend.dead()
+
+    def close(self) -> None:
+        if self._backend is not None:
+            self._backend.close()
+
+    def remove(self) -> None:
+        """Removes the impairments, and closes the backend."""
+        if self._backend is not None:
+            with ThreadPoolExecutor(AT_ONCE) as pool:  # as in Nfqueue.apply_all
+                for done in [
+                    pool.submit(self._backend.clear, each) for each in self._netns.values()
+                ]:
+                    done.result()
+            self._backend.close()
+            self._backend = None
+
+    def dropped(self) -> dict[tuple[str, str], int]:
+        return {port: shaped.dropped for port, shaped in self.counted().items()}
+
+    def passed(self) -> dict[tuple[str, str], int]:
+        return {port: shaped.passed for port, shaped in self.counted().items()}
+
+    def facts(self) -> dict[str, Any]:
+        """The facts for the manifest."""
+        return {
+            "backend": self.backend,
+            "loss": {
+                str(asked): {"dropped": dropped, "offered": offered}
+                for asked, (dropped, offered) in self.by_ratio().items()
+                if asked
+            },
+            "stranded": sum(each.stranded for each in self.counted().values()),
+        }
+
+    def by_ratio(self, *, independent: bool = False) -> dict[float, tuple[int, int]]:
+        """Packets (dropped, offered) by loss ratio, over all ports with that ratio.
+
+        Ports that were changed are left out, because their counts belong to several ratios. So are
+        ports that lost packets without counting them. With `independent`, ports are also left out
+        if packets are not lost independently, or if other events are counted as losses: bursts,
+        copies, and full queues, which netem counts like losses.
+        """
+        sums: dict[float, tuple[int, int]] = {}
+        for key, shaped in self.counted().items():
+            what = self._wanted[key].impairment
+            if key in self._changed or shaped.emptied or (independent and not _independent(what)):
+                continue
+            ratio = what.loss_ratio
+            dropped, offered = sums.get(ratio, (0, 0))
+            sums[ratio] = (dropped + shaped.dropped, offered + shaped.offered)
+        return sums
+
+
+def apply(
+    net: Nodes,
+    graph: Graph,
+    only: str | None = None,
+    seed: int = 0,
+    later: Later | None = None,
+) -> Shaping:
+    """Applies the impairments of the graph to a network that is up, and reads them back from the
+    kernel.
+
+    `only` names a backend; by default the kernel is probed. `later` has the impairments that ports
+    may get during a run. A network that has applied them itself lets go of them. Raises
+    ShapingError.
+    """
+    own: Shaping | None = getattr(net, "shaping", None)
+    if own is not None:
+        own.remove()
+    shaping = Shaping(net, choose(graph, only, later), list(ports(graph, later)), seed)
+    try:
+        shaping.apply()
+    except BaseException:
+        shaping.close()
+        raise
+    return shaping
+
+
+def compare(backend: Backend, wanted: Sequence[Port], held: Mapping[str, Impairment]) -> None:
+    """Raises ShapingError for the first device whose settings differ."""
+    for port in wanted:
+        got = held.get(port.way, Impairment())
+        burst = port.impairment.burst_packets is not None
+        for field in dataclasses.fields(Impairment):
+            want, have = (getattr(each, field.name) for each in (port.impairment, got))
+            # The kernel stores bursts as probabilities, and delay and rate in whole units. So
+            # nearly equal values are accepted.
+            exact = field.name.endswith("_ratio") and not burst
+            if field.name in backend.unlisted:
+                continue
+            if not _same(want, have, backend.resolution, 0 if exact else NEARLY):
+                raise ShapingError(
+                    f"{port.words}: wanted {field.name} = {want}, the kernel says {have}; does "
+                    f"something else change {backend.name} there?"
+                )
+    for way in sorted(set(held) - {port.way for port in wanted}):
+        raise ShapingError(
+            f"{wanted[0].router} {way}: the kernel has an unexpected impairment, "
+            f"{asked(held[way])}; remove it, or make the network anew"
+        )
+
+
+def _longest_ms(impairments: Iterable[Impairment]) -> float:
+    return max((each.delay_ms + CUT * each.jitter_ms for each in impairments), default=0.0)
+
+
+def _independent(what: Impairment) -> bool:
+    """Whether packets are lost independently, and only losses are counted as such."""
+    return what.burst_packets is None and not what.duplicate_ratio and what.queue_packets is None
+
+
+def _same(
+    want: float | str | None, have: float | str | None, resolution: float, share: float
+) -> bool:
+    if not isinstance(want, int | float) or not isinstance(have, int | float):
+        return want == have
+    # Ratios of 0 and 1 must hold exactly.
+    if not share and (want in (0, 1) or have in (0, 1)):
+        return want == have
+    return math.isclose(want, have, rel_tol=share, abs_tol=resolution * 1.001)

@@ -1,0 +1,357 @@
+"""An experiment file as nested tables, whose values can be changed by name.
+
+`[quick]`, `[default]`, `[full]` and `--set` change single values. A key has dots (`run.repeats`,
+`protocol.push.fan_out`, `faults.0.share` for the first of `[[faults]]`). The last part alone is
+enough if only one table has it (`repeats`).
+"""
+
+from __future__ import annotations
+
+import os
+import re
+from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import dataclass, field
+from math import log
+from pathlib import Path
+from typing import Any
+
+from agents.options import OptionInfo, describe
+from testbed.errors import UsageError, near
+from testbed.experiment import expectations, faults
+from testbed.experiment.expectations import Bound
+from testbed.experiment.faults import Fault
+from testbed.experiment.files import text, toml
+from testbed.experiment.programs import catalog
+from testbed.experiment.settings import WORDS, Grid, RunSettings, check_type
+from topologies import catalog as topologies
+from topologies.parts.parameters import Parameter
+
+FOLDER = Path(__file__).parents[1] / "experiments"
+VARIANTS = ("quick", "default", "full")
+TABLES = ("experiment", "grid", "protocol", "topology", "run", "faults", "expect", *VARIANTS)
+HEAD = ("name", "description", "claims", "variants", "simulated")
+GRID = tuple(info.name for info in describe(Grid))
+RUN = tuple(info.name for info in describe(RunSettings))
+DEFAULT = "default"
+PROGRAM = "program"
+"""In tables of [run], stands for all programs that the table does not name."""
+
+
+@dataclass
+class Document:
+    """The tables of one experiment. `protocol` and `topology` have a table for each name, and
+    `default`."""
+
+    source: str
+    name: str
+    description: str = ""
+    claims: list[str] = field(default_factory=list)
+    variants: list[str] = field(default_factory=lambda: list(VARIANTS))
+    """The versions of `testbed validate` that run it on hosts."""
+    simulated: list[str] = field(default_factory=list)
+    """The versions that simulate it instead."""
+    grid: dict[str, Any] = field(default_factory=dict)
+    protocol: dict[str, dict[str, Any]] = field(default_factory=dict)
+    topology: dict[str, dict[str, Any]] = field(default_factory=dict)
+    run: dict[str, Any] = field(default_factory=dict)
+    faults: list[dict[str, Any]] = field(default_factory=list)
+    folder: Path = Path()
+    """The folder of the experiment file. Paths in `[[faults]]` start there."""
+    expect: tuple[Bound, ...] = ()
+
+    def names(self, kind: str) -> list[str]:
+        """The protocols or the topologies of the grid."""
+        named = as_list(self.grid.get(kind, getattr(Grid(), kind)))
+        for name in named:
+            check_type(next(info for info in describe(Grid) if info.name == kind), name)
+        return named
+
+    def options(self, kind: str) -> list[str]:
+        """The options of the grid's protocols, or the parameters of its topologies, sorted."""
+        known = (info for name in self.names(kind) for info in describe_owner(kind, name))
+        return sorted({info.name for info in known})
+
+    def assign(self, key: str, value: Any) -> None:
+        """Changes one value. Raises `UsageError` for an unknown key."""
+        table, _, rest = self._full(key).partition(".")
+        if table in ("grid", "run"):
+            getattr(self, table)[rest] = value
+            return
+        if table == "faults":
+            place, _, name = rest.partition(".")
+            self.faults[int(place)][name] = value
+            return
+        name, _, option = rest.rpartition(".")
+        owners: dict[str, dict[str, Any]] = getattr(self, table)
+        # A value for all protocols replaces the values of single protocols.
+        if name in ("", DEFAULT):
+            for options in owners.values():
+                options.pop(option, None)
+        owners.setdefault(name or DEFAULT, {})[option] = value
+
+    def kind(self, key: str) -> type:
+        """The type of a key's value. Raises `UsageError` for an unknown key."""
+        table, _, rest = self._full(key).partition(".")
+        option = rest.rpartition(".")[2]
+        if table == "faults":
+            return float if faults.number(option) else str
+        infos: list[OptionInfo | Parameter] = []
+        if table in ("grid", "run"):
+            infos += describe(Grid if table == "grid" else RunSettings)
+        else:
+            infos += (info for name in self.names(table) for info in describe_owner(table, name))
+        kind = next(info.kind for info in infos if info.name == option)
+        return float if kind is type(None) else kind
+
+    def fault_sets(self) -> list[tuple[Fault, ...]]:
+        """The faults of each cell: one list for each combination of the values on their axes."""
+        each = faults.alternatives(self.faults)
+        return [faults.parse(self.source, tables, self.folder) for tables in each]
+
+    def pair_lists(self) -> None:
+        """Assigns the values of each list in [run] to the present sizes, so that later changes of
+        the sizes do not move them to others."""
+        for key, value in self.run.items():
+            if isinstance(value, dict) and not isinstance(value, BySize):
+                for owner in value:
+                    known = (DEFAULT, PROGRAM, *catalog.known())
+                    if owner not in (*known, *self.names("protocol")):
+                        raise UsageError(
+                            f"{self.source}: [run] {key}: unknown protocol {owner};"
+                            f" {near(owner, known)}"
+                        )
+                self.run[key] = {owner: self._pair(key, value[owner]) for owner in value}
+            else:
+                self.run[key] = self._pair(key, value)
+
+    def _pair(self, key: str, value: Any) -> Any:
+        if not isinstance(value, list):
+            return value
+        sizes = as_list(self.grid.get("nodes", Grid().nodes))
+        if wrong := [size for size in sizes if type(size) is not int or size < 1]:
+            raise UsageError(f"{self.source}: [grid] nodes = {wrong[0]!r}: choose a whole number")
+        if len(value) != len(sizes):
+            raise UsageError(
+                f"{self.source}: [run] {key} = {value}: {len(value)} values for {len(sizes)}"
+                f" sizes; give one for each of nodes = {sizes}"
+            )
+        return BySize(zip(sizes, value, strict=True))
+
+    def _full(self, key: str) -> str:
+        keys = [f"grid.{name}" for name in GRID] + [f"run.{name}" for name in RUN]
+        for kind in ("protocol", "topology"):
+            options = self.options(kind)
+            for owner in ("", DEFAULT, *self.names(kind)):
+                prefix = f"{kind}.{owner}." if owner else f"{kind}."
+                keys += [prefix + option for option in options]
+        for place, table in enumerate(self.faults):
+            record = faults.KINDS.get(str(table.get("kind")))
+            keys += [f"faults.{place}.{name}" for name in (record.fields if record else ())]
+        if key in keys:
+            return key
+        short = [known for known in keys if known.count(".") == 1]
+        homes = [known for known in short if known.partition(".")[2] == key]
+        if len(homes) == 1:
+            return homes[0]
+        if homes:
+            raise UsageError(f"{self.source}: {key}: could be {' or '.join(homes)}; write which")
+        bare = [known.partition(".")[2] for known in short]
+        known = keys if "." in key else bare
+        raise UsageError(f"{self.source}: unknown key {key}; {near(key, known)}")
+
+
+class BySize(dict[int, Any]):
+    """A value of [run] for each number of nodes."""
+
+
+def resolve(document: Document, key: str, protocol: str, nodes: int, *, program: bool) -> Any:
+    """The value of one [run] setting in one cell. A size without a value takes that of the nearest
+    size. `program` says whether the protocol is a program."""
+    value = document.run[key]
+    if isinstance(value, dict) and not isinstance(value, BySize):
+        owners = (protocol, PROGRAM, DEFAULT) if program else (protocol, DEFAULT)
+        owner = next((each for each in owners if each in value), None)
+        if owner is None:
+            raise UsageError(
+                f"{document.source}: [run] {key}: no value for {protocol}; add it, or default"
+            )
+        value = value[owner]
+    if isinstance(value, BySize):
+        value = value[min(value, key=lambda size: abs(log(size / nodes)))]
+    return value
+
+
+def left_out(document: Document, protocol: str, nodes: int) -> bool:
+    """Whether a list or table of repeats has a 0 for that protocol and size."""
+    if not isinstance(document.run.get("repeats"), dict):
+        return False
+    program = catalog.find(protocol) is not None
+    name = catalog.load(protocol).name
+    return bool(resolve(document, "repeats", name, nodes, program=program) == 0)
+
+
+def word(kind: type) -> str:
+    """The word for a value of that kind."""
+    return WORDS.get(kind, kind.__name__)
+
+
+def as_list(value: Any) -> list[Any]:
+    return list(value) if isinstance(value, list | tuple) else [value]
+
+
+def describe_owner(kind: str, name: str) -> Sequence[OptionInfo] | Sequence[Parameter]:
+    """The options of a protocol, or the parameters of a topology."""
+    if kind == "protocol":
+        return describe(catalog.load(name).protocol.Options)
+    return topologies.parts.parameters(name)
+
+
+def names() -> list[str]:
+    """Lists the shipped experiments, sorted."""
+    return sorted(path.stem for path in FOLDER.glob("*.toml"))
+
+
+def read(name: str, variant: str) -> Document:
+    """Reads an experiment by its name or path, and applies the changes of a variant."""
+    path = _find(name)
+    source = str(name)
+    tables = _parse(source, path)
+    if not any(tables.values()):
+        raise UsageError(f"{source}: is empty; write [grid] and [run], see docs/tutorial.md")
+    for table, content in tables.items():
+        if table not in TABLES:
+            raise UsageError(f"{source}: unknown table [{table}]; {near(table, TABLES)}")
+        if table != "faults" and not isinstance(content, dict):
+            raise UsageError(f"{source}: {table} = {content!r}: write a table, [{table}]")
+    document = _head(source, path, tables.get("experiment", {}))
+    document.grid = _known(source, "grid", tables.get("grid", {}), GRID)
+    document.run = _known(source, "run", tables.get("run", {}), RUN)
+    document.faults = faults.check(source, tables.get("faults", []))
+    document.expect = expectations.read(source, tables.get("expect", {}))
+    document.folder = path.parent
+    document.protocol = _owners(tables.get("protocol", {}))
+    document.topology = _owners(tables.get("topology", {}))
+    _check_owners(document)
+    document.pair_lists()
+    for kind in VARIANTS:
+        changed = kind == variant or (kind, variant) == ("default", "full")
+        for key, value in _flat(tables.get(kind, {})):
+            home = document._full(key)  # mistakes in the other variants are reported too
+            if changed:
+                document.assign(home, value)
+        document.pair_lists()
+    return document
+
+
+def _find(name: str) -> Path:
+    if name.lower().endswith(".toml") or "/" in name:
+        return text.place(name)
+    if name not in names():
+        for beside in (name, f"{name}.toml"):
+            if os.path.isfile(beside):
+                raise UsageError(f"unknown experiment {name}; for the file, write ./{beside}")
+        raise UsageError(f"unknown experiment {name}; {near(name, names())}")
+    return FOLDER / f"{name}.toml"
+
+
+def _parse(source: str, path: Path) -> dict[str, Any]:
+    try:
+        content = text.read(path)
+    except FileNotFoundError:
+        raise UsageError(
+            f"experiment {source}: no such file; give the path of a TOML file"
+        ) from None
+    except OSError as error:
+        raise UsageError(f"{source}: {error.strerror}; give a file that can be read") from error
+    except ValueError as error:
+        raise UsageError(f"{source}: not TOML: {error}") from error
+    try:
+        return toml.loads(content)
+    except ValueError as error:
+        raise UsageError(f"{source}: not TOML: {error}; correct that place") from error
+
+
+def _head(source: str, path: Path, table: Mapping[str, Any]) -> Document:
+    _known(source, "experiment", table, HEAD)
+    claims = table.get("claims", [])
+    for key in ("name", "description"):
+        if not isinstance(table.get(key, ""), str):
+            raise UsageError(f"{source}: [experiment] {key} = {table[key]!r}: write a text")
+    if not isinstance(claims, list) or not all(isinstance(claim, str) for claim in claims):
+        raise UsageError(f'{source}: [experiment] claims = {claims!r}: write a list, ["C1"]')
+    name = table.get("name", path.stem)
+    if not name or "/" in name or name.startswith("."):
+        raise UsageError(f"{source}: [experiment] name = {name!r}: it names a folder; use letters")
+    variants = table.get("variants", list(VARIANTS))
+    simulated = table.get("simulated", [])
+    for key, value in (("variants", variants or None), ("simulated", simulated)):
+        if not isinstance(value, list) or not set(value) <= set(VARIANTS):
+            raise UsageError(
+                f"{source}: [experiment] {key} = {table[key]!r}: list some of {', '.join(VARIANTS)}"
+            )
+    return Document(source, name, table.get("description", ""), claims, variants, simulated)
+
+
+def _known(
+    source: str, table: str, content: Mapping[str, Any], known: Iterable[str]
+) -> dict[str, Any]:
+    for key in content:
+        if key not in known:
+            raise UsageError(f"{source}: [{table}] unknown key {key}; {near(key, known)}")
+    return dict(content)
+
+
+def _owners(table: Mapping[str, Any]) -> dict[str, dict[str, Any]]:
+    """[protocol] fan_out = 2 means the same as [protocol.default] fan_out = 2."""
+    owners: dict[str, dict[str, Any]] = {}
+    for key, value in table.items():
+        if isinstance(value, dict):
+            owners.setdefault(key, {}).update(value)
+        else:
+            owners.setdefault(DEFAULT, {})[key] = value
+    return owners
+
+
+def _check_owners(document: Document) -> None:
+    for kind in ("protocol", "topology"):
+        for owner, content in getattr(document, kind).items():
+            used = document.names(kind)
+            if owner not in (DEFAULT, *used):
+                raise UsageError(
+                    f"{document.source}: [{kind}.{owner}] is not in the grid;"
+                    f" {near(owner, (DEFAULT, *used))}"
+                )
+            _known(document.source, f"{kind}.{owner}", content, document.options(kind))
+
+
+def _flat(table: Mapping[str, Any], prefix: str = "") -> list[tuple[str, Any]]:
+    """The changes of a variant, by key. A table below a setting of [run] is that setting's
+    value."""
+    pairs: list[tuple[str, Any]] = []
+    for key, value in table.items():
+        dotted = prefix + key
+        if isinstance(value, dict) and dotted.removeprefix("run.") not in RUN:
+            pairs += _flat(value, f"{dotted}.")
+        else:
+            pairs.append((dotted, value))
+    return pairs
+
+
+_SHORT_NUMBER = re.compile(r"[-+]?(?:\.\d+|\d+\.)")
+"""Numbers without a leading zero, such as `.5`, which TOML refuses."""
+
+
+def from_text(text: str) -> Any:
+    """The value of `--set key=text`: TOML if possible; `a,b` is a list, and anything else a text.
+
+    A value with an `=` is one text: the fields of an impairment, `delay_ms=20,jitter_ms=5`.
+    """
+    parts = text.split(",")
+    if len(parts) > 1 and "=" not in text and not text.lstrip().startswith(("[", "{", '"', "'")):
+        return [from_text(part.strip()) for part in parts]
+    if _SHORT_NUMBER.fullmatch(text):
+        return float(text)
+    try:
+        return toml.loads(f"value = {text}")["value"] if "\n" not in text else text
+    except ValueError:
+        return text

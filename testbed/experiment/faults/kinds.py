@@ -1,0 +1,328 @@
+"""What a fault is, and one record for each kind of fault.
+
+A kind says which fields its `[[faults]]` table has and which steps it is made of. A step is what
+the drivers know how to do: `testbed.emulator.hosts.fault_injector` on hosts,
+`testbed.simulator.events.fault_injector` in virtual time. docs/faults.md describes each kind, with
+an example.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Callable, Iterator
+from dataclasses import dataclass, field, fields
+from math import inf, log1p
+from random import Random
+from typing import Any
+
+from testbed.experiment.faults.weather import Row
+
+Selector = int | float | str | tuple[int, ...]
+"""The nodes that a fault hits: a fraction (0.5), a number of nodes (3), a list of their numbers, or
+the name of a subnet or router, "all", "source", or "source+2": the second node after the source.
+Node 0 follows the last node."""
+
+WHEN = ("at_s", "at_round", "at_infected", "between_rounds", "each_round")
+LENGTH = ("for_s", "for_rounds")
+
+
+def _number(low: float, high: float) -> Any:
+    """A field that holds a number from `low` to `high`.
+
+    The shortest times are those that hosts can keep: a signal or a rule takes a millisecond, and a
+    turn of a slow node at least 10 ms. The longest time, 1e9 s or 30 years, is longer than any run.
+    """
+    return field(default=None, metadata={"domain": (low, high)})
+
+
+@dataclass(frozen=True, slots=True)
+class Fault:
+    """One fault. A field is None if its kind lacks it or the file leaves it out."""
+
+    kind: str
+    at_s: float | None = _number(0.0, 1e9)
+    """Seconds since the start of the run; 0 means before the run starts."""
+    at_round: float | None = _number(0.0, 1e9)
+    """The same in rounds of the cell's `round_s`."""
+    at_infected: float | None = _number(0.0, 1.0)
+    """When this fraction of all nodes has the multicast."""
+    between_rounds: tuple[float, float] | None = None
+    """Each node at its own random time, uniform between these rounds. A fault that does not hit
+    single nodes has one random time."""
+    each_round: float | None = _number(0.0, 0.999)
+    """Each node at its own random time: in each round, this share of the nodes that were not hit
+    before."""
+    for_s: float | None = _number(0.001, 1e9)
+    for_rounds: float | None = _number(0.001, 1e9)
+    """How long it lasts; without either field, until the end of the run."""
+    nodes: Selector | None = None
+    within: str | None = None
+    """The subnet, or the router, below which nodes are drawn."""
+    source: str | None = None
+    """Whether it may hit nodes that multicast; None for the default, see `policy`."""
+    router: str | None = None
+    sets: tuple[Selector, ...] | None = None
+    """The sides of a partition."""
+    seconds: float | None = _number(-1e6, 1e6)
+    """How far a clock jumps, forwards or (negative) backwards."""
+    bit: float | None = _number(0.0, 1e4)
+    """Which bit of a node's data flips, from 0; the protocol defines which data it stands for."""
+    share: float | None = _number(0.01, 0.99)
+    """The share of the time in which a slow node runs, or a flapping link is down."""
+    period_s: float | None = _number(0.01, 1e9)
+    loss_ratio: float | None = _number(0.0, 1.0)
+    leave_ratio: float | None = _number(0.0, 0.999)
+    """The probability that a node leaves within a round."""
+    away_rounds: float | None = _number(0.001, 1e9)
+    """How long a node stays away on average; the distribution is exponential."""
+    profile: tuple[Row, ...] | None = None
+    """The rows of a weather file. The table has its path, from the experiment's folder."""
+
+    @property
+    def record(self) -> Kind:
+        return KINDS[self.kind]
+
+    @property
+    def policy(self) -> str:
+        """Whether it may hit nodes that multicast: "excluded", "included" or "any"."""
+        return self._default if self.source is None else self.source
+
+    @property
+    def follows_source(self) -> bool:
+        """Whether its nodes depend on who multicasts, which differs from run to run."""
+        return any(after_source(each) is not None for each in (self.nodes, *(self.sets or ())))
+
+    @property
+    def _default(self) -> str:
+        spares = self.record.spares_source and self.nodes not in ("all", "source")
+        return "excluded" if spares else "any"
+
+    @property
+    def by_chance(self) -> bool:
+        """Whether a run may end before the fault happens. A share of 0 is a run without it."""
+        drawn = self.between_rounds, self.each_round, self.leave_ratio
+        return any(value is not None for value in drawn)
+
+    def __str__(self) -> str:
+        """The fault in a few words, for tables: `kill 0.5 at_round 0`."""
+        words = [self.kind]
+        amounts = [name for name in DOMAINS if name not in (*WHEN, *LENGTH)]
+        for name in ("sets", "nodes", "within", "router", *WHEN, *LENGTH, *amounts):
+            value = getattr(self, name)
+            if value is not None:
+                label = "" if name in ("sets", "nodes") else f"{name} "
+                words.append(f"{label}{_short(value)}")
+        if self.profile is not None:
+            words.append(f"{len(self.profile)} rows")
+        if self.policy != self._default:
+            words.append(f"source {self.policy}")
+        return " ".join(words)
+
+
+DOMAINS: dict[str, tuple[float, float]] = {
+    each.name: each.metadata["domain"] for each in fields(Fault) if each.metadata
+}
+"""The fields that hold a number, with the lowest and the highest."""
+
+
+def after_source(selector: object) -> int | None:
+    """The N of a selector "source+N", and 0 for "source"; None for other selectors."""
+    if not isinstance(selector, str):
+        return None
+    found = re.fullmatch(r"source(?:\+([0-9]{1,9}))?", selector)
+    return int(found[1] or 0) if found else None
+
+
+def _short(value: object) -> str:
+    if isinstance(value, float):
+        return f"{value:g}"
+    if isinstance(value, tuple):
+        return "[" + ",".join(map(_short, value)) + "]"
+    return str(value)
+
+
+@dataclass(frozen=True)
+class Spell:
+    """One occurrence of a fault: at some nodes, from one time to another, in seconds since the
+    start."""
+
+    fault: Fault
+    at_s: float
+    end_s: float
+    """The horizon of the run if the fault does not end by itself."""
+    ends: bool
+    nodes: tuple[int, ...]
+    round_s: float
+
+
+Course = Callable[[Spell, Random], Iterator[tuple[float, str, tuple[int, ...]]]]
+"""Turns a spell into steps: the time of each step, its name, and its nodes."""
+
+
+def lasting(spell: Spell, _: Random) -> Iterator[tuple[float, str, tuple[int, ...]]]:
+    """A first step and, if the spell ends by itself, a last one."""
+    first, *last = spell.fault.record.steps
+    yield spell.at_s, first, spell.nodes
+    if last and spell.ends:
+        yield spell.end_s, last[0], spell.nodes
+
+
+GOODBYE_S = 3.0
+"""The time from a node's goodbye to its end, or less if the fault is shorter. serf waits one to two
+seconds for the news to spread."""
+
+
+def leaving(spell: Spell, _: Random) -> Iterator[tuple[float, str, tuple[int, ...]]]:
+    """Says goodbye, ends, and starts again if the spell ends by itself."""
+    goodbye, end, back = spell.fault.record.steps
+    yield spell.at_s, goodbye, spell.nodes
+    yield min(spell.at_s + GOODBYE_S, spell.end_s), end, spell.nodes
+    if spell.ends:
+        yield spell.end_s, back, spell.nodes
+
+
+SLOW_PERIOD_S = 0.1
+"""Default length of a turn of a slow node. A scheduler gives a process of low weight on a busy
+machine such turns."""
+
+
+def slow(spell: Spell, _: Random) -> Iterator[tuple[float, str, tuple[int, ...]]]:
+    """Runs for its share of every period, then waits for the rest."""
+    share, period_s = spell.fault.share or 0.0, spell.fault.period_s or SLOW_PERIOD_S
+    return _turns(spell, period_s, share * period_s, (1 - share) * period_s)
+
+
+def flapping(spell: Spell, _: Random) -> Iterator[tuple[float, str, tuple[int, ...]]]:
+    """Is down for its share of every period, then up for the rest."""
+    share, period_s = spell.fault.share or 0.0, spell.fault.period_s or 0.0
+    return _turns(spell, period_s, 0.0, share * period_s)
+
+
+def _turns(
+    spell: Spell, period_s: float, first_s: float, length_s: float
+) -> Iterator[tuple[float, str, tuple[int, ...]]]:
+    """Off in every period, from `first_s` after its begin for `length_s`."""
+    off, on = spell.fault.record.steps
+    turn = 0
+    while (start_s := spell.at_s + turn * period_s + first_s) < spell.end_s:
+        yield start_s, off, spell.nodes
+        yield min(start_s + length_s, spell.end_s), on, spell.nodes
+        turn += 1
+
+
+def churning(spell: Spell, rng: Random) -> Iterator[tuple[float, str, tuple[int, ...]]]:
+    """Each node leaves and comes back, at random times of its own."""
+    leave, back = spell.fault.record.steps
+    leave_ratio, away_rounds = spell.fault.leave_ratio or 0.0, spell.fault.away_rounds or 0.0
+    for node in spell.nodes:
+        at_s = spell.at_s
+        while True:
+            # Rounds until something happens that has this probability in each round.
+            stays = rng.expovariate(-log1p(-leave_ratio)) if leave_ratio else inf
+            at_s += stays * spell.round_s
+            if at_s >= spell.end_s:
+                break
+            yield at_s, leave, (node,)
+            at_s += rng.expovariate(1 / away_rounds) * spell.round_s
+            yield at_s, back, (node,)
+
+
+def by_rows(spell: Spell, _: Random) -> Iterator[tuple[float, str, tuple[int, ...]]]:
+    """A step for each row of the profile, with the row's number instead of nodes."""
+    (step,) = spell.fault.record.steps
+    for number, row in enumerate(spell.fault.profile or ()):
+        if spell.at_s + row.time_s >= spell.end_s:  # the rows are in the order of time
+            return
+        yield spell.at_s + row.time_s, step, (number,)
+
+
+@dataclass(frozen=True)
+class Kind:
+    """All that is true of one kind of fault."""
+
+    steps: tuple[str, ...]
+    """The names of its steps, see `timeline.Step.do`."""
+    fields: tuple[str, ...]
+    """The fields that its table may have, besides `kind`."""
+    needs: tuple[str, ...] = ()
+    """The fields that its table must have, besides a time and nodes."""
+    course: Course = lasting
+    """The function that sets the times of its steps."""
+    lifts: bool = False
+    """Whether it ends the effects of all other faults, at `nodes` or at all nodes."""
+    turns: bool = False
+    """Whether its effect comes and goes all the time. Such a fault does not make a node
+    incorrect."""
+    together: bool = False
+    """Whether it hits all its nodes at one common time."""
+    spares_source: bool = True
+    """Whether it does not hit nodes that multicast, unless the table says otherwise."""
+    needs_time: bool = True
+    """Whether the table must say when; otherwise it begins with the run."""
+
+    @property
+    def of_links(self) -> bool:
+        """Whether it takes links down or up, so that a `router` stands for the link above it."""
+        return "down" in self.steps or "up" in self.steps
+
+
+_AT_ONCE = WHEN[:-1]
+_NODES = ("nodes", "within", "source")
+
+KINDS: dict[str, Kind] = {
+    "kill": Kind(("kill", "restart"), (*WHEN, *LENGTH, *_NODES)),
+    "leave": Kind(("leave", "kill", "restart"), (*WHEN, *LENGTH, *_NODES), course=leaving),
+    "restart": Kind(("restart",), (*WHEN, *_NODES), lifts=True),
+    "pause": Kind(("pause", "resume"), (*WHEN, *LENGTH, *_NODES)),
+    "resume": Kind(("resume",), (*WHEN, *_NODES), lifts=True),
+    "slow": Kind(
+        ("pause", "resume"),
+        (*WHEN, *LENGTH, *_NODES, "share", "period_s"),
+        needs=("share",),
+        course=slow,
+        turns=True,
+    ),
+    "clock_step": Kind(
+        ("clock",), (*WHEN, *_NODES, "seconds"), needs=("seconds",), spares_source=False
+    ),
+    "flip": Kind(("flip",), (*WHEN, *_NODES, "bit"), needs=("bit",), spares_source=False),
+    "link_down": Kind(("down", "up"), (*WHEN, *LENGTH, *_NODES, "router")),
+    "link_up": Kind(("up",), (*WHEN, *_NODES, "router"), lifts=True),
+    "flap": Kind(
+        ("down", "up"),
+        (*WHEN, *LENGTH, *_NODES, "router", "share", "period_s"),
+        needs=("share", "period_s"),
+        course=flapping,
+        turns=True,
+    ),
+    "partition": Kind(
+        ("cut", "join"),
+        (*_AT_ONCE, *LENGTH, "sets", "within", "source"),
+        needs=("sets",),
+        together=True,
+        spares_source=False,
+    ),
+    "heal": Kind(("join",), _AT_ONCE, lifts=True, together=True),
+    "loss": Kind(
+        ("lossy", "clear"),
+        (*_AT_ONCE, *LENGTH, *_NODES, "router", "loss_ratio"),
+        needs=("loss_ratio",),
+        together=True,
+        spares_source=False,
+    ),
+    "churn": Kind(
+        ("kill", "restart"),
+        (*_AT_ONCE, *LENGTH, *_NODES, "leave_ratio", "away_rounds"),
+        needs=("leave_ratio", "away_rounds"),
+        course=churning,
+        needs_time=False,
+    ),
+    "weather": Kind(
+        ("weather",),
+        (*_AT_ONCE, "profile"),
+        needs=("profile",),
+        course=by_rows,
+        together=True,
+        spares_source=False,
+    ),
+}

@@ -1,0 +1,179 @@
+"""Reads and checks the `[[faults]]` tables of an experiment file.
+
+A mistake in a table is a `UsageError` of one line, before a network is built.
+"""
+
+from __future__ import annotations
+
+import itertools
+import math
+from collections.abc import Mapping, Sequence
+from pathlib import Path
+from typing import Any
+
+from testbed.errors import UsageError, near
+from testbed.experiment.faults import weather
+from testbed.experiment.faults.kinds import (
+    DOMAINS,
+    KINDS,
+    WHEN,
+    Fault,
+    Kind,
+    Selector,
+    after_source,
+)
+from testbed.experiment.files import text
+
+SOURCE = ("excluded", "included", "any")
+
+
+def describe(faults: Sequence[Fault]) -> str:
+    """All faults of a cell in one line, for tables; "" if there are none."""
+    return "; ".join(map(str, faults))
+
+
+def alternatives(tables: Sequence[Mapping[str, Any]]) -> list[list[dict[str, Any]]]:
+    """The `[[faults]]` of each cell. If a field should be a number and is a list, it is an axis."""
+    axes = _axes(tables)
+    found = []
+    for values in itertools.product(*axes.values()):
+        chosen = [dict(table) for table in tables]
+        for (place, name), value in zip(axes, values, strict=True):
+            chosen[place][name] = value
+        found.append(chosen)
+    return found
+
+
+def number_of(tables: Sequence[Mapping[str, Any]]) -> int:
+    """The number of `alternatives`."""
+    return math.prod(map(len, _axes(tables).values()))
+
+
+def _axes(tables: Sequence[Mapping[str, Any]]) -> dict[tuple[int, str], list[Any]]:
+    """The values of each axis, by the place of its fault and its field."""
+    return {
+        (place, name): value
+        for place, table in enumerate(tables)
+        for name, value in table.items()
+        if isinstance(value, list) and value and (name in DOMAINS or _fractions(name, value))
+    }
+
+
+def _fractions(name: str, value: list[Any]) -> bool:
+    """Whether a list of `nodes` has fractions of all nodes. Otherwise it names one set of nodes."""
+    return name == "nodes" and all(isinstance(each, float) for each in value)
+
+
+def number(name: str) -> bool:
+    """Whether a field of a fault holds a number."""
+    return name in DOMAINS
+
+
+def parse(source: str, tables: object, folder: Path = Path()) -> tuple[Fault, ...]:
+    """Checks the `[[faults]]` of a file in `folder`, as far as that is possible without a network.
+
+    Raises `UsageError`.
+    """
+    return tuple(
+        _fault(f"{source}: [[faults]] number {place}", table, folder)
+        for place, table in enumerate(check(source, tables), 1)
+    )
+
+
+def check(source: str, tables: object) -> list[dict[str, Any]]:
+    """The `[[faults]]` of a file as a list of tables. Raises `UsageError` if it is not one."""
+    if not isinstance(tables, list) or not all(isinstance(table, dict) for table in tables):
+        raise UsageError(f"{source}: faults: write each as a table, [[faults]]")
+    return [dict(table) for table in tables]
+
+
+def _fault(where: str, table: Mapping[str, Any], folder: Path) -> Fault:
+    kind = table.get("kind")
+    if kind not in KINDS:
+        raise UsageError(f"{where}: kind = {kind!r}; {near(str(kind), KINDS)}")
+    where = f"{where}, {kind}"
+    record = KINDS[str(kind)]
+    for name in table:
+        if name not in ("kind", *record.fields):
+            raise UsageError(f"{where}: no field {name}; {near(name, record.fields)}")
+    for name in record.needs:
+        if name not in table:
+            raise UsageError(f"{where}: {name} is missing; add it")
+    values = {name: _value(where, name, value) for name, value in table.items()}
+    if "profile" in values:
+        values["profile"] = weather.load(where, folder / text.place(values["profile"]))
+    _check_times(where, record, values)
+    _check_place(where, record, values)
+    return Fault(**values)
+
+
+def _value(where: str, name: str, value: Any) -> Any:
+    if name in DOMAINS:
+        return _number(where, name, value)
+    if name == "between_rounds":
+        if not isinstance(value, list) or len(value) != 2:
+            raise UsageError(f"{where}: {name} = {value!r}: write two rounds, [1, 5]")
+        low, high = (_number(where, "at_round", each) for each in value)
+        if low >= high:
+            raise UsageError(f"{where}: {name} = {value}: the second must be the later one")
+        return low, high
+    if name == "nodes":
+        return _selector(where, name, value)
+    if name == "sets":
+        if not isinstance(value, list) or not value:
+            raise UsageError(f'{where}: sets = {value!r}: write a list of nodes, ["s1"] or [0.5]')
+        sides = tuple(_selector(where, name, each) for each in value)
+        if len(sides) > 1 and any(after_source(side) is not None for side in sides):
+            raise UsageError(
+                f'{where}: sets = {value!r}: a set naming "source" cannot be combined with others; '
+                "give it alone"
+            )
+        return sides
+    if name == "source" and value not in SOURCE:
+        raise UsageError(f"{where}: source = {value!r}; {near(str(value), SOURCE)}")
+    if not isinstance(value, str):
+        raise UsageError(f"{where}: {name} = {value!r}: write a text")
+    return value
+
+
+def _number(where: str, name: str, value: Any) -> float:
+    low, high = DOMAINS[name]
+    good = isinstance(value, int | float) and not isinstance(value, bool)
+    if not good or not low <= value <= high:
+        raise UsageError(f"{where}: {name} = {value!r}: give a number {low:g}..{high:g}")
+    return float(value)
+
+
+def _selector(where: str, name: str, value: Any) -> Selector:
+    if isinstance(value, str):
+        return value
+    if isinstance(value, list) and all(type(each) is int and each >= 0 for each in value):
+        if len(set(value)) == len(value) > 0:
+            return tuple(value)
+    elif (type(value) is int and value > 0) or (isinstance(value, float) and 0 < value <= 1):
+        return value
+    raise UsageError(
+        f"{where}: {name} = {value!r}: give a fraction (0.5), how many (3), different node numbers"
+        ' ([0, 7]), a subnet or router, "all", "source" or "source+1"'
+    )
+
+
+def _check_times(where: str, kind: Kind, values: Mapping[str, Any]) -> None:
+    given = [name for name in WHEN if name in values]
+    choices = [name for name in WHEN if name in kind.fields]
+    if len(given) > 1 or (kind.needs_time and not given):
+        said = " and ".join(given) or "no time"
+        raise UsageError(f"{where}: has {said}; give one of {', '.join(choices)}")
+    if "for_s" in values and "for_rounds" in values:
+        raise UsageError(f"{where}: has for_s and for_rounds; leave one out")
+
+
+def _check_place(where: str, kind: Kind, values: Mapping[str, Any]) -> None:
+    if "router" in values:
+        for name in ("nodes", "within", "source", "each_round"):
+            if name in values:
+                raise UsageError(f"{where}: has router and {name}; leave {name} out")
+        return
+    for_all = kind.lifts and "each_round" not in values
+    if "nodes" in kind.fields and "nodes" not in values and not for_all:
+        raise UsageError(f"{where}: nodes is missing; add it, for example nodes = 0.5")

@@ -1,0 +1,257 @@
+"""Draws the faults of a run from its seed.
+
+The random numbers of a fault depend on the seed and on the fault's place in the file. So a run on
+hosts and a simulated run with the same seed lose the same nodes at the same times.
+
+Several multicasts that start together may share one timeline. Each draws its own source among
+`sources` and its own targets, so apart from the timeline they are independent. If targets are
+uniform, it does not matter which nodes are hit, but only how many, and when. So if the experiment
+fixes both, the multicasts are fully independent. If the times are random, an experiment needs
+several timelines.
+"""
+
+from __future__ import annotations
+
+import warnings
+from collections.abc import Iterator, Sequence
+from itertools import islice
+from math import inf, log1p
+from random import Random
+
+from agents.seeds import derive
+from testbed.errors import Notice, UsageError, near
+from testbed.experiment.faults import Fault, Selector, after_source, weather
+from testbed.experiment.faults.kinds import Spell
+from testbed.experiment.faults.timeline import ALL, Step, Timeline
+from topologies.graph import Graph
+
+
+class Drawing:
+    """Draws the faults of one cell. Raises `UsageError` if a fault does not fit the network."""
+
+    def __init__(
+        self, faults: Sequence[Fault], graph: Graph, round_s: float, horizon_rounds: float
+    ) -> None:
+        self.faults = faults
+        self.graph = graph
+        self.round_s = round_s
+        self.horizon_s = horizon_rounds * round_s
+
+    def draw(self, seed: int, source: int | None = None) -> Timeline:
+        """The timeline of a seed; `source` is the node that the selector "source" names."""
+        sources = set(range(self.graph.nodes))
+        steps: list[Step] = []
+        sides: dict[int, tuple[frozenset[int], ...]] = {}
+        targets: dict[int, tuple[int, ...]] = {}
+        links: dict[int, str] = {}
+        for place, fault in enumerate(self.faults):
+            rng = derive(seed, "fault", place)
+            if fault.sets is not None:
+                sides[place] = self._sides(fault, rng, source)
+                hit = tuple(sorted(node for side in sides[place] for node in side))
+            elif fault.router is not None:
+                self._check_router(fault, fault.router)
+                if fault.record.of_links:
+                    links[place] = fault.router
+                    sides[place] = (frozenset(self._below(fault, fault.router)),)
+                hit = ()
+            else:
+                hit = self._nodes(fault, fault.nodes, rng, source)
+                if fault.policy == "excluded":
+                    sources -= set(hit)
+                elif fault.policy == "included" and not fault.follows_source:
+                    sources &= set(hit)
+            if fault.sets is not None and fault.policy != "any" and not fault.follows_source:
+                within = set(hit) if fault.policy == "included" else sources - set(hit)
+                sources &= within
+            targets[place] = hit
+            steps += islice(self._steps(place, fault, hit, rng), MAX_STEPS + 1 - len(steps))
+            if len(steps) > MAX_STEPS:
+                raise UsageError(
+                    f"fault {fault}: more than {MAX_STEPS:,} steps before the horizon of "
+                    f"{self.horizon_s:g} s; choose fewer nodes, a longer period_s or a lower rate"
+                )
+        if not sources:
+            words = "; ".join(str(fault) for fault in self.faults)
+            raise UsageError(
+                f'faults {words}: no node is left to multicast; say source = "any", or hit fewer'
+            )
+        inside = [step for step in steps if step.at_s < self.horizon_s]
+        # Sorted by time only: steps of the same time keep the order of the file.
+        inside.sort(key=lambda step: (step.infected is not None, step.at_s))
+        turns = frozenset(place for place, fault in enumerate(self.faults) if fault.record.turns)
+        return Timeline(tuple(inside), tuple(sorted(sources)), sides, targets, links, turns)
+
+    def _steps(self, place: int, fault: Fault, hit: tuple[int, ...], rng: Random) -> Iterator[Step]:
+        length_s = self._seconds(fault.for_s, fault.for_rounds) or inf
+        for at_s, nodes in self._times(fault, hit, rng):
+            end_s = min(at_s + length_s, self.horizon_s)
+            spell = Spell(fault, at_s, end_s, length_s < inf, nodes, self.round_s)
+            for step_s, do, some in fault.record.course(spell, rng):
+                yield Step(step_s, do, some, place, fault.at_infected, fault.record.lifts)
+
+    def _times(
+        self, fault: Fault, hit: tuple[int, ...], rng: Random
+    ) -> Iterator[tuple[float, tuple[int, ...]]]:
+        """When the fault begins, and at which nodes."""
+        if fault.between_rounds is not None:
+            low, high = fault.between_rounds
+            alone = bool(hit) and not fault.record.together
+            for nodes in [(node,) for node in hit] if alone else [hit]:
+                yield rng.uniform(low, high) * self.round_s, nodes
+        elif fault.each_round is not None:
+            rounds = _dealt(fault.each_round, len(hit))
+            for place, node in enumerate(rng.sample(hit, len(hit))):
+                yield rounds[place] * self.round_s, (node,)
+        else:
+            yield self.begin_s(fault), hit
+
+    def begin_s(self, fault: Fault) -> float:
+        """The earliest time at which a fault can begin."""
+        first = fault.between_rounds[0] if fault.between_rounds else fault.at_round
+        return self._seconds(fault.at_s, first)
+
+    def _check_router(self, fault: Fault, name: str) -> None:
+        """Raises `UsageError` if there is no such router, or if it has no link above it to take
+        down."""
+        routers = {router.name for router in self.graph.routers}
+        if name not in routers:
+            raise UsageError(f"fault {fault}: no router {name!r}; {near(name, routers)}")
+        if fault.record.of_links and name == self.graph.core.name:
+            raise UsageError(
+                f"fault {fault}: {name} is the core, which has no link above it; "
+                f"{near('', routers - {name})} below it"
+            )
+
+    def _seconds(self, seconds: float | None, rounds: float | None) -> float:
+        return seconds if seconds is not None else (rounds or 0.0) * self.round_s
+
+    def _sides(self, fault: Fault, rng: Random, source: int | None) -> tuple[frozenset[int], ...]:
+        sides: list[frozenset[int]] = []
+        taken: set[int] = set()
+        for selector in fault.sets or ():
+            side = self._nodes(fault, selector, rng, source, taken)
+            if twice := sorted(taken & set(side)):
+                raise UsageError(
+                    f"fault {fault}: node {twice[0]} is in two of the sets; take it out of one"
+                )
+            taken |= set(side)
+            sides.append(frozenset(side))
+        if len(taken) == self.graph.nodes and len(sides) == 1:
+            raise UsageError(f"fault {fault}: the only set has all nodes; leave some out")
+        return tuple(sides)
+
+    def _nodes(
+        self,
+        fault: Fault,
+        selector: Selector | None,
+        rng: Random,
+        source: int | None,
+        taken: set[int] = frozenset(),  # type: ignore[assignment]
+    ) -> tuple[int, ...]:
+        """The nodes of a selector, in order. Nodes in `taken` are not drawn."""
+        if selector is None:
+            return ALL
+        if (places := after_source(selector)) is not None:
+            return () if source is None else ((source + places) % self.graph.nodes,)
+        everyone = range(self.graph.nodes)
+        pool = everyone if fault.within is None else self._below(fault, fault.within)
+        if isinstance(selector, str):
+            return tuple(pool if selector == "all" else self._below(fault, selector))
+        if isinstance(selector, tuple):
+            if wrong := [node for node in selector if node not in everyone]:
+                raise UsageError(
+                    f"fault {fault}: no node {wrong[0]}; there are 0..{self.graph.nodes - 1}"
+                )
+            return tuple(sorted(selector))
+        free = [node for node in pool if node not in taken]
+        count = int(selector * len(pool) + 1e-9) if isinstance(selector, float) else selector
+        if not 0 < count <= len(free):
+            raise UsageError(
+                f"fault {fault}: {selector} is {count} nodes, to be drawn from {len(free)}; "
+                f"choose a number or fraction that gives 1..{len(free)}"
+            )
+        return tuple(sorted(rng.sample(free, count)))
+
+    def _below(self, fault: Fault, name: str) -> list[int]:
+        """The nodes of a subnet, or below a router."""
+        graph = self.graph
+        names = [*(s.name for s in graph.subnets), *(r.name for r in graph.routers)]
+        if name not in names:
+            raise UsageError(f"fault {fault}: no subnet or router {name!r}; {near(name, names)}")
+        if name in (subnet.name for subnet in graph.subnets):
+            return [host.node for host in graph.hosts_of(name)]
+        return [host.node for host in graph.hosts if name in _above(graph, host.node)]
+
+
+MAX_STEPS = 1_000_000
+"""Most steps of one timeline. They take seven seconds to draw, and 130 MB of memory. Churn of
+100,000 nodes has 500,000 steps."""
+
+
+def _dealt(ratio: float, nodes: int) -> list[float]:
+    """The rounds at which nodes fail if this share of the remaining nodes fails in each round.
+    These are the quantiles of the exponential law. So the number of failures by any time is exactly
+    the expected one, and chance only decides which nodes fail.
+    """
+    return [log1p(-(rank + 0.5) / nodes) / log1p(-ratio) if ratio else inf for rank in range(nodes)]
+
+
+def _above(graph: Graph, node: int) -> Iterator[str]:
+    """The routers above a node, the nearest first."""
+    router = graph.router_of(graph.hosts[node])
+    yield router.name
+    while router.parent is not None:
+        router = graph.router(router.parent)
+        yield router.name
+
+
+def check(
+    faults: Sequence[Fault],
+    graph: Graph,
+    *,
+    kind: str,
+    round_s: float | None,
+    horizon_rounds: float,
+    concurrent: int | None,
+) -> None:
+    """Raises `UsageError` for faults that do not fit the network or the run of a cell. Warns of
+    a fault that never happens."""
+    if not faults:
+        return
+    if kind == "saturated":
+        raise UsageError(
+            f"faults {faults[0]}: no faults in runs of kind {kind}; choose dissemination or stream"
+        )
+    if round_s is None:
+        raise UsageError(
+            f'faults {faults[0]}: round_s = "auto" does not fix the length of a round; give one'
+        )
+    for fault in faults:
+        if kind == "stream" and fault.at_infected is not None:
+            raise UsageError(
+                f"fault {fault}: at_infected does not work with a stream of multicasts; give at_s"
+            )
+        alone = fault.at_infected is not None or fault.follows_source
+        if alone and concurrent != 1:
+            what = "at_infected" if fault.at_infected is not None else "its choice of nodes"
+            raise UsageError(
+                f"fault {fault}: {what} refers to a single multicast; set run.concurrent = 1"
+            )
+        if graph.lan != "routed" and "down" in fault.record.steps and fault.router is None:
+            raise UsageError(f'fault {fault}: links of hosts need lan = "routed"')
+    profiles = {place: fault.profile for place, fault in enumerate(faults, 1) if fault.profile}
+    weather.check(graph, profiles)
+    drawing = Drawing(faults, graph, round_s, horizon_rounds)
+    happening = {step.fault for step in drawing.draw(0, source=0).steps}
+    for place, fault in enumerate(faults):
+        if place not in happening and (
+            not fault.by_chance or drawing.begin_s(fault) >= drawing.horizon_s
+        ):
+            warnings.warn(
+                f"warning: fault {fault}: never happens, because a run ends after "
+                f"{drawing.horizon_s:g} s, so the results are without it; "
+                "choose an earlier time, or raise run.horizon_rounds",
+                Notice,
+                stacklevel=2,
+            )

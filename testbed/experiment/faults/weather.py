@@ -1,0 +1,296 @@
+"""Links whose impairments change over time, according to a CSV or TOML file.
+
+    time_s,link,delay_ms,loss_ratio          [[at]]
+    0,core,20,0.01                           time_s = 0
+    2.5,core,80,                             link = "core"
+    4,access_up,,0.2                         delay_ms = 20
+
+A row names a time since the fault began, some links, and new values for their impairments (see
+`topologies.parts.impairments`). An empty field does not change the value, and `none` removes a
+rate, a queue's limit or bursts. `access` stands for the links between hosts and their routers,
+`core` for the links between routers, both in both directions. `_up` means only the direction from
+the hosts to the core, `_down` only the other one. A single port is "h3" (into the host), "h3>" (out
+of it) or "r1>r0". Packets that are on a link when it changes are not affected.
+"""
+
+from __future__ import annotations
+
+import csv
+import math
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from dataclasses import dataclass, replace
+from functools import lru_cache
+from pathlib import Path
+from typing import Any, TypeVar
+
+from testbed.errors import UsageError, near
+from testbed.experiment.files import spreadsheet, text, toml
+from topologies.graph import Graph, router_port
+from topologies.parts.errors import GraphError
+from topologies.parts.impairments import FIELDS, Impairment, field_value
+
+T = TypeVar("T")
+
+NEEDED = ("time_s", "link")
+"""The fields that each row must have."""
+
+MOST_ROWS = 100_000
+"""A day with one row a second, or three hours with ten. They take four seconds to read and check,
+and 90 MB."""
+
+CLASSES = ("access", "access_up", "access_down", "core", "core_up", "core_down")
+
+
+@dataclass(frozen=True, slots=True)
+class Row:
+    """A change of some links at one time."""
+
+    time_s: float
+    """Since the fault began."""
+    link: str
+    fields: tuple[tuple[str, Any], ...]
+    """Fields of `Impairment` with their new values."""
+
+    def __str__(self) -> str:
+        return f"weather at {self.time_s:g} s, {self.link}"
+
+
+def load(where: str, path: Path) -> tuple[Row, ...]:
+    """The rows of a file in the order of time. Raises `UsageError`, which names the row."""
+    kind = path.suffix.lower()
+    if kind not in _READERS:
+        raise UsageError(f"{where}: profile {path}: give a .csv or a .toml file")
+    try:
+        tables = _READERS[kind](text.read(path))
+    except (OSError, csv.Error) as error:
+        reason = error.strerror if isinstance(error, OSError) else error
+        raise UsageError(f"{where}: profile {path}: {reason}; is it the file you mean?") from error
+    except ValueError as error:
+        raise UsageError(f"{where}: profile {path}: {error}") from error
+    if not tables:
+        raise UsageError(f"{where}: profile {path}: has no rows; docs/tutorial.md has an example")
+    if len(tables) > MOST_ROWS:
+        raise UsageError(
+            f"{where}: profile {path}: {len(tables):,} rows; at most {MOST_ROWS:,} are "
+            "possible; leave out those after the end of a run"
+        )
+    rows = [_row(f"{where}: {path.name}, row {number}", each) for number, each in tables]
+    return tuple(sorted(rows, key=lambda row: row.time_s))
+
+
+def _from_toml(source: str) -> list[tuple[int, Any]]:
+    try:
+        tables = toml.loads(source)
+    except ValueError as error:
+        raise ValueError(f"{error}; is it the file you mean?") from error
+    for name in tables:
+        if name != "at":
+            raise ValueError(f"{name}: unknown; write each row below [[at]]")
+    rows = tables.get("at", [])
+    if not isinstance(rows, list):
+        raise ValueError("at: is not a list of tables; write each row below [[at]]")
+    return [*enumerate(rows, 1)]
+
+
+_READERS: dict[str, Callable[[str], list[tuple[int, Any]]]] = {
+    ".csv": lambda source: spreadsheet.parse(source, NEEDED),
+    ".toml": _from_toml,
+}
+
+
+def _row(where: str, table: Any) -> Row:
+    if not isinstance(table, dict):
+        raise UsageError(f"{where}: {table!r} is not a table; write [[at]] above it")
+    given = {name: value for name, value in table.items() if value != ""}
+    for name in NEEDED:
+        if name not in given:
+            other = next(
+                (f", and {each!r} is unknown" for each in given if each not in (*NEEDED, *FIELDS)),
+                "",
+            )
+            raise UsageError(f"{where}: {name} is missing{other}; add it")
+    when = given.pop("time_s")
+    try:
+        time_s = math.nan if isinstance(when, bool) else float(when)
+    except (TypeError, ValueError):
+        time_s = math.nan
+    if not 0 <= time_s < math.inf:
+        raise UsageError(f"{where}: time_s = {when!r}: give seconds from 0")
+    link = str(given.pop("link")).strip()
+    if not link.isprintable():  # errors quote it, and have one line
+        raise UsageError(f"{where}: link = {link!r}: give access, core, or a port like h1 or r1>r0")
+    try:
+        fields = {name: field_value(name, str(value).strip()) for name, value in given.items()}
+    except GraphError as error:
+        raise UsageError(f"{where}: {error}") from error
+    if not fields:
+        raise UsageError(f"{where}: changes nothing; add a field such as delay_ms")
+    return Row(time_s, link, tuple(fields.items()))
+
+
+def ports(graph: Graph) -> dict[str, Impairment]:
+    """The impairment of each direction of each link, by the simulator's names for them."""
+    found: dict[str, Impairment] = {}
+    for host in graph.hosts:
+        found[host.name], found[f"{host.name}>"] = host.receive, host.send
+    for link in graph.links:
+        found[f"{link.upper}>{link.lower}"] = link.down
+        found[f"{link.lower}>{link.upper}"] = link.up
+    return found
+
+
+def members(graph: Graph, link: str) -> list[str]:
+    """The ports that a row's `link` stands for. Raises `UsageError`."""
+    if link in ports(graph):
+        return [link]
+    if link not in CLASSES:
+        raise UsageError(
+            f"no link {link!r}; {near(link, CLASSES)}, or a port like h1, h1> or r1>r0"
+        )
+    kind, _, way = link.partition("_")
+    found: list[str] = []
+    if kind == "access":
+        found += [host.name for host in graph.hosts if way != "up"]
+        found += [f"{host.name}>" for host in graph.hosts if way != "down"]
+    else:
+        found += [f"{each.upper}>{each.lower}" for each in graph.links if way != "up"]
+        found += [f"{each.lower}>{each.upper}" for each in graph.links if way != "down"]
+    return found
+
+
+@dataclass(slots=True)
+class _Alike:
+    """Ports that had the same impairments at first and always change together. Their state is
+    stored once."""
+
+    names: list[str]
+    at_first: Impairment
+    now: Impairment | None = None
+    """None until a row changes them."""
+
+
+class Weather:
+    """The impairments of a network's links, as the rows of one file change them.
+
+    Raises `UsageError` for a row whose link does not exist.
+    """
+
+    def __init__(self, graph: Graph, rows: Sequence[Row]) -> None:
+        self._rows = rows
+        links: dict[str, list[str]] = {}
+        for row in {row.link: row for row in reversed(rows)}.values():  # the first row of each link
+            try:
+                for name in members(graph, row.link):
+                    links.setdefault(name, []).append(row.link)
+            except UsageError as error:
+                raise UsageError(f"{row}: {error}") from error
+        alike: dict[tuple[Impairment, tuple[str, ...]], _Alike] = {}
+        self._of_link: dict[str, list[_Alike]] = {row.link: [] for row in rows}
+        at_first = ports(graph)
+        for name, mine in links.items():
+            key = at_first[name], tuple(mine)
+            if key not in alike:
+                alike[key] = _Alike([], at_first[name])
+                for link in mine:
+                    self._of_link[link].append(alike[key])
+            alike[key].names.append(name)
+        self._alike = [*alike.values()]
+
+    def take(self, number: int) -> dict[str, Impairment]:
+        """Applies the row of that number. Returns the new impairments of its ports. Raises
+        `UsageError`."""
+        return {name: now for names, now in self._take(self._rows[number]) for name in names}
+
+    def end(self) -> dict[str, Impairment]:
+        """Ends the weather. Returns the original impairments of all ports that were changed."""
+        changed = [each for each in self._alike if each.now is not None]
+        for each in changed:
+            each.now = None
+        return {name: each.at_first for each in changed for name in each.names}
+
+    def courses(self) -> Iterator[tuple[list[str], tuple[Impairment, ...]]]:
+        """All states that ports go through: the names of ports that change together, and their
+        states."""
+        found: dict[int, dict[Impairment, None]] = {id(each): {} for each in self._alike}
+        for row in self._rows:
+            self._take(row)
+            for each in self._of_link[row.link]:
+                assert each.now is not None
+                found[id(each)][each.now] = None
+        self.end()
+        yield from ((each.names, tuple(found[id(each)])) for each in self._alike)
+
+    def _take(self, row: Row) -> list[tuple[list[str], Impairment]]:
+        changed = []
+        for each in self._of_link[row.link]:
+            try:
+                now = replace(each.now or each.at_first, **dict(row.fields))
+            except GraphError as error:
+                raise UsageError(f"{row}: {error}") from error
+            each.now = now
+            changed.append((each.names, now))
+        return changed
+
+
+def check(graph: Graph, traces: Mapping[int, Sequence[Row]]) -> None:
+    """Raises `UsageError` for rows that do not fit a network, and if two files change the same
+    port.
+
+    `traces` are the rows of each file of one run, by the number of its fault. Each row changes the
+    state after the earlier rows of its own file. So it would undo the changes of another file, and
+    the order of the files would decide whether the values fit together.
+    """
+    owners: dict[str, int] = {}
+    for number, rows in traces.items():
+        try:
+            changed = needs(graph, [rows])
+        except UsageError as error:
+            raise UsageError(f"[[faults]] number {number}, {error}") from error
+        for name in changed:
+            other = owners.setdefault(name, number)
+            if other != number:
+                raise UsageError(
+                    f"[[faults]] numbers {other} and {number}: both profiles change {name}; write "
+                    "their rows into one"
+                )
+
+
+def needs(graph: Graph, traces: Iterable[Sequence[Row]]) -> dict[str, tuple[Impairment, ...]]:
+    """All states that the ports of a network may get, so that the ports can be shaped from the
+    start.
+
+    Ports that change together share one tuple.
+    """
+    found: dict[str, tuple[Impairment, ...]] = {}
+    # The cells of a network mostly have the same weather.
+    for rows in dict.fromkeys(map(tuple, traces)):
+        for names, course in _courses(graph, rows):
+            for name in names:
+                before = found.get(name)
+                found[name] = tuple(dict.fromkeys((*before, *course))) if before else course
+    return found
+
+
+@lru_cache(maxsize=4)
+def _courses(
+    graph: Graph, rows: tuple[Row, ...]
+) -> tuple[tuple[list[str], tuple[Impairment, ...]], ...]:
+    """Cached, because each cell of a network calls it, and a day of weather takes seconds."""
+    return tuple(Weather(graph, rows).courses())
+
+
+def places(graph: Graph, changes: Mapping[str, T]) -> dict[tuple[str, str], T]:
+    """The same changes by (router, way), which is how shaping names ports: h1> is ("r1", "p0
+    in")."""
+    hosts = {host.name: host for host in graph.hosts}
+    found = {}
+    for name, change in changes.items():
+        here, arrow, there = name.partition(">")
+        if there:
+            above = graph.link_above(here)
+            up = above is not None and above.upper == there
+            found[here, "up" if up else f"d-{there}"] = change
+        else:
+            way = router_port(hosts[here]) + (" in" if arrow else "")
+            found[graph.router_of(hosts[here]).name, way] = change
+    return found

@@ -1,0 +1,205 @@
+"""The lists of `testbed list`: the plug-ins of each kind, read from their files without running
+them.
+
+Only protocols and topologies are loaded, to show the domains and defaults of their options.
+"""
+
+from __future__ import annotations
+
+import ast
+import re
+import tomllib
+from collections.abc import Iterable, Iterator, Sequence
+from functools import cache
+from operator import itemgetter
+from pathlib import Path
+from typing import Any
+
+from agents.options import OptionInfo
+from testbed.errors import UsageError, near
+from topologies.parts.parameters import Parameter
+
+HERE = Path(__file__).parent
+KEYS = ("id", "name")
+"""The fields by which a claim may be named on the command line."""
+
+
+def entries(kind: str) -> list[dict[str, Any]]:
+    """The plug-ins of a kind, sorted: name, first sentence, and options if there are any."""
+    if kind == "protocols":
+        return [_protocol(name) for name in _protocols()]
+    if kind == "programs":
+        return [_program(name) for name in _programs()]
+    if kind == "topologies":
+        return [_topology(name) for name in _topologies()]
+    if kind == "experiments":
+        return [_experiment(path) for path in sorted((HERE / "experiments").glob("*.toml"))]
+    if kind == "claims":
+        return sorted(map(_claim, _plugins(HERE / kind)), key=lambda claim: _number(claim["id"]))
+    if kind == "metrics":
+        listed = (metric for path in _plugins(HERE / kind) for metric in _metrics(path))
+        return sorted(listed, key=itemgetter("name"))
+    return [{"name": path.stem, "about": first_sentence(path)} for path in _plugins(HERE / kind)]
+
+
+def check_claims(names: Sequence[str], *, checks: bool = True) -> tuple[str, ...]:
+    """The numbers of the claims that are given as `C1`, `c1` or by the name of their file. Without
+    names, all claims.
+
+    Without `checks`, "all" means the claims of the lecture, which have numbers. Checks of the
+    testbed itself (twins) or of a paper (pbcast) must then be named.
+    """
+    listed = [{"name": path.stem, "id": _id(path)} for path in _plugins(HERE / "claims")]
+    listed.sort(key=lambda claim: _number(claim["id"]))
+    known = {str(entry[key]).casefold(): str(entry["id"]) for entry in listed for key in KEYS}
+    for name in names:
+        if name.casefold() not in known:
+            guess, _, _ = near(name, [e[key] for e in listed for key in KEYS]).rpartition(
+                "there are"
+            )
+            ids = ", ".join(entry["id"] for entry in listed)
+            raise UsageError(f"unknown claim {name}; {guess}there are {ids}")
+    numbered = [entry["id"] for entry in listed if checks or entry["id"][1:].isdigit()]
+    chosen = [known[name.casefold()] for name in names] or numbered
+    return tuple(dict.fromkeys(chosen))
+
+
+def first_sentence(path: Path) -> str:
+    """The first line of a module's docstring."""
+    return _about(_parsed(path))
+
+
+def _parsed(path: Path) -> ast.Module:
+    return _parsed_at(path, path.stat().st_mtime_ns)
+
+
+@cache
+def _parsed_at(path: Path, changed_ns: int) -> ast.Module:
+    try:
+        return ast.parse(path.read_bytes())
+    except SyntaxError as error:
+        raise UsageError(f"{path}, line {error.lineno}: {error.msg}; correct the file") from error
+
+
+def _about(code: ast.Module | ast.FunctionDef) -> str:
+    """The first line of the docstring, up to the end of its sentence."""
+    first, _, rest = (ast.get_docstring(code) or "").partition("\n\n")[0].partition("\n")
+    if not first.endswith("."):
+        first = f"{first} {rest.replace(chr(10), ' ').partition('. ')[0]}"
+    return first.strip().rstrip(".")
+
+
+def _plugins(folder: Path) -> list[Path]:
+    return sorted(path for path in folder.glob("*.py") if not path.stem.startswith("_"))
+
+
+def _protocols() -> list[str]:
+    from agents import registry
+
+    return registry.names()
+
+
+def _protocol(name: str) -> dict[str, Any]:
+    from agents import registry
+    from agents.options import describe
+
+    plugin = registry.load(name)
+    return {
+        "name": name,
+        "about": first_sentence(plugin.path),
+        "options": _options(describe(plugin.protocol.Options)),
+    }
+
+
+def _programs() -> list[str]:
+    from testbed.experiment.programs import catalog
+
+    return catalog.names()
+
+
+def _program(name: str) -> dict[str, Any]:
+    from agents.options import describe
+    from testbed.experiment.programs import catalog
+
+    program = catalog.find(name)
+    assert program is not None
+    options = _options(describe(catalog.load(name).protocol.Options))
+    about = {"name": name, "about": f"{program.about} ({program.package})"}
+    return {**about, **({"options": options} if options else {})}
+
+
+def _topologies() -> list[str]:
+    from topologies import catalog
+
+    return catalog.names()
+
+
+def _topology(name: str) -> dict[str, Any]:
+    from topologies import catalog
+
+    return {
+        "name": name,
+        "about": first_sentence(catalog.FOLDER / f"{name}.py"),
+        "options": _options(catalog.arguments(name)),
+    }
+
+
+def _options(infos: Iterable[OptionInfo | Parameter]) -> list[dict[str, Any]]:
+    return [
+        {
+            "name": info.name,
+            "default": info.default,
+            "unit": info.unit,
+            "domain": info.domain,
+            "help": info.help,
+        }
+        for info in infos
+    ]
+
+
+def _metrics(path: Path) -> Iterator[dict[str, Any]]:
+    """The metrics of a file, see `testbed.analysis.metrics`: its functions with `@metric`, or
+    itself."""
+    file = _parsed(path)
+    values = {
+        ast.unparse(line.targets[0]): line.value
+        for line in file.body
+        if isinstance(line, ast.Assign)
+    }
+    if "UNIT" in values:
+        unit, of = (ast.literal_eval(values[name]) for name in ("UNIT", "OF"))
+        yield {"name": path.stem, "about": _about(file), "unit": unit, "of": of}
+    for function in (line for line in file.body if isinstance(line, ast.FunctionDef)):
+        for call in function.decorator_list:
+            if isinstance(call, ast.Call) and ast.unparse(call.func) == "metric":
+                given = {
+                    str(each.arg): ast.literal_eval(each.value)
+                    for each in call.keywords
+                    if each.arg != "needs"  # a function, not a value to show
+                }
+                yield {"name": function.name, "about": _about(function), "of": "run", **given}
+
+
+def _claim(path: Path) -> dict[str, Any]:
+    """The number and title of a claim are in its first line. Importing it would take a second."""
+    about = first_sentence(path)
+    return {"name": path.stem, "id": about.partition(":")[0], "about": about}
+
+
+def _id(path: Path) -> str:
+    """The number of a claim. Most files begin with it, and need not be parsed."""
+    found = re.match(rb'"""(\w+):', path.read_bytes())
+    return found[1].decode() if found else str(_claim(path)["id"])
+
+
+def _number(claim: str) -> tuple[int, str]:
+    return len(claim), claim  # C2 before C11
+
+
+def _experiment(path: Path) -> dict[str, Any]:
+    head = tomllib.loads(path.read_text(encoding="utf-8")).get("experiment", {})
+    return {
+        "name": path.stem,
+        "about": head.get("description", ""),
+        "claims": head.get("claims", []),
+    }

@@ -1,0 +1,96 @@
+"""Finds what `--protocol` names: a protocol of the testbed, or a program that a TOML file
+describes.
+
+`serf` means `testbed/experiment/programs/shipped/serf.toml`, and `./mine.toml` means a file
+anywhere. `maelstrom:./my-node` means a node that was written for Maelstrom, without any file. The
+harness treats a program as a protocol without messages, because it cannot see the program's timers
+and datagrams.
+"""
+
+from __future__ import annotations
+
+import os
+from dataclasses import dataclass, make_dataclass
+from functools import cache
+from pathlib import Path
+from typing import Any
+
+from agents import registry
+from agents.api import Protocol
+from agents.options import OptionError, near, option
+from agents.registry import Plugin
+from testbed.experiment.files import text
+from testbed.experiment.programs import description
+from testbed.experiment.programs.description import MAELSTROM, Program
+
+FOLDER = Path(__file__).parent
+
+TIMING = ""
+"""Stands for a mode of `agents.timing`, since nobody knows when the rounds of a program begin."""
+
+SECOND = 1.0
+"""The gossip period that the harness assumes for a program without one."""
+
+
+@dataclass(frozen=True)
+class NoOptions:
+    """Those of a program whose description names none."""
+
+
+class Foreign(Protocol):
+    """Stands for the class of a protocol. The program makes all decisions itself."""
+
+    Options = NoOptions
+
+
+@cache
+def _stand_in(options: tuple[tuple[str, Any], ...]) -> type[Protocol]:
+    """The class that stands for a program with these options, each with its default."""
+    if not options:
+        return Foreign
+    fields = [(name, type(default), option(default)) for name, default in options]
+    made = make_dataclass("Options", fields, frozen=True)
+    return type("Foreign", (Foreign,), {"Options": made})
+
+
+def names() -> list[str]:
+    """Lists the shipped programs, sorted."""
+    files = (name for name in os.listdir(FOLDER) if name.endswith(".toml"))
+    return sorted(name.removesuffix(".toml") for name in files)
+
+
+def find(name: str) -> Program | None:
+    """Returns the program with that name or path, or None if the name is a protocol's. Raises
+    `UsageError`."""
+    if name.startswith(f"{MAELSTROM}:"):
+        return description.parse(name)
+    if name.lower().endswith(".toml"):
+        return _read(text.place(name).absolute(), name)
+    return _read(FOLDER / f"{name}.toml", name) if name in names() else None
+
+
+def load(name: str) -> Plugin:
+    """Loads a protocol like `agents.registry.load`, or a program in the same form. Raises
+    `OptionError` or `UsageError` if the name is neither.
+    """
+    program = find(name)
+    if program is not None:
+        return Plugin(program.name, program.path, _stand_in((*program.options.items(),)), {})
+    try:
+        return registry.load(name)
+    except OptionError:
+        if name.endswith(".py") or "/" in name or name in registry.names():
+            raise
+    beside = next((each for each in (name, f"{name}.toml") if os.path.isfile(each)), None)
+    hint = f"for the file, write ./{beside}" if beside else near(name, known())
+    raise OptionError(f"protocol {name!r}: not found; {hint}")
+
+
+def known() -> list[str]:
+    """Returns the names of all protocols and shipped programs."""
+    return [*registry.names(), *names()]
+
+
+@cache
+def _read(path: Path, source: str) -> Program:
+    return description.read(path, source)

@@ -1,0 +1,451 @@
+"""Reads and checks the TOML file that describes a program.
+
+    start = ["serf", "agent", "-bind={address}:{port}"]    words of a command, without a shell
+    join = ["-retry-join={first}:{port}"]                  added if another host is already up
+    multicast = ["serf", "event", "{id}"]                  a command on the source's host, or:
+    tell = "{id}"                                          a line to the program's standard input
+    ports = [7946]                                         UDP and TCP; the first one is {port}
+
+    speaks = "maelstrom"                                   instead of the three lines above
+
+Without `multicast` and `tell`, the program gets just the id as a line. All words may contain
+`PLACEHOLDERS`, which are also in the environment as `TESTBED_NAME` and so on. docs/programs.md
+explains each key.
+"""
+
+from __future__ import annotations
+
+import os
+import pwd
+import re
+import shlex
+import shutil
+import signal
+import string
+from collections.abc import Iterable, Iterator, Mapping
+from dataclasses import dataclass, field
+from pathlib import Path
+from typing import Any
+
+from testbed.errors import UsageError, near
+from testbed.experiment.files import text, toml
+
+PLACEHOLDERS = {
+    "name": "the host's name, h3",
+    "number": "the host's number, from 0",
+    "nodes": "how many hosts there are",
+    "address": "the host's IPv4 address",
+    "port": "the first of `ports`",
+    "first": "the address of the first host that is up, for the others to join",
+    "peers": "the others, ADDRESS:PORT,ADDRESS:PORT",
+    "folder": "the host's own folder, where its program starts; it survives a restart",
+    "here": "the folder of the TOML file",
+    "seed": "a whole number that differs between hosts",
+}
+OF_A_MULTICAST = {
+    "id": "the name of the multicast, letters and digits",
+    "payload": "as many letters as payload_bytes in the experiment",
+}
+
+GROUPS = {
+    "ready": "",
+    "joined": "node",
+    "left": "node",
+    "failed": "node",
+    "delivered": "id",
+    "sent": "id",
+}
+"""The names of patterns, and the group that each must contain."""
+
+LONGEST_NAME = 20
+"""The most bytes in the name of an event, as for the notes of protocols."""
+
+OPTION = re.compile(r"[a-z][a-z0-9_]*")
+
+HOSTS = re.compile(r"h([1-9]\d*)(?:(-)(?:h([1-9]\d*))?)?")
+"""A key that chooses hosts: h1, h1-h3, or h2- for all others."""
+
+ADDRESS = re.compile(r"http://(\{address\}|127\.0\.0\.1)(:(\d+|\{port\}))?(/\S*)?")
+"""An address at which a program can be asked: on its own host."""
+
+DEFAULT_PORT = 7000
+MAELSTROM = "maelstrom"
+"""The protocol that a program may speak instead of printing its deliveries. Before a colon and a
+command, it stands for a whole description: `maelstrom:./my-node`."""
+
+WIRES = ("udp", "tcp")
+
+LONGEST = 1000
+"""The most letters of a pattern. A longer one is a mistake, and would be slow on every line."""
+
+KINDS: Mapping[str, tuple[str, str]] = {
+    "about": ("text", 'about = "what it is"'),
+    "package": ("text", 'package = "Debian: serf"'),
+    "needs": ("words", 'needs = ["innd"]'),
+    "folders": ("words", 'folders = ["/usr/lib/news/bin"]'),
+    "start": ("words", 'start = ["program", "--name={name}"]'),
+    "join": ("words", 'join = ["--join={first}"]'),
+    "roles": ("commands", '[roles] h1-h3 = ["--server"]'),
+    "once_up": ("commands", '[once_up] h1 = ["program", "init"]'),
+    "beside": ("words", 'beside = ["program", "subscribe"]'),
+    "ask": ("question", 'ask = "http://{address}:8080/members", or the words of a command'),
+    "ask_s": ("number", "ask_s = 0.5"),
+    "rejoin": ("words", 'rejoin = ["program", "join", "{first}"]'),
+    "multicast": ("words", 'multicast = ["program", "send", "{id}"]'),
+    "tell": ("text", 'tell = "{id}"'),
+    "speaks": ("text", 'speaks = "maelstrom"'),
+    "wires": ("text", 'wires = "tcp"'),
+    "stop": ("text", 'stop = "SIGTERM"'),
+    "user": ("text", 'user = "news"'),
+    "ports": ("numbers", "ports = [7946]"),
+    "period_s": ("number", "period_s = 0.2"),
+    "ready_s": ("number", "ready_s = 60"),
+    "settle_s": ("number", "settle_s = 3"),
+    "apart_s": ("number", "apart_s = 0.5"),
+    "memory_mb": ("number", "memory_mb = 1000"),
+    "options": ("settings", "[options] timeout_ms = 2000"),
+    "files": ("texts", '[files] "node.conf" = "name {name}"'),
+    "events": ("texts", "[events] election = 'new leader'"),
+    "counts": ("texts", "[counts] sent = 'sent (?P<count>\\d+)'"),
+    "patterns": ("texts", "[patterns] delivered = 'got (?P<id>\\S+)'"),
+}
+"""The type of each key, and an example."""
+
+
+@dataclass(frozen=True, slots=True)
+class Program:
+    """A description that has passed all checks."""
+
+    path: Path
+    start: tuple[str, ...]
+    about: str = ""
+    package: str = ""
+    """The package that contains its commands, for an error message."""
+    needs: tuple[str, ...] = ()
+    """Further commands that the program calls."""
+    folders: tuple[str, ...] = ()
+    """Folders of its commands that are not on the PATH."""
+    join: tuple[str, ...] = ()
+    rejoin: tuple[str, ...] = ()
+    """A command that runs on a host that does not know all others soon after they are up."""
+    multicast: tuple[str, ...] = ()
+    tell: str = "{id}"
+    stop: str = "SIGTERM"
+    user: str = ""
+    """A user to run as, for programs that refuse to run as root."""
+    ports: tuple[int, ...] = (DEFAULT_PORT,)
+    period_s: float | None = None
+    """The program's gossip period, or None."""
+    ready_s: float = 60.0
+    """The time limit for becoming ready. Each host adds one second."""
+    settle_s: float = 0.0
+    """A pause after all programs are ready, so that their first exchanges do not count as idle
+    traffic."""
+    apart_s: float | None = None
+    """Time between the starts of two multicasts, if they do not disturb each other. None: each
+    waits for the end of the one before."""
+    memory_mb: float = 1000.0
+    """The testbed ends a host whose processes use more."""
+    files: Mapping[str, str] = field(default_factory=dict)
+    patterns: Mapping[str, str] = field(default_factory=dict)
+    counts: Mapping[str, str] = field(default_factory=dict)
+    """Patterns for totals that the program prints at its end, by the name of the total."""
+    roles: Mapping[str, tuple[str, ...]] = field(default_factory=dict)
+    """Words that `start` has on some hosts only, by a key that chooses `HOSTS`."""
+    once_up: Mapping[str, tuple[str, ...]] = field(default_factory=dict)
+    """Commands that some hosts run once, when all programs are up, by a key that chooses
+    `HOSTS`."""
+    beside: tuple[str, ...] = ()
+    """A command that runs beside the program on each host, and starts again if it ends."""
+    ask: str | tuple[str, ...] = ()
+    """An address or a command whose answer is read like the program's output, every `ask_s`."""
+    ask_s: float = 0.5
+    speaks: str = ""
+    """The protocol of its standard streams: "" for ids and lines of JSON, or `MAELSTROM`."""
+    wires: str = "udp"
+    """How the testbed carries the messages of a program that `speaks`: "udp" or "tcp"."""
+    options: Mapping[str, str | int | float] = field(default_factory=dict)
+    """Further placeholders, which an experiment may set: each with its default."""
+    events: Mapping[str, str] = field(default_factory=dict)
+    """Patterns for events that are counted and timed, by their name."""
+
+    @property
+    def name(self) -> str:
+        return self.path.stem
+
+    @property
+    def source(self) -> str:
+        """The text for which `parse` returns this description."""
+        if self.path.suffix.lower() == ".toml":
+            return str(self.path)
+        return f"{MAELSTROM}:{shlex.join(self.filled(self.start, {}))}"
+
+    @property
+    def search_path(self) -> str:
+        """The PATH on the program's hosts."""
+        return ":".join([os.environ.get("PATH", os.defpath), *self.folders])
+
+    def counted(self, logs: Iterable[str]) -> dict[str, int]:
+        """Returns the totals over all hosts. Of a group `count`, the last match in each host's log
+        counts. Of a group `more`, all matches are added."""
+        found = dict.fromkeys(self.counts, 0)
+        for log in logs:
+            for name, pattern in self.counts.items():
+                said = [*re.finditer(pattern, log, re.MULTILINE)]
+                if "count" in re.compile(pattern).groupindex:
+                    parts = [match["count"] for match in said[-1:]]
+                else:
+                    parts = [match["more"] for match in said]
+                found[name] += sum(int(part) for part in parts if part and part.isdecimal())
+        return found
+
+    @property
+    def questions(self) -> tuple[str, ...]:
+        """The words of `ask`. An address is one word."""
+        return (self.ask,) if isinstance(self.ask, str) else self.ask
+
+    def on(self, commands: Mapping[str, tuple[str, ...]], number: int) -> Iterator[tuple[str, ...]]:
+        """The entries of a table like `roles` that are for the host with this number, from 0."""
+        return (words for key, words in commands.items() if _chooses(key, number))
+
+    def filled(self, words: Iterable[str], values: Mapping[str, object]) -> list[str]:
+        """Returns the words of a command with the placeholders filled in."""
+        return [word.format_map(values) for word in words]
+
+
+def _chooses(key: str, number: int) -> bool:
+    found = HOSTS.fullmatch(key)
+    assert found is not None
+    first, dash, last = found.groups()
+    end = int(last) if last else number + 1 if dash else int(first)
+    return int(first) <= number + 1 <= end
+
+
+def parse(source: str) -> Program:
+    """Returns the description in a TOML file, or that of a command after `maelstrom:`. Raises
+    `UsageError`."""
+    kind, colon, command = source.partition(":")
+    if kind != MAELSTROM or not colon:
+        return read(text.place(source).absolute(), source)
+    try:
+        words = shlex.split(command)
+    except ValueError as error:
+        raise UsageError(f"protocol {source!r}: {error}; close the quotation") from None
+    # The program runs in a folder of its own, so it needs whole paths.
+    paths = {word: text.place(word).absolute() for word in words if "/" in word}
+    files = [path for path in paths.values() if path.is_file()]
+    if not words:
+        raise UsageError(f"protocol {source!r}: no command; write {MAELSTROM}:./my-node")
+    if words[0] in paths and not files:
+        raise UsageError(f"protocol {source!r}: no such file; give the command of a node")
+    start = tuple(
+        str(paths.get(word, word)).replace("{", "{{").replace("}", "}}") for word in words
+    )
+    return Program(path=files[0] if files else Path(words[0]), start=start, speaks=MAELSTROM)
+
+
+def read(path: Path, source: str = "") -> Program:
+    """Reads and checks a description. Errors refer to it as `source`. Raises `UsageError`."""
+    source = source or str(path)
+    tables = _tables(path, source)
+    for key, value in tables.items():
+        if key not in KINDS:
+            raise UsageError(f"{source}: unknown key {key}; {near(key, KINDS)}")
+        _check_kind(source, key, value)
+    if not tables.get("start"):
+        raise UsageError(f"{source}: no start; write {KINDS['start'][1]}")
+    ways = [key for key in ("speaks", "multicast", "tell") if key in tables]
+    if len(ways) > 1:
+        raise UsageError(f"{source}: {' and '.join(ways)}; keep only one of them")
+    values = {key: _frozen(value) for key, value in tables.items()}
+    program = Program(path=path.resolve(), **values)
+    _check_placeholders(source, program)
+    _check_words(source, "speaks", program.speaks, ("", MAELSTROM))
+    _check_words(source, "wires", program.wires, WIRES)
+    for key in program.patterns:
+        if key not in GROUPS:
+            raise UsageError(f"{source}: [patterns] unknown key {key}; {near(key, GROUPS)}")
+    for key, pattern in program.patterns.items():
+        _check_pattern(source, f"[patterns] {key}", pattern, GROUPS[key])
+    if "sent" in program.patterns and not program.multicast:
+        raise UsageError(f"{source}: [patterns] sent reads what `multicast` prints; add that")
+    for key, pattern in program.events.items():
+        if key in GROUPS or not 0 < len(key.encode()) <= LONGEST_NAME:
+            raise UsageError(
+                f"{source}: [events] {key!r}: give another name, of 1..{LONGEST_NAME} letters"
+            )
+        _check_pattern(source, f"[events] {key}", pattern, "")
+    for key, pattern in program.counts.items():
+        group = "more" if "(?P<more>" in pattern else "count"
+        _check_pattern(source, f"[counts] {key}", pattern, group)
+    _check_hosts(source, program)
+    _check_numbers(source, program)
+    return program
+
+
+def check_commands(program: Program) -> None:
+    """Raises `UsageError` for a command that this machine lacks."""
+    for word in (
+        *program.start[:1],
+        *program.rejoin[:1],
+        *program.multicast[:1],
+        *program.beside[:1],
+        *(program.ask[:1] if isinstance(program.ask, tuple) else ()),
+        *(words[0] for words in program.once_up.values() if words),
+        *program.needs,
+    ):
+        command = word.replace("{here}", str(program.path.parent))
+        if "{" not in command and shutil.which(command, path=program.search_path) is None:
+            remedy = f"install {program.package}" if program.package else "install it"
+            raise UsageError(f"program {program.name}: no command {command} here; {remedy}")
+    try:
+        pwd.getpwnam(program.user or "root")
+    except KeyError:
+        raise UsageError(
+            f"program {program.name}: user = {program.user!r}: no such user; "
+            "create it, or name another one"
+        ) from None
+
+
+def _tables(path: Path, source: str) -> dict[str, Any]:
+    try:
+        return toml.loads(text.read(path))
+    except FileNotFoundError:
+        raise UsageError(f"program {source}: no such file; give the path of a TOML file") from None
+    except OSError as error:
+        raise UsageError(f"{source}: {error.strerror}; give a file that can be read") from error
+    except ValueError as error:
+        raise UsageError(f"{source}: not TOML: {error}; correct that place") from error
+
+
+def _frozen(value: Any) -> Any:
+    if isinstance(value, dict):
+        return {key: _frozen(each) for key, each in value.items()}
+    return tuple(value) if isinstance(value, list) else value
+
+
+def _check_kind(source: str, key: str, value: Any) -> None:
+    kind, example = KINDS[key]
+    number = isinstance(value, int | float) and not isinstance(value, bool)
+    words = isinstance(value, list) and all(isinstance(word, str) for word in value)
+    fits = {
+        "text": isinstance(value, str),
+        "number": number,
+        "words": words,
+        "question": words or isinstance(value, str),
+        "commands": isinstance(value, dict)
+        and all(isinstance(v, list) and all(isinstance(w, str) for w in v) for v in value.values()),
+        "numbers": isinstance(value, list) and all(type(each) is int for each in value),
+        "settings": isinstance(value, dict)
+        and all(isinstance(each, str | int | float) for each in value.values()),
+        "texts": isinstance(value, dict) and all(isinstance(v, str) for v in value.values()),
+    }[kind]
+    if not fits:
+        raise UsageError(f"{source}: {key} = {value!r}: write {example}")
+
+
+def _check_words(source: str, key: str, word: str, known: Iterable[str]) -> None:
+    if word not in known:
+        raise UsageError(f"{source}: {key} = {word!r}: {near(word, filter(None, known))}")
+
+
+def _check_placeholders(source: str, program: Program) -> None:
+    for name in program.options:
+        if name in {**PLACEHOLDERS, **OF_A_MULTICAST} or not OPTION.fullmatch(name):
+            raise UsageError(
+                f"{source}: [options] {name}: give another name, of small letters, digits and _"
+            )
+    known = {**PLACEHOLDERS, **program.options}
+    texts = [("start", each) for each in program.start]
+    texts += [("join", each) for each in program.join]
+    texts += [("rejoin", each) for each in program.rejoin]
+    texts += [("beside", each) for each in program.beside]
+    texts += [("ask", each) for each in program.questions]
+    for key, table in (("roles", program.roles), ("once_up", program.once_up)):
+        texts += [(f"{key}.{hosts}", each) for hosts, words in table.items() for each in words]
+    texts += [(f"files.{name}", each) for name, each in program.files.items()]
+    for key, each in texts:
+        _check_text(source, key, each, known)
+    for key, each in (("tell", program.tell), *(("multicast", w) for w in program.multicast)):
+        _check_text(source, key, each, {**known, **OF_A_MULTICAST})
+    names = any("{id}" in each for each in program.multicast or (program.tell,))
+    if not names and "sent" not in program.patterns:
+        key = "multicast" if program.multicast else "tell"
+        raise UsageError(f"{source}: {key} has no {{id}}, which identifies a delivery; add it")
+
+
+def _check_text(source: str, key: str, words: str, known: Mapping[str, object]) -> None:
+    try:
+        found = list(string.Formatter().parse(words))
+    except ValueError:
+        raise UsageError(
+            f"{source}: {key}: a single brace in {words!r}; write {{{{ or }}}} for a brace"
+        ) from None
+    for _, name, form, conversion in found:
+        if name is None:
+            continue
+        if name not in known:
+            raise UsageError(
+                f"{source}: {key}: unknown placeholder {{{name}}}; {near(name, known)}"
+            )
+        if form or conversion:
+            raise UsageError(f"{source}: {key}: {words!r}: write {{{name}}} alone")
+
+
+def _check_pattern(source: str, key: str, pattern: str, group: str) -> None:
+    """Refuses an invalid pattern, or one without the group that it must have."""
+    if len(pattern) > LONGEST:
+        raise UsageError(f"{source}: {key}: {len(pattern)} letters; shorten it")
+    try:
+        groups = re.compile(pattern).groupindex
+    except re.error as error:
+        raise UsageError(f"{source}: {key} = {pattern!r}: {error}; correct that") from None
+    if group and group not in groups:
+        raise UsageError(
+            f"{source}: {key} = {pattern!r}: no group {group}; put (?P<{group}>\\S+) where the "
+            f"{group} stands"
+        )
+
+
+def _check_hosts(source: str, program: Program) -> None:
+    """Checks which hosts the tables name, and that a question goes to the program's own host."""
+    for name, table in (("roles", program.roles), ("once_up", program.once_up)):
+        for key, words in table.items():
+            if not HOSTS.fullmatch(key):
+                raise UsageError(
+                    f"{source}: [{name}] {key}: no such hosts; write h1, h1-h3, or h2- for all "
+                    "but the first"
+                )
+            if not words:
+                raise UsageError(f"{source}: [{name}] {key} has no words; add some")
+    if isinstance(program.ask, str) and not ADDRESS.fullmatch(program.ask):
+        raise UsageError(
+            f"{source}: ask = {program.ask!r}: write an address of the host itself, such as "
+            "http://{address}:8080/members, or the words of a command"
+        )
+
+
+def _check_numbers(source: str, program: Program) -> None:
+    if not program.ports or not all(0 < port < 1 << 16 for port in program.ports):
+        raise UsageError(f"{source}: ports = {list(program.ports)}: give ports of 1..65535")
+    period_s = program.period_s
+    if period_s is not None and not 0.01 <= period_s <= 3600:
+        raise UsageError(f"{source}: period_s = {period_s}: give 0.01..3600 s")
+    for key, low in (
+        *(("ready_s", 1), ("settle_s", 0), ("apart_s", 0.01), ("memory_mb", 1)),
+        ("ask_s", 0.01),
+    ):
+        value = getattr(program, key)
+        if value is not None and not low <= value <= 1e6:
+            raise UsageError(f"{source}: {key} = {value}: give {low} or more")
+    if program.stop not in signal.Signals.__members__:
+        known = [name for name in signal.Signals.__members__ if name in _ENDING]
+        raise UsageError(
+            f"{source}: stop = {program.stop!r}: no signal; {near(program.stop, known)}"
+        )
+    for name in program.files:
+        if not name or name.startswith("/") or ".." in Path(name).parts:
+            raise UsageError(f"{source}: [files] {name!r}: give a name below the host's folder")
+
+
+_ENDING = ("SIGTERM", "SIGINT", "SIGQUIT", "SIGHUP", "SIGKILL")

@@ -1,0 +1,101 @@
+"""Compares the datagrams that arrived at a place with those that left it."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterable, Mapping
+from dataclasses import dataclass, field
+
+from testbed.experiment import void_reasons
+
+DROPPED, REFUSED = "dropped by devices of", "refused by"
+"""How the network itself loses packets."""
+REMEDIES = {
+    DROPPED: void_reasons.REMEDIES[void_reasons.LATE],
+    REFUSED: "the topology's own routes at the router",
+}
+
+
+@dataclass(frozen=True, slots=True)
+class Balance:
+    """The datagrams that arrived at a place, and those that left it."""
+
+    place: str
+    came: Mapping[str, int]
+    went: Mapping[str, int]
+    at_most: Mapping[str, int] = field(default_factory=dict)
+    """Other explanations for missing datagrams, each with the largest number that it can
+    explain."""
+    more: int = 0
+    """The largest number of copies that may have arrived without being counted."""
+    unasked: Mapping[tuple[str, str], int] = field(default_factory=dict)
+    """Losses that no impairment asked for, by kind (`DROPPED`, `REFUSED`) and by host or router.
+    They explain missing datagrams, as `at_most` does, but they void the runs."""
+
+    @property
+    def missing(self) -> int:
+        """The number of datagrams that certainly disappeared here. If it is negative, datagrams
+        appeared from nowhere."""
+        missing = sum(self.came.values()) - sum(self.went.values())
+        if missing < 0:
+            return min(0, missing + self.more)
+        return max(0, missing - sum(self.at_most.values()))
+
+    @property
+    def unexplained(self) -> int:
+        """The number of datagrams that disappeared here without an explanation. If it is negative,
+        datagrams appeared from nowhere."""
+        missing = self.missing
+        return missing if missing < 0 else max(0, missing - sum(self.unasked.values()))
+
+    def lost(self, spared: Collection[str] = ()) -> int:
+        """Datagrams that the network certainly lost, without those of the hosts and routers in
+        `spared`."""
+        excused = sum(packets for (_, who), packets in self.unasked.items() if who in spared)
+        return max(0, min(self.missing, sum(self.unasked.values())) - excused)
+
+    def worded(self) -> str:
+        """The terms in words, without those that are 0."""
+        text = f"{_joined(self.came.items())} against {_joined(self.went.items())}"
+        bounds = [*self.at_most.items(), *_named(self.unasked)]
+        if any(packets for _, packets in bounds):
+            text += f" and at most {_joined(bounds)}"
+        return text
+
+
+@dataclass(frozen=True, slots=True)
+class Unexplained:
+    """A number of datagrams, and the place where they cannot be accounted for."""
+
+    place: str
+    packets: int
+    why: str
+
+    @classmethod
+    def of(cls, balance: Balance) -> Unexplained:
+        packets, why = balance.unexplained, balance.worded()
+        if packets < 0:
+            why += "; does another program send UDP here?"
+        return cls(balance.place, packets, why)
+
+    def __str__(self) -> str:
+        word = "vanished" if self.packets > 0 else "came from nowhere"
+        return f"{self.place}: {abs(self.packets)} datagrams {word}: {self.why}"
+
+
+def accused(balance: Balance, packets: int) -> str:
+    """The complaint about datagrams that the network lost although the experiment did not ask for
+    it."""
+    kinds = {how for (how, _), most in balance.unasked.items() if most}
+    return (
+        f"{balance.place}: {packets} datagrams were lost that nobody asked to lose: at most "
+        f"{_joined(_named(balance.unasked))}; the remedy is "
+        + " and ".join(remedy for how, remedy in REMEDIES.items() if how in kinds)
+    )
+
+
+def _named(unasked: Mapping[tuple[str, str], int]) -> list[tuple[str, int]]:
+    return [(f"{how} {who}", packets) for (how, who), packets in unasked.items()]
+
+
+def _joined(terms: Iterable[tuple[str, int]]) -> str:
+    return " + ".join(f"{number} {name}" for name, number in terms if number) or "0"

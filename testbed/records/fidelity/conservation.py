@@ -1,0 +1,401 @@
+"""Packet conservation: every datagram that an agent sent was received or was lost at a known place.
+
+This is arithmetic over the counts in `accounts`, which `testbed.emulator.hosts._kernel_counts`
+reads after traffic has stopped. A balance compares the datagrams that arrived at a place with those
+that left it. The balances of agents, subnets, links and hosts show where a difference is. The
+balance of the whole network shows that no place was forgotten.
+
+Some counts are only upper bounds: a device counts dropped packets, but not their kind. Such a count
+can explain a difference up to its bound. So losses by devices and routers are explained, although
+the experiment did not ask for them. `unasked` reports these losses, except at links that a fault
+took down.
+
+A multicast is one datagram until it is copied. The bridge of its own subnet makes a copy for each
+other host, each router a copy for each side with members, and the bridge of another subnet a copy
+for each host. `testbed.records.fidelity.multicast_reach` says how many copies there must be.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterable, Iterator, Mapping
+
+from testbed.records.fidelity import multicast_reach
+from testbed.records.fidelity._balance import DROPPED, REFUSED, Balance, Unexplained, accused
+from testbed.records.fidelity.packet_counts import (
+    AgentTerms,
+    Fanned,
+    HostTerms,
+    Loss,
+    PortTerms,
+    RouterTerms,
+    Terms,
+)
+from topologies.graph import Graph
+from topologies.parts.elements import Host, Link, Subnet, link_device
+
+
+def explain(
+    graph: Graph,
+    terms: Terms,
+    agents: Mapping[int, AgentTerms] | None = None,
+    kills: Mapping[int, int] | None = None,
+) -> list[Unexplained]:
+    """The balances with a difference; empty if every datagram is accounted for.
+
+    Without `agents` (by node), only the kernel's own counts are compared. `kills` says how often
+    the program of each node was killed.
+    """
+    return [
+        Unexplained.of(balance)
+        for balance in balances(graph, terms, agents, kills)
+        if balance.unexplained
+    ]
+
+
+def unasked(
+    graph: Graph, terms: Terms, kills: Mapping[int, int], spared: Collection[str] = ()
+) -> list[str]:
+    """A complaint for each place where devices or routers lost datagrams by themselves.
+
+    `kills` has the number of kills by node. `spared` are the hosts and routers at links that faults
+    took down, where losses are expected.
+    """
+    agents = {host.node: AgentTerms(0, 0, kills.get(host.node, 0)) for host in graph.hosts}
+    return [
+        accused(balance, packets)
+        for balance in balances(graph, terms, agents)
+        if (packets := balance.lost(spared))
+    ]
+
+
+def balances(
+    graph: Graph,
+    terms: Terms,
+    agents: Mapping[int, AgentTerms] | None = None,
+    kills: Mapping[int, int] | None = None,
+) -> Iterator[Balance]:
+    """All balances of the network, from the senders to the receivers."""
+    agents = agents or {}
+    killed = {node: agent.kills for node, agent in agents.items()} | {**(kills or {})}
+    for host in graph.hosts:
+        if host.node in agents:
+            yield from _agent(host, terms.hosts[host.name], agents[host.node])
+    for subnet in graph.subnets:
+        if graph.lan == "switched":
+            yield _switched(graph, subnet, terms)
+        else:
+            yield _into_router(graph, subnet, terms)
+            yield _into_subnet(graph, subnet, terms)
+    for router in graph.routers:
+        yield from _copied(graph, router.name, terms.routers[router.name].fanned)
+    for link in graph.links:
+        yield _crossing(link, terms, downwards=True)
+        yield _crossing(link, terms, downwards=False)
+    for host in graph.hosts:
+        yield _into_host(host, terms.hosts[host.name], killed.get(host.node, 0) * terms.room)
+    if len(agents) == graph.nodes:
+        yield _network(graph, terms, agents)
+
+
+def _agent(host: Host, terms: HostTerms, agent: AgentTerms) -> Iterator[Balance]:
+    unrecorded = {"unrecorded when killed": agent.kills}
+    recorded = {"recorded by its agent": agent.sent}
+    yield Balance(f"{host.name}, sending", {"sent": terms.sent}, recorded, unrecorded)
+    recorded = {"recorded by its agent": agent.received}
+    yield Balance(f"{host.name}, receiving", {"read": terms.read}, recorded, unrecorded)
+
+
+def _into_router(graph: Graph, subnet: Subnet, terms: Terms) -> Balance:
+    hosts = [terms.hosts[host.name] for host in graph.hosts_of(subnet.name)]
+    router = terms.routers[subnet.router]
+    return Balance(
+        f"{subnet.name} to {subnet.router}",
+        {
+            "sent": sum(host.sent - host.looped for host in hosts),
+            "copied by shaping": sum(host.lost_up.copies for host in hosts),
+        },
+        {
+            "forwarded": _single(router, came=subnet.name),
+            "multicasts that arrived": _arrived(router, subnet.name),
+            "lost by shaping": _surely_up(hosts),
+            **_in_queues(host.lost_up for host in hosts),
+        },
+        {
+            "lost by shaping, of unknown kind": _maybe_up(hosts),
+            **_with_queues(host.lost_up for host in hosts),
+        },
+        sum(host.lost_up.doubtful for host in hosts),
+        _lost_up(graph, subnet, terms),
+    )
+
+
+def _into_subnet(graph: Graph, subnet: Subnet, terms: Terms) -> Balance:
+    hosts = [terms.hosts[host.name] for host in graph.hosts_of(subnet.name)]
+    router = terms.routers[subnet.router]
+    return Balance(
+        f"{subnet.router} to {subnet.name}",
+        {
+            "forwarded": _sum(router, went=subnet.name),
+            "copies": _copies_in(graph, subnet, router.fanned),
+        },
+        {
+            "cut by faults": router.cut.get(subnet.name, 0),
+            "offered to its hosts": sum(host.offered for host in hosts),
+        },
+        {
+            "copies of multicasts that faults cut": _uncopied(subnet, router, len(hosts)),
+            "copies for links that were down": router.fanned.withheld.get(subnet.name, 0),
+        },
+    )
+
+
+def _switched(graph: Graph, subnet: Subnet, terms: Terms) -> Balance:
+    # Hosts of a switched subnet reach each other without the router's forward hook.
+    hosts = [terms.hosts[host.name] for host in graph.hosts_of(subnet.name)]
+    router = terms.routers[subnet.router]
+    return Balance(
+        subnet.name,
+        {
+            "sent": sum(host.sent - host.looped for host in hosts),
+            "copied by shaping": sum(host.lost_up.copies for host in hosts),
+            "forwarded into it": _sum(router, went=subnet.name),
+            "copies": _copies_in(graph, subnet, router.fanned),
+        },
+        {
+            "forwarded out of it": _single(router, came=subnet.name),
+            "multicasts that arrived": _arrived(router, subnet.name),
+            "cut by faults": router.cut.get(subnet.name, 0),
+            "offered to its hosts": sum(host.offered for host in hosts),
+            "lost by shaping": _surely_up(hosts),
+            **_in_queues(host.lost_up for host in hosts),
+        },
+        {
+            "lost by shaping, of unknown kind": _maybe_up(hosts),
+            **_with_queues(host.lost_up for host in hosts),
+            "copies of multicasts that faults cut": _uncopied(subnet, router, len(hosts)),
+            "copies for links that were down": router.fanned.withheld.get(subnet.name, 0),
+        },
+        sum(host.lost_up.doubtful for host in hosts),
+        _lost_up(graph, subnet, terms),
+    )
+
+
+def _crossing(link: Link, terms: Terms, *, downwards: bool) -> Balance:
+    if downwards:
+        sender, receiver, output, came = link.upper, link.lower, link.lower, "up"
+        device = link_device(link, "upper")
+    else:
+        sender, receiver, output, came = link.lower, link.upper, "up", link.lower
+        device = link_device(link, "lower")
+    port = terms.routers[sender].ports.get(device, PortTerms())
+    lost, doubtful = port.lost.split(terms.routers[sender].others)
+    return Balance(
+        f"{sender} to {receiver}",
+        {
+            "forwarded": _sum(terms.routers[sender], went=output),
+            "copied by shaping": port.lost.copies,
+        },
+        {
+            "cut by faults": terms.routers[sender].cut.get(output, 0),
+            "lost by shaping": lost,
+            **_in_queues([port.lost]),
+            "forwarded on": _single(terms.routers[receiver], came=came),
+            "multicasts that arrived": _arrived(terms.routers[receiver], came),
+        },
+        {
+            "lost by shaping, of unknown kind": doubtful,
+            **_with_queues([port.lost]),
+        },
+        port.lost.doubtful,
+        {
+            (DROPPED, sender): port.dropped,
+            (REFUSED, receiver): terms.routers[receiver].refused,
+        },
+    )
+
+
+def _into_host(host: Host, terms: HostTerms, unread: int) -> Balance:
+    lost, doubtful = terms.lost.split(terms.offered_other)
+    return Balance(
+        f"{host.name}, arriving",
+        {
+            "offered": terms.offered,
+            "looped": terms.looped,
+            "copied by shaping": terms.lost.copies,
+        },
+        {
+            "cut by faults": terms.cut,
+            "lost by shaping": lost,
+            **_in_queues([terms.lost]),
+            "read": terms.read,
+            "no port": terms.no_port,
+            "socket errors": terms.errors,
+        },
+        {
+            "lost by shaping, of unknown kind": doubtful,
+            **_with_queues([terms.lost]),
+            # When a socket is closed, the kernel drops its queue without counting it. Later
+            # datagrams find no port, and are counted.
+            "unread when killed": unread,
+            "unread": terms.unread,
+        },
+        terms.lost.doubtful,
+        {(DROPPED, host.name): terms.dropped_down},
+    )
+
+
+def _network(graph: Graph, terms: Terms, agents: Mapping[int, AgentTerms]) -> Balance:
+    hosts, routers = terms.hosts.values(), terms.routers.values()
+    losses = [host.lost.split(host.offered_other) for host in hosts]
+    losses.append((_surely_up(hosts), _maybe_up(hosts)))
+    for router in routers:
+        losses += [port.lost.split(router.others) for port in router.ports.values()]
+    shaped = [loss for host in hosts for loss in (host.lost, host.lost_up)]
+    shaped += [port.lost for router in routers for port in router.ports.values()]
+    kills = sum(agent.kills for agent in agents.values())
+    sent = sum(agent.sent for agent in agents.values())
+    return Balance(
+        "network",
+        {
+            "sent": sent,
+            "unrecorded sends": max(0, min(kills, sum(h.sent for h in hosts) - sent)),
+            "copied by shaping": sum(each.copies for each in shaped),
+            "copies": sum(_copies_on(graph, router.name, terms) for router in graph.routers),
+        },
+        {
+            "received": sum(agent.received for agent in agents.values()),
+            "cut by faults": sum(host.cut for host in hosts)
+            + sum(sum(router.cut.values()) for router in routers),
+            "lost by shaping": sum(lost for lost, _ in losses),
+            **_in_queues(shaped),
+            "no port": sum(host.no_port for host in hosts),
+            "socket errors": sum(host.errors for host in hosts),
+        },
+        {
+            "lost by shaping, of unknown kind": sum(doubtful for _, doubtful in losses),
+            **_with_queues(shaped),
+            "dropped by devices": sum(host.dropped_up + host.dropped_down for host in hosts)
+            + sum(port.dropped for router in routers for port in router.ports.values()),
+            "refused by routers": sum(router.refused for router in routers),
+            "unread when killed": kills * terms.room,
+            "unrecorded when killed": kills,
+            "copies of multicasts that faults cut": sum(
+                _uncopied(subnet, terms.routers[subnet.router], len(graph.hosts_of(subnet.name)))
+                for subnet in graph.subnets
+            ),
+            "copies for links that were down": sum(
+                sum(router.fanned.withheld.values()) for router in routers
+            ),
+        },
+        sum(each.doubtful for each in shaped),
+    )
+
+
+def _copied(graph: Graph, router: str, fanned: Fanned) -> Iterator[Balance]:
+    """The copies that a router makes of the multicasts from each side, if there were any."""
+    if not (fanned.arrived or fanned.forwarded):
+        return
+    for came in multicast_reach.sides(graph, router):
+        yield Balance(
+            f"{router}, multicasts of {came}",
+            {
+                "copies due": sum(
+                    packets * len(multicast_reach.outputs(graph, router, came, group))
+                    for (side, group), packets in fanned.arrived.items()
+                    if side == came
+                )
+            },
+            {
+                "forwarded": sum(
+                    packets for (side, _), packets in fanned.forwarded.items() if side == came
+                )
+            },
+            {"copies for links that were down": sum(fanned.withheld.values())},
+        )
+
+
+def _copies_in(graph: Graph, subnet: Subnet, fanned: Fanned) -> int:
+    """Datagrams that the bridge of a subnet adds: for each multicast, one less than its hosts.
+
+    A multicast from the router is one datagram already. For a multicast from a host of the subnet,
+    the datagram that comes to the router is counted there.
+    """
+    return multicast_reach.spread(graph, subnet.name, fanned) * (
+        len(graph.hosts_of(subnet.name)) - 1
+    )
+
+
+def _copies_on(graph: Graph, name: str, terms: Terms) -> int:
+    """Datagrams that a router and the bridges of its subnets add by copying multicasts."""
+    fanned = terms.routers[name].fanned
+    came = sum(fanned.arrived.values()) + sum(fanned.ended.values())
+    bridges = sum(_copies_in(graph, subnet, fanned) for subnet in graph.subnets_of(name))
+    return sum(fanned.forwarded.values()) - came + bridges
+
+
+def _uncopied(subnet: Subnet, router: RouterTerms, hosts: int) -> int:
+    """The largest number of copies that a bridge did not make because a fault had already dropped
+    the multicast."""
+    spread = sum(
+        packets for (_, went), packets in router.fanned.forwarded.items() if went == subnet.name
+    )
+    return min(router.cut.get(subnet.name, 0), spread) * (hosts - 1)
+
+
+def _arrived(router: RouterTerms, came: str) -> int:
+    """The number of multicasts that arrived at a router from one side."""
+    fanned = router.fanned
+    ways = (*fanned.arrived.items(), *fanned.ended.items())
+    return sum(packets for (side, _), packets in ways if side == came)
+
+
+def _single(router: RouterTerms, *, came: str) -> int:
+    """The number of datagrams to single nodes that a router forwarded from one side."""
+    copies = sum(packets for (side, _), packets in router.fanned.forwarded.items() if side == came)
+    return _sum(router, came=came) - copies
+
+
+def _in_queues(ways: Iterable[Loss]) -> dict[str, int]:
+    """Datagrams that shaping dropped because a queue was full or a link went down, not by
+    chance."""
+    each = list(ways)
+    return {
+        "found a queue full": sum(way.full for way in each),
+        "waited for a link that went down": sum(way.stranded for way in each),
+    }
+
+
+def _with_queues(ways: Iterable[Loss]) -> dict[str, int]:
+    """The largest number of packets that were lost in queues of links that went down, if the
+    backend does not count them."""
+    return {"in the queues of links that went down": sum(way.emptied for way in ways)}
+
+
+def _lost_up(graph: Graph, subnet: Subnet, terms: Terms) -> dict[tuple[str, str], int]:
+    """The largest number of packets that devices and the router lost between hosts and their
+    router."""
+    hosts = [host.name for host in graph.hosts_of(subnet.name)]
+    return {
+        **{(DROPPED, name): terms.hosts[name].dropped_up for name in hosts},
+        (REFUSED, subnet.router): terms.routers[subnet.router].refused,
+    }
+
+
+def _surely_up(hosts: Iterable[HostTerms]) -> int:
+    """Datagrams that shaping certainly lost on their way to the router."""
+    return sum(host.lost_up.udp or 0 for host in hosts)
+
+
+def _maybe_up(hosts: Iterable[HostTerms]) -> int:
+    """Packets that shaping lost on this way and that may have been datagrams."""
+    unknown = sum(host.lost_up.packets for host in hosts if host.lost_up.udp is None)
+    return unknown + sum(host.lost_up.doubtful for host in hosts)
+
+
+def _sum(router: RouterTerms, *, came: str | None = None, went: str | None = None) -> int:
+    """The number of datagrams that a router forwarded from one side, or to one side."""
+    return sum(
+        packets
+        for (input_, output), packets in router.forwarded.items()
+        if came in (None, input_) and went in (None, output)
+    )

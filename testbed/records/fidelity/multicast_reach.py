@@ -1,0 +1,108 @@
+"""Which hosts a multicast should reach: for each router, the sides on which a group has members.
+
+The network is a tree, so one rule holds for all sources: a router sends a packet of a group to each
+side with members, except the side that it came from. A side is a subnet, a router below, or "up".
+Inside the sender's own subnet, the bridge has already sent the packet to every host.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from functools import lru_cache
+
+from agents.groups import ALL
+from testbed.records.fidelity.packet_counts import Fanned
+from topologies.graph import Graph
+from topologies.parts.elements import bridge_device, link_device
+
+COPIED = "meta mark 1-65535"
+"""The condition in a rule of nftables for the copies that a router makes of multicasts."""
+
+
+def check(graph: Graph) -> None:
+    """Does nothing, because a router may have any number of sides. It remains for programs that
+    call it."""
+
+
+def marks(devices: Iterable[str]) -> dict[str, int]:
+    """The marks of copies at a router, by the device through which the multicast arrived.
+
+    `devices` are all devices of the router, in the order of `device_names`.
+    """
+    return {device: mark for mark, device in enumerate(devices, 1)}
+
+
+def sides(graph: Graph, router: str) -> tuple[str, ...]:
+    """All sides of a router."""
+    subnets = [subnet.name for subnet in graph.subnets_of(router)]
+    below = [child.name for child in graph.children(router)]
+    up = [] if graph.router(router).parent is None else ["up"]
+    return (*subnets, *below, *up)
+
+
+def device_names(graph: Graph, router: str) -> dict[str, str]:
+    """Where each device of a router leads: {"br-s1": "s1", "d-r2": "r2", "up": "up"}."""
+    names = {bridge_device(subnet): subnet.name for subnet in graph.subnets_of(router)}
+    for link in graph.links:
+        if link.upper == router:
+            names[link_device(link, "upper")] = link.lower
+        if link.lower == router:
+            names[link_device(link, "lower")] = "up"
+    return names
+
+
+def groups(graph: Graph) -> range:
+    """The numbers of all groups of a network."""
+    return range(len(graph.subnets) + 1)
+
+
+@lru_cache(maxsize=1024)
+def subnets(graph: Graph) -> tuple[str, ...]:
+    """All subnets in the order of `View.subnets`: by their first node."""
+    names = [subnet.name for subnet in graph.subnets]
+    return tuple(sorted(names, key=lambda name: graph.span(name).start))
+
+
+@lru_cache(maxsize=65536)
+def towards(graph: Graph, router: str, group: int) -> frozenset[str]:
+    """The sides of a router on which a group has members."""
+    if group == ALL:
+        return frozenset(sides(graph, router))
+    subnet = subnets(graph)[group - 1]
+    span, home = graph.span(subnet), graph.subnet(subnet).router
+    if home == router:
+        return frozenset((subnet,))
+    for child in graph.children(router):
+        below = graph.below(child.name)
+        if span.start in below:
+            return frozenset((child.name,))
+    return frozenset(("up",))
+
+
+def outputs(graph: Graph, router: str, came: str, group: int) -> frozenset[str]:
+    """The sides to which a router forwards a multicast that came from one of them."""
+    return towards(graph, router, group) - {came}
+
+
+def floods(graph: Graph, subnet: str, group: int) -> bool:
+    """Whether the subnet itself belongs to the group."""
+    return group == ALL or subnets(graph)[group - 1] == subnet
+
+
+def spread(graph: Graph, subnet: str, fanned: Fanned) -> int:
+    """The number of multicasts that the bridge of a subnet sent to all its ports except the
+    sender's."""
+    number = sum(packets for (_, went), packets in fanned.forwarded.items() if went == subnet)
+    for (came, group), packets in (*fanned.arrived.items(), *fanned.ended.items()):
+        if came == subnet and floods(graph, subnet, group):
+            number += packets
+    return number
+
+
+def due(graph: Graph, router: str, side: str, fanned: Fanned) -> int:
+    """The number of copies that a router must send to one side."""
+    return sum(
+        packets
+        for (came, group), packets in fanned.arrived.items()
+        if side in outputs(graph, router, came, group)
+    )

@@ -1,0 +1,217 @@
+"""The counts of the kernel and of the agents, which `conservation` compares."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from dataclasses import dataclass, field, fields
+from typing import TypeVar
+
+Key = TypeVar("Key")
+
+
+@dataclass(frozen=True, slots=True)
+class Count:
+    """Datagrams of one message type that a router has forwarded from one side to another.
+
+    `input` and `output` are names of subnets, or of the router at the lower end of a link, or "up".
+    """
+
+    router: str
+    input: str
+    output: str
+    type: int
+    packets: int
+    bytes: int
+
+
+@dataclass(frozen=True, slots=True)
+class Loss:
+    """The packets of one port that shaping lost, copied or damaged. Delayed packets do not
+    count."""
+
+    udp: int | None = 0
+    """The lost datagrams (UDP); None if the backend cannot tell them from other packets."""
+    packets: int = 0
+    """All lost packets."""
+    full: int = 0
+    """Datagrams that were dropped because the queue was full. Only a queue with a limit can be
+    full."""
+    copies: int = 0
+    """Copies of datagrams that shaping made."""
+    stranded: int = 0
+    """Delayed datagrams that were lost because their link went down."""
+    doubtful: int = 0
+    """The largest number of packets that shaping may have copied or damaged, if the backend does
+    not count them."""
+    emptied: int = 0
+    """The largest number of packets that may have been lost in the queue of a link that went down,
+    if the backend does not count them."""
+
+    def split(self, others: int) -> tuple[int, int]:
+        """The datagrams that were certainly lost, and those that may have been. `others` are the
+        packets of other kinds that crossed the port."""
+        if self.udp is not None:
+            return self.udp, self.doubtful
+        surely = max(0, self.packets - others)
+        return surely, self.packets - surely + self.doubtful
+
+
+@dataclass(frozen=True, slots=True)
+class HostTerms:
+    """The kernel's counts for one host and its access link. Datagrams are UDP."""
+
+    sent: int = 0
+    looped: int = 0
+    """The part of `sent` that the host sent to itself."""
+    read: int = 0
+    no_port: int = 0
+    errors: int = 0
+    """Datagrams that the socket refused, because its buffer was full or the checksum was wrong."""
+    overflows: int = 0
+    """The part of `errors` that found the buffer full."""
+    offered: int = 0
+    """Datagrams that the router was about to send to this host, before loss."""
+    offered_other: int = 0
+    """Packets of all other kinds that the router was about to send to it."""
+    lost: Loss = Loss()
+    """Losses by shaping on the way to the host."""
+    lost_up: Loss = Loss()
+    """Losses by shaping on the way from the host to its router."""
+    cut: int = 0
+    """Datagrams to the host that a partition or the loss of a fault dropped."""
+    dropped_up: int = 0
+    """Packets dropped by devices and by the host's own IP layer on the way to the router."""
+    dropped_down: int = 0
+    unread: int = 0
+    """At most so many datagrams wait in sockets of the host."""
+
+
+@dataclass(frozen=True, slots=True)
+class PortTerms:
+    """Losses on a link between two routers, in the direction away from one of them."""
+
+    lost: Loss = Loss()
+    dropped: int = 0
+    """Packets dropped by the devices at both ends."""
+
+
+@dataclass(frozen=True, slots=True)
+class Fanned:
+    """Counts of multicasts at one router."""
+
+    arrived: Mapping[tuple[str, int], int] = field(default_factory=dict)
+    """Multicasts that arrived and may go on, by side and group."""
+    ended: Mapping[tuple[str, int], int] = field(default_factory=dict)
+    """Multicasts that arrived and whose TTL ends here, by side and group."""
+    forwarded: Mapping[tuple[str, str], int] = field(default_factory=dict)
+    """Copies that the router made, by (input, output)."""
+    withheld: Mapping[str, int] = field(default_factory=dict)
+    """The largest number of copies that the router did not make because a fault had taken a link
+    down, by side."""
+
+
+@dataclass(frozen=True, slots=True)
+class RouterTerms:
+    """The kernel's counts for one router."""
+
+    forwarded: Mapping[tuple[str, str], int] = field(default_factory=dict)
+    """Datagrams of the testbed by (input, output), as `testbed.emulator.counters.routers` names
+    them."""
+    cut: Mapping[str, int] = field(default_factory=dict)
+    """The part of `forwarded` that the rules of a fault then dropped, by output."""
+    refused: int = 0
+    """Packets that its IP layer did not forward because of a missing route, the TTL or a bad
+    header."""
+    others: int = 0
+    """Forwarded packets that were not datagrams of the testbed."""
+    ports: Mapping[str, PortTerms] = field(default_factory=dict)
+    """Its links to other routers, by device."""
+    fanned: Fanned = Fanned()
+    """Its multicasts. Their copies are part of `forwarded`."""
+
+
+@dataclass(frozen=True, slots=True)
+class Terms:
+    """All counts of the kernel since the network began. `since` gives the counts between two
+    readings."""
+
+    hosts: Mapping[str, HostTerms]
+    routers: Mapping[str, RouterTerms]
+    room: int = 0
+    """The most datagrams that the socket of an agent holds. They are lost when the agent is
+    killed."""
+
+    def since(self, earlier: Terms) -> Terms:
+        return Terms(
+            {name: _host_since(terms, earlier.hosts[name]) for name, terms in self.hosts.items()},
+            {
+                name: _router_since(terms, earlier.routers[name])
+                for name, terms in self.routers.items()
+            },
+            self.room,
+        )
+
+
+@dataclass(frozen=True, slots=True)
+class AgentTerms:
+    """Counts from an agent's own trace."""
+
+    sent: int
+    """Datagrams that the kernel accepted from the agent."""
+    received: int
+    """Datagrams read from the socket, including those that the agent then refused."""
+    kills: int = 0
+    """How often the agent was killed. Each kill can leave datagrams unread and one event
+    unrecorded."""
+
+
+def _host_since(later: HostTerms, earlier: HostTerms) -> HostTerms:
+    numbers = {
+        each.name: getattr(later, each.name) - getattr(earlier, each.name)
+        for each in fields(HostTerms)
+        if each.name not in ("lost", "lost_up")
+    }
+    return HostTerms(
+        **numbers,
+        lost=_loss_since(later.lost, earlier.lost),
+        lost_up=_loss_since(later.lost_up, earlier.lost_up),
+    )
+
+
+def _router_since(later: RouterTerms, earlier: RouterTerms) -> RouterTerms:
+    return RouterTerms(
+        _since(later.forwarded, earlier.forwarded),
+        _since(later.cut, earlier.cut),
+        later.refused - earlier.refused,
+        later.others - earlier.others,
+        {
+            device: PortTerms(
+                _loss_since(port.lost, earlier.ports[device].lost),
+                port.dropped - earlier.ports[device].dropped,
+            )
+            for device, port in later.ports.items()
+        },
+        Fanned(
+            _since(later.fanned.arrived, earlier.fanned.arrived),
+            _since(later.fanned.ended, earlier.fanned.ended),
+            _since(later.fanned.forwarded, earlier.fanned.forwarded),
+            _since(later.fanned.withheld, earlier.fanned.withheld),
+        ),
+    )
+
+
+def _since(later: Mapping[Key, int], earlier: Mapping[Key, int]) -> dict[Key, int]:
+    return {key: packets - earlier.get(key, 0) for key, packets in later.items()}
+
+
+def _loss_since(later: Loss, earlier: Loss) -> Loss:
+    udp = None if later.udp is None or earlier.udp is None else later.udp - earlier.udp
+    return Loss(
+        udp,
+        later.packets - earlier.packets,
+        later.full - earlier.full,
+        later.copies - earlier.copies,
+        later.stranded - earlier.stranded,
+        later.doubtful - earlier.doubtful,
+        later.emptied - earlier.emptied,
+    )

@@ -1,0 +1,44 @@
+"""Counts the losses that the experiment did not ask for. It does so when no datagram is under way.
+
+Each count covers the time since the previous one, because different losses may be excused in each.
+`testbed.records.fidelity.conservation.unasked` says which losses count.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+
+from testbed.records.fidelity import conservation
+from testbed.records.fidelity.packet_counts import Terms
+from topologies.graph import Graph
+
+
+class Reckoning:
+    """The complaints about one network so far, and the excuses for losses since the last count."""
+
+    def __init__(self, graph: Graph) -> None:
+        self.complaints: list[str] = []
+        self.excused = 0
+        """Datagrams that found a socket full while a fault had stopped its agent."""
+        self.unplugged: set[str] = set()
+        """Hosts and routers at links that faults took down. Losses there are expected."""
+        self._graph = graph
+        self._stood: Terms | None = None
+
+    def reckon(self, stood: Terms, kills: Mapping[int, int]) -> None:
+        """Adds complaints about losses since the last count."""
+        self.complaints += self.found(stood, kills)
+        self.forgive(stood)
+
+    def found(self, stood: Terms, kills: Mapping[int, int]) -> list[str]:
+        """Complaints about losses since the last count. `kills` has the number of kills by node."""
+        added = stood if self._stood is None else stood.since(self._stood)
+        found = conservation.unasked(self._graph, added, kills, self.unplugged)
+        overflows = sum(host.overflows for host in added.hosts.values()) - self.excused
+        if overflows:
+            found.append(f"{overflows} datagrams found the socket of their agent full")
+        return found
+
+    def forgive(self, stood: Terms) -> None:
+        """Starts a new count, and forgets the losses since the last one."""
+        self._stood, self.excused = stood, 0

@@ -1,0 +1,329 @@
+"""Run directories: written as `.partial-*`, completed by one rename, and read back as tables.
+
+A reader never sees half a run. All files are written and fsynced in a folder whose name starts with
+`.partial-`, which is then renamed. `results/README.md` describes the files.
+
+A finished run is never lost. If the disk is full or its folder is gone, it is written elsewhere. On
+a drive without links there is no link `latest`, and everything else works.
+"""
+
+from __future__ import annotations
+
+import fcntl
+import json
+import os
+import shutil
+import tempfile
+from collections.abc import Callable, Iterable, Iterator, Mapping
+from contextlib import contextmanager, suppress
+from dataclasses import dataclass
+from datetime import UTC, datetime
+from pathlib import Path
+from typing import TYPE_CHECKING, Any
+
+from testbed.errors import TestbedError, UsageError, near
+from testbed.experiment.files import text
+from testbed.records import atomic_files, lab_boundary, schema_checks, unfinished
+from testbed.records.atomic_files import PARTIAL, ResultsError
+from testbed.records.schema_checks import RunError
+from testbed.records.tables import FORMAT as FORMAT
+from testbed.records.tables import RunTables
+
+if TYPE_CHECKING:
+    import pandas as pd
+
+MANIFEST = "manifest.json"
+"""A run directory is complete if it has this file."""
+HEADLINE = "headline.txt"
+"""The answer that the run gave."""
+SWEEP = "sweep.json"
+"""The plan of a sweep, in the folder that has its trials."""
+
+LATEST = "latest"
+"""The link in an experiment's folder that points to its newest run."""
+
+TABLES = ("runs", "events", "deliveries", "hosts", "counters", "batches")
+
+
+@dataclass(frozen=True)
+class RunDirectory:
+    """One run directory that is being written."""
+
+    final: Path
+    partial: Path
+
+    def write_table(self, name: str, table: pd.DataFrame) -> None:
+        with atomic_files.writing(self.partial):
+            table.to_parquet(self.partial / f"{name}.parquet", index=False)
+
+    def write_log(self, name: str, text: bytes) -> None:
+        path = self.partial / "logs" / name
+        with atomic_files.writing(path.parent):
+            path.parent.mkdir(parents=True, exist_ok=True)
+            path.write_bytes(text)
+
+    def write_json(self, name: str, document: Mapping[str, Any]) -> None:
+        text = json.dumps(document, indent=2, sort_keys=True, default=str, allow_nan=True)
+        with atomic_files.writing(self.partial):
+            (self.partial / name).write_text(text + "\n")
+
+    def finish(self) -> Path:
+        """Completes the directory: fsyncs all files, renames it, and points `latest` at it if
+        possible."""
+        link = f".{LATEST}"
+        with suppress(OSError):  # vfat and some shares have no symbolic links
+            # The link is inside the run until the run is whole. So a SIGKILL leaves no stray link
+            # beside it.
+            (self.partial / link).symlink_to(self.final.name)
+        with atomic_files.writing(self.partial):
+            for path in self.partial.rglob("*"):
+                if not path.is_symlink():
+                    atomic_files.fsync(path)
+            atomic_files.fsync(self.partial)
+            atomic_files.put_folder(self.partial, self.final, MANIFEST)
+        hand_over(self.final)
+        _point_latest(self.final / link)
+        return self.final
+
+
+def _point_latest(link: Path) -> None:
+    """Replaces `latest` by the link of the new run, unless `latest` is not a link."""
+    if not link.is_symlink():
+        return
+    latest = link.parent.with_name(LATEST)
+    try:
+        atomic_files.put(link, latest)
+    except OSError:  # `latest` is a folder: a copy that followed the link, as `scp -r` does
+        with suppress(OSError):
+            link.unlink()
+    else:
+        atomic_files.hand_over(latest)
+
+
+class KeptElsewhere(ResultsError):
+    """The results folder does not take a run, but another folder does."""
+
+
+def keep(directory: RunDirectory, write: Callable[[RunDirectory], object]) -> Path:
+    """Lets `write` fill a run directory, and completes it. Returns its path.
+
+    If the results folder has disappeared, it is made again. If the run cannot be written there, it
+    is written into a new folder elsewhere, and `KeptElsewhere` says where.
+    """
+    try:
+        write(directory)
+        return directory.finish()
+    except ResultsError as error:
+        # The partial directory takes up space that the next attempt may need.
+        shutil.rmtree(directory.partial, ignore_errors=True)
+        experiment = directory.final.parent
+        if (path := _written(directory, experiment.parent, write)) is not None:
+            return path
+        for folder in atomic_files.spare_folders():
+            if (path := _written(directory, folder, write)) is not None:
+                kept = f"the complete run is in {path}; move it to {experiment}"
+                raise KeptElsewhere(*error.keeping(kept).args) from error
+            shutil.rmtree(folder, ignore_errors=True)
+        raise
+
+
+def _written(
+    directory: RunDirectory, results: Path, write: Callable[[RunDirectory], object]
+) -> Path | None:
+    """Writes the same run into another results folder. Returns None if that fails too."""
+    seed = int(directory.final.name.rpartition("-")[2])
+    try:
+        with new_run(results, directory.final.parent.name, seed) as other:
+            write(other)
+            return other.finish()
+    except (OSError, TestbedError):
+        return None
+
+
+@contextmanager
+def new_run(
+    results: Path, experiment: str, seed: int, name: str | None = None
+) -> Iterator[RunDirectory]:
+    """Opens `results/<experiment>/<UTC time>-<seed>/` for writing, or a copy of a run of that
+    `name`.
+
+    If the body raises an exception, the partial directory is removed. So after a Ctrl-C only whole
+    runs remain.
+    """
+    name = name or f"{datetime.now(UTC).strftime('%Y%m%dT%H%M%S.%fZ')}-{seed}"
+    parent = results / experiment
+    run = RunDirectory(parent / name, parent / f"{PARTIAL}{name}")
+    with atomic_files.writing(run.partial):
+        lock = atomic_files.locked(run.partial)
+    try:
+        with atomic_files.enough(experiment):  # the writers of results raise errors of their own
+            yield run
+    finally:
+        shutil.rmtree(run.partial, ignore_errors=True)  # it does not exist if the run is whole
+        os.close(lock)
+
+
+def check_writable(results: Path) -> None:
+    """Raises `UsageError` if no run directories can be made below `results`, or if they would end
+    with the lab."""
+    if lab_boundary.covers(results):
+        raise UsageError(
+            f"results folder {results}: each run has its own /run, which ends with it; name "
+            "another one with --results DIR"
+        )
+    try:
+        atomic_files.make(results)
+        with tempfile.TemporaryFile(dir=results):  # a file without a name, so a SIGKILL leaves none
+            pass
+    except OSError as error:
+        raise UsageError(
+            f"results folder {results}: {error.strerror}; name another one with --results DIR"
+        ) from error
+
+
+def remove_abandoned(results: Path) -> list[Path]:
+    """Deletes the partial directories of runs that were killed, and unfinished runs that have
+    finished nothing or are complete. Returns their paths.
+
+    The directory of a run that is still going on is locked, and stays.
+    """
+    gone = []
+    begun = [path for name in (PARTIAL, unfinished.PREFIX) for path in results.glob(f"*/{name}*")]
+    for path in sorted(begun):
+        if (lock := atomic_files.lock_of(path, fcntl.LOCK_NB)) >= 0:
+            # It is deleted under the lock. If a command has just made the directory and waits for
+            # its lock, it then notices that the directory is gone.
+            if path.name.startswith(PARTIAL) or unfinished.is_spent(path):
+                shutil.rmtree(path, ignore_errors=True)
+                gone.append(path)
+            os.close(lock)
+    return gone
+
+
+def find(name: str, results: Path) -> Path:
+    """The run directory that a user means by a path, an experiment's name (its latest run), or
+    `latest` (the newest of all). If no run of an experiment is complete, this is the newest
+    unfinished one."""
+    for path in (text.place(name), results / name):
+        whole = is_whole(path) or unfinished.is_one(path)
+        if path.name == LATEST and (whole or name != LATEST):
+            found = _newest(path.parent)
+        else:
+            found = path if whole else _newest(path)
+        if found is not None:
+            return found.resolve()
+    runs = whole_runs(results)
+    if name == LATEST and runs:
+        return runs[-1].parent.resolve()
+    known = [str(path.parent.relative_to(results)) for path in runs]
+    raise UsageError(f"run {name!r}: no such run directory in {results}; {near(name, known)}")
+
+
+def sweep(name: str, results: Path) -> Path | None:
+    """The folder of the sweep that a user means by a path or a name; None if it is no sweep."""
+    places = (text.place(name), results / name, results / "sweeps" / name)
+    return next((path.resolve() for path in places if (path / SWEEP).is_file()), None)
+
+
+def _newest(experiment: Path) -> Path | None:
+    """The run that `latest` points to. If that is missing, broken or a copy, the newest run by
+    name."""
+    latest = experiment / LATEST
+    if latest.is_symlink() and (latest / MANIFEST).is_file():
+        return latest
+    runs = _oldest_first(experiment.glob(f"*/{MANIFEST}"))
+    return runs[-1].parent if runs else next(iter(unfinished.newest_first(experiment)), None)
+
+
+def whole_runs(results: Path) -> list[Path]:
+    """The manifests of all whole runs below `results`, oldest first."""
+    return _oldest_first(results.glob(f"*/*/{MANIFEST}"))
+
+
+def _oldest_first(manifests: Iterable[Path]) -> list[Path]:
+    found = [path for path in manifests if not path.parent.name.startswith(PARTIAL)]
+    # A folder `latest` is a copy that followed the link. Its name does not tell the age of its run.
+    return sorted(
+        (path for path in found if not path.parent.is_symlink()),
+        key=lambda path: (path.parent.name != LATEST, path.parent.name),
+    )
+
+
+def load(path: Path) -> RunTables:
+    """Reads a run directory, or the finished part of an unfinished run. Raises `RunError` if
+    something is missing."""
+    if unfinished.is_one(path):
+        return unfinished.load(path)
+    if path.name.startswith(PARTIAL):
+        raise RunError(f"{path}: this run was never finished; run the experiment again")
+    manifest = schema_checks.document(path / "manifest.json")
+    schema_checks.manifest(manifest, path / "manifest.json", FORMAT)
+    health = schema_checks.document(path / "health.json")
+    schema_checks.health(health, path / "health.json")
+    tables = {name: schema_checks.table(path / f"{name}.parquet", name) for name in TABLES}
+    return RunTables(manifest=manifest, health=health, **tables)
+
+
+def headline(run_dir: Path) -> str:
+    """The answer that the run gave; empty if no file has it, as in run directories of older
+    versions."""
+    try:
+        return (run_dir / HEADLINE).read_text("utf-8").strip()
+    except (OSError, ValueError):
+        return ""
+
+
+def keep_headline(run_dir: Path, text: str) -> None:
+    """Writes the answer beside the tables, so that a list of thousands of runs opens at once."""
+    atomic_files.write_whole(run_dir / HEADLINE, f"{text}\n")
+
+
+def verdicts(run_dir: Path) -> list[dict[str, Any]]:
+    """The rows of verdicts.json; none if nothing was judged."""
+    path = run_dir / "verdicts.json"
+    if not path.exists():
+        return []
+    document = schema_checks.document(path)
+    schema_checks.verdicts(document, path)
+    rows: list[dict[str, Any]] = document["verdicts"]
+    return rows
+
+
+def discard(run_dir: Path) -> None:
+    """Removes a run directory. If that is interrupted, the rest counts as a partial directory."""
+    partial = run_dir.with_name(f"{PARTIAL}{run_dir.name}")
+    try:
+        atomic_files.put(
+            run_dir, partial
+        )  # so that it does not become whole again after a power loss
+    except OSError:  # some file systems that consist of layers do not rename every folder
+        (run_dir / MANIFEST).unlink(missing_ok=True)
+        shutil.rmtree(run_dir, ignore_errors=True)
+    shutil.rmtree(partial, ignore_errors=True)
+
+
+def moved(recorded: str, results: Path) -> Path:
+    """A run directory by its recorded path, or else by its name below `results`.
+
+    The results folder may have been moved or copied, and a relative path depends on the current
+    folder. The name of a run is unique.
+    """
+    path = Path(recorded)
+    here = results / path.parent.name / path.name
+    return here if is_whole(here) else path
+
+
+def is_whole(path: Path) -> bool:
+    """Whether a path leads to a run directory. Also answers for paths that no file system
+    accepts."""
+    return os.path.isfile(path / MANIFEST)
+
+
+def hand_over(*paths: Path) -> None:
+    """Makes the user who called sudo the owner of these files.
+
+    This includes everything below the last path. So name only files that the command itself has
+    made.
+    """
+    for path in (*paths, *paths[-1].rglob("*")):
+        atomic_files.hand_over(path)

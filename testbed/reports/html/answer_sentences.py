@@ -1,0 +1,19 @@
+"""Sentences about the results of runs: the answers of `testbed.analysis.summaries.headline`, one
+for each protocol and loss. The pages show one answer for all; programs use this."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from typing import Any
+
+from testbed.analysis.summaries import headline
+from testbed.analysis.summaries.cell_summary import names
+
+
+def of(rows: Sequence[Mapping[str, Any]]) -> list[str]:
+    """A sentence for each protocol under each set of conditions, about the largest size. Those
+    without loss come first."""
+    groups: dict[tuple[float, str], list[Mapping[str, Any]]] = {}
+    for name, row in zip(names(rows), rows, strict=True):
+        groups.setdefault((float(row["loss_ratio"]), name), []).append(row)
+    return [headline.of(group) for _, group in sorted(groups.items(), key=lambda each: each[0][0])]

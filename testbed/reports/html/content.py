@@ -1,0 +1,431 @@
+"""The contents of a run's report, ready for the template: verdicts, runs, epidemics, parameters.
+
+All of it is read from the run directory. Where a validation's run directories are gone, the
+verdicts are shown without them, and a note says so.
+"""
+
+from __future__ import annotations
+
+import shlex
+from collections.abc import Callable, Mapping, Sequence
+from contextlib import suppress
+from dataclasses import dataclass, field, replace
+from datetime import UTC, datetime
+from functools import wraps
+from itertools import accumulate, zip_longest
+from pathlib import Path
+from typing import Any, TypeVar
+
+from testbed.analysis import claims
+from testbed.analysis.summaries import cell_summary, headline, wording
+from testbed.analysis.verdicts.verdict import Verdict
+from testbed.records import run_directory, schema_checks
+from testbed.records.schema_checks import RunError
+from testbed.records.tables import RunTables
+from testbed.reports import redraw, text_tables
+from testbed.reports.html import charts, epidemics
+from testbed.reports.html.charts import Strip
+from testbed.reports.html.epidemic_model import Epidemic
+from testbed.reports.text_tables import Column
+
+MOST_EPIDEMICS, MOST_DOTS = 12, 6000
+"""The most epidemics on a page, and the most hosts in all of them together. With more, the page
+would open slowly."""
+
+MOST_UNLIKE = 4
+"""Epidemics that take up to so many times as long as others are drawn on one axis of time."""
+
+HIDDEN = ("index", "network")
+"""Fields of a cell that are not among the parameters on the page."""
+COMMANDS = ("run", "simulate", "validate", "sweep")
+"""The commands that make run directories."""
+
+
+_Class = TypeVar("_Class", bound=type)
+
+
+def _second_order(names: str, *, if_type: tuple[str, type]) -> Callable[[_Class], _Class]:
+    """Lets a dataclass also take positional arguments in the order of `names`.
+
+    Released versions have two orders. `if_type` is the argument whose type tells them apart.
+    """
+    order = names.split()
+    telling, kind = if_type
+
+    def decorate(cls: Any) -> Any:
+        init = cls.__init__
+
+        @wraps(init)
+        def either(self: Any, *args: Any, **kwargs: Any) -> None:
+            named = dict(zip(order, args, strict=False))
+            by_name = telling in kwargs and telling not in named
+            if by_name or (len(args) <= len(order) and isinstance(named.get(telling), kind)):
+                init(self, **named, **kwargs)
+            else:
+                init(self, *args, **kwargs)
+
+        cls.__init__ = either
+        return cls
+
+    return decorate
+
+
+def _fill(record: object, **values: Any) -> None:
+    """Gives values to those fields of a frozen dataclass that are empty."""
+    for name, value in values.items():
+        if not getattr(record, name):
+            object.__setattr__(record, name, value)
+
+
+@dataclass(frozen=True)
+class Part:
+    """A verdict, with its chart and its plot."""
+
+    row: Verdict
+    name: str
+    strip: Strip | None
+
+
+@_second_order("id title standing fact strip parts", if_type=("fact", str))
+@dataclass(frozen=True)
+class Claim:
+    """All verdicts on one claim."""
+
+    id: str
+    title: str
+    standing: str
+    parts: list[Part]
+    facts: list[str] = field(default_factory=list)
+    """`fact` as a list of sentences. Either of the two fills the other."""
+    fact: str = ""
+    """A sentence with the number that the claim is about."""
+    strip: Strip | None = None
+    """The chart of that number."""
+
+    def __post_init__(self) -> None:
+        _fill(self, fact=" ".join(self.facts), facts=[self.fact] if self.fact else [])
+
+    @property
+    def plots(self) -> list[str]:
+        return list(dict.fromkeys(part.row.plot for part in self.parts if part.row.plot))
+
+    @property
+    def notes(self) -> dict[str, str]:
+        """Further figures, by the part that they belong to."""
+        return {part.name: "; ".join(part.row.notes) for part in self.parts if part.row.notes}
+
+
+@dataclass(frozen=True)
+class Played:
+    """An epidemic, and the names of its protocol and conditions."""
+
+    name: str
+    experiment: str
+    simulated: bool
+    epidemic: Epidemic
+
+
+@_second_order(
+    "name description simulated table shared all_rows parameters", if_type=("shared", str)
+)
+@dataclass(frozen=True)
+class Runs:
+    """The runs of one experiment."""
+
+    name: str
+    description: str
+    simulated: bool
+    table: list[Column]
+    """The rows that the headline compares, and the columns in which they differ."""
+    parameters: dict[str, str]
+    shared: str = ""
+    """What the rows of `table` have in common."""
+    all_rows: list[Column] = field(default_factory=list)
+    """The whole table; empty if the other one has all rows."""
+
+
+@_second_order(
+    "name made headline validated claims experiments epidemics left_out health runs voided "
+    "command seed machine notes",
+    if_type=("validated", bool),
+)
+@dataclass(frozen=True)
+class Content:
+    """Everything on the page except the plots."""
+
+    name: str
+    made: str
+    """When the run was made, in words; empty if the folder's name does not say it."""
+    verdict: str = ""
+    """The headline without `beside`."""
+    claims: list[Claim] = field(default_factory=list)
+    beside: list[str] = field(default_factory=list)
+    """Sentences that follow `verdict`, if no `headline` is given."""
+    experiments: list[Runs] = field(default_factory=list)
+    epidemics: list[Played] = field(default_factory=list)
+    left_out: int = 0
+    """Epidemics for which there is no room."""
+    health: Mapping[str, Any] = field(default_factory=dict)
+    runs: int = 0
+    voided: int = 0
+    command: str = ""
+    """Repeats the run; empty if no command made it."""
+    seed: int = 0
+    machine: dict[str, str] = field(default_factory=dict)
+    notes: list[str] = field(default_factory=list)
+    headline: str = ""
+    """The answer to what was asked."""
+    validated: bool = False
+    """Whether the verdicts on the claims were asked for."""
+
+    def __post_init__(self) -> None:
+        _fill(self, headline=" ".join([self.verdict, *self.beside]).strip(), verdict=self.headline)
+
+    @property
+    def plots_of_claims(self) -> list[str]:
+        return [name for claim in self.claims for name in claim.plots]
+
+    @property
+    def longest(self) -> float:
+        """The time of the longest epidemic, for the axis of all curves. 0 if some epidemics are so
+        short that each needs an axis of its own."""
+        times = [each.epidemic.last for each in self.epidemics] or [0.0]
+        return max(times) if max(times) <= MOST_UNLIKE * min(times) else 0.0
+
+    @property
+    def most_packets(self) -> int:
+        """The largest number of packets on any link of a drawing. All drawings have the same
+        scale."""
+        return max(
+            (link.packets for each in self.epidemics for link in each.epidemic.links), default=0
+        )
+
+
+def of(run_dir: Path) -> tuple[Content, list[RunTables]]:
+    """Makes the content of the page for a run directory or a sweep. Also returns the tables for its
+    plots."""
+    if (run_dir / run_directory.SWEEP).is_file():
+        return _of_sweep(run_dir)
+    manifest = schema_checks.document(run_dir / run_directory.MANIFEST)
+    tables, notes = _tables(run_dir)
+    verdicts = [Verdict.of_row(row) for row in run_directory.verdicts(run_dir)]
+    validated = redraw.judged(run_dir) != [run_dir]
+    health = schema_checks.document(run_dir / "health.json")
+    schema_checks.health(health, run_dir / "health.json")
+    summaries = [cell_summary.rows(each) for each in tables]
+    # The experiments take turns, so that none of them fills the page.
+    turns = zip_longest(*(_played(*each) for each in zip(tables, summaries, strict=True)))
+    found = [played for turn in turns for played in turn if played is not None]
+    shown = _with_room(found)
+    content = Content(
+        name="Claims about epidemic multicast" if validated else run_dir.parent.name,
+        made=_made(run_dir.name),
+        headline=headline.of([] if validated else summaries[0], verdicts),
+        validated=validated,
+        claims=_claims(verdicts if validated else wording.judgeable(verdicts)),
+        experiments=[_runs(*each) for each in zip(tables, summaries, strict=True)],
+        epidemics=shown,
+        left_out=len(found) - len(shown),
+        health=health,
+        runs=sum(len(each.runs) for each in tables),
+        voided=sum(len(each.runs) - len(each.healthy()) for each in tables),
+        command=_command(manifest),
+        seed=manifest.get("seed", 0),
+        machine=_machine(manifest),
+        notes=notes,
+    )
+    return content, tables
+
+
+def _of_sweep(folder: Path) -> tuple[Content, list[RunTables]]:
+    """The trials of a sweep as one experiment: a table of all points, and an epidemic of each."""
+    plan = schema_checks.document(folder / run_directory.SWEEP)
+    paths = [path.parent for path in run_directory.whole_runs(folder)]
+    if not paths:
+        raise RunError(f"{folder}: no trial of this sweep is complete; run the sweep again")
+    trials = sorted(plan["trials"], key=lambda trial: int(trial["index"]))
+    points = {trial["seed"]: trial["point"] for trial in trials}
+    found = {each.manifest["seed"]: each for each in map(run_directory.load, paths)}
+    tables = [found[seed] for seed in points if seed in found]
+    rows, played = [], []
+    for each in tables:
+        point = points[each.manifest["seed"]]
+        mine = cell_summary.rows(each)
+        told = ", ".join(f"{key} = {value}" for key, value in point.items() if key != "nodes")
+        rows += [{**row, **point} for row in mine]
+        played += [
+            replace(one, name=", ".join(filter(None, [one.name, told])))
+            for one in _played(each, mine)
+        ]
+    shown = _with_room(played)
+    keys = list(dict.fromkeys(key for point in points.values() for key in point))
+    experiment = tables[0].manifest["experiment"]
+    cells = [cell for each in tables for cell in each.manifest["experiment"]["cells"]]
+    reasons = dict.fromkeys(reason for each in tables for reason in each.health["reasons"])
+    content = Content(
+        name=f"{experiment['name']}, a sweep",
+        made=_made(min(path.name for path in paths)),
+        headline=headline.of(rows, swept=keys),
+        validated=False,
+        claims=[],
+        experiments=[
+            Runs(
+                name=experiment["name"],
+                description=str(experiment.get("description", "")),
+                simulated=tables[0].evidence == "simulated",
+                table=text_tables.of_trials(rows, keys),
+                shared="",
+                all_rows=[],
+                parameters=_parameters(cells),
+            )
+        ],
+        epidemics=shown,
+        left_out=len(played) - len(shown),
+        health={"ok": all(each.health["ok"] for each in tables), "reasons": list(reasons)},
+        runs=sum(len(each.runs) for each in tables),
+        voided=sum(len(each.runs) - len(each.healthy()) for each in tables),
+        command=_command(plan),
+        seed=plan.get("seed", 0),
+        machine=_machine(tables[0].manifest),
+    )
+    return content, tables
+
+
+def _with_room(found: Sequence[Played]) -> list[Played]:
+    """The first epidemics. There are at most as many as a page can show without becoming slow."""
+    dots = accumulate(played.epidemic.nodes for played in found)
+    fit = [played for played, so_far in zip(found, dots, strict=True) if so_far <= MOST_DOTS]
+    return fit[:MOST_EPIDEMICS]
+
+
+def _tables(run_dir: Path) -> tuple[list[RunTables], list[str]]:
+    """The tables that can be opened, and a note on each run directory that cannot."""
+    paths = redraw.judged(run_dir)
+    if paths == [run_dir]:
+        return [run_directory.load(run_dir)], []
+    found, notes = [], []
+    for path in paths:
+        try:
+            found.append(run_directory.load(path))
+        except RunError as error:
+            notes.append(f"Its runs are not shown: {error}.")
+    return found, notes
+
+
+def _claims(verdicts: Sequence[Verdict]) -> list[Claim]:
+    known = {claim.id: claim for claim in (claims.load(name).CLAIM for name in claims.names())}
+    found = []
+    for claim in dict.fromkeys(row.claim for row in verdicts):
+        rows = [row for row in verdicts if row.claim == claim]
+        registered = known.get(claim)
+        says = {name: part.says for name, part in registered.parts.items()} if registered else {}
+        title = registered.title if registered else rows[0].statement
+        if rows[0].own:
+            title = f"your {rows[0].own}, judged by: {title}"
+        speaks = wording.decisive(rows, says)
+        found.append(
+            Claim(
+                id=claim,
+                title=title,
+                standing=wording.standing(rows),
+                fact=wording.fact(speaks, says.get(speaks.part, "")) if speaks else "",
+                strip=charts.strip(speaks) if speaks else None,
+                parts=[Part(row, wording.part(row, rows), charts.strip(row)) for row in rows],
+            )
+        )
+    return found
+
+
+def _runs(tables: RunTables, rows: Sequence[Mapping[str, Any]]) -> Runs:
+    experiment = tables.manifest["experiment"]
+    answering = text_tables.answering(rows)
+    table, shared = text_tables.common(text_tables.of_cells(answering))
+    return Runs(
+        name=experiment["name"],
+        description=str(experiment.get("description", "")),
+        simulated=tables.evidence == "simulated",
+        table=table,
+        shared=". ".join(filter(None, [shared, text_tables.explained(table)])),
+        all_rows=text_tables.of_cells(rows) if len(answering) < len(rows) else [],
+        parameters=_parameters(experiment["cells"]),
+    )
+
+
+def _played(tables: RunTables, rows: Sequence[Mapping[str, Any]]) -> list[Played]:
+    """The epidemics of a run directory with the names of their cells, those that the headline is
+    about first. Of many protocols, the best ones lead."""
+    cells = {
+        row["cell"]: (name, row) for name, row in zip(cell_summary.names(rows), rows, strict=True)
+    }
+    experiment, simulated = tables.manifest["experiment"]["name"], tables.evidence == "simulated"
+    answered = headline.compared(rows)
+    asked = answered.loss if answered else None
+    best = {way.row["cell"] for way in answered.best} if answered else set()
+    found = []
+    for epidemic in epidemics.of(tables):
+        name, row = cells[epidemic.cell]
+        loss = row["loss_ratio"]
+        named = f"{name}, {loss:.0%} loss" if loss else name
+        rank = loss != asked, epidemic.cell not in best, float(loss)
+        found.append((rank, Played(named, experiment, simulated, epidemic)))
+    return [played for _, played in sorted(found, key=lambda each: each[0])]
+
+
+def _parameters(cells: Sequence[Mapping[str, Any]]) -> dict[str, str]:
+    """Every parameter with the different values that it has in the cells."""
+    values: dict[str, dict[str, None]] = {}
+    for cell in cells:
+        for name, value in _flat(cell):
+            values.setdefault(name, {})[value] = None
+    return {name: ", ".join(found) for name, found in values.items() if name not in HIDDEN}
+
+
+def _flat(cell: Mapping[str, Any]) -> list[tuple[str, str]]:
+    """Names and values of a cell; the owner of a nested one stands before its name."""
+    owners = {"options": cell["protocol"], "parameters": cell["topology"], "run": "run"}
+    found = []
+    for name, value in cell.items():
+        if name in owners:
+            found += [(f"{owners[name]}.{key}", _worded(each)) for key, each in value.items()]
+        else:
+            found.append((name, _worded(value)))
+    return found
+
+
+def _worded(value: Any) -> str:
+    return "none" if value in (None, "", []) else str(value)
+
+
+def _made(name: str) -> str:
+    """The time in the name of a run directory."""
+    with suppress(ValueError):
+        made = datetime.strptime(name.partition(".")[0], "%Y%m%dT%H%M%S").replace(tzinfo=UTC)
+        return f"{made.day} {made:%B %Y, %H:%M} UTC"
+    return ""
+
+
+def _command(manifest: Mapping[str, Any]) -> str:
+    """The command, with the seed even if the command drew it at random."""
+    try:
+        words = shlex.split(str(manifest.get("command", "")))
+    except ValueError:
+        return ""
+    if len(words) < 2 or words[1] not in COMMANDS:
+        return ""
+    seeded = any(word.partition("=")[0] == "--seed" for word in words)
+    return shlex.join(words if seeded else [*words, "--seed", str(manifest.get("seed"))])
+
+
+def _machine(manifest: Mapping[str, Any]) -> dict[str, str]:
+    """The machine and the versions with which the run was made."""
+    machine = manifest.get("machine")
+    packages = manifest.get("packages")
+    changed = " with local changes" if manifest.get("modified") else ""
+    found = {
+        "commit": f"{manifest.get('commit', 'unknown')}{changed}",
+        "kernel": manifest.get("kernel"),
+        "python": manifest.get("python"),
+        **(machine if isinstance(machine, dict) else {}),
+        **(packages if isinstance(packages, dict) else {}),
+    }
+    return {name: str(value) for name, value in found.items() if value is not None}

@@ -1,0 +1,114 @@
+"""One epidemic as a page can play it: when each host had the multicast, and what crossed the links.
+
+`epidemics` makes it from the tables of a run, and `testbed.teaching.site` from a run in a browser,
+where there is no pandas.
+"""
+
+from __future__ import annotations
+
+from bisect import bisect_right
+from collections.abc import Sequence
+from dataclasses import dataclass
+from itertools import pairwise
+
+from agents.groups import ALL, NEIGHBOURS, peer
+from testbed.reports.html.network_layout import Layout
+from topologies.graph import Graph
+
+SHADES = 8
+SAMPLES = 100
+
+
+@dataclass(frozen=True)
+class Link:
+    """A link of two routers, and the packets that crossed it, both directions together."""
+
+    lower: str
+    upper: str
+    packets: int
+    times: Sequence[float] = ()
+    """When they were sent, sorted; empty if that is not known."""
+
+
+@dataclass(frozen=True)
+class Epidemic:
+    """One multicast: when each host got it, and which host sent it. Lists have an entry for each
+    host."""
+
+    cell: int
+    run: int
+    runs: int
+    """The number of runs from which it was chosen."""
+    messages: int
+    """The number of multicasts, if the run is a stream. The packets on links are for all of
+    them."""
+    times: list[float | None]
+    """When each host got the multicast, in rounds; None if it never did."""
+    parents: list[int]
+    """Who sent a host its first copy; -1 for the source."""
+    faulty: frozenset[int]
+    """Hosts that were dead, stopped or cut off at the end of the run."""
+    links: list[Link]
+    whole: bool
+    """Whether no packet was meant to be lost, so that those sent also passed the routers."""
+    core_router: str
+    core: list[float]
+    """The times at which packets were sent that had to cross the core router, sorted."""
+    layout: Layout
+    traced: bool = True
+    """Whether the packets are known. Nobody writes down those of programs."""
+
+    @property
+    def nodes(self) -> int:
+        return len(self.times)
+
+    @property
+    def last(self) -> float:
+        """When the multicast reached the last host that it ever reached."""
+        return max(self.curve, default=0.0)
+
+    @property
+    def curve(self) -> list[float]:
+        """The times at which hosts had the multicast, sorted."""
+        return sorted(time for time in self.times if time is not None)
+
+    def shade(self, time: float) -> int:
+        """The number of the shade for a time. The epidemic is divided into `SHADES` equal
+        intervals."""
+        return min(int(SHADES * time / self.last), SHADES - 1) if self.last else 0
+
+    def crossed(self, link: Link | None = None) -> list[int]:
+        """Packets that had crossed the core router, or a link, after each of `SAMPLES` equal
+        steps."""
+        times = link.times if link else self.core
+        steps = [self.last * step / SAMPLES for step in range(SAMPLES + 1)]
+        return [bisect_right(times, step) for step in steps[:-1]] + [len(times)]
+
+    @property
+    def way(self) -> str:
+        """Where packets went that had to cross the core router."""
+        return "through" if self.whole else "towards"
+
+    @property
+    def reached(self) -> int:
+        return len(self.curve)
+
+
+def way(
+    graph: Graph, subnets: Sequence[str], home: int, target: int
+) -> tuple[frozenset[str], bool]:
+    """The links from one subnet to another, or to a group, and whether the core is on the way."""
+    if target == NEIGHBOURS:
+        targets = {home}
+    elif target == peer(ALL):
+        targets = set(range(len(subnets)))
+    else:
+        targets = {target if target >= 0 else peer(ALL) - 1 - target}
+    first = [graph.span(subnet).start for subnet in subnets]
+    paths = [graph.path(first[home], first[other]) for other in targets - {home}]
+    links = {
+        here if graph.router(here).parent == there else there
+        for path in paths
+        for here, there in pairwise(path)
+    }
+    return frozenset(links), any(graph.core.name in path for path in paths)

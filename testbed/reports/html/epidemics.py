@@ -1,0 +1,127 @@
+"""Epidemics that a reader can play on a page: each is one recorded multicast, drawn over its
+network.
+
+For each protocol and set of conditions, the page shows the largest size that can be drawn, with the
+run whose time to the last host is the median. Of a stream it shows the first multicast. Times are
+in rounds from the moment at which the source sends.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Any
+
+import numpy as np
+import pandas as pd
+
+from testbed.analysis.queries import networks, program_runs, spread
+from testbed.records.fidelity import multicast_reach
+from testbed.records.tables import RunTables
+from testbed.reports.html import network_layout
+from testbed.reports.html.epidemic_model import Epidemic, Link, way
+from topologies.graph import Graph, GraphError
+
+__all__ = ["Epidemic", "Link", "of"]
+
+MOST_HOSTS = 2048
+"""A larger network makes a page slow and its dots too small to be told apart."""
+
+
+def of(tables: RunTables) -> list[Epidemic]:
+    """The epidemics of a run directory; empty if no events were recorded."""
+    runs = tables.healthy()
+    runs = runs[(runs["sources"] != "all") & (runs["nodes"] <= MOST_HOSTS)]
+    if runs.empty or tables.deliveries.empty or tables.hosts.empty:
+        return []
+    cells = {cell["index"]: cell for cell in tables.manifest["experiment"]["cells"]}
+    chosen: dict[str, int] = {}
+    for index in sorted(set(runs["cell"]) & set(cells), key=lambda index: cells[index]["nodes"]):
+        chosen[_conditions(cells[index])] = index  # a larger size takes the place of a smaller
+    found = (_epidemic(tables, runs, cells[index]) for index in sorted(chosen.values()))
+    return [epidemic for epidemic in found if epidemic is not None]
+
+
+def _conditions(cell: Mapping[str, Any]) -> str:
+    """A key for the conditions of a cell without its size."""
+    names = ("protocol", "options", "topology", "parameters", "loss_ratio", "timing", "faults")
+    return repr([cell[name] for name in names])
+
+
+def _epidemic(tables: RunTables, runs: pd.DataFrame, cell: Mapping[str, Any]) -> Epidemic | None:
+    try:
+        graph = networks.graph(cell)
+    except GraphError:  # a topology that has been renamed or changed since
+        return None
+    places = network_layout.lay_out(graph)
+    mine = runs[runs["cell"] == cell["index"]].set_index("run")
+    if places is None or int(mine["nodes"].iloc[0]) != graph.nodes:
+        return None
+    run = _typical(tables, mine)
+    row = mine.loc[run]
+    events = tables.events[tables.events["run"] == run]
+    deliveries = tables.deliveries[tables.deliveries["run"] == run]
+    if deliveries.empty:
+        return None
+    first = deliveries.sort_values("time_ns", kind="stable").iloc[0]
+    named = (deliveries["origin"] == first["origin"]) & (
+        deliveries["sequence"] == first["sequence"]
+    )
+    heard = deliveries[named].sort_values("time_ns", kind="stable").drop_duplicates("host")
+    start, round_ns = int(first["time_ns"]), float(row["round_s"]) * 1e9
+    times: list[float | None] = [None] * graph.nodes
+    parents = [-1] * graph.nodes
+    for host, at_ns, parent in heard[["host", "time_ns", "parent"]].itertuples(index=False):
+        times[host], parents[host] = (at_ns - start) / round_ns, int(parent)
+    stream = row["kind"] == "stream"
+    until = heard["time_ns"].max()
+    sends = events[(events["event"] == "send") & events["time_ns"].between(0, until)]
+    sent = _traffic(graph, sends.assign(rounds=(sends["time_ns"] - start) / round_ns))
+    return Epidemic(
+        cell=cell["index"],
+        run=int(run),
+        runs=len(mine),
+        messages=int(row["messages"]) if stream else 1,
+        times=times,
+        parents=parents,
+        faulty=frozenset(map(int, row["faulty"])),
+        links=[
+            Link(link.lower, link.upper, len(sent[link.lower]), sent[link.lower])
+            for link in graph.links
+        ],
+        whole=not (row["faults"] or row["loss_ratio"]),
+        core_router=graph.core.name,
+        core=sent[graph.core.name],
+        layout=places,
+        traced=not program_runs.runs(tables)[run],
+    )
+
+
+def _typical(tables: RunTables, runs: pd.DataFrame) -> int:
+    """The run of median duration; runs that left a host unreached count as the longest."""
+    times = spread.last_infection_ns(tables).reindex(runs.index)
+    order = times.sort_values(kind="stable").index.to_numpy(int)
+    return int(order[(len(order) - 1) // 2])
+
+
+def _traffic(graph: Graph, sends: pd.DataFrame) -> dict[str, list[float]]:
+    """When packets were sent that crossed a link, by the router at its lower end, or the core
+    router, in rounds.
+
+    This is computed from the hosts' sends. Routers copy a packet for a group, so it counts once on
+    each link.
+    """
+    subnets = multicast_reach.subnets(graph)
+    homes = np.zeros(graph.nodes, int)
+    for place, subnet in enumerate(subnets):
+        span = graph.span(subnet)
+        homes[span.start : span.stop] = place
+    sender, receiver = sends["host"].to_numpy(int), sends["peer"].to_numpy(int)
+    home = homes[sender]
+    # Groups keep the negative numbers that they have in the record.
+    target = np.where(receiver >= 0, homes[receiver.clip(0)], receiver)
+    found: dict[str, list[float]] = {router.name: [] for router in graph.routers}
+    for (here, there), rounds in sends["rounds"].groupby([home, target]):
+        links, through_core = way(graph, subnets, int(str(here)), int(str(there)))
+        for name in [*links, *([graph.core.name] if through_core else [])]:
+            found[name] += rounds.tolist()
+    return {name: sorted(times) for name, times in found.items()}

@@ -1,0 +1,114 @@
+"""Epidemics as an animated GIF, which slides and web pages play by themselves.
+
+It shows the first two epidemics of a run beside each other on one clock: the network as on the
+page, and below it how many hosts have the multicast.
+"""
+
+from __future__ import annotations
+
+import io
+from collections.abc import Sequence
+from pathlib import Path
+
+import matplotlib
+from PIL import Image, ImageDraw, ImageFont
+
+from testbed.records.schema_checks import RunError
+from testbed.reports.html import network_layout
+from testbed.reports.html.content import Content, Played
+
+WIDE, HIGH = 1280, 720
+FINE = 2
+"""Frames are drawn this many times larger, so that circles become round."""
+FRAMES, FRAME_MS, END_MS = 60, 100, 2500
+SHADES = ("#440154", "#46327e", "#365c8d", "#277f8e", "#1fa187", "#4ac16d", "#a0da39", "#fde725")
+"""The same as in `page.css`."""
+PAPER, INK, LINE, TINT, LINK, CALLS = "white", "#1a1a1a", "#8a8f98", "#f4f5f7", "#00578a", "#d55e00"
+CALL = 0.08
+"""The way of a first copy is drawn for this share of the time."""
+HEAD, CURVE = 70, 190
+"""Heights of the headline and of the curve."""
+
+
+def picture(said: Content) -> bytes:
+    """The GIF of a run. Raises `RunError` if it has no epidemic that can be played."""
+    shown = [each for each in said.epidemics if each.epidemic.last][:2]
+    if not shown:
+        raise RunError(f"{said.name}: no epidemic to show; no run spread a multicast over time")
+    last = max(each.epidemic.last for each in shown)
+    frames = [_frame(said.headline, shown, last, last * n / FRAMES) for n in range(FRAMES + 1)]
+    # One palette for all frames, from two that have all colours together.
+    both = Image.new("RGB", (WIDE, 2 * HIGH))
+    both.paste(frames[FRAMES // 2])
+    both.paste(frames[-1], (0, HIGH))
+    palette = both.quantize(64, Image.Quantize.MAXCOVERAGE)
+    packed = [frame.quantize(palette=palette, dither=Image.Dither.NONE) for frame in frames]
+    times = [FRAME_MS] * FRAMES + [END_MS]
+    file = io.BytesIO()
+    packed[0].save(
+        file, "gif", save_all=True, append_images=packed[1:], duration=times, loop=0, optimize=False
+    )
+    return file.getvalue()
+
+
+def _frame(headline: str, shown: Sequence[Played], last: float, now: float) -> Image.Image:
+    image = Image.new("RGB", (WIDE * FINE, HIGH * FINE), PAPER)
+    draw = ImageDraw.Draw(image)
+    draw.text((24 * FINE, 20 * FINE), headline, INK, _font(headline, 24, WIDE - 48))
+    column = WIDE / len(shown)
+    for place, each in enumerate(shown):
+        _epidemic(draw, each, place * column, column, last, now)
+    return image.resize((WIDE, HIGH), Image.Resampling.LANCZOS)
+
+
+def _font(text: str, size: float, room: float) -> ImageFont.FreeTypeFont:
+    """The font of the plots, smaller if the text would be wider than its room."""
+    file = str(Path(matplotlib.get_data_path()) / "fonts" / "ttf" / "DejaVuSans.ttf")
+    length = ImageFont.truetype(file, size * FINE).getlength(text)
+    return ImageFont.truetype(file, size * FINE * min(1.0, room * FINE / length))
+
+
+def _epidemic(
+    draw: ImageDraw.ImageDraw, each: Played, left: float, width: float, last: float, now: float
+) -> None:
+    it, places = each.epidemic, each.epidemic.layout
+    room = HIGH - HEAD - CURVE - 110
+    scale = min((width - 40) / network_layout.WIDTH, room / places.height)
+    aside = left + (width - scale * network_layout.WIDTH) / 2
+
+    def at(x: float, y: float) -> tuple[float, float]:
+        return (aside + x * scale) * FINE, (HEAD + 40 + y * scale) * FINE
+
+    most = max((link.packets for link in it.links), default=0) or 1
+    for link in it.links:
+        thick = 2 + 12 * sum(time <= now for time in link.times) / most
+        ends = at(*places.routers[link.lower]), at(*places.routers[link.upper])
+        draw.line(ends, LINE, round(thick * FINE))
+    for block in places.blocks:
+        draw.line(
+            (at(*places.routers[block.router]), at(block.x + block.width / 2, block.y)), LINE, 2
+        )
+        corner = at(block.x + block.width + 4, block.y + block.height + 4)
+        draw.rectangle((*at(block.x - 4, block.y - 4), *corner), TINT, LINE)
+    for x, y in places.routers.values():
+        draw.rectangle((*at(x - 9, y - 7), *at(x + 9, y + 7)), PAPER, INK, FINE)
+    for time, parent, (x, y) in zip(it.times, it.parents, places.hosts, strict=True):
+        has = time is not None and time <= now
+        fill = SHADES[it.shade(time)] if has and time is not None else PAPER
+        r = places.radius
+        draw.ellipse((*at(x - r, y - r), *at(x + r, y + r)), fill, LINE, FINE)
+        if has and time is not None and parent >= 0 and now - time < CALL * last and now < last:
+            draw.line((at(*places.hosts[parent]), at(x, y)), CALLS, FINE)
+    have = sum(time <= now for time in it.curve)
+    title = f"{each.name}: {have:,} of {it.nodes:,} hosts after {now:.1f} rounds"
+    draw.text(((left + 24) * FINE, HEAD * FINE), title, INK, _font(title, 22, width - 48))
+    top, right = HIGH - CURVE - 20, left + width - 30
+    steps = [(left + 30, float(top + CURVE))]
+    for n, time in enumerate(time for time in it.curve if time <= now):
+        x = left + 30 + (right - left - 30) * time / last
+        steps += [(x, steps[-1][1]), (x, top + CURVE * (1 - (n + 1) / it.nodes))]
+    steps.append((left + 30 + (right - left - 30) * now / last, steps[-1][1]))
+    draw.line(
+        ((left + 30) * FINE, (top + CURVE) * FINE, right * FINE, (top + CURVE) * FINE), LINE, FINE
+    )
+    draw.line([(x * FINE, y * FINE) for x, y in steps], LINK, 3 * FINE, joint="curve")

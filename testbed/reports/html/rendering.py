@@ -1,0 +1,85 @@
+"""Makes pages that need no other file and no network: a template with its styles, script and
+pictures.
+
+All text is escaped, whatever its source. The page's own security policy forbids it to load
+anything, and to run any script except its own.
+"""
+
+from __future__ import annotations
+
+import base64
+import hashlib
+import io
+import re
+from functools import cache
+from pathlib import Path
+from typing import Any, NamedTuple
+
+import jinja2
+
+from testbed.records.schema_checks import RunError
+
+TEMPLATES = Path(__file__).parent / "templates"
+
+TURNING = re.compile("[\u202a-\u202e\u2066-\u2069]")
+"""Characters that set the direction of the text after them. A name that has one would turn the rest
+of its sentence round, so the page shows the character's number."""
+
+
+class Picture(NamedTuple):
+    """A plot inside a page."""
+
+    source: str
+    """A `data:` address."""
+    width: int
+    height: int
+    title: str
+    """The plot's description of itself; empty for plots of older versions."""
+
+
+def render(template: str, folder: Path = TEMPLATES, **content: Any) -> str:
+    """Fills a template of a folder with its content. To the script and styles of all pages it adds
+    those beside the template, if there are any."""
+    script, style = (
+        "".join(file.read_text("utf-8") for file in (common, own) if file.exists())
+        for common, own in (
+            (TEMPLATES / f"page.{end}", (folder / template).with_suffix(f".{end}"))
+            for end in ("js", "css")
+        )
+    )
+    digest = base64.b64encode(hashlib.sha256(script.encode()).digest()).decode()
+    own = {"script": script, "script_hash": f"sha256-{digest}", "style": style}
+    return fill(template, folder, **own, **content)
+
+
+def fill(template: str, folder: Path = TEMPLATES, **content: Any) -> str:
+    """Fills a template of a folder, which may use those of `templates/`."""
+    text = _environment(folder).get_template(template).render(**content)
+    return TURNING.sub(lambda found: f"\\u{ord(found[0]):04x}", text)
+
+
+def picture(png: Path) -> Picture:
+    """A plot as WebP without loss, which takes half the room of PNG. Raises `RunError`."""
+    from PIL import Image
+
+    packed = io.BytesIO()
+    try:
+        with Image.open(png) as image:
+            image.convert("RGB").save(packed, "webp", lossless=True)
+            width, height = image.size
+            title = str(image.info.get("Title", ""))
+    except OSError as error:
+        raise RunError(f"{png}: not a whole picture; draw it again with `testbed plot`") from error
+    data = base64.b64encode(packed.getvalue()).decode()
+    return Picture(f"data:image/webp;base64,{data}", width, height, title)
+
+
+@cache
+def _environment(folder: Path) -> jinja2.Environment:
+    return jinja2.Environment(
+        loader=jinja2.FileSystemLoader([folder, TEMPLATES]),
+        autoescape=True,
+        undefined=jinja2.StrictUndefined,
+        trim_blocks=True,
+        lstrip_blocks=True,
+    )

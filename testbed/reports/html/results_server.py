@@ -1,0 +1,199 @@
+"""`testbed open`: the results folder as a page, served on this machine alone.
+
+The page lists all runs with their headlines. A click on a run opens its report, and two ticked runs
+can be compared. The page asks the server now and then how far the runs have got that go on.
+"""
+
+from __future__ import annotations
+
+import fcntl
+import json
+import os
+import threading
+import time
+from collections.abc import Iterator
+from contextlib import suppress
+from datetime import datetime
+from http import HTTPStatus
+from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+from pathlib import Path
+from typing import Any, NamedTuple
+from urllib.parse import parse_qs, quote, unquote, urlsplit
+
+from testbed.errors import TestbedError, UsageError
+from testbed.records import atomic_files, run_directory, unfinished
+from testbed.reports.html import rendering
+
+LOOPBACK = "127.0.0.1"
+ANSWER_S = 1.0
+"""How long the server looks for missing headlines before it answers."""
+BEGUN = (atomic_files.PARTIAL, unfinished.PREFIX)
+"""How the names of folders begin whose runs go on, or were interrupted."""
+
+
+class Entry(NamedTuple):
+    """A run of the list."""
+
+    path: str
+    """Below the results folder: `latency/20261223T090404.383331Z-1`."""
+    made: str
+    """Date and time."""
+    headline: str
+    """Empty if it is not known yet."""
+
+    @property
+    def order(self) -> tuple[str, str]:
+        """Within a minute, the name of a run directory says which is the newer."""
+        return self.made, self.path.rpartition("/")[2]
+
+    @property
+    def address(self) -> str:
+        return quote(self.path)
+
+
+class Home(ThreadingHTTPServer):
+    """Serves a results folder to browsers on this machine. `port` 0 is any free one."""
+
+    daemon_threads = True
+
+    def __init__(self, folder: Path, port: int = 0) -> None:
+        super().__init__((LOOPBACK, port), Request)
+        self.folder = folder
+        self.address = f"http://{LOOPBACK}:{self.server_port}/"
+        # Another website may give its own name this machine's address. Its requests name it.
+        self.hosts = {f"{name}:{self.server_port}" for name in (LOOPBACK, "localhost")}
+        self.listed: dict[str, Entry] = {}
+        """Whole runs never change, so each is looked at once."""
+        self.reading = threading.Lock()
+        """Tables are read, and plots drawn, for one page at a time."""
+
+    def runs(self) -> list[Entry]:
+        """All whole runs and sweeps, the newest first."""
+        paths = [
+            f"{place.name}/{run.name}"
+            for place in os.scandir(self.folder)
+            if place.is_dir()
+            for run in os.scandir(place)
+            if run.name != run_directory.LATEST and not run.name.startswith(BEGUN)
+        ]
+        known = {path: self.listed.get(path) or self._entry(path) for path in paths}
+        self.listed = {path: entry for path, entry in known.items() if entry is not None}
+        return sorted(self.listed.values(), key=lambda entry: entry.order, reverse=True)
+
+    def _entry(self, path: str) -> Entry | None:
+        """The entry of a run or a sweep; None for anything else."""
+        run_dir, name = self.folder / path, path.rpartition("/")[2]
+        if run_directory.is_whole(run_dir):
+            made = f"{name[:4]}-{name[4:6]}-{name[6:8]} {name[9:11]}:{name[11:13]}"
+        elif (run_dir / run_directory.SWEEP).is_file():
+            time_s = (run_dir / run_directory.SWEEP).stat().st_mtime
+            made = f"{datetime.fromtimestamp(time_s):%Y-%m-%d %H:%M}"
+        else:
+            return None
+        return Entry(path, made, run_directory.headline(run_dir))
+
+    def run(self, path: str) -> Path:
+        """The run directory of that name in the list. Raises `UsageError` for any other path."""
+        if path not in {entry.path for entry in self.runs()}:
+            raise UsageError(f"{path}: there is no such run here; reload the list")
+        return self.folder / path
+
+    def news(self) -> dict[str, Any]:
+        """The number of whole runs, some headlines that were missing, and the runs that go on."""
+        listed, said = self.runs(), {}
+        until = time.monotonic() + ANSWER_S
+        for entry in listed:
+            if not entry.headline and time.monotonic() < until:
+                said[entry.path] = self._headline(self.folder / entry.path)
+                self.listed[entry.path] = entry._replace(headline=said[entry.path])
+        return {"runs": len(listed), "headlines": said, "under_way": list(self.under_way())}
+
+    def _headline(self, run_dir: Path) -> str:
+        """The headline of a run that an older version made."""
+        from testbed.reports.html import content
+
+        try:
+            with self.reading:
+                found = content.of(run_dir)[0].headline
+        except TestbedError as error:
+            return f"It cannot be read: {error}"
+        with suppress(TestbedError):  # a folder that cannot be written can still be read
+            run_directory.keep_headline(run_dir, found)
+        return found
+
+    def under_way(self) -> Iterator[dict[str, Any]]:
+        """The runs that go on, with the number of cells that are complete."""
+        for path in sorted(self.folder.glob(f"*/{unfinished.PREFIX}*")):
+            if (lock := atomic_files.lock_of(path, fcntl.LOCK_NB)) >= 0:  # nobody works on it
+                os.close(lock)
+                continue
+            with suppress(TestbedError, OSError):
+                done, cells = unfinished.cells(path)
+                yield {"name": path.parent.name, "done": done, "cells": cells}
+
+    def answer(self, address: str) -> tuple[str, str]:
+        """The type and the text of a page. Raises `TestbedError` if there is none."""
+        asked = urlsplit(address)
+        match unquote(asked.path).strip("/").partition("/"):
+            case ["", _, _]:
+                return "text/html", rendering.render(
+                    "home.html", runs=self.runs(), place=self.folder
+                )
+            case ["news", _, ""]:
+                return "application/json", json.dumps(self.news())
+            case ["run", _, path]:
+                return "text/html", self._report(self.run(path))
+            case ["compare", _, ""]:
+                paths = [self.run(path) for path in parse_qs(asked.query).get("run", ())]
+                if len(paths) != 2:
+                    raise UsageError("compare: tick two runs in the list")
+                return "text/html", self._comparison(*paths)
+        raise UsageError(f"{asked.path}: there is no such page; begin with {self.address}")
+
+    def _report(self, run_dir: Path) -> str:
+        from testbed.reports import html
+
+        with self.reading:
+            return html.text(run_dir)
+
+    def _comparison(self, first: Path, second: Path) -> str:
+        from testbed.analysis.summaries.differences import Group
+        from testbed.reports import html, text_tables
+
+        with self.reading:
+            one, other = (
+                Group(f"{path.parent.name}/{path.name}", run_directory.load(path))
+                for path in (first, second)
+            )
+            return html.comparison(text_tables.compared(one, other))
+
+
+class Request(BaseHTTPRequestHandler):
+    """One request of a browser. Only reading is possible."""
+
+    server: Home
+
+    def do_GET(self) -> None:
+        if self.headers.get("Host") not in self.server.hosts:
+            self._send(HTTPStatus.FORBIDDEN, "text/plain", f"open {self.server.address}")
+            return
+        try:
+            kind, text = self.server.answer(self.path)
+        except TestbedError as error:
+            self._send(HTTPStatus.NOT_FOUND, "text/plain", str(error))
+        else:
+            self._send(HTTPStatus.OK, kind, text)
+
+    def _send(self, status: HTTPStatus, kind: str, text: str) -> None:
+        data = text.encode("utf-8", "replace")
+        with suppress(ConnectionError):  # the reader went to another page
+            self.send_response(status)
+            self.send_header("Content-Type", f"{kind}; charset=utf-8")
+            self.send_header("Content-Length", str(len(data)))
+            self.send_header("Cache-Control", "no-store")
+            self.send_header("X-Content-Type-Options", "nosniff")
+            self.end_headers()
+            self.wfile.write(data)
+
+    def log_message(self, format: str, *args: object) -> None:
+        """The terminal stays quiet."""

@@ -1,0 +1,95 @@
+"""Writes the page of a run, or of a comparison of two.
+
+Each function imports its modules when it is called, because `testbed.teaching.site` uses this
+package without pandas.
+"""
+
+from __future__ import annotations
+
+import tempfile
+from pathlib import Path
+from typing import TYPE_CHECKING
+
+if TYPE_CHECKING:
+    from testbed.analysis.summaries.differences import Comparison
+
+NAME = "report.html"
+
+
+def write(run_dir: Path, file: Path | None = None) -> Path:
+    """Writes the report of a run directory to a file, by default into that directory. Returns its
+    path. A file that ends in .gif gets the first epidemics as a moving picture.
+
+    Raises `RunError` for a run that cannot be read, and `ResultsError` if the disk is full.
+    """
+    if file is not None and file.suffix.lower() == ".gif":
+        from testbed.reports.html import content, gif
+
+        return _put(file, gif.picture(content.of(run_dir)[0]))
+    return _put(run_dir / NAME if file is None else file, text(run_dir))
+
+
+def text(run_dir: Path) -> str:
+    """The page of a run directory or a sweep. Raises `RunError` for one that cannot be read."""
+    from testbed.analysis import claims
+    from testbed.analysis.summaries import wording
+    from testbed.reports import plots
+    from testbed.reports.html import charts, content, network_layout, rendering
+
+    said, tables = content.of(run_dir)
+    with tempfile.TemporaryDirectory() as folder:
+        drawn = {path.stem: path for path in sorted((run_dir / "plots").glob("*.png"))}
+        if not drawn and tables:
+            several = len(said.experiments) > 1
+            of = claims.experiments() if several else None
+            drawn = plots.draw(tables, Path(folder), of=of)
+        own = [each.name for each in said.experiments]
+        first = sorted(drawn, key=lambda name: (name != "choice", not name.startswith(tuple(own))))
+        pictures = {name: rendering.picture(drawn[name]) for name in first}
+    titles = {name: plots.load(name).TITLE for name in pictures if name in plots.names()}
+    return rendering.render(
+        "report.html",
+        run=said,
+        pictures=pictures,
+        titles=titles,
+        number=wording.number,
+        measured=wording.measured,
+        curve=charts.curve,
+        ticks=charts.ticks,
+        width=network_layout.WIDTH,
+    )
+
+
+def write_comparison(found: Comparison, file: Path) -> Path:
+    """Writes the page of a comparison; returns its path. Raises `ResultsError`."""
+    return _put(file, comparison(found))
+
+
+def comparison(found: Comparison) -> str:
+    """The page of a comparison."""
+    from testbed.analysis.stats.estimates import Interval
+    from testbed.analysis.summaries.differences import words
+    from testbed.analysis.summaries.headline import ALIKE
+    from testbed.reports.html import charts, rendering
+
+    strips = [
+        charts.drawn(
+            row.difference,
+            Interval(row.low, row.high),
+            Interval(-ALIKE * abs(row.first), ALIKE * abs(row.first)),
+            Interval(0.0, 0.0),
+        )
+        for row in found.rows
+    ]
+    return rendering.render("compare.html", found=found, strips=strips, words=words)
+
+
+def _put(file: Path, page: str | bytes) -> Path:
+    from testbed.records import atomic_files
+
+    try:
+        data = page if isinstance(page, bytes) else page.encode()
+        atomic_files.write_by(file, lambda partial: partial.write_bytes(data))
+    except atomic_files.ResultsError as error:
+        raise error.keeping("name another file with --output FILE") from error
+    return file

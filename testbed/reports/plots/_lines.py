@@ -1,0 +1,134 @@
+"""Lines that are named where they end, so that a figure can be read without a legend.
+
+At most six lines are in colour. The others are grey, in the background, and named below the figure.
+A line from hosts and its simulated twin share one name.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+from typing import NamedTuple
+
+import numpy as np
+import pandas as pd
+from matplotlib.axes import Axes
+from matplotlib.colors import to_rgb
+
+from testbed.reports.plots import _style
+
+MOST = 6
+GAP = 0.075
+"""Height of a name, as a share of the axes' height."""
+FEWEST = 3
+"""The fewest runs for an error bar. The interval of two runs would be wider than most figures."""
+PALE = "#bdbdbd"
+DARKER = 0.75
+"""Light colours are good enough for lines, but names in them would be hard to read."""
+BOTH = {"emulated", "simulated"}
+FIRST = ("push", "topology_aware", "centralized", "tree", "srm", "rmtp")
+"""The protocols of the lecture's comparison, which are in colour before others."""
+
+Arm = tuple[str, str]
+"""The subject of a line, mostly a protocol, and its variant."""
+
+
+class Line(NamedTuple):
+    """One line; `low` and `high` are the ends of error bars, NaN where there is none."""
+
+    arm: Arm
+    evidence: str
+    x: Sequence[float]
+    y: Sequence[float]
+    low: Sequence[float] = ()
+    high: Sequence[float] = ()
+
+
+def of(rows: pd.DataFrame, owner: str, x: str, y: str) -> list[Line]:
+    """The lines of a table, one for each `owner`, variant and evidence, without missing values."""
+    found = []
+    for (name, variant, evidence), mine in rows.groupby([owner, "variant", "evidence"], sort=False):
+        own = mine[mine[y].notna()].sort_values(x)
+        enough = own["runs"] >= FEWEST
+        ends = [f"{y}_{end}" for end in ("low", "high") if f"{y}_{end}" in own]
+        bars = [own[end].where(enough).tolist() for end in ends]
+        if len(own):
+            arm = (str(name), str(variant))
+            found.append(Line(arm, str(evidence), own[x].tolist(), own[y].tolist(), *bars))
+    return found
+
+
+def coloured(arms: Sequence[Arm]) -> list[Arm]:
+    """The arms that get colours: first the user's own protocols, then those of the lecture's
+    comparison."""
+
+    def rank(arm: Arm) -> tuple[bool, int, int]:
+        protocol, _ = arm
+        variant = [each for each in arms if each[0] == protocol].index(arm)
+        place = FIRST.index(protocol) if protocol in FIRST else len(FIRST)
+        return _style.is_shipped(protocol), variant, place
+
+    return sorted(dict.fromkeys(arms), key=rank)[:MOST]
+
+
+def draw(
+    axes: Axes,
+    lines: Sequence[Line],
+    looks: _style.Looks,
+    called: Callable[[str, str], str] = _style.called,
+    markers: bool = True,
+    names: bool = True,
+) -> str:
+    """Draws the lines and names them. Returns a text about the grey ones, to put below the figure.
+
+    Without `names` the lines get no names here, because the axes to the right name the same lines.
+    Set the scales and limits of the axes first, since the places of the names depend on them.
+    """
+    bright = coloured([line.arm for line in lines])
+    for line in lines:
+        look = looks[line.arm]
+        named = line.arm in bright
+        colour = look.colour if named else PALE
+        axes.plot(
+            line.x,
+            line.y,
+            look.line if named else "-",
+            color=colour,
+            marker=look.marker if named and markers else "",
+            mfc=_style.face(line.evidence, look),
+            lw=2.2 if named else 1.2,
+            ms=7,
+            zorder=3 if named else 1,
+        )
+        if named and len(line.low):
+            reach = np.array([line.low, line.high])
+            bars = np.nan_to_num(np.abs(reach - np.array(line.y)))
+            axes.errorbar(line.x, line.y, yerr=bars, fmt="none", ecolor=colour, capsize=3, lw=1.2)
+    if names:
+        name(axes, [line for line in lines if line.arm in bright], looks, called)
+    grey = dict.fromkeys(called(*line.arm) for line in lines if line.arm not in bright)
+    said = ["Hollow: simulated."] if {line.evidence for line in lines} == BOTH else []
+    return " ".join([*said, *([f"Grey: {', '.join(grey)}."] if grey else [])])
+
+
+def name(
+    axes: Axes, lines: Sequence[Line], looks: _style.Looks, called: Callable[[str, str], str]
+) -> None:
+    """Writes the name of each line beside the axes, at the height of its end."""
+    ends: dict[Arm, float] = {}
+    for line in sorted(lines, key=lambda line: line.x[-1]):  # the name stands at the longest
+        _, ends[line.arm] = axes.transAxes.inverted().transform(
+            axes.transData.transform((line.x[-1], line.y[-1]))
+        )
+    ordered = sorted(ends, key=ends.__getitem__)
+    places = _style.apart([ends[arm] for arm in ordered], GAP)
+    for above, arm, place in zip(range(len(ends))[::-1], ordered, places, strict=True):
+        axes.text(
+            1.02,
+            min(place, 1 - GAP * above),  # none stands beside the title
+            called(*arm),
+            color=[DARKER * part for part in to_rgb(looks[arm].colour)],
+            transform=axes.transAxes,
+            va="center",
+            fontsize=_style.TEXT,
+            fontweight="bold",
+        )

@@ -1,0 +1,445 @@
+"""How every plot looks: colours that everyone can tell apart, also in grey, and the texts that each
+plot must have.
+
+Colours are those of Okabe & Ito (Color Universal Design, 2008); protocols also differ in marker and
+line, so that nothing depends on colour alone.
+"""
+
+from __future__ import annotations
+
+import math
+import textwrap
+from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
+from contextlib import AbstractContextManager, nullcontext
+from functools import partial
+from io import BytesIO
+from pathlib import Path
+from typing import Any, NamedTuple
+
+import matplotlib as mpl
+import numpy as np
+import pandas as pd
+import scipy
+from matplotlib.axes import Axes
+from matplotlib.axis import Axis
+from matplotlib.backends.backend_agg import FigureCanvasAgg
+from matplotlib.figure import Figure
+from matplotlib.lines import Line2D
+from matplotlib.ticker import FuncFormatter, NullLocator
+from numpy.typing import ArrayLike
+
+from testbed.analysis import metrics
+from testbed.analysis.stats import estimates
+from testbed.analysis.stats.estimates import Estimate
+from testbed.analysis.verdicts.selection import Arm, told_apart
+
+Begun = Callable[[Callable[[], bytes]], AbstractContextManager[Callable[[], bytes]]]
+"""Begins a task, perhaps on another processor, as `testbed.runner.background.begun` does."""
+
+
+ROOM = 8
+"""How many entries of a legend fit inside axes that leave room for one."""
+LEGEND_LINE = 0.07
+"""Height of a line of a legend, as a share of the height of axes."""
+LEVEL = 0.95
+"""Of the intervals of means."""
+INK, GREY = "#1a1a1a", "#5f5f5f"
+DPI = 160
+COMPRESSION = 3
+"""zlib's level for PNG. The usual 6 takes twice as long, and saves next to nothing."""
+TEXT = 12
+"""Size of text, in points: it can be read at a third of the figure's width. Only footnotes are
+smaller."""
+
+STYLE: Any = {
+    "font.size": TEXT,
+    "axes.titlesize": TEXT,
+    "axes.spines.top": False,
+    "axes.spines.right": False,
+    "axes.edgecolor": GREY,
+    "axes.labelcolor": INK,
+    "xtick.color": INK,
+    "ytick.color": INK,
+    "grid.color": "#e4e4e4",
+    "svg.hashsalt": "testbed",  # the same data gives the same file
+}
+
+
+class Look(NamedTuple):
+    colour: str
+    marker: str
+    line: str
+
+
+Looks = Mapping[tuple[str, str], Look]
+"""By (protocol, variant), or by other pairs if a plot is not about protocols."""
+
+_LOOKS = (
+    Look("#0072B2", "o", "-"),
+    Look("#D55E00", "s", "--"),
+    Look("#009E73", "^", "-."),
+    Look("#CC79A7", "D", ":"),
+    Look("#56B4E9", "v", "-"),
+    Look("#E69F00", "P", "--"),
+    Look("#1a1a1a", "X", "-."),
+    Look("#8c6d1f", "*", ":"),
+    Look("#999999", "h", "-"),
+)
+_KNOWN = (
+    *("push", "topology_aware", "pull", "push_pull", "centralized", "tree", "srm", "rmtp"),
+    "pbcast",
+)
+"""Protocols in the order of their looks. Those of the lecture's main claim come first."""
+
+
+def nth_look(place: int) -> Look:
+    """The looks in turn, for anything but protocols."""
+    return _LOOKS[place % len(_LOOKS)]
+
+
+def look(protocol: str, others: Sequence[str] = ()) -> Look:
+    """A protocol's look, the same in every plot. A user's own protocol gets one that is free."""
+    if protocol in _KNOWN:
+        return _LOOKS[_KNOWN.index(protocol)]
+    strangers = sorted({*others, protocol} - set(_KNOWN))
+    pairs = list(zip(_KNOWN, _LOOKS, strict=True))
+    # The looks of the main claim's two protocols are given away last, because many plots show these
+    # protocols one after the other.
+    free = [shown for known, shown in (*pairs[2:], *pairs[:2]) if known not in others]
+    # Beside all known protocols, `_lines` draws these in grey first.
+    free = free or [*_LOOKS[2:4], *_LOOKS[7:3:-1]]
+    return free[strangers.index(protocol) % len(free)]
+
+
+def is_shipped(protocol: str) -> bool:
+    """Whether it is one of the lecture's protocols, not a user's own."""
+    return protocol in _KNOWN
+
+
+def looks(arms: Sequence[tuple[str, str]], ways: Sequence[str] = ()) -> dict[tuple[str, str], Look]:
+    """A look for each (protocol, variant). All variants of a protocol have its colour.
+
+    The first variant also has the protocol's marker and line, the others have different ones. Where
+    something other than protocols has variants, `ways` names it, and gets the looks in turn.
+    """
+    owners = list(dict.fromkeys(owner for owner, _ in arms))
+    shown = {}
+    for owner in owners:
+        own = nth_look(ways.index(owner)) if ways else look(owner, owners)
+        place = _LOOKS.index(own)
+        alike = [arm for arm in arms if arm[0] == owner]
+        for further, arm in enumerate(alike):
+            other = nth_look(place + further)
+            shown[arm] = Look(own.colour, other.marker, other.line)
+    return shown
+
+
+def face(evidence: str, look: Look) -> str:
+    """The colour that fills a marker. Markers of simulated runs are hollow."""
+    return look.colour if evidence == "emulated" else "white"
+
+
+OPTIONS = ("fan_out", "replacement", "retention")
+"""Conditions that are options of a protocol: they do not tell it from another one."""
+HOLLOW = (Line2D([], [], color=GREY, marker="o", mfc="white", lw=0.9), "hollow: simulated")
+"""The entry of a legend that explains hollow markers."""
+
+
+def words(protocol: str) -> str:
+    """The name of a protocol in a plot."""
+    return {"push": "uniform push", "topology_aware": "topology-aware"}.get(protocol, protocol)
+
+
+def called(protocol: str, variant: str) -> str:
+    """A protocol in words, with its variant if it has one."""
+    return f"{words(protocol)} ({variant})" if variant else words(protocol)
+
+
+def names(arms: Sequence[Arm]) -> list[str]:
+    """The name of each arm: its protocol, and how it differs from the others."""
+    told = differences(arms)
+    return [called(arm.protocol, each) for arm, each in zip(arms, told, strict=True)]
+
+
+def differences(arms: Sequence[Arm]) -> list[str]:
+    """How each arm differs from the others; "" where only the protocol differs.
+
+    Arms of different protocols are compared in the conditions that both have, not in their options.
+    """
+    return [told_apart(_stated(arm), _beside(arm, arms)) for arm in arms]
+
+
+def _beside(arm: Arm, arms: Sequence[Arm]) -> list[dict[str, Any]]:
+    return [
+        _stated(each)
+        if each.protocol == arm.protocol
+        else _stated(arm) | {k: v for k, v in each.conditions.items() if k not in OPTIONS}
+        for each in arms
+    ]
+
+
+def _stated(arm: Arm) -> dict[str, Any]:
+    return {**arm.conditions, "parameters": arm.parameters, "options": arm.options}
+
+
+def from_where(evidence: str, every: Iterable[str]) -> str:
+    """Says whether the numbers behind a name are from hosts or simulated; "" if that is the same
+    for all names."""
+    return "" if set(every) <= {evidence} else f", {evidence}"
+
+
+def either(values: Iterable[Any], word: str = "or") -> str:
+    """The different values, sorted: `2 or 4`."""
+    return f" {word} ".join(map(str, sorted(set(values))))
+
+
+def span(counts: Iterable[int]) -> str:
+    """The lowest and the highest count: `8..10`, or `10` if all are the same."""
+    ends = sorted(set(counts))
+    return f"{ends[0]}..{ends[-1]}" if len(ends) > 1 else f"{ends[0]}"
+
+
+def means(counts: Iterable[int], level: float | None = None) -> str:
+    """Says of how many runs a plot shows the means: `Means of 8 or 10 runs`. `level` is that of
+    their intervals, if it shows some; single runs have none."""
+    different = set(counts)
+    if different == {1}:
+        return "Single runs"
+    intervals = "" if level is None else f", with {level:.0%} intervals"
+    return f"Means of {either(different)} runs{intervals}"
+
+
+def left_out(count: int) -> str:
+    """A sentence about runs that the plot has no room for; "" if there are none."""
+    return f" Not drawn: {count} more group{'s' * (count > 1)} of runs." if count else ""
+
+
+def applied() -> AbstractContextManager[None]:
+    """The style, for all text that is written inside this context."""
+    return mpl.rc_context(STYLE)
+
+
+def canvas(
+    columns: int = 1,
+    *,
+    rows: int = 1,
+    width: float = 7.4,
+    height: float = 4.9,
+    shared: bool = True,
+) -> tuple[Figure, Any]:
+    """A figure and its axes: a list, row by row, when there are several.
+
+    One row shares its y, if it is `shared`.
+    """
+    with applied():
+        figure = Figure(figsize=(width, height), layout="constrained")
+        axes = figure.subplots(rows, columns, sharey=shared and rows == 1, squeeze=False).ravel()
+    for one in axes:
+        one.grid(True, which="major", linewidth=0.8)
+        one.set_axisbelow(True)
+    return figure, (axes[0] if len(axes) == 1 else list(axes))
+
+
+def title(figure: Figure, claim: str, says: str) -> None:
+    """What the plot shows, and the claim that it belongs to."""
+    head = says[:1].upper() + says[1:] + f" ({claim})" * bool(claim)
+    head = textwrap.fill(head, int(figure.get_figwidth() * 8.5))
+    figure.suptitle(head, x=0.012, ha="left", fontsize=TEXT + 2, fontweight="bold", color=INK)
+
+
+def footnote(figure: Figure, text: str) -> None:
+    """n, the interval drawn and the conditions, below the axes."""
+    columns = int(figure.get_figwidth() * 15.5)
+    figure.supxlabel(textwrap.fill(text, columns), x=0.012, ha="left", fontsize=8.5, color=GREY)
+
+
+def legend(
+    axes: Axes | Figure, where: Any, entries: Sequence[tuple[Any, str]], **options: Any
+) -> None:
+    """A legend of (artist, label) in the order given; beside axes that have no room for it."""
+    if isinstance(axes, Axes) and len(entries) > ROOM:
+        figure = axes.get_figure(root=True)
+        assert figure is not None
+        figure.set_figwidth(1.8 * figure.get_figwidth())
+        axes, where = figure, "outside right upper"
+    axes.legend(
+        [artist for artist, _ in entries],
+        [label for _, label in entries],
+        loc=where,
+        frameon=False,
+        **options,
+    )
+
+
+def headroom(axes: Axes, entries: int) -> None:
+    """Raises the top of axes by the height of a legend, so that it hides no data.
+
+    Call it when the scale and the lower limit are set.
+    """
+    share = LEGEND_LINE * min(entries, ROOM) + 0.02
+    scale = axes.yaxis.get_transform()
+    low, high = scale.transform(np.array(axes.get_ylim()))
+    (top,) = scale.inverted().transform(np.array([low + (high - low) / (1 - share)]))
+    axes.set_ylim(top=top)
+
+
+def labelled(axes: Axes, evidence: Iterable[str]) -> list[tuple[Any, str]]:
+    """The labelled things in axes, each label once. If there are hollow points, an entry explains
+    them."""
+    handles, labels = axes.get_legend_handles_labels()
+    once: dict[str, Any] = {}
+    for label, handle in zip(labels, handles, strict=True):
+        once.setdefault(label, handle)
+    hollow = [HOLLOW] if "simulated" in set(evidence) else []
+    return [*((artist, label) for label, artist in once.items()), *hollow]
+
+
+def estimate(values: ArrayLike) -> Estimate:
+    """The mean of some runs. A single run has no error."""
+    found = np.asarray(values, dtype=float)
+    return estimates.mean(found) if len(found) > 1 else Estimate(float(found[0]), 0.0)
+
+
+def with_interval(column: str, mean: Estimate) -> dict[str, float]:
+    """A mean for the row of a table, where `bars` finds its interval."""
+    low, high = mean.interval(LEVEL)
+    return {column: mean.value, f"{column}_low": low, f"{column}_high": high}
+
+
+def intervals(axes: Axes, at: ArrayLike, means: Iterable[Estimate], look: Look, **more: Any) -> Any:
+    """Draws means with their intervals at the places `at`."""
+    numbers = [(mean.value, *mean.interval(LEVEL)) for mean in means]
+    middle, low, high = np.array(numbers, dtype=float).reshape(-1, 3).T
+    style: dict[str, Any] = {"marker": look.marker, "ls": look.line, "color": look.colour}
+    errors = np.abs([middle - low, high - middle])
+    return axes.errorbar(at, middle, yerr=errors, **(style | {"capsize": 3} | more))
+
+
+def bars(rows: pd.DataFrame, column: str) -> Any:
+    """The lengths of error bars below and above: how far a column is from its _low and _high."""
+    value = rows[column]
+    return np.array([value - rows[f"{column}_low"], rows[f"{column}_high"] - value]).clip(min=0)
+
+
+def with_unit(words: str, metric: str) -> str:
+    """The label of an axis that shows a metric: `time to the last node (rounds)`.
+
+    A gossip period is what the lecture calls a round.
+    """
+    return f"{words} ({metrics.load(metric).UNIT.replace('period', 'round')})"
+
+
+def percent(share: float, _: object = None) -> str:
+    """A share as text: 0.5%, 50%."""
+    return f"{100 * share:.3g}%"
+
+
+def percents() -> FuncFormatter:
+    """Writes the shares on an axis with as many digits as they need."""
+    return FuncFormatter(percent)
+
+
+def size_axis(axes: Axes, sizes: Sequence[int]) -> None:
+    """N on a logarithmic axis, ticked at the sizes that were run."""
+    axes.set_xscale("log", base=2)
+    axes.set_xlim(min(sizes) / 1.25, max(sizes) * 1.25)
+    axes.set_xticks(list(sizes))
+    axes.xaxis.set_minor_locator(NullLocator())
+    axes.xaxis.set_major_formatter(FuncFormatter(lambda n, _: f"{n:g}"))
+    axes.set_xlabel("nodes N (logarithmic)")
+
+
+def apart(places: Sequence[float], gap: float) -> list[float]:
+    """Moves ascending places as little as possible (least squares) until they are at least `gap`
+    apart.
+
+    `apart([0.0, 0.1, 0.9], 0.2) = [-0.05, 0.15, 0.9]`.
+    """
+    steps = gap * np.arange(len(places))
+    return list(scipy.optimize.isotonic_regression(np.asarray(places) - steps).x + steps)
+
+
+def conditions(stated: Sequence[Mapping[str, Any]], but: Collection[str] = ()) -> str:
+    """The conditions that all arms share, in one line; without those `but`."""
+    first = stated[0]
+
+    def said(name: str) -> bool:
+        return (
+            name not in but and known(first[name]) and all(c[name] == first[name] for c in stated)
+        )
+
+    drawn = "with" if first["replacement"] else "without"
+    words = {
+        "evidence": f"{first['evidence']}",
+        "topology": f"{first['topology']}",
+        "timing": f"timing {first['timing']}",
+        "fan_out": f"fan-out b = {first['fan_out']}",
+        "replacement": f"targets drawn {drawn} replacement",
+        "retention": f"retention {first['retention']}",
+        "loss_ratio": f"loss {percent(float(first['loss_ratio']))}",
+    }
+    return ", ".join(text for name, text in words.items() if said(name))
+
+
+def known(value: Any) -> bool:
+    """Whether a protocol has the option at all. In the table of runs a missing one is nan."""
+    return not (value is None or (isinstance(value, float) and math.isnan(value)))
+
+
+def save(figure: Figure, path: Path, begun: Begun = nullcontext) -> list[Path]:
+    """Writes `path` as .png and .svg; returns both. `begun` draws one beside the other."""
+    png, svg = path.with_suffix(".png"), path.with_suffix(".svg")
+    # For readers who cannot see the plot.
+    titled = {"Title": figure.get_suptitle().replace("\n", " ")}
+    FigureCanvasAgg(figure)  # it keeps its renderer, so texts are measured once for layout and PNG
+    with applied():
+        if engine := figure.get_layout_engine():
+            # Once for both files: otherwise each would compute the layout again, and draw
+            # everything twice.
+            figure.set_dpi(DPI)
+            engine.execute(figure)
+            figure.set_layout_engine(None)
+        for axes in figure.axes:
+            for axis, along in ((axes.xaxis, "x"), (axes.yaxis, "y")):
+                _thin_out(axis, along)
+        with begun(partial(_as_svg, figure)) as text:
+            as_png = partial(figure.savefig, format="png", dpi=DPI, metadata=titled)
+            write_whole(png, partial(as_png, pil_kwargs={"compress_level": COMPRESSION}))
+            write_whole(svg, lambda file: file.write_bytes(text()))
+    return [png, svg]
+
+
+def _as_svg(figure: Figure) -> bytes:
+    file = BytesIO()
+    figure.savefig(file, format="svg", metadata={"Date": None})
+    return file.getvalue()
+
+
+LABEL_GAP = 4.0
+"""The least distance between two labels of an axis, in pixels."""
+
+
+def _thin_out(axis: Axis, along: str) -> None:
+    """Hides labels of an axis that would be written over the one before."""
+    end = -math.inf
+    ticks = sorted(axis.get_major_ticks(), key=lambda tick: tick.get_loc())
+    for tick in reversed(ticks) if axis.get_inverted() else ticks:
+        box = tick.label1.get_window_extent()
+        low, high = sorted((getattr(box, f"{along}0"), getattr(box, f"{along}1")))
+        if low == high or not tick.label1.get_visible():
+            continue
+        if low < end + LABEL_GAP:
+            tick.label1.set_visible(False)
+        else:
+            end = high
+
+
+def write_whole(file: Path, write: Callable[[Path], object]) -> None:
+    """Writes a file under another name until it is complete, so that a killed command leaves no
+    half plot."""
+    beside = file.with_name(f".partial-{file.name}")
+    try:
+        write(beside)
+        beside.rename(file)
+    finally:
+        beside.unlink(missing_ok=True)

@@ -1,0 +1,222 @@
+"""C15: what acknowledgements cost the sender, and its time for each copy, as the group grows.
+
+The plots compare a central sender with three kinds of trees: each node acknowledges to the source;
+inner nodes collect the acknowledgements of their subtrees; or nodes only ask for missing multicasts
+(NAK). There are three figures: the datagrams without data that the source receives, the copies that
+it sends, and the time until the last node has the multicast. Crosses are the predictions of theory,
+which has none for the time in a tree. Each variant has its own line.
+"""
+
+from __future__ import annotations
+
+import json
+import math
+from collections.abc import Sequence
+from typing import Any, NamedTuple
+
+import numpy as np
+import pandas as pd
+from matplotlib.axes import Axes
+from matplotlib.figure import Figure
+from matplotlib.ticker import FuncFormatter, LogLocator, NullLocator
+
+from testbed.analysis import metrics
+from testbed.analysis.stats import estimates
+from testbed.analysis.summaries import variant_names
+from testbed.analysis.theory import k_ary_tree
+from testbed.records.tables import RunTables
+from testbed.reports.plots import _lines, _style
+
+TITLE = "what acknowledgements cost the sender"
+NEEDS = (
+    "it needs streams without loss in three ways of acknowledging or more, at several sizes, such "
+    "as the experiment ack_implosion"
+)
+KIND = "stream"
+CLAIMS = ("C15",)
+LEVEL = 0.95
+CENTRAL, EACH, GATHERED, NAK = (
+    "centralized, each acknowledges",
+    "tree, each acknowledges to the source",
+    "tree, gathered on the way up",
+    "tree, NAK",
+)
+WAYS = (CENTRAL, EACH, GATHERED, NAK)
+"""In the order of their looks."""
+LINE = ["way", "variant", "evidence"]
+CALLED = {
+    CENTRAL: "central sender",
+    EACH: "tree, each",
+    GATHERED: "tree, gathered",
+    NAK: "tree, NAK",
+}
+"""The names of the ways to acknowledge, for the ends of their lines."""
+
+
+class Question(NamedTuple):
+    """The question of a figure, and the column of the table that answers it."""
+
+    title: str
+    column: str
+    label: str
+
+
+FIGURES = {
+    "": Question(
+        "How many answers does the sender of a multicast hear?",
+        "source_heard_control_per_message",
+        "answers at the sender (logarithmic)",
+    ),
+    "_copies": Question(
+        "How many copies of a multicast does its sender send?",
+        "source_data_per_message",
+        "copies from the sender (logarithmic)",
+    ),
+    "_time": Question(
+        "When does the last node have the multicast?", "t_last_ms", "milliseconds (mean)"
+    ),
+}
+"""The figures. Each key is added to the plot's name."""
+COLUMNS = [asked.column for asked in FIGURES.values()]
+
+
+def draw(tables: Sequence[RunTables]) -> dict[str, Figure] | None:
+    numbers = table(tables)
+    if numbers["way"].nunique() < 3 or numbers["nodes"].nunique() < 2:
+        return None
+    lines = numbers[LINE[:2]].drop_duplicates().itertuples(index=False, name=None)
+    looks = _style.looks(list(lines), WAYS)
+    return {ending: _figure(tables, numbers, asked, looks) for ending, asked in FIGURES.items()}
+
+
+def _figure(
+    tables: Sequence[RunTables], numbers: pd.DataFrame, asked: Question, looks: _style.Looks
+) -> Figure:
+    figure, axes = _style.canvas(width=8.6)
+    rows = numbers[(numbers[asked.column] > 0) & np.isfinite(numbers[asked.column])]
+    predicted = f"predicted_{asked.column}"
+    _axes(axes, sorted(set(numbers["nodes"])), rows[[asked.column, predicted]], asked)
+    grey = _lines.draw(axes, _lines.of(rows, "way", "nodes", asked.column), looks, _called)
+    (crosses,) = axes.plot(
+        rows["nodes"], rows[predicted], "x", color=_style.INK, ms=8, mew=1.6, zorder=4
+    )
+    _style.legend(axes, "upper left", [(crosses, "predicted")])
+    _style.title(figure, "C15", asked.title)
+    _style.footnote(figure, f"{grey} {_footnote(tables, numbers)}".strip())
+    return figure
+
+
+def _called(way: str, variant: str) -> str:
+    return f"{CALLED[way]} ({variant})" if variant else CALLED[way]
+
+
+def table(tables: Sequence[RunTables]) -> pd.DataFrame:
+    """One row for each line and size: means, with intervals if there are three runs or more, and
+    what theory says.
+
+    Counts are per multicast. The time predicted of the central sender is its own mean over the
+    sizes with the slope that a copy at its pace gives.
+    """
+    runs = _runs(tables)
+    rows: list[dict[str, Any]] = []
+    waits_ms: list[float] = []
+    for way in WAYS:
+        for name, cell in runs[runs["way"] == way].groupby([*LINE, "nodes"]):
+            row: dict[str, Any] = {
+                **dict(zip([*LINE, "nodes"], name, strict=True)),
+                "runs": len(cell),
+            }
+            for column in COLUMNS:
+                row |= _mean(column, cell[column])
+            rows.append(row | _counts(cell.iloc[0]))
+            waits_ms.append(_copy_ms(cell) * row["nodes"])
+    if not rows:
+        return pd.DataFrame(columns=[*LINE, "nodes"])
+    found = pd.DataFrame(rows)
+    rest = (found["t_last_ms"] - waits_ms).groupby([found[name] for name in LINE])
+    return found.assign(predicted_t_last_ms=waits_ms + rest.transform("mean"))
+
+
+def _mean(column: str, values: pd.Series[float]) -> dict[str, float]:
+    low, high = estimates.mean(values).interval(LEVEL) if len(values) > 2 else (np.nan, np.nan)
+    return {column: values.mean(), f"{column}_low": low, f"{column}_high": high}
+
+
+def _counts(run: pd.Series[Any]) -> dict[str, float]:
+    """What theory says about the counts, for N nodes in a complete K-ary tree.
+
+    An inner node answers twice where answers are gathered: that it has the copy, and that all below
+    it have it. With NAK a child says once that it is there.
+    """
+    nodes, options = int(run["nodes"]), json.loads(run["options"])
+    children = inner = math.nan
+    if options.get("tree") == "kary":
+        children = k_ary_tree.most_children(nodes, options["k"])
+        tops = range(1, children + 1)
+        inner = sum(bool(k_ary_tree.below(nodes, options["k"], top)) for top in tops)
+    heard = {CENTRAL: nodes - 1, EACH: nodes - 1, GATHERED: children + inner}
+    heard |= {NAK: children / run["messages"]}
+    return {
+        "predicted_source_data_per_message": nodes - 1 if run["way"] == CENTRAL else children,
+        "predicted_source_heard_control_per_message": heard[run["way"]],
+    }
+
+
+def _copy_ms(runs: pd.DataFrame) -> float:
+    """How long the central sender sends a copy; nan for others, and for one without a pace."""
+    rate = json.loads(runs["options"].iloc[0]).get("rate_mbit") or math.nan
+    central = runs["way"].iloc[0] == CENTRAL
+    return 8 * float(runs["data_bytes"].mean()) / (rate * 1e3) if central else math.nan
+
+
+def _runs(tables: Sequence[RunTables]) -> pd.DataFrame:
+    """Healthy streams without loss and faults whose receivers answer, with `LINE`."""
+    frames = []
+    for one in tables:
+        runs = metrics.per_run(one).assign(evidence=one.evidence)
+        runs = runs[(runs["kind"] == "stream") & (runs["loss_ratio"] == 0) & (runs["faults"] == "")]
+        runs = runs[~runs["voided"].astype(bool)]
+        ways = [_way(*each) for each in zip(runs["protocol"], runs["options"], strict=True)]
+        runs = runs.assign(way=ways, t_last_ms=runs["t_last"] * runs["round_s"] * 1e3)
+        frames.append(runs[runs["way"] != ""])
+    named = variant_names.named(tables, frames, among="way", beside=("nodes",))
+    return pd.concat(named, ignore_index=True)
+
+
+def _way(protocol: str, options: str) -> str:
+    stated = json.loads(options)
+    if protocol == "centralized":
+        return CENTRAL if stated.get("mode") == "ack" else ""
+    repair = stated.get("repair", "none") if protocol == "tree" else "none"
+    if repair == "none":
+        return ""
+    if repair == "nak":
+        return NAK
+    return GATHERED if stated["aggregate"] else EACH
+
+
+def _axes(axes: Axes, sizes: Sequence[int], shown: pd.DataFrame, asked: Question) -> None:
+    axes.set_ylabel(asked.label)
+    lowest, highest = shown.min().min(), shown.max().max()
+    if asked.column == "t_last_ms":  # in proportion to N is a straight line
+        axes.set_xlim(0, max(sizes) * 1.05)
+        axes.set_ylim(0, highest * 1.15)
+        axes.set_xlabel("nodes N")
+        return
+    _style.size_axis(axes, sizes)
+    axes.set_yscale("log")
+    axes.set_ylim(lowest / 1.5, highest * 2)
+    axes.yaxis.set_major_locator(LogLocator(subs=(1.0, 2.0, 5.0)))
+    axes.yaxis.set_minor_locator(NullLocator())
+    axes.yaxis.set_major_formatter(FuncFormatter(lambda y, _: f"{y:g}"))
+
+
+def _footnote(tables: Sequence[RunTables], numbers: pd.DataFrame) -> str:
+    runs = _runs(tables)
+    return (
+        "In the tree each node acknowledges to the source, or the answers are gathered on the way "
+        f"up. n = {_style.either(numbers['runs'])} streams a point, of "
+        f"{_style.either(runs['messages'])} multicasts each; bars: {LEVEL:.0%} interval of the "
+        f"mean, from three streams on. {_style.either(runs['evidence'], 'and')}, "
+        f"{_style.either(runs['topology'])}, nothing is lost."
+    )

@@ -1,0 +1,123 @@
+"""Who takes whom for dead in a run, and when, beside who really was out of reach."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping, Sequence
+from typing import Any
+
+import numpy as np
+import pandas as pd
+from matplotlib.axes import Axes
+from matplotlib.colors import to_rgba
+from matplotlib.figure import Figure
+from matplotlib.patches import Patch
+
+from testbed.analysis import metrics
+from testbed.analysis.queries import membership
+from testbed.analysis.queries.membership import Belief
+from testbed.analysis.verdicts import proportions
+from testbed.analysis.verdicts.selection import Arm
+from testbed.records.tables import RunTables
+from testbed.reports.plots import _style
+
+TITLE = "who is taken for dead, and who really is out of reach"
+NEEDS = "it needs runs whose nodes say whom they take for dead: the experiment membership"
+CLAIMS = ("membership",)
+
+TRUE, BELIEVED = _style.nth_look(0).colour, _style.nth_look(1).colour
+MOST = 4
+"""The most groups of runs in one figure."""
+ROOM = 16
+"""The most hosts that have a row each. In a larger group, those that nothing happened to have
+none."""
+
+
+def draw(tables: Sequence[RunTables]) -> Figure | None:
+    if not any(_tell(metrics.per_run(each)) for each in tables):
+        return None
+    names = sorted({str(name) for each in tables for name in each.runs["protocol"].unique()})
+    arms = [arm for name in names for arm in proportions.arms(tables, name) if _tell(arm.healthy)]
+    if not arms:
+        return None
+    shown = arms[:MOST]
+    figure, panels = _style.canvas(
+        rows=len(shown), width=9.6, height=1.3 + 3.2 * len(shown), shared=False
+    )
+    for axes, arm, name in zip(np.atleast_1d(panels), shown, _style.names(shown), strict=True):
+        _draw(axes, tables, arm, name)
+    entries = [
+        (Patch(color=TRUE), "out of reach"),
+        (Patch(color=BELIEVED), "taken for dead"),
+    ]
+    _style.legend(figure, "outside right upper", entries)
+    _style.title(figure, "membership", TITLE)
+    _style.footnote(
+        figure,
+        "One run each. The darker, the more of the other hosts: pale is one of them, dark is all. "
+        f"In each run: {_style.either(str(arm.conditions['faults']) for arm in shown)}."
+        + _style.left_out(len(arms) - len(shown)),
+    )
+    return figure
+
+
+def _tell(runs: pd.DataFrame) -> bool:
+    """Whether a run has something to show: a host that was out of reach, or taken for dead."""
+    return bool((runs["noticed"].notna() | (runs["false_convictions"] > 0)).any())
+
+
+def _draw(axes: Axes, tables: Sequence[RunTables], arm: Arm, name: str) -> None:
+    """Draws a run of the smallest size: a row for each host, with the truth above the belief."""
+    row = arm.healthy.sort_values(["nodes", "run"]).iloc[0]
+    mine, run, nodes = tables[row["directory"]], int(row["run"]), int(row["nodes"])
+    truth, belief = membership.absences(mine, run), membership.beliefs(mine, run)
+    hosts = list(range(nodes))
+    if nodes > ROOM:
+        hosts = sorted({each.other for each in (*truth, *belief)})
+    places = {host: -place for place, host in enumerate(hosts)}  # the first host at the top
+    for said, colour, low in ((truth, TRUE, 0.02), (belief, BELIEVED, -0.38)):
+        for host, strips in _strips(said).items():
+            widths = [(start, end - start) for start, end, _ in strips]
+            shades = [to_rgba(colour, 0.15 + 0.85 * count / (nodes - 1)) for *_, count in strips]
+            axes.broken_barh(widths, (places[host] + low, 0.36), facecolors=shades)
+    axes.set_yticks([*places.values()], [f"h{host + 1}" for host in hosts])
+    axes.set_ylim(0.4 - len(hosts), 0.6)
+    axes.set_xlim(0, (row["stop_ns"] - row["start_ns"]) / 1e9)
+    axes.set_xlabel("seconds since the first multicast")
+    axes.set_title(f"{name}, N = {nodes}: {_told(row.to_dict())}", loc="left")
+
+
+def _strips(said: Iterable[Belief]) -> dict[int, list[tuple[float, float, int]]]:
+    """For each host, the times in which some others believe it dead, and how many do."""
+    steps: dict[int, list[tuple[float, int]]] = {}
+    for each in said:
+        steps.setdefault(each.other, []).extend([(each.from_s, 1), (each.until_s, -1)])
+    found: dict[int, list[tuple[float, float, int]]] = {}
+    for host, changes in steps.items():
+        count, since_s = 0, 0.0
+        for at_s, change in sorted(changes):
+            if count and at_s > since_s:
+                found.setdefault(host, []).append((since_s, at_s, count))
+            count, since_s = count + change, at_s
+    return found
+
+
+def _told(row: Mapping[Any, Any]) -> str:
+    """The same in numbers, for the run that is drawn."""
+    words = {
+        "noticed": "{:.0%} noticed",
+        "seconds_to_last_notice": "after {:.1f} s",
+        "seconds_to_return": "healed after {:.1f} s",
+        "false_convictions": "{:.0f} false",
+        "delivery_while_up": "{:.0%} delivered",
+    }
+    known = {name: row.get(name, np.nan) for name in words}
+    return ", ".join(words[name].format(known[name]) for name in words if np.isfinite(known[name]))
+
+
+def table(tables: Sequence[RunTables]) -> Any:
+    """The metrics of each run that say how the group fared."""
+    import pandas as pd
+
+    columns = ["protocol", "nodes", "loss_ratio", "run", "noticed", "seconds_to_last_notice"]
+    columns += ["seconds_to_return", "false_convictions", "delivery_while_up"]
+    return pd.concat([metrics.per_run(each)[columns] for each in tables], ignore_index=True)

@@ -1,0 +1,198 @@
+"""Compares buffer policies when packets cannot carry everything.
+
+The load of a stream, rate x period / (B x b), rises above 1. Three figures show how much of the
+stream arrives, how much of its highest priority arrives, and how late. The table also shows the
+lowest priority, the age of the multicasts that a full buffer evicts, and how many places in packets
+lower priorities take from higher ones. Each variant of a policy has its own line.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from typing import Any
+
+import numpy as np
+import pandas as pd
+from matplotlib.axes import Axes
+from matplotlib.figure import Figure
+from matplotlib.ticker import FuncFormatter, NullLocator
+
+from agents.parts.buffer import POLICIES
+from testbed.analysis import metrics
+from testbed.analysis.queries import streams
+from testbed.analysis.summaries import variant_names
+from testbed.analysis.theory.even_copies import even_copies
+from testbed.records.tables import RunTables
+from testbed.reports.plots import _lines, _style
+
+KIND = "stream"
+TITLE = "How much arrives when packets cannot carry everything?"
+NEEDS = "it needs streams of buffered_push at several loads, such as buffer_policies"
+CLAIMS: tuple[str, ...] = ()
+PROTOCOL = "buffered_push"
+LEVEL = _style.LEVEL
+LINE = ["policy", "variant", "evidence"]
+ARM = [*LINE, "load", "packet_limit"]
+LOAD = ("policy", "packet_limit", "interval_s", "round_s", "sources")
+"""The options that distinguish lines, and those that change along a line."""
+STATED = ("packet_limit", "priority_levels", "buffer_limit", "eviction")
+"""Options that the table or the footnote needs."""
+COLUMNS = (
+    *("delivered", "top_priority", "bottom_priority", "delay_s", "age_at_loss"),
+    "inversions_share",
+)
+"""The columns of the table that have an interval."""
+FIGURES = {
+    "": ("delivered", TITLE, "delivered, of (node, multicast) pairs"),
+    "_priority": (
+        "top_priority",
+        "Does the most important news arrive when packets are full?",
+        "delivered, of the highest priority",
+    ),
+    "_delay": ("delay_s", "How late is what arrives when packets are full?", "seconds (mean)"),
+}
+"""Column, title and label of each figure. Each key is added to the plot's name."""
+
+
+def draw(tables: Sequence[RunTables]) -> dict[str, Figure] | None:
+    numbers = table(tables)
+    if numbers["load"].nunique() < 2:
+        return None
+    lines = numbers[LINE[:2]].drop_duplicates().itertuples(index=False, name=None)
+    looks = _style.looks(sorted(lines, key=lambda line: POLICIES.index(line[0])), POLICIES)
+    runs = _named(tables)
+    figures = {}
+    for ending, (column, title, label) in FIGURES.items():
+        figure, axes = _style.canvas(width=8.6)
+        _load_axis(axes, sorted(set(numbers["load"])))
+        if column == "delay_s":
+            axes.set_ylim(0, 1.1 * numbers[column].max())
+        else:
+            axes.set_ylim(0, 1.04)
+            axes.yaxis.set_major_formatter(_style.percents())
+        grey = _lines.draw(axes, _lines.of(numbers, "policy", "load", column), looks, _called)
+        bounds = _draw_bounds(axes, numbers["load"]) if column == "delivered" else ""
+        axes.set_ylabel(label)
+        _style.title(figure, "", title)
+        _style.footnote(figure, " ".join(filter(None, [grey, bounds, _footnote(runs, numbers)])))
+        figures[ending] = figure
+    return figures
+
+
+def _called(policy: str, variant: str) -> str:
+    return _style.called(policy, variant).replace("_", " ")
+
+
+def _draw_bounds(axes: Axes, loads: pd.Series[float]) -> str:
+    """Draws the most that can arrive, and returns a text about it."""
+    at = np.geomspace(loads.min(), loads.max(), 100)
+    axes.plot(at, np.minimum(1, 1 / at), color=_style.INK, lw=1.2, ls=":")
+    axes.plot(at, [*map(even_copies, at)], color=_style.INK, lw=1.2, ls="--")
+    return "Dotted: no copy sent twice, 1 / load. Dashed: copies dealt evenly, 1 - exp(-1 / load)."
+
+
+def table(tables: Sequence[RunTables]) -> pd.DataFrame:
+    """One row for each `ARM`: means over the healthy runs with their intervals."""
+    rows = []
+    for arm, mine in _named(tables).groupby(ARM, sort=True):
+        row: dict[str, Any] = {**dict(zip(ARM, arm, strict=True)), "runs": len(mine)}
+        for column in (*COLUMNS, "priority_inversions", "duplicates_per_message"):
+            values = mine[column].dropna()
+            mean = _style.estimate(values if len(values) else [np.nan])
+            row |= _style.with_interval(column, mean)
+        rows.append(row)
+    return pd.DataFrame(rows, columns=None if rows else ARM)
+
+
+def _named(tables: Sequence[RunTables]) -> pd.DataFrame:
+    """The runs of all directories, with `ARM`."""
+    frames = variant_names.named(tables, [*map(_runs, tables)], among="policy", beside=LOAD)
+    return pd.concat(frames, ignore_index=True)
+
+
+def _runs(tables: RunTables) -> pd.DataFrame:
+    """The healthy runs of the protocol with the columns of the table."""
+    streamed = streams.streams(tables)
+    if not (streamed["protocol"] == PROTOCOL).any():
+        return pd.DataFrame(columns=[*ARM, "cell"])
+    runs = metrics.per_run(tables)
+    runs = runs[(runs["protocol"] == PROTOCOL) & ~runs["voided"].astype(bool)]
+    runs = runs[(runs["kind"] == "stream") & (runs["faults"] == "") & (runs["interval_s"] > 0)]
+    runs = runs.set_index("run", drop=False)
+    if runs.empty:
+        return pd.DataFrame(columns=[*ARM, "cell"])
+    options = pd.DataFrame([_options(tables, cell) for cell in runs["cell"]], index=runs.index)
+    rate = _senders(runs) / runs["interval_s"].astype(float)
+    packets_s = options["packet_limit"] * options["fan_out"] / runs["round_s"]
+    found = runs.assign(
+        policy=options["policy"],
+        **{name: options[name] for name in STATED},
+        senders=_senders(runs),
+        load=(rate / packets_s).round(3),
+        evidence=tables.evidence,
+        delivered=runs["delivery_ratio"],
+        delay_s=runs["t_ave"] * runs["round_s"],
+        inversions_share=runs["priority_inversions"] / options["packet_limit"],
+    )
+    levels = options["priority_levels"]
+    for name, level in (("top_priority", levels - 1), ("bottom_priority", levels * 0)):
+        found[name] = _delivered(tables, levels, level)
+    return found[found["load"] > 0]
+
+
+def _options(tables: RunTables, cell: int) -> Mapping[str, Any]:
+    cells = tables.manifest["experiment"]["cells"]
+    options: Mapping[str, Any] = next(each for each in cells if each["index"] == cell)["options"]
+    return options
+
+
+def _senders(runs: pd.DataFrame) -> pd.Series[float]:
+    words = runs["sources"].replace({"one": "1"})
+    return words.where(words != "all", runs["nodes"]).astype(float)
+
+
+def _delivered(
+    tables: RunTables, levels: pd.Series[int], level: pd.Series[int]
+) -> pd.Series[float]:
+    """The share of the pairs of one priority that were delivered, by run."""
+
+    def of_level(frame: pd.DataFrame) -> pd.DataFrame:
+        mine = frame[frame["run"].isin(levels.index)]
+        priority = mine["sequence"] % mine["run"].map(levels)
+        return mine[priority == mine["run"].map(level)]
+
+    due = of_level(streams.wanted(tables)).groupby("run")["hosts"].sum()
+    came = of_level(streams.pairs(tables)).groupby("run").size()
+    share: pd.Series[float] = came.reindex(due.index, fill_value=0) / due
+    return share
+
+
+def _load_axis(axes: Axes, loads: Sequence[float]) -> None:
+    axes.set_xscale("log", base=2)
+    axes.set_xlim(min(loads) / 1.15, max(loads) * 1.15)
+    axes.set_xticks(list(loads))
+    axes.xaxis.set_minor_locator(NullLocator())
+    axes.xaxis.set_major_formatter(
+        FuncFormatter(lambda load, _: f"{load:.2f}".rstrip("0").rstrip("."))
+    )
+    axes.axvline(1.0, color=_style.GREY, lw=0.8)
+    axes.tick_params("x", labelsize=9.5)
+    axes.set_xlabel("load: rate P / (B b), logarithmic")
+
+
+def _footnote(runs: pd.DataFrame, numbers: pd.DataFrame) -> str:
+    def said(name: str, form: str = "") -> str:
+        return _style.either(format(value, form) for value in runs[name])
+
+    limits = [f"{limit:g}" for limit in sorted(set(numbers["packet_limit"]))]
+    return (
+        f"n = {_style.either(numbers['runs'])} streams a point. "
+        f"{_style.either(numbers['evidence'], 'and')}, {said('topology')}, N = "
+        f"{said('nodes')}, timing {said('timing')}, loss {said('loss_ratio', '.0%')}; "
+        f"{said('senders', 'g')} sources with a multicast every {said('interval_s', 'g')} s each, "
+        f"of {said('priority_levels')} priorities in turn; period P = {said('round_s', 'g')} s, "
+        f"b = {said('fan_out')}, B = {', '.join(limits)} rumours a packet, retention "
+        f"{said('retention')}; a buffer of M = {said('buffer_limit')} evicts by "
+        f"{said('eviction').replace('_', ' ')}. "
+        "The last multicasts of a stream have the packets to themselves: short streams lie higher."
+    )

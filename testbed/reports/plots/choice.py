@@ -1,0 +1,121 @@
+"""Which protocol to choose: what each one costs, against the time that it takes.
+
+A protocol is grey if another one is at least as good in everything: time, cost and the share that
+arrives. The others are the choice.
+"""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Sequence
+from typing import Any
+
+from matplotlib.axes import Axes
+from matplotlib.figure import Figure
+from matplotlib.ticker import FuncFormatter, LogLocator, NullLocator
+
+from testbed.analysis.summaries import cell_summary, headline
+from testbed.analysis.summaries.headline import Compared, Way
+from testbed.records.tables import RunTables
+from testbed.reports import plots
+from testbed.reports.plots import _style
+
+TITLE = "Which one to choose"
+NEEDS = "it needs three protocols that reach everybody under the same conditions"
+CLAIMS: tuple[str, ...] = ()
+FEWEST = 3
+OF_ALL = "third_approach"
+"""The comparison of all protocols."""
+COPIES = "duplicates_per_message"
+WIDE = 5
+"""An axis is logarithmic if its largest value is more than this many times the smallest one."""
+SMALL = 9.5
+GAP, ASIDE, LETTER = 0.04, 0.02, 0.0017
+"""Distance of two names, of a name from its point, and the width of a letter for each point of its
+size, as shares of the axes."""
+
+
+def draw(tables: Sequence[RunTables]) -> Figure | None:
+    # An experiment with a plot of its own asks another question.
+    if tables[0].manifest["experiment"]["name"] in {*plots.names()} - {OF_ALL}:
+        return None
+    if tables[0].runs["protocol"].nunique() < FEWEST:
+        return None
+    found = headline.compared(cell_summary.rows(tables[0]))
+    if found is None or not found.price:
+        return None
+    ways = [way for way in found.ways if math.isfinite(way.time.value + way.cost.value)]
+    if len({way.row["protocol"] for way in ways}) < FEWEST:
+        return None
+    costs = {found.price: [way.cost.value for way in ways]}
+    if all(COPIES in way.row for way in ways):  # repairs are among them
+        spare = [way.row[COPIES]["mean"] / way.row["nodes"] for way in ways]
+        costs["needless copies of each multicast at a host"] = spare
+    figure, panels = _style.canvas(len(costs), width=9.6 if len(costs) > 1 else 7.8)
+    axes: list[Axes] = panels if len(costs) > 1 else [panels]
+    for panel, (words, values) in zip(axes, costs.items(), strict=True):
+        _draw(panel, found, ways, values)
+        panel.set_xlabel(words)
+    axes[0].set_ylabel(f"{found.unit} until the last host has it")
+    loss = f", {_style.percent(found.loss)} loss" if found.loss else ""
+    _style.title(
+        figure, "", f"{TITLE} of {len(ways)}? Best is down and left. {ways[0].hosts}{loss}"
+    )
+    runs = {way.time.runs for way in ways}
+    _style.footnote(
+        figure,
+        f"Grey: another one is at least as good in time, {found.price} and share that arrives. "
+        f"{_style.means(runs)}.",
+    )
+    return figure
+
+
+def _draw(axes: Axes, found: Compared, ways: Sequence[Way], costs: Sequence[float]) -> None:
+    best = found.best
+    times = [way.time.value for way in ways]
+    for axis, values in ((axes.xaxis, costs), (axes.yaxis, times)):
+        if min(values) > 0 and max(values) > WIDE * min(values):
+            axis.axes.set(**{f"{axis.axis_name}scale": "log"})
+            axis.set_major_locator(LogLocator(subs=(1.0, 2.0, 5.0)))
+            axis.set_minor_locator(NullLocator())
+        axis.set_major_formatter(FuncFormatter(lambda value, _: f"{value:g}"))
+    _room(axes.set_xlim, costs, axes.get_xscale() == "log", right=0.4)  # for the names
+    _room(axes.set_ylim, times, axes.get_yscale() == "log", right=0.1)
+    points = axes.transAxes.inverted().transform(
+        axes.transData.transform([*zip(costs, times, strict=True)])
+    )
+    taken = [(x - ASIDE, x + ASIDE, y) for x, y in points]
+    # The best ones are named first, so that their names stand beside their points.
+    for place in sorted(range(len(ways)), key=lambda place: ways[place] not in best):
+        way, (x, y) = ways[place], points[place]
+        chosen = way in best
+        look = _style.look(str(way.row["protocol"]), [str(each.row["protocol"]) for each in ways])
+        colour = look.colour if chosen else _style.GREY
+        axes.plot(costs[place], times[place], look.marker, color=colour, ms=10 if chosen else 5)
+        name = way.name if way.share == 1 else f"{way.name}, {100 * way.share:.3g}% arrives"
+        left, size = x + ASIDE, _style.TEXT if chosen else SMALL
+        right = left + len(name) * size * LETTER
+        free = (
+            y + step * GAP
+            for step in (0, 1, -1, 2, -2, 3, -3, 4, -4)
+            if not any(
+                a < right and left < b and abs(y + step * GAP - c) < GAP for a, b, c in taken
+            )
+        )
+        if (height := next(free, None)) is None:
+            continue  # no room for its name
+        taken.append((left, right, height))
+        if height != y:
+            line: Any = {"color": _style.GREY, "lw": 0.6, "transform": axes.transAxes}
+            axes.plot((x, left), (y, height), **line)
+        weight = "bold" if chosen else "normal"
+        style: Any = {"color": colour, "fontsize": size, "fontweight": weight, "va": "center"}
+        axes.text(left, height, name, transform=axes.transAxes, **style)
+
+
+def _room(set_limits: Any, values: Sequence[float], is_log: bool, right: float) -> None:
+    """Leaves room around the values, so that the places of the names are known."""
+    ends = [math.log(value) if is_log else value for value in (min(values), max(values))]
+    span = ends[1] - ends[0] or abs(ends[0]) or 1.0
+    limits = ends[0] - 0.1 * span, ends[1] + right * span
+    set_limits(*(math.exp(limit) if is_log else limit for limit in limits))

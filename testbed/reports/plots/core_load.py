@@ -1,0 +1,102 @@
+"""Core packets per round against N: O(N) under uniform choice, O(1) under topology-aware choice.
+
+Both axes are logarithmic, so a power law is a straight line with its exponent as the slope.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+from typing import Any
+
+import numpy as np
+from matplotlib.axes import Axes
+from matplotlib.figure import Figure
+from matplotlib.ticker import FuncFormatter, NullLocator
+
+from testbed.analysis.stats import estimates
+from testbed.analysis.theory.topology_aware_crossings import topology_aware_crossings
+from testbed.analysis.theory.uniform_crossings import uniform_crossings, uniform_exponent
+from testbed.analysis.verdicts.selection import Arm, saturated
+from testbed.records.tables import RunTables
+from testbed.reports.plots import _style
+
+TITLE = "packets through the core router per round"
+NEEDS = "it needs saturated runs, such as those of the experiment core_load"
+CLAIMS = ("C11", "C12")
+LEVEL = _style.LEVEL
+NAMED = 4
+"""The footnote lists the rounds of at most so many arms separately."""
+
+
+def draw(tables: Sequence[RunTables]) -> Figure | None:
+    protocols = sorted({str(p) for t in tables for p in t.runs["protocol"].unique()})
+    arms = [arm for p in protocols for arm in saturated(tables, p)]
+    if not arms:
+        return None
+    figure, axes = _style.canvas()
+    entries, names = [], _style.names(arms)
+    looks = _style.looks([(arm.protocol, name) for arm, name in zip(arms, names, strict=True)])
+    for arm, name in zip(arms, names, strict=True):
+        entries += _draw_arm(axes, arm, name, looks[arm.protocol, name])
+    _style.size_axis(axes, sorted({n for arm in arms for n in arm.sizes}))
+    axes.set_yscale("log", base=2)
+    axes.yaxis.set_minor_locator(NullLocator())
+    axes.yaxis.set_major_formatter(FuncFormatter(lambda y, _: f"{y:g}"))
+    axes.set_ylim(bottom=axes.get_ylim()[0] / 2)
+    _style.headroom(axes, len(entries))
+    axes.set_ylabel("core packets per round and multicast\n(both directions, logarithmic)")
+    _style.legend(axes, "upper left", entries)
+    _style.title(figure, ", ".join(CLAIMS), TITLE)
+    rounds = [f"{_rounds(arm):,.0f}" for arm in arms]
+    counts = [f"{name} {n}" for name, n in zip(names, rounds, strict=True)]
+    said = ", ".join(counts) if len(counts) <= NAMED else _style.either(rounds)
+    _style.footnote(
+        figure,
+        f"Every node spreads. n = rounds of a multicast, all sizes together: {said}. "
+        f"Bars and brackets: {LEVEL:.0%} intervals, the bars often inside the marker. "
+        f"Conditions: {_style.conditions([arm.conditions for arm in arms])}.",
+    )
+    return figure
+
+
+def _rounds(arm: Arm) -> float:
+    return float((arm.healthy["rounds"] * arm.healthy["runs"]).sum())
+
+
+def _draw_arm(axes: Axes, arm: Arm, name: str, look: _style.Look) -> list[tuple[Any, str]]:
+    """Draws the counts and the prediction of one arm. Returns the entries of the legend."""
+    loads = {n: arm.core_load(n) for n in arm.sizes if (arm.healthy["nodes"] == n).any()}
+    if not loads:
+        return []
+    style = {"ls": "none", "markersize": 7, "capsize": 4, "zorder": 3}
+    counted = _style.intervals(axes, [*loads], loads.values(), look, **style)
+    entries: list[tuple[Any, str]] = [(counted, _label(name, loads))]
+    smooth = np.geomspace(min(loads), max(loads), 100)
+    for formula, curve in _formula(arm):
+        (line,) = axes.plot(smooth, [curve(n) for n in smooth], look.line, color=look.colour)
+        entries.append((line, formula))
+    return entries
+
+
+def _label(name: str, loads: dict[int, estimates.Estimate]) -> str:
+    if len(loads) < 3 or any(load.value <= 0 for load in loads.values()):
+        return f"{name}, counted"
+    exponent = estimates.exponent(list(loads), list(loads.values()))
+    value, low, high = (round(x, 3) + 0.0 for x in (exponent.value, *exponent.interval(LEVEL)))
+    return f"{name}: grows like $N^{{a}}$, a = {value:.3f} [{low:.3f}, {high:.3f}]"
+
+
+def _formula(arm: Arm) -> list[tuple[str, Callable[[float], float]]]:
+    """Name and curve of the prediction; empty for a protocol without one."""
+    if not _style.known(arm.conditions["fan_out"]):
+        return []
+    fan_out = int(arm.conditions["fan_out"])
+    if arm.protocol == "push":
+        name = f"predicted: $b\\,N^2 / 2(N-1)$ with b = {fan_out}"
+        if len(arm.sizes) > 1:
+            name += f", a = {uniform_exponent(arm.sizes):.3f}"
+        return [(name, lambda n: uniform_crossings((n / 2, n / 2), fan_out))]
+    if arm.protocol == "topology_aware":
+        load = topology_aware_crossings((1, 1), fan_out)
+        return [(f"predicted: 2b = {load:g}, a = 0", lambda n: load)]
+    return []

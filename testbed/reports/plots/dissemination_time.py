@@ -1,0 +1,131 @@
+"""Dissemination time against N. With N on a logarithmic axis, O(log N) is a straight line.
+
+The plot shows every run, the mean of each size with its interval, the mean that the independent
+reference draws under the same conditions, and the line a + b ln N fitted to the runs.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import Any
+
+import numpy as np
+from matplotlib.axes import Axes
+from matplotlib.figure import Figure
+from numpy.typing import NDArray
+
+from testbed.analysis.queries import program_runs
+from testbed.analysis.stats import estimates, growth_fit
+from testbed.analysis.verdicts import rules
+from testbed.analysis.verdicts.selection import Arm, dissemination
+from testbed.records.tables import RunTables
+from testbed.reports.plots import _lines, _style
+
+TITLE = "rounds until the last node has the multicast"
+NEEDS = "it needs disseminations at three sizes, such as the experiment latency"
+CLAIMS = ("C1", "C12")
+LEVEL = _style.LEVEL
+LEAST_SIZES = 3
+FORMULAS = 2
+"""Arms whose fitted formulas have room in a legend."""
+
+
+def draw(tables: Sequence[RunTables]) -> Figure | None:
+    protocols = sorted({str(p) for t in tables for p in t.runs["protocol"].unique()})
+    programs = {name for t in tables for name in program_runs.programs(t)}
+    arms = [
+        arm
+        for p in protocols
+        for arm in dissemination(tables, p)
+        if (arm.conditions["retention"] == "forever" or p in programs)
+        and len(arm.sizes) >= LEAST_SIZES
+        and any(len(_finite(arm, nodes)) for nodes in arm.sizes)
+    ]
+    if not arms:
+        return None
+    figure, axes = _style.canvas()
+    entries: list[tuple[Any, str]] = []
+    names = _style.differences(arms)
+    looks = _style.looks([(arm.protocol, name) for arm, name in zip(arms, names, strict=True)])
+    for arm, name in zip(arms, names, strict=True):
+        called = _style.called(arm.protocol, name)
+        entries += _draw_arm(axes, arm, called, looks[arm.protocol, name])
+    several = len(arms) > FORMULAS  # too many for a legend: names stand where the lines end
+    if several:
+        entries = []
+    if predicted := [line for arm in arms for line in _draw_reference(axes, arm)]:
+        entries.append((predicted[0], "predicted mean (independent reference)"))
+    _style.size_axis(axes, sorted({n for arm in arms for n in arm.sizes}))
+    axes.set_ylim(bottom=0)
+    _style.headroom(axes, len(entries))
+    if several:
+        _lines.name(axes, _means(arms, names), looks, _style.called)
+    axes.set_ylabel(_style.with_unit("time to the last node", "rounds_to_all"))
+    _style.legend(axes, "upper left", entries)
+    _style.title(figure, ", ".join(CLAIMS), TITLE)
+    _style.footnote(figure, _note(arms))
+    return figure
+
+
+def _note(arms: Sequence[Arm]) -> str:
+    times = [arm.values("rounds_to_all", n) for arm in arms for n in arm.sizes]
+    span = _style.span(map(len, times))
+    unreached = sum(int(np.isinf(t).sum()) for t in times)
+    never = f" {unreached} runs left a node unreached and are not drawn." if unreached else ""
+    return (
+        f"Dots: runs, n = {span} a size. Bars: {LEVEL:.0%} interval of the mean.{never} "
+        f"Conditions: {_style.conditions([arm.conditions for arm in arms])}."
+    )
+
+
+def _means(arms: Sequence[Arm], names: Sequence[str]) -> list[_lines.Line]:
+    """The mean of each size, for those arms that have one."""
+    found = []
+    for arm, name in zip(arms, names, strict=True):
+        means = {n: _finite(arm, n).mean() for n in arm.sizes if len(_finite(arm, n)) > 1}
+        if len(means) >= LEAST_SIZES:
+            evidence = str(arm.conditions["evidence"])
+            found.append(_lines.Line((arm.protocol, name), evidence, [*means], [*means.values()]))
+    return found
+
+
+def _draw_arm(axes: Axes, arm: Arm, name: str, look: _style.Look) -> list[tuple[Any, str]]:
+    """Draws one arm's runs, means and fitted line. Returns the entries of the legend."""
+    rng = np.random.default_rng(1)
+    aside = 1.04 if arm.protocol == "topology_aware" else 1 / 1.04
+    finished = {n: _finite(arm, n) for n in arm.sizes}
+    finished = {n: times for n, times in finished.items() if len(times) >= 2}
+    for nodes, times in finished.items():
+        jitter = nodes * aside**2 * np.exp(rng.uniform(-0.03, 0.03, len(times)))
+        axes.plot(jitter, times, ".", color=look.colour, alpha=0.25, markersize=4, zorder=1)
+    if len(finished) < LEAST_SIZES:
+        return []
+    means = {n: estimates.mean(t) for n, t in finished.items()}
+    style = {"ls": "none", "markersize": 7, "capsize": 4, "zorder": 3}
+    bars = _style.intervals(axes, [n * aside for n in means], means.values(), look, **style)
+    smooth = np.geomspace(min(means), max(means), 50)
+    law = growth_fit.fit(list(means), list(means.values()))["log N"]
+    (line,) = axes.plot(smooth, law.predict(smooth), look.line, color=look.colour, lw=1.5, zorder=2)
+    constant, factor = law.coefficients
+    sign = "+" if constant >= 0 else "-"
+    return [
+        (bars, f"{name}, measured mean"),
+        (line, f"fitted: {factor:.2f} ln N {sign} {abs(constant):.2f}"),
+    ]
+
+
+def _draw_reference(axes: Axes, arm: Arm) -> list[Any]:
+    """The means that the reference draws; empty for conditions that it does not model."""
+    if not rules.has_reference(arm):
+        return []
+    aware = arm.protocol == "topology_aware"
+    mean = [
+        rules.reference_sample(n, arm.conditions, topology_aware=aware).rounds_to_all.mean()
+        for n in arm.sizes
+    ]
+    return axes.plot(arm.sizes, mean, "x:", color=_style.INK, lw=1.2, ms=7, mew=1.6, zorder=4)
+
+
+def _finite(arm: Arm, nodes: int) -> NDArray[np.float64]:
+    times = arm.values("rounds_to_all", nodes)
+    return times[np.isfinite(times)]

@@ -1,0 +1,98 @@
+"""The effect of one flipped bit on servers that gossip their states, with and without checksums.
+
+The upper panels show the share of the servers with a wrong state, and the lower ones the datagrams
+with data that they send. Each column is for one flipped bit.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+import numpy as np
+from matplotlib.figure import Figure
+
+from testbed.analysis.claims.state_gossip import NAME_BITS, PROTOCOL
+from testbed.analysis.queries import bit_flips, replica_agreement
+from testbed.analysis.queries.streams import with_data
+from testbed.analysis.verdicts import proportions
+from testbed.analysis.verdicts.selection import Arm
+from testbed.records.tables import RunTables
+from testbed.reports.plots import _lines, _style
+from testbed.reports.plots._lines import Line
+
+TITLE = "one flipped bit misleads all servers, unless states carry a checksum"
+NEEDS = "it needs runs of state_gossip in which a bit flips: the experiment flipped_bit"
+CLAIMS = ("state_gossip",)
+WORDS = {"off": "no checksum", "crc32": "CRC-32", "sha256": "SHA-256"}
+LOOKS = {(kind, ""): _style.nth_look(place) for place, kind in enumerate(WORDS)}
+
+
+def draw(tables: Sequence[RunTables]) -> Figure | None:
+    columns: dict[int, list[Arm]] = {}
+    for arm in proportions.arms(tables, PROTOCOL):
+        faults = proportions.cell_of(tables, arm)["faults"]
+        if len(arm.healthy) and [fault["kind"] for fault in faults] == ["flip"]:
+            columns.setdefault(int(faults[0]["bit"]), []).append(arm)
+    if not columns:
+        return None
+    size = 2.5 + 4.2 * len(columns)
+    figure, panels = _style.canvas(len(columns), rows=2, width=size, height=6.0)
+    wrong, sent = panels[: len(columns)], panels[len(columns) :]
+    lines = {
+        bit: [_lines_of(tables, arm) for arm in sorted(arms, key=_place)]
+        for bit, arms in sorted(columns.items())
+    }
+    most = max(max(line.y) for pairs in lines.values() for _, line in pairs)
+    for place, (bit, pairs) in enumerate(lines.items()):
+        last = place == len(columns) - 1
+        for panel, own, top in ((wrong[place], 0, 1.0), (sent[place], 1, most)):
+            panel.set_ylim(-0.04 * top, 1.04 * top)
+            _lines.draw(
+                *(panel, [pair[own] for pair in pairs], LOOKS),
+                called=lambda kind, _: WORDS[kind],
+                markers=False,
+                names=last and own == 0,
+            )
+            panel.axvline(0, color=_style.GREY, ls=":")
+        part = "name" if bit < NAME_BITS else "version" if bit < 2 * NAME_BITS else "value"
+        wrong[place].set_title(f"a bit of the {part} flips")
+        wrong[place].yaxis.set_major_formatter(_style.percents())
+        sent[place].set_xlabel("rounds since the flip")
+    wrong[0].set_ylabel("servers with a wrong state")
+    sent[0].set_ylabel("datagrams with data,\nper server and round")
+    _style.title(figure, "state_gossip", TITLE)
+    every = [arm for arms in columns.values() for arm in arms]
+    evidence = _style.either((arm.conditions["evidence"] for arm in every), "and")
+    counts = _style.means(len(arm.healthy) for arm in every)
+    limit = _style.either(arm.options["news_limit"] for arm in every)
+    _style.footnote(
+        figure,
+        f"{counts}. {evidence}, N = {_style.either(arm.sizes[0] for arm in every)}. "
+        f"A link carries {limit} datagrams with news in a round.",
+    )
+    return figure
+
+
+def _place(arm: Arm) -> int:
+    return [*WORDS].index(arm.options["checksum"])
+
+
+def _lines_of(tables: Sequence[RunTables], arm: Arm) -> tuple[Line, Line]:
+    """Means over the runs, in each round before and after the flip."""
+    wrong, sent, rounds = [], [], np.arange(0)
+    for _, run in arm.healthy.iterrows():
+        of = tables[run["directory"]]
+        round_ns, flip_ns = run["round_s"] * 1e9, bit_flips.times_ns(of)[run["run"]]
+        rounds = np.arange(-5, (run["stop_ns"] - run["start_ns"] - flip_ns) // round_ns)
+        times_ns = flip_ns + rounds * round_ns
+        wrong.append(
+            replica_agreement.curve(of, run["run"], times_ns, bit_flips.right(of, run["run"]))
+        )
+        events = of.events[(of.events["run"] == run["run"]) & (of.events["event"] == "send")]
+        data_ns = events[with_data(of, events)]["time_ns"]
+        sent.append(np.histogram(data_ns, [*times_ns, times_ns[-1] + round_ns])[0] / run["nodes"])
+    name, evidence = (arm.options["checksum"], ""), str(arm.conditions["evidence"])
+    return (
+        Line(name, evidence, list(rounds), list(np.mean(wrong, axis=0))),
+        Line(name, evidence, list(rounds + 0.5), list(np.mean(sent, axis=0))),
+    )

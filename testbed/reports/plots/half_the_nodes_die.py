@@ -1,0 +1,82 @@
+"""Time to the last survivor with half of the nodes dead, beside half the group under 50% loss.
+
+The lecture's rule is that a group with half of its nodes dead behaves like n/2 nodes with b/2. So
+runs of n/2 nodes under 50% loss are drawn at n, and should lie on those with half of the nodes
+dead. If there are no such runs, the independent reference draws them. The whole group under 50%
+loss takes a little longer.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import replace
+from typing import Any
+
+from matplotlib.axes import Axes
+from matplotlib.figure import Figure
+
+from testbed.analysis.claims.node_failure import HALF_DEAD, unharmed
+from testbed.analysis.verdicts import rules
+from testbed.analysis.verdicts.selection import Arm, dissemination
+from testbed.records.tables import RunTables
+from testbed.reports.plots import _style
+from testbed.reports.plots.half_the_packets_die import LEVEL, line, measured
+
+TITLE = "half of the nodes dead, or half the group with half the packets lost?"
+NEEDS = "it needs push with half of the nodes killed, such as the experiment half_the_nodes_die"
+CLAIMS = ("C6",)
+
+
+def draw(tables: Sequence[RunTables]) -> Figure | None:
+    arms = [a for a in dissemination(tables, "push") if a.conditions["retention"] == "forever"]
+    arms = [arm for arm in arms if measured(arm)]
+    failed = [a for a in arms if a.faults in HALF_DEAD and len(a.sizes) > 1]
+    if not failed:
+        return None
+    dead = failed[0]
+    lossy = unharmed(dead, arms, loss_ratio=0.5)
+    figure, axes = _style.canvas(width=7.8)
+    entries = []
+    if lossy is not None:
+        entries.append((line(axes, lossy, 1, 0), "N nodes, 50% of the packets lost"))
+    entries.append((line(axes, dead, 0, 0), "N nodes, half of them dead"))
+    halves = {n // 2 for n in dead.sizes}
+    if lossy is not None and halves & set(lossy.sizes):
+        half = line(axes, _sizes(lossy, halves), 2, 0.05, at=2.0)
+        entries.append((half, "N/2 nodes, 50% of the packets lost"))
+    elif expected := _expected(axes, dead):
+        entries.append((expected, "N/2 nodes, 50% of the packets lost (independent reference)"))
+    _style.size_axis(axes, sorted({*dead.sizes, *(lossy.sizes if lossy else ())}))
+    axes.set_ylabel(_style.with_unit("time to the last survivor", "rounds_to_all"))
+    axes.set_ylim(bottom=0)
+    _style.headroom(axes, len(entries))
+    _style.legend(axes, "upper left", entries)
+    _style.title(figure, "C6", TITLE)
+    runs = [len(dead.values("rounds_to_all", n)) for n in dead.sizes]
+    _style.footnote(
+        figure,
+        f"Markers: means, {_style.span(runs)} runs a size with dead nodes; bars: their "
+        f"{LEVEL:.0%} interval. The dead are killed before the start, and nobody knows. "
+        f"Conditions: {_style.conditions([dead.conditions], ('loss_ratio',))}."
+        f"{_style.left_out(len(failed) - 1)}",
+    )
+    return figure
+
+
+def _expected(axes: Axes, dead: Arm) -> Any:
+    """Draws the means of the reference for half the group under 50% loss; None if it has none."""
+    lossy = replace(dead, conditions={**dead.conditions, "faults": "", "loss_ratio": 0.5})
+    sizes = [n for n in dead.sizes if n >= 4]
+    if not rules.has_reference(lossy) or not sizes:
+        return None
+    means = [
+        rules.reference_sample(n // 2, lossy.conditions, topology_aware=False).rounds_to_all.mean()
+        for n in sizes
+    ]
+    style = _style.nth_look(2)
+    (drawn,) = axes.plot(sizes, means, style.line, color=style.colour, marker=style.marker)
+    return drawn
+
+
+def _sizes(arm: Arm, sizes: set[int]) -> Arm:
+    return replace(arm, rows=arm.rows[arm.rows["nodes"].isin(sizes)])

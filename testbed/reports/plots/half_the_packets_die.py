@@ -1,0 +1,101 @@
+"""Time to the last node with and without half of the packets lost, against the group size.
+
+The plot also shows twice the time of the runs without loss, which is what the lecture expects of
+50% loss. Runs under loss with twice the fan-out should lie on those without loss ("half the
+fan-out").
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import replace
+from typing import Any
+
+import numpy as np
+from matplotlib.axes import Axes
+from matplotlib.figure import Figure
+
+from testbed.analysis.stats import estimates
+from testbed.analysis.verdicts.selection import Arm, dissemination
+from testbed.records.tables import RunTables
+from testbed.reports.plots import _style
+
+TITLE = "half of the packets lost"
+NEEDS = "it needs push with and without 50% loss, such as the experiment half_the_packets_die"
+CLAIMS = ("C5",)
+LEVEL, LOSS = _style.LEVEL, 0.5
+
+
+def draw(tables: Sequence[RunTables]) -> Figure | None:
+    arms = [arm for arm in dissemination(tables, "push") if _wanted(arm)]
+    pairs = [
+        (arm, _like(arm, arms, loss_ratio=0.0)) for arm in arms if arm.conditions["loss_ratio"]
+    ]
+    both = [(lossy, clean) for lossy, clean in pairs if clean and len(clean.sizes) > 1]
+    if not both:
+        return None
+    lossy, clean = min(both, key=lambda pair: int(pair[0].conditions["fan_out"]))
+    b = int(lossy.conditions["fan_out"])
+    doubled = _like(lossy, arms, fan_out=2 * b)
+    figure, axes = _style.canvas(width=7.8)
+    entries = [
+        (line(axes, lossy, 1, 0), f"b = {b}, 50% loss"),
+        (_twice(axes, clean), f"twice the time of b = {b} without loss"),
+    ]
+    if doubled:
+        entries.append((line(axes, doubled, 2, 0.04), f"b = {2 * b}, 50% loss"))
+    entries.append((line(axes, clean, 0, 0), f"b = {b}, no loss"))
+    _style.size_axis(axes, clean.sizes)
+    axes.set_ylabel(_style.with_unit("time to the last node", "rounds_to_all"))
+    axes.set_ylim(bottom=0)
+    _style.headroom(axes, len(entries))
+    _style.legend(axes, "upper left", entries)
+    _style.title(figure, "C5", f"{TITLE}: twice the time, as with half the fan-out")
+    _style.footnote(
+        figure,
+        f"Markers: means of {_counts([lossy, clean])} runs a size, bars: their {LEVEL:.0%} "
+        "interval. Conditions: "
+        f"{_style.conditions([clean.conditions], ('loss_ratio', 'fan_out'))}."
+        f"{_style.left_out(len(arms) - len(entries) + 1)}",
+    )
+    return figure
+
+
+def _like(arm: Arm, arms: Sequence[Arm], **conditions: Any) -> Arm | None:
+    """The arm that is like another except for these conditions, if there is one."""
+    alike = replace(arm, conditions={**arm.conditions, **conditions})
+    return next((other for other in arms if other.matches(alike)), None)
+
+
+def _wanted(arm: Arm) -> bool:
+    c = arm.conditions
+    return (
+        c["retention"] == "forever"
+        and not c["faults"]
+        and float(c["loss_ratio"]) in (0.0, LOSS)
+        and measured(arm)
+    )
+
+
+def measured(arm: Arm) -> bool:
+    """Whether each size has a mean with an error, of healthy runs that reached everybody."""
+    values = [arm.values("rounds_to_all", n) for n in arm.sizes]
+    return all(len(each) > 1 and bool(np.isfinite(each).all()) for each in values)
+
+
+def line(axes: Axes, arm: Arm, look: int, shift: float, *, at: float = 1.0) -> Any:
+    """Means and intervals of an arm over its sizes, drawn at `at` times the size."""
+    means = [estimates.mean(arm.values("rounds_to_all", n)) for n in arm.sizes]
+    places = [n * at * 2**shift for n in arm.sizes]
+    return _style.intervals(axes, places, means, _style.nth_look(look))
+
+
+def _twice(axes: Axes, arm: Arm) -> Any:
+    means = [estimates.mean(arm.values("rounds_to_all", n)).value for n in arm.sizes]
+    (drawn,) = axes.plot(arm.sizes, 2 * np.array(means), ":", color=_style.INK, linewidth=1.6)
+    return drawn
+
+
+def _counts(arms: Sequence[Arm]) -> str:
+    runs = [len(arm.values("rounds_to_all", n)) for arm in arms for n in arm.sizes]
+    return _style.span(runs)

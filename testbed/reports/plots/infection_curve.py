@@ -1,0 +1,151 @@
+"""The share of infected nodes over time, with the predicted curves over it.
+
+Runs differ mostly by when they take off, so the middle of them is drawn as a median, and the spread
+as the band that holds 80% of the runs at each time. Over it: the lecture's continuous-time model,
+which averages the slow and lucky starts away, and the median of the independent reference.
+"""
+
+from __future__ import annotations
+
+import textwrap
+from collections.abc import Sequence
+from typing import Any
+
+import numpy as np
+from matplotlib.axes import Axes
+from matplotlib.figure import Figure
+from matplotlib.ticker import FuncFormatter
+from numpy.typing import NDArray
+
+from testbed.analysis.queries.spread import delays, of_correct
+from testbed.analysis.theory import logistic
+from testbed.analysis.verdicts import rules
+from testbed.analysis.verdicts.selection import Arm, dissemination
+from testbed.records.tables import RunTables
+from testbed.reports.plots import _style
+
+TITLE = "how a multicast spreads"
+NEEDS = "it needs disseminations, such as those of the experiment latency"
+CLAIMS = ("C1", "C12")
+PANELS = 3
+BAND = (0.1, 0.9)
+HALF = 0.5
+
+Floats = NDArray[np.float64]
+
+
+def draw(tables: Sequence[RunTables]) -> Figure | None:
+    protocols = sorted({str(p) for t in tables for p in t.runs["protocol"].unique()})
+    every = [arm for p in protocols for arm in dissemination(tables, p)]
+    if not every:
+        return None
+    nodes = max(n for arm in every for n in arm.sizes)
+    every = [arm for arm in every if nodes in arm.sizes]
+    found = [(arm, curves_of(tables, arm, nodes)) for arm in every]
+    # No run that counts, or an engine that keeps no events: a panel would show predictions only.
+    # Without delays and rounds, all nodes have the multicast at once.
+    measured = [(arm, c) for arm, c in found if (np.isfinite(c) & (c > 0)).any()]
+    if not measured:
+        return None
+    arms = [arm for arm, _ in measured[:PANELS]]
+    curves = [curve for _, curve in measured[:PANELS]]
+    figure, axes = _style.canvas(len(arms), width=max(7.4, 3.9 * len(arms)), height=4.6)
+    panels = axes if isinstance(axes, list) else [axes]
+    finite = [c[np.isfinite(c)] for c in curves]
+    end = 1.1 * max(float(np.quantile(c, 0.999)) for c in finite) or 1.0
+    entries = []
+    for panel, arm, curve, name in zip(panels, arms, curves, _style.names(arms), strict=True):
+        look = _style.look(arm.protocol, protocols)
+        entries.append(_draw_panel(panel, arm, curve, nodes, end, look))
+        panel.set_title(textwrap.fill(name, 36))
+    # Once for all panels, beside the curve that rises first.
+    roomy = int(np.argmin([np.nanmedian(curve) for curve in curves]))
+    every_entry = {label: artist for each in entries for label, artist in each.items()}
+    legend = [(artist, label) for label, artist in (every_entry | entries[roomy]).items()]
+    corner = "lower right" if np.isfinite(curves[roomy]).mean() > HALF else "upper left"
+    _style.legend(panels[roomy], corner, legend, handlelength=1.8)
+    some_dead = any(np.isnan(curve).any() for curve in curves)
+    who = "living nodes with" if some_dead else "share of nodes that have"
+    panels[0].set_ylabel(f"{who} the multicast")
+    panels[0].yaxis.set_major_formatter(_style.percents())
+    judged = all(arm.conditions["retention"] == "forever" and _calm(arm) for arm in arms)
+    _style.title(figure, ", ".join(CLAIMS) if judged else "", f"{TITLE}, N = {nodes}")
+    counts = " and ".join(dict.fromkeys(str(len(curve)) for curve in curves))
+    named = sorted({str(arm.conditions["faults"]) for arm in arms} - {""})
+    faults = f"Faults: {'; or '.join(named)}. " if named else ""
+    shown = (
+        f"n = {counts} runs a panel, each a multicast from one node. Band: what "
+        f"{BAND[1] - BAND[0]:.0%} of the runs show at each time, without the slowest and the "
+        "fastest tenth."
+    )
+    if all(len(curve) == 1 for curve in curves):
+        shown = "A single run a panel: a multicast from one node."
+    _style.footnote(
+        figure,
+        f"{shown} {'Predicted: the independent reference. ' * ('predicted' in every_entry)}"
+        f"{faults}Conditions: {_style.conditions([arm.conditions for arm in arms])}."
+        f"{_style.left_out(len(every) - len(arms))}",
+    )
+    return figure
+
+
+def curves_of(tables: Sequence[RunTables], arm: Arm, nodes: int) -> Floats:
+    """One row for each healthy run: when 1, 2, ... nodes had the multicast, in periods; infinite if
+    never. Nodes that were dead or cut off at the end are left out: their places are NaN."""
+    wanted = arm.healthy[arm.healthy["nodes"] == nodes]
+    rows = []
+    for place, mine in wanted.groupby("directory"):
+        one = tables[int(str(place))]
+        found = of_correct(one, delays(one))
+        survivors = mine.set_index("run")["survivors"]
+        for run, group in found[found["run"].isin(mine["run"])].groupby("run"):
+            row = np.full(nodes, np.inf)
+            row[: len(group)] = np.sort(group["delay"].to_numpy())
+            row[int(survivors[run]) :] = np.nan
+            rows.append(row)
+    return np.array(rows).reshape(-1, nodes)
+
+
+def share_of(curves: Floats, times: Floats) -> Floats:
+    """The share of infected nodes at each time, with one row for each run."""
+    infected = [row.searchsorted(times, side="right") for row in curves]
+    share: Floats = np.asarray(infected, dtype=float) / np.sum(~np.isnan(curves), 1, keepdims=True)
+    return share
+
+
+def _draw_panel(
+    axes: Axes, arm: Arm, curves: Floats, nodes: int, end: float, look: _style.Look
+) -> dict[str, Any]:
+    """Draws one arm and its predictions. Returns the entries of the legend, by label."""
+    times = np.linspace(0, end, 300)
+    axes.set(xlim=(0, end), ylim=(0, 1.03), xlabel="time (rounds)")
+    if end < 1:  # nodes do not wait for rounds
+        round_s = float(arm.healthy["round_s"].iloc[0])
+        axes.set_xlabel("time (s)")
+        axes.xaxis.set_major_formatter(FuncFormatter(lambda rounds, _: f"{rounds * round_s:g}"))
+    share = share_of(curves, times)
+    low, high = np.quantile(share, BAND, axis=0)
+    band = axes.fill_between(times, low, high, color=look.colour, alpha=0.2, lw=0)
+    (line,) = axes.plot(times, np.median(share, axis=0), color=look.colour, lw=2.6)
+    entries: dict[str, Any] = {"median run": line, "80% of runs": band}
+    if len(curves) == 1:
+        entries = {"single run": line}
+    loss = float(arm.conditions["loss_ratio"])
+    if rules.has_reference(arm):
+        aware = arm.protocol == "topology_aware"
+        drawn = rules.reference_sample(nodes, arm.conditions, topology_aware=aware)
+        middle = np.median(share_of(drawn.infected_at, times), axis=0)
+        (line,) = axes.plot(times, middle, "--", color=_style.INK, lw=1.4)
+        entries["predicted"] = line
+    forever = arm.conditions["retention"] == "forever"
+    if arm.protocol == "push" and forever and loss < 1 and _calm(arm):
+        fan_out = int(arm.conditions["fan_out"])
+        model = logistic.infected(nodes, times, fan_out, loss) / nodes
+        (line,) = axes.plot(times, model, ":", color=_style.INK, lw=1.8)
+        entries["lecture's model"] = line
+    return entries
+
+
+def _calm(arm: Arm) -> bool:
+    """Whether nothing fails but links, since neither the reference nor the model has faults."""
+    return not arm.conditions["faults"]

@@ -1,0 +1,72 @@
+"""How conflicting bookings on both sides of a partition become one calendar."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+import numpy as np
+from matplotlib.figure import Figure
+
+from agents.parts.write_log import TENTATIVES
+from testbed.analysis.claims.bayou import PROTOCOL
+from testbed.analysis.queries import replica_agreement
+from testbed.analysis.verdicts import proportions
+from testbed.analysis.verdicts.selection import Arm
+from testbed.records.tables import RunTables
+from testbed.reports.plots import _lines, _style
+from testbed.reports.plots._lines import Line
+from testbed.reports.plots._replicas import mean_note
+
+TITLE = "conflicting bookings become one calendar"
+NEEDS = "it needs runs of bayou with a partition: the experiment meeting_room"
+CLAIMS = ("bayou",)
+CALENDARS, BOOKINGS = "different calendars", "tentative bookings"
+
+
+def draw(tables: Sequence[RunTables]) -> Figure | None:
+    arms = [
+        arm
+        for arm in proportions.arms(tables, PROTOCOL)
+        if len(arm.healthy) and "partition" in str(arm.conditions["faults"])
+    ]
+    if not arms:
+        return None
+    arm = arms[0]
+    cell = proportions.cell_of(tables, arm)
+    bookings = mean_note(tables, arm, TENTATIVES)
+    lines = [
+        _calendars(tables, arm),
+        Line((BOOKINGS, ""), "", bookings.index.tolist(), bookings.tolist()),
+    ]
+    figure, axes = _style.canvas(width=8.6)
+    axes.set_ylim(0, 1.04 * max(max(line.y) for line in lines))
+    looks = {line.arm: _style.nth_look(place) for place, line in enumerate(lines)}
+    _lines.draw(axes, lines, looks, called=lambda name, _: name, markers=False)
+    for fault in cell["faults"]:
+        if fault["kind"] == "partition" and fault["for_s"]:
+            start_s = fault["at_s"] or 0.0
+            axes.axvspan(start_s, start_s + fault["for_s"], color="#dddddd", zorder=0)
+    count = cell["run"]["messages"]
+    axes.set_xlabel("seconds")
+    axes.set_ylabel("number")
+    _style.title(figure, "bayou", TITLE)
+    _style.footnote(
+        figure,
+        f"{_style.means([len(arm.healthy)])}. Grey: the network is parted. Tentative bookings: "
+        "those that a server knows and the primary may still move. "
+        f"{arm.conditions['evidence']}, N = {cell['nodes']} servers. Each makes "
+        f"{'a booking' if count == 1 else f'{count} bookings'}, from 0 s on."
+        f"{_style.left_out(len(arms) - 1)}",
+    )
+    return figure
+
+
+def _calendars(tables: Sequence[RunTables], arm: Arm) -> Line:
+    """How many different databases there are over time."""
+    rows = arm.healthy
+    times_s = np.linspace(0, float((rows["stop_ns"] - rows["start_ns"]).min()) / 1e9, 200)
+    each = [
+        replica_agreement.counts(tables[place], run, times_s * 1e9)
+        for place, run in zip(rows["directory"], rows["run"], strict=True)
+    ]
+    return Line((CALENDARS, ""), "", times_s.tolist(), np.mean(each, axis=0).tolist())

@@ -1,0 +1,144 @@
+"""C15, C16: requests for one lost packet, in all and at the same time, as the group grows.
+
+SRM runs in a star where all receivers lose the packet: complete, without suppression, and without
+random delays. Theory expects G-1 requests without one of them, and 1 + (G-1)/C2 with both.
+"""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from typing import Any
+
+import pandas as pd
+from matplotlib.axes import Axes
+from matplotlib.figure import Figure
+
+from testbed.analysis.stats import estimates
+from testbed.analysis.theory import srm_star
+from testbed.analysis.verdicts import srm_arms
+from testbed.analysis.verdicts.selection import Arm
+from testbed.records.tables import RunTables
+from testbed.reports.plots import _style
+
+TITLE = "requests for one packet that all receivers lost"
+NEEDS = (
+    "it needs streams of srm in which all receivers lose a multicast, and repairs that come before "
+    "the second window, such as the experiment nak_implosion"
+)
+CLAIMS = ("C15", "C16")
+LEVEL = _style.LEVEL
+VARIANTS = {
+    "": "SRM",
+    "suppression": "without suppression",
+    "randomness": "without random delays",
+}
+"""The option that is switched off, and the name of that variant, in the order of the line
+styles."""
+PEAKS: Mapping[str, Callable[[int, float], float]] = {
+    "": lambda nodes, whole: whole,
+    "randomness": lambda nodes, whole: nodes - 1.0,
+    "suppression": lambda nodes, whole: math.nan,
+}
+"""Formulas for the most requests within one network delay, if there is one."""
+PANELS = {"requests": "requests in all", "peak": "most within one network delay"}
+
+
+def draw(tables: Sequence[RunTables]) -> Figure | None:
+    numbers = table(tables)
+    if numbers.empty:
+        return None
+    figure, axes = _style.canvas(2, width=9.6)
+    lines = numbers[["variant", "differs"]].drop_duplicates().itertuples(index=False, name=None)
+    looks = _style.looks(list(lines), list(VARIANTS.values()))
+    for panel, (column, says) in zip(axes, PANELS.items(), strict=True):
+        _draw_panel(panel, numbers, column, looks)
+        panel.set_title(says)
+    axes[0].set_ylabel("requests for one lost packet (mean)")
+    axes[0].set_ylim(bottom=0)
+    entries = _style.labelled(axes[0], numbers["evidence"])
+    _style.legend(axes[0], "upper left", entries)
+    _style.title(figure, "C15, C16", TITLE)
+    arms = _arms(tables)
+    _style.footnote(
+        figure,
+        f"Bars: {LEVEL:.0%} interval of the mean, n = {_style.either(numbers['losses'])} losses "
+        f"a point. Lines: G-1, and 1 + (G-1)/C2 - C2^-(G-1). Conditions: {_conditions(arms)}.",
+    )
+    return figure
+
+
+def table(tables: Sequence[RunTables]) -> pd.DataFrame:
+    """One row for each variant and size: means, intervals, and what theory expects.
+
+    `differs` says how an arm differs from others of its variant, if there are any.
+    """
+    rows = []
+    for off, arm, differs in _told(_arms(tables)):
+        for nodes in arm.sizes:
+            if len(arm.values("requests", nodes)) < 2:
+                continue
+            row: dict[str, Any] = {"variant": VARIANTS[off], "differs": differs, "nodes": nodes}
+            row |= {"evidence": arm.conditions["evidence"]}
+            for column in PANELS:
+                row |= _style.with_interval(column, estimates.mean(arm.values(column, nodes)))
+            whole = srm_star.requests(nodes, float(arm.options["c2"]))
+            row |= {"losses": len(arm.values("requests", nodes))}
+            row |= {"predicted_requests": nodes - 1.0 if off else whole}
+            row |= {"predicted_peak": PEAKS[off](nodes, whole)}
+            rows.append(row)
+    return pd.DataFrame(rows)
+
+
+def _arms(tables: Sequence[RunTables]) -> list[Arm]:
+    """Arms with at most one of the two switched off, and repairs that come soon."""
+    return [
+        arm
+        for arm in srm_arms.lost_by_all(tables)
+        if any(srm_arms.plain(arm, but=name) for name in VARIANTS)
+        and not srm_arms.slow(arm)
+        and len(arm.healthy)
+    ]
+
+
+def _told(arms: Sequence[Arm]) -> Iterator[tuple[str, Arm, str]]:
+    """Yields each arm with the option that is switched off, and how it differs from other arms with
+    the same one."""
+    for off in VARIANTS:
+        mine = [arm for arm in arms if srm_arms.plain(arm, but=off)]
+        for arm, differs in zip(mine, _style.differences(mine), strict=True):
+            yield off, arm, differs
+
+
+def _draw_panel(axes: Axes, numbers: pd.DataFrame, column: str, looks: _style.Looks) -> None:
+    aside = 0.008 * numbers["nodes"].max()
+    shift = dict(zip(VARIANTS.values(), (0.0, -aside, aside), strict=True))
+    for (name, differs), look in looks.items():
+        mine = (numbers["variant"] == name) & (numbers["differs"] == differs)
+        rows = numbers[mine].sort_values("nodes")
+        axes.plot(rows["nodes"], rows[f"predicted_{column}"], look.line, color=look.colour, lw=1.3)
+        axes.errorbar(
+            rows["nodes"] + shift[name],
+            rows[column],
+            yerr=_style.bars(rows, column),
+            fmt=look.marker,
+            color=look.colour,
+            mfc=_style.face(rows["evidence"].iloc[0], look),
+            markersize=6,
+            capsize=3,
+            label=_style.called(name, differs),
+        )
+    axes.set_xticks(sorted(set(numbers["nodes"])))
+    axes.set_xlim(0, numbers["nodes"].max() * 1.08)
+    axes.set_xlabel("members of the group G")
+
+
+def _conditions(arms: Sequence[Arm]) -> str:
+    def said(name: str) -> str:
+        return _style.either(f"{arm.options[name]:g}" for arm in arms)
+
+    evidence = _style.either((arm.conditions["evidence"] for arm in arms), "and")
+    topology = _style.either(arm.conditions["topology"] for arm in arms)
+    return (
+        f"{evidence}, {topology}, C1 = {said('c1')}, C2 = {said('c2')}, losses next to the source"
+    )

@@ -1,0 +1,278 @@
+"""How much the other members deliver while one member sleeps most of the time.
+
+The runs are streams at a steady rate. One figure shows the mean deliveries per second of the other
+members, against the share of the time in which the one member sleeps. Share 0 is the time before
+the sleep, in the same runs. The other figure shows the deliveries over time for the largest share.
+The tables beside them also have the sleeping member, and the variance of the others.
+
+If the source waits for the acknowledgements of all members, one sleeper slows all of them [Birman
+et al., ACM TOCS 17(2), 1999]. RMTP's source only waits for members that report to it, once they are
+a window behind.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import dataclass
+from typing import Any
+
+import numpy as np
+import pandas as pd
+from matplotlib.figure import Figure
+
+from testbed.analysis.queries import streams
+from testbed.analysis.stats import estimates
+from testbed.analysis.summaries import variant_names
+from testbed.experiment.faults.kinds import SLOW_PERIOD_S
+from testbed.records.tables import RunTables
+from testbed.reports.plots import _lines, _style
+
+TITLE = "Does one member that sleeps slow down all the others?"
+NEEDS = "it needs streams in which a node is slow for a while, such as perturbed_member"
+CLAIMS: tuple[str, ...] = ()
+BIN_S = 0.5
+"""The length of a window. Deliveries per second are counted in windows, and the variance is over
+windows."""
+LEVEL = 0.95
+
+
+@dataclass(frozen=True)
+class Cell:
+    """The runs of one cell: deliveries per second of the sleepers and the others, by window."""
+
+    arm: tuple[str, str]
+    evidence: str
+    cell: dict[str, Any]
+    """The cell's entry in the manifest."""
+    sleepers: list[np.ndarray[Any, Any]]
+    """For each run, by member and window. Sources do not count as members."""
+    others: list[np.ndarray[Any, Any]]
+
+    @property
+    def fault(self) -> dict[str, Any]:
+        fault: dict[str, Any] = self.cell["faults"][0]
+        return fault
+
+    @property
+    def asleep(self) -> float:
+        """The share of the time that a sleeper sleeps, 0..1."""
+        return round(1 - float(self.fault["share"]), 9)
+
+    @property
+    def rate(self) -> float:
+        """Multicasts per second."""
+        return 1 / float(self.cell["run"]["interval_s"])
+
+    @property
+    def times_s(self) -> np.ndarray[Any, Any]:
+        """When each window begins."""
+        return _edges(self.cell)[:-1]
+
+    def windows(self, asleep: bool) -> np.ndarray[Any, Any]:
+        """Which windows lie within the sleep, or before it."""
+        from_s, times_s = self.fault["at_s"], self.times_s
+        within = (times_s >= from_s) & (times_s + BIN_S <= from_s + self.fault["for_s"])
+        return np.asarray(within if asleep else times_s + BIN_S <= from_s)
+
+
+def draw(tables: Sequence[RunTables]) -> dict[str, Figure] | None:
+    cells = _cells(tables)
+    if not cells:
+        return None
+    looks = _style.looks(list(dict.fromkeys(cell.arm for cell in cells)))
+    return {"": _against_share(tables, cells, looks), "_time": _over_time(cells, looks)}
+
+
+def _against_share(
+    tables: Sequence[RunTables], cells: Sequence[Cell], looks: _style.Looks
+) -> Figure:
+    numbers = table(tables)
+    figure, axes = _style.canvas(width=8.6)
+    rates = {cell.rate for cell in cells}
+    for rate in rates:
+        axes.axhline(rate, color=_style.GREY, lw=1.2, ls=":")
+        axes.text(0.5, rate, "sent", transform=axes.get_yaxis_transform(), va="bottom")
+    axes.set_ylim(0, 1.12 * max(numbers["others"].max(), *rates))
+    axes.set_xlim(-0.02, max(cell.asleep for cell in cells) + 0.02)
+    axes.xaxis.set_major_formatter(_style.percents())
+    grey = _lines.draw(axes, _lines.of(numbers, "protocol", "asleep", "others"), looks)
+    axes.set_xlabel("share of the time that one member sleeps")
+    axes.set_ylabel("deliveries per second at each of the others")
+    _style.title(figure, "", TITLE)
+    _style.footnote(figure, f"{grey} {_footnote(cells)}".lstrip())
+    return figure
+
+
+def _over_time(cells: Sequence[Cell], looks: _style.Looks) -> Figure:
+    most = max(cell.asleep for cell in cells)
+    shown = [cell for cell in cells if cell.asleep == most]
+    lines = []
+    for cell in shown:
+        delivered = np.cumsum(_mean(cell.others)) * BIN_S
+        ends_s = cell.times_s + BIN_S
+        lines.append(_lines.Line(cell.arm, cell.evidence, ends_s.tolist(), delivered.tolist()))
+    figure, axes = _style.canvas(width=8.6)
+    axes.set_ylim(0, 1.08 * max(max(line.y) for line in lines))
+    axes.set_xlim(0, max(line.x[-1] for line in lines))
+    fault = shown[0].fault
+    axes.axvspan(fault["at_s"], fault["at_s"] + fault["for_s"], color="#eeeeee", zorder=0)
+    middle = fault["at_s"] + fault["for_s"] / 2
+    axes.text(middle, 0, f"one sleeps {_style.percent(most)} of the time", ha="center", va="bottom")
+    grey = _lines.draw(axes, lines, looks, markers=False)
+    axes.set_xlabel("seconds since the first multicast")
+    axes.set_ylabel("multicasts that each of the others has")
+    _style.title(figure, "", "Do the others catch up when the sleeper is awake again?")
+    _style.footnote(figure, f"{grey} {_footnote(shown)}".lstrip())
+    return figure
+
+
+def _footnote(cells: Sequence[Cell]) -> str:
+    def of_all(name: str) -> str:
+        return _style.either(cell.cell[name] for cell in cells)
+
+    periods = _style.either(f"{c.fault['period_s'] or SLOW_PERIOD_S:g}" for c in cells)
+    places = _style.either(str(cell.fault["nodes"]) for cell in cells)
+    losses = _style.either(_style.percent(float(cell.cell["loss_ratio"])) for cell in cells)
+    sources = _style.either(cell.cell["run"]["sources"] for cell in cells)
+    return (
+        f"n = {_style.either(len(cell.others) for cell in cells)} runs, in windows of {BIN_S:g} "
+        "s. A member is stopped once in every "
+        f"{periods} s; who sleeps: nodes = {places}. "
+        f"{_style.either((c.evidence for c in cells), 'and')}, "
+        f"{of_all('topology')}, N = {of_all('nodes')}, loss {losses}, {sources} "
+        f"source{'s' * (sources != 'one')}."
+    )
+
+
+def table(tables: Sequence[RunTables]) -> pd.DataFrame:
+    """A row a (protocol, variant, evidence, share asleep): deliveries per second, of both sorts.
+
+    Mean and variance over windows (and members, and runs); the interval of the mean is Student's
+    over runs, missing for fewer than three.
+    """
+    rows: list[dict[str, Any]] = []
+    cells = _cells(tables)
+    for line in dict.fromkeys((cell.arm, cell.evidence) for cell in cells):
+        mine = [cell for cell in cells if (cell.arm, cell.evidence) == line]
+        mine.sort(key=lambda cell: cell.asleep)
+        rows.append({"asleep": 0.0, **_numbers(mine, False)})
+        rows += [{"asleep": cell.asleep, **_numbers([cell], True)} for cell in mine]
+    return pd.DataFrame(rows)
+
+
+def series(tables: Sequence[RunTables]) -> pd.DataFrame:
+    """A row a (protocol, variant, evidence, share asleep) and window: deliveries per second."""
+    frames = [
+        pd.DataFrame(
+            {
+                **_named(cell),
+                "asleep": cell.asleep,
+                "runs": len(cell.others),
+                "time_s": cell.times_s,
+                "others": _mean(cell.others),
+                "sleeper": _mean(cell.sleepers),
+            }
+        )
+        for cell in _cells(tables)
+    ]
+    return pd.concat(frames, ignore_index=True) if frames else pd.DataFrame()
+
+
+FURTHER = {"_series": series}
+
+
+def _named(cell: Cell) -> dict[str, str]:
+    return {**dict(zip(variant_names.VARIANT, cell.arm, strict=True)), "evidence": cell.evidence}
+
+
+def _numbers(cells: Sequence[Cell], asleep: bool) -> dict[str, Any]:
+    healthy = [each[:, cell.windows(asleep)] for cell in cells for each in cell.others]
+    slow = [each[:, cell.windows(asleep)] for cell in cells for each in cell.sleepers]
+    samples, slept = (np.concatenate([each.ravel() for each in some]) for some in (healthy, slow))
+    means = [each.mean() for each in healthy]
+    few = len(means) < 3
+    low, high = (np.nan, np.nan) if few else estimates.mean(means).interval(LEVEL)
+    return {
+        **_named(cells[0]),
+        "runs": len(means),
+        "others": samples.mean(),
+        "others_low": low,
+        "others_high": high,
+        "others_variance": samples.var(),
+        "sleeper": slept.mean(),
+        "sleeper_variance": slept.var(),
+    }
+
+
+def _mean(runs: Sequence[np.ndarray[Any, Any]]) -> np.ndarray[Any, Any]:
+    """The mean over members and runs, by window."""
+    found: np.ndarray[Any, Any] = np.mean([each.mean(axis=0) for each in runs], axis=0)
+    return found
+
+
+def _cells(tables: Sequence[RunTables]) -> list[Cell]:
+    """The cells in which nothing goes wrong but that nodes are slow for a while, from some time on.
+
+    Runs in which a source is one of them, or nobody else is a member, are left out.
+    """
+    frames = [_slept(one) for one in tables]
+    named = variant_names.named(tables, frames, beside=("slow share",))
+    found = []
+    for one, runs in zip(tables, named, strict=True):
+        slow = _sleepers(one)
+        for index, mine in runs.groupby("cell"):
+            cell = next(c for c in one.manifest["experiment"]["cells"] if c["index"] == index)
+            arm = (str(mine["protocol"].iloc[0]), str(mine["variant"].iloc[0]))
+            shown = Cell(arm, one.evidence, cell, [], [])
+            for run in mine["run"].astype(int):
+                rates, who = _rates(one, run, cell), slow.get(run, set())
+                asleep = rates.index.isin(who)
+                if 0 < asleep.sum() == len(who) < len(rates):
+                    shown.sleepers.append(rates[asleep].to_numpy())
+                    shown.others.append(rates[~asleep].to_numpy())
+            if shown.others and all(shown.windows(asleep).any() for asleep in (True, False)):
+                found.append(shown)
+    return found
+
+
+def _slept(tables: RunTables) -> pd.DataFrame:
+    """The healthy streams of the cells that are of use."""
+    cells = tables.manifest["experiment"].get("cells", ())
+    runs = streams.streams(tables)
+    runs = runs[runs["cell"].isin([cell["index"] for cell in cells if _sleeps(cell)])]
+    return runs[~runs["voided"].astype(bool)]
+
+
+def _sleeps(cell: dict[str, Any]) -> bool:
+    faults = cell.get("faults", ())
+    timed = len(faults) == 1 and faults[0]["kind"] == "slow"
+    known = timed and None not in (faults[0]["at_s"], faults[0]["for_s"])
+    return bool(known and cell["run"]["interval_s"])
+
+
+def _sleepers(tables: RunTables) -> dict[int, set[int]]:
+    """The nodes that the timeline stops, by run."""
+    return {
+        run: {node for step in timeline["steps"] if step["do"] == "pause" for node in step["nodes"]}
+        for timeline in tables.manifest.get("timelines", ())
+        for run in timeline["runs"]
+    }
+
+
+def _edges(cell: dict[str, Any]) -> np.ndarray[Any, Any]:
+    """The ends of the windows, in seconds, to a little after the last multicast."""
+    last_s = (cell["run"]["messages"] - 1) * cell["run"]["interval_s"]
+    return np.arange(0.0, last_s + 4 * BIN_S, BIN_S)
+
+
+def _rates(tables: RunTables, run: int, cell: dict[str, Any]) -> pd.DataFrame:
+    """Deliveries per second, with a row for each member that is not a source, and a column for each
+    window."""
+    mine = tables.deliveries[tables.deliveries["run"] == run]
+    edges, sources = _edges(cell), set(mine["origin"])
+    rates = {
+        node: np.histogram(mine.loc[mine["host"] == node, "time_ns"] / 1e9, edges)[0] / BIN_S
+        for node in range(cell["nodes"])
+        if node not in sources
+    }
+    return pd.DataFrame.from_dict(rates, orient="index")

@@ -1,0 +1,114 @@
+"""C15: RMTP's status messages for each multicast, in the whole network and at the source.
+
+Every receiver reports once a period, so the network carries N-1 status messages, whatever the tree
+of designated receivers looks like. The source only receives those of its own subnet and of the
+designated receivers of the other subnets.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import Any
+
+import pandas as pd
+from matplotlib.figure import Figure
+
+from testbed.analysis import metrics
+from testbed.analysis.queries import rmtp_statuses
+from testbed.analysis.stats import estimates
+from testbed.analysis.verdicts import selection
+from testbed.records.tables import RunTables
+from testbed.reports.plots import _style
+
+TITLE = "RMTP: status messages for each multicast"
+NEEDS = "it needs streams of rmtp with one source and several sizes, such as rmtp_status"
+CLAIMS = ("C15",)
+LEVEL = _style.LEVEL
+WHO = {
+    "status_per_message": "N-1 nodes",
+    "source_status_per_message": "the source's subnet, and one node of each other",
+}
+"""Who reports."""
+SHOWN = {
+    "status_per_message": "in the whole network",
+    "source_status_per_message": "at the source",
+}
+
+
+def draw(tables: Sequence[RunTables]) -> Figure | None:
+    numbers = table(tables)
+    if numbers["nodes"].nunique() < 2:
+        return None
+    figure, axes = _style.canvas()
+    sizes = sorted(set(numbers["nodes"]))
+    for place, (column, name) in enumerate(SHOWN.items()):
+        look = _style.nth_look(place)
+        axes.errorbar(
+            numbers["nodes"],
+            numbers[column],
+            yerr=_style.bars(numbers, column),
+            fmt=look.marker,
+            color=look.colour,
+            markersize=6,
+            capsize=3,
+            label=f"{name}, measured",
+        )
+        axes.plot(
+            numbers["nodes"],
+            numbers[f"predicted_{column}"],
+            look.line,
+            color=look.colour,
+            lw=1.3,
+            label=f"{WHO[column]}, predicted",
+        )
+    _style.size_axis(axes, sizes)
+    axes.set_yscale("log", base=2)
+    axes.yaxis.set_major_formatter(lambda value, _: f"{value:g}")
+    axes.set_ylabel("status messages per multicast (logarithmic)")
+    entries = _style.labelled(axes, ())
+    _style.headroom(axes, len(entries))
+    _style.legend(axes, "upper left", entries)
+    _style.title(figure, "C15", TITLE)
+    arm, *others = _arms(tables)
+    often = _reports(arm)
+    _style.footnote(
+        figure,
+        f"Bars: {LEVEL:.0%} interval of the mean, n = {_style.either(numbers['runs'])} runs a "
+        f"point. Each node reports {'once' if often == 1 else f'{often:g} times'} for each "
+        f"multicast. {arm.conditions['evidence']}, "
+        f"{arm.conditions['topology']} of {arm.conditions['subnets']} subnets, "
+        f"{_style.percent(float(arm.conditions['loss_ratio']))} of the datagrams lost."
+        f"{_style.left_out(len(others))}",
+    )
+    return figure
+
+
+def table(tables: Sequence[RunTables]) -> pd.DataFrame:
+    """One row for each size: means with intervals, and the number that follows from the tree."""
+    rows = []
+    for arm in _arms(tables)[:1]:
+        subnets, loss = int(arm.conditions["subnets"]), float(arm.conditions["loss_ratio"])
+        often = _reports(arm)
+        for nodes in arm.sizes:
+            row: dict[str, Any] = {"nodes": nodes, "runs": len(arm.values("nodes", nodes))}
+            if row["runs"] < 2:
+                continue
+            for column in SHOWN:
+                row |= _style.with_interval(column, estimates.mean(arm.values(column, nodes)))
+            row["predicted_status_per_message"] = (nodes - 1.0) * often
+            near = nodes / subnets - 1 + subnets - 1
+            row["predicted_source_status_per_message"] = near * (1 - loss) * often
+            rows.append(row)
+    return pd.DataFrame(rows, columns=None if rows else ["nodes"])
+
+
+def _reports(arm: selection.Arm) -> float:
+    """How often a node reports for each multicast."""
+    period_s = arm.options.get("t_ack_s")
+    return float(arm.healthy["interval_s"].iloc[0]) / period_s if period_s else 1.0
+
+
+def _arms(tables: Sequence[RunTables]) -> list[selection.Arm]:
+    frames = [selection.marked(metrics.per_run(t), t, i) for i, t in enumerate(tables)]
+    found = [f[f["status_per_message"].notna() & (f["subnets"] > 1)] for f in frames]
+    return selection.arms(found, rmtp_statuses.PROTOCOL)

@@ -1,0 +1,111 @@
+"""Who gets the multicasts of a sender that is killed in the middle of its stream, by protocol.
+
+The worst outcome for an application is a multicast that some survivors have and others never get.
+It happens with a tree and with a central sender. It also happens with RMTP, where only the source
+repairs the losses of its own subnet and of the other subnets' designated receivers. Gossip and SRM
+finish without the sender, because every node that has a multicast can send it again. The last
+multicast is the one that the sender was sending when it died.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+import pandas as pd
+from matplotlib.figure import Figure
+
+from testbed.analysis.queries import cut_off_nodes, streams
+from testbed.analysis.summaries import variant_names
+from testbed.records.tables import RunTables
+from testbed.reports.plots import _style
+
+TITLE = "Who gets a dead sender's multicasts?"
+NEEDS = "it needs streams whose source is killed, such as the experiment sender_dies_midway"
+KIND = "stream"
+CLAIMS: tuple[str, ...] = ()
+FATES = {"all survivors": "#0072B2", "some of them": "#E69F00", "nobody": "#bdbdbd"}
+
+
+ARM = [*variant_names.VARIANT, "nodes", "evidence"]
+
+
+def draw(tables: Sequence[RunTables]) -> Figure | None:
+    numbers = table(tables)
+    if numbers.empty:
+        return None
+    sized = numbers["nodes"].nunique() > 1
+    names = [
+        _style.called(row["protocol"], row["variant"])
+        + f", N = {row['nodes']}" * sized
+        + _style.from_where(row["evidence"], numbers["evidence"])
+        for _, row in numbers.iterrows()
+    ]
+    figure, axes = _style.canvas(width=8.6, height=1.9 + 0.42 * len(names))
+    start = pd.Series(0.0, index=numbers.index)
+    for fate, colour in FATES.items():
+        axes.barh(names, numbers[fate], left=start, color=colour, label=fate, height=0.7)
+        start += numbers[fate]
+    axes.invert_yaxis()
+    axes.set_xlim(0, 1)
+    axes.xaxis.set_major_formatter(_style.percents())
+    axes.set_xlabel("share of the multicasts that were sent, by who has them in the end")
+    for place, share in enumerate(numbers["last"]):
+        axes.text(1.02, place, f"last: {share:.0%}", va="center")
+    axes.legend(loc="lower right", bbox_to_anchor=(1, 1), borderaxespad=0.2, ncols=3, frameon=False)
+    _style.title(figure, "", TITLE)
+    runs = pd.concat(_runs(tables), ignore_index=True)
+    _style.footnote(
+        figure,
+        f"{_style.either(numbers['runs'])} streams a bar, "
+        f"{numbers['multicasts'].sum() / numbers['runs'].sum():.1f} multicasts sent in each before "
+        "the sender was killed; last: the share of the survivors that deliver the last of these. "
+        f"{_style.either(numbers['evidence'], 'and')}, "
+        f"{_style.either(runs['topology'])}, loss "
+        f"{_style.either(map(_style.percent, runs['loss_ratio']))}, faults: "
+        f"{_style.either(runs['faults'])}.",
+    )
+    return figure
+
+
+def table(tables: Sequence[RunTables]) -> pd.DataFrame:
+    """One row for each `ARM`: the shares of the multicasts that reached all, some or none of the
+    survivors. `last` is the mean share of the survivors that have the last multicast before the
+    kill.
+    """
+    frames = [_sent(*each) for each in zip(tables, _runs(tables), strict=True)]
+    sent = pd.concat([frame.assign(place=place) for place, frame in enumerate(frames)])
+    names = list(dict.fromkeys(sent[ARM[:-1]].itertuples(index=False, name=None)))
+    rows = []
+    for arm, mine in sorted(sent.groupby(ARM), key=lambda each: names.index(each[0][:-1])):
+        whole = float((mine["reached"] >= mine["hosts"]).mean())
+        nobody = float((mine["reached"] == 0).mean())
+        last = mine.sort_values("sequence").groupby(["place", "run"]).tail(1)
+        rows.append(
+            {
+                **dict(zip(ARM, arm, strict=True)),
+                "runs": len(mine[["place", "run"]].drop_duplicates()),
+                "multicasts": len(mine),
+                "all survivors": whole,
+                "some of them": 1 - whole - nobody,
+                "nobody": nobody,
+                "last": float((last["reached"] / last["hosts"]).mean()),
+            }
+        )
+    return pd.DataFrame(rows)
+
+
+def _sent(tables: RunTables, runs: pd.DataFrame) -> pd.DataFrame:
+    """One row for each multicast of these runs, with `ARM`, who was to get it, and how many did."""
+    sent = streams.wanted(tables).set_index(streams.NAME)
+    reached = streams.pairs(tables).groupby(streams.NAME).size()
+    sent["reached"] = reached.reindex(sent.index, fill_value=0)
+    return sent.reset_index().merge(runs[["run", *ARM]], on="run")
+
+
+def _runs(tables: Sequence[RunTables]) -> list[pd.DataFrame]:
+    """Healthy streams of each directory in which the source is killed, with `ARM`."""
+    found = []
+    for one in tables:
+        runs = streams.streams(one).assign(evidence=one.evidence)
+        found.append(runs[cut_off_nodes.of_source(one, runs) & ~runs["voided"].astype(bool)])
+    return variant_names.named(tables, found, beside=("nodes",))

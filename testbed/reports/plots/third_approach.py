@@ -1,0 +1,236 @@
+"""Compares all protocols on one network and one stream: what arrives, when, and at what cost.
+
+The lecture's slide says that a central sender and trees put the cost on one node, that SRM and RMTP
+need more control packets as the group grows, and that gossip costs every node a little. Each figure
+asks one question. The table beside them has every number, and growth as an exponent with its
+interval.
+"""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Mapping, Sequence
+from typing import Any, NamedTuple
+
+import pandas as pd
+from matplotlib.axes import Axes
+from matplotlib.figure import Figure
+from matplotlib.ticker import FuncFormatter, LogLocator, NullLocator
+
+from agents import registry
+from agents.options import describe, make
+from testbed.analysis.queries import program_runs
+from testbed.analysis.summaries import protocol_costs, variant_names
+from testbed.records.tables import RunTables
+from testbed.reports import plots
+from testbed.reports.plots import _lines, _style
+
+TITLE = "What does a multicast cost by each protocol, and what arrives?"
+NEEDS = "it needs streams of two protocols or more, such as the experiment third_approach"
+KIND = "stream"
+CLAIMS: tuple[str, ...] = ()
+NAME = "third_approach"
+NAMED = 4  # cells without a point
+
+
+class Question(NamedTuple):
+    """A figure of one column of the table against the group's size."""
+
+    column: str
+    title: str
+    label: str
+    about: tuple[str, ...]
+    """Keys of `_not_alike`: the differences between protocols that matter for this question."""
+
+
+GROWTH = {
+    "": Question(
+        "at_source",
+        "What does one multicast cost its sender?",
+        "packets sent and heard",
+        ("pace", "reports"),
+    ),
+    "_control": Question(
+        "control",
+        "How many control packets does one multicast need?",
+        "control packets of all nodes",
+        ("reports", "sessions"),
+    ),
+    "_core": Question(
+        "core",
+        "How many packets does one multicast send through the core router?",
+        "packets through the core router",
+        ("sessions", "programs"),
+    ),
+    "_time": Question(
+        "t_last_s",
+        "How long does a multicast take to the last node?",
+        "seconds to the last node",
+        ("pace", "order"),
+    ),
+}
+"""The figures, by the suffix of the plot's name."""
+
+
+def draw(tables: Sequence[RunTables]) -> dict[str, Figure] | None:
+    shown = _shown(tables)
+    numbers = protocol_costs.table(shown)
+    if numbers.empty or numbers["protocol"].nunique() < 2:
+        return None
+    numbers["at_source"] = numbers["source"] + numbers["source_heard_control"]
+    looks = _style.looks(
+        sorted(set(numbers[variant_names.VARIANT].itertuples(index=False, name=None)))
+    )
+    losses, largest = sorted(set(numbers["loss_ratio"])), int(numbers["nodes"].max())
+    # The middle loss: without loss, nothing needs repair, and at the highest loss some protocols
+    # have given up.
+    loss = losses[len(losses) // 2]
+    mine = numbers[numbers["loss_ratio"] == loss]
+    said = _said(shown)
+    figures = {}
+    for ending, asked in GROWTH.items():
+        figure, axes = _style.canvas(width=8.6)
+        lines = _lines.of(mine[mine[asked.column] > 0], "protocol", "nodes", asked.column)
+        _size_axes(axes, mine, asked.column)
+        grey = _lines.draw(axes, lines, looks)
+        axes.set_ylabel(f"{asked.label} (logarithmic)")
+        _style.title(figure, "", asked.title)
+        _style.footnote(figure, _footnote(mine, grey, said, asked.about))
+        figures[ending] = figure
+    if len(losses) > 1:
+        at_largest = numbers[numbers["nodes"] == largest]
+        figures["_arrival"] = _arrival(at_largest, losses, looks, said)
+    return figures
+
+
+def _arrival(
+    rows: pd.DataFrame, losses: Sequence[float], looks: _style.Looks, said: Mapping[str, str]
+) -> Figure:
+    """The share of the stream that arrives in the largest group, against the loss."""
+    figure, axes = _style.canvas(width=8.6)
+    axes.set_ylim(min(0.9, rows["delivery_ratio"].min() - 0.02), 1.005)
+    axes.set_xlim(losses[0] - 0.01, losses[-1] + 0.01)
+    axes.set_xticks(losses)
+    grey = _lines.draw(axes, _lines.of(rows, "protocol", "loss_ratio", "delivery_ratio"), looks)
+    for axis in (axes.xaxis, axes.yaxis):
+        axis.set_major_formatter(_style.percents())
+    axes.set_xlabel("packets lost from end to end")
+    axes.set_ylabel("delivered, of all (node, multicast) pairs")
+    _style.title(
+        figure, "", f"How much arrives when packets are lost? N = {int(rows['nodes'].max())}"
+    )
+    _style.footnote(figure, _footnote(rows, grey, said, ()))
+    return figure
+
+
+def _size_axes(axes: Axes, rows: pd.DataFrame, column: str) -> None:
+    """Both axes are logarithmic: growth is a slope."""
+    _style.size_axis(axes, sorted(set(rows["nodes"])))
+    values = rows.loc[rows[column] > 0, column]
+    low, high = (values.min(), values.max()) if len(values) else (1.0, 10.0)
+    axes.set_yscale("log")
+    axes.set_ylim(low / 1.3, high * 1.3)
+    few = (1.0, 2.0, 5.0) if high > 8 * low else (1.0, 1.5, 2.0, 3.0, 4.0, 5.0, 7.0)
+    axes.yaxis.set_major_locator(LogLocator(subs=few))
+    axes.yaxis.set_minor_locator(NullLocator())
+    axes.yaxis.set_major_formatter(FuncFormatter(lambda y, _: f"{y:g}"))
+
+
+def table(tables: Sequence[RunTables]) -> pd.DataFrame:
+    """`protocol_costs.table` of the runs that are drawn."""
+    return protocol_costs.table(_shown(tables))
+
+
+def types(tables: Sequence[RunTables]) -> pd.DataFrame:
+    """`protocol_costs.types` of the runs that are drawn: packets at the core and at the sender, by
+    message type."""
+    return protocol_costs.types(_shown(tables))
+
+
+FURTHER = {"_types": types}
+
+
+def _shown(tables: Sequence[RunTables]) -> list[RunTables]:
+    """Leaves out experiments with a plot of their own, because they compare something else."""
+    own = set(plots.names()) - {NAME}
+    return [one for one in tables if one.manifest["experiment"]["name"] not in own]
+
+
+def _footnote(
+    numbers: pd.DataFrame, grey: str, said: Mapping[str, str], about: Sequence[str]
+) -> str:
+    losses = _style.either(map(_style.percent, numbers["loss_ratio"]))
+    points = f"n = {_style.either(numbers['runs'])} streams a point, loss {losses}."
+    further = [said[name] for name in ("all", *about, "unjudged") if name in said]
+    return " ".join(filter(None, [grey, points, *further]))
+
+
+def _said(tables: Sequence[RunTables]) -> dict[str, str]:
+    """Sentences for the footnotes, by subject: the common conditions, and differences between
+    protocols."""
+    runs = pd.concat(protocol_costs.streams_of(tables), ignore_index=True)
+    first = runs.iloc[0]
+    return {
+        "all": f"{first['messages']:g} multicasts every {first['interval_s']:g} s, "
+        f"{_style.either(runs['evidence'], 'and')}, {first['topology']}.",
+        **_not_alike(runs),
+        **_never_quiet(tables),
+        "unjudged": _unjudged(tables),
+    }
+
+
+def _not_alike(runs: pd.DataFrame) -> dict[str, str]:
+    """Sentences about differences between the protocols. Without them the figures would mislead."""
+    chosen = [
+        (protocol, json.loads(options))
+        for protocol, options in dict.fromkeys(zip(runs["protocol"], runs["options"], strict=True))
+    ]
+
+    def values(protocol: str, option: str) -> str:
+        """The values of an option except 0, which switches it off."""
+        found = {options.get(option) for owner, options in chosen if owner == protocol}
+        return _style.either(f"{value:g}" for value in found - {None, 0})
+
+    said = {}
+    if mbit := values("centralized", "rate_mbit"):
+        said["pace"] = f"Only centralized is paced, at {mbit} Mbit/s."
+    if t_ack_s := values("rmtp", "t_ack_s"):
+        said["reports"] = f"RMTP reports every {t_ack_s} s."
+    if kbit := values("srm", "session_kbit"):
+        said["sessions"] = (
+            f"SRM's session messages share {kbit} kbit/s, so large groups have fewer."
+        )
+    if ordered := sorted({_style.words(each) for each, own in chosen if _in_order(each, own)}):
+        said["order"] = f"In order, waiting for what is missing: {', '.join(ordered)}."
+    return said
+
+
+def _never_quiet(tables: Sequence[RunTables]) -> dict[str, str]:
+    """A sentence about programs. Only all packets of their hosts together can be counted."""
+    if found := sorted({name for one in tables for name in program_runs.programs(one)}):
+        return {"programs": f"All packets of {', '.join(found)} count, probes of members too."}
+    return {}
+
+
+def _in_order(protocol: str, options: Mapping[str, Any]) -> bool:
+    """Whether a shipped protocol delivers the multicasts of one origin in the order in which they
+    were sent."""
+    if protocol not in registry.names():
+        return False
+    plugin = registry.load(protocol).protocol
+    known = {info.name for info in describe(plugin.Options)}  # recorded ones may be older
+    chosen = {name: value for name, value in options.items() if name in known}
+    in_order, _ = plugin.promised(make(plugin.Options, chosen))
+    return in_order
+
+
+def _unjudged(tables: Sequence[RunTables]) -> str:
+    """A text about the cells that have no point because all of their runs were voided."""
+    cells = [
+        f"{_style.called(run['protocol'], run['variant'])} with {run['nodes']} nodes at "
+        f"{_style.percent(run['loss_ratio'])}"
+        for _, run in protocol_costs.unjudged(tables).iterrows()
+    ]
+    more = [f"{len(cells) - NAMED} more"] if len(cells) > NAMED else []
+    listed = ", ".join([*cells[:NAMED], *more])
+    return f"No run could be judged of {listed}." if cells else ""

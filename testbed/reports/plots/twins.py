@@ -1,0 +1,122 @@
+"""Compares runs on hosts with their simulated twins: the distributions side by side.
+
+Each protocol and statistic has a panel, with a pair of curves for each size and loss. A curve shows
+the share of the runs that are at or below a value. Where the coloured line covers the black one,
+the two agree.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import replace
+from typing import Any
+
+import numpy as np
+from matplotlib.axes import Axes
+from matplotlib.figure import Figure
+from matplotlib.ticker import FuncFormatter, LogLocator, NullFormatter
+from numpy.typing import NDArray
+
+from testbed.analysis.claims.twins import pairs_of
+from testbed.analysis.verdicts.selection import Arm, dissemination
+from testbed.records.tables import RunTables
+from testbed.reports.plots import _style
+
+TITLE = "runs on hosts and their simulated twins"
+NEEDS = "it needs runs on hosts and simulated ones of the experiment twins"
+CLAIMS = ("twins",)
+SHOWN = {
+    "rounds_to_all": "time to the last infection",
+    "sends_to_last_infection": "sends until then",
+    "core_crossings_per_round": "core crossings",
+}
+
+
+def draw(tables: Sequence[RunTables]) -> Figure | None:
+    every = sorted({str(p) for t in tables for p in t.runs["protocol"].unique()})
+    arms = {p: [arm for arm in dissemination(tables, p) if len(arm.healthy)] for p in every}
+    found = {p: several for p in every if (several := pairs_of(arms[p]))}
+    if not found:
+        return None
+    pairs = {protocol: _alike(mine) for protocol, mine in found.items()}
+    width, height = 3.4 * len(pairs) + 2.4, 3.0 * len(SHOWN) + 1.2
+    figure, axes = _style.canvas(len(pairs), rows=len(SHOWN), width=width, height=height)
+    sizes = sorted({n for pair in pairs.values() for arm, _ in pair for n in arm.sizes})
+    entries: dict[str, Any] = {}
+    for place, panel in enumerate(axes):
+        metric = list(SHOWN)[place // len(pairs)]
+        protocol = list(pairs)[place % len(pairs)]
+        for (arm, twin), line in zip(pairs[protocol], ("-", "--"), strict=False):
+            entries |= _draw_pair(panel, metric, arm, twin, sizes, line)
+        panel.set_xscale("log")
+        panel.xaxis.set_major_locator(LogLocator(subs=(1, 2, 5)))
+        panel.xaxis.set_major_formatter(FuncFormatter(lambda x, _: f"{x:g}"))
+        panel.xaxis.set_minor_formatter(NullFormatter())
+        panel.yaxis.set_major_formatter(_style.percents())
+        panel.set_xlabel(_style.with_unit(SHOWN[metric], metric))
+        if place < len(pairs):
+            panel.set_title(_style.words(protocol))
+    figure.supylabel("share of the runs at or below")
+    figure.legend(list(entries.values()), list(entries), loc="outside right upper", frameon=False)
+    _style.title(figure, "", TITLE)
+    first, _ = next(iter(pairs.values()))[0]
+    every_pair = [pair for each in pairs.values() for pair in each]
+    losses = sorted({_loss(arm) for arm, _ in every_pair})
+    _style.footnote(
+        figure,
+        f"n = {_counts([arm for arm, _ in every_pair])} runs a curve on hosts, "
+        f"{_counts([twin for _, twin in every_pair])} simulated; no interval is drawn. Loss: "
+        f"{_style.percent(losses[0])} solid"
+        f"{f', {_style.percent(losses[-1])} dashed' if len(losses) > 1 else ''}. Timing "
+        f"{first.conditions['timing']}, fan-out {first.conditions['fan_out']}, "
+        f"{first.conditions['topology']}."
+        f"{_style.left_out(sum(map(len, found.values())) - len(every_pair))}",
+    )
+    return figure
+
+
+def _counts(arms: Sequence[Arm]) -> str:
+    """The number of healthy runs per size, from the fewest to the most."""
+    return _style.span(int(n) for arm in arms for n in arm.healthy.groupby("nodes").size())
+
+
+def _alike(pairs: Sequence[tuple[Arm, Arm]]) -> list[tuple[Arm, Arm]]:
+    """The pairs with the lowest and the highest loss, among those that differ from the first pair
+    only in the loss."""
+    first, _ = pairs[0]
+    alike = [
+        (arm, twin)
+        for arm, twin in pairs
+        if arm.matches(replace(first, conditions={**first.conditions, "loss_ratio": _loss(arm)}))
+    ]
+    alike.sort(key=lambda pair: _loss(pair[0]))
+    return [alike[0], alike[-1]] if len(alike) > 1 else alike
+
+
+def _loss(arm: Arm) -> float:
+    return float(arm.conditions["loss_ratio"])
+
+
+def _draw_pair(
+    axes: Axes, metric: str, arm: Arm, twin: Arm, sizes: Sequence[int], line: str
+) -> dict[str, Any]:
+    """Draws the curves of one loss. Returns the entries of the legend."""
+    entries: dict[str, Any] = {}
+    for nodes in arm.sizes:
+        mine, other = (_sorted(each.values(metric, nodes)) for each in (arm, twin))
+        if not len(mine) or not len(other):
+            continue
+        colour = _style.nth_look(sizes.index(nodes)).colour
+        (shown,) = axes.step(mine, _share(mine), line, color=colour, lw=3.2, alpha=0.6)
+        (thin,) = axes.step(other, _share(other), line, color=_style.INK, lw=0.9)
+        entries |= {f"N = {nodes}, on hosts": shown, "simulated": thin} if line == "-" else {}
+    return entries
+
+
+def _sorted(values: NDArray[np.float64]) -> NDArray[np.float64]:
+    return np.sort(values[np.isfinite(values)])
+
+
+def _share(values: NDArray[np.float64]) -> NDArray[np.float64]:
+    share: NDArray[np.float64] = np.arange(1, len(values) + 1) / len(values)
+    return share

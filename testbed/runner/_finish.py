@@ -1,0 +1,227 @@
+"""Writes the files of an experiment after its runs, judges its claims and draws its plots."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Collection, Iterator, Mapping, Sequence
+from dataclasses import asdict, replace
+from functools import partial
+from pathlib import Path
+from typing import Any
+
+from testbed.analysis import claims, metrics
+from testbed.analysis.queries import networks, program_runs
+from testbed.analysis.summaries import cell_summary
+from testbed.analysis.verdicts import bounds, user_protocols
+from testbed.experiment import Experiment
+from testbed.experiment.programs import catalog
+from testbed.records import atomic_files, provenance, run_directory, unfinished
+from testbed.records.atomic_files import ResultsError
+from testbed.records.checkpoints import Parts
+from testbed.records.run_directory import KeptElsewhere, RunDirectory
+from testbed.records.tables import RunTables
+from testbed.reports import plots
+from testbed.reports.outcome import Outcome
+from testbed.runner import _message_types, background, fast_imports
+from testbed.simulator.sandbox import captured_output
+
+
+def plan(
+    experiment: Experiment, seed: int, evidence: str, engine: str = "", **asked: bool
+) -> dict[str, Any]:
+    """What the manifest says before the first run.
+
+    `evidence` says whether the runs are emulated or simulated, and `engine` by which engine.
+    `asked` are options that change what the run directory has.
+    """
+    return {
+        "format": run_directory.FORMAT,
+        "evidence": evidence,
+        **({"engine": engine} if engine else {}),
+        "experiment": experiment.manifest(),
+        "seed": seed,
+        **message_types(experiment),
+        "programs": _programs(experiment),
+        **provenance.describe(_file(cell.protocol_source) for cell in experiment.cells),
+        unfinished.ASKED: [name for name, value in asked.items() if value],
+    }
+
+
+def write(parts: Parts, folder: Path) -> Path:
+    """Makes the run directory of a run that is complete, below `folder`. Returns its path.
+
+    Raises `KeptElsewhere` if the directory had to be written elsewhere, see `run_directory.keep`.
+    """
+    manifest = unfinished.manifest(parts)
+    health = unfinished.health(parts, parts.table("runs"))
+
+    def fill(directory: RunDirectory) -> None:
+        parts.save(directory.partial)
+        directory.write_json("health.json", health)
+        directory.write_json(run_directory.MANIFEST, manifest)
+
+    name = unfinished.final_name(parts)
+    with run_directory.new_run(
+        folder, manifest["experiment"]["name"], manifest["seed"], name
+    ) as run:
+        try:
+            final = run_directory.keep(run, fill)
+        except KeptElsewhere:
+            unfinished.remove(parts)
+            raise
+    unfinished.remove(parts)
+    return final
+
+
+def _file(source: str) -> str:
+    """The file behind a protocol: for a command, the node's own."""
+    program = catalog.find(source)
+    return source if program is None else str(program.path)
+
+
+def _programs(experiment: Experiment) -> dict[str, Any]:
+    """The descriptions of the programs that were nodes, by name."""
+    found = map(catalog.find, {cell.protocol_source for cell in experiment.cells})
+    return {program.name: asdict(program) for program in found if program is not None}
+
+
+def message_types(experiment: Experiment) -> dict[str, Any]:
+    """For the manifest: the name of each message type by its decimal number, the numbers of types
+    with data, and how the receivers of a type are drawn."""
+    sources = sorted({cell.protocol_source for cell in experiment.cells})
+    messages = _message_types.classes(experiment)
+    foreign: dict[str, str] = {}
+    if any(map(catalog.find, sources)):
+        from testbed.emulator.counters import (
+            program_ports,  # a simulation has no programs, and spares this import
+        )
+
+        foreign = program_ports.type_names()
+    return {
+        "message_types": {str(number): message.__name__ for number, message in messages} | foreign,
+        "data_types": sorted(number for number, message in messages if message.DATA),
+        "drawn_types": {
+            str(number): message.DRAWN for number, message in messages if message.DRAWN
+        },
+    }
+
+
+def conclude(final: Path, engine: str = "", *, draws: bool = True) -> Outcome:
+    """Judges the claims that an experiment names and `draws` its plots, from a complete run
+    directory.
+
+    A claim that also needs runs of other experiments gets no verdict here. If this is interrupted,
+    or lacks memory or room on the disk, the error says that the run itself is complete.
+    """
+    complete = f"the run itself is complete: testbed plot {final}"
+    try:
+        return _concluded(final, engine, draws)
+    except ResultsError as error:
+        raise error.keeping(complete) from error
+    except (KeyboardInterrupt, MemoryError) as error:
+        error.add_note(complete)
+        raise
+
+
+def _concluded(final: Path, engine: str, draws: bool) -> Outcome:
+    tables = run_directory.load(final)
+    metrics.per_run(tables)  # once, for both processes
+    sketched: list[plots.Sketch] = []
+    with background.begun(partial(_judged, final, tables, engine)) as judged:
+        if draws:
+            fast_imports.import_matplotlib()
+            sketched += plots.sketches([tables])
+        outcome = judged()
+    document = {"verdicts": [row.row() for row in outcome.verdicts]}
+    atomic_files.write_whole(final / "verdicts.json", json.dumps(document, indent=2) + "\n")
+    if draws:  # after the verdicts, because plots might take the last room on the disk
+        with atomic_files.drawing(final / "plots"):
+            drawn = plots.write(sketched, final / "plots", background.begun)
+        outcome = replace(outcome, plots=drawn)
+    run_directory.keep_headline(final, outcome.headline)
+    return outcome
+
+
+def _judged(final: Path, tables: RunTables, engine: str) -> Outcome:
+    """The outcome without its plots."""
+    experiment = tables.manifest["experiment"]
+    named = experiment.get("claims", [])
+    chosen = claims.files(named) if named else []
+    found = [finding for name in chosen for finding in claims.on_experiment(name, tables)]
+    judged = claims.settle([*found, *claims.of_programs([tables])]) + bounds.judge(tables)
+    verdicts = [row for row in judged if row.runs]
+    unfit = unjudged(experiment["cells"], chosen, {row.claim for row in verdicts})
+    return Outcome(
+        run_dir=final,
+        experiment=experiment["name"],
+        seed=tables.manifest["seed"],
+        health=dict(tables.health),
+        summary=cell_summary.rows(tables),
+        verdicts=verdicts,
+        tables=claims.tables(verdicts),
+        engine=engine,
+        notes=(
+            *unfit,
+            *user_protocols.compared([tables]),
+            *_printed(final),
+            *_counts(tables),
+            *_events(tables),
+            *tables.health.get("captures", ()),
+            *_notes(final.parent),
+        ),
+    )
+
+
+def unjudged(
+    cells: Sequence[Mapping[str, Any]], chosen: Sequence[str], judged: Collection[str]
+) -> Iterator[str]:
+    """What the claims without a verdict assume, if the user brought the network.
+
+    Shipped experiments have networks that fit their claims.
+    """
+    brought = {cell["topology"]: networks.graph(cell) for cell in cells if cell.get("network")}
+    for claim in (claims.load(name).CLAIM for name in chosen if brought):
+        if claim.id not in judged:
+            yield f"{claim.id} is not judged here. It assumes {'; '.join(claim.assumptions)}."
+    for name, graph in brought.items():
+        sizes = ", ".join(str(len(graph.hosts_of(subnet.name))) for subnet in graph.subnets)
+        yield f"{name}: core router {graph.core.name}, subnets with {sizes} hosts"
+
+
+def _printed(final: Path) -> Iterator[str]:
+    """Where the user finds what the protocols printed."""
+    for path in sorted((final / "logs").rglob(captured_output.NAME)):
+        with path.open("rb") as file:
+            lines = sum(1 for _ in file)
+        yield f"the protocols printed {lines:,} lines: {path.relative_to(final)} in the results"
+
+
+def _counts(tables: RunTables) -> Iterator[str]:
+    """The totals that programs counted themselves, in a line for each network."""
+    for boot in tables.manifest.get("boots", ()):
+        if counts := boot.get("counts"):
+            named = ", ".join(f"{count:,} {name}" for name, count in counts.items())
+            if late := boot.get("discarded_runs"):
+                named += (
+                    f"; this includes {late} late run{'s' * (late > 1)} that had to be repeated"
+                )
+            yield f"network {boot['boot']}, {boot['nodes']} nodes: {named}"
+
+
+def _events(tables: RunTables) -> Iterator[str]:
+    """How often programs reported the events that their descriptions name, and when."""
+    events = program_runs.own_events(tables)
+    rows = cell_summary.rows(tables) if len(events) else []
+    for who, row in zip(cell_summary.names(rows), rows, strict=True):
+        for name, found in events[events["cell"] == row["cell"]].groupby("name"):
+            yield (
+                f"{who}, {row['nodes']} nodes, loss {row['loss_ratio']:g}: {name} "
+                f"{len(found) / (row['runs'] - row['voided']):.3g} times in a run, at "
+                f"{found['seconds'].min():.1f} to {found['seconds'].max():.1f} s"
+            )
+
+
+def _notes(folder: Path) -> Iterator[str]:
+    latest = folder / run_directory.LATEST
+    if latest.is_dir() and not latest.is_symlink():
+        yield f"{latest} is a copy of an older run, not a link to the newest; remove or rename it"

@@ -1,0 +1,66 @@
+"""The numbers of message types in the tables of a run directory.
+
+Protocols of one's own may use the same TYPE for different messages. In the tables, each further
+protocol with such a type has its own numbers, so whoever reads them need not know the protocol.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+
+import pandas as pd
+
+from agents.api import Message
+from testbed.experiment import Experiment
+from testbed.experiment.programs import catalog
+
+NEXT = 4096
+"""The distance between the numbers of two protocols. Those of programs' packets are smaller."""
+
+
+def numbers(experiment: Experiment) -> dict[str, dict[int, int]]:
+    """The number of each TYPE, by the name of its protocol."""
+    owners: dict[int, list[str]] = {}
+    found: dict[str, dict[int, int]] = {}
+    for name, messages in _messages(experiment).items():
+        for kind in messages:
+            before = owners.setdefault(kind, [])
+            found.setdefault(name, {})[kind] = kind + NEXT * len(before)
+            before.append(name)
+    return found
+
+
+def classes(experiment: Experiment) -> list[tuple[int, type[Message]]]:
+    """All message classes with their numbers."""
+    known = numbers(experiment)
+    return [
+        (known[name][kind], message)
+        for name, messages in _messages(experiment).items()
+        for kind, message in messages.items()
+    ]
+
+
+def told_apart(
+    experiment: Experiment, tables: Mapping[str, pd.DataFrame]
+) -> dict[str, pd.DataFrame]:
+    """The tables with these numbers instead of TYPEs."""
+    protocols = {cell.index: cell.protocol for cell in experiment.cells}
+    cells = {
+        "events": tables["runs"].set_index("run")["cell"],
+        "counters": tables["batches"].drop_duplicates("batch").set_index("batch")["cell"],
+    }
+    changed = dict(tables)
+    for protocol, known in numbers(experiment).items():
+        for kind, number in known.items():
+            for name, cell in cells.items() if kind != number else ():
+                table = changed[name]
+                mine = table[str(cell.index.name)].map(cell).map(protocols) == protocol
+                wrong = mine & (table["type"] == kind)
+                changed[name] = table.assign(type=table["type"].astype("int64").mask(wrong, number))
+    return changed
+
+
+def _messages(experiment: Experiment) -> dict[str, Mapping[int, type[Message]]]:
+    """The message classes of each protocol or program, by TYPE."""
+    sources = {cell.protocol: cell.protocol_source for cell in experiment.cells}
+    return {name: catalog.load(source).messages for name, source in sorted(sources.items())}

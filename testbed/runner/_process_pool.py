@@ -1,0 +1,187 @@
+"""Runs each task in its own process. So a crash costs only one task, and each task's memory is
+freed.
+
+Each process is forked from the command, so no module is imported twice, and ends with it. The
+result of a task, or its error, comes through a pipe. An exception is a bug unless the user can
+correct it, or memory, files or disk space are missing. The traceback of a bug goes to standard
+error, and the command ends.
+"""
+
+from __future__ import annotations
+
+import multiprocessing
+import os
+import signal
+import time
+import traceback
+from abc import ABC, abstractmethod
+from collections import deque
+from collections.abc import Callable, Iterator, Mapping
+from contextlib import suppress
+from dataclasses import dataclass
+from multiprocessing.connection import Connection, wait
+from typing import Any, Generic, Self, TypeVar
+
+from testbed.emulator.kernel import namespaces
+from testbed.emulator.lab import GRACE_S
+from testbed.errors import TestbedError
+from testbed.records import atomic_files
+
+Task = TypeVar("Task")
+
+_fork = multiprocessing.get_context("fork")
+
+
+@dataclass
+class _Worker(Generic[Task]):
+    task: Task
+    process: Any
+    answers: Connection
+    began: float
+    crowd: int
+    """The largest number of workers that ran at the same time as this one, including itself."""
+
+
+@dataclass(frozen=True, slots=True)
+class Answer(Generic[Task]):
+    """The result of a task. Raises an exception if the task failed."""
+
+    task: Task
+    value: Any
+    seconds: float
+    crowd: int
+
+
+class Pool(ABC, Generic[Task]):
+    """Works on several tasks at once. A context manager: what still runs at its end is ended."""
+
+    def __enter__(self) -> Self:
+        return self
+
+    @abstractmethod
+    def __exit__(self, *_: object) -> None: ...
+
+    @abstractmethod
+    def __len__(self) -> int:
+        """The number of tasks that are being worked on."""
+
+    @abstractmethod
+    def start(self, task: Task) -> None:
+        """Starts on a task."""
+
+    @abstractmethod
+    def answers(self) -> Iterator[Answer[Task]]:
+        """Waits until a task ends, and yields the answers of all that have ended."""
+
+    def work_off(self, waiting: deque[Task], at_once: Callable[[], int]) -> Iterator[Answer[Task]]:
+        """Starts the `waiting` tasks, at most `at_once()` together, and yields the answers.
+
+        The caller may add tasks to `waiting` meanwhile. Raises the same exceptions as `answers`.
+        """
+        while waiting or len(self):
+            while waiting and len(self) < at_once():
+                self.start(waiting.popleft())
+            yield from self.answers()
+
+
+class Workers(Pool[Task]):
+    """A context manager. Processes that still run at its end are ended.
+
+    Errors name a task by its `str`.
+    """
+
+    def __init__(self, work: Callable[[Task], Any]) -> None:
+        """`work` runs in the worker. Its result must be picklable."""
+        self._work = work
+        self._busy: list[_Worker[Task]] = []
+
+    def __exit__(self, *_: object) -> None:
+        for worker in self._busy:
+            worker.process.terminate()
+        deadline = time.monotonic() + GRACE_S
+        for worker in self._busy:
+            worker.process.join(max(0.0, deadline - time.monotonic()))
+            worker.process.kill()
+            worker.process.join()
+
+    def __len__(self) -> int:
+        return len(self._busy)
+
+    def start(self, task: Task) -> None:
+        answers, end = _fork.Pipe(duplex=False)
+        process = _fork.Process(target=_serve, args=(self._work, task, end, os.getpid()))
+        process.start()
+        end.close()
+        self._busy.append(_Worker(task, process, answers, time.monotonic(), 0))
+        for worker in self._busy:
+            worker.crowd = max(worker.crowd, len(self._busy))
+
+    def answers(self) -> Iterator[Answer[Task]]:
+        """Waits until a worker ends, and yields the answers of all that have ended.
+
+        Raises the error of a failed task, or a `TestbedError` if a bug or a signal ended it.
+        """
+        ready = wait([worker.answers for worker in self._busy])
+        for worker in [each for each in self._busy if each.answers in ready]:
+            failure, value = None, None
+            try:
+                failure, value = worker.answers.recv()
+                worker.process.join()
+            except (EOFError, OSError):  # it ended before or during its answer
+                worker.process.join()
+                failure = TestbedError(f"{worker.task}: {_ended(worker.process.exitcode)}")
+            worker.answers.close()
+            self._busy.remove(worker)
+            if failure is not None:
+                raise failure
+            yield Answer(worker.task, value, time.monotonic() - worker.began, worker.crowd)
+
+
+def side_by_side(
+    tasks: Mapping[str, Callable[[], Any]], done: Callable[[str, int], None]
+) -> dict[str, Any]:
+    """Runs tasks on all processors, and returns their results by name. The last task starts first.
+
+    `done` is called for each finished task, with the number that is left. Raises the exception of a
+    failed task.
+    """
+    waiting = deque(reversed(list(tasks)))
+    answers: dict[str, Any] = {}
+    processors = len(os.sched_getaffinity(0))
+    with Workers[str](lambda name: tasks[name]()) as busy:
+        for answer in busy.work_off(waiting, lambda: processors):
+            answers[answer.task] = answer.value
+            done(answer.task, len(waiting) + len(busy))
+    return answers
+
+
+def _ended(status: int) -> str:
+    """Describes how a process ended that gave no answer. -9 means SIGKILL."""
+    if status >= 0:
+        return f"its process ended with status {status}; run the command again"
+    name = signal.Signals(-status).name
+    short = " is memory short?" if status == -signal.SIGKILL else ""
+    return f"its process was ended by {name};{short} run the command again"
+
+
+def _serve(work: Callable[[Task], Any], task: Task, answers: Connection, parent: int) -> None:
+    # The command forks with its only thread. So the kernel ends this process together with the
+    # command.
+    namespaces.die_with_parent(signal.SIGKILL)
+    if os.getppid() != parent:
+        return
+    answer: tuple[TestbedError | None, Any]
+    try:
+        answer = None, work(task)
+    except KeyboardInterrupt:
+        return
+    except TestbedError as error:
+        answer = error, None
+    except Exception as error:
+        words = atomic_files.shortage(error)
+        if not words:
+            traceback.print_exc()
+            words = f"{type(error).__name__}: {error}; a bug, with its traceback above"
+        answer = TestbedError(f"{task}: {words}"), None
+    with suppress(BrokenPipeError):
+        answers.send(answer)

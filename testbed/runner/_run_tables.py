@@ -1,0 +1,147 @@
+"""Collects the results of runs until they are added to the parts on the disk.
+
+Runs on hosts and runs of the event engine fill the same lists.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping, Sequence, Set
+from itertools import pairwise
+from typing import Any
+
+import pandas as pd
+
+from testbed.experiment import Cell
+from testbed.experiment.replicates import Replicate
+from testbed.records import collector
+from testbed.records.checkpoints import Parts
+from testbed.records.fidelity.packet_counts import Count
+from testbed.records.tables import COLUMNS
+from topologies.graph import Graph
+
+
+class Collection:
+    """The latest runs of an experiment, their networks, and the counts of the core routers."""
+
+    def __init__(self, parts: Parts | None = None) -> None:
+        """`parts` has the runs that were finished before, and gets the new ones. None is for parts
+        that end with this object."""
+        self.parts = Parts() if parts is None else parts
+        self.replicates: list[Replicate] = []
+        self.timelines: list[dict[str, Any]] = []
+        """The faults of each batch of runs: what was drawn, and when each step took place."""
+        self.facts: list[dict[str, Any]] = []
+        """The entry of each network in the manifest."""
+        self.hosts: list[pd.DataFrame] = []
+        self.samples: list[dict[str, Any]] = []
+        self.batches: list[dict[str, Any]] = []
+        self._kept = {facts["boot"] for facts in self.parts.joined("boots")}
+        self._batch = self.parts.last("batch", -1)
+
+    def tables(self) -> dict[str, pd.DataFrame]:
+        """The tables of all parts."""
+        return {name: self.parts.table(name) for name in COLUMNS}
+
+    def _add_part(
+        self, tables: Mapping[str, pd.DataFrame], run: int, cells: Iterable[Cell], **facts: Any
+    ) -> None:
+        """Adds a part with these tables, and forgets its runs. `run` is the last number that was
+        given to a run, and `cells` are finished."""
+        self._batch = self._last_batch()
+        facts |= {"boots": self.facts, "timelines": self.timelines}
+        finished = [cell.index for cell in cells]
+        self.parts.add(tables, run=run, batch=self._batch, cells=finished, **facts)
+        self._kept |= {facts["boot"] for facts in self.facts}
+        self.replicates, self.timelines, self.samples, self.batches = [], [], [], []
+        self.facts, self.hosts = [], []
+
+    def _last_batch(self) -> int:
+        return int(self.batches[-1]["batch"]) if self.batches else self._batch
+
+    def drop(self, runs: Set[int]) -> None:
+        """Forgets some runs, because they are repeated. The core's packets of a batch cannot be
+        divided among its runs, so all counts of their batches go, too."""
+        self.replicates = [each for each in self.replicates if each.order.run not in runs]
+        self.timelines = [each for each in self.timelines if runs.isdisjoint(each["runs"])]
+        self.batches = [each for each in self.batches if runs.isdisjoint(_runs_of(each))]
+        counted = {each["batch"] for each in self.batches}
+        self.samples = [each for each in self.samples if each["batch"] in counted]
+
+    def add_network(self, boot: int, graph: Graph, **facts: Any) -> None:
+        """Adds a network, or further facts about one that the parts have."""
+        if boot not in self._kept:
+            self.hosts.append(collector.host_rows(graph).assign(boot=boot))
+            facts = {"graph": graph.name, "nodes": graph.nodes, **facts}
+        self.facts.append({"boot": boot, **facts})
+
+    def add_batch(
+        self,
+        mine: Sequence[Replicate],
+        samples: Sequence[tuple[int, Sequence[Count]]],
+        busy_ns: int | None = None,
+    ) -> None:
+        """Adds the runs of one batch.
+
+        `samples` are the core's counts at some times, in nanoseconds from the start of the runs.
+        Each stretch between two of them is a row of `batches`. `busy_ns` is how long a run lasted
+        on average, if not the whole stretch.
+        """
+        order = mine[0].order
+        own = {"runs": len(mine), "first_run": order.run, "idle": False}
+        self._add_counts(mine[0].cell, order.round_s, samples, busy_ns, own)
+
+    def add_idle(
+        self, cell: Cell, round_s: float, samples: Sequence[tuple[int, Sequence[Count]]]
+    ) -> None:
+        """Adds the packets that the core forwarded before the first run, while programs only talked
+        to each other."""
+        self._add_counts(cell, round_s, samples, None, {"runs": 1, "first_run": 0, "idle": True})
+
+    def _add_counts(
+        self,
+        cell: Cell,
+        round_s: float,
+        samples: Sequence[tuple[int, Sequence[Count]]],
+        busy_ns: int | None,
+        own: Mapping[str, Any],
+    ) -> None:
+        number = self._last_batch() + 1
+        self.samples += collector.sample_rows(samples, number)
+        for (from_ns, before), (until_ns, after) in pairwise(samples):
+            packets, size = (
+                sum(getattr(each, name) for each in after)
+                - sum(getattr(each, name) for each in before)
+                for name in ("packets", "bytes")
+            )
+            self.batches.append(
+                {
+                    **own,
+                    "batch": number,
+                    "cell": cell.index,
+                    "rounds": (until_ns - from_ns if busy_ns is None else busy_ns) / 1e9 / round_s,
+                    "core_packets": packets,
+                    "core_bytes": size,
+                }
+            )
+
+    def shared_tables(self, runs: pd.DataFrame) -> dict[str, pd.DataFrame]:
+        """The tables `counters`, `batches` and, if there are new networks, `hosts`. A batch is
+        voided if one of its `runs` is."""
+        batches = pd.DataFrame(self.batches, columns=list(collector.BATCH_COLUMNS))
+        return {
+            "counters": pd.DataFrame(self.samples, columns=list(collector.SAMPLE_COLUMNS)),
+            "batches": judged_batches(batches, runs),
+            **({"hosts": pd.concat(self.hosts, ignore_index=True)} if self.hosts else {}),
+        }
+
+
+def judged_batches(batches: pd.DataFrame, runs: pd.DataFrame) -> pd.DataFrame:
+    """The table `batches` with its column `voided`."""
+    voided = set(runs.loc[runs["voided"], "run"])
+    rows = batches.to_dict("records")
+    return batches.assign(voided=[not voided.isdisjoint(_runs_of(row)) for row in rows])
+
+
+def _runs_of(batch: Mapping[Any, Any]) -> range:
+    """The numbers of the runs of a row of `batches`."""
+    return range(batch["first_run"], batch["first_run"] + batch["runs"])

@@ -1,0 +1,11 @@
+"""Runs an experiment on emulated hosts and writes its run directory.
+
+`entry` has the functions that start an emulation, and `duration` estimates how long it takes.
+`networks` builds each network and goes through its cells. `_workloads` runs a cell once, and
+`_retries` repeats the runs that were late. All three fill the tables of `_tables`.
+"""
+
+from testbed.runner.emulation.duration import expected_s
+from testbed.runner.emulation.entry import conclude, emulate, emulate_apart, run
+
+__all__ = ["conclude", "emulate", "emulate_apart", "expected_s", "run"]

@@ -1,0 +1,167 @@
+"""Repeats the runs of a cell that are void only because the machine was busy.
+
+Whether a run is repeated depends on its lateness, never on its result.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from dataclasses import replace
+from math import ceil
+
+import pandas as pd
+
+from testbed.emulator.hosts.session import Session
+from testbed.experiment import Cell, Experiment
+from testbed.experiment.replicates import Replicate, concurrency
+from testbed.progress import Progress
+from testbed.records.fidelity import health
+from testbed.records.fidelity.expected_lateness import unexcused
+from testbed.runner.emulation._tables import EmulationTables
+from testbed.runner.emulation._workloads import Workloads
+from testbed.runner.emulation.duration import planned_s, playing_s
+from testbed.runner.emulation.load_control import ATTEMPTS, Pace
+
+PART_S, PART_ROUNDS = 5.0, 5
+"""A saturated cell is measured in parts of about so many seconds or rounds, whichever is longer. If
+the machine was busy for a moment, only one part is repeated."""
+
+SHORT_S = 30.0
+"""If a cell of a program takes longer than this, it is not repeated. The next attempt would
+probably be late as well."""
+
+
+class Retries:
+    """Runs cells in one session until their runs are on time, and adjusts the pace."""
+
+    def __init__(
+        self,
+        session: Session,
+        tables: EmulationTables,
+        pace: Pace,
+        progress: Progress,
+        workloads: Workloads,
+        *,
+        experiment: Experiment,
+        boot: int,
+    ) -> None:
+        """`boot` is the number of the session's network."""
+        self._session = session
+        self._tables = tables
+        self._pace = pace
+        self._progress = progress
+        self._workloads = workloads
+        self._experiment = experiment
+        self._boot = boot
+
+    def play(self, cell: Cell) -> None:
+        """Runs a cell. If its runs are void only because of lateness, repeats them at a slower
+        pace. A program keeps its own pace, so of its streams only short ones are repeated."""
+        if cell.run.kind == "dissemination" and not cell.faults:
+            self._spread_calmly(cell)
+            return
+        for part in self._parts(cell):
+            self._in_time(part)
+
+    def _parts(self, cell: Cell) -> Iterator[Cell]:
+        """Divides a saturated cell into short ones. Their length follows from the pace at the time
+        when each of them begins. Other cells stay whole."""
+        if cell.run.kind != "saturated":
+            yield cell
+            return
+        left = cell.run.rounds
+        while left > 0:
+            paced = self._pace.set(cell)
+            round_s = self._pace.round_of(paced)
+            rounds_each = max(PART_S / round_s, PART_ROUNDS)
+            parts = ceil(left / min(concurrency(paced, round_s), left) / rounds_each)
+            rounds = ceil(left / parts)
+            if left < cell.run.rounds:
+                self._progress.expect(cell.run.warmup_rounds * cell.run.planned_round_s)
+            yield replace(cell, run=replace(cell.run, rounds=rounds))
+            left -= rounds
+
+    def _in_time(self, cell: Cell) -> None:
+        """Plays a cell until its runs are on time, at most `ATTEMPTS` times."""
+        long = self._session.program is not None and playing_s(cell) > SHORT_S
+        for attempt in range(ATTEMPTS):
+            first = len(self._tables.replicates)
+            self._session.reckon()
+            paced, before_s = self._pace.set(cell), self._session.worked_s()
+            self._workloads.play(paced)
+            judged, _ = self._judge(self._tables.replicates[first:])
+            if self._session.program is None:
+                self._pace.learn_from(judged)
+                self._pace.leave_room(paced, judged, self._session.worked_s() - before_s)
+            if long or attempt + 1 == ATTEMPTS or not health.late_alone(judged):
+                break
+            self._repeat(cell, set(judged["run"]), len(judged))
+            self._session.forgive()
+        self._progress.judged(len(judged), int(judged["voided"].sum()))
+
+    def _spread_calmly(self, cell: Cell) -> None:
+        """Spreads the multicasts of a cell without faults. If too many were late, repeats all that
+        were under way while the machine was busy.
+
+        If that were most of them, the whole cell is repeated at a slower pace. A program keeps its
+        own pace, but has fewer multicasts at the same time.
+        """
+        mine = self._session.program is None
+        paced, batch, kept = cell, None, pd.DataFrame()
+        for attempt in range(ATTEMPTS):
+            if batch is None:
+                paced = self._pace.set(cell) if mine else cell
+                (batch,) = self._workloads.batches(paced, self._pace.round_of(paced))
+            self._session.reckon()
+            round_s, before_s = batch.replicates[0].order.round_s, self._session.worked_s()
+            self._workloads.spread(paced, batch, round_s)
+            latest, events = self._judge(batch.replicates)
+            judged = pd.concat([kept, latest], ignore_index=True)
+            if mine:
+                self._pace.learn_from(latest)
+                self._pace.leave_room(paced, latest, self._session.worked_s() - before_s)
+            if attempt + 1 == ATTEMPTS or not health.late_alone(judged, together=not mine):
+                break
+            busy = self._under_way(latest, events) if mine else health.disturbed(latest, events)
+            if mine and (len(busy) > len(latest) / 2 or not self._session.lossless()):
+                self._repeat(cell, set(judged["run"]), len(judged))
+                self._session.forgive()
+                batch, kept = None, pd.DataFrame()
+            elif busy:
+                self._repeat(cell, busy, len(judged))
+                batch = batch.again(busy, self._tables.run_numbers)
+                kept = judged[~judged["run"].isin(busy)]
+                if mine:
+                    paced = self._pace.set(cell)
+                else:
+                    at_once = 1 if cell.run.concurrent else 2
+                    paced = replace(cell, run=replace(cell.run, concurrent=at_once))
+            else:
+                break
+        self._progress.judged(len(judged), int(judged["voided"].sum()))
+
+    def _under_way(self, runs: pd.DataFrame, events: pd.DataFrame) -> set[int]:
+        """The runs that may have been under way while the machine was busy: all of them if some run
+        is void and no timer shows when that was."""
+        void = set(runs.loc[runs["voided"], "run"])
+        longest_ns = float((runs["stop_ns"] - runs["start_ns"]).max())
+        busy = health.disturbed(runs, events[events["run"].isin(void)], longest_ns)
+        return busy if void <= busy else set(runs["run"])
+
+    def _repeat(self, cell: Cell, runs: set[int], among: int) -> None:
+        """Forgets runs that were late, and says that they are repeated. `among` is the number of
+        the cell's runs."""
+        self._tables.discard(cell, runs)
+        self._progress.note(
+            f"{cell.protocol}, {cell.nodes} nodes: {len(runs)} runs repeated, because the machine "
+            "was busy"
+        )
+        self._progress.expect(planned_s(self._experiment, cell) * len(runs) / among)
+
+    def _judge(self, latest: Sequence[Replicate]) -> tuple[pd.DataFrame, pd.DataFrame]:
+        """Decides which of the latest runs are void. Also returns their events."""
+        runs = pd.DataFrame([replicate.row() for replicate in latest])
+        events = self._tables.read_events(self._session.trace, self._boot)
+        events = events[events["run"].isin(runs["run"])]
+        excused = unexcused(events, runs, self._tables.windows, self._tables.unplugged)
+        return health.void_runs(runs, excused), events

@@ -1,0 +1,61 @@
+"""Collects the results of emulated runs, with the events from the traces of their agents."""
+
+from __future__ import annotations
+
+import itertools
+from collections import Counter
+from pathlib import Path
+
+import pandas as pd
+
+from testbed.experiment import Cell
+from testbed.records import collector
+from testbed.records.checkpoints import Parts
+from testbed.records.fidelity.expected_lateness import Window
+from testbed.runner._run_tables import Collection
+
+
+class EmulationTables(Collection):
+    """The latest runs on hosts, their events, and the lateness that their faults explain."""
+
+    def __init__(self, parts: Parts | None = None) -> None:
+        super().__init__(parts)
+        self.events: list[pd.DataFrame] = []
+        self.torn = 0
+        self.windows: dict[int, list[Window]] = {}
+        self.unplugged: dict[int, frozenset[int]] = {}
+        self.repeated = 0
+        """How often a cell was repeated because its runs were late."""
+        self.run_numbers = itertools.count(self.parts.last("run", 0) + 1)
+        self._written: list[dict[str, pd.DataFrame]] = []
+        """The tables `runs` and `batches` of the parts that the present network has already."""
+        self._discarded: Counter[int] = Counter()
+        """By cell, the number of late runs that were repeated. A program's totals include them."""
+        self._heard = False
+        """Whether a host of the present network has reported a multicast."""
+        self._offsets: dict[Path, int] = {}
+        """How far each trace of the present network has been read."""
+
+    def _begin_network(self) -> None:
+        self._written, self._heard, self._offsets = [], False, {}
+
+    def read_events(self, trace: Path, boot: int) -> pd.DataFrame:
+        """Reads the events that agents have written since the last call. Stores and returns
+        them."""
+        rows = [each.row() for each in self.replicates if each.boot == boot]
+        runs = pd.concat([*(part["runs"] for part in self._written), pd.DataFrame(rows)])
+        events, torn = collector.read_events(trace, runs, self._offsets)
+        self._heard |= bool((events["event"] == "deliver").any())
+        self.events.append(events)
+        self.torn += torn
+        return events
+
+    def discard(self, cell: Cell, runs: set[int]) -> None:
+        """Forgets late runs of a cell with their events, and counts the repetition."""
+        self.drop(runs)
+        for place, events in enumerate(self.events):
+            mine = events["run"].isin(runs)
+            if mine.any():
+                self.events[place] = events[~mine]
+        self.repeated += 1
+        self._discarded[cell.index] += len(runs)

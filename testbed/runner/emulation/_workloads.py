@@ -1,0 +1,227 @@
+"""The three workloads of a cell on emulated hosts: dissemination, saturation and streams.
+
+In a *dissemination*, a number of multicasts spread at the same time, until each has reached every
+node or its horizon. In a *saturated* cell, every node spreads several multicasts, and the core
+router's counters are read in each period. In a *stream*, sources send many multicasts, and the
+core's counters are read before and after, when no datagram is under way.
+"""
+
+from __future__ import annotations
+
+import time
+from collections import deque
+from collections.abc import Iterator, Sequence
+
+from testbed.emulator.hosts.fault_injector import Player
+from testbed.emulator.hosts.session import Session
+from testbed.experiment import Cell, Experiment
+from testbed.experiment.batches import Batch, batches
+from testbed.experiment.replicates import Replicate, concurrency, replicates
+from testbed.progress import Progress
+from testbed.records.fidelity import health
+from testbed.runner.emulation._dissemination import Dissemination
+from testbed.runner.emulation._tables import EmulationTables
+from testbed.runner.emulation.duration import planned_s
+from testbed.runner.emulation.load_control import Pace
+
+EVE_S = 0.05
+"""After a warm-up, the core's counters are read this long before the first multicast."""
+
+STRETCH_S = 1.0
+"""The shortest time for which a program's packets at the core are counted while multicasts follow
+one another. A shorter one would depend on where its gossip periods begin."""
+
+
+class Workloads:
+    """Runs cells in one session, and adds their runs and the core's counts to the tables."""
+
+    def __init__(
+        self,
+        session: Session,
+        tables: EmulationTables,
+        pace: Pace,
+        progress: Progress,
+        *,
+        experiment: Experiment,
+        seed: int,
+        boot: int,
+    ) -> None:
+        """`boot` is the number of the session's network."""
+        self._session = session
+        self._tables = tables
+        self._pace = pace
+        self._progress = progress
+        self._experiment = experiment
+        self._seed = seed
+        self._boot = boot
+
+    def batches(self, cell: Cell, round_s: float) -> Iterator[Batch]:
+        """The batches of a cell. Their runs get the next free numbers."""
+        return batches(self._seed, self._tables.run_numbers, self._boot, cell, round_s)
+
+    def play(self, cell: Cell) -> None:
+        """Runs a cell once, with the workload of its kind."""
+        if cell.run.kind == "saturated":
+            self._saturate(cell)
+        elif cell.run.kind == "stream":
+            self._stream(cell)
+        else:
+            self._disseminate(cell)
+
+    def _disseminate(self, cell: Cell) -> None:
+        """Keeps `concurrent` multicasts under way until all repeats are done."""
+        round_s = self._pace.round_of(cell)
+        for batch in self.batches(cell, round_s):
+            self.spread(cell, batch, round_s)
+
+    def spread(self, cell: Cell, batch: Batch, round_s: float) -> None:
+        """Plays one batch, and counts the packets that the core forwards during that time."""
+        share = planned_s(self._experiment, cell) / cell.run.repeats
+        since_ns, before = self._session.sample_core()
+        uncounted = deque(batch.replicates)
+        over = 0
+
+        def ended(count: int) -> None:
+            nonlocal since_ns, before, over
+            self._progress.advance(share * count)
+            over += count
+            if self._session.program is None or not over:
+                return
+            # It sends between two runs, too, and one packet may carry several multicasts. So the
+            # packets of a stretch are divided by its periods, not by its multicasts.
+            if over == len(uncounted) or time.monotonic_ns() - since_ns >= STRETCH_S * 1e9:
+                mine = [uncounted.popleft() for _ in range(over)]
+                now_ns, after = self._session.sample_core()
+                length_ns = now_ns - since_ns
+                self._tables.add_batch(mine, [(0, before), (length_ns, after)], length_ns // over)
+                since_ns, before, over = now_ns, after, 0
+
+        dissemination = Dissemination(self._session, batch, cell, round_s, self._progress)
+        dissemination.play(self._start, ended)
+        self._note_faults(cell, batch, dissemination.player)
+        self._judge_links(batch.replicates)
+        if uncounted:
+            self._session.quieten()
+            now_ns, after = self._session.sample_core()
+            lengths = [each.stop_ns - each.start_ns for each in batch.replicates]
+            samples = [(0, before), (now_ns - since_ns, after)]
+            self._tables.add_batch(batch.replicates, samples, sum(lengths) // len(lengths))
+
+    def _saturate(self, cell: Cell) -> None:
+        """Lets every node spread `concurrent` multicasts at once, and counts packets at the
+        core."""
+        round_s = self._pace.round_of(cell)
+        at_once = min(concurrency(cell, round_s), cell.run.rounds)
+        periods = -(-cell.run.rounds // at_once)
+        replicates = list(self._orders(cell, at_once, round_s))
+        self._start(replicates)
+        samples = []
+        due = replicates[0].start_ns / 1e9 + cell.run.warmup_rounds * round_s
+        for period in range(periods + 1):
+            self._session.wait_until(due + period * round_s)
+            now_ns, counts = self._session.sample_core()
+            samples.append((now_ns - replicates[0].start_ns, counts))
+            self._progress.crossed(sum(count.packets for count in counts))
+            if period:
+                self._progress.advance(planned_s(self._experiment, cell) / periods)
+        self._tables.add_batch(replicates, samples)
+        deaths = self._session.deaths()
+        self._session.stop([replicate.order.run for replicate in replicates])
+        for replicate in replicates:
+            replicate.stop_ns = time.monotonic_ns()
+            replicate.reasons += deaths
+        self._judge_links(replicates)
+
+    def _stream(self, cell: Cell) -> None:
+        """Runs streams, `concurrent` of them at a time. Before and after them no datagram is under
+        way.
+
+        Streams that start together share one timeline of faults. Datagrams that are sent while the
+        protocol warms up do not count.
+        """
+        round_s = self._pace.round_of(cell)
+        for together in self.batches(cell, round_s):
+            mine = together.replicates
+            # A program's rounds are not in step with the faults, but its multicasts are.
+            scale_s = max(round_s, cell.run.interval_s) if self._session.program else round_s
+            player = Player(self._session, cell.faults, together.timeline, round_s, scale_s)
+            self._session.quieten()
+            _, before = self._session.sample_core()
+            player.begin()
+            self._start(mine)
+            player.start_ns = mine[0].start_ns
+            if mine[0].order.warm_up_s:
+                self._session.wait_until(player.start_ns / 1e9 - EVE_S)
+                _, before = self._session.sample_core()
+            self._follow(mine, round_s, player)
+            player.end()
+            self._note_faults(cell, together, player)
+            self._session.quieten()
+            self._judge_links(mine)
+            after_ns, after = self._session.sample_core()
+            self._tables.add_batch(mine, [(0, before), (after_ns - mine[0].start_ns, after)])
+            self._progress.advance(planned_s(self._experiment, cell) * len(mine) / cell.run.repeats)
+
+    def _follow(self, mine: Sequence[Replicate], round_s: float, player: Player) -> None:
+        """Carries out the faults of streams, waits until the streams are over, and ends them."""
+        run = mine[0].cell.run
+        horizon_ns = int((run.sending_s() + run.horizon_rounds * round_s) * 1e9)
+        linger_ns = int(run.linger_rounds * round_s * 1e9)
+        active = {replicate.order.run: replicate for replicate in mine}
+        until_ns = {number: each.start_ns + horizon_ns for number, each in active.items()}
+        while active:
+            left_s = (min(until_ns[number] for number in active) - time.monotonic_ns()) / 1e9
+            left_s = min(left_s, player.next_s - player.seconds())
+            settled = self._session.settlements(timeout_s=min(max(left_s, 0.001), 0.5))
+            player.advance()
+            if self._progress.wants_core():
+                _, counts = self._session.sample_core()
+                self._progress.crossed(sum(count.packets for count in counts))
+            deaths = self._session.deaths()
+            now_ns = time.monotonic_ns()
+            for number, node in settled:
+                if number in active:
+                    active[number].settled.add(node)
+                    rounds = (now_ns - active[number].start_ns) / (round_s * 1e9)
+                    settled_now = len(active[number].settled)
+                    self._progress.reached(number, settled_now, active[number].cell.nodes, rounds)
+            # Streams do not wait for nodes that will not come back.
+            gone = frozenset() if player.playback.returning else player.faulty
+            for number, replicate in list(active.items()):
+                if len(replicate.settled | gone) == replicate.cell.nodes:
+                    until_ns[number] = min(until_ns[number], now_ns + linger_ns)
+                replicate.reasons += deaths
+                if replicate.reasons or now_ns >= until_ns[number]:
+                    self._session.stop([number])
+                    replicate.stop_ns = now_ns
+                    replicate.faulty = player.faulty
+                    del active[number]
+
+    def _orders(self, cell: Cell, count: int, round_s: float) -> Iterator[Replicate]:
+        before = sum(each.cell.index == cell.index for each in self._tables.replicates)
+        return replicates(
+            self._seed, self._tables.run_numbers, self._boot, cell, count, round_s, first=before
+        )
+
+    def _start(self, replicates: Sequence[Replicate]) -> None:
+        start_ns = self._session.start([replicate.order for replicate in replicates])
+        for replicate in replicates:
+            replicate.start_ns = start_ns + replicate.order.first_ns
+        self._tables.replicates += replicates
+
+    def _note_faults(self, cell: Cell, batch: Batch, player: Player) -> None:
+        """Stores the faults that took place, and the lateness that they excuse. If a step was too
+        late, voids all runs."""
+        if cell.faults:
+            self._tables.windows |= dict.fromkeys(batch.runs, player.windows)
+            self._tables.unplugged |= dict.fromkeys(batch.runs, frozenset(player.unplugged))
+            self._tables.timelines.append({**batch.facts(), "played": player.played})
+            for replicate in batch.replicates if player.late else ():
+                replicate.reasons.append(player.late)
+
+    def _judge_links(self, replicates: Sequence[Replicate]) -> None:
+        """Voids runs whose packets left the links too late. Call this before other runs start."""
+        late_s = self._session.shaping.late_ms() / 1e3
+        for replicate in replicates:
+            if reason := health.late("packets", late_s, replicate.order.round_s):
+                replicate.reasons.append(reason)

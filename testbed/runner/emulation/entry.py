@@ -1,0 +1,113 @@
+"""The entry points of an emulation: from an experiment to its run directory and its verdicts."""
+
+from __future__ import annotations
+
+import os
+import pickle
+import secrets
+from pathlib import Path
+
+from testbed.emulator import lab
+from testbed.errors import TestbedError
+from testbed.experiment import Experiment
+from testbed.experiment.programs import catalog as programs
+from testbed.experiment.programs.description import check_commands
+from testbed.progress import Progress
+from testbed.records import atomic_files, run_directory, unfinished
+from testbed.reports.outcome import Outcome
+from testbed.runner import _finish
+from testbed.runner.emulation.duration import expected_s
+from testbed.runner.emulation.load_control import Pace
+from testbed.runner.emulation.networks import Emulation
+from testbed.runner.preflight import rehearse
+
+
+def emulate(
+    experiment: Experiment,
+    *,
+    seed: int,
+    folder: Path,
+    progress: Progress,
+    nice: int = 0,
+    pace: Pace | None = None,
+    pcap: bool = False,
+    resume: bool = False,
+) -> Path:
+    """Runs every cell. Returns the complete run directory, which is below `folder`.
+
+    `nice` is added to the niceness of the agents; it is for tests that starve them.
+    `pace` is what earlier experiments have learned of this machine. `pcap` adds a capture of what
+    reaches the core router of each network. With `resume`, networks whose runs an interrupted
+    command has finished are not built again. Raises `UsageError` for a program that is not
+    installed.
+    """
+    for source in dict.fromkeys(cell.protocol_source for cell in experiment.cells):
+        if program := programs.find(source):
+            check_commands(program)
+    run_directory.remove_abandoned(folder)
+    plan = _finish.plan(experiment, seed, "emulated", pcap=pcap)
+    with unfinished.growing(folder, plan, resume=resume) as parts:
+        if pcap:
+            atomic_files.make(parts.files)
+        captures = parts.files if pcap else None
+        Emulation(experiment, seed, progress, nice, pace, captures, parts).run()
+        return _finish.write(parts, folder)
+
+
+def emulate_apart(
+    experiment: Experiment, *, seed: int, folder: Path, progress: Progress, resume: bool = False
+) -> Path:
+    """Does the same in a lab of its own, so that it does not disturb other runs on the machine."""
+    reading, writing = os.pipe()
+
+    def main() -> int:
+        try:
+            path = emulate(experiment, seed=seed, folder=folder, progress=progress, resume=resume)
+        except TestbedError as error:
+            os.write(writing, pickle.dumps(error))
+            return 1
+        os.write(writing, pickle.dumps(path))
+        return 0
+
+    status = lab.run(main)
+    os.close(writing)
+    with open(reading, "rb") as said:
+        answer = said.read()
+    if status in (129, 130, 143):
+        raise KeyboardInterrupt
+    if not answer:
+        raise TestbedError(f"{experiment.name}: its lab ended with status {status}")
+    path_or_error = pickle.loads(answer)
+    if isinstance(path_or_error, Path):
+        return path_or_error
+    raise path_or_error
+
+
+def conclude(run_dir: Path) -> Outcome:
+    """Judges the claims that an experiment names and draws its plots, from its run directory."""
+    return _finish.conclude(run_dir)
+
+
+def run(
+    experiment: Experiment,
+    *,
+    folder: Path,
+    progress: Progress,
+    seed: int | None = None,
+    pcap: bool = False,
+    resume: bool = False,
+    plots: bool = True,
+) -> Outcome:
+    """Emulates an experiment, judges the claims that it names, and draws its `plots`. With
+    `resume`, continues the newest run of the same experiment that was interrupted."""
+    if resume:
+        plan = _finish.plan(experiment, 0, "emulated", pcap=pcap)
+        seed = unfinished.seed_of(folder, plan, seed)
+    seed = secrets.randbits(32) if seed is None else seed
+    rehearse(experiment.cells)
+    progress.expect(sum(map(expected_s, experiment.cells)))
+    final = emulate(
+        experiment, seed=seed, folder=folder, progress=progress, pcap=pcap, resume=resume
+    )
+    progress.note("judging and drawing plots" if plots else "judging")
+    return _finish.conclude(final, draws=plots)

@@ -1,0 +1,157 @@
+"""Decides how much load the machine gets. That depends on the lateness and the processor time of
+earlier runs, never on their results.
+
+If the runs of a cell were late, the cell is repeated at a slower pace. If they were well on time,
+the next cell is faster. Only settings that an experiment leaves to the testbed change: `concurrent
+= "auto"` and `round_s = "auto"`. Agents can be late for two reasons. If there is too much work, the
+testbed sends fewer datagrams a second. If another program takes the processor for a while, it makes
+rounds so long that such a pause is a small share of them. Longer rounds cost little time, because
+more multicasts spread at once.
+
+If the machine is in use, the next network gets twice as many processes for its agents. A kernel
+divides a core evenly among the processes that want it. So beside another program, one process for
+each core has half a core on one of them, and two have two thirds.
+"""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from math import ceil, inf
+
+import pandas as pd
+
+from testbed.experiment import Cell
+from testbed.experiment.replicates import spacing_s
+from testbed.records.fidelity import health
+from testbed.records.fidelity.health import MAX_LATE_SHARE
+
+ATTEMPTS = 4
+"""How often a cell is run at most. The last time it has a third of the first pace; if runs are late
+even then, there are other reasons."""
+
+START = 10_000
+"""Datagrams a second for the first cell. Two processors of 2020 can handle twice as many."""
+
+LIGHT = 4_000
+"""Datagrams a second that hardly load a machine. If runs are late even then, the machine probably
+pauses, as a virtual one does. Fewer datagrams would not help, and a validation would take an hour.
+So they only become fewer if rounds cannot become longer."""
+
+SHORTEST_S = 0.1
+"""Shorter rounds would save little time, because most of the work is for datagrams. And more runs
+would be late, because other programs can delay agents by milliseconds."""
+
+ROOMY_S = 0.3
+"""After runs that were nearly late, rounds grow up to this length. That costs the next cell a
+second or two. A repetition, and the slower pace after it, would cost ten times as much."""
+
+LONGEST_S = 2.0
+"""The longest round that lateness leads to. A run of 256 nodes takes some 10 rounds."""
+
+FASTER, SLOWER = 1.5, 0.6
+LONGER = 1.25
+"""A round is so much longer than the last lateness would need."""
+
+BELOW, AGAIN = 0.8, 1.05
+"""After a pace that was too fast, the next cells get at most this share of it, and a little more
+after each cell that is on time."""
+
+CALM = 2
+"""A round is at least so many times as long as all nodes need to send, at the first pace or a
+slower one. An agent may be late by a tenth of it. A process that drives the agents of 500 hosts
+begins a run at all of them in 30 ms, however few datagrams are sent. Longer rounds cost little,
+since more multicasts spread at once."""
+
+EARLY_SHARE = MAX_LATE_SHARE / 3
+"""If runs are late by less than this share of their round, the next cell may be faster."""
+
+ROOMY_SHARE = MAX_LATE_SHARE / 5
+"""Up to `ROOMY_S`, a round is so long that the last lateness would be this share of it. Lateness
+may triple from one cell to the next."""
+
+FULL = 0.9
+"""The share of all processors that agents may use while they send at the full pace. A smaller
+share wastes time, because busy agents sleep less often, and need less time for a datagram."""
+
+
+class Pace:
+    """The load that the machine can handle, as far as it is known."""
+
+    def __init__(self) -> None:
+        self.datagrams_per_s: float = START
+        self.most: float = inf
+        """The most datagrams a second. More were too many."""
+        self.round_s: float = SHORTEST_S
+        """The shortest round that agents can keep up with at present."""
+        self.crews_per_core = 1
+        """Processes for each core that the next network gets for its agents."""
+        self._kind: str | None = None
+        self._chooses_round = True
+        """Whether the present cell leaves the length of its rounds to the testbed."""
+
+    def set(self, cell: Cell) -> Cell:
+        """The cell, with its load reduced to what the machine can handle."""
+        if self._kind not in (None, cell.run.kind):
+            self.most = inf  # a datagram of a saturated cell takes less work than others
+        self._kind = cell.run.kind
+        self.datagrams_per_s = min(self.datagrams_per_s, cell.run.datagrams_per_s)
+        self._chooses_round = cell.run.round_s is None
+        most = int(self.datagrams_per_s)
+        return replace(cell, run=replace(cell.run, datagrams_per_s=most))
+
+    def round_of(self, cell: Cell) -> float:
+        """The round of a cell. With `round_s = "auto"`, it is long enough for all nodes to send."""
+        if cell.run.round_s is not None:
+            return cell.run.round_s
+        a_round = cell.nodes * int(cell.options.get("fan_out", 1))
+        round_s = max(self.round_s, CALM * a_round / min(cell.run.datagrams_per_s, START))
+        if cell.run.kind != "saturated" or cell.run.concurrent is not None:
+            return round_s
+        # With room for 2.9 multicasts at once, only 2 would run. So the round grows to hold 3.
+        each_s = a_round / cell.run.datagrams_per_s
+        return ceil(round(round_s / each_s, 6)) * each_s + 1e-9  # against rounding down
+
+    def learn_from(self, runs: pd.DataFrame) -> None:
+        """Learns from the lateness of a cell's runs, see
+        `testbed.records.fidelity.health.void_runs`."""
+        timers = health.late_share(runs, ["tick_p99_s"])
+        self.learn(health.late_share(runs), float(runs["round_s"].iloc[0]), timers)
+
+    def leave_room(self, cell: Cell, runs: pd.DataFrame, worked_s: float) -> None:
+        """Keeps the next cell from filling the processors. `worked_s` is the time that these runs
+        of a paced cell took on each processor.
+
+        Lateness gives no warning of that: it stays low until the processors are nearly full.
+        """
+        if cell.run.concurrent is not None or cell.faults or cell.run.kind == "stream":
+            return  # the pace was not their load
+        sending_s = float(runs["stop_ns"].max() - runs["start_ns"].min()) / 1e9
+        if cell.run.kind == "dissemination":  # few nodes send at its start and at its end
+            sending_s = max(len(runs) * spacing_s(cell), sending_s / 2)
+        if worked_s > 0:
+            fitting = cell.run.datagrams_per_s * FULL * sending_s / worked_s
+            self.datagrams_per_s = min(self.datagrams_per_s, max(fitting, LIGHT))
+
+    def learn(self, late_share: float, round_s: float, timers: float | None = None) -> None:
+        """Learns from how late the runs of a cell were, as a share of their round.
+
+        `timers` is the same for their timers alone. An agent looks at its timers before it reads
+        datagrams. So they are only late if the agent had no processor, and not if it had too much
+        work.
+        """
+        if late_share >= EARLY_SHARE:
+            self.crews_per_core = 2
+        if late_share >= MAX_LATE_SHARE:
+            pauses = self.datagrams_per_s <= LIGHT and self._chooses_round and round_s < LONGEST_S
+            if not pauses:
+                self.most = BELOW * self.datagrams_per_s
+                self.datagrams_per_s *= SLOWER
+            pause_s = (late_share if pauses or timers is None else timers) * round_s
+            needed_s = LONGER * pause_s / MAX_LATE_SHARE
+            self.round_s = min(max(self.round_s, needed_s), LONGEST_S)
+        elif late_share < EARLY_SHARE:
+            self.most *= AGAIN
+            self.datagrams_per_s = min(FASTER * self.datagrams_per_s, self.most)
+            self.round_s = max(SHORTEST_S, self.round_s / FASTER)
+        if late_share < MAX_LATE_SHARE:
+            self.round_s = max(self.round_s, min(late_share * round_s / ROOMY_SHARE, ROOMY_S))

@@ -1,0 +1,260 @@
+"""The loop over the networks of an experiment: builds each one, runs its cells, stores the results.
+
+Cells with the same network share one session, so each network is built only once.
+"""
+
+from __future__ import annotations
+
+import itertools
+import tempfile
+import time
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager
+from pathlib import Path
+
+import pandas as pd
+
+from agents.seeds import derive
+from testbed.emulator.counters.pcap import captured
+from testbed.emulator.hosts.session import Session, SessionError
+from testbed.experiment import Cell, Experiment, void_reasons
+from testbed.experiment.batches import batches
+from testbed.experiment.faults.weather import needs
+from testbed.experiment.orders import SessionReport
+from testbed.experiment.programs import catalog as programs
+from testbed.experiment.void_reasons import Why
+from testbed.progress import Progress
+from testbed.records import collector
+from testbed.records.checkpoints import Parts
+from testbed.records.fidelity import health
+from testbed.records.fidelity.expected_lateness import unexcused
+from testbed.records.fidelity.health import Pressure
+from testbed.runner import _message_types
+from testbed.runner._run_tables import judged_batches
+from testbed.runner.emulation._retries import Retries
+from testbed.runner.emulation._tables import EmulationTables
+from testbed.runner.emulation._workloads import Workloads
+from testbed.runner.emulation.duration import expected_s, start_s
+from testbed.runner.emulation.load_control import Pace
+from testbed.simulator.sandbox import captured_output
+
+IDLE_S = 5.0
+"""The time for which a program's idle packets are counted, before its first multicast."""
+
+WRITTEN = ("runs", "batches")
+"""The tables that say which runs are void."""
+
+
+class Emulation(EmulationTables):
+    """Runs the cells of one experiment on hosts, and collects the results."""
+
+    def __init__(
+        self,
+        experiment: Experiment,
+        seed: int,
+        progress: Progress,
+        nice: int,
+        pace: Pace | None = None,
+        captures: Path | None = None,
+        parts: Parts | None = None,
+    ) -> None:
+        """`captures` is the folder for captures of the core's packets; None for no captures. The
+        cells that `parts` has are not run again."""
+        super().__init__(parts)
+        self.captures = captures
+        self.notes: list[str] = []
+        """Complaints about captures in which packets are missing."""
+        self.experiment = experiment
+        self.seed = seed
+        self.progress = progress
+        self.nice = nice
+        self.complaints: list[str] = []
+        self.pace = pace or Pace()
+        self._since = Pressure.now()
+        """The pressure on the machine when the runs began that are not in the parts yet."""
+
+    def run(self) -> None:
+        done = set(self.parts.joined("cells"))
+        groups = itertools.groupby(sorted(self.experiment.cells, key=_session), key=_session)
+        networks = [list(group) for _, group in groups]
+        more = itertools.count(max(len(networks), *(boot + 1 for boot in self._kept), 0))
+        for boot, cells in enumerate(networks):
+            left = [cell for cell in cells if cell.index not in done]
+            self.progress.advance(sum(expected_s(cell) for cell in cells if cell.index in done))
+            if left:
+                self._since = Pressure.now()
+                self._begin_network()
+                self._boot(boot if left == cells else next(more), left)
+                done = set(self.parts.joined("cells"))
+                self._write([cell for cell in left if cell.index not in done])
+
+    def _keep(self, session: Session, boot: int, cell: Cell) -> None:
+        """Adds the runs of a cell to the parts while its network goes on. If the network is never
+        taken down in order, they are judged by the losses so far."""
+        session.reckon()
+        for replicate in self.replicates:
+            replicate.reasons += session.reckoning.complaints[:1]
+        self.read_events(session.trace, boot)
+        self.add_network(boot, cell.graph())
+        self._written.append(self._write([cell]))
+
+    def _write(self, cells: Sequence[Cell]) -> dict[str, pd.DataFrame]:
+        """Adds the latest runs to the parts. Returns the tables `runs` and `batches`."""
+        runs = pd.DataFrame([replicate.row() for replicate in self.replicates])
+        events = pd.concat(self.events, ignore_index=True)
+        self.events = []  # ten million events take half a gigabyte
+        runs = health.void_runs(runs, unexcused(events, runs, self.windows, self.unplugged))
+        notes = {
+            "torn_records": self.torn,
+            "repeated_cells": self.repeated,
+            "captures": self.notes,
+            **Pressure.now().since(self._since),
+        }
+        tables = {
+            **self.shared_tables(runs),
+            "runs": runs,
+            "events": events,
+            "deliveries": collector.deliveries(events),
+        }
+        number = next(self.run_numbers)
+        self._add_part(
+            _message_types.told_apart(self.experiment, tables),
+            number - 1,
+            cells,
+            complaints=self.complaints,
+            notes=[notes],
+        )
+        self.run_numbers = itertools.count(number)
+        self.torn, self.repeated, self.notes, self.complaints = 0, 0, [], []
+        self.windows, self.unplugged, self._since = {}, {}, Pressure.now()
+        return {name: tables[name] for name in WRITTEN}
+
+    def _boot(self, boot: int, cells: Sequence[Cell]) -> None:
+        """Runs the cells that share a session. If a program does not start, only its own cells are
+        void."""
+        try:
+            self._play_session(boot, cells)
+        except SessionError as error:
+            begun = self._written or any(each.boot == boot for each in self.replicates)
+            others = {cell.protocol_source for cell in self.experiment.cells}
+            others.discard(cells[0].protocol_source)
+            alone = not others and not self.parts.joined("cells")
+            if begun or alone or programs.find(cells[0].protocol_source) is None:
+                raise
+            self._give_up(boot, cells, str(error))
+
+    def _give_up(self, boot: int, cells: Sequence[Cell], why: str) -> None:
+        """Voids the runs of cells whose program does not start."""
+        for cell in cells:
+            for batch in batches(self.seed, self.run_numbers, boot, cell, cell.run.planned_round_s):
+                for replicate in batch.replicates:
+                    replicate.reasons.append(Why(why, void_reasons.FAILED))
+                self.replicates += batch.replicates
+            self.progress.advance(expected_s(cell))
+        self.add_network(boot, cells[0].graph())
+        self.events.append(collector.no_events())
+
+    def _play_session(self, boot: int, cells: Sequence[Cell]) -> None:
+        graph = cells[0].graph()
+        protocols = sorted({cell.protocol_source for cell in cells})
+        seed = derive(self.seed, "links", boot).getrandbits(32)
+        faults = [fault for cell in cells for fault in cell.faults]
+        later = needs(graph, [fault.profile for fault in faults if fault.profile is not None])
+        # /run is the lab's own memory. Writing to a disk would take an agent more time than
+        # everything else. The traces need not survive a SIGKILL, because they would only have half
+        # a run.
+        with tempfile.TemporaryDirectory(prefix="trace-", dir="/run") as name:
+            trace = Path(name)
+            with Session(
+                graph,
+                protocols,
+                trace,
+                agents=cells[0].run.agents,
+                crews_per_core=self.pace.crews_per_core,
+                nice=self.nice,
+                seed=seed,
+                later=later,
+                options=cells[0].options,
+            ) as session:
+                self.progress.advance(sum(map(start_s, cells)))
+                retries = self._retries(session, boot)
+                with self._captured(session, boot, cells[0]):
+                    if session.program is not None:
+                        self._idle(session, cells[0])
+                    for before, cell in zip([None, *cells], cells, strict=False):
+                        if before:
+                            self._keep(session, boot, before)
+                        self.progress.note(f"{cell.protocol}, {cell.nodes} nodes")
+                        retries.play(cell)
+                report = session.finish()
+            self.read_events(trace, boot)
+            logs = {path.name: path.read_bytes() for path in sorted(trace.glob("h*.log"))}
+            if session.program is None and (said := session.printed()):
+                logs[captured_output.NAME] = said[: captured_output.MOST]
+        if session.program is not None and not self._heard:
+            report.complaints.insert(
+                0,
+                f"{cells[0].protocol}: no host reported any multicast, not even its source; "
+                "compare the pattern `delivered` with the folder `logs` of the run directory",
+            )
+        folder = f"{cells[0].protocol}-{graph.nodes}-{boot}"
+        for name, text in logs.items():
+            self.parts.add_file(f"logs/{folder}/{name}", text)
+        if session.program is not None and session.program.counts:
+            texts = (log.decode(errors="replace") for log in logs.values())
+            report.facts["counts"] = session.program.counted(texts)
+            report.facts["discarded_runs"] = sum(self._discarded[cell.index] for cell in cells)
+        self.add_network(boot, graph, **report.facts)
+        self.complaints += [f"{graph.name} of {graph.nodes}: {text}" for text in report.complaints]
+        self._judge_session(boot, report)
+
+    def _retries(self, session: Session, boot: int) -> Retries:
+        shared = session, self, self.pace, self.progress
+        workloads = Workloads(*shared, experiment=self.experiment, seed=self.seed, boot=boot)
+        return Retries(*shared, workloads, experiment=self.experiment, boot=boot)
+
+    @contextmanager
+    def _captured(self, session: Session, boot: int, cell: Cell) -> Iterator[None]:
+        """Captures the packets that reach the core router during this context, if the user wants
+        captures."""
+        if self.captures is None:
+            yield
+            return
+        file = self.captures / f"core-{cell.topology}-{cell.nodes}-{boot}.pcap"
+        with captured(session.net.get(session.graph.core.name), file) as complaints:
+            yield
+        self.notes += complaints
+
+    def _idle(self, session: Session, cell: Cell) -> None:
+        """Counts the packets of a program at the core router while there is no multicast."""
+        assert session.program is not None
+        self.progress.note(f"{cell.protocol}, {cell.nodes} nodes: idle")
+        session.wait_until(time.monotonic() + session.program.settle_s)
+        from_ns, before = session.sample_core()
+        session.wait_until(time.monotonic() + IDLE_S)
+        until_ns, after = session.sample_core()
+        samples = [(0, before), (until_ns - from_ns, after)]
+        self.add_idle(cell, cell.run.planned_round_s, samples)
+
+    def _judge_session(self, boot: int, report: SessionReport) -> None:
+        """Voids the runs that the report names, or all runs of the network if it names none."""
+        for replicate in self.replicates:
+            if replicate.boot == boot:
+                replicate.reasons += report.complaints[:1]
+                if replicate.order.run in report.spoilt:
+                    replicate.reasons.append(report.spoilt[replicate.order.run])
+        if self._written and (report.complaints or report.spoilt):
+            written = {name: pd.concat([part[name] for part in self._written]) for name in WRITTEN}
+            runs = health.void_more(written["runs"], report.complaints[:1], report.spoilt)
+            batches = judged_batches(written["batches"], runs)
+            self.parts.replace(len(self._written), {"runs": runs, "batches": batches})
+
+
+def _session(cell: Cell) -> tuple[int, tuple[str, str, float], tuple[str, str]]:
+    """The key by which cells are grouped into sessions. Each program has a session of its own, and
+    another one for other options."""
+    network = cell.topology, repr(sorted(cell.parameters.items())), cell.loss_ratio
+    own = "", ""
+    if programs.find(cell.protocol_source):
+        own = cell.protocol_source, repr(sorted(cell.options.items()))
+    return cell.nodes, network, own

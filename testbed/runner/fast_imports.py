@@ -1,0 +1,40 @@
+"""Imports libraries for the command, without work that the command has no use for."""
+
+from __future__ import annotations
+
+import gc
+import importlib
+import sys
+from collections.abc import Iterator
+from contextlib import contextmanager
+
+from testbed.runner import background
+
+WRITES_HELP = "_update_set_signature_and_docstring"
+"""The method by which matplotlib writes `help(figure.set)`, and the same for every other artist.
+That takes a third of its import. The method is private: a version without it is only slower."""
+
+
+@contextmanager
+def imports(library: str) -> Iterator[None]:
+    """For a block that imports this library, whose objects never become garbage. A program that
+    calls the testbed keeps its own garbage collector, so this only acts in the command."""
+    if library in sys.modules or not background.allowed:
+        yield
+        return
+    gc.disable()
+    try:
+        yield
+    finally:
+        gc.freeze()
+        gc.enable()
+
+
+def import_matplotlib() -> None:
+    """Imports matplotlib's figures. A program that calls the testbed keeps their help."""
+    if background.allowed:
+        with imports("matplotlib"):
+            from matplotlib.artist import Artist
+
+            setattr(Artist, WRITES_HELP, classmethod(lambda _: None))
+            importlib.import_module("matplotlib.figure")

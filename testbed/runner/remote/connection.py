@@ -1,0 +1,356 @@
+"""Connects to a machine in the same way as ssh would.
+
+`ssh -G` prints the settings that ssh would use, from ~/.ssh/config and the files that it includes.
+If ssh is not installed, paramiko reads ~/.ssh/config alone. The user's keys come from ssh's agent
+and from files, never from an argument.
+
+The machine must show the host key that a file of known hosts has for it. For an unknown machine,
+`add` may ask the user whether its key is right. A key that has changed is always refused.
+
+If the user's ssh keeps a connection to the machine open, that one is used, as ssh does.
+"""
+
+from __future__ import annotations
+
+import getpass
+import json
+import logging
+import os
+import re
+import shlex
+import socket
+import subprocess
+import tempfile
+from collections.abc import Callable, Collection, Iterator, Sequence
+from pathlib import Path
+from types import TracebackType
+from typing import Any
+
+import paramiko
+
+from testbed.runner.remote import ssh_endpoint
+from testbed.runner.remote.control_master import Master
+from testbed.runner.remote.errors import LostError, RemoteError, UnreachableError
+from testbed.runner.remote.machines import Machine
+
+CONNECT_S = 8.0
+"""Seconds for each step of a connection. A machine far away needs less than one."""
+
+SILENT_S = 10 * ssh_endpoint.BEAT_S
+"""A connection that is silent for this long is taken for dead."""
+
+PORT = 22
+"""The port of ssh, unless the settings name another one."""
+
+AGENT = "SSH_AUTH_SOCK"
+"""The variable that leads ssh and paramiko to the user's agent."""
+
+_BLOCK = 65536
+
+# paramiko raises its errors, and would also print them.
+logging.getLogger("paramiko").addHandler(logging.NullHandler())
+
+Trust = Callable[[str], bool]
+"""Decides whether a new host key is right, given a question with its fingerprint."""
+
+
+class Connection:
+    """A verified connection to one machine. It is a context manager."""
+
+    def __init__(self, machine: Machine, client: Any) -> None:
+        self.machine = machine
+        self.master = client if isinstance(client, Master) else None
+        """The connection of the user's own ssh, if this is one."""
+        self._client = client
+
+    def __enter__(self) -> Connection:
+        return self
+
+    def __exit__(self, *_: type[BaseException] | BaseException | TracebackType | None) -> None:
+        self.close()
+
+    @property
+    def transport(self) -> Any:
+        """paramiko's `Transport`, for other kinds of channels."""
+        return self._client.get_transport()
+
+    def close(self) -> None:
+        self._client.close()
+
+    def ask(self, request: str, *arguments: str, data: bytes = b"") -> dict[str, Any]:
+        """The answer to a request, which is a function of `ssh_endpoint`. Raises `RemoteError`."""
+        document, rest = self.stream(request, *arguments, data=data)
+        for _ in rest:
+            pass
+        return document
+
+    def stream(
+        self, request: str, *arguments: str, data: bytes = b""
+    ) -> tuple[dict[str, Any], Iterator[bytes]]:
+        """The answer to a request, and the bytes that follow it. Raises `LostError` if the
+        connection breaks."""
+        source = Path(ssh_endpoint.__file__).read_bytes()
+        read = f"import sys; exec(sys.stdin.buffer.read({len(source)}))"
+        channel = self.channel(shlex.join(["python3", "-c", read, request, *arguments]))
+        try:
+            channel.sendall(source + data)
+            channel.shutdown_write()
+        except OSError:  # it may answer before it has read everything
+            pass
+        blocks = self._blocks(channel)
+        before, said = b"", b""
+        for block in blocks:
+            said += block
+            before, greeting, rest = said.partition(ssh_endpoint.GREETING)
+            if greeting and b"\n" in rest:
+                break
+        else:
+            raise self._speechless(channel, before or said)
+        line, _, rest = rest.partition(b"\n")
+        document = json.loads(line)
+        if "refused" in document:
+            refused = document["refused"].replace("{machine}", self.machine.name)
+            raise RemoteError(f"{self.machine.name}: {refused}")
+        return document, _then(rest, blocks)
+
+    def channel(self, command: str | None = None, terminal: tuple[int, int] | None = None) -> Any:
+        """A new channel, with a terminal of that size. Without a command it has the login shell."""
+        if self.master and command is not None:
+            channel = self.master.channel(command)
+            channel.settimeout(SILENT_S)
+            return channel
+        try:
+            channel = self.transport.open_session(timeout=CONNECT_S)
+            channel.settimeout(SILENT_S)
+            if terminal:
+                channel.get_pty(os.environ.get("TERM", "xterm"), *terminal)
+            if command is None:
+                channel.invoke_shell()
+            else:
+                channel.exec_command(command)
+        except (OSError, EOFError, paramiko.SSHException) as error:
+            raise self._lost() from error
+        return channel
+
+    def _blocks(self, channel: Any) -> Iterator[bytes]:
+        """Yields the data that the other machine sends, until its command ends."""
+        try:
+            while block := channel.recv(_BLOCK):
+                yield block
+        except OSError as error:  # silence, among others
+            self._client.close()
+            raise self._lost() from error
+        if channel.recv_exit_status() < 0:
+            raise self._lost()
+
+    def _lost(self) -> LostError:
+        return LostError(f"{self.machine.name}: the connection was lost; try again")
+
+    def _speechless(self, channel: Any, said: bytes) -> RemoteError:
+        words = (said + channel.recv_stderr(_BLOCK)).decode(errors="replace").strip()
+        last = words.splitlines()[-1] if words else f"status {channel.recv_exit_status()}"
+        remedy = "does it have Python? sudo apt-get install python3"
+        return RemoteError(f"{self.machine.name}: gives no answer ({last[:200]}); {remedy}")
+
+
+def _then(first: bytes, rest: Iterator[bytes]) -> Iterator[bytes]:
+    if first:
+        yield first
+    yield from rest
+
+
+class _UnknownKeyError(Exception):
+    """The machine's key is not in any file of known hosts, and the user does not trust it."""
+
+
+class _Policy(paramiko.MissingHostKeyPolicy):  # type: ignore[misc]
+    """Decides whether to trust the key of an unknown machine."""
+
+    def __init__(
+        self, file: Path, checking: str, trust: Trust | None, revoked: Collection[str]
+    ) -> None:
+        self._file = file
+        self._revoked = revoked
+        self._checking = checking
+        self._trust = trust
+
+    def missing_host_key(self, client: Any, name: str, key: Any) -> None:
+        shown = f"{key.get_name()} {key.fingerprint}"
+        if key.get_base64() in self._revoked:
+            raise _UnknownKeyError(f"which is @revoked: {shown}")
+        if self._checking in ("no", "off", "false"):  # `vagrant ssh-config` says so
+            return
+        new = self._checking == "accept-new"
+        if not new and (self._trust is None or not self._trust(f"{name} shows the key {shown}")):
+            raise _UnknownKeyError(shown)
+        self._file.parent.mkdir(mode=0o700, parents=True, exist_ok=True)
+        with open(self._file, "a", encoding="ascii") as lines:
+            lines.write(f"{name} {key.get_name()} {key.get_base64()}\n")
+
+
+def connect(machine: Machine, trust: Trust | None = None) -> Connection:
+    """Connects to a machine. Raises `UnreachableError`, whose text names the remedy."""
+    options = _options(machine)
+    if (path := options.get("controlpath", "none")) != "none":
+        master = Master(path)
+        if master.works(CONNECT_S):
+            return Connection(machine, master)
+    host = options.get("hostname", machine.host)
+    port = int(options.get("port", PORT))
+    user = options.get("user", getpass.getuser())
+    files = [Path(name).expanduser() for name in _words(options, "userknownhostsfile")]
+    files = files or [Path("~/.ssh/known_hosts").expanduser()]
+    client = paramiko.SSHClient()
+    revoked = _load_hosts(client, [*files, *map(Path, _words(options, "globalknownhostsfile"))])
+    checking = options.get("stricthostkeychecking", "ask")
+    client.set_missing_host_key_policy(_Policy(files[0], checking, trust, revoked))
+    keys = [os.path.expanduser(name) for name in options.get("identityfile", [])]
+    only = options.get("identitiesonly", "no") in ("yes", "true")
+    where = f"{host} port {port}"
+    # An alias is the name of the machine in the files of known hosts, without a port.
+    alias = options.get("hostkeyalias")
+    before = os.environ.get(AGENT)
+    try:
+        os.environ[AGENT] = _agent(options)
+        reached = _proxy(options, host, port)
+        if alias and reached is None:
+            reached = socket.create_connection((host, port), CONNECT_S)
+        client.connect(
+            alias or host,
+            PORT if alias else port,
+            user,
+            pkey=_from_agent(keys) if only else None,
+            key_filename=[name for name in keys if os.path.isfile(name)],
+            look_for_keys=not keys,
+            allow_agent=not only,
+            sock=reached,
+            timeout=CONNECT_S,
+            banner_timeout=CONNECT_S,
+            auth_timeout=CONNECT_S,
+        )
+    except _UnknownKeyError as error:
+        words = f"{where} shows an unknown key, {error}; compare it, and accept it"
+        problem = f"{words}: testbed remote add {machine.name} {machine}"
+    except paramiko.BadHostKeyException as error:
+        name = host if port == PORT else f"[{host}]:{port}"
+        words = f"the key of {where} has changed, to {error.key.fingerprint}; if the machine was"
+        problem = f"{words} set up anew, remove the old key: ssh-keygen -R {shlex.quote(name)}"
+    except (socket.gaierror, UnicodeError):  # Python refuses some names without a look-up
+        problem = f"unknown host {host}; name another: testbed remote add {machine.name} USER@HOST"
+    except (OSError, EOFError, paramiko.SSHException) as error:
+        transport = client.get_transport()
+        if transport is not None and transport.initial_kex_done:
+            problem = (
+                f"{where} accepts none of your keys for {user}; copy one there (ssh-copy-id), or "
+                "unlock yours (ssh-add)"
+            )
+        else:
+            if isinstance(error, paramiko.ssh_exception.NoValidConnectionsError):
+                error = next(iter(error.errors.values()))
+            reason = getattr(error, "strerror", None) or str(error) or "no answer"
+            problem = f"{where} cannot be reached ({reason}); is it on, and does it run sshd?"
+    else:
+        client.get_transport().set_keepalive(15)
+        return Connection(machine, client)
+    finally:
+        os.environ.pop(AGENT)
+        if before is not None:
+            os.environ[AGENT] = before
+    client.close()
+    raise UnreachableError(f"{machine.name}: {problem}")
+
+
+def _load_hosts(client: Any, files: Sequence[Path]) -> set[str]:
+    """Loads the keys of known hosts. Returns the revoked keys.
+
+    paramiko knows no lines with marks (sshd(8)). Certificates of an authority do not count here, so
+    such a machine needs a key of its own in the file.
+    """
+    lines = [line for file in files if file.is_file() for line in file.read_text().splitlines()]
+    revoked = {line.split()[3] for line in lines if re.match(r"@revoked(\s+\S+){3}", line)}
+    with tempfile.NamedTemporaryFile("w") as plain:
+        for line in lines:
+            if not line.startswith("@") and revoked.isdisjoint(line.split()):
+                plain.write(f"{line}\n")
+        plain.flush()
+        client.load_system_host_keys(plain.name)
+    return revoked
+
+
+def _agent(options: dict[str, Any]) -> str:
+    """The path of the socket of ssh's agent, or "" if there is none."""
+    name = options.get("identityagent", AGENT)
+    if name == AGENT or name.startswith("$"):
+        return os.environ.get(name.removeprefix("$"), "")
+    return "" if name == "none" else os.path.expanduser(name)
+
+
+def _from_agent(files: Sequence[str]) -> Any:
+    """The first key of ssh's agent that belongs to one of these files; None if there is none."""
+    public = [Path(name if name.endswith(".pub") else f"{name}.pub") for name in files]
+    wanted = {file.read_text().split()[1] for file in public if file.is_file()}
+    keys = paramiko.Agent().get_keys() if wanted else ()
+    return next((key for key in keys if key.get_base64() in wanted), None)
+
+
+def _options(machine: Machine) -> dict[str, Any]:
+    """The options that ssh would use to reach a machine. Their names are ssh's, in lower case."""
+    if machine.vagrant:
+        return _vagrant(machine)
+    given = ["-p", str(machine.port)] if machine.port else []
+    given += ["-l", machine.user] if machine.user else []
+    try:
+        command = ["ssh", "-G", *given, "--", machine.host]
+        said = subprocess.run(command, capture_output=True, text=True, check=False)
+    except FileNotFoundError:
+        file = Path("~/.ssh/config").expanduser()
+        text = file.read_text() if file.is_file() else ""
+        options = _lookup(machine, text, machine.host)
+        own = {"port": str(machine.port or ""), "user": machine.user}
+        return {**options, **{name: value for name, value in own.items() if value}}
+    if said.returncode:
+        last = (said.stderr.strip().splitlines() or ["ssh -G fails"])[-1]
+        raise UnreachableError(f"{machine.name}: {last}; correct ~/.ssh/config")
+    lines = [line for line in said.stdout.splitlines() if not line.startswith("host ")]
+    return _lookup(machine, "\n".join(["Host *", *lines]), machine.host)
+
+
+def _vagrant(machine: Machine) -> dict[str, Any]:
+    up = f"start it: cd {shlex.quote(machine.vagrant)} && vagrant up"
+    try:
+        command, folder = ["vagrant", "ssh-config"], machine.vagrant
+        said = subprocess.run(command, capture_output=True, text=True, cwd=folder, check=False)
+    except FileNotFoundError as error:
+        problem = f"{error.filename}: not found; install Vagrant, or name another folder"
+        raise UnreachableError(f"{machine.name}: {problem}") from error
+    names = [line.split()[1] for line in said.stdout.splitlines() if line.startswith("Host ")]
+    if said.returncode or not names:
+        raise UnreachableError(f"{machine.name}: Vagrant's machine is not running; {up}")
+    return _lookup(machine, said.stdout, names[0])
+
+
+def _lookup(machine: Machine, text: str, host: str) -> dict[str, Any]:
+    try:
+        return dict(paramiko.SSHConfig.from_text(text).lookup(host))
+    except paramiko.SSHException as error:
+        raise UnreachableError(f"{machine.name}: {error}; correct ~/.ssh/config") from error
+
+
+def _words(options: dict[str, Any], name: str) -> list[str]:
+    return shlex.split(options.get(name, ""))
+
+
+def _proxy(options: dict[str, Any], host: str, port: int) -> Any:
+    """The process that connects to the machine through another one; None if ssh needs no such
+    process."""
+    command = options.get("proxycommand", "none")
+    if (jump := options.get("proxyjump", "none")) != "none":
+        first, _, rest = jump.rpartition(",")
+        through = ["-J", first] if first else []
+        command = shlex.join(["ssh", *through, "-W", f"[{host}]:{port}", *_target(rest)])
+    return None if command == "none" else paramiko.ProxyCommand(command)
+
+
+def _target(jump: str) -> list[str]:
+    """The arguments for ssh that name this address. Only an ssh:// address can contain a port."""
+    return ["--", jump if jump.startswith("ssh://") else f"ssh://{jump}"]

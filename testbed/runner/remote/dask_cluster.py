@@ -1,0 +1,368 @@
+"""Runs the jobs of a campaign on the workers of a Dask cluster.
+
+Dask decides which worker runs a job, and repeats a job if its worker dies. This module checks the
+workers, hands out jobs, and writes each run directory as soon as it arrives. So no finished run is
+lost if a worker or the scheduler is killed.
+
+Dask is an optional dependency (the extra `cluster`). It is imported only when a cluster is
+asked for.
+"""
+
+from __future__ import annotations
+
+import logging
+import shlex
+import sys
+from collections import Counter
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from contextlib import ExitStack, contextmanager, suppress
+from dataclasses import dataclass, field, replace
+from importlib import import_module
+from pathlib import Path
+from time import monotonic, sleep
+from typing import Any
+
+from testbed.errors import TestbedError, UsageError
+from testbed.records import provenance
+from testbed.runner._process_pool import Answer, Pool, Task
+from testbed.runner.remote import dask_worker, job_archive
+from testbed.runner.remote.job import Job
+
+CONNECT_S = 10
+EXAMINE_S = 60
+"""The time for the check of a worker. It first loads the testbed, which takes half a minute on a
+busy machine."""
+
+_LOOK_S = 2.0
+
+LOST_S = 20.0
+"""A scheduler that does not answer for this long is taken for dead."""
+
+
+class ClusterError(TestbedError):
+    """The cluster cannot be reached, or cannot run a job."""
+
+
+@dataclass(frozen=True)
+class ClusterCrew:
+    """The workers that passed the check and may run jobs. They may come and go."""
+
+    client: Any
+    option: str
+    """The option that named it."""
+    workers: dict[str, dict[str, Any]]
+    """The facts of each worker, by its address."""
+    simulated: bool
+    one_each: bool = False
+    """Whether a machine may have only one worker."""
+    seen: set[str] = field(default_factory=set)
+    """The addresses of all workers that were checked."""
+    reference: dict[str, Any] = field(default_factory=dict)
+    """The facts that runs on hosts depend on. They are the same for all workers."""
+
+    @property
+    def slots(self) -> int:
+        """The number of jobs that can run at the same time."""
+        if not self.simulated:
+            return len(self.workers)
+        known = self.client.scheduler_info(n_workers=-1)["workers"]
+        return sum(known[each]["nthreads"] for each in self.workers if each in known) or 1
+
+    @property
+    def crowd(self) -> int:
+        """The most workers that share a machine."""
+        return max(Counter(each["machine"] for each in self.workers.values()).values(), default=1)
+
+    def apart(self) -> ClusterCrew:
+        """The same crew with one worker on each machine, so that runs do not disturb each other."""
+        one = {each["machine"]: address for address, each in self.workers.items()}
+        workers = {address: self.workers[address] for address in one.values()}
+        return replace(self, workers=workers, one_each=True, seen={*self.seen})
+
+    def facts(self) -> dict[str, Any]:
+        return {name: found for name, found in self.reference.items() if found is not None}
+
+    def renew(self) -> None:
+        """Forgets the workers that are gone, and checks those that are new."""
+        known = self.client.scheduler_info(n_workers=-1)["workers"]
+        for address in self.workers.keys() - known.keys():
+            del self.workers[address]
+        new = {address: known[address] for address in known.keys() - self.seen}
+        self.seen.update(new)
+        found = _examined(self.client, new, self.simulated, self.reference)
+        for address, facts in found.items():
+            machines = {each["machine"] for each in self.workers.values()}
+            if not (self.one_each and facts["machine"] in machines):
+                self.workers[address] = facts
+        if found and not self.simulated:
+            self.client.run(dask_worker.give_one_lab, workers=[*found])
+
+
+FACTS = ("kernel", "python", "backends")
+
+
+@contextmanager
+def joined(
+    cluster: str | None, remote: str | None, *, simulated: bool
+) -> Iterator[ClusterCrew | None]:
+    """Yields the workers of a scheduler, or of machines that were added with `testbed remote add`.
+
+    `cluster` and `remote` are the values of the options `--cluster` and `--remote`. Without either,
+    it yields None.
+    """
+    if cluster and remote:
+        raise UsageError("--cluster --remote: use only one of them")
+    if cluster:
+        with _connected(cluster, f"--cluster {cluster}", simulated) as crew:
+            yield crew
+    elif remote:
+        with _hired(remote.split(","), simulated) as crew:
+            yield crew
+    else:
+        yield None
+
+
+@contextmanager
+def _hired(names: Sequence[str], simulated: bool) -> Iterator[ClusterCrew]:
+    """Starts a scheduler on this machine, and a worker on each remote one. They end with the
+    context."""
+    from testbed.runner.remote import machines, tunnel
+    from testbed.runner.remote.connection import connect
+
+    option = f"--remote {','.join(names)}"
+    dask = _dask(option)
+    found = [machines.find(name) for name in names]
+    with ExitStack() as stack:
+        scheduler = dask.LocalCluster(
+            n_workers=0,
+            processes=False,
+            protocol="tcp",
+            host=tunnel.HERE,
+            dashboard_address=None,
+        )
+        stack.enter_context(scheduler)
+        port = int(scheduler.scheduler_address.rpartition(":")[2])
+        for machine in found:
+            connection = stack.enter_context(connect(machine))
+            place = connection.ask("hire", provenance.code())
+            lead = f"tcp://{tunnel.HERE}"
+            options = {
+                "listen-address": f"{lead}:{place['port']}",
+                "contact-address": f"{lead}:{tunnel.to_there(connection, place['port'])}",
+                "name": machine.name,
+                "nthreads": "1",
+                "death-timeout": "60",
+            }
+            command = [
+                *(".venv/bin/python", "-m", "distributed.cli.dask_worker"),
+                f"{lead}:{tunnel.to_here(connection, port)}",
+                *(f"--{name}={value}" for name, value in options.items()),
+                *("--no-nanny", "--no-dashboard"),
+            ]
+            script = f"cd {shlex.quote(place['folder'])} && exec {shlex.join(command)} 2>&1"
+            connection.channel(shlex.join(["sh", "-c", script]))
+        with _connected(scheduler.scheduler_address, option, simulated, len(found)) as crew:
+            yield crew
+            crew.client.retire_workers(close_workers=True)
+
+
+@contextmanager
+def _connected(
+    address: str, option: str, simulated: bool, starting: int = 0
+) -> Iterator[ClusterCrew]:
+    """Connects to a scheduler, and checks its workers. Raises `ClusterError`.
+
+    `starting` is the number of workers to wait for.
+    """
+    dask = _dask(option)
+    try:
+        client = dask.Client(address.rstrip("/"), timeout=CONNECT_S, set_as_default=False)
+    except (OSError, ValueError) as error:
+        remedy = "start one there (dask scheduler), or correct the address (tcp://HOST:8786)"
+        raise ClusterError(f"{option}: no scheduler answers; {remedy}") from error
+    try:
+        if starting:
+            with suppress(TimeoutError):
+                client.wait_for_workers(starting, timeout=EXAMINE_S)
+        crew = ClusterCrew(client, option, {}, simulated)
+        crew.renew()
+        if not crew.seen:
+            raise ClusterError(f"{option}: the scheduler has no workers; start some: dask worker")
+        if not crew.workers:
+            same = "install this version on a worker"
+            raise ClusterError(f"{option}: none of its workers can take part; {same}")
+        yield crew
+    finally:
+        client.close(timeout=2)
+
+
+def _dask(option: str) -> Any:
+    try:
+        dask = import_module("distributed")
+    except ImportError as error:
+        install = "install it: pip install distributed, or in a clone: make setup-all"
+        raise UsageError(f"{option}: Dask is missing ({error}); {install}") from error
+    # Dask's messages would repeat our errors over many lines.
+    logging.getLogger("distributed").setLevel(logging.CRITICAL)
+    return dask
+
+
+def _examined(
+    client: Any, known: Mapping[str, Any], simulated: bool, reference: dict[str, Any]
+) -> dict[str, dict[str, Any]]:
+    """Checks these workers. Returns the facts of those that may run jobs, and prints why others may
+    not.
+
+    The first worker that passes fills the `reference`, and all others must equal it.
+    """
+    asked = {
+        each: client.submit(dask_worker.facts, not simulated, workers=[each], pure=False)
+        for each in known
+    }
+    code = provenance.code()
+    accepted: dict[str, dict[str, Any]] = {}
+    deadline = monotonic() + EXAMINE_S
+    for each, future in sorted(asked.items(), key=lambda pair: str(known[pair[0]]["name"])):
+        try:
+            found = future.result(timeout=max(1.0, deadline - monotonic()))
+        except Exception as error:  # a worker without this testbed may raise any error
+            found = {"problem": f"has no such testbed ({type(error).__name__})"}
+        problem = found.get("problem")
+        if not problem and found["code"] != code:
+            problem = "has another version of the testbed"
+        facts = {name: found.get(name) for name in FACTS}
+        if not problem and not reference:
+            reference.update(facts)
+        if not problem and facts != reference:
+            other = [name for name in FACTS if facts[name] != reference[name]]
+            problem = f"has another {', '.join(other)} than the workers before it"
+        if problem:
+            print(f"testbed: worker {known[each]['name']} is left out: {problem}", file=sys.stderr)
+        else:
+            accepted[each] = found
+    return accepted
+
+
+class Cluster(Pool[Task]):
+    """Runs tasks on the workers of a crew."""
+
+    def __init__(
+        self,
+        crew: ClusterCrew,
+        job: Callable[[Task], Job],
+        keep: Callable[[Task, Path], Any],
+        to: Path,
+    ) -> None:
+        """`job` makes the job for a task. Run directories are written below the folder `to`, and
+        `keep` computes a task's answer from its run directory."""
+        self._crew = crew
+        self._job = job
+        self._keep = keep
+        self._to = to
+        self._busy: dict[Any, tuple[Task, float, set[str]]] = {}
+        """The task of each job, its beginning, and the workers that may run it."""
+
+    def __exit__(self, *_: object) -> None:
+        self._crew.client.cancel(list(self._busy), force=True)
+
+    def __len__(self) -> int:
+        return len(self._busy)
+
+    def start(self, task: Task) -> None:
+        self._start(task, monotonic())
+
+    def _start(self, task: Task, began: float) -> None:
+        future = self._crew.client.submit(
+            dask_worker.perform,
+            job_archive.pack(self._job(task)),
+            workers=list(self._crew.workers),
+            resources={} if self._crew.simulated else {dask_worker.LAB: 1},
+            pure=False,
+        )
+        self._busy[future] = task, began, {*self._crew.workers}
+
+    def answers(self) -> Iterator[Answer[Task]]:
+        """Waits until a job ends, and yields the answers of all that have ended.
+
+        Raises `ClusterError` if no scheduler or no worker is left.
+        """
+        seen = looked = monotonic()
+        while not (ended := [future for future in self._busy if future.done()]):
+            sleep(0.05)
+            if monotonic() - looked > _LOOK_S:
+                looked = monotonic()
+                if self._alive():
+                    seen = looked
+                    self._start_again()
+                elif looked - seen > LOST_S:
+                    raise self._lost()
+        for future in ended:
+            task, began, able = self._busy.pop(future)
+            path = self._received(task, future, able)
+            if path is None:
+                self._start(task, began)
+                continue
+            yield Answer(task, self._keep(task, path), monotonic() - began, self._crew.crowd)
+
+    def _fetched(self, future: Any, able: set[str]) -> Any:
+        """The result of a job that has ended. None if it is lost with the workers that may run the
+        job: Dask would wait for them."""
+        seen = monotonic()
+        while True:
+            try:
+                return future.result(timeout=_LOOK_S)
+            except TimeoutError:
+                if self._alive():
+                    seen = monotonic()
+                    if not able & self._crew.workers.keys():
+                        future.cancel(force=True)
+                        return None
+                elif monotonic() - seen > LOST_S:
+                    raise self._lost() from None
+
+    def _received(self, task: Task, future: Any, able: set[str]) -> Path | None:
+        """Writes the run directory that a worker has sent; see `_fetched` for None."""
+        if future.status == "cancelled":  # the scheduler is gone
+            raise self._lost()
+        try:
+            ended = self._fetched(future, able)
+        except ClusterError:
+            raise
+        except Exception as error:  # Dask gives up a job after several workers have died
+            reason = str(error).partition("\n")[0]
+            raise ClusterError(f"{task}: {reason}; run the command again") from error
+        if ended is None:
+            return None
+        if "error" in ended:
+            raise ClusterError(f"{task}: {ended['error']}")
+
+        def fill(partial: Path) -> None:
+            for file, data in ended["files"].items():
+                job_archive.beside(partial, file).write_bytes(data)
+
+        return job_archive.receive(self._to, ended["about"], ended["run"], fill)
+
+    def _alive(self) -> bool:
+        client = self._crew.client
+        if client.status != "running":
+            return False
+        try:
+            self._crew.renew()
+        except (OSError, TimeoutError):
+            return False
+        return bool(self._crew.workers)
+
+    def _start_again(self) -> None:
+        """Gives the jobs whose workers have all gone to the present workers."""
+        for future, (task, began, able) in list(self._busy.items()):
+            if not (future.done() or able & self._crew.workers.keys()):
+                del self._busy[future]
+                future.cancel(force=True)
+                self._start(task, began)
+
+    def _lost(self) -> ClusterError:
+        again = "start them again, and repeat the command to continue"
+        return ClusterError(f"{self._crew.option}: no scheduler or no worker is left; {again}")
+
+
+Crew = ClusterCrew  # its former name

@@ -1,0 +1,85 @@
+"""The functions that the workers of a Dask cluster carry out. They import this module by its name.
+
+Each job runs in a process of its own. The reason is that a lab is forked, and a worker has threads.
+"""
+
+from __future__ import annotations
+
+import io
+import json
+import platform
+import subprocess
+import sys
+import tarfile
+import tempfile
+from pathlib import Path
+from typing import Any
+
+from testbed.emulator import lab
+from testbed.records import provenance
+from testbed.runner.remote import fork_server
+
+LAB = "lab"
+"""A Dask resource. Each worker has one of it, so it runs one lab at a time."""
+
+
+def facts(hosts: bool) -> dict[str, Any]:
+    """Returns the hash of this worker's code, and an id of its machine.
+
+    With `hosts`, also returns the facts that runs on hosts depend on, or a `problem` that prevents
+    such runs.
+    """
+    found = {
+        "code": provenance.code(),
+        "machine": Path("/proc/sys/kernel/random/boot_id").read_text().strip(),
+    }
+    if not hosts:
+        return found
+    command = [sys.executable, "-m", "testbed.runner.remote.dask_worker"]
+    said = subprocess.run(command, capture_output=True, text=True, check=False)
+    if said.returncode:
+        return {**found, "problem": said.stderr.strip().splitlines()[-1]}
+    return {**found, **json.loads(said.stdout)}
+
+
+async def give_one_lab(dask_worker: Any) -> None:
+    """Gives a worker the resource `LAB`. Dask passes its worker because of the argument's name."""
+    await dask_worker.set_resources(**{LAB: 1})
+
+
+def perform(data: bytes) -> dict[str, Any]:
+    """Runs a job, given the archive of its folder. Returns the files of its run, or its error."""
+    with tempfile.TemporaryDirectory(prefix="gossip-testbed-") as name:
+        folder = Path(name)
+        with tarfile.open(fileobj=io.BytesIO(data)) as archive:
+            archive.extractall(folder)
+        status = fork_server.run(folder)
+        if not (folder / "ended.json").exists():
+            said = (folder / fork_server.LOG).read_text(errors="replace").strip().splitlines()
+            last = said[-1] if said else "no output"
+            return {"error": f"its process ended with status {status}: {last}"}
+        ended: dict[str, Any] = json.loads((folder / "ended.json").read_text())
+        if "run" in ended:
+            run = Path(ended["run"])
+            files = (path for path in run.rglob("*") if path.is_file() and not path.is_symlink())
+            ended["files"] = {str(path.relative_to(run)): path.read_bytes() for path in files}
+            ended["about"] = json.loads((folder / "about.json").read_text())
+        return ended
+
+
+def machine() -> dict[str, Any]:
+    """The facts that runs on hosts depend on. An ordinary user can read some of them only in a
+    lab."""
+    from testbed.emulator.shaping import backend_choice
+
+    return {
+        "kernel": platform.release(),
+        "python": platform.python_version(),
+        "backends": lab.call(backend_choice.able),
+    }
+
+
+if __name__ == "__main__":
+    if problem := lab.problem():
+        sys.exit(problem)
+    print(json.dumps(machine()))

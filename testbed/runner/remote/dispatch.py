@@ -1,0 +1,238 @@
+"""Sends an experiment to a remote machine, follows it, and fetches its run directory.
+
+The remote process does not depend on the connection. If the connection breaks, this module connects
+again, and continues to read the job's log where it stopped. It checks the hash of a run directory
+before the rename that completes the copy. Only then does it remove the remote directory.
+"""
+
+from __future__ import annotations
+
+import hashlib
+import secrets
+import shlex
+import sys
+import time
+from collections.abc import Callable, Iterator, Sequence
+from datetime import UTC, datetime
+from pathlib import Path
+from typing import Any, TypeVar
+
+from testbed.errors import TestbedError
+from testbed.experiment import Experiment
+from testbed.progress import Progress, play
+from testbed.records import provenance
+from testbed.records.atomic_files import ResultsError
+from testbed.runner.remote import job_archive, source_archive, ssh_endpoint
+from testbed.runner.remote.connection import Connection, connect
+from testbed.runner.remote.errors import LostError, RemoteError, UnreachableError
+from testbed.runner.remote.job import Job
+from testbed.runner.remote.machines import Machine
+
+PATIENCE_S = 300.0
+"""For this long, the command tries to connect again after the connection broke. The remote run
+continues in any case."""
+
+_PAUSE_S = 2.0
+
+_Answer = TypeVar("_Answer")
+
+
+def run(
+    machine: Machine,
+    experiment: Experiment,
+    *,
+    seed: int,
+    command: Sequence[str],
+    folder: Path,
+    progress: Progress,
+) -> Path:
+    """Runs an experiment on a remote machine. Returns the copy of its run directory below `folder`.
+
+    Ctrl-C also ends the remote run. Raises `RemoteError` if the run cannot be started, if it fails,
+    or if the connection stays lost.
+    """
+    name = f"{datetime.now(UTC).strftime('%Y%m%dT%H%M%S')}-{secrets.token_hex(4)}"
+    line = _Line(machine)
+    data = job_archive.pack(Job(experiment, seed, tuple(command)))
+    try:
+        # This request is repeated if the connection breaks. The job still starts only once.
+        line.ask("start", name, provenance.code(), data=data)
+        return follow(line, name, folder, progress)
+    except KeyboardInterrupt:
+        line.ask("end", name)
+        raise
+    finally:
+        line.close()
+
+
+def fetch(machine: Machine, folder: Path, progress: Progress) -> list[Path]:
+    """Waits for the remote run in progress, if there is one, and fetches all finished runs.
+
+    Failed runs are removed from the remote machine. If all runs have failed, raises a `RemoteError`
+    with the reason.
+    """
+    line = _Line(machine)
+    found, failures = [], []
+    try:
+        for job in line.ask("look")["jobs"]:
+            try:
+                found.append(follow(line, job["id"], folder, progress))
+            except LostError:
+                raise
+            except RemoteError as error:
+                failures.append(error)
+    except KeyboardInterrupt:
+        print(f"testbed: the run on {machine.name} continues", file=sys.stderr)
+        raise
+    finally:
+        line.close()
+    if failures and not found:
+        raise failures[-1]
+    return found
+
+
+def stop(machine: Machine) -> int:
+    """Ends the runs in progress on a machine. Returns their number."""
+    with connect(machine) as connection:
+        running = [job["id"] for job in connection.ask("look")["jobs"] if job["alive"]]
+        for name in running:
+            connection.ask("end", name)
+    return len(running)
+
+
+class _Line:
+    """A connection that is made again if it breaks."""
+
+    def __init__(self, machine: Machine) -> None:
+        self.machine = machine
+        self._connection: Connection | None = None
+
+    def __call__(self) -> Connection:
+        if self._connection is None:
+            self._connection = connect(self.machine)
+        return self._connection
+
+    def close(self) -> None:
+        if self._connection is not None:
+            self._connection.close()
+        self._connection = None
+
+    def ask(self, request: str, *arguments: str, data: bytes = b"") -> dict[str, Any]:
+        return self.keep(lambda: self().ask(request, *arguments, data=data))
+
+    def keep(self, request: Callable[[], _Answer]) -> _Answer:
+        """The result of a request, which is repeated if the connection breaks.
+
+        If the first connection fails, that is an error at once.
+        """
+        lost_at = None
+        while True:
+            try:
+                return request()
+            except LostError as error:
+                failure: RemoteError = error
+            except UnreachableError as error:
+                if lost_at is None:
+                    raise
+                failure = error
+            self.close()
+            if lost_at is None:
+                lost_at = time.monotonic()
+                text = "connection lost; a run there continues; connecting again"
+                print(f"testbed: {self.machine.name}: {text}", file=sys.stderr)
+            if time.monotonic() - lost_at > PATIENCE_S:
+                pick_up = f"fetch the run later: testbed remote fetch {self.machine.name}"
+                raise LostError(f"{failure}; {pick_up}") from failure
+            time.sleep(_PAUSE_S)
+
+
+def follow(line: _Line, name: str, folder: Path, progress: Progress) -> Path:
+    """Shows the log of a job until the job ends, and fetches its run. Raises `RemoteError` if the
+    job has failed."""
+    log = _Log(progress)
+
+    def listen() -> None:
+        _, blocks = line().stream("follow", name, str(log.offset))
+        for block in blocks:
+            log.hear(block)
+
+    line.keep(listen)
+    job = next((job for job in line.ask("look")["jobs"] if job["id"] == name), None)
+    if job is None:
+        raise RemoteError(f"{line.machine.name}: the run was stopped: testbed remote stop")
+    if "run" not in job:
+        line.ask("end", name)
+        raise RemoteError(f"{line.machine.name}: {job['error']}")
+    try:
+        path = line.keep(lambda: _fetched(line(), job, folder))
+    except ResultsError as error:
+        kept = f"the run is kept on {line.machine.name}: testbed remote fetch {line.machine.name}"
+        raise error.keeping(kept) from error
+    line.ask("end", name)
+    return path
+
+
+class _Log:
+    """The log of a job. Lines about progress move the progress bar, and all others are printed."""
+
+    def __init__(self, progress: Progress) -> None:
+        self.offset = 0
+        self._progress = progress
+        self._begun = b""
+
+    def hear(self, block: bytes) -> None:
+        said = block.replace(ssh_endpoint.BEAT, b"")
+        self.offset += len(said)
+        *lines, self._begun = (self._begun + said).split(b"\n")
+        for line in lines:
+            text = line.decode(errors="replace")
+            if not play(text, self._progress):
+                print(text, file=sys.stderr)
+
+
+def _fetched(connection: Connection, job: dict[str, Any], folder: Path) -> Path:
+    """Copies a run directory. Raises `LostError` if not all of it has arrived."""
+
+    def fill(partial: Path) -> None:
+        document, blocks = connection.stream("results", job["id"])
+        digest, rest = hashlib.sha256(), _Reader(blocks, connection.machine.name)
+        for file, size in document["files"]:
+            with open(job_archive.beside(partial, file), "wb") as copy:
+                for block in rest.read(size):
+                    digest.update(block)
+                    copy.write(block)
+        if b"".join(rest.read(64)) != digest.hexdigest().encode():
+            raise LostError(f"{connection.machine.name}: the results arrived damaged; try again")
+
+    return job_archive.receive(folder, job, job["run"], fill)
+
+
+class _Reader:
+    """Reads exact numbers of bytes from blocks of any size."""
+
+    def __init__(self, blocks: Iterator[bytes], machine: str) -> None:
+        self._blocks = blocks
+        self._machine = machine
+        self._rest = b""
+
+    def read(self, size: int) -> Iterator[bytes]:
+        while size > 0:
+            block = self._rest or next(self._blocks, b"")
+            if not block:
+                raise LostError(f"{self._machine}: the results ended early; try again")
+            wanted, self._rest = block[:size], block[size:]
+            size -= len(wanted)
+            yield wanted
+
+
+def set_up(machine: Machine, execute: Callable[[Connection, str], int]) -> None:
+    """Copies the code of this testbed to a machine, and sets it up.
+
+    `execute` runs a command on that machine, shows its output to the user, and returns its status.
+    """
+    with connect(machine) as connection:
+        folder = connection.ask("install", data=source_archive.pack())["folder"]
+        status = execute(connection, f"sh {shlex.quote(folder)}/setup.sh --all")
+        if status:
+            raise TestbedError(f"{machine.name}: setup.sh ended with status {status}; see above")
+        connection.ask("finish", provenance.code())

@@ -1,0 +1,98 @@
+"""Starts the jobs of a worker in a cluster.
+
+A small job takes less time than loading its libraries. So a starter is a process that loads them
+once, and then forks a process for each job. It reads the folder of each job from its standard
+input, and answers with the job's exit status. It ends with the worker, and so does its job.
+"""
+
+from __future__ import annotations
+
+import gc
+import json
+import os
+import subprocess
+import sys
+from collections import deque
+from contextlib import suppress
+from importlib import import_module
+from pathlib import Path
+from subprocess import PIPE
+
+from testbed.records import provenance
+
+LOG = "log"
+"""The file in a job's folder that has its output."""
+
+_idle: deque[Starter] = deque()
+"""Each thread of a worker takes a starter from here for one job."""
+
+
+class Starter:
+    """The worker's end of a starter."""
+
+    def __init__(self) -> None:
+        self._code = provenance.code()
+        command = [sys.executable, "-m", "testbed.runner.remote.fork_server"]
+        self._process = subprocess.Popen(command, stdin=PIPE, stdout=PIPE, bufsize=0)
+
+    def usable(self) -> bool:
+        """Whether it still runs, and has loaded the files of the testbed as they are now."""
+        return self._process.poll() is None and self._code == provenance.code()
+
+    def run(self, folder: Path) -> int:
+        """Returns the exit status of the job, or that of the starter if it ended first."""
+        assert self._process.stdin and self._process.stdout
+        with suppress(BrokenPipeError):
+            self._process.stdin.write(f"{json.dumps(str(folder))}\n".encode())
+        answer = self._process.stdout.readline()
+        if not answer:
+            self.close()
+        return int(answer or self._process.returncode)
+
+    def close(self) -> None:
+        """Closes the pipes and waits for the end of the starter."""
+        with self._process:
+            pass
+
+
+def run(folder: Path) -> int:
+    """Runs the job in a folder, and returns its exit status. Threads may call this at once."""
+    (folder / LOG).touch()
+    starter = _taken()
+    status = starter.run(folder)
+    _idle.append(starter)
+    return status
+
+
+def _taken() -> Starter:
+    with suppress(IndexError):
+        while not (starter := _idle.pop()).usable():
+            starter.close()
+        return starter
+    return Starter()
+
+
+def _serve() -> int:
+    """Returns in the starter when the worker has ended, and in each job with its exit status."""
+    answers = os.dup(1)
+    for line in sys.stdin:
+        folder = Path(json.loads(line))
+        with open(folder / LOG, "ab") as log:
+            for stream in (1, 2):
+                os.dup2(log.fileno(), stream)
+        # Only now, so that the log says why if a library is missing.
+        import_module("testbed.runner.emulation")
+        import_module("testbed.runner.simulation")
+        from testbed.runner.remote import job
+
+        gc.freeze()  # otherwise each job would look for garbage in the libraries
+        if not (child := os.fork()):
+            os.close(answers)
+            job.end_with_worker()
+            return job.main(folder)
+        os.write(answers, b"%d\n" % os.waitstatus_to_exitcode(os.waitpid(child, 0)[1]))
+    return 0
+
+
+if __name__ == "__main__":
+    sys.exit(_serve())

@@ -1,0 +1,44 @@
+"""The code that `testbed remote setup` sends: a clone without tests, results and docs.
+
+A wheel has the files of the clone's own folder in `testbed/clone/` (setup.py puts them there).
+"""
+
+from __future__ import annotations
+
+import io
+import tarfile
+from collections.abc import Iterator
+
+from testbed import commit
+from testbed.records import provenance
+
+SUFFIXES = (".py", ".toml", ".txt", ".html", ".css", ".js")
+"""The suffixes of files that belong to the packages. All other files are caches."""
+
+
+def pack() -> bytes:
+    """An archive from which `sh setup.sh` makes a testbed that works."""
+    out = io.BytesIO()
+    with tarfile.open(fileobj=out, mode="w:gz", compresslevel=6) as archive:
+        for name, data in _files():
+            add(archive, name, data)
+    return out.getvalue()
+
+
+def add(archive: tarfile.TarFile, name: str, data: bytes, mode: int = 0o644) -> None:
+    """Adds a file to an archive. By default all users may read it."""
+    entry = tarfile.TarInfo(name)
+    entry.size = len(data)
+    entry.mode = mode
+    archive.addfile(entry, io.BytesIO(data))
+
+
+def _files() -> Iterator[tuple[str, bytes]]:
+    record = f"testbed/{commit.RECORD}"
+    for path in provenance.sources(*SUFFIXES):
+        name = provenance.place(path)
+        if name != record:
+            yield name, path.read_bytes()
+    yield record, commit.record().encode()
+    for name in commit.SET_UP:
+        yield name, commit.set_up_file(name).read_bytes()

@@ -1,0 +1,275 @@
+"""Answers a request on a remote machine. The text of this script is sent with each request.
+
+The machine's own Python runs it. It needs Python 3.7 and the standard library, so it works before
+the testbed is set up there. The arguments name the request, and its data comes on standard input.
+The script first prints the line `GREETING`, because a shell's start-up files may print something
+before the answer.
+
+Each job has a folder `jobs/ID`. `job.pickle` and `protocols/` were sent with the job, `log` has its
+output, and `ended.json` has its result. The job holds a lock on its folder as long as it runs.
+"""
+
+from __future__ import annotations
+
+import errno
+import fcntl
+import hashlib
+import json
+import os
+import shutil
+import signal
+import socket
+import subprocess
+import sys
+import tarfile
+import time
+from typing import Any
+
+HOME = os.path.expanduser("~/.local/share/gossip-testbed")
+CODE = os.path.join(HOME, "code")
+JOBS = os.path.join(HOME, "jobs")
+STAMP = os.path.join(CODE, ".code")
+"""The file with the hash of the code. It exists only if the set-up was finished."""
+
+GREETING = b"\ngossip-testbed answers:\n"
+BEAT = b"\0"
+"""This byte is sent while a job prints nothing. A connection without it is taken for dead."""
+
+BEAT_S = 2.0
+
+END_S = 16.0
+"""The time that a job has to end after Ctrl-C. It is longer than testbed.emulator.lab.GRACE_S."""
+
+FREE_MB = {"install": 1500, "start": 100}
+"""The free disk space that a request needs. The libraries of a set-up take some 900 MB."""
+
+
+class Refused(Exception):
+    """An error whose text the user sees. In it, {machine} stands for the name that the user gave
+    this machine."""
+
+
+def look() -> None:
+    """Answers with the hash of the code and a list of the jobs, oldest first."""
+    answer({"code": _text(STAMP), "jobs": [_job(name) for name in _jobs()]})
+
+
+def install() -> None:
+    """Replaces the code by the archive on standard input. The new code is used after `finish`."""
+    _check_idle()
+    _check_room("install")
+    new = os.path.join(HOME, ".partial-code")
+    shutil.rmtree(new, ignore_errors=True)
+    os.makedirs(new)
+    _unpack(new)
+    os.makedirs(CODE, exist_ok=True)
+    if os.path.exists(STAMP):
+        os.remove(STAMP)
+    for name in os.listdir(new):
+        old = os.path.join(CODE, name)
+        if os.path.isdir(old):
+            shutil.rmtree(old)
+        os.replace(os.path.join(new, name), old)
+    os.rmdir(new)
+    answer({"folder": CODE})
+
+
+def hire(code: str) -> None:
+    """Answers with what a worker of a cluster needs: the folder of the code, and a free port."""
+    _check_code(code)
+    with socket.create_server(("127.0.0.1", 0)) as server:
+        answer({"folder": CODE, "port": server.getsockname()[1]})
+
+
+def finish(code: str) -> None:
+    """Notes that the code with this hash is set up."""
+    with open(STAMP + ".new", "w") as stamp:
+        stamp.write(code)
+    os.replace(STAMP + ".new", STAMP)
+    answer({})
+
+
+def start(name: str, code: str) -> None:
+    """Starts a job. Standard input has the archive of its folder. Does nothing if the job
+    exists."""
+    signal.signal(signal.SIGHUP, signal.SIG_IGN)  # from here on, the connection may break
+    folder = os.path.join(JOBS, name)
+    if not os.path.isdir(folder):
+        _check_code(code)
+        _check_idle()
+        _check_room("start")
+        new = os.path.join(JOBS, ".partial-" + name)
+        os.makedirs(new, exist_ok=True)
+        _unpack(new)
+        os.rename(new, folder)
+        lock = os.open(folder, os.O_RDONLY)
+        fcntl.flock(lock, fcntl.LOCK_EX)
+        with open(os.path.join(folder, "log"), "wb") as log:
+            job = subprocess.Popen(
+                [
+                    os.path.join(CODE, ".venv", "bin", "python"),
+                    "-m",
+                    "testbed.runner.remote.job",
+                    folder,
+                ],
+                cwd=CODE,
+                stdin=subprocess.DEVNULL,
+                stdout=log,
+                stderr=log,
+                pass_fds=[lock],  # the lock ends with the last process that has it
+                start_new_session=True,
+            )
+        with open(os.path.join(folder, "pid"), "w") as pid:
+            pid.write(str(job.pid))
+    answer({})
+
+
+def follow(name: str, offset: str) -> None:
+    """Sends the log of a job from a position on, until the job ends."""
+    answer({})
+    with open(os.path.join(_folder(name), "log"), "rb") as log:
+        log.seek(int(offset))
+        beat = time.monotonic()
+        while True:
+            alive = _alive(name)  # before the log is read, so that its last line is not missed
+            said = log.read(65536).replace(BEAT, b" ")
+            if said or time.monotonic() - beat > BEAT_S:
+                send(said or BEAT)
+                beat = time.monotonic()
+            elif not alive:
+                return
+            else:
+                time.sleep(0.1)
+
+
+def results(name: str) -> None:
+    """Sends the files of a finished run: their names and sizes, their contents, and a hash of the
+    contents."""
+    job = _job(name)
+    if "run" not in job:
+        raise Refused("this job has no run to fetch")
+    run = job["run"]
+    paths = [os.path.join(folder, name) for folder, _, names in os.walk(run) for name in names]
+    files = sorted(os.path.relpath(path, run) for path in paths if not os.path.islink(path))
+    answer({"files": [[each, os.path.getsize(os.path.join(run, each))] for each in files]})
+    digest = hashlib.sha256()
+    for each in files:
+        with open(os.path.join(run, each), "rb") as file:
+            for block in iter(lambda: file.read(65536), b""):
+                digest.update(block)
+                send(block)
+    send(digest.hexdigest().encode())
+
+
+def end(name: str) -> None:
+    """Ends a job as Ctrl-C would, and removes it with its results."""
+    folder = os.path.join(JOBS, name)
+    if os.path.isdir(folder):
+        deadline = time.monotonic() + END_S
+        if _alive(name):
+            os.kill(int(_text(os.path.join(folder, "pid"))), signal.SIGINT)
+        while _alive(name):
+            if time.monotonic() > deadline:
+                raise Refused(f"{name} does not end; kill its process on that machine")
+            time.sleep(0.1)
+        shutil.rmtree(folder)
+    answer({})
+
+
+def _unpack(folder: str) -> None:
+    with tarfile.open(fileobj=sys.stdin.buffer, mode="r|gz") as archive:
+        if hasattr(tarfile, "data_filter"):
+            archive.extraction_filter = tarfile.data_filter
+        archive.extractall(folder)
+
+
+def _jobs() -> list[str]:
+    names = os.listdir(JOBS) if os.path.isdir(JOBS) else []
+    return sorted(name for name in names if not name.startswith("."))
+
+
+def _job(name: str) -> dict[str, Any]:
+    folder = _folder(name)
+    alive = _alive(name)
+    job = {"id": name, "alive": alive, **json.loads(_text(os.path.join(folder, "about.json")))}
+    ended = _text(os.path.join(folder, "ended.json"))
+    if ended:
+        job.update(json.loads(ended))
+    elif not alive:
+        job["error"] = "its process was killed, or the machine was switched off; run it again"
+    return job
+
+
+def _folder(name: str) -> str:
+    folder = os.path.join(JOBS, name)
+    if not os.path.isdir(folder):
+        raise Refused("no such job " + name)
+    return folder
+
+
+def _alive(name: str) -> bool:
+    try:
+        lock = os.open(os.path.join(JOBS, name), os.O_RDONLY)
+    except FileNotFoundError:  # it has been ended and removed
+        return False
+    try:
+        fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
+    except BlockingIOError:
+        return True
+    finally:
+        os.close(lock)
+    return False
+
+
+def _check_code(code: str) -> None:
+    found = _text(STAMP)
+    if found != code:
+        what = "has another version of the testbed" if found else "is not set up"
+        raise Refused(what + "; testbed remote setup {machine}")
+
+
+def _check_idle() -> None:
+    for name in _jobs():
+        if _alive(name):
+            wait = "wait for it: testbed remote fetch {machine}"
+            raise Refused(f"busy with {_job(name)['experiment']}; {wait}")
+
+
+def _check_room(request: str) -> None:
+    os.makedirs(HOME, exist_ok=True)
+    free_mb = shutil.disk_usage(HOME).free // 2**20
+    if free_mb < FREE_MB[request]:
+        needed = f"{free_mb} MB of its disk are free, {FREE_MB[request]} are needed"
+        raise Refused(f"{HOME}: {needed}; make room there")
+
+
+def _text(path: str) -> str:
+    try:
+        with open(path) as file:
+            return file.read()
+    except FileNotFoundError:
+        return ""
+
+
+def answer(document: dict[str, Any]) -> None:
+    send(GREETING + json.dumps(document).encode() + b"\n")
+
+
+def send(data: bytes) -> None:
+    sys.stdout.buffer.write(data)
+    sys.stdout.buffer.flush()
+
+
+def main(request: str, *arguments: str) -> None:
+    requests = (look, hire, install, finish, start, follow, results, end)
+    try:
+        {each.__name__: each for each in requests}[request](*arguments)
+    except Refused as error:
+        answer({"refused": str(error)})
+    except OSError as error:
+        remedy = "; make room there" if error.errno in (errno.ENOSPC, errno.EDQUOT) else ""
+        answer({"refused": f"{error.filename or HOME}: {error.strerror}{remedy}"})
+
+
+if __name__ == "__main__":
+    main(*sys.argv[1:])

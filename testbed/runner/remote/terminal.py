@@ -1,0 +1,115 @@
+"""Runs a command on a remote machine, and shows its output in the user's terminal."""
+
+from __future__ import annotations
+
+import os
+import select
+import shutil
+import signal
+import subprocess
+import sys
+import termios
+import tty
+from collections.abc import Iterator
+from contextlib import contextmanager
+from typing import Any
+
+from testbed.runner.remote.connection import Connection
+from testbed.runner.remote.control_master import Master
+from testbed.runner.remote.errors import LostError
+
+_BLOCK = 65536
+
+
+def execute(connection: Connection, command: str | None) -> int:
+    """Runs a command, or the login shell if it is None. Returns the exit status.
+
+    If standard input is a terminal, the command gets a terminal of the same size. So programs such
+    as sudo can ask for a password. Otherwise only a shell gets the input.
+    """
+    terminal = sys.stdin.isatty() and sys.stdout.isatty()
+    if connection.master:
+        status = _by_ssh(connection.master, command, terminal)
+    else:
+        status = _by_channel(connection, command, terminal)
+    if status < 0:
+        raise LostError(f"{connection.machine.name}: the connection was lost; try again")
+    return status
+
+
+def _by_ssh(master: Master, command: str | None, terminal: bool) -> int:
+    """Lets ssh connect the command with the user's terminal, or with the files in its place."""
+    quiet = not terminal and command is not None
+    done = subprocess.run(
+        master.command(command, terminal),
+        stdin=subprocess.DEVNULL if quiet else None,
+        stdout=sys.__stderr__ if quiet else None,
+        check=False,
+    )
+    return master.status(done.returncode)
+
+
+def _by_channel(connection: Connection, command: str | None, terminal: bool) -> int:
+    size = shutil.get_terminal_size()
+    channel = connection.channel(command, terminal=(size.columns, size.lines) if terminal else None)
+    channel.settimeout(None)
+    if not terminal and command is None:
+        channel.set_combine_stderr(True)
+        _connect(channel, sys.stdin.fileno(), sys.stdout.fileno())
+    elif not terminal:
+        channel.shutdown_write()
+        channel.set_combine_stderr(True)
+        while block := channel.recv(_BLOCK):
+            _write(sys.stderr.fileno(), block)
+    else:
+        with _raw(sys.stdin.fileno()), _resizing(channel):
+            _connect(channel, sys.stdin.fileno(), sys.stdout.fileno())
+    return int(channel.recv_exit_status())
+
+
+def _connect(channel: Any, typed: int, shown: int) -> None:
+    """Passes keys to the command and shows its output, until the command ends."""
+    sources = [channel, typed]
+    while True:
+        ready, _, _ = select.select(sources, [], [])
+        if channel in ready:
+            block = channel.recv(_BLOCK)
+            if not block:
+                return
+            _write(shown, block)
+        if typed in ready:
+            keys = os.read(typed, _BLOCK)
+            if keys:
+                channel.sendall(keys)
+            else:
+                channel.shutdown_write()
+                sources.remove(typed)
+
+
+def _write(descriptor: int, data: bytes) -> None:
+    while data:
+        data = data[os.write(descriptor, data) :]
+
+
+@contextmanager
+def _raw(terminal: int) -> Iterator[None]:
+    """Passes each key on at once, Ctrl-C too."""
+    before = termios.tcgetattr(terminal)
+    try:
+        tty.setraw(terminal, termios.TCSADRAIN)  # keeps the keys that were typed before
+        yield
+    finally:
+        termios.tcsetattr(terminal, termios.TCSADRAIN, before)
+
+
+@contextmanager
+def _resizing(channel: Any) -> Iterator[None]:
+    def resize(*_: object) -> None:
+        size = shutil.get_terminal_size()
+        channel.resize_pty(size.columns, size.lines)
+
+    before = signal.signal(signal.SIGWINCH, resize)
+    try:
+        yield
+    finally:
+        signal.signal(signal.SIGWINCH, before)

@@ -1,0 +1,83 @@
+"""Passes TCP connections through ssh, in both directions. Both ends use only loopback addresses, so
+other machines cannot connect to these ports.
+"""
+
+from __future__ import annotations
+
+import select
+import socket
+import threading
+from contextlib import suppress
+from typing import Any
+
+import paramiko
+
+from testbed.runner.remote.connection import Connection
+from testbed.runner.remote.errors import RemoteError
+
+HERE = "127.0.0.1"
+
+_BLOCK = 65536
+
+
+def to_there(connection: Connection, port: int) -> int:
+    """Opens a port on this machine that leads to `port` on the remote one, as long as the ssh
+    connection lasts. Returns its number."""
+    if connection.master:
+        with socket.create_server((HERE, 0)) as free:
+            here = int(free.getsockname()[1])
+        connection.master.forward("-L", f"{HERE}:{here}:{HERE}:{port}")
+        return here
+    listener = socket.create_server((HERE, 0))
+
+    def serve() -> None:
+        while True:
+            near, origin = listener.accept()
+            try:
+                far = connection.transport.open_channel("direct-tcpip", (HERE, port), origin)
+            except Exception:  # the connection is gone, or nothing listens there
+                near.close()
+                if not connection.transport.is_active():
+                    return listener.close()
+            else:
+                _join(near, far)
+
+    threading.Thread(target=serve, daemon=True).start()
+    return int(listener.getsockname()[1])
+
+
+def to_here(connection: Connection, port: int) -> int:
+    """Opens a port on the remote machine that leads to `port` on this one. Returns its number."""
+
+    def serve(far: Any, _origin: object, _server: object) -> None:
+        try:
+            near = socket.create_connection((HERE, port))
+        except OSError:
+            far.close()
+        else:
+            _join(near, far)
+
+    try:
+        if connection.master:
+            return int(connection.master.forward("-R", f"{HERE}:0:{HERE}:{port}"))
+        return int(connection.transport.request_port_forward(HERE, 0, serve))
+    except (OSError, paramiko.SSHException) as error:
+        problem = "its sshd forwards no ports; set AllowTcpForwarding yes in /etc/ssh/sshd_config"
+        raise RemoteError(f"{connection.machine.name}: {problem}") from error
+
+
+def _join(near: socket.socket, far: Any) -> None:
+    """Copies bytes both ways in a thread, until one end closes."""
+
+    def copy() -> None:
+        with suppress(OSError, EOFError), near, far:
+            while True:
+                ready, _, _ = select.select([near, far], [], [])
+                for source, sink in ((near, far), (far, near)):
+                    if source in ready:
+                        block = source.recv(_BLOCK)
+                        if not block:
+                            return
+                        sink.sendall(block)
+
+    threading.Thread(target=copy, daemon=True).start()

@@ -1,0 +1,327 @@
+"""Runs the cells of an experiment on the event engine, and estimates their time and memory.
+
+On hosts, several multicasts spread at the same time. Here they are simulated one after the other,
+because they do not affect each other, and their counts at the core are added.
+"""
+
+from __future__ import annotations
+
+import time
+from collections import Counter
+from collections.abc import Sequence
+from itertools import count
+from typing import Any
+
+import numpy as np
+import numpy.typing as npt
+import pandas as pd
+
+from agents import registry
+from testbed.analysis import metrics
+from testbed.experiment import Cell, Experiment
+from testbed.experiment.batches import batches
+from testbed.experiment.replicates import Replicate, concurrency, replicates, warm_up_s
+from testbed.progress import Progress
+from testbed.records import collector
+from testbed.records.checkpoints import Parts
+from testbed.records.fidelity import health
+from testbed.records.fidelity.packet_counts import Count
+from testbed.records.tables import RunTables
+from testbed.runner import _finish, _message_types
+from testbed.runner._run_tables import Collection
+from testbed.simulator.events.engine import Simulation
+from testbed.simulator.events.fault_injector import VirtualPlayer
+from testbed.simulator.events.trace_recorder import Recorder
+from testbed.simulator.events.unicast_paths import Network
+from testbed.simulator.memory_limit import check_memory
+
+IP_AND_UDP_BYTES = 28
+"""Headers that the kernel's counters include."""
+
+HOST_BYTES = 6_000
+"""Memory for a node with its protocol object. Push takes 4,543 bytes on Python 3.11
+(benchmarks/events.py); other protocols take more."""
+
+EVENT_BYTES = 130
+"""Memory for an event, in its record and in the table."""
+
+TYPICAL_ROUNDS = 12
+"""Rounds of a typical dissemination, to estimate its time and memory."""
+
+EVENT_S = 1e-5
+"""For the progress bar only."""
+
+PART_EVENTS = 500_000
+"""So many events are written to the disk at a time. With their tables they take 100 MB."""
+
+PART_S = 5.0
+"""Finished runs are written after so many seconds, even if their cell is not finished."""
+
+
+class EventSimulation(Collection):
+    """Simulates the cells of one experiment, and collects the results."""
+
+    def __init__(
+        self,
+        experiment: Experiment,
+        seed: int,
+        progress: Progress,
+        *,
+        thin: bool = False,
+        parts: Parts | None = None,
+    ) -> None:
+        """With `thin`, only the metrics of each run are kept, not its events. Runs that `parts`
+        has are not simulated again."""
+        super().__init__(parts)
+        self.experiment = experiment
+        self.seed = seed
+        self.progress = progress
+        self.thin = thin
+        self._done = self.parts.last("run", 0)
+        self._records: list[npt.NDArray[Any]] = []
+        self._at: list[npt.NDArray[np.int32]] = []
+        self._networks: dict[str, tuple[int, Network]] = {}
+        self._runs = count(1)
+        self._since_s = time.monotonic()
+
+    def run(self) -> None:
+        for cell in self.experiment.cells:
+            self.progress.note(f"{cell.protocol}, {cell.nodes} nodes, loss {cell.loss_ratio}")
+            boot, network = self._network(cell)
+            if cell.run.kind == "saturated":
+                self._saturate(boot, network, cell)
+            elif cell.run.kind == "stream":
+                self._stream(boot, network, cell)
+            else:
+                self._disseminate(boot, network, cell)
+            if self.replicates:
+                self._write(network, [cell])
+
+    def _network(self, cell: Cell) -> tuple[int, Network]:
+        """The network of a cell and its number; cells with equal ones share it."""
+        key = repr((cell.topology, cell.nodes, cell.loss_ratio, sorted(cell.parameters.items())))
+        if key not in self._networks:
+            graph = cell.graph()
+            boot = len(self._networks)
+            self._networks[key] = boot, Network(graph)
+            classes = {f"{a}->{b}": loss for (a, b), loss in graph.loss_classes().items()}
+            self.add_network(boot, graph, composed_loss=classes)
+        return self._networks[key]
+
+    def _start(self, network: Network, replicate: Replicate) -> Simulation:
+        order = replicate.order
+        return Simulation(
+            network,
+            registry.load(order.protocol),
+            order.options,
+            seed=order.seed,
+            timing=order.timing,
+            round_s=order.round_s,
+            sources=order.sources,
+            payload_bytes=order.payload_bytes,
+            payloads=order.payloads,
+            messages=order.messages,
+            interval_s=order.interval_s,
+            warm_up_s=order.warm_up_s,
+            record=Recorder(order.run),
+        )
+
+    def _end(self, replicate: Replicate, simulation: Simulation) -> None:
+        simulation.stop()
+        replicate.stop_ns = simulation.now_ns
+        replicate.reasons += simulation.failures
+        records, hosts = simulation.recorder.finish()
+        self._records.append(records)
+        self._at.append(hosts)
+        self.replicates.append(replicate)
+
+    def _write_if_due(self, network: Network) -> None:
+        """Writes the finished runs of a long cell before the next one begins."""
+        due = time.monotonic() - self._since_s > PART_S
+        if self.replicates and (due or sum(map(len, self._records)) > PART_EVENTS):
+            self._write(network)
+
+    def _write(self, network: Network, cells: Sequence[Cell] = ()) -> None:
+        """Adds the latest runs to the parts. `cells` are finished with them."""
+        last, tables = self.replicates[-1], self._tables()
+        if self.thin:
+            hosts = collector.host_rows(network.graph).assign(boot=last.boot)
+            types = _finish.message_types(self.experiment)
+            whole = RunTables(manifest=types, health={}, **{**tables, "hosts": hosts})
+            del tables["events"], tables["deliveries"]
+            tables["runs"] = metrics.per_run(whole)
+        self._add_part(tables, last.order.run, cells)
+        self._records, self._at, self._since_s = [], [], time.monotonic()
+
+    def _disseminate(self, boot: int, network: Network, cell: Cell) -> None:
+        round_s = cell.run.planned_round_s
+        horizon_ns = int(cell.run.horizon_rounds * round_s * 1e9)
+        linger_ns = int(cell.run.linger_rounds * round_s * 1e9)
+        repeats = cell.run.repeats
+        if cell.faults:
+            self._disseminate_under_faults(boot, network, cell, round_s)
+            return
+        for replicate in replicates(self.seed, self._runs, boot, cell, repeats, round_s):
+            if replicate.order.run <= self._done:
+                continue
+            self._write_if_due(network)
+            simulation = self._start(network, replicate)
+            simulation.advance(horizon_ns, until_all=True)
+            if simulation.infected == cell.nodes:
+                simulation.advance(min(horizon_ns, simulation.now_ns + linger_ns))
+            self._end(replicate, simulation)
+            self.progress.advance(expected_s(cell) / cell.run.repeats)
+
+    def _disseminate_under_faults(
+        self, boot: int, network: Network, cell: Cell, round_s: float
+    ) -> None:
+        horizon_ns = int(cell.run.horizon_rounds * round_s * 1e9)
+        linger_ns = int(cell.run.linger_rounds * round_s * 1e9)
+        for batch in batches(self.seed, self._runs, boot, cell, round_s):
+            if batch.runs[0] > self._done:
+                self.timelines.append(batch.facts())
+            for replicate in batch.replicates:
+                if replicate.order.run <= self._done:
+                    continue
+                self._write_if_due(network)
+                simulation = self._start(network, replicate)
+                player = VirtualPlayer(
+                    simulation,
+                    cell.faults,
+                    batch.timeline,
+                    seed=replicate.order.seed,
+                    source=batch.source(replicate),
+                )
+                if player.play(horizon_ns) and linger_ns:
+                    simulation.advance(min(horizon_ns, simulation.now_ns + linger_ns))
+                replicate.faulty = player.faulty
+                self._end(replicate, simulation)
+                self.progress.advance(expected_s(cell) / cell.run.repeats)
+
+    def _stream(self, boot: int, network: Network, cell: Cell) -> None:
+        """Runs streams. A batch has the streams that would run at the same time on hosts."""
+        run, round_s = cell.run, cell.run.planned_round_s
+        horizon_ns = int((run.sending_s() + run.horizon_rounds * round_s) * 1e9)
+        linger_ns = int(run.linger_rounds * round_s * 1e9)
+        for together in batches(self.seed, self._runs, boot, cell, round_s):
+            mine = together.replicates
+            if mine[0].order.run <= self._done:
+                continue
+            self._write_if_due(network)
+            start_ns = mine[0].order.first_ns
+            until_ns = start_ns + horizon_ns
+            if cell.faults:
+                self.timelines.append(together.facts())
+            before, after = Tally(), Tally()
+            for replicate in mine:
+                simulation = self._start(network, replicate)
+                replicate.start_ns = start_ns
+                player = VirtualPlayer(
+                    simulation,
+                    cell.faults,
+                    together.timeline,
+                    seed=replicate.order.seed,
+                    source=together.source(replicate),
+                    start_ns=start_ns,
+                )
+                player.begin()
+                if start_ns:  # messages sent while the protocol warms up do not count
+                    simulation.advance(start_ns - 1)
+                    before.add(simulation)
+                simulation.advance(until_ns, until_settled=True)
+                replicate.faulty = frozenset(player.state.failed)
+                simulation.advance(min(until_ns, simulation.now_ns + linger_ns))
+                after.add(simulation)
+                last_ns = simulation.now_ns - start_ns
+                self._end(replicate, simulation)
+                self.progress.advance(expected_s(cell) / run.repeats)
+            core = network.graph.core.name
+            self.add_batch(mine, [(0, before.counts(core)), (last_ns, after.counts(core))])
+
+    def _saturate(self, boot: int, network: Network, cell: Cell) -> None:
+        """Samples the core's counts at the end of the warm-up and of each period after it."""
+        round_s = cell.run.planned_round_s
+        at_once = min(concurrency(cell, round_s), cell.run.rounds)
+        periods = -(-cell.run.rounds // at_once)
+        times_ns = [
+            round((cell.run.warmup_rounds + period) * round_s * 1e9)
+            for period in range(periods + 1)
+        ]
+        tallies = [Tally() for _ in times_ns]
+        mine = list(replicates(self.seed, self._runs, boot, cell, at_once, round_s))
+        if mine[0].order.run <= self._done:
+            return
+        for replicate in mine:
+            simulation = self._start(network, replicate)
+            for tally, time_ns in zip(tallies, times_ns, strict=True):
+                simulation.advance(time_ns)
+                tally.add(simulation)
+            self._end(replicate, simulation)
+            self.progress.advance(expected_s(cell) / at_once)
+        counts = [tally.counts(network.graph.core.name) for tally in tallies]
+        self.add_batch(mine, list(zip(times_ns, counts, strict=True)))
+
+    def _tables(self) -> dict[str, pd.DataFrame]:
+        runs = pd.DataFrame([replicate.row() for replicate in self.replicates])
+        runs = runs.assign(**dict.fromkeys(health.GATES, 0.0))
+        runs["voided"] = runs["reasons"] != ""
+        start_ns = runs.set_index("run")["start_ns"]
+        records = collector.end_to_end(self._records)
+        events = collector.frame(records, np.concatenate(self._at), start_ns)
+        found = {
+            **self.shared_tables(runs),
+            "runs": runs,
+            "events": events,
+            "deliveries": collector.deliveries(events),
+        }
+        return _message_types.told_apart(self.experiment, found)
+
+
+class Tally:
+    """The packets that the core has forwarded in some runs by a certain time, by way and type."""
+
+    def __init__(self) -> None:
+        self.packets: Counter[tuple[str, str, int]] = Counter()
+        self.bytes: Counter[tuple[str, str, int]] = Counter()
+
+    def add(self, simulation: Simulation) -> None:
+        """Adds the packets that the core has forwarded so far in one run."""
+        for crossing in simulation.crossings:
+            for kind, number in crossing.packets.items():
+                way = crossing.input, crossing.output, kind
+                self.packets[way] += number
+                self.bytes[way] += crossing.bytes[kind] + IP_AND_UDP_BYTES * number
+
+    def counts(self, core: str) -> list[Count]:
+        return [Count(core, *way, n, self.bytes[way]) for way, n in sorted(self.packets.items())]
+
+
+def expected_events(cell: Cell) -> float:
+    """A rough number of events of a cell: each round, and the send and the receipt of each
+    datagram."""
+    a_round = cell.nodes * (1 + 2 * int(cell.options.get("fan_out", 1)))
+    if cell.run.kind == "saturated":
+        at_once = min(concurrency(cell, cell.run.planned_round_s), cell.run.rounds)
+        return a_round * (cell.run.rounds + at_once * cell.run.warmup_rounds)
+    if cell.run.kind == "stream":
+        run, round_s = cell.run, cell.run.planned_round_s
+        rounds = (warm_up_s(cell) + run.sending_s()) / round_s
+        rounds += min(TYPICAL_ROUNDS, run.horizon_rounds)
+        multicasts = run.senders(cell.nodes) * run.messages
+        return run.repeats * (a_round * rounds + 2 * cell.nodes * multicasts)
+    return a_round * cell.run.repeats * min(TYPICAL_ROUNDS, cell.run.horizon_rounds)
+
+
+def expected_s(cell: Cell) -> float:
+    """Roughly how long a cell takes, for the progress bar."""
+    return expected_events(cell) * EVENT_S
+
+
+def check_size(cells: Sequence[Cell], *, thin: bool = False) -> None:
+    """Raises `UsageError` if there is not enough memory for the nodes, and names the size that
+    fits."""
+    events = sum(map(expected_events, cells))
+    if thin:
+        events = max(PART_EVENTS, *(expected_events(cell) / cell.run.repeats for cell in cells))
+    nodes = max(cell.nodes for cell in cells)
+    check_memory(nodes, HOST_BYTES + int(events * EVENT_BYTES / nodes))

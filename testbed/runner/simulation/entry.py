@@ -1,0 +1,124 @@
+"""The entry points of a simulation: from an experiment to its run directory and its verdicts.
+
+The experiment file, seeds, sources, protocol objects and tables are the same as on hosts; only the
+time is virtual. Metrics, claims and plots see a difference only in the manifest's `evidence`. No
+lab is needed.
+"""
+
+from __future__ import annotations
+
+import secrets
+from pathlib import Path
+
+from agents.runtime.watchdog import Hung
+from testbed.errors import UsageError, near
+from testbed.experiment import Experiment, without
+from testbed.experiment.programs import catalog as programs
+from testbed.progress import Progress
+from testbed.records import run_directory, unfinished
+from testbed.reports.outcome import Outcome
+from testbed.runner import _finish
+from testbed.runner.preflight import rehearse
+from testbed.runner.simulation import _rounds
+from testbed.runner.simulation._events import EventSimulation, check_size, expected_s
+from testbed.simulator.events import fault_injector
+from testbed.simulator.sandbox import captured_output
+from testbed.simulator.sandbox.watchdog import hung, watched
+
+EVENT = "event"
+ENGINES = (EVENT, *_rounds.ENGINES)
+
+
+def simulate(
+    experiment: Experiment,
+    *,
+    seed: int,
+    folder: Path,
+    progress: Progress,
+    thin: bool = False,
+    resume: bool = False,
+) -> Path:
+    """Simulates a whole experiment into a run directory below `folder`; returns its path.
+
+    A `thin` directory has no events. Its table of runs has the metrics instead. With `resume`, runs
+    that an interrupted command has finished are not simulated again.
+    """
+    experiment = without_programs(experiment)
+    check_size(experiment.cells, thin=thin)
+    for cell in experiment.cells:
+        fault_injector.check(cell.faults)
+    run_directory.remove_abandoned(folder)
+    plan = _finish.plan(experiment, seed, "simulated", EVENT, thin=thin)
+    with unfinished.growing(folder, plan, resume=resume) as parts:
+        _watched(EventSimulation(experiment, seed, progress, thin=thin, parts=parts))
+        return _finish.write(parts, folder)
+
+
+def _watched(simulation: EventSimulation) -> None:
+    """Runs a simulation. Keeps what protocols print, and ends one that never returns."""
+    files = {cell.protocol_source for cell in simulation.experiment.cells}
+    own = {file for file in files if file.endswith(".py")}
+    if not own:
+        simulation.run()
+        return
+    with captured_output.kept() as log:
+        try:
+            with watched(own):
+                simulation.run()
+        except Hung as error:
+            raise UsageError(hung(error, *own)) from None
+    if log.text:
+        simulation.parts.add_file(f"logs/{captured_output.NAME}", log.text.encode())
+
+
+def without_programs(experiment: Experiment) -> Experiment:
+    """Leaves programs out, with a warning. Raises `UsageError` if there are no protocols."""
+    names = {cell.protocol for cell in experiment.cells if programs.find(cell.protocol_source)}
+    if not names:
+        return experiment
+    why = (
+        f"program {', '.join(sorted(names))}: it has a clock of its own, so virtual time cannot "
+        "run it; use `testbed run`"
+    )
+    return without(experiment, names, why)
+
+
+def check_engine(name: str) -> None:
+    """Raises `UsageError` for an unknown engine."""
+    if name not in ENGINES:
+        raise UsageError(f"unknown engine {name!r}; {near(name, ENGINES)}")
+
+
+def run(
+    experiment: Experiment,
+    *,
+    folder: Path,
+    progress: Progress,
+    seed: int | None = None,
+    engine: str = EVENT,
+    resume: bool = False,
+    plots: bool = True,
+) -> Outcome:
+    """Simulates an experiment, judges the claims that it names, and draws its `plots`.
+
+    The same seed gives the same results, bit for bit, even if the run was interrupted and `resume`
+    continues it. Raises `UsageError` for an unknown engine,
+    for settings that the engine does not model, and if the memory is too small.
+    """
+    check_engine(engine)
+    experiment = without_programs(experiment)
+    if resume:
+        plan = _finish.plan(experiment, 0, "simulated", engine)
+        seed = unfinished.seed_of(folder, plan, seed)
+    seed = secrets.randbits(32) if seed is None else seed
+    if engine in _rounds.ENGINES:
+        progress.expect(sum(map(_rounds.expected_s, experiment.cells)))
+        final = _rounds.simulate(
+            experiment, engine, seed=seed, folder=folder, progress=progress, resume=resume
+        )
+    else:
+        rehearse(experiment.cells)
+        progress.expect(sum(map(expected_s, experiment.cells)))
+        final = simulate(experiment, seed=seed, folder=folder, progress=progress, resume=resume)
+    progress.note("judging and drawing plots" if plots else "judging")
+    return _finish.conclude(final, engine, draws=plots)

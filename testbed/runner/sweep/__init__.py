@@ -1,0 +1,9 @@
+"""Sweeps: one experiment with many values of its parameters.
+
+`space` lists the points, `plan` stores them, `entry` runs the trials and joins their tables, and
+`text_table` prints the result.
+"""
+
+from testbed.runner.sweep.entry import Sweep, join, prepare, run
+
+__all__ = ["Sweep", "join", "prepare", "run"]

@@ -1,0 +1,321 @@
+"""Sweeps: runs an experiment with many values of its parameters. Each trial is a run directory.
+
+The directory of a trial is complete or does not exist (testbed.records.run_directory). So the disk
+shows which trials are finished, and no separate list is needed. After a kill or a power loss, the
+same command continues the sweep without repeating them. At the end all trials are joined into one
+table, `trials.parquet` and `trials.csv`, with a row for each cell of each trial.
+
+Emulated trials that run together share the processors. If a trial was too late to be judged while
+others ran, it is repeated, and from then on there is one worker less. Other reasons that void a
+trial, such as a dead agent or an error of the protocol, do not depend on the number of workers.
+"""
+
+from __future__ import annotations
+
+import json
+import sys
+from collections import deque
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass, field, replace
+from pathlib import Path
+from typing import Any
+
+import pandas as pd
+
+from testbed import experiment
+from testbed.analysis.summaries import cell_summary, headline
+from testbed.errors import TestbedError, UsageError
+from testbed.experiment import Cell, experiment_file
+from testbed.experiment.replicates import derive_seed
+from testbed.progress import Progress
+from testbed.records import atomic_files, run_directory, schema_checks
+from testbed.records.atomic_files import ResultsError
+from testbed.records.fidelity import health
+from testbed.runner import emulation, simulation
+from testbed.runner._process_pool import Answer, Pool, Workers
+from testbed.runner.remote.dask_cluster import Cluster, ClusterCrew
+from testbed.runner.remote.job import Job
+from testbed.runner.sweep import plan as plans
+from testbed.runner.sweep import space
+from testbed.runner.sweep.plan import EMULATED, SIMULATED, Plan, Trial
+
+TABLE = "trials.parquet"
+
+
+@dataclass(frozen=True)
+class Sweep:
+    """The result of a sweep: a row for each cell of each trial."""
+
+    folder: Path
+    experiment: str
+    seed: int
+    evidence: str
+    trials: int
+    resumed: int
+    """The number of trials that were finished before this command."""
+    rows: list[dict[str, Any]]
+    notes: list[str] = field(default_factory=list)
+    headline: str = ""
+    """The result in a sentence."""
+
+    def document(self) -> dict[str, Any]:
+        """The document that --json prints."""
+        return {
+            "schema": 1,
+            "headline": self.headline,
+            "sweep_dir": str(self.folder),
+            "table": str(self.folder / TABLE),
+            "experiment": self.experiment,
+            "seed": self.seed,
+            "evidence": self.evidence,
+            "trials": self.trials,
+            "resumed": self.resumed,
+            "notes": self.notes,
+            "rows": self.rows,
+        }
+
+
+def prepare(
+    name: str,
+    over: Sequence[str],
+    *,
+    number: int | None = None,
+    seed: int = 1,
+    simulated: bool = False,
+    variant: str = "default",
+    settings: Sequence[str] = (),
+    protocols: Sequence[str] = (),
+    repeats: int | None = None,
+) -> Plan:
+    """Loads all trials, so that errors are found before the first one starts. Raises `UsageError`.
+
+    `over` are axes in the form of `testbed.runner.sweep.space`. With `number`, this many random
+    points are drawn.
+    """
+    tables = experiment_file.read(name, variant)
+    if protocols:
+        tables.grid["protocol"] = list(protocols)
+    axes = space.axes(over, tables)
+    points = space.points(axes, number, derive_seed(seed, "points"))
+    loaded = [
+        (
+            point,
+            experiment.load(
+                name,
+                variant=variant,
+                settings=[*settings, *space.settings(point)],
+                protocols=protocols,
+                repeats=repeats,
+            ),
+        )
+        for point in points
+    ]
+    evidence = SIMULATED if simulated else EMULATED
+    return plans.make(loaded, seed=seed, evidence=evidence)
+
+
+def run(
+    plan: Plan,
+    *,
+    folder: Path,
+    progress: Progress,
+    workers: int = 1,
+    crew: ClusterCrew | None = None,
+) -> Sweep:
+    """Runs the trials that are not finished, and joins all trials.
+
+    With a `crew`, its workers run them instead of this machine, one each.
+    Raises `UsageError` if another version of the code began the sweep, and `ResultsError` if the
+    disk is full.
+    """
+    if workers < 1:
+        raise UsageError(f"--workers {workers}: choose 1 or more")
+    if crew is not None:
+        plan = replace(plan, elsewhere=crew.facts())
+        workers = crew.slots
+    with plans.opened(plan, folder) as place:
+        run_directory.remove_abandoned(place)
+        whole = _kept(plan, place)
+        running = _Running(plan, place, progress, workers, crew)
+        try:
+            running.do([trial for trial in plan.trials if trial.index not in whole])
+            rows = join(plan, place)
+            said = headline.of(rows, swept=[*plan.trials[0].point])
+            run_directory.keep_headline(place, said)
+        except ResultsError as error:
+            if not run_directory.whole_runs(place):
+                raise
+            kept = "finished trials are kept; the same command continues the sweep"
+            raise error.keeping(kept) from error
+        return Sweep(
+            folder=place,
+            experiment=plan.name,
+            seed=plan.seed,
+            evidence=plan.evidence,
+            trials=len(plan.trials),
+            resumed=len(whole),
+            rows=rows,
+            notes=running.notes,
+            headline=said,
+        )
+
+
+class _Running:
+    """Decides how many trials run together, and estimates the time left."""
+
+    def __init__(
+        self,
+        plan: Plan,
+        place: Path,
+        progress: Progress,
+        workers: int,
+        crew: ClusterCrew | None = None,
+    ) -> None:
+        self.plan = plan
+        self.place = place
+        self.progress = progress
+        self.workers = workers
+        self.crew = crew
+        self.notes: list[str] = []
+        self._measured_s = self._expected_s = self._left_s = 0.0
+
+    def do(self, trials: Sequence[Trial]) -> None:
+        waiting = deque(trials)
+        self._left_s = sum(map(self._expected, trials))
+        self.progress.expect(self._left_s)
+        with self._pool() as busy:
+            for answer in busy.work_off(waiting, lambda: self.workers):
+                if answer.crowd > 1 and answer.value["late"]:
+                    self._again(answer)
+                    waiting.append(answer.task)
+                else:
+                    self._count(answer, len(waiting) + len(busy))
+
+    def _pool(self) -> Pool[Trial]:
+        if self.crew is None:
+            return Workers(self._work)
+        return Cluster(self.crew, self._job, self._examined, self.place)
+
+    def _job(self, trial: Trial) -> Job:
+        simulated = self.plan.evidence == SIMULATED
+        return Job(trial.experiment, trial.seed, tuple(sys.argv), simulated)
+
+    def _work(self, trial: Trial) -> dict[str, Any]:
+        """Runs one trial in the worker's process."""
+        carry_out = _simulated if self.plan.evidence == SIMULATED else _emulated
+        return self._examined(trial, carry_out(trial, self.place))
+
+    def _examined(self, _: Trial, path: Path) -> dict[str, Any]:
+        """The directory of a trial, and whether it was late."""
+        if self.plan.evidence == SIMULATED:  # simulated trials are never late
+            return {"path": path, "late": False}
+        late, runs = _spoilt(path)
+        share = float(runs.groupby("cell")["voided"].mean().max())
+        return {"path": path, "late": late, "share": share}
+
+    def _again(self, answer: Answer[Trial]) -> None:
+        run_directory.discard(answer.value["path"])
+        self.workers = max(1, min(self.workers, answer.crowd - 1))
+        note = (
+            f"{answer.crowd} trials at once are too many for this machine "
+            f"({answer.value['share']:.0%} of the runs of a cell late): continuing with "
+            f"{self.workers}, and repeating that trial"
+        )
+        self.notes.append(note)
+        print(f"sweep: {note}", file=sys.stderr)
+
+    def _count(self, answer: Answer[Trial], left: int) -> None:
+        expected_s = self._expected(answer.task)
+        self._measured_s += answer.seconds
+        self._expected_s += expected_s
+        self._left_s -= expected_s
+        # Running trials count with their full time, so the last trials do not take longer than
+        # shown.
+        left_s = (
+            self._left_s * self._measured_s / self._expected_s / max(1, min(self.workers, left))
+        )
+        self.progress.advance(expected_s)
+        self.progress.note(f"{left} trials to go, about {left_s:.0f} s")
+
+    def _expected(self, trial: Trial) -> float:
+        """Roughly how long a trial takes, in seconds. Measured times correct the scale."""
+        of = emulation if self.plan.evidence == EMULATED else simulation
+        expected_s: Callable[[Cell], float] = of.expected_s
+        return 0.1 + sum(map(expected_s, trial.experiment.cells))
+
+
+def _kept(plan: Plan, place: Path) -> dict[int, Path]:
+    """The finished trials, by index, without late ones.
+
+    The command may have been killed just before it deleted a late trial. It is not known how many
+    trials ran beside it, so all late ones are deleted, unless the sweep was finished.
+    """
+    whole = plans.done(plan, place)
+    if plan.evidence == EMULATED and not (place / TABLE).exists():
+        for index in [index for index, path in whole.items() if _spoilt(path)[0]]:
+            run_directory.discard(whole.pop(index))
+    return whole
+
+
+def _spoilt(path: Path) -> tuple[bool, pd.DataFrame]:
+    """Whether a trial was too late to be judged, and its table of runs."""
+    runs = schema_checks.table(path / "runs.parquet", "runs")
+    return health.spoilt(schema_checks.document(path / "health.json"), runs), runs
+
+
+def _simulated(trial: Trial, place: Path) -> Path:
+    return simulation.simulate(
+        trial.experiment, seed=trial.seed, folder=place, progress=Progress(), resume=True
+    )
+
+
+def _emulated(trial: Trial, place: Path) -> Path:
+    return emulation.emulate_apart(
+        trial.experiment, seed=trial.seed, folder=place, progress=Progress(), resume=True
+    )
+
+
+def join(plan: Plan, place: Path) -> list[dict[str, Any]]:
+    """Writes the table of all finished trials, in the order of the grid. Returns its rows.
+
+    Raises `TestbedError` if a trial of the plan is missing.
+    """
+    whole = plans.done(plan, place)
+    rows: list[dict[str, Any]] = []
+    for trial in sorted(plan.trials, key=lambda trial: trial.index):
+        if trial.index not in whole:
+            raise TestbedError(f"{place}: trial {trial.index} is missing; run the sweep again")
+        tables = run_directory.load(whole[trial.index])
+        for cell in cell_summary.rows(tables):
+            rows.append(
+                {
+                    "trial": trial.index,
+                    **trial.point,
+                    **cell,
+                    "ok": bool(tables.health["ok"]),
+                    "seed": trial.seed,
+                    "run_dir": str(whole[trial.index].relative_to(place)),
+                }
+            )
+    _write(place, pd.DataFrame([_flat(row) for row in rows]))
+    return rows
+
+
+def _flat(row: dict[str, Any]) -> dict[str, Any]:
+    """A metric becomes four columns. A list or a table of options becomes text."""
+    flat: dict[str, Any] = {}
+    for name, value in row.items():
+        if isinstance(value, dict) and set(value) == {"mean", "sd", "low", "high"}:
+            flat |= {f"{name}_{part}": number for part, number in value.items()}
+        else:
+            flat[name] = json.dumps(value) if isinstance(value, dict | list) else value
+    return flat
+
+
+def _write(place: Path, table: pd.DataFrame) -> None:
+    writers: dict[str, Callable[[Path], Any]] = {
+        TABLE: lambda path: table.to_parquet(path, index=False),
+        "trials.csv": lambda path: table.to_csv(path, index=False),
+    }
+    for name, write in writers.items():
+        atomic_files.write_by(place / name, write)

@@ -1,0 +1,188 @@
+"""The plan of a sweep. It is written to `sweep.json` in the sweep's folder before the first trial.
+
+The folder's name is a digest of the request (experiment, points, seed, emulated or simulated). So
+the same command finds it again and continues. All trials must come from the same code and, on
+hosts, from the same kernel. Otherwise, or if the format of run directories differs, the sweep is
+refused.
+"""
+
+from __future__ import annotations
+
+import fcntl
+import hashlib
+import json
+import os
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import contextmanager
+from dataclasses import asdict, dataclass
+from functools import cache
+from pathlib import Path
+from random import Random
+from typing import Any
+
+from testbed.errors import UsageError
+from testbed.experiment import Experiment
+from testbed.experiment.replicates import derive_seed
+from testbed.records import atomic_files, provenance, run_directory, schema_checks
+from testbed.records.schema_checks import RunError
+from testbed.runner.remote import dask_worker
+from testbed.runner.sweep.space import Point, canonical
+
+EMULATED, SIMULATED = "emulated", "simulated"
+FOLDER = "sweeps"
+FILE = run_directory.SWEEP
+
+
+@dataclass(frozen=True, slots=True)
+class Trial:
+    """One point. Its seed depends only on the sweep's seed and on the point."""
+
+    index: int
+    seed: int
+    point: Point
+    experiment: Experiment
+    code: str
+    """A hash of the code that decides this trial, with the files of its own protocols only."""
+
+    def __str__(self) -> str:
+        said = ", ".join(f"{key} = {value}" for key, value in self.point.items())
+        return f"trial {self.index} ({said})"
+
+
+@dataclass(frozen=True)
+class Plan:
+    """All trials of a sweep, in the order in which they run."""
+
+    name: str
+    seed: int
+    evidence: str
+    code: str
+    """The hash of the code of all trials."""
+    trials: tuple[Trial, ...]
+    elsewhere: Mapping[str, Any] | None = None
+    """Facts of the machines of a cluster, if the trials run there."""
+
+    def digest(self) -> str:
+        """The digest of the request. It does not depend on the code."""
+        question = [
+            [trial.seed, canonical(trial.point), trial.experiment.manifest()]
+            for trial in self.trials
+        ]
+        text = json.dumps([self.seed, self.evidence, question], sort_keys=True, default=str)
+        return hashlib.sha256(text.encode()).hexdigest()[:12]
+
+    def folder(self, results_folder: Path) -> Path:
+        return results_folder / FOLDER / f"{self.name}-{self.digest()}"
+
+    def machine(self) -> dict[str, Any]:
+        """Facts of the machine on which trials on hosts depend; empty for simulated ones."""
+        if self.evidence == SIMULATED:
+            return {}
+        return dask_worker.machine() if self.elsewhere is None else dict(self.elsewhere)
+
+    def document(self) -> dict[str, Any]:
+        described = provenance.describe()
+        return {
+            "format": run_directory.FORMAT,
+            "code": self.code,
+            "experiment": self.name,
+            "seed": self.seed,
+            "evidence": self.evidence,
+            "commit": described["commit"],
+            "modified": described["modified"],
+            "command": described["command"],
+            **self.machine(),
+            "trials": [
+                {name: value for name, value in asdict(trial).items() if name != "experiment"}
+                for trial in self.trials
+            ],
+        }
+
+
+def make(loaded: Sequence[tuple[Point, Experiment]], *, seed: int, evidence: str) -> Plan:
+    """A plan of points with their experiments.
+
+    The order is random, so that a slow change of the machine does not look like an effect of a
+    parameter.
+    """
+    code = cache(provenance.code)  # this reads many files, and few trials have files of their own
+    sources = [
+        frozenset(cell.protocol_source for cell in experiment.cells) for _, experiment in loaded
+    ]
+    trials = [
+        Trial(index, derive_seed(seed, "trial", canonical(point)), point, experiment, code(own))
+        for index, ((point, experiment), own) in enumerate(zip(loaded, sources, strict=True))
+    ]
+    Random(derive_seed(seed, "order")).shuffle(trials)
+    name = loaded[0][1].name
+    return Plan(name, seed, evidence, code(frozenset[str]().union(*sources)), tuple(trials))
+
+
+@contextmanager
+def opened(plan: Plan, results_folder: Path) -> Iterator[Path]:
+    """Opens the folder of a sweep, a new one or one that was begun before, and locks it.
+
+    Raises `UsageError` if another command is using it, or if it was begun with other code or
+    another kernel.
+    """
+    folder = plan.folder(results_folder)
+    with atomic_files.writing(folder):
+        atomic_files.make(folder)
+        lock = os.open(folder, os.O_RDONLY | os.O_DIRECTORY)
+    try:
+        try:
+            fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
+        except BlockingIOError:
+            raise UsageError(
+                f"sweep {folder}: another command is running it; wait until it has finished"
+            ) from None
+        if (folder / FILE).exists():
+            document = schema_checks.document(folder / FILE)
+            check(document, plan.code, folder)
+            _check_machine(document, plan.machine(), folder)
+        else:
+            text = json.dumps(plan.document(), indent=2, default=str)
+            atomic_files.write_whole(folder / FILE, text + "\n")
+        yield folder
+    finally:
+        os.close(lock)
+
+
+def check(document: Mapping[str, Any], code: str, place: Path) -> None:
+    """Raises `UsageError` if other code, or another format, has written it."""
+    if document.get("format") != run_directory.FORMAT:
+        raise UsageError(
+            f"{place}: format {repr(document.get('format'))[:20]}, this version writes "
+            f"{run_directory.FORMAT}; remove it, or name another --results DIR"
+        )
+    if document.get("code") != code:
+        commit = str(document.get("commit"))[:12]
+        raise UsageError(
+            f"{place}: started by other code (commit {commit}, or changed since); "
+            "use that code, remove the folder, or name another --results DIR"
+        )
+
+
+def _check_machine(document: Mapping[str, Any], machine: Mapping[str, Any], place: Path) -> None:
+    other = [name for name, value in machine.items() if document.get(name) != value]
+    if other:
+        raise UsageError(
+            f"{place} was started with another {', '.join(other)}; use the same, remove it, or "
+            "name another --results DIR"
+        )
+
+
+def done(plan: Plan, folder: Path) -> dict[int, Path]:
+    """The run directories of the finished trials, by the trial's index, one for each."""
+    by_seed = {trial.seed: trial for trial in plan.trials}
+    found: dict[int, Path] = {}
+    for manifest in run_directory.whole_runs(folder):
+        document = schema_checks.document(manifest)
+        seed = document.get("seed")
+        if not isinstance(seed, int):
+            raise RunError(f"{manifest}: has no seed; restore it, or remove {manifest.parent}")
+        trial = by_seed.get(seed)
+        if trial is not None:
+            check(document, trial.code, manifest.parent)
+            found.setdefault(trial.index, manifest.parent)
+    return found

@@ -1,0 +1,169 @@
+"""The points of a sweep: a grid, or random points, over any keys that `--set` accepts.
+
+An axis is written KEY=VALUES. VALUES is a list `1,2,4`, a range `0..0.5`, or a range on a
+logarithmic scale, `log:8..512`. For a grid, a range needs a number of points, `0..0.5/6`, which
+includes both ends. Random points are a Latin hypercube (scipy.stats.qmc), so they cover each single
+axis evenly, even if they are few.
+"""
+
+from __future__ import annotations
+
+import itertools
+import json
+import math
+import re
+from collections.abc import Iterable, Sequence
+from dataclasses import dataclass
+from typing import Any
+
+import numpy as np
+import scipy
+
+from testbed.errors import UsageError
+from testbed.experiment import experiment_file
+from testbed.experiment.experiment_file import Document
+
+Point = dict[str, Any]
+"""A value for each key."""
+
+_NUMBER = r"[-+]?(?:\d+\.?\d*|\.\d+)(?:e[-+]?\d+)?"
+_RANGE = re.compile(rf"(log:)?({_NUMBER})\.\.({_NUMBER})(?:/(\d+))?", re.IGNORECASE)
+
+DIGITS = 6
+"""Significant digits of a drawn number, so that one can type it again as it is shown."""
+
+MOST = 100_000
+"""The most trials of a sweep. More are probably a typing mistake."""
+
+
+@dataclass(frozen=True, slots=True)
+class Axis:
+    """One key with its values, or with a range from `low` to `high`."""
+
+    key: str
+    values: tuple[Any, ...] = ()
+    low: float = 0.0
+    high: float = 0.0
+    log: bool = False
+    steps: int = 0
+    """The number of points of a range in a grid; 0 if none was given."""
+    whole: bool = False
+
+    def size(self) -> int:
+        """The number of values in a grid."""
+        return len(self.values) or self.steps or 1
+
+    def grid(self) -> list[Any]:
+        """The values in a grid. Raises `UsageError` for a range without a number of points."""
+        if self.values:
+            return list(self.values)
+        if not self.steps:
+            raise UsageError(
+                f"--over {self.key}: give the number of points in the range, such as "
+                f"{self.low:g}..{self.high:g}/5, or add --random N"
+            )
+        space = np.geomspace if self.log else np.linspace
+        return list(dict.fromkeys(map(self._number, space(self.low, self.high, self.steps))))
+
+    def at(self, share: float) -> Any:
+        """The value at a position in [0, 1) along the axis."""
+        if self.values:
+            return self.values[int(share * len(self.values))]
+        low, high = (self.low - 0.5, self.high + 0.5) if self.whole else (self.low, self.high)
+        if self.log:
+            low = max(low, self.low / 2)
+            found = low * (high / low) ** share
+        else:
+            found = low + (high - low) * share
+        return self._number(min(max(found, self.low), self.high))
+
+    def _number(self, value: float) -> float | int:
+        return round(value) if self.whole else float(f"{value:.{DIGITS}g}")
+
+
+def axes(texts: Sequence[str], tables: Document) -> list[Axis]:
+    """Reads `--over` options. `tables` has the known keys and their types."""
+    given: dict[str, str] = {}
+    for text in texts:
+        key, equals, values = (part.strip() for part in text.partition("="))
+        if not (key and equals and values):
+            raise UsageError(f"--over {text}: write --over KEY=1,2,4 or KEY=0..0.5/6")
+        if key in given:
+            raise UsageError(f"--over {key}: named twice; give all its values at once")
+        given[key] = values
+    for kind in ("protocol", "topology"):  # these keys decide which others exist
+        for key in (kind, f"grid.{kind}"):
+            if key in given:
+                tables.grid[kind] = list(_listed(given[key]))
+    return [_axis(key, values, tables) for key, values in given.items()]
+
+
+def _axis(key: str, text: str, tables: Document) -> Axis:
+    kind = tables.kind(key)
+    match = _RANGE.fullmatch(text)
+    if match is None:
+        return Axis(key, _listed(text))
+    log, low, high, steps = match.groups()
+    axis = Axis(key, (), float(low), float(high), bool(log), int(steps or 0), kind is int)
+    wrong = None
+    if kind not in (int, float):
+        wrong = f"{experiment_file.word(kind)} has no range; give a list"
+    elif not axis.low < axis.high:
+        wrong = "give the lower end first"
+    elif log and axis.low <= 0:
+        wrong = "a logarithmic range begins above 0"
+    elif steps and axis.steps < 2:
+        wrong = "give 2 points or more"
+    if wrong:
+        raise UsageError(f"--over {key}={text}: {wrong}")
+    return axis
+
+
+def _listed(text: str) -> tuple[Any, ...]:
+    values = tuple(experiment_file.as_list(experiment_file.from_text(text)))
+    if not values:
+        raise UsageError(f"--over ...={text}: name at least one value")
+    return tuple(json.loads(each) for each in dict.fromkeys(map(json.dumps, values)))
+
+
+def points(axes: Sequence[Axis], number: int | None, seed: int) -> list[Point]:
+    """The points without repetitions: the whole grid, or a `number` of random ones.
+
+    Raises `UsageError` if there are none, or more than `MOST`.
+    """
+    if not axes:
+        raise UsageError("sweep: no setting to vary; add one, --over KEY=1,2,4")
+    keys = [axis.key for axis in axes]
+    rows: Iterable[Iterable[Any]]
+    size = math.prod(axis.size() for axis in axes) if number is None else number
+    if size > MOST:
+        raise UsageError(f"sweep: {size} trials; choose fewer than {MOST}")
+    if number is None:
+        rows = itertools.product(*(axis.grid() for axis in axes))
+    else:
+        rows = _drawn(axes, number, seed)
+    found = [dict(zip(keys, row, strict=True)) for row in rows]
+    return list({canonical(point): point for point in found}.values())
+
+
+def _drawn(axes: Sequence[Axis], number: int, seed: int) -> Iterable[list[Any]]:
+    shares = scipy.stats.qmc.LatinHypercube(len(axes), seed=np.random.default_rng(seed)).random(
+        number
+    )
+    for row in shares:
+        yield [axis.at(float(share)) for axis, share in zip(axes, row, strict=True)]
+
+
+def canonical(point: Point) -> str:
+    """A point as text. Equal points have the same text."""
+    return json.dumps(point, sort_keys=True)
+
+
+def settings(point: Point) -> list[str]:
+    """A point as `--set` texts."""
+    # The JSON of a number, a truth value, a text or a list is also valid TOML.
+    return [f"{key}={_toml(value)}" for key, value in point.items()]
+
+
+def _toml(value: Any) -> str:
+    return json.dumps(value) if not isinstance(value, str) or "," in value else value

@@ -1,0 +1,25 @@
+"""A sweep as a table in the terminal: the swept keys, and mean values."""
+
+from __future__ import annotations
+
+from rich.console import Console
+from rich.text import Text
+
+from testbed.reports import text_tables
+from testbed.runner.sweep import TABLE, Sweep
+
+MOST = 40
+"""The most rows that are printed. The files have all of them."""
+
+
+def show(sweep: Sweep, keys: list[str]) -> None:
+    """Prints the first rows, and the path of the whole table."""
+    console = Console()
+    console.print(Text(sweep.headline, style="bold"))
+    rows = sweep.rows[:MOST]
+    console.print(text_tables.table(text_tables.of_trials(rows, keys), console.width))
+    if len(sweep.rows) > MOST:
+        console.print(f"and {len(sweep.rows) - MOST} rows more")
+    new = sweep.trials - sweep.resumed
+    console.print(f"trials:  {sweep.trials}, {new} of them new")
+    console.print(f"results: {sweep.folder / TABLE}", soft_wrap=True)

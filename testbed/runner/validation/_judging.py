@@ -1,0 +1,163 @@
+"""Judges the runs of a validation: findings, verdicts and plots.
+
+A family of claims with several looks is judged after each of them, all other claims at the end.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping, Sequence
+from dataclasses import dataclass, field
+from functools import partial
+from pathlib import Path
+from typing import Any
+
+from testbed.analysis import claims as claimed
+from testbed.analysis import metrics
+from testbed.analysis.summaries import wording
+from testbed.analysis.verdicts.model_samples import FACTOR, Engines
+from testbed.analysis.verdicts.verdict import INCONCLUSIVE, Finding, Verdict
+from testbed.progress import Progress
+from testbed.records import atomic_files
+from testbed.records.tables import RunTables
+from testbed.reports import plots
+from testbed.runner import background
+from testbed.runner._process_pool import side_by_side
+from testbed.runner.validation._plans import Plan
+
+ON_RUNS, PLOTS = "on runs", "plots"
+
+Sampled = tuple[list[Finding], list[dict[str, Any]]]
+"""The findings of a claim on samples of the engines, and the samples for the manifest."""
+
+
+@dataclass
+class Family:
+    """The verdicts on a family of claims, look by look. A verdict that has fallen stands."""
+
+    name: str
+    claims: Sequence[str]
+    seed: int = 1
+    level: float = 0.0
+    """The error rate of the last look."""
+    rows: dict[str, Verdict] = field(default_factory=dict)
+    """The verdict on each part under each set of conditions."""
+    open: set[str] = field(default_factory=set)
+    """The claims that more runs may decide."""
+    samples: list[dict[str, Any]] = field(default_factory=list)
+    """The samples of the engines behind the verdicts, for the manifest."""
+
+    def look(self, tables: Sequence[RunTables], plan: Plan, level: float) -> list[str]:
+        """Judges the runs so far at this error rate. Returns a sentence for each claim that this
+        has decided."""
+        tasks = samples(plan, self.seed, self.claims).values()
+        with background.begun(lambda: [task() for task in tasks]) as sampled:
+            # In this process, because other claims and the plots need much of it again.
+            found = _on_runs(self.claims, tables, plan)
+            answers = sampled()
+        of_runs = len(found)
+        found += [finding for findings, _ in answers for finding in findings]
+        self.samples = [row for _, rows in answers for row in rows]
+        undecided = self._undecided() if self.rows else {finding.claim for finding in found}
+        self.level, self.open = level, set()
+        verdicts = claimed.settle(found, {self.name: level}, plan.families)
+        for place, (finding, row) in enumerate(zip(found, verdicts, strict=True)):
+            key = f"{row.claim} {row.part} {row.evidence} {row.conditions}"
+            if self.rows.setdefault(key, row).verdict != INCONCLUSIVE:
+                continue
+            self.rows[key] = row
+            # More runs cannot help if there are too few sizes, for example.
+            if (
+                row.verdict == INCONCLUSIVE
+                and not row.check
+                and place < of_runs
+                and (plan.divided or row.voided or not finding.blocks)
+            ):
+                self.open.add(row.claim)
+        return [self._sentence(claim) for claim in sorted(undecided - self._undecided())]
+
+    def _undecided(self) -> set[str]:
+        return {
+            row.claim for row in self.rows.values() if row.verdict == INCONCLUSIVE and not row.check
+        }
+
+    def _sentence(self, claim: str) -> str:
+        rows = [row for row in self.rows.values() if row.claim == claim]
+        title = claimed.load(claim).CLAIM.title
+        if rows[0].own:
+            return f"{wording.of_own(rows)}: {title}"
+        return f"{claim} {wording.standing(rows)}: {title}"
+
+
+def _on_runs(claims: Sequence[str], tables: Sequence[RunTables], plan: Plan) -> list[Finding]:
+    return [
+        finding
+        for name in claims
+        for finding in claimed.on_runs(
+            name, tables, plan.stand_in, left_out=plan.left_out, checks=plan.checks
+        )
+    ]
+
+
+def samples(plan: Plan, seed: int, claims: Sequence[str]) -> dict[str, Callable[[], Sampled]]:
+    """A task for each of these claims that draws samples from the engines.
+
+    The seeds of the samples depend only on their conditions, so it does not matter which process
+    draws them, or when.
+    """
+
+    def draw(name: str) -> Sampled:
+        engines = Engines(seed, FACTOR[plan.variant])
+        return claimed.on_samples(name, engines, plan.stand_in), engines.drawn
+
+    return {name: partial(draw, name) for name in claims if hasattr(claimed.load(name), "model")}
+
+
+def conclude(
+    plan: Plan,
+    runs: Mapping[str, RunTables],
+    families: Sequence[Family],
+    tasks: Mapping[str, Callable[[], Sampled]],
+    done: Mapping[str, Any],
+    folder: Path,
+    progress: Progress,
+) -> tuple[list[Verdict], list[dict[str, Any]], dict[str, Path]]:
+    """The verdicts on all claims in their order, the samples behind them, and the plots.
+
+    `runs` has the tables of each step by its name, and `done` the answers of `tasks`
+    so far. Each other task gets its own process. Two more processes judge the runs and draw plots.
+    """
+    names = claimed.files(plan.claims)
+    looked = {name for family in families for name in claimed.files(family.claims)}
+    rest = [name for name in names if name not in looked]
+    planned = [runs[step.name] for step in plan.steps if step.name in runs]
+    for each in runs.values():
+        metrics.per_run(each)  # before the fork, because the summary also needs the metrics
+
+    def draw() -> dict[str, Path]:
+        with atomic_files.writing(folder):
+            return plots.draw([*runs.values()], folder, of=claimed.experiments())
+
+    left = {name: task for name, task in tasks.items() if name not in done}
+    each_s = claimed.MODEL_S * FACTOR[plan.variant]
+    progress.expect(each_s * len(left))
+
+    def told(name: str, more: int) -> None:
+        progress.note(f"judging: {more} of {len(left) + 2} steps left")
+        progress.advance(each_s * (name in left))
+
+    both: dict[str, Callable[[], Any]] = {
+        ON_RUNS: partial(_on_runs, rest, planned, plan),
+        PLOTS: draw,
+    }
+    answers = {**done, **side_by_side({**left, **both}, told)}
+    found, drawn = answers[ON_RUNS], answers[PLOTS]
+    samples = {row["seed"]: row for family in families for row in family.samples}
+    for name in tasks:
+        findings, rows = answers[name]
+        found += findings
+        samples |= {row["seed"]: row for row in rows}
+    verdicts = claimed.settle(found, among=plan.families)
+    verdicts += [row for family in families for row in family.rows.values()]
+    order = [claimed.load(name).CLAIM.id for name in names]
+    verdicts.sort(key=lambda row: order.index(row.claim))
+    return verdicts, list(samples.values()), drawn

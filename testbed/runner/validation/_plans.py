@@ -1,0 +1,249 @@
+"""The plan of a validation: its experiments and their numbers of runs. It is made and checked
+before anything starts.
+
+A family of claims may register several looks at its data. A full validation then splits the runs
+of its experiments into as many steps, and stops as soon as every claim of the family has a verdict.
+The shorter validations look twice at such a family: after all runs of its experiments and, if a
+claim is still open then, after as many runs more.
+"""
+
+from __future__ import annotations
+
+import warnings
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, field, replace
+from typing import Any
+
+from testbed import experiment
+from testbed.analysis import claims as claimed
+from testbed.analysis.stats.alpha_spending import EARLY, POWER, portion, spending
+from testbed.analysis.verdicts import target_check
+from testbed.analysis.verdicts.claim import Claim
+from testbed.analysis.verdicts.selection import LEAST_RUNS
+from testbed.analysis.verdicts.verdict import ALPHA
+from testbed.errors import PluginWarning, UsageError, near
+from testbed.experiment import Experiment, experiment_file
+from testbed.experiment.programs import catalog as programs
+from testbed.runner import emulation, simulation
+from testbed.runner.validation import _resumption
+
+ONCE = (1.0,)
+TWICE = (0.5, 1.0)
+DIVIDED = "full"
+"""The only variant that divides the runs of an experiment among looks. In the others, a part of the
+runs would be too few to decide anything."""
+
+
+@dataclass(frozen=True)
+class Step:
+    """One run directory that a validation makes."""
+
+    experiment: Experiment
+    look: int = 0
+    simulated: bool = False
+    thin: bool = False
+    """Whether to keep only the metrics of simulated runs."""
+
+    @property
+    def name(self) -> str:
+        look = f", look {self.look + 1}" if self.look else ""
+        return f"{self.experiment.name}{look}{', simulated' if self.simulated else ''}"
+
+    @property
+    def expected_s(self) -> float:
+        expected_s = simulation.expected_s if self.simulated else emulation.expected_s
+        return sum(expected_s(cell) for cell in self.experiment.cells)
+
+
+@dataclass(frozen=True)
+class Plan:
+    """The claims that a validation judges, and its steps in order."""
+
+    claims: tuple[str, ...]
+    variant: str
+    steps: tuple[Step, ...]
+    """The steps that are planned. `steps_of` may add a second run of an experiment."""
+    looks: Mapping[str, tuple[float, ...]]
+    """The looks of each family that has more than one."""
+    left_out: tuple[str, ...]
+    """Experiments that only other variants run or simulate."""
+    stand_in: Mapping[str, str]
+    request: Mapping[str, Any] = field(default_factory=dict)
+
+    @property
+    def divided(self) -> bool:
+        """Whether each look adds a part of the planned runs, and not a second run of each
+        experiment."""
+        return self.variant == DIVIDED
+
+    def levels(self, family: str) -> list[float]:
+        """The error rate of each look at a family."""
+        return spending(self.looks[family], ALPHA, POWER if self.divided else EARLY)
+
+    @property
+    def families(self) -> int:
+        """The number of families that are judged."""
+        return len({claimed.load(name).CLAIM.family for name in self.claims})
+
+    @property
+    def checks(self) -> int:
+        """The number of times that some claim's targets are checked."""
+        checked = [claimed.load(name).CLAIM for name in self.claims]
+        checked = [claim for claim in checked if target_check.CHECK in claim.parts]
+        return sum(len(self.looks.get(claim.family, ONCE)) for claim in checked) or 1
+
+    def claims_of(self, family: str) -> list[str]:
+        return [name for name in self.claims if claimed.load(name).CLAIM.family == family]
+
+    def steps_of(self, claims: Sequence[str], look: int) -> list[Step]:
+        """The steps of one look at these claims."""
+        names = {name for claim in claims for name in claimed.load(claim).CLAIM.experiments}
+        steps = [s for s in self.steps if s.experiment.name in names and not s.simulated]
+        if self.divided:
+            return [step for step in steps if step.look == look]
+        return [replace(step, look=look) for step in steps]
+
+
+def make(
+    claims: Sequence[str],
+    variant: str,
+    settings: Sequence[str],
+    stand_ins: Mapping[str, str],
+    hosts: bool = True,
+) -> Plan:
+    """Loads every experiment that the claims register and the variant runs. Raises `UsageError`.
+
+    Without `hosts`, the experiments are simulated, and those that can't be are left out.
+    """
+    wanted: list[Claim] = [claimed.load(name).CLAIM for name in claims]
+    names = list(dict.fromkeys(name for claim in wanted for name in claim.experiments))
+    read = {name: experiment_file.read(name, variant) for name in names}
+    planned = [name for name in names if variant in read[name].variants]
+    if variant == "default":  # a claim of full validations was named, so it is to be judged
+        known = {*planned, *(name for name in names if variant in read[name].simulated)}
+        unserved = [claim for claim in wanted if known.isdisjoint(claim.experiments)]
+        planned += dict.fromkeys(name for claim in unserved for name in claim.experiments)
+    run = planned if hosts else []
+    foreign = any(map(programs.find, stand_ins.values()))  # no simulator runs a program
+    instead = [
+        name
+        for name in names
+        if name not in run and (variant in read[name].simulated or name in planned) and not foreign
+    ]
+    if foreign and not run:
+        raise UsageError(
+            f"{', '.join(claims)}: judged by simulations alone, which cannot run a program; "
+            "choose a longer validation or another claim"
+        )
+    needed = {name: _protocols(name, wanted, read[name].names("protocol")) for name in names}
+    protocols = {protocol for name in [*run, *instead] for protocol in needed[name]}
+    if unknown := [old for old in stand_ins if old not in protocols]:
+        if any(unknown[0] in each for each in needed.values()):
+            raise UsageError(f"{unknown[0]}: only a longer validation runs it; give --full")
+        raise UsageError(
+            f"{unknown[0]}: no claim is about this protocol; {near(unknown[0], protocols)}"
+        )
+
+    def load(name: str) -> Experiment:
+        """The experiment without the protocols that no claim needs."""
+        loaded = experiment.load(name, variant=variant, settings=settings, stand_ins=stand_ins)
+        used, spare = (
+            {programs.load(stand_ins.get(old, old)).name for old in names}
+            for names in (needed[name], {*read[name].names("protocol")} - needed[name])
+        )
+        cells = tuple(cell for cell in loaded.cells if cell.protocol not in spare - used)
+        return replace(loaded, cells=cells or loaded.cells)  # the user may have asked for others
+
+    looks = _looks(wanted, variant)
+    steps: list[Step] = []
+    absent: set[str] = set()
+    for name in run:
+        loaded = load(name)
+        if not foreign:
+            try:
+                loaded = experiment.installed(loaded)
+            except UsageError as error:  # this machine has no program of the experiment
+                warnings.warn(f"{error}; {name} is left out", PluginWarning, stacklevel=2)
+                absent.add(name)
+                continue
+        users = {claim.family for claim in wanted if name in claim.experiments}
+        at = looks.get(next(iter(users)), ONCE) if variant == DIVIDED else ONCE
+        parts = [Step(_part(loaded, at, place), place) for place in range(len(at))]
+        steps += [step for step in parts if step.experiment.cells]
+    times = {name: k for claim in wanted for name, k in claim.simulated.items()}
+    steps += [
+        Step(_repeated(step.experiment, times[step.experiment.name]), simulated=True, thin=True)
+        for step in steps
+        if step.experiment.name in times and not foreign
+    ]
+    for name in instead:
+        try:
+            steps.append(Step(simulation.without_programs(load(name)), simulated=True))
+        except UsageError as error:
+            if hosts:
+                raise
+            warnings.warn(f"{error}; {name} is left out", PluginWarning, stacklevel=2)
+            absent.add(name)
+    return Plan(
+        claims=tuple(claims),
+        variant=variant,
+        steps=tuple(steps),
+        looks=looks if hosts else {},
+        left_out=tuple(name for name in names if name not in (*run, *instead) or name in absent),
+        stand_in={old: programs.load(new).name for old, new in stand_ins.items()},
+        request=_resumption.request_of(claims, variant, settings, stand_ins)
+        | ({} if hosts else {"simulated": True}),
+    )
+
+
+def _looks(wanted: Sequence[Claim], variant: str) -> dict[str, tuple[float, ...]]:
+    """The looks at each family that has several, unless another claim needs all runs of divided
+    experiments."""
+    found = {claim.family: claim.looks for claim in wanted if claim.looks != ONCE}
+    if variant != DIVIDED:
+        return dict.fromkeys(found, TWICE)
+    for claim in wanted:
+        for other in wanted:
+            if claim.family != other.family and {*claim.experiments} & {*other.experiments}:
+                found.pop(claim.family, None)
+    return found
+
+
+def _protocols(name: str, wanted: Sequence[Claim], shipped: Sequence[str]) -> set[str]:
+    """The protocols of an experiment that some claim needs, out of the `shipped` ones."""
+    users = [claim for claim in wanted if name in claim.experiments]
+    return {protocol for claim in users for protocol in claim.protocols.get(name, shipped)}
+
+
+def _part(loaded: Experiment, looks: Sequence[float], place: int) -> Experiment:
+    """The runs of an experiment that a look adds. The first look has enough runs of each size to be
+    judged, so a later one may have none of the largest sizes."""
+    if len(looks) == 1:
+        return loaded
+
+    def until(total: int, look: int) -> int:
+        return max(round(total * looks[look]), min(total, LEAST_RUNS)) if look >= 0 else 0
+
+    cells = []
+    for cell in loaded.cells:
+        run = cell.run
+        if run.kind == "saturated":
+            run = replace(run, rounds=portion(run.rounds, looks, place))
+        elif repeats := until(run.repeats, place) - until(run.repeats, place - 1):
+            run = replace(run, repeats=repeats)
+        else:
+            continue
+        cells.append(replace(cell, run=run))
+    return replace(loaded, cells=tuple(cells))
+
+
+def _repeated(loaded: Experiment, times: int) -> Experiment:
+    """The same experiment with its number of runs multiplied by `times`."""
+    cells = [
+        replace(
+            cell,
+            run=replace(cell.run, repeats=cell.run.repeats * times, rounds=cell.run.rounds * times),
+        )
+        for cell in loaded.cells
+    ]
+    return replace(loaded, cells=tuple(cells))

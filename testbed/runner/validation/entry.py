@@ -1,0 +1,268 @@
+"""Judges claims: runs the experiments that they need, applies their decision rules, and draws their
+plots."""
+
+from __future__ import annotations
+
+import secrets
+import sys
+from collections import deque
+from collections.abc import Callable, Mapping, Sequence
+from contextlib import ExitStack
+from dataclasses import dataclass, field, replace
+from functools import partial
+from pathlib import Path
+
+from testbed.analysis import claims as claimed
+from testbed.analysis.summaries import cell_summary
+from testbed.analysis.verdicts import user_protocols
+from testbed.experiment import replicates
+from testbed.progress import Progress
+from testbed.records import provenance, run_directory
+from testbed.records.atomic_files import ResultsError
+from testbed.records.fidelity import health
+from testbed.records.tables import RunTables
+from testbed.reports.outcome import Outcome
+from testbed.runner import emulation, simulation
+from testbed.runner._process_pool import side_by_side
+from testbed.runner.emulation.load_control import Pace
+from testbed.runner.preflight import rehearse
+from testbed.runner.remote.dask_cluster import Cluster, ClusterCrew
+from testbed.runner.remote.job import Job
+from testbed.runner.validation import _judging, _plans, _resumption
+from testbed.runner.validation._idle_work import Ahead
+from testbed.runner.validation._judging import Family
+from testbed.runner.validation._plans import Plan, Step
+from testbed.runner.validation._resumption import NAME, Ledger
+
+
+def validate(
+    claims: Sequence[str],
+    *,
+    folder: Path,
+    progress: Progress,
+    variant: str = "default",
+    settings: Sequence[str] = (),
+    stand_ins: Mapping[str, str] | None = None,
+    seed: int | None = None,
+    resume: bool = False,
+    crew: ClusterCrew | None = None,
+    hosts: bool = True,
+) -> Outcome:
+    """Runs the experiments that the claims need, and judges the claims.
+
+    Each experiment gets its own run directory. The verdicts go into a directory `validation/...`,
+    which names the runs that were judged. Claims also draw samples from the engines. That begins
+    while hosts run, with the processor time that they leave, and ends on all processors.
+
+    `stand_ins` maps the protocol of a claim to another one (a name or a file), which is judged
+    instead. With `resume`, experiments that the same validation finished before an interruption are
+    not run again. A `crew` runs the experiments on the hosts of other machines, several at a time.
+    Without `hosts`, claims are judged by simulations, as far as these can judge them.
+    All names and settings are checked before anything starts; raises `UsageError`. A
+    `KeyboardInterrupt` names the experiments that were finished, so there is something to resume.
+    """
+    plan = _plans.make(claims, variant, settings, stand_ins or {}, hosts)
+    rehearse(cell for step in plan.steps for cell in step.experiment.cells)
+    if crew is not None:
+        crew = crew.apart()
+        facts = {name: crew.facts()[name] for name in ("kernel", "python")}
+        plan = replace(plan, request={**plan.request, **facts})
+    with ExitStack() as stack:
+        if resume:
+            ledger = _resumption.resume(folder, plan.request, seed)
+        else:
+            seed = secrets.randbits(32) if seed is None else seed
+            ledger = _resumption.begin(folder, plan.request, seed)
+        stack.enter_context(ledger)
+        try:
+            outcome = _validate(plan, ledger, folder, progress, crew)
+        except ResultsError as error:
+            if not ledger.whole:
+                raise
+            raise error.keeping("finished experiments are kept: --resume") from error
+        except KeyboardInterrupt as error:
+            error.args = (*ledger.whole,)
+            raise
+        ledger.finish()
+    return outcome
+
+
+def _validate(
+    plan: Plan, ledger: Ledger, folder: Path, progress: Progress, crew: ClusterCrew | None
+) -> Outcome:
+    work = Work(plan, ledger, folder, progress, crew)
+    hosts = [step for step in plan.steps if not (step.look or step.simulated)]
+    progress.expect(sum(step.expected_s for step in work.left(hosts)))
+    rest = [name for name in plan.claims if claimed.load(name).CLAIM.family not in plan.looks]
+    samples = _judging.samples(plan, ledger.seed, rest)
+    with Ahead() as ahead:
+        if hosts:
+            ahead.begin({**samples, **work.simulations()})
+        families = [work.look_at(family) for family in plan.looks]
+        work.carry_out(hosts)
+        done = ahead.answers()
+    work.simulate(done)
+    runs = work.tables([*ledger.whole])
+    state = health.merged([each.health for each in runs.values()])
+    with run_directory.new_run(folder, NAME, ledger.seed) as directory:
+        verdicts, drawn_samples, drawn = _judging.conclude(
+            plan, runs, families, samples, done, directory.partial / "plots", progress
+        )
+        directory.write_json(
+            "manifest.json",
+            {
+                "format": run_directory.FORMAT,
+                "claims": list(plan.claims),
+                "variant": plan.variant,
+                "left_out": list(plan.left_out),
+                "seed": ledger.seed,
+                "runs": [str(path) for path in ledger.whole.values()],
+                "spoilt": {name: str(path) for name, path in ledger.spoilt.items()},
+                "alphas": {family.name: family.level for family in families},
+                "stand_in": plan.stand_in,
+                "engines": drawn_samples,
+                **provenance.describe(),
+            },
+        )
+        directory.write_json("verdicts.json", {"verdicts": [each.row() for each in verdicts]})
+        directory.write_json("health.json", state)
+        final = directory.finish()
+    outcome = Outcome(
+        run_dir=final,
+        experiment=NAME,
+        seed=ledger.seed,
+        health=state,
+        summary=[row for each in runs.values() for row in cell_summary.rows(each)],
+        verdicts=verdicts,
+        brief=True,
+        plots={name: final / "plots" / path.name for name, path in drawn.items()},
+        tables=claimed.tables(verdicts),
+        notes=(*user_protocols.compared([*runs.values()]), *_notes(plan, ledger)),
+    )
+    run_directory.keep_headline(final, outcome.headline)
+    return outcome
+
+
+@dataclass(frozen=True)
+class Work:
+    """Carries out the steps of a plan that are not finished yet."""
+
+    plan: Plan
+    ledger: Ledger
+    folder: Path
+    progress: Progress
+    crew: ClusterCrew | None = None
+    pace: Pace = field(default_factory=Pace)
+    _read: dict[str, RunTables] = field(default_factory=dict)
+
+    def carry_out(self, steps: Sequence[Step]) -> None:
+        left = self.left(steps)
+        if self.crew is not None:
+            self._hand_out(left, self.crew)
+            return
+        for step in left:
+            self._make(step)
+
+    def _hand_out(self, steps: Sequence[Step], crew: ClusterCrew) -> None:
+        """Has all steps carried out by the workers of a cluster."""
+
+        def job(step: Step) -> Job:
+            return Job(step.experiment, self._seed(step), tuple(sys.argv))
+
+        with Cluster[Step](crew, job, lambda _, path: path, self.folder) as pool:
+            for answer in pool.work_off(deque(steps), lambda: crew.slots):
+                self.ledger.add(answer.task.name, answer.value)
+                self.progress.advance(answer.task.expected_s)
+
+    def tables(self, names: Sequence[str]) -> dict[str, RunTables]:
+        """The tables of finished steps by their names. Each run directory is read only once."""
+        for name in names:
+            if name not in self._read:
+                self._read[name] = run_directory.load(self.ledger.whole[name])
+        return {name: self._read[name] for name in names}
+
+    def left(self, steps: Sequence[Step]) -> list[Step]:
+        """The steps that are not finished."""
+        return [step for step in steps if step.name not in self.ledger.whole]
+
+    def look_at(self, name: str) -> Family:
+        """Runs the experiments of a family look by look, until it is decided."""
+        family = Family(name, self.plan.claims_of(name), self.ledger.seed)
+        claims: Sequence[str] = family.claims
+        steps: list[Step] = []
+        for look, level in enumerate(self.plan.levels(name)):
+            more = self.plan.steps_of(claims, look)
+            if look:
+                self.progress.expect(sum(step.expected_s for step in self.left(more)))
+            self.carry_out(more)
+            steps += more
+            tables = self.tables([step.name for step in steps])
+            for verdict in family.look([*tables.values()], self.plan, level):
+                self.progress.say(verdict)
+            claims = [claim for claim in claims if claimed.load(claim).CLAIM.id in family.open]
+            if not claims:
+                break
+        return family
+
+    def simulations(self) -> dict[str, Callable[[], Path]]:
+        """A task for each simulated experiment that is not finished."""
+        steps = self.left([step for step in self.plan.steps if step.simulated])
+        return {step.name: partial(self._simulate, step) for step in steps}
+
+    def simulate(self, done: Mapping[str, Path]) -> None:
+        """Simulates what is not `done` yet, on all processors. Hosts must not run at the same time:
+        they would be late."""
+        tasks = self.simulations()
+        expected_s = {step.name: step.expected_s for step in self.plan.steps}
+        left = {name: task for name, task in tasks.items() if name not in done}
+        self.progress.expect(sum(expected_s[name] for name in left))
+        found = side_by_side(left, lambda name, _: self.progress.advance(expected_s[name]))
+        for name in tasks:
+            self.ledger.add(name, {**done, **found}[name])
+
+    def _simulate(self, step: Step) -> Path:
+        seed = replicates.derive_seed(
+            self.ledger.seed, "simulated"
+        )  # other seeds than those of the runs on hosts
+        return simulation.simulate(
+            step.experiment,
+            seed=seed,
+            folder=self.folder,
+            progress=Progress(),
+            thin=step.thin,
+            resume=self.ledger.resumed,
+        )
+
+    def _make(self, step: Step) -> None:
+        path = emulation.emulate(
+            step.experiment,
+            seed=self._seed(step),
+            folder=self.folder,
+            progress=self.progress,
+            pace=self.pace,
+            resume=self.ledger.resumed,
+        )
+        self.ledger.add(step.name, path)
+
+    def _seed(self, step: Step) -> int:
+        seed = self.ledger.seed
+        return replicates.derive_seed(seed, "look", step.look) if step.look else seed
+
+
+def _notes(plan: Plan, ledger: Ledger) -> tuple[str, ...]:
+    notes = [
+        f"{name} was run twice, because the machine was too busy at first: {path} is not judged"
+        for name, path in ledger.spoilt.items()
+    ]
+    if more := ledger.whole.keys() - {step.name for step in plan.steps}:
+        notes.append(f"claims were open after the first runs, so there are more: {sorted(more)}")
+    if not plan.left_out:
+        return tuple(notes)
+    found = (claimed.load(name).CLAIM for name in plan.claims)
+    longer = "" if plan.variant == "quick" else " --full"
+    without = [claim.id for claim in found if set(claim.experiments) & set(plan.left_out)]
+    return (
+        *notes,
+        f"some experiments for {', '.join(without)} are left out; `testbed validate{longer}` runs "
+        "them",
+    )

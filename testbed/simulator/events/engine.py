@@ -1,0 +1,627 @@
+"""Runs the protocol objects of the agents in virtual time. A run repeats bit for bit.
+
+Protocol objects, seeds, timing modes and records are the same as in the UDP driver
+(`agents.runtime.protocol_run`). So a node draws the same targets and phases here as on a host, if
+the run has the same seed. `testbed.simulator.events.unicast_paths` has the links of the graph. The
+promises of `agents.api` hold here too.
+
+At one instant, wake-ups come before messages, as in the UDP driver. So with `timing = "sync"` all
+rounds of an instant begin before its first message is heard. Wake-ups of one instant have the order
+in which they were set. Messages have the order of their arrival, and then of their sending. A node
+that crashes loses its timers, messages that it has not heard yet, and all values that it did not
+`Store`. Messages that it has sent are still delivered. When a paused node continues, it handles
+everything that was due meanwhile, wake-ups first.
+
+Left out: computing time of the nodes, and sockets that overflow.
+"""
+
+from __future__ import annotations
+
+from collections import deque
+from collections.abc import Callable, Mapping, Sequence
+from functools import partial
+from heapq import heappop, heappush, heapreplace
+from itertools import count
+from math import inf
+from random import Random
+from typing import Any, cast
+
+from agents import groups, streams
+from agents.api import (
+    Action,
+    Actions,
+    Broadcast,
+    CancelTimer,
+    Deliver,
+    Lost,
+    Message,
+    MessageId,
+    NodeId,
+    Note,
+    Protocol,
+    Radio,
+    Send,
+    SetTimer,
+    Store,
+)
+from agents.options import make
+from agents.registry import Plugin
+from agents.runtime import error_location, protocol_run
+from agents.runtime.protocol_run import EVERYBODYS, ProtocolError
+from agents.seeds import derive
+from agents.timing import Timing
+from agents.wire import HEADER_BYTES, MAX_BODY, Reason, encode
+from testbed.errors import TestbedError
+from testbed.experiment.void_reasons import FAILED, Why
+from testbed.simulator.events import trace_recorder
+from testbed.simulator.events.hops import Crossing
+from testbed.simulator.events.multicast_paths import Forwards
+from testbed.simulator.events.node import Flight, InRounds, SimulatedNode, Stepped, Wake
+from testbed.simulator.events.trace_recorder import (
+    BLOCK,
+    DELIVER,
+    DROP,
+    DUPLICATE,
+    ERROR,
+    MULTICAST,
+    NOTE,
+    NOTHING,
+    RECEIVE,
+    SEND,
+    START,
+    STOP,
+    TICK,
+    WIDTH,
+    Recorder,
+    What,
+)
+from testbed.simulator.events.unicast_paths import Network, Paths
+
+Reach = Callable[[NodeId, NodeId], bool]
+"""Whether a datagram from one node can reach another."""
+
+UNUSED = Random(0)
+"""The random source of timings that draw nothing."""
+
+ONE = {EVERYBODYS}
+"""The settled multicasts of a node if the run has only one."""
+
+STANDSTILL = 1000
+"""The most events at one instant for each node (and for 1,000 nodes more). After more, time would
+never pass: a timer sets itself again in the past, or two nodes answer each other without delay."""
+
+
+class StandstillError(TestbedError):
+    """Virtual time stands still, because the protocol causes events without end at one instant."""
+
+
+class Simulation:
+    """One run. Times are nanoseconds since its start; `advance` moves them.
+
+    Each of `sources` sends `messages` multicasts, the first one `warm_up_s` after the start, and
+    the others `interval_s` apart. With "all", every node holds one multicast from the start.
+    `infected` counts the nodes that have delivered a multicast, `failures` lists the errors of
+    protocols.
+
+    Faults set these functions: `reaches` says whether a datagram can reach a node; otherwise it is
+    lost when it is sent. `forwards` says whether a router forwards a datagram, or one copy of a
+    multicast. `watch` is called at each node's first delivery, and may set `missing`, the number of
+    nodes that `until_all` waits for.
+    """
+
+    def __init__(
+        self,
+        network: Network,
+        plugin: Plugin,
+        options: Mapping[str, Any],
+        *,
+        seed: int,
+        timing: str = "free",
+        round_s: float = 0.5,
+        sources: Sequence[NodeId] | str = (0,),
+        payload_bytes: int = 64,
+        messages: int = 1,
+        interval_s: float = 0.0,
+        warm_up_s: float = 0.0,
+        record: Recorder | None = None,
+        payloads: str = "",
+    ) -> None:
+        self._options = make(plugin.protocol.Options, options)
+        plugin.protocol.check(self._options, network.nodes)
+        self.network = network
+        self.recorder = record or Recorder()
+        self._write = self.recorder.flat.extend
+        self._home = network.home
+        self.now_ns = 0
+        self.infected = 0
+        self.failures: list[str] = []
+        self.paths = Paths(network, seed)
+        self.reaches: Reach | None = None
+        self.forwards: Forwards | None = None
+        self.watch: Callable[[NodeId], None] | None = None
+        self._plugin = plugin
+        self._seed = seed
+        self._timing = timing, round_s
+        self._everybody = sources == "all"
+        self._mine = {} if isinstance(sources, str) else dict.fromkeys(sources, messages)
+        """The number of multicasts of each source."""
+        self._expected = sum(self._mine.values())
+        self._interval_s = interval_s
+        self._warm_up_s = warm_up_s
+        self._payload = partial(streams.payload, payloads, payload_bytes)
+        self._started = False
+        self._now = 0.0
+        self._serials = count()
+        self._calls: list[tuple[int, int, Callable[[], None]]] = []
+        self._kept: dict[NodeId, dict[str, bytes]] = {}
+        self._ahead_s: dict[NodeId, float] = {}
+        """Seconds by which the clock of a node is ahead, if a fault has changed it."""
+        self._parting: dict[NodeId, bool] = {}
+        self._wakes: list[Wake] = []
+        self._flights: list[Flight] = []
+        self._arrived: deque[tuple[NodeId, NodeId, Message]] = deque()
+        self._checked: Message | None = None
+        self._limit = STANDSTILL * (network.nodes + 1000)
+        self.nodes = [self._born(me, 0) for me in range(network.nodes)]
+        self.missing = self.unsettled = network.nodes
+
+    def at(self, time_ns: int, call: Callable[[], None]) -> None:
+        """Schedules a call. It comes before all other events of that instant. Calls of one instant
+        keep their order.
+
+        Raises `TestbedError` for a time in the past.
+        """
+        if time_ns < self.now_ns:
+            raise TestbedError(
+                f"{time_ns} ns is in the past, it is {self.now_ns} ns; give a later time"
+            )
+        heappush(self._calls, (time_ns, next(self._serials), call))
+
+    def advance(
+        self, until_ns: int, *, until_all: bool = False, until_settled: bool = False
+    ) -> None:
+        """Runs up to `until_ns`.
+
+        `until_all` ends the run with the last node's infection, `until_settled` when every node has
+        delivered each multicast or declared it lost. Raises `StandstillError`.
+        """
+        if not self._started:
+            self._start()
+        while self._calls and self._calls[0][0] <= until_ns:
+            if self._advance(self._calls[0][0] - 1, until_all, until_settled):
+                return
+            self.now_ns, _, call = heappop(self._calls)
+            self._now = self.now_ns / 1e9
+            call()
+        self._advance(until_ns, until_all, until_settled)
+
+    def _advance(self, until_ns: int, until_all: bool, until_settled: bool) -> bool:
+        """Runs up to a time. Returns true if one of the two conditions ended it before."""
+        wakes, flights, arrived = self._wakes, self._flights, self._arrived
+        flat, full = self.recorder.flat, BLOCK * WIDTH
+        if until_ns >= self.now_ns:
+            self._instant()
+        while not ((until_all and not self.missing) or (until_settled and not self.unsettled)):
+            next_ns = wakes[0][0] if wakes else until_ns + 1
+            if flights and flights[0][0] < next_ns:
+                next_ns = flights[0][0]
+            if next_ns > until_ns:
+                self.now_ns = max(self.now_ns, until_ns)
+                self._now = self.now_ns / 1e9
+                return False
+            self.now_ns = next_ns
+            self._now = next_ns / 1e9
+            while flights and flights[0][0] == next_ns:
+                arrived.append(heappop(flights)[2:])
+            if not arrived:
+                self._wake(wakes[0])  # mostly a round is the only event of its instant
+            if arrived or (wakes and wakes[0][0] <= next_ns):
+                self._instant()
+            if len(flat) > full:
+                self.recorder.pack()
+        return True
+
+    def stop(self) -> None:
+        """Ends the run at every node that is up. Paused nodes continue first."""
+        for node in self.nodes:
+            self.resume(node.me)
+            if not node.over:
+                node.over = True
+                self._record(node, STOP)
+
+    @property
+    def crossings(self) -> list[Crossing]:
+        """The packets that the core router has forwarded so far."""
+        return list(self.paths.crossings.values())
+
+    def _start(self) -> None:
+        self._started = True
+        for node in self.nodes:
+            if not node.down:
+                self._open(node)
+
+    def _instant(self) -> None:
+        """Handles all events of this instant, including events that they cause without delay."""
+        wakes, arrived, now_ns = self._wakes, self._arrived, self.now_ns
+        for _ in range(self._limit):
+            if wakes and wakes[0][0] <= now_ns:
+                self._wake(wakes[0])
+            elif arrived:
+                self._take(*arrived.popleft())
+            else:
+                return
+        raise StandstillError(
+            f"protocol {self._plugin.name}: {self._limit} events at {self._now} s and no end; "
+            "does a timer set in the past set itself again, or every message set off another?"
+        )
+
+    def _wake(self, wake: Wake) -> None:
+        """Handles the first wake-up."""
+        due_ns, serial, node, name = wake
+        if node.over:
+            heappop(self._wakes)
+            if node.held is not None:
+                node.held.append(wake)
+            return
+        try:
+            if name is None:
+                timing = node.timing
+                k = timing.begin()
+                heapreplace(self._wakes, (round(timing.due * 1e9), next(self._serials), node, None))
+                late_ns = self.now_ns - due_ns  # only after a pause
+                what = What(value=float(late_ns)) if late_ns else NOTHING
+                self._write((self.now_ns, node.me, TICK, -1, k, what))
+                actions = node.protocol.on_round(k, self._now)
+            else:
+                heappop(self._wakes)
+                if node.timers is None or node.timers.get(name) != serial:
+                    return  # replaced or cancelled
+                del node.timers[name]
+                if isinstance(name, str):
+                    actions = node.protocol.on_timer(name, self._now)
+                else:
+                    self._act(node, self._multicast(node))
+                    self._schedule_multicast(node)
+                    return
+            if actions:
+                self._act(node, actions)
+        except Exception as error:
+            self._fail(node, error)
+
+    def _take(self, to: NodeId, sender: NodeId, message: Message) -> None:
+        node = self.nodes[to]
+        if node.over or not node.listening:
+            if node.held is not None:
+                node.held.append((0, 0, to, sender, message))
+            if node.held is not None or node.down:
+                return
+            reason = Reason.other_run if node.over else Reason.radio_off
+            what = What(message.TYPE, bytes=HEADER_BYTES + len(message.body), reason=int(reason))
+            peer = -1 if node.over else sender
+            self._write((self.now_ns, to, DROP, peer, 0, what))
+            return
+        again = (message.origin, message.sequence) in node.delivered
+        kind = DUPLICATE if again else RECEIVE
+        self._write((self.now_ns, to, kind, sender, 0, message))
+        try:
+            actions = node.protocol.on_message(message, sender, self._now)
+            if actions:
+                self._act(node, actions, sender, message)
+        except Exception as error:
+            self._fail(node, error)
+
+    def _act(
+        self,
+        node: SimulatedNode,
+        actions: Sequence[Action],
+        sender: NodeId = -1,
+        cause: Message | None = None,
+    ) -> None:
+        for action in actions:
+            if isinstance(action, Send):
+                if isinstance(action.to, int):
+                    self._send(node, action.to, action.message)
+                else:
+                    self._cast(node, action)
+            elif isinstance(action, Deliver):
+                self._deliver(node, action, sender, cause)
+            else:
+                self._act_otherwise(node, action)
+
+    def _act_otherwise(self, node: SimulatedNode, action: Action) -> None:
+        if isinstance(action, SetTimer):
+            self._set_timer(node, action.name, round(action.at * 1e9))
+        elif isinstance(action, CancelTimer):
+            if node.timers is not None:
+                node.timers.pop(action.name, None)
+        elif isinstance(action, Note):
+            self._record(node, NOTE, trace_recorder.note(action.kind, action.value), 0)
+        elif isinstance(action, Lost):
+            origin, sequence = action.id
+            self._record(node, trace_recorder.LOST, What(origin=origin, sequence=sequence))
+            self._settle(node, action.id)
+        elif isinstance(action, Radio):
+            node.listening = action.on
+        elif isinstance(action, Broadcast):
+            self._cast(node, action)
+        elif isinstance(action, Store):
+            self._kept.setdefault(node.me, {})[action.key] = action.value
+        else:
+            raise ProtocolError(f"{type(action).__name__} is not an action")
+
+    def _set_timer(self, node: SimulatedNode, name: str | int, due_ns: int) -> None:
+        if node.timers is None:
+            node.timers = {}
+        serial = node.timers[name] = next(self._serials)
+        heappush(self._wakes, (due_ns, serial, node, name))
+
+    def _deliver(
+        self, node: SimulatedNode, action: Deliver, sender: NodeId, cause: Message | None
+    ) -> None:
+        id, hop = action.id, action.hop
+        if id in node.delivered:
+            raise ProtocolError(f"{id} is delivered twice")
+        if hop is None and cause is not None and cause.id == id:
+            hop = cause.hop + 1
+        parent = -1 if hop is None else sender  # -1, too, where no message was the cause
+        what = What(origin=id.origin, sequence=id.sequence, hop=hop or 0, parent=parent)
+        self._record(node, DELIVER, what)
+        self._settle(node, id)
+        if isinstance(node.delivered, set):
+            node.delivered.add(id)
+            return
+        node.delivered = {id}
+        if not node.reached:
+            node.reached = True
+            self.infected += 1
+            self.missing -= 1
+            if self.watch is not None:
+                self.watch(node.me)
+        if node.timing.infect(self._now):
+            self._schedule_round(node)
+
+    def _settle(self, node: SimulatedNode, id: MessageId) -> None:
+        if self._expected == 1:  # most runs have one multicast, and need no set for each node
+            if node.settled is None:
+                node.settled = ONE
+                self.unsettled -= 1
+        elif self._expected:
+            settled = node.settled = node.settled or set()
+            before = len(settled)
+            settled.add(id)
+            if before < len(settled) == self._expected:
+                self.unsettled -= 1
+
+    def _fail(self, node: SimulatedNode, error: Exception) -> None:
+        """An exception of the protocol ends the run at this node only."""
+        reason = error_location.worded(error, node.protocol)
+        name = self.network.graph.hosts[node.me].name
+        self.failures.append(Why(f"the agent of {name} failed: {reason}", FAILED))
+        self._record(node, ERROR)
+        self._record(node, STOP)
+        node.over = True
+
+    def _schedule_round(self, node: SimulatedNode) -> None:
+        if node.timing.due < inf:
+            due_ns = round(node.timing.due * 1e9)
+            heappush(self._wakes, (due_ns, next(self._serials), node, None))
+
+    def _record(
+        self, node: SimulatedNode, kind: int, what: What = NOTHING, k: int | None = None
+    ) -> None:
+        own_round = node.timing.k if k is None else k
+        self._write((self.now_ns, node.me, kind, -1, own_round, what))
+
+    # The life of a node
+
+    def crash(self, me: NodeId, *, returns: bool = True) -> None:
+        """Crashes a node. With `returns` false, the run does not wait for it any more.
+
+        Raises `TestbedError` if the node is down.
+        """
+        node = self._living(me, "crash")
+        node.over = node.down = True
+        node.held = None
+        self._parting[me] = returns
+        if not returns:
+            self._count(node, -1)
+
+    def restart(self, me: NodeId) -> None:
+        """Starts a node again, with the values that it stored. Raises `TestbedError` if it is up.
+
+        It draws new random numbers, and sends the multicasts that are due from now on.
+        """
+        old = self.nodes[me]
+        if not old.down:
+            raise TestbedError(f"node {me} is up; crash it before it can restart")
+        node = self.nodes[me] = self._born(me, old.life + 1)
+        node.reached, node.settled = old.reached, old.settled
+        if not self._parting.pop(me):
+            self._count(node, 1)
+        self._set_clock(node)
+        node.timing.resume(self._now)
+        node.begun = streams.due_by(
+            self.now_ns, self._interval_s, self._mine.get(me, 0), self._warm_up_s
+        )
+        self._open(node)
+
+    def pause(self, me: NodeId) -> None:
+        """Stops a node like SIGSTOP. Raises `TestbedError` if it is down or paused."""
+        node = self._living(me, "pause")
+        if node.held is not None:
+            raise TestbedError(f"node {me} is paused; resume it first")
+        if not node.over:
+            node.over, node.held = True, []
+
+    def resume(self, me: NodeId) -> None:
+        """Continues a paused node. Does nothing if the node is not paused."""
+        node = self.nodes[me]
+        held, node.held = node.held, None
+        if held is None:
+            return
+        node.over = False
+        for each in held:
+            if isinstance(each[2], SimulatedNode):
+                heappush(self._wakes, each)
+            else:
+                self._arrived.append(each[2:])
+
+    def clock_step(self, me: NodeId, seconds: float) -> None:
+        """Changes the clock that a node's protocol sees, also after a restart. Positive seconds go
+        forwards."""
+        self._ahead_s[me] = self._ahead_s.get(me, 0.0) + seconds
+        self._set_clock(self.nodes[me])
+
+    def flip(self, me: NodeId, bit: int) -> None:
+        """Flips a bit of a node's data, unless the node is down."""
+        node = self.nodes[me]
+        if not node.down:
+            try:
+                node.protocol.flip(bit)
+            except Exception as error:
+                self._fail(node, error)
+
+    def leave(self, me: NodeId) -> None:
+        """Lets a node say goodbye, unless it is down or paused. Then it neither sends nor hears
+        anything."""
+        node = self.nodes[me]
+        if not node.over:
+            try:
+                self._act(node, node.protocol.on_leave(self._now))
+            except Exception as error:
+                self._fail(node, error)
+            node.over = True
+
+    def _set_clock(self, node: SimulatedNode) -> None:
+        if node.me in self._ahead_s:
+            protocol = node.protocol
+            inner = protocol.inner if isinstance(protocol, Stepped) else protocol
+            node.protocol = cast(Protocol, Stepped(inner, self._ahead_s[node.me]))
+
+    def _living(self, me: NodeId, what: str) -> SimulatedNode:
+        node = self.nodes[me]
+        if node.down:
+            raise TestbedError(f"node {me} is down; restart it before you {what} it")
+        return node
+
+    def _count(self, node: SimulatedNode, number: int) -> None:
+        """Adds a node to the nodes that the run waits for (1), or removes it (-1)."""
+        if not node.reached:
+            self.missing += number
+        if len(node.settled or ()) < self._expected:
+            self.unsettled += number
+
+    def _born(self, me: NodeId, life: int) -> SimulatedNode:
+        timing, round_s = self._timing
+        drawn = timing in ("free", "poisson")
+        name = f" {life}" if life else ""
+        view = self.network.views[me]
+        node = SimulatedNode(
+            me,
+            self._home[me] * self.network.subnets,
+            self._plugin.protocol(view, self._options, derive(self._seed, me, "targets" + name)),
+            Timing(timing, round_s, derive(self._seed, me, "phase" + name) if drawn else UNUSED),
+        )
+        node.life = life
+        if self.network.slow and node.timing.stands_still(node.protocol):
+            node.protocol = cast(Protocol, InRounds(node.protocol, node.timing))
+        return node
+
+    def _open(self, node: SimulatedNode) -> None:
+        """Calls the protocol at the start or restart of a node."""
+        self._record(node, START, k=node.life)
+        self._schedule_round(node)
+        protocol, now = node.protocol, self._now
+        try:
+            if node.life:
+                for key, value in self._kept.get(node.me, {}).items():
+                    protocol.on_stored(key, value)
+            actions = [*protocol.on_start(now)]
+            if not node.life and self._everybody:
+                actions += protocol.hold(EVERYBODYS, self._payload(0, EVERYBODYS.origin), now)
+            elif not node.life and node.me in self._mine and not self._warm_up_s:
+                actions += self._multicast(node)
+            self._act(node, actions)
+            self._schedule_multicast(node)
+        except Exception as error:
+            self._fail(node, error)
+
+    def _multicast(self, node: SimulatedNode) -> Actions:
+        node.begun += 1
+        actions = node.protocol.multicast(self._payload(node.begun - 1, node.me), self._now)
+        origin, sequence = streams.named(node.me, actions)
+        self._record(node, MULTICAST, What(origin=origin, sequence=sequence))
+        return actions
+
+    def _schedule_multicast(self, node: SimulatedNode) -> None:
+        if node.begun < self._mine.get(node.me, 0):
+            due_ns = streams.due_ns(node.begun, self._interval_s, self._warm_up_s)
+            self._set_timer(node, protocol_run.MULTICAST, due_ns)
+
+    # Sending
+
+    def _send(self, node: SimulatedNode, to: NodeId, message: Message) -> None:
+        if not 0 <= to < len(self._home):
+            raise ProtocolError(f"Send to {to!r}; there are 0..{len(self._home) - 1}")
+        if message is not self._checked:
+            self._check(node, message)
+        me = node.me
+        self._write((self.now_ns, me, SEND, to, 0, message))
+        if to != me:
+            if self.reaches is not None and not self.reaches(me, to):
+                return
+            if self.forwards is not None and not all(
+                map(self.forwards, self.network.graph.path(me, to))
+            ):
+                return
+            path = self.paths[node.row + self._home[to]]
+            if path is not None and path.still:  # most datagrams: a call and a loop less
+                if (tally := path.tally) is not None:
+                    key = message.TYPE, HEADER_BYTES + len(message.body)
+                    tally[key] = tally.get(key, 0) + 1
+            elif path is not None:
+                size = HEADER_BYTES + len(message.body)
+                for late_ns in path.carry(me, to, message.TYPE, size):
+                    if late_ns:
+                        arrival_ns = self.now_ns + late_ns
+                        heappush(self._flights, (arrival_ns, next(self._serials), to, me, message))
+                    else:
+                        self._arrived.append((to, me, message))
+                return
+        self._arrived.append((to, me, message))
+
+    def _cast(self, node: SimulatedNode, action: Send | Broadcast) -> None:
+        """Sends to a group, or to the neighbours."""
+        group, ttl = groups.aim(action, node.protocol)
+        message, me = action.message, node.me
+        if message is not self._checked:
+            self._check(node, message)
+        peer = groups.peer(group) if isinstance(action, Send) else groups.NEIGHBOURS
+        self._write((self.now_ns, me, SEND, peer, 0, message))
+        tree = self.paths.tree(self._home[me], group)
+        size = HEADER_BYTES + len(message.body)
+        near = self.network.graph.near
+        for to, late_ns in tree.carry(me, message.TYPE, size, ttl, self.forwards):
+            if near and to not in near[me]:
+                continue
+            if self.reaches is not None and not self.reaches(me, to):
+                continue
+            if late_ns:
+                flight = (self.now_ns + late_ns, next(self._serials), to, me, message)
+                heappush(self._flights, flight)
+            else:
+                self._arrived.append((to, me, message))
+
+    def _check(self, node: SimulatedNode, message: Message) -> None:
+        """Refuses the same messages as the UDP driver. A message is often sent several times in a
+        row, so the last one is remembered."""
+        if self._plugin.messages.get(message.TYPE) is not type(message):
+            raise ProtocolError(f"{type(message).__name__} is not listed in MESSAGES")
+        fits = 0 <= message.hop <= 0xFFFF and 0 <= message.round <= 0xFFFFFFFF
+        named = 0 <= message.origin <= 0xFFFFFFFF and 0 <= message.sequence <= 0xFFFFFFFF
+        if not (fits and named and len(message.body) <= MAX_BODY):
+            encode(message, run=0, protocol=0, sender=node.me, sent_ns=0)  # words the error
+        self._checked = message
+
+
+Node = SimulatedNode  # its former name

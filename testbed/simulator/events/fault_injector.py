@@ -1,0 +1,200 @@
+"""Carries out a timeline of faults in a simulated run. Each step happens exactly at its time.
+
+Differences from hosts: a datagram to one node that a partition, a broken link or a router's loss
+drops is dropped when it is sent, so it never crosses the core. On hosts it travels to the
+receiver's router, or to the router that loses it. A simulated host does not notice if its link is
+down; on real hosts its sends fail. The queue of a slow node never overflows.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence, Set
+
+from agents.api import NodeId
+from agents.seeds import derive
+from testbed.experiment.faults import Fault
+from testbed.experiment.faults.timeline import Playback, State, Step, Timeline
+from testbed.experiment.faults.weather import Weather
+from testbed.simulator.events import unicast_paths
+from testbed.simulator.events.engine import Simulation
+
+
+def check(faults: Sequence[Fault]) -> None:
+    """Raises `UsageError` for weather that the simulator does not model."""
+    for number, fault in enumerate(faults, 1):
+        for row in fault.profile or ():
+            values = dict(row.fields)
+            limits = values.get("rate_mbit"), values.get("queue_packets")
+            unicast_paths.check(f"[[faults]] number {number}, {row}", *limits)
+
+
+class VirtualPlayer:
+    """The faults of one simulated run, whose timeline begins at `start_ns`.
+
+    Nodes that `source` cannot reach are not correct.
+    """
+
+    def __init__(
+        self,
+        simulation: Simulation,
+        faults: Sequence[Fault],
+        timeline: Timeline,
+        *,
+        seed: int,
+        source: NodeId,
+        start_ns: int = 0,
+    ) -> None:
+        self.state = State(simulation.network.nodes, timeline)
+        self._simulation = simulation
+        self._faults = faults
+        self._playback = Playback(timeline)
+        self._source = source
+        self._start_ns = start_ns
+        self._reached: set[NodeId] = set()
+        self._correct: Set[NodeId] = frozenset()
+        self._left: set[NodeId] = set()
+        """The correct nodes that the multicast has not reached."""
+        self._touched: list[NodeId] = []
+        """The nodes that steps have hit since `_left` was last updated."""
+        self._interrupted = False
+        self._losses = {
+            place: Loss(fault, timeline.targets[place], seed, place)
+            for place, fault in enumerate(faults)
+            if fault.loss_ratio is not None
+        }
+        self._weathers = {
+            place: Weather(simulation.network.graph, fault.profile)
+            for place, fault in enumerate(faults)
+            if fault.profile is not None
+        }
+
+    def play(self, horizon_ns: int) -> bool:
+        """Runs until all correct nodes have the multicast and no more nodes will come back. Returns
+        true then.
+
+        Otherwise it ends at the horizon and returns false.
+        """
+        simulation = self._simulation
+        self.begin()
+        while True:
+            self._recount()
+            simulation.advance(horizon_ns, until_all=True)
+            if not self._interrupted:
+                return not simulation.missing
+            self._interrupted = False
+            self._schedule()
+
+    def begin(self) -> None:
+        """Does the steps that are due before the start, and schedules the others."""
+        self._simulation.watch = self._watch
+        self._do(self._playback.take(0.0))
+        self._schedule()
+
+    @property
+    def faulty(self) -> frozenset[int]:
+        """The nodes that are not correct now."""
+        return frozenset(range(self.state.nodes)) - self.state.correct(self._source)
+
+    def _schedule(self) -> None:
+        if self._playback.next_s < float("inf"):
+            due_ns = self._start_ns + round(self._playback.next_s * 1e9)
+            self._simulation.at(max(due_ns, self._simulation.now_ns), self._step)
+
+    def _step(self) -> None:
+        self._do(self._playback.take(self._seconds() + 1e-9))
+        self._recount()
+        self._schedule()
+
+    def _watch(self, node: NodeId) -> None:
+        """A node has its first delivery."""
+        self._reached.add(node)
+        self._left.discard(node)
+        before_s = self._playback.next_s
+        fraction = len(self._reached) / self.state.nodes
+        self._playback.reached(fraction, self._seconds())
+        self._recount()
+        if self._playback.next_s < before_s:
+            # The simulation looks for scheduled calls only between its strides, so end this one.
+            self._interrupted = True
+            self._simulation.missing = 0
+
+    def _seconds(self) -> float:
+        """The time on the timeline's clock."""
+        return (self._simulation.now_ns - self._start_ns) / 1e9
+
+    def _recount(self) -> None:
+        correct = self.state.correct(self._source)
+        if correct is not self._correct:
+            self._correct, self._left = correct, set(correct - self._reached)
+        else:
+            for node in self._touched:
+                if node in correct and node not in self._reached:
+                    self._left.add(node)
+                else:
+                    self._left.discard(node)
+        self._touched.clear()
+        self._simulation.missing = len(self._left) + self._playback.returning
+
+    def _do(self, steps: Sequence[Step]) -> None:
+        simulation = self._simulation
+        for step in steps:
+            changed = self.state.apply(step)
+            nodes = [key for key in changed if isinstance(key, int)]
+            if step.effect and step.effect.on == "agent":
+                self._touched += step.nodes or range(self.state.nodes)
+            match step.do:
+                case "kill":
+                    # A stream does not wait for nodes that stay away.
+                    returns = self._playback.returning
+                    for node in nodes:
+                        simulation.crash(node, returns=returns)
+                case "restart":
+                    for node in nodes:
+                        simulation.restart(node)
+                case "pause":
+                    for node in nodes:
+                        simulation.pause(node)
+                case "resume":
+                    for node in nodes:
+                        simulation.resume(node)
+                case "clock":
+                    for node in nodes:
+                        simulation.clock_step(node, self._faults[step.fault].seconds or 0.0)
+                case "leave":
+                    for node in nodes:
+                        simulation.leave(node)
+                case "flip":
+                    for node in nodes:
+                        simulation.flip(node, int(self._faults[step.fault].bit or 0))
+                case "weather":
+                    for port, impairment in self._weathers[step.fault].take(nodes[0]).items():
+                        simulation.paths.impair(port, impairment)
+                case "down" | "up" | "cut" | "join" | "lossy" | "clear":
+                    pass  # `_reaches` and `_spares` ask the state
+                case _:
+                    raise ValueError(f"{__name__} has no case for the step {step.do!r}")
+        state = self.state
+        simulation.reaches = None if state.quiet else self._reaches
+        simulation.forwards = self._spares if state.lossy else None
+
+    def _reaches(self, sender: NodeId, receiver: NodeId) -> bool:
+        return not self.state.parted(sender, receiver) and self._spares(receiver)
+
+    def _spares(self, where: NodeId | str) -> bool:
+        """Whether no fault's loss drops a datagram to that node, or at that router."""
+        return not any(self._losses[place].hits(where) for place in self.state.lossy)
+
+
+class Loss:
+    """The additional loss of one fault, towards some nodes or at a router."""
+
+    def __init__(self, fault: Fault, targets: Sequence[int], seed: int, place: int) -> None:
+        self._where: frozenset[NodeId | str] = frozenset(
+            targets if fault.router is None else (fault.router,)
+        )
+        self._ratio = fault.loss_ratio or 0.0
+        self._random = derive(seed, "fault loss", place).random
+
+    def hits(self, where: NodeId | str) -> bool:
+        """Whether it drops a datagram to that node, or at that router."""
+        return where in self._where and self._random() < self._ratio

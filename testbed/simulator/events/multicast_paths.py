@@ -1,0 +1,162 @@
+"""The path of a multicast through a simulated network. It crosses every link of its tree once.
+
+As on hosts, the sender's own subnet gets the packet from its bridge. Routers bring it to all other
+subnets, and each router makes a copy for every output with members behind it. The core counts each
+copy, so a packet with three outputs counts three times. If a copy is lost on a link, all hosts
+behind that link miss it. A loss on the way into a host affects only this host.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator, Sequence
+from dataclasses import dataclass
+
+from agents.api import NodeId
+from agents.groups import ALL
+from testbed.simulator.events.hops import AT_ONCE, Crossing, through
+from topologies.graph import Graph
+from topologies.parts.link_model import Medium
+
+Forwards = Callable[[str], bool]
+"""Whether a router forwards a datagram. For a multicast, it is called for each copy."""
+
+NO_LIMIT = 256
+"""More than any TTL, and than the number of routers on any path."""
+
+Reached = list[tuple[NodeId, int]]
+"""The nodes that a multicast reaches, and after how many nanoseconds."""
+
+Late = Sequence[int]
+"""The times at which copies of a multicast reach a place. Mostly there is one copy."""
+
+
+@dataclass(frozen=True, slots=True)
+class Branch:
+    """One output of a router: a subnet, or the link to another router."""
+
+    router: str
+    """The router."""
+    port: Medium | None
+    crossing: Crossing | None
+    """The counter; None except at the core."""
+    nodes: range
+    """The hosts of the subnet; empty if the output leads to a router."""
+    branches: tuple[Branch, ...]
+    """The outputs of the router to which this output leads."""
+
+
+@dataclass(frozen=True, slots=True)
+class Tree:
+    """The tree from the hosts of one subnet to a group."""
+
+    nodes: range
+    """The members in the sender's subnet, with the sender."""
+    branches: tuple[Branch, ...]
+    """The outputs of the gateway."""
+    sender: Callable[[NodeId], Medium | None]
+    """The impairment on the way out of a host."""
+    receiver: Callable[[NodeId], Medium | None]
+    """The impairment on the way into a host."""
+
+    def carry(
+        self,
+        sender: NodeId,
+        kind: int,
+        size: int,
+        ttl: int | None,
+        forwards: Forwards | None = None,
+    ) -> Reached:
+        """The nodes that a multicast reaches, without its sender. Without `forwards`, routers
+        forward every copy."""
+        walk = _Walk(self.receiver, kind, size, forwards)
+        late, bad = walk.pass_on(self.sender(sender), AT_ONCE, [])
+        walk.arrive(self.nodes, sender, late)
+        walk.forward(self.branches, NO_LIMIT if ttl is None else ttl, late, bad)
+        return walk.reached
+
+
+class _Walk:
+    """One multicast under way. Corrupted copies go on, but no host accepts them."""
+
+    def __init__(
+        self,
+        receiver: Callable[[NodeId], Medium | None],
+        kind: int,
+        size: int,
+        forwards: Forwards | None,
+    ) -> None:
+        self.receiver = receiver
+        self.what = kind, size
+        self.forwards = forwards
+        self.reached: Reached = []
+
+    def pass_on(self, port: Medium | None, late: Late, bad: Late) -> tuple[Late, Late]:
+        """The copies, good and corrupted, after one more port."""
+        if port is None:
+            return late, bad
+        worse = list(bad)
+        return through(port, late, self.what[1], worse), worse
+
+    def forward(self, branches: tuple[Branch, ...], ttl: int, late: Late, bad: Late) -> None:
+        copies = len(late) + len(bad)
+        if ttl < 2 or not copies:
+            return
+        for branch in branches:
+            if branch.crossing is not None:
+                tally = branch.crossing.tally
+                tally[self.what] = tally.get(self.what, 0) + copies
+            good, worse = (self.forwarded(branch.router, each) for each in (late, bad))
+            further, worse = self.pass_on(branch.port, good, worse)
+            self.arrive(branch.nodes, -1, further)
+            self.forward(branch.branches, ttl - 1, further, worse)
+
+    def forwarded(self, router: str, copies: Late) -> Late:
+        """The copies for one output that the router forwards."""
+        if self.forwards is None:
+            return copies
+        return [late_ns for late_ns in copies if self.forwards(router)]
+
+    def arrive(self, nodes: range, sender: NodeId, late: Late) -> None:
+        for node in nodes:
+            if node != sender:
+                good, _ = self.pass_on(self.receiver(node), late, [])
+                self.reached += [(node, late_ns) for late_ns in good]
+
+
+def grow(
+    graph: Graph,
+    home: int,
+    group: int,
+    port: Callable[[str, str], Medium | None],
+    crossing: Callable[[str, str], Crossing],
+    sender: Callable[[NodeId], Medium | None],
+    receiver: Callable[[NodeId], Medium | None],
+) -> Tree:
+    """The tree from subnet number `home` of the graph to a group of `agents.groups`.
+
+    `port` gives the link from one router to the next, `crossing` a way through the core.
+    """
+    spans = {subnet.name: graph.span(subnet.name) for subnet in graph.subnets}
+    ordered = sorted(spans, key=lambda name: spans[name].start)
+    members = set(ordered) if group == ALL else {ordered[group - 1]}
+    here = graph.subnets[home].name
+    gateway = graph.subnets[home].router
+
+    def outputs(router: str, source: str, above: str | None) -> Iterator[Branch]:
+        at_core = router == graph.core.name
+        for subnet in graph.subnets_of(router):
+            if subnet.name in members and subnet.name != here:
+                way = crossing(source, subnet.name) if at_core else None
+                yield Branch(router, None, way, spans[subnet.name], ())
+        for following in graph.neighbours(router):
+            if following == above:
+                continue
+            # The input side of the packet, as the counters of the core name it.
+            came = router if following == graph.core.name else ""
+            further = tuple(outputs(following, came, router))
+            if further:
+                way = crossing(source, following) if at_core else None
+                yield Branch(router, port(router, following), way, range(0), further)
+
+    nodes = spans[here] if here in members else range(0)
+    return Tree(nodes, tuple(outputs(gateway, here, None)), sender, receiver)

@@ -1,0 +1,162 @@
+"""An independent reference: draws epidemics with `free` timing, and shares no code with the agents.
+
+Model: each node has a timer with period 1 and a uniformly random phase, which does not depend on
+its infection. At each tick an infected node draws `fan_out` targets. A datagram arrives at once, or
+is lost. This is the timing `free` of `agents.timing`. There is no formula for it, so runs on hosts
+are compared with these draws.
+"""
+
+from __future__ import annotations
+
+import math
+from functools import cache, lru_cache
+from random import Random
+from typing import Any, NamedTuple
+
+import numpy as np
+from numpy.typing import NDArray
+
+from testbed.simulator.jit import compiled, uniforms
+from testbed.simulator.oracles import _reference_loop
+
+Floats = NDArray[np.float64]
+
+SHORT = 20_000
+"""The most nodes of a sample, in all its runs, for which Python runs the loop itself. That takes
+0.1 s for 1,000 runs of 16 nodes. Loading Numba takes 1 s and 200 MB, and then 0.005 s."""
+
+SMALL = 8
+"""The same for a single epidemic. Callers may draw thousands of them, one by one."""
+
+
+class Epidemic(NamedTuple):
+    """One multicast. Times are in periods since the source had it; infinite for nodes that never
+    get it."""
+
+    infected_at: list[float]
+    parent: list[int]
+    sends: list[tuple[float, int, int]]
+    """(time, sender, target) of each datagram, in the order sent, up to the end of the epidemic."""
+    phase: list[float]
+
+
+def draw(
+    nodes: int,
+    fan_out: int = 1,
+    *,
+    rng: Random,
+    topology_aware: bool = False,
+    subnets: int = 2,
+    replacement: bool = True,
+    loss_ratio: float = 0.0,
+    rounds: float = math.inf,
+    horizon: float = math.inf,
+    crashed: int = 0,
+    crash_ratio: float = 0.0,
+    sources: int = 1,
+) -> Epidemic:
+    """Draws one epidemic that starts at node 0 and ends when all are infected or silent.
+
+    Subnets are equal blocks of consecutive nodes. A node stops after `rounds` rounds of its own.
+    `crashed` other nodes are dead from the start, and no node knows that. In each period, the share
+    `crash_ratio` of the nodes that are still up crashes, which may hit the source. Every epidemic
+    has its crashes at the same times; chance only decides which node is hit at each. `sources`
+    start together.
+    """
+    group = nodes, fan_out, topology_aware, subnets, replacement
+    conditions = _typed(*group, loss_ratio, rounds, horizon, crashed, crash_ratio, sources)
+    (key,), (phase,), (in_order,) = _begin(rng, 1, nodes)
+    infected_at, (parent, *scratch) = np.empty(nodes), _scratch(nodes)
+    given = key, *conditions, phase, in_order, infected_at, parent, tuple(scratch)
+    epidemic: Any = _reference_loop.epidemic if nodes <= SMALL else _compiled()
+    times, ends = _room(epidemic(*given, *_room(0)))
+    epidemic(*given, times, ends)  # the same key draws the same epidemic again
+    sends = list(zip(times.tolist(), *ends.T.tolist(), strict=True))
+    return Epidemic(infected_at.tolist(), parent.tolist(), sends, phase.tolist())
+
+
+@cache
+def _compiled() -> Any:
+    return compiled(_reference_loop.epidemic)
+
+
+def _is_for_python(nodes: int) -> bool:
+    """Whether Python draws so many nodes sooner. It never does once the compiled loop is loaded."""
+    return nodes <= SHORT and not _compiled.cache_info().currsize
+
+
+def _typed(*conditions: Any) -> list[Any]:
+    """The conditions with the types of the loop. Numba would compile it again for 5 and for 5.0."""
+    kinds = int, int, bool, int, bool, float, float, float, int, float, int
+    return [kind(value) for kind, value in zip(kinds, conditions, strict=True)]
+
+
+def _begin(rng: Random, runs: int, nodes: int) -> list[Any]:
+    """For each run: its key, the phases of its nodes, and the nodes sorted by phase."""
+    keys = np.array([rng.getrandbits(64) for _ in range(runs)], np.uint64)
+    phases = uniforms(keys, nodes)
+    return [keys, phases, np.argsort(phases)]
+
+
+def _scratch(nodes: int) -> list[Any]:
+    """Arrays for `parent` and `scratch` of the loop."""
+    return [np.empty(nodes, kind) for kind in (np.int64, float, np.int64, np.int64, np.int64)]
+
+
+def _room(sends: int) -> tuple[Floats, NDArray[np.int64]]:
+    """Arrays for the times of datagrams, and for their senders and targets."""
+    return np.empty(sends), np.empty((sends, 2), np.int64)
+
+
+class Sample(NamedTuple):
+    """Many epidemics under the same conditions, with a row or entry for each run."""
+
+    infected_at: Floats
+    """(runs, nodes), each row in ascending order: entry i is when i+1 nodes were infected."""
+    sends: Floats
+    """Datagrams sent up to the last infection, or to the end."""
+    alive: int
+    """The number of nodes that were not dead from the start."""
+
+    @property
+    def rounds_to_all(self) -> Floats:
+        """The time until every node that was not dead from the start is infected."""
+        return np.asarray(self.infected_at[:, self.alive - 1])
+
+    @property
+    def reach(self) -> Floats:
+        """The share of all nodes that was infected at some time, 0..1."""
+        return np.asarray(np.isfinite(self.infected_at).mean(axis=1))
+
+
+@lru_cache(maxsize=256)
+def sample(
+    nodes: int,
+    fan_out: int = 1,
+    *,
+    runs: int = 1000,
+    seed: int = 1,
+    topology_aware: bool = False,
+    subnets: int = 2,
+    replacement: bool = True,
+    loss_ratio: float = 0.0,
+    rounds: float = math.inf,
+    horizon: float = math.inf,
+    crashed: int = 0,
+    crash_ratio: float = 0.0,
+    sources: int = 1,
+) -> Sample:
+    """Draws `runs` epidemics. The same arguments give the same epidemics."""
+    rng = Random(f"{nodes} {fan_out} {seed} {topology_aware}")
+    group = nodes, fan_out, topology_aware, subnets, replacement
+    conditions = _typed(*group, loss_ratio, rounds, horizon, crashed, crash_ratio, sources)
+    arrays = [*_begin(rng, runs, nodes), np.empty((runs, nodes)), *_scratch(nodes)]
+    if _is_for_python(runs * nodes):
+        epidemic, arrays = _reference_loop.epidemic, [each.tolist() for each in arrays]
+    else:
+        epidemic = _compiled()
+    keys, phases, orders, infected_at, parent, *scratch = arrays
+    shared: list[Any] = [parent, tuple(scratch), *_room(0)]
+    rows = zip(keys, phases, orders, infected_at, strict=True)
+    sends = [epidemic(key, *conditions, *own, *shared) for key, *own in rows]
+    return Sample(np.sort(infected_at), np.array(sends, float), nodes - crashed)

@@ -1,0 +1,95 @@
+"""Uniform gossip at any size: draws only how many nodes are infected, not which ones.
+
+Model: see `testbed.simulator.rounds.parameters`. With uniform targets, nodes in the same state are
+exchangeable. So a round depends only on the numbers of gossiping and susceptible nodes, and takes
+some 20 binomial and occupancy draws at any size. A run of 2^32 nodes, as many as IPv4 has
+addresses, takes a fraction of a second. The only approximation is double precision.
+"""
+
+from __future__ import annotations
+
+from functools import lru_cache
+
+import numpy as np
+from numpy.typing import NDArray
+
+from testbed.simulator.rounds.curves import Outcome, join
+from testbed.simulator.rounds.distinct_hits import distinct_hits, missed
+from testbed.simulator.rounds.occupancy import distinct
+from testbed.simulator.rounds.parameters import Mixing
+
+
+def spread(mixing: Mixing, runs: int = 1, seed: int = 0) -> Outcome:
+    """Simulates independent runs. Run r of a seed does not depend on the number of runs."""
+    seeds = np.random.SeedSequence(seed).spawn(runs)
+    return join(mixing.alive, [_run(mixing, np.random.default_rng(one)) for one in seeds])
+
+
+def _run(mixing: Mixing, rng: np.random.Generator) -> Outcome:
+    susceptible = mixing.alive - mixing.sources
+    cohorts = [mixing.sources]  # gossiping nodes by the round of their infection, oldest first
+    gossiping = mixing.sources
+    infected, sends = [mixing.sources], [0]
+    while susceptible and gossiping and len(infected) <= mixing.max_rounds:
+        if mixing.crash_ratio:
+            cohorts = [int(rng.binomial(size, 1.0 - mixing.crash_ratio)) for size in cohorts]
+        kept = mixing.own_rounds
+        cohorts = [sum(cohorts)] if kept is None else cohorts[-kept:]
+        gossiping = sum(cohorts)
+        silent = infected[-1] - gossiping
+        left = susceptible
+        if mixing.pulls:
+            left -= _pulled(mixing, rng, gossiping, susceptible)
+        if mixing.pushes:
+            left -= _pushed(mixing, rng, gossiping, susceptible, left)
+        callers = mixing.alive - silent if mixing.pulls else gossiping
+        cohorts.append(susceptible - left)
+        gossiping += susceptible - left
+        susceptible = left
+        infected.append(mixing.alive - susceptible)
+        sends.append(sends[-1] + callers * mixing.fan_out)
+    return Outcome(mixing.alive, np.array([infected]), np.array([sends]))
+
+
+def _pulled(mixing: Mixing, rng: np.random.Generator, gossiping: int, susceptible: int) -> int:
+    """The number of susceptible nodes that learn the rumour by asking."""
+    miss = _miss(
+        mixing.nodes - 1, gossiping, mixing.fan_out, mixing.pull_success, mixing.replacement
+    )
+    return susceptible - int(rng.binomial(susceptible, miss))
+
+
+def _pushed(
+    mixing: Mixing, rng: np.random.Generator, gossiping: int, susceptible: int, left: int
+) -> int:
+    """How many of the `left` nodes are reached by pushes that go to all `susceptible` nodes of the
+    round."""
+    others, kept = mixing.nodes - 1, 1.0 - mixing.loss_ratio
+    if mixing.replacement or mixing.fan_out == 1:
+        reached = rng.binomial(gossiping * mixing.fan_out, kept * left / others)
+        return distinct(rng, int(reached), left)
+    # The number of a node's datagrams that reach susceptible nodes. These nodes are all different.
+    by_hits = rng.multinomial(gossiping, _hits(others, susceptible, mixing.fan_out, kept))
+    new = 0
+    for place in range(1, mixing.fan_out + 1):
+        # Each further datagram is uniform over the susceptible nodes without the node's earlier
+        # targets, which are hit already.
+        senders = int(by_hits[place:].sum())
+        free = left - new
+        if not senders or not free:
+            break
+        new += distinct(rng, int(rng.binomial(senders, free / (susceptible - place + 1))), free)
+    return new
+
+
+# Many runs of a small group need the same numbers again. Without the cache each takes 0.1 ms.
+@lru_cache(maxsize=8192)
+def _miss(others: int, marked: int, fan_out: int, success: float, replacement: bool) -> float:
+    return float(missed(others, marked, fan_out, success, replacement=replacement)[0])
+
+
+@lru_cache(maxsize=8192)
+def _hits(others: int, marked: int, fan_out: int, success: float) -> NDArray[np.float64]:
+    chances = distinct_hits(others, marked, fan_out, success)[0]
+    scaled: NDArray[np.float64] = chances / chances.sum()
+    return scaled

@@ -1,0 +1,296 @@
+"""Runs protocol objects in memory under a schedule of faults, and records the history.
+
+It keeps only those promises that `agents.api` gives to protocols. Datagrams are lost, duplicated,
+and overtake each other. Timers fire late, or half a nanosecond early, because clocks count whole
+nanoseconds. Nodes crash and come back with the values that they stored. Every message is encoded
+and decoded, once for all its receivers. After `CALM_S` there is no loss, duplication or crash. Left
+out: rates, queues, and losses that several receivers of a group share.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+from heapq import heappop, heappush
+from itertools import count
+from math import isfinite
+from typing import Any, NamedTuple
+
+from agents.api import (
+    STATE,
+    Action,
+    Actions,
+    Broadcast,
+    CancelTimer,
+    Deliver,
+    Lost,
+    Message,
+    MessageId,
+    NodeId,
+    Note,
+    Protocol,
+    Radio,
+    Send,
+    SetTimer,
+    Store,
+)
+from agents.registry import Plugin
+from agents.runtime import error_location
+from agents.seeds import derive
+from agents.timing import Timing
+from agents.wire import Dialect, Packet, decode, encode
+from testbed.simulator.sandbox.schedule import Schedule
+
+ROUND_S = 0.25
+STANDSTILL = 20_000
+"""The most events at one instant. After more, the protocol would never let time pass."""
+RUN = 1
+UNDELIVERED = "multicast does not deliver to the origin itself"
+
+
+class Happening(NamedTuple):
+    """One line of the history. `life` counts a node's starts, from 0."""
+
+    time_s: float
+    node: NodeId
+    life: int
+    kind: str
+    """multicast, deliver, lost, state, crash, start or error."""
+    id: MessageId | None = None
+    text: str = ""
+
+
+class Life:
+    """A node from a start to its next crash."""
+
+    def __init__(self, protocol: Protocol, timing: Timing, life: int) -> None:
+        self.protocol = protocol
+        self.timing = timing
+        self.life = life
+        self.listening = True
+        self.timers: dict[str, int] = {}
+
+
+class World:
+    """One run of a schedule. `history` lists the events, `sends` counts messages by type."""
+
+    def __init__(self, plugin: Plugin, options: Any, schedule: Schedule) -> None:
+        self.plugin = plugin
+        self.options = options
+        self.schedule = schedule
+        self.history: list[Happening] = []
+        self.sends: dict[int, int] = {}
+        self.actions: list[tuple[NodeId, Action]] = []
+        self.times_s: list[float] = []
+        """When each of the actions was asked for."""
+        self.now = 0.0
+        self.stored: list[dict[str, bytes]] = [{} for _ in range(schedule.nodes)]
+        self.nodes: list[Life | None] = [None] * schedule.nodes
+        self._lives = [0] * schedule.nodes
+        self._made = [0] * schedule.nodes
+        self._ahead_s = [0.0] * schedule.nodes
+        """Seconds by which the clock of each node is ahead."""
+        self._views = schedule.views
+        self._chance = derive(schedule.seed, "adversary")
+        self._dialects = {RUN: Dialect(plugin.number, plugin.messages)}
+        self._encoded: tuple[Message, Message] | None = None
+        """The last message that was sent, and the same as its receivers decode it."""
+        self._serials = count()
+        self._events: list[tuple[float, int, Callable[..., None], tuple[Any, ...]]] = []
+        """Calls of the future: time, serial, method and arguments. A bound method would keep the
+        world and its long history until Python looks for garbage."""
+        for node in range(schedule.nodes):
+            self._start(node)
+        for crash in schedule.crashes:
+            node = crash.node % schedule.nodes
+            self._at(crash.at_s, World._crash, node)
+            if crash.back_s is not None:
+                self._at(max(crash.back_s, crash.at_s), World._start, node)
+        for step in schedule.clock_steps:
+            self._at(step.at_s, World._step_clock, step.node % schedule.nodes, step.seconds)
+        for number, (time_s, node) in enumerate(schedule.multicasts):
+            payload = schedule.payloads[number % len(schedule.payloads)]
+            self._at(time_s, World._multicast, node % schedule.nodes, payload)
+
+    def advance(self, until_s: float) -> None:
+        """Runs up to a time. A standstill is recorded as an error."""
+        alike, last = 0, -1.0
+        while self._events and self._events[0][0] <= until_s:
+            self.now, _, call, arguments = heappop(self._events)
+            alike = alike + 1 if self.now == last else 0
+            last = self.now
+            if alike > STANDSTILL:
+                self._tell(0, "error", text=f"{STANDSTILL} events at one instant and no end")
+                return
+            call(self, *arguments)
+        self.now = until_s
+
+    def hear(self, node: NodeId, message: Message, sender: NodeId) -> None:
+        """A message arrives at a node. It may be a strange one."""
+        here = self.nodes[node]
+        if here is not None and here.listening:
+            self._call(node, here.protocol.on_message, message, sender, self._clock(node))
+
+    # The life of a node
+
+    def _start(self, me: NodeId) -> None:
+        if self.nodes[me] is not None:
+            return
+        life, seed = self._lives[me], self.schedule.seed
+        self._lives[me] += 1
+        protocol = self.plugin.protocol(
+            self._views[me], self.options, derive(seed, me, "targets", life)
+        )
+        timing = Timing("free", ROUND_S, derive(seed, me, "phase", life))
+        here = self.nodes[me] = Life(protocol, timing, life)
+        self._tell(me, "start")
+        if life:
+            for key, value in self.stored[me].items():
+                protocol.on_stored(key, value)
+        self._call(me, protocol.on_start, self._clock(me))
+        self._at(self.now + timing.due, World._tick, me, here, self.now)
+
+    def _crash(self, me: NodeId) -> None:
+        if self.nodes[me] is not None:
+            self._tell(me, "crash")
+            self.nodes[me] = None
+
+    def _tick(self, me: NodeId, here: Life, since_s: float) -> None:
+        if self.nodes[me] is here:
+            k = here.timing.begin()
+            self._at(since_s + here.timing.due, World._tick, me, here, since_s)
+            self._call(me, here.protocol.on_round, k, self._clock(me))
+
+    def _clock(self, me: NodeId) -> float:
+        """The time as a node's protocol sees it."""
+        return self.now + self._ahead_s[me]
+
+    def _step_clock(self, me: NodeId, seconds: float) -> None:
+        self._ahead_s[me] += seconds
+
+    def _multicast(self, me: NodeId, payload: bytes) -> None:
+        here = self.nodes[me]
+        if here is None:
+            return
+
+        def call() -> Actions:
+            actions = here.protocol.multicast(payload, self._clock(me))
+            # A node names its multicasts itself. The id of this one is the new one among its
+            # deliveries.
+            own = [a.id for a in actions if isinstance(a, Deliver) and a.id.origin == me]
+            for id in own:
+                self._tell(me, "multicast", id)
+            if not own:
+                self._tell(me, "error", text=UNDELIVERED)
+            return actions
+
+        self._call(me, call)
+
+    # What a protocol wants done
+
+    def _call(self, me: NodeId, method: Callable[..., Actions], *arguments: Any) -> None:
+        try:
+            for action in method(*arguments):
+                self.actions.append((me, action))
+                self.times_s.append(self.now)
+                self._do(me, action)
+        except Exception as error:
+            here = self.nodes[me]
+            text = error_location.worded(error, here.protocol if here else None)
+            self._tell(me, "error", text=text)
+            self.nodes[me] = None
+
+    def _do(self, me: NodeId, action: Action) -> None:
+        here = self.nodes[me]
+        assert here is not None
+        if isinstance(action, Send):
+            for to in self._receivers(me, action):
+                self._transmit(me, to, action.message)
+        elif isinstance(action, SetTimer):
+            self._set(me, here, action)
+        elif isinstance(action, Broadcast):
+            for to in self._views[me].groups[0]:
+                if to != me:
+                    self._transmit(me, to, action.message)
+        elif isinstance(action, Deliver | Lost):
+            self._tell(me, "deliver" if isinstance(action, Deliver) else "lost", action.id)
+        elif isinstance(action, CancelTimer):
+            here.timers.pop(action.name, None)
+        elif isinstance(action, Store):
+            self.stored[me][action.key] = bytes(action.value)
+        elif isinstance(action, Radio):
+            here.listening = action.on
+        elif isinstance(action, Note):
+            if action.kind == STATE:
+                self._tell(me, "state", text=f"{action.value:.0f}")
+        else:
+            raise TypeError(f"{action!r} is not an action")
+
+    def _set(self, me: NodeId, here: Life, action: SetTimer) -> None:
+        if not isfinite(action.at):
+            raise ValueError(f"timer {action.name!r} at {action.at}; give a time in seconds")
+        serial = here.timers[action.name] = next(self._serials)
+        late_s = self._chance.uniform(0.0, self.schedule.late_s)
+        due_s = action.at - self._ahead_s[me]
+        self._at(max(due_s, self.now) + late_s, World._fire, me, here, action.name, serial)
+
+    def _fire(self, me: NodeId, here: Life, name: str, serial: int) -> None:
+        if self.nodes[me] is here and here.timers.get(name) == serial:
+            del here.timers[name]
+            self._call(me, here.protocol.on_timer, name, self._clock(me))
+
+    def _receivers(self, me: NodeId, action: Send) -> Sequence[NodeId]:
+        view, to = self._views[me], action.to
+        if isinstance(to, int):
+            if not 0 <= to < len(self.nodes):
+                raise ValueError(f"Send to {to}; nodes are 0..{view.nodes - 1}")
+            return (to,)
+        if to == "all":
+            group = view.everyone
+        elif to.startswith("subnet:"):
+            group = view.subnets[int(to.removeprefix("subnet:"))]
+        else:
+            raise ValueError(f"Send to {to!r}; the groups are 'all' and 'subnet:<number>'")
+        near = view.groups[0] if action.ttl == 1 else group
+        return [node for node in group if node != me and node in near]
+
+    def _transmit(self, me: NodeId, to: NodeId, message: Message) -> None:
+        self.sends[message.TYPE] = self.sends.get(message.TYPE, 0) + 1
+        if self._encoded is None or self._encoded[0] is not message:
+            self._encoded = message, self._over_the_wire(me, message)
+        heard = self._encoded[1]
+        if to == me:
+            self._at(self.now, World.hear, me, heard, me)
+            return
+        if self.schedule.partitions and self._parted(me, to):
+            return
+        schedule, chance = self.schedule, self._chance
+        calm = self.now >= schedule.calm_s
+        copies = 1 + (not calm and chance.random() < schedule.duplicate_ratio)
+        for _ in range(copies):
+            if calm or chance.random() >= schedule.loss_ratio:
+                late_s = schedule.delay_s * chance.random()
+                self._at(self.now + late_s, World.hear, to, heard, me)
+
+    def _over_the_wire(self, me: NodeId, message: Message) -> Message:
+        protocol = self._dialects[RUN].protocol
+        datagram = encode(message, run=RUN, protocol=protocol, sender=me, sent_ns=0)
+        packet = decode(datagram, self._dialects)
+        if not isinstance(packet, Packet):
+            raise ValueError(f"{message!r} does not survive the wire: {packet.name}")
+        return packet.message
+
+    def _parted(self, one: NodeId, other: NodeId) -> bool:
+        return any(
+            cut.at_s <= self.now < cut.until_s and (one in cut.nodes) != (other in cut.nodes)
+            for cut in self.schedule.partitions
+        )
+
+    def _at(self, time_s: float, call: Callable[..., None], *arguments: Any) -> None:
+        heappush(self._events, (round(time_s * 1e9) / 1e9, next(self._serials), call, arguments))
+
+    def _tell(self, node: NodeId, kind: str, id: MessageId | None = None, text: str = "") -> None:
+        life = self._lives[node] - 1
+        self.history.append(Happening(self.now, node, life, kind, id, text))
+
+
+Node = Life  # its former name

@@ -1,0 +1,72 @@
+"""Ends a protocol that never returns, and names the line where it was."""
+
+from __future__ import annotations
+
+import signal
+from collections.abc import Collection, Iterator
+from contextlib import contextmanager
+from types import FrameType
+
+from agents.runtime import error_location
+from agents.runtime.watchdog import Hung
+
+PATIENCE_S = 5.0
+"""Processor time for one call or one short test. Right solutions take less than 0.5 s."""
+
+
+@contextmanager
+def limited(patience_s: float | None = None) -> Iterator[None]:
+    """Raises `Hung` in code that takes too long: by default, more than `PATIENCE_S`. Only the
+    processor time of this process counts, so a busy machine ends nothing."""
+
+    def ring(_number: int, _frame: FrameType | None) -> None:
+        raise Hung
+
+    before = signal.signal(signal.SIGVTALRM, ring)
+    signal.setitimer(signal.ITIMER_VIRTUAL, patience_s or PATIENCE_S)
+    try:
+        yield
+    finally:
+        signal.setitimer(signal.ITIMER_VIRTUAL, 0)
+        signal.signal(signal.SIGVTALRM, before)
+
+
+@contextmanager
+def watched(files: Collection[str]) -> Iterator[None]:
+    """Raises `Hung` in a call of these files' code that takes too long, whatever else goes on."""
+    seen: FrameType | None = None
+    looks = 0
+
+    def look(_number: int, frame: FrameType | None) -> None:
+        nonlocal seen, looks
+        call = None
+        while frame is not None:
+            if frame.f_code.co_filename in files:
+                call = frame
+            frame = frame.f_back
+        looks = looks + 1 if call is seen else 0
+        seen = call
+        if call is not None and looks >= PATIENCE_S:
+            raise Hung
+
+    before = signal.signal(signal.SIGVTALRM, look)
+    signal.setitimer(signal.ITIMER_VIRTUAL, 1.0, 1.0)
+    try:
+        yield
+    finally:
+        signal.setitimer(signal.ITIMER_VIRTUAL, 0)
+        signal.signal(signal.SIGVTALRM, before)
+
+
+def hung(error: Hung, *files: str) -> str:
+    """`on_round took over 5 s; is there a loop that never ends? (mine.py, line 12)`. The loop is in
+    one of these files."""
+    trace = error.__traceback__
+    while trace is not None and trace.tb_frame.f_code.co_filename not in files:
+        trace = trace.tb_next
+    file = trace.tb_frame.f_code.co_filename if trace else None
+    method = trace.tb_frame.f_code.co_name if trace else "the test"
+    what = "the file" if method == "<module>" else method
+    text = f"{what} took over {PATIENCE_S:.0f} s; is there a loop that never ends?"
+    named = Hung(text).with_traceback(error.__traceback__)
+    return error_location.located(named, file).removeprefix("Hung: ")

@@ -1,0 +1,170 @@
+"""The report of `testbed check`."""
+
+from __future__ import annotations
+
+from dataclasses import asdict
+from pathlib import Path
+from typing import Any
+
+import click
+
+from agents import registry
+from agents.runtime.watchdog import Hung
+from testbed.errors import UsageError
+from testbed.experiment.programs import catalog as programs
+from testbed.progress import Progress
+from testbed.simulator.sandbox import captured_output
+from testbed.simulator.sandbox.captured_output import Log
+from testbed.simulator.sandbox.watchdog import hung, watched
+from testbed.teaching.checker import diagnosis, promises, purity
+from testbed.teaching.checker.diagnosis import Diagnosis
+from testbed.teaching.checker.findings import Example, Finding
+from testbed.teaching.checker.promises import Report
+from testbed.teaching.checker.task import Question, Task
+
+GENERAL = Question()
+"""What any gossip must do."""
+SCHEDULE_S = 0.05
+"""Roughly how long one schedule takes, for the progress bar."""
+SHOWN = 10
+"""The most violations, events or lines that are printed."""
+WORDS = {
+    "sends": "sends to",
+    "signals": "sends no data to",
+    "failed": "reports as dead: host",
+    "joined": "reports as back: host",
+}
+"""Events with a receiver, in words."""
+
+
+def check(
+    name: str,
+    schedules: int,
+    seed: int,
+    progress: Progress,
+    *,
+    question: Question = GENERAL,
+) -> Report:
+    """Checks a protocol, given by its name or file. `question` is what an assignment asks of it.
+
+    Raises `OptionError` or `UsageError`.
+    """
+    if programs.find(name) is not None:
+        raise UsageError(f"program {name}: only protocols can be checked without a network; run it")
+    if impure := _impurities(name):  # before any of its code runs
+        return Report(Path(name).stem, 0, [], None, impure)
+    path = str(Path(name).expanduser().resolve())
+    with captured_output.kept() as log:
+        try:
+            with watched([path]):
+                plugin = registry.load(name)
+                registry.check_among_shipped(plugin)
+            progress.note(f"{plugin.name}: schedules")
+            progress.expect(schedules * SCHEDULE_S)
+            found = Diagnosis()
+            if plugin.path.parent != registry.FOLDER:
+                found = diagnosis.examined(Task(plugin, question))
+            if any(finding.kind == "hangs" for finding in found.findings):
+                return Report(plugin.name, 0, [], None, [], found.findings, log=log)
+            with watched([path]):
+                report = promises.examine(
+                    plugin, schedules, seed, lambda: progress.advance(SCHEDULE_S)
+                )
+        except Hung as error:
+            hangs = [Finding("hangs", hung(error, path))]
+            return Report(Path(name).stem, 0, [], None, [], hangs, log=log)
+    return report._replace(findings=found.findings, example=found.example, log=log)
+
+
+def _impurities(name: str) -> list[str]:
+    """What the source of a user's file must not use. A file that cannot be read has none: loading
+    it says why."""
+    try:
+        source = Path(name).expanduser().read_bytes() if name.endswith(".py") else b""
+        return purity.impurities(source, calls=purity.DRAFT)
+    except (OSError, ValueError, SyntaxError):
+        return []
+
+
+def document(report: Report) -> dict[str, Any]:
+    """The report for `--json`."""
+    failure = report.failure
+    found = None
+    if failure is not None:
+        found = {
+            "violations": failure.violations,
+            "schedule": asdict(failure.schedule),
+            "options": dict(failure.values),
+        }
+    return {
+        "schema": 1,
+        "protocol": report.protocol,
+        "promises": report.promises,
+        "schedules": report.schedules,
+        "ok": report.ok,
+        "impurities": report.impurities,
+        "findings": [finding.text for finding in report.findings],
+        "failure": found,
+    }
+
+
+def show(report: Report) -> None:
+    """Prints the report as text."""
+    if report.impurities:
+        click.echo(
+            f"{report.protocol}: a protocol must not use a clock, a socket, a file or its own "
+            "random numbers; it gets the time as `now`, and random numbers from `rng`"
+        )
+        for line in report.impurities:
+            click.echo(f"  {line}")
+        return
+    for finding in report.findings:
+        click.echo(f"{report.protocol}: {finding.text}")
+    if report.example:
+        _show_example(report.example)
+    if report.schedules:
+        _show_schedules(report)
+    if report.log and report.log.text:
+        _show_log(report.log)
+
+
+def _show_schedules(report: Report) -> None:
+    promises = ", ".join(["no duplicates", "no invented multicasts", *report.promises])
+    failure = report.failure
+    if failure is None:
+        click.echo(
+            f"{report.protocol}: kept its promises in {report.schedules} schedules: {promises}"
+        )
+        return
+    click.echo(f"{report.protocol}: broke a promise in schedule {report.schedules} ({promises})")
+    for line in failure.violations[:SHOWN]:
+        click.echo(f"  {line}")
+    if len(failure.violations) > SHOWN:
+        click.echo(f"  and {len(failure.violations) - SHOWN} more")
+    click.echo(f"  the simplest schedule found: {failure.schedule}")
+    for name, value in failure.values.items():
+        click.echo(f"  with {name}={value}; the other options have their defaults")
+
+
+def _show_example(example: Example) -> None:
+    """The last events of the smallest run that shows a mistake."""
+    where = "" if example.culprit is None else f"; look at host {example.culprit}"
+    click.echo(f"  {example.nodes} hosts and {example.rounds:.1f} rounds show it{where}:")
+    events = example.events
+    if len(events) > SHOWN:
+        events = tuple(each for each in events if each.what != "signals") or events
+    for event in events[-SHOWN:]:
+        to = f" {', '.join(map(str, event.to))}" if event.to else ""
+        click.echo(
+            f"    round {event.at:4.1f}: host {event.node} {WORDS.get(event.what, event.what)}{to}"
+        )
+
+
+def _show_log(log: Log) -> None:
+    """The beginning of what the protocol printed."""
+    lines = log.text.splitlines()
+    click.echo("it printed:")
+    for line in lines[:SHOWN]:
+        click.echo(f"  {line}")
+    if len(lines) > SHOWN:
+        click.echo(f"  and {'over ' if log.dropped else ''}{len(lines) - SHOWN:,} more lines")

@@ -1,0 +1,86 @@
+"""A protocol that is tested, what is asked of it, and what is found wrong with it."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, field
+from typing import Any, NamedTuple
+
+from agents import registry
+from agents.api import NodeId, Send
+from agents.registry import Plugin
+from testbed.simulator.sandbox.driver import ROUND_S, World
+from testbed.simulator.sandbox.schedule import Schedule
+from testbed.teaching.checker import promises
+from testbed.teaching.checker.findings import Finding
+
+
+@dataclass(frozen=True)
+class Question:
+    """What is asked of a protocol."""
+
+    criteria: Sequence[str] = ("chooses",)
+    """See `diagnosis.CRITERIA`."""
+    like: str = ""
+    """The shipped protocol that it should behave like. Without one, only what is wrong with any
+    gossip counts."""
+    options: Mapping[str, Any] = field(default_factory=dict)
+    """Of that protocol."""
+
+
+class Task:
+    """A protocol and what is asked of it. Tests add figures for a drawing."""
+
+    def __init__(self, plugin: Plugin, question: Question) -> None:
+        self.plugin = plugin
+        self.question = question
+        self.like = registry.load(question.like) if question.like else None
+        self.values = question.options
+        self.curve: list[float] = []
+        """The mean number of nodes that have a multicast after 0, 1, 2 ... rounds."""
+        self.usual: list[float] = []
+        """The same for the shipped protocol."""
+
+
+class Sent(NamedTuple):
+    """The receivers of one message that a node sent in one call."""
+
+    at_s: float
+    sender: NodeId
+    to: tuple[NodeId, ...]
+    data: bool
+    """Whether the message carries a multicast."""
+
+
+def play(
+    plugin: Plugin, schedule: Schedule, rounds: float, values: Mapping[str, Any] = promises.NOTHING
+) -> World:
+    """A run of that many rounds."""
+    world = World(plugin, promises.options(plugin, schedule, values), schedule)
+    world.advance(rounds * ROUND_S)
+    return world
+
+
+def errors(world: World) -> list[Finding]:
+    """The first exception of the protocol, if there was one."""
+    return [Finding("crash", at.text) for at in world.history if at.kind == "error"][:1]
+
+
+def repeated(world: World) -> list[Finding]:
+    """Multicasts that a node delivers more than once."""
+    delivered = Counter((at.node, at.id) for at in world.history if at.kind == "deliver")
+    if again := sum(count > 1 for count in delivered.values()):
+        text = f"delivers a multicast again when another copy arrives ({again} times)"
+        return [Finding("duplicates", text)]
+    return []
+
+
+def sent(world: World) -> list[Sent]:
+    """What was sent to single nodes, call by call."""
+    found: dict[tuple[Any, ...], list[NodeId]] = {}
+    for at_s, (me, action) in zip(world.times_s, world.actions, strict=True):
+        if isinstance(action, Send) and isinstance(action.to, int):
+            key = at_s, me, action.message.id, type(action.message)
+            found.setdefault(key, []).append(action.to)
+    return [Sent(at_s, me, tuple(to), kind.DATA) for (at_s, me, _, kind), to in found.items()]

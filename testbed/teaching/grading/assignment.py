@@ -1,0 +1,148 @@
+"""Reads an assignment: its text, a skeleton for students, a rubric and a model answer.
+
+`push` means `testbed/teaching/grading/assignments/push.toml`, with the skeleton `push.py` beside
+it. The methods that students complete are in `testbed/teaching/grading/answers/push.py`. Teachers
+may write a TOML file of their own:
+
+    title = "Push gossip"
+    like = "push"             the shipped protocol that a solution should behave like
+    text = "..."              for students
+    [options]                 of that protocol
+    [points]                  what each of the `diagnosis.CRITERIA` is worth
+    runs = 3
+"""
+
+from __future__ import annotations
+
+import ast
+from collections.abc import Iterable, Mapping
+from contextlib import suppress
+from dataclasses import dataclass, field
+from pathlib import Path
+from textwrap import indent
+from typing import Any
+
+from agents import registry
+from agents.options import OptionError, make
+from testbed.errors import UsageError, near
+from testbed.experiment.files import text, toml
+from testbed.teaching.checker.diagnosis import CRITERIA
+from testbed.teaching.checker.task import Question
+
+FOLDER = Path(__file__).parent / "assignments"
+ANSWERS = Path(__file__).parent / "answers"
+
+COMPARED = {"chooses", "stops", "spreads"}
+"""Criteria that compare a solution with a shipped protocol."""
+
+KEYS = {"title": str, "like": str, "text": str, "options": dict, "points": dict}
+
+
+@dataclass(frozen=True)
+class Assignment:
+    """One assignment. `points` has the points for each of its criteria."""
+
+    name: str
+    title: str
+    like: str = ""
+    text: str = ""
+    options: Mapping[str, Any] = field(default_factory=dict)
+    points: Mapping[str, float] = field(
+        default_factory=lambda: dict.fromkeys(("runs", "delivers", "chooses", "spreads"), 1)
+    )
+
+    @property
+    def question(self) -> Question:
+        """What is asked of a solution."""
+        return Question((*self.points,), self.like, self.options)
+
+    def graded(self, kinds: Iterable[str]) -> float:
+        """The points of a solution with findings of these kinds. One that does not run has none."""
+        lost = {name for name, known in CRITERIA.items() if {*kinds} & {*known}}
+        return 0 if "runs" in lost else sum(self.points[name] for name in self.points.keys() - lost)
+
+
+def names() -> list[str]:
+    """Lists the assignments shipped, sorted."""
+    return sorted(path.stem for path in FOLDER.glob("*.toml"))
+
+
+def load(name: str) -> Assignment:
+    """The assignment of that name or path. Raises `UsageError`."""
+    path = text.place(name) if name.lower().endswith(".toml") else FOLDER / f"{name}.toml"
+    if path.parent == FOLDER and path.stem not in names():
+        raise UsageError(f"unknown assignment {name}; {near(name, names())}")
+    try:
+        table = toml.loads(text.read(path))
+    except OSError as error:
+        raise UsageError(f"{name}: {error.strerror}; give a file that can be read") from error
+    except ValueError as error:
+        raise UsageError(f"{name}: not TOML: {error}; correct that place") from error
+    _check(name, table)
+    return Assignment(path.stem, **{"title": path.stem, **table})
+
+
+def question(file: str, name: str | None = None) -> Question:
+    """What an assignment asks of a file. Without a name, it is the shipped assignment that the file
+    names in its line `ASSIGNMENT = ...`. If there is none, the question is a general one."""
+    if name is None:
+        with suppress(OSError, SyntaxError, ValueError):
+            for node in ast.parse(Path(file).expanduser().read_bytes()).body:
+                match node:
+                    case ast.Assign([ast.Name("ASSIGNMENT")], ast.Constant(str(named))):
+                        name = named if named in names() else None
+    return load(name).question if name else Question()
+
+
+def skeleton(assignment: Assignment) -> str:
+    """The file that students begin with; empty if the assignment has none."""
+    path = FOLDER / f"{assignment.name}.py"
+    return path.read_text(encoding="utf-8") if path.is_file() else ""
+
+
+def answer(assignment: Assignment) -> str:
+    """The skeleton with the methods of the model answer; empty if the assignment has none."""
+    path = ANSWERS / f"{assignment.name}.py"
+    return completed(assignment, path.read_text(encoding="utf-8")) if path.is_file() else ""
+
+
+def completed(assignment: Assignment, methods: str) -> str:
+    """The skeleton with some methods in place of its own. Their docstring comes first, as a
+    comment."""
+    lines = skeleton(assignment).splitlines()
+    solved = ast.parse(methods)
+    blanks = {
+        node.name: node
+        for node in ast.walk(ast.parse(skeleton(assignment)))
+        if isinstance(node, ast.FunctionDef)
+    }
+    written = [node for node in solved.body if isinstance(node, ast.FunctionDef)]
+    # From the last method to the first, so that the line numbers stay right.
+    for method in sorted(written, key=lambda each: -blanks[each.name].lineno):
+        blank, source = blanks[method.name], ast.get_source_segment(methods, method) or ""
+        lines[blank.lineno - 1 : blank.end_lineno] = indent(source, " " * 4).splitlines()
+    explained = (ast.get_docstring(solved) or "").splitlines()
+    return "\n".join([*(f"# {line}" for line in explained), *lines, ""])
+
+
+def _check(name: str, table: Mapping[str, Any]) -> None:
+    for key, value in table.items():
+        if key not in KEYS:
+            raise UsageError(f"{name}: unknown key {key}; {near(key, KEYS)}")
+        if not isinstance(value, KEYS[key]):
+            raise UsageError(f"{name}: {key} = {value!r}: write a {KEYS[key].__name__}")
+    points, like = table.get("points", dict.fromkeys(COMPARED)), table.get("like")
+    if like not in registry.names() and (like is not None or COMPARED & points.keys()):
+        raise UsageError(f"{name}: like = {like!r}: name a shipped protocol")
+    if like is not None:
+        try:
+            make(registry.load(like).protocol.Options, table.get("options", {}))
+        except OptionError as error:
+            raise UsageError(f"{name}: [options] {error}") from error
+    for criterion, worth in table.get("points", {}).items():
+        if criterion not in CRITERIA:
+            raise UsageError(
+                f"{name}: [points] unknown key {criterion}; {near(criterion, CRITERIA)}"
+            )
+        if type(worth) not in (int, float) or worth < 0:
+            raise UsageError(f"{name}: [points] {criterion} = {worth!r}: write a number")

@@ -1,0 +1,120 @@
+"""Grades one solution, in a process of its own:
+
+    python -m testbed.teaching.grading.grade_one FILE QUESTION
+
+QUESTION is a `testbed.teaching.checker.task.Question` as JSON. The result is one line of JSON on
+standard output. The solution cannot write files, start processes or open sockets: it gets an error
+with its line instead. That catches mistakes. It is no protection from malicious code.
+"""
+
+from __future__ import annotations
+
+import json
+import os
+import resource
+import sys
+from dataclasses import asdict
+from typing import Any
+
+from agents import registry
+from agents.options import OptionError
+from agents.runtime import error_location
+from agents.runtime.watchdog import Hung
+from testbed.simulator.sandbox.captured_output import Log
+from testbed.simulator.sandbox.watchdog import hung, limited
+from testbed.teaching.checker import diagnosis
+from testbed.teaching.checker.diagnosis import Diagnosis
+from testbed.teaching.checker.findings import Finding
+from testbed.teaching.checker.task import Question, Task
+
+MEMORY_BYTES = 1 << 30
+SECONDS = 60
+"""Processor time. The runs have their own, shorter limits."""
+LOG_LETTERS = 20_000
+"""The most that is kept of what a solution prints."""
+
+FORBIDDEN = {
+    "os.fork": "starts a process",
+    "os.posix_spawn": "starts a process",
+    "os.exec": "starts a program",
+    "os.system": "starts a program",
+    "subprocess.Popen": "starts a program",
+    "socket.__new__": "opens a socket",
+    "os.remove": "removes a file",
+    "os.rename": "renames a file",
+    "os.mkdir": "makes a folder",
+    "os.rmdir": "removes a folder",
+    "shutil.rmtree": "removes a folder",
+}
+"""Events of Python's audit hooks, in words."""
+
+
+class Forbidden(BaseException):
+    """The solution did something that a protocol must not do. It is not an `Exception`, so the
+    solution cannot hide it by accident."""
+
+
+def guard(event: str, arguments: tuple[Any, ...]) -> None:
+    """An audit hook: refuses what changes the machine."""
+    if event == "open":
+        _, mode, flags = arguments
+        if set(mode or "") & set("wax+") or (flags or 0) & (os.O_WRONLY | os.O_RDWR):
+            raise Forbidden(f"writes the file {arguments[0]}; a protocol keeps its state in self")
+    elif event in FORBIDDEN:
+        raise Forbidden(f"{FORBIDDEN[event]}; a protocol only returns actions")
+
+
+def grade(file: str, question: Question) -> dict[str, Any]:
+    """The diagnosis of the solution in a file, as a JSON document."""
+    sys.addaudithook(guard)
+    task = None
+    try:
+        with limited():
+            plugin = registry.load(file)
+        task = Task(plugin, question)
+        found = diagnosis.examined(task)
+    except OptionError as error:
+        found = _only("file", str(error).removeprefix(f"protocol {file}: "))
+    except Forbidden as error:
+        found = _only("forbidden", error_location.located(error, file).removeprefix("Forbidden: "))
+    except Hung as error:
+        found = _only("hangs", hung(error, file))
+    except MemoryError as error:
+        where = error_location.located(error, file).removeprefix("MemoryError")
+        found = _only("crash", f"needs over {MEMORY_BYTES >> 30} GB of memory{where}")
+    except BaseException as error:  # a constructor may raise anything
+        found = _only("crash", error_location.located(error, file))
+    return {
+        "curve": task.curve if task else [],
+        "usual": task.usual if task else [],
+        "findings": [finding._asdict() for finding in found.findings],
+        "example": asdict(found.example) if found.example else None,
+    }
+
+
+def _only(kind: str, text: str) -> Diagnosis:
+    return Diagnosis([Finding(kind, text)])
+
+
+def main(file: str, asked: str) -> int:
+    for limit, value in (
+        (resource.RLIMIT_AS, MEMORY_BYTES),
+        (resource.RLIMIT_CPU, SECONDS),
+        (resource.RLIMIT_CORE, 0),
+    ):
+        resource.setrlimit(limit, (value, value))
+    question = Question(**json.loads(asked))
+    if question.like:
+        registry.load(question.like)  # before anything is forbidden
+    # A solution may write to descriptor 1 directly. The result has one of its own.
+    out, log = os.fdopen(os.dup(1), "w"), Log(LOG_LETTERS)
+    os.dup2(os.open(os.devnull, os.O_WRONLY), 1)
+    sys.stdout = sys.stderr = log
+    document = grade(file, question)
+    out.write(json.dumps({**document, "log": log.text, "dropped": log.dropped}))
+    out.flush()
+    return 0
+
+
+if __name__ == "__main__":
+    sys.exit(main(*sys.argv[1:]))

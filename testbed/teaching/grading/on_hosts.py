@@ -1,0 +1,35 @@
+"""Runs solutions on emulated hosts: real sockets, and routers of the kernel."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+from testbed import experiment
+from testbed.analysis.verdicts import user_protocols
+from testbed.errors import TestbedError
+from testbed.progress import Progress
+from testbed.records import run_directory
+from testbed.runner import emulation
+
+EXPERIMENT = "latency"
+NODES, RUNS = 32, 10
+
+
+def played(solution: Path, folder: Path, progress: Progress) -> str:
+    """Spreads multicasts with a solution. Returns a sentence on how that went. The run directory is
+    below `folder`."""
+    try:
+        loaded = experiment.load(
+            EXPERIMENT,
+            protocols=(str(solution.absolute()),),
+            settings=(f"nodes={NODES}",),
+            repeats=RUNS,
+        )
+        progress.expect(sum(map(emulation.expected_s, loaded.cells)))
+        tables = run_directory.load(
+            emulation.emulate(loaded, seed=1, folder=folder, progress=progress)
+        )
+    except TestbedError as error:
+        return str(error)
+    found = "; ".join(user_protocols.compared([tables]))
+    return f"on {NODES} hosts, {found or tables.health['reasons'][0]}"

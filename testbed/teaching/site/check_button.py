@@ -1,0 +1,54 @@
+"""What `testbed check` says of a reader's protocol, for the page."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from contextlib import suppress
+from dataclasses import asdict, dataclass
+from pathlib import Path
+
+from markupsafe import Markup
+
+from agents import registry
+from testbed.errors import UsageError
+from testbed.simulator.sandbox import captured_output
+from testbed.teaching.checker import diagnosis, promises, purity
+from testbed.teaching.checker.task import Question, Task
+from testbed.teaching.grading import feedback_page
+
+SCHEDULES = 20
+"""Schedules in which the promises are tested."""
+SEED = 1
+LETTERS = 20_000
+"""The most that is shown of what a protocol prints."""
+SHOWN = 3
+"""The most broken promises that are shown."""
+
+
+@dataclass(frozen=True)
+class Verdict:
+    wrong: Sequence[str]
+    """What to mend, the likely cause first."""
+    example: Markup
+    """The smallest run that shows the first mistake, as a drawing; empty if there is none."""
+    printed: str
+    schedules: int = SCHEDULES
+
+
+def of(file: Path, question: Question) -> Verdict:
+    """Raises `UsageError` if the file uses what a protocol must not use, before it runs, and
+    `OptionError` if it has no protocol."""
+    with suppress(SyntaxError):  # loading the file says more about it
+        if found := purity.impurities(file.read_bytes(), calls=purity.DRAFT):
+            raise UsageError(f"Not allowed: {found[0]}.")
+    with captured_output.kept(LETTERS) as log:
+        task = Task(registry.load(str(file)), question)
+        diagnosed = diagnosis.examined(task)
+        report = promises.examine(task.plugin, SCHEDULES, SEED, draws=False)
+    broken = report.failure.violations[:SHOWN] if report.failure else []
+    example = diagnosed.example
+    return Verdict(
+        [*(finding.text for finding in diagnosed.findings), *broken],
+        feedback_page.drawn(asdict(example)) if example else Markup(""),
+        log.text,
+    )

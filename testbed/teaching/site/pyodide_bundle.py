@@ -1,0 +1,98 @@
+"""The files of Python in the browser: Pyodide, and the part of the project that runs there."""
+
+from __future__ import annotations
+
+import base64
+import gzip
+import io
+import json
+import subprocess
+import sys
+import zipfile
+from collections.abc import Mapping
+from pathlib import Path
+
+from testbed.errors import UsageError
+
+VERSION = "0.29.5"
+PYODIDE = (
+    *("pyodide.js", "pyodide.asm.js", "pyodide.asm.wasm", "pyodide-lock.json"),
+    "python_stdlib.zip",
+)
+PROJECT = "project.zip"
+ROOM = Path(__file__).parents[1]
+DATA = (
+    *("grading/run.*", "grading/assignments/*.toml"),
+    *("report/templates/epidemic.html", "site/templates/answer.html"),
+)
+"""Files that the modules read."""
+ROOTS = ("agents", "topologies", "testbed", "jinja2", "markupsafe")
+MISSING = (
+    *("numpy", "pandas", "scipy", "click", "fcntl", "resource", "termios"),
+    "markupsafe._speedups",
+)
+"""Modules that the browser does not have, and some that the page does without."""
+LOADED = f"""
+import sys
+sys.modules.update(dict.fromkeys({MISSING}))
+from agents import registry
+from testbed.teaching.site import run_button as answers
+from topologies import catalog
+for name in registry.names():
+    registry.load(name)
+catalog.builder("two_subnets")
+for name, module in list(sys.modules.items()):
+    if name.partition(".")[0] in {ROOTS} and getattr(module, "__file__", None):
+        print(name.count(".") + module.__file__.endswith("__init__.py"), module.__file__)
+"""
+"""Prints the file of each module that the page needs, and how many folders belong to its name."""
+
+
+def check(pyodide: Path) -> None:
+    """Raises `UsageError` if the folder has not the right version of Pyodide."""
+    try:
+        found = json.loads((pyodide / "package.json").read_text("utf-8"))["version"]
+    except (OSError, ValueError, KeyError):
+        found = "none"
+    if found != VERSION:
+        raise UsageError(
+            f"Pyodide in {pyodide}: {found}, wanted {VERSION}; run `npm install --no-save "
+            f"pyodide@{VERSION}` here, or name its folder with --pyodide"
+        )
+
+
+def files(pyodide: Path) -> dict[str, bytes]:
+    """All files by their names."""
+    return {**{name: (pyodide / name).read_bytes() for name in PYODIDE}, PROJECT: project()}
+
+
+def carried(found: Mapping[str, bytes]) -> dict[str, str]:
+    """The same files as text, for a page that has them inside."""
+    return {
+        name: base64.b64encode(gzip.compress(data, mtime=0)).decode()
+        for name, data in found.items()
+    }
+
+
+def project() -> bytes:
+    """An archive of what the page needs of the project and of its libraries."""
+    archive = io.BytesIO()
+    with zipfile.ZipFile(archive, "w", zipfile.ZIP_DEFLATED) as packed:
+        for name, file in sorted(modules().items()):
+            packed.write(file, name)
+        for pattern in DATA:
+            for file in sorted(ROOM.glob(pattern)):
+                packed.write(file, Path(ROOM.name, file.relative_to(ROOM)))
+    return archive.getvalue()
+
+
+def modules() -> dict[str, Path]:
+    """The modules that the page loads, by their place in the archive."""
+    run = [sys.executable, "-c", LOADED]
+    root = Path(__file__).parents[2]
+    said = subprocess.run(run, cwd=root, check=True, capture_output=True, text=True).stdout
+    found = {}
+    for line in said.splitlines():
+        depth, _, file = line.partition(" ")
+        found["/".join(Path(file).parts[-int(depth) - 1 :])] = Path(file)
+    return found

@@ -1,0 +1,55 @@
+"""What a reader can begin with in the editor: whisper, push, and the programming assignments."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Sequence
+from dataclasses import dataclass
+from pathlib import Path
+
+from agents import registry
+from testbed.teaching.grading import assignment
+
+WHISPER = Path(__file__).parent / "templates" / "whisper.txt"
+
+
+@dataclass(frozen=True)
+class Skeleton:
+    """A file to change."""
+
+    name: str
+    code: str
+    text: Sequence[str]
+    """What to do, in paragraphs for `markup.marked`."""
+
+
+def every() -> list[Skeleton]:
+    # A copy of push needs a number of its own for its messages, and gets one if it names none.
+    push = re.sub(r"^ +TYPE = .*\n", "", registry.load("push").path.read_text("utf-8"), flags=re.M)
+    return [
+        Skeleton(
+            "whisper",
+            WHISPER.read_text("utf-8"),
+            (
+                "This protocol is shy: a host that hears the message tells three others, and then "
+                "never again. Press Run. Does everybody hear of it?",
+                "How many must a host tell, so that nobody is left out? Change the 3 in "
+                "`others: int = 3`, and press Run again.",
+                "Then choose an assignment under Begin with, and write the heart of a protocol "
+                "yourself.",
+            ),
+        ),
+        Skeleton(
+            "push",
+            push,
+            ("This is the push of the chapters above, whole. Change what you like.",),
+        ),
+        *map(_assigned, assignment.names()),
+    ]
+
+
+def _assigned(name: str) -> Skeleton:
+    found = assignment.load(name)
+    # The last paragraph has a command to type, and here is a button instead.
+    text = [each for each in found.text.strip().split("\n\n") if not each.startswith("Try it:")]
+    return Skeleton(f"assignment: {found.title}", assignment.skeleton(found), text)

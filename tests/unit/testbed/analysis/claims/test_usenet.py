@@ -1,0 +1,36 @@
+"""News servers: CHECK is judged by the bytes at the core router."""
+
+from __future__ import annotations
+
+import dataclasses
+
+import pytest
+
+from testbed.analysis import claims
+from tests import synthetic
+
+
+@pytest.mark.parametrize(("saved", "verdict"), [(0.5, "supported"), (0.0, "refuted")])
+def test_check_must_keep_bytes_off_the_network(saved, verdict):
+    found = {row.part: row for row in claims.judge(["usenet"], [synthetic.news(saved=saved)])}
+    assert found["CHECK"].verdict == verdict
+    assert found["CHECK"].measured == pytest.approx(1 - saved, abs=0.01)
+
+
+def test_inn_is_judged_beside_the_small_server():
+    small = synthetic.news((4,), repeats=80)
+    other = dataclasses.replace(small, runs=small.runs.assign(protocol="inn"))
+    rows = claims.judge(["usenet"], [small, synthetic.lossy(other)])
+    found = {row.conditions["protocol"]: row for row in rows if row.part == "every server"}
+    assert {name: row.verdict for name, row in found.items()} == {
+        "inn": "supported",
+        "nntp": "supported",
+    }
+
+
+def test_an_article_that_a_server_lacks_spoils_the_run():
+    whole = synthetic.news((4,), repeats=20)
+    lost = whole.deliveries.query("run > 30 or host < 3")
+    rows = claims.judge(["usenet"], [dataclasses.replace(whole, deliveries=lost)])
+    (row,) = [row for row in rows if row.part == "every server"]
+    assert row.verdict == "refuted"

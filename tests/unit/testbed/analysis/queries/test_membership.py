@@ -1,0 +1,120 @@
+"""What nodes say of each other, held against what became of them."""
+
+from __future__ import annotations
+
+import math
+from dataclasses import replace
+
+import pytest
+
+from agents.parts.membership_notes import FAILED, JOINED, LEFT
+from testbed.analysis import metrics
+from testbed.analysis.queries import membership
+from testbed.records.tables import RunTables
+from tests import synthetic
+
+
+def measured(*said: tuple[float, int, str, int], back_s: float = math.inf) -> list[float]:
+    row = metrics.per_run(synthetic.members(said, back_s=back_s)).iloc[0]
+    names = ("seconds_to_conviction", "seconds_to_return", "false_convictions")
+    return [pytest.approx(row[name], nan_ok=True) for name in names]
+
+
+def test_a_death_is_known_when_the_last_of_the_others_says_so() -> None:
+    said = [(when, host, FAILED, 3) for host, when in enumerate((3.0, 2.0, 5.5))]
+    assert measured(*said) == [4.5, math.nan, 0]
+
+
+def test_a_death_that_one_node_never_notices_is_known_never() -> None:
+    assert measured((3.0, 0, FAILED, 3), (3.0, 1, FAILED, 3))[0] == math.inf
+
+
+def test_whoever_is_there_again_is_no_longer_taken_for_dead() -> None:
+    back = [(9.0 + host, host, JOINED, 3) for host in range(3)]
+    late = (12.0, 1, FAILED, 3)
+    said = [*((3.0, host, FAILED, 3) for host in range(3)), *back, late]
+    assert measured(*said, back_s=8.0) == [2.0, 3.0, 1]
+
+
+def test_a_conviction_before_the_death_or_of_another_is_false() -> None:
+    assert measured((0.5, 0, FAILED, 3), (3.0, 0, FAILED, 1))[2] == 2
+
+
+def test_whoever_says_goodbye_is_gone_from_then_on_and_not_dead() -> None:
+    left = [(1.5 + host, host, LEFT, 3) for host in range(3)]
+    back = [(9.0, host, JOINED, 3) for host in range(3)]
+    said = [*left, *back, (4.0, 1, FAILED, 3)]
+    row = metrics.per_run(synthetic.members(said, back_s=8.0, how=("leave", "kill"))).iloc[0]
+    assert row["seconds_to_goodbye"] == pytest.approx(2.5)
+    assert row["seconds_to_return"] == pytest.approx(1.0)
+    assert row["false_convictions"] == 1 and math.isnan(row["seconds_to_conviction"])
+
+
+def test_where_nobody_says_whom_it_knows_nothing_is_known() -> None:
+    assert measured() == [math.nan] * 3
+
+
+def test_runs_that_the_tables_lack_are_left_out() -> None:
+    tables = synthetic.members([(3.0, host, FAILED, 3) for host in range(3)])
+    tables.manifest["timelines"][0]["runs"].append(2)
+    assert metrics.per_run(tables)["seconds_to_conviction"].tolist() == [pytest.approx(2.0)]
+
+
+def partitioned(*said: tuple[float, int, str, int]) -> RunTables:
+    """Nodes 2 and 3 of four are cut off from the others after 1 s, until 8 s."""
+    tables = synthetic.members(said)
+    steps = [{"do": do, "nodes": [], "fault": 0, "at_ns": at * 10**9} for at, do in CUT]
+    tables.manifest["timelines"][0] |= {"played": steps, "sides": {"0": [[2, 3]]}}
+    return replace(tables, runs=tables.runs.assign(faulty=[[]], survivors=4))
+
+
+def cut_off(*said: tuple[float, int, str, int]) -> dict[str, float]:
+    return metrics.per_run(partitioned(*said)).iloc[0].to_dict()
+
+
+CUT = ((1, "cut"), (8, "join"))
+BOTH_WAYS = [(a, b) for a in range(4) for b in range(4) if (a < 2) != (b < 2)]
+
+
+def test_a_partition_is_noticed_when_each_side_takes_the_other_for_dead() -> None:
+    said = [(3.0 + host, host, FAILED, other) for host, other in BOTH_WAYS]
+    back = [(8.5 + host, host, JOINED, other) for host, other in BOTH_WAYS]
+    row = cut_off(*said, *back)
+    assert row["noticed"] == 1 and row["false_convictions"] == 0
+    # The later host of a side decides: host 1 after 3 s, host 3 after 5 s.
+    assert row["seconds_to_conviction"] == pytest.approx((3 + 5) / 2)
+    assert row["seconds_to_return"] == pytest.approx((1.5 + 3.5) / 2)
+
+
+def test_whoever_notices_a_partition_late_or_never_is_counted() -> None:
+    said = [(3.0, host, FAILED, other) for host, other in BOTH_WAYS if host != 3]
+    row = cut_off(*said, (2.0, 0, FAILED, 1), (9.0, 3, FAILED, 0))
+    assert row["seconds_to_conviction"] == math.inf and row["noticed"] == 7 / 8
+    # Host 0 can reach host 1 all the time, and host 3 can reach host 0 again.
+    assert row["false_convictions"] == 2
+
+
+def test_a_short_partition_that_nobody_notices_needs_no_return() -> None:
+    row = cut_off((0.1, 0, JOINED, 1))
+    assert math.isnan(row["seconds_to_return"]) and row["noticed"] == 0
+    assert math.isnan(row["seconds_to_last_notice"])
+
+
+def test_delivery_counts_the_nodes_that_the_source_could_reach() -> None:
+    """Node 0 multicasts while nodes 2 and 3 are cut off, and only node 1 delivers."""
+    tables = partitioned()
+    during = {name: getattr(tables, name) for name in ("events", "deliveries")}
+    during = {name: rows.assign(time_ns=rows["time_ns"] + 2e9) for name, rows in during.items()}
+    during["deliveries"] = during["deliveries"][during["deliveries"]["host"] < 2]
+    row = metrics.per_run(replace(tables, **during)).iloc[0]
+    assert row["delivery_while_up"] == 1 and row["delivery_ratio"] == pytest.approx(1 / 3)
+
+
+def test_a_node_believes_another_dead_until_it_is_back_or_itself_dies() -> None:
+    """Node 3 dies after 1 s, and is back after 8 s."""
+    said = [(0.5, 3, FAILED, 1), (3.0, 0, FAILED, 3), (4.0, 0, FAILED, 3), (8.5, 0, JOINED, 3)]
+    tables = synthetic.members([*said, (9.0, 1, FAILED, 2)], back_s=8.0)
+    tables.runs["stop_ns"] = tables.runs["start_ns"] + 10 * 10**9
+    believed = sorted(membership.beliefs(tables, 1))
+    assert believed == [(0, 3, 3.0, 8.5), (1, 2, 9.0, 10.0), (3, 1, 0.5, 1.0)]
+    assert sorted(membership.absences(tables, 1)) == [(host, 3, 1.0, 8.0) for host in range(3)]

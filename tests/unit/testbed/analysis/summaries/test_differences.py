@@ -1,0 +1,75 @@
+"""Two groups of runs are compared cell by cell, and chance alone is no difference."""
+
+from __future__ import annotations
+
+import dataclasses
+from typing import Any
+
+import numpy as np
+import pytest
+
+from testbed.analysis.summaries import differences
+from testbed.analysis.summaries.differences import Group
+from testbed.records.tables import RunTables
+from tests import synthetic
+
+TIME = ("rounds_to_all",)
+
+
+def drawn(seed: int, **columns: Any) -> RunTables:
+    """Twelve runs of push at three sizes; `columns` are conditions of all of them."""
+    push = {"push": synthetic.push}
+    return synthetic.latency((8, 16, 32), 12, protocols=push, seed=seed, **columns)
+
+
+def test_runs_that_take_twice_as_long_are_higher_at_each_size() -> None:
+    slow = Group("b", drawn(2, stretch=2.0, loss_ratio=0.5))
+    found = differences.compare(Group("a", drawn(1)), slow, TIME)
+    assert found.changed == {"loss_ratio": (0.0, 0.5)}
+    assert [(row.nodes, row.verdict) for row in found.rows] == [
+        (nodes, differences.HIGHER) for nodes in (8, 16, 32)
+    ]
+    assert all(0 < row.low < row.difference < row.high for row in found.rows)
+    assert found.sentence == "b against a: rounds to all higher."
+
+
+def test_chance_alone_is_a_difference_in_few_comparisons() -> None:
+    """Of 40 comparisons with three tests each, 2 are expected; more than 6 are a chance of 0.3%."""
+    tables = [drawn(seed) for seed in range(10)]
+    pairs = [(a, b) for n, a in enumerate(tables) for b in tables[n + 1 :]][:40]
+    wrong = 0
+    for a, b in pairs:
+        rows = differences.compare(Group("a", a), Group("b", b), TIME).rows
+        assert len(rows) == 3
+        wrong += any(row.verdict in (differences.HIGHER, differences.LOWER) for row in rows)
+    assert wrong <= 6
+
+
+def test_a_size_that_one_run_alone_has_is_left_out_and_counted() -> None:
+    one, other = drawn(1), drawn(2)
+    fewer = dataclasses.replace(other, runs=other.runs[other.runs["nodes"] != 16])
+    found = differences.compare(Group("a", one), Group("b", fewer), TIME)
+    assert ([row.nodes for row in found.rows], found.alone) == ([8, 32], 1)
+
+
+def test_a_time_that_never_came_is_named_and_not_compared() -> None:
+    short = {"push": synthetic.push_for_one_round}
+    broken = Group("b", synthetic.latency((32,), 12, protocols=short))
+    found = differences.compare(Group("a", drawn(1)), broken, (*TIME, "residue"))
+    assert found.never == TIME
+    assert [(row.metric, row.verdict) for row in found.rows] == [("residue", "higher")]
+
+
+@pytest.mark.parametrize(
+    ("first", "second", "word"),
+    [
+        ([1.0, 1.0], [1.0, 1.0], "alike"),
+        ([1.0, 1.0], [2.0, 2.0], "higher"),
+        ([5, 7], [4, 9], "open"),
+    ],
+)
+def test_a_verdict_follows_from_the_interval(first, second, word) -> None:
+    estimate = differences._difference(np.array(first, float), np.array(second, float))
+    (step,) = differences.stats.holm([estimate.p_outside(0, 0)], 1)
+    interval = estimate.interval(1 - step.alpha)
+    assert differences._word(interval, float(np.mean(first)), step.rejected) == word

@@ -1,0 +1,82 @@
+"""The verdicts on the bounds that an experiment expects."""
+
+from __future__ import annotations
+
+from dataclasses import asdict
+
+import pytest
+
+from testbed import experiment
+from testbed.analysis.stats.estimates import Proportion
+from testbed.analysis.summaries import wording
+from testbed.analysis.verdicts import bounds as expected
+from testbed.errors import UsageError
+from testbed.experiment import expectations
+from testbed.experiment.expectations import Bound
+from tests import synthetic
+
+
+def verdicts(repeats: int, **bounds: object) -> dict[str, object]:
+    tables = synthetic.latency((16,), repeats, protocols={"push": synthetic.push})
+    found = expectations.read("mine.toml", bounds)
+    tables.manifest["experiment"] = {"cells": [], "expect": [asdict(bound) for bound in found]}
+    return {row.part.split()[0]: row for row in expected.judge(tables)}
+
+
+def test_a_bound_needs_as_many_runs_as_its_share_says() -> None:
+    """59 runs without a break show that more than 95% keep the bound: 0.95^59 = 0.049."""
+    assert verdicts(59, residue={"most": 0})["residue"].verdict == "supported"
+    row = verdicts(58, residue={"most": 0})["residue"]
+    assert row.verdict == "inconclusive" and "one more run would decide" in row.reasons
+    assert verdicts(29, residue={"most": 0, "share": 0.9})["residue"].verdict == "supported"
+
+
+def test_a_broken_bound_is_refuted_and_counted() -> None:
+    row = verdicts(40, rounds_to_all={"most": 1})["rounds_to_all"]
+    assert row.verdict == "refuted" and row.reasons[0].startswith("40 of 40 runs broke it")
+
+
+def test_both_ends_of_a_range_count() -> None:
+    found = verdicts(60, rounds_to_all={"least": 0, "most": 99}, rounds_to_half={"least": 9})
+    assert found["rounds_to_all"].verdict == "supported"
+    assert found["rounds_to_half"].verdict == "refuted"
+
+
+def test_a_metric_that_the_runs_do_not_have_is_not_a_broken_bound() -> None:
+    row = verdicts(60, seconds_to_conviction={"most": 5})["seconds_to_conviction"]
+    assert row.verdict == "inconclusive"
+    assert row.reasons == ("push N=16: these runs have no seconds_to_conviction",)
+
+
+@pytest.mark.parametrize(("kept", "total"), [((58, 58), 59), ((0, 0), None), ((95, 100), None)])
+def test_the_runs_that_would_decide(kept: tuple[int, int], total: int | None) -> None:
+    assert expected.runs_needed(Proportion(*kept), 0.95) == total
+
+
+def test_the_last_line_counts_the_bounds() -> None:
+    rows = [*verdicts(60, residue={"most": 0}, rounds_to_all={"most": 1}).values()]
+    assert wording.sum_up(rows) == "1 of 2 bounds is kept, 1 is broken."
+
+
+def test_an_experiment_carries_its_bounds(tmp_path) -> None:
+    path = tmp_path / "mine.toml"
+    path.write_text("[grid]\nnodes = 4\n[expect]\nresidue = { most = 0 }\n")
+    assert experiment.load(str(path)).expect == (Bound("residue", most=0.0),)
+
+
+@pytest.mark.parametrize(
+    ("table", "said"),
+    [
+        ({"residu": {"most": 0}}, "no such metric; did you mean residue?"),
+        ({"residue": 0}, "write residue = { most = 10 }"),
+        ({"residue": {"share": 0.9}}, "write residue = { most = 10 }"),
+        ({"residue": {"most": "0"}}, "most = '0': write a number"),
+        ({"residue": {"most": 0, "leest": 0}}, "unknown key leest; did you mean least?"),
+        ({"residue": {"most": 0, "least": 1}}, "least is above most"),
+        ({"residue": {"most": 0, "share": 1}}, "no number of runs can show"),
+    ],
+)
+def test_a_slip_in_a_bound_is_named(table, said) -> None:
+    with pytest.raises(UsageError) as raised:
+        expectations.read("mine.toml", table)
+    assert said in str(raised.value)

@@ -1,0 +1,83 @@
+"""A verdict on a user's protocol speaks of that protocol, and leaves the lecture's claims alone."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+import pytest
+
+from testbed import experiment
+from testbed.analysis import claims
+from testbed.analysis.summaries import wording
+from testbed.analysis.verdicts import user_protocols
+from testbed.progress import Progress
+from testbed.records import run_directory
+from testbed.runner import simulation
+from testbed.teaching.grading import assignment
+
+PUSH = assignment.answer(assignment.load("push"))
+OWN_OPTIONS = PUSH.replace("    Options = RumourOptions", "    Options = Mine").replace(
+    "class Push", "@dataclass(frozen=True)\nclass Mine:\n    pass\n\n\nclass Push"
+)
+DRAW = "for _ in range(2):\n                sends.append(Send(self.rng.choice(others), message))"
+
+
+@pytest.mark.parametrize(
+    ("name", "text", "said", "word"),
+    [
+        (
+            "mine",
+            f"from dataclasses import dataclass\n{OWN_OPTIONS}",
+            "your mine reaches everybody, as fast as the lecture's push",
+            "kept",
+        ),
+        (
+            "twice",
+            PUSH.replace(DRAW, "sends += [Send(self.rng.choice(others), message)] * 2"),
+            "times slower than the lecture's push",
+            "inconclusive",  # the claim assumes that each copy goes to a host of its own choice
+        ),
+        (
+            "push",
+            PUSH.replace("view.everyone", "view.everyone[1:]"),
+            "misses",
+            "broken",
+        ),
+    ],
+)
+def test_the_verdict_is_about_the_users_code(
+    tmp_path: Path, name: str, text: str, said: str, word: str
+) -> None:
+    file = tmp_path / f"{name}.py"
+    file.write_text(text)
+    latency = experiment.load(
+        "latency", protocols=(str(file),), settings=("nodes=8,16,32,64,128",), repeats=20
+    )
+    path = simulation.simulate(latency, seed=1, folder=tmp_path, progress=Progress())
+    tables = run_directory.load(path)
+    (sentence,) = user_protocols.compared([tables])
+    assert said in sentence
+    found = claims.settle(claims.on_experiment("push_latency", tables))
+    rows = [row for row in found if row.runs and not row.check]
+    assert [(row.claim, row.own, wording.word(row)) for row in rows] == [("C1", name, word)]
+    summary = wording.sum_up(rows)
+    assert f"your {name} does" in summary and "refuted" not in summary
+    assert ("does not choose its targets as C1" in wording.sum_up(found)) == (name == "twice")
+
+
+def test_three_runs_do_not_call_a_right_protocol_slow(tmp_path: Path) -> None:
+    file = tmp_path / "mine.py"
+    file.write_text(PUSH)
+    few = experiment.load("latency", protocols=(str(file),), settings=("nodes=8",), repeats=3)
+    for seed in range(3):
+        path = simulation.simulate(few, seed=seed, folder=tmp_path, progress=Progress())
+        (sentence,) = user_protocols.compared([run_directory.load(path)])
+        assert "slower" not in sentence and "faster" not in sentence
+
+
+def test_a_protocol_whose_runs_all_failed_is_not_compared(tmp_path: Path) -> None:
+    file = tmp_path / "mine.py"
+    file.write_text(PUSH.replace("return sends", "return sent"))
+    few = experiment.load("latency", protocols=(str(file),), settings=("nodes=8",), repeats=2)
+    path = simulation.simulate(few, seed=1, folder=tmp_path, progress=Progress())
+    assert [*user_protocols.compared([run_directory.load(path)])] == []

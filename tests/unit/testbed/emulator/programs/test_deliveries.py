@@ -1,0 +1,67 @@
+"""Deliveries of programs: which multicast they belong to, and when they took place."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+import numpy as np
+import pytest
+
+from agents.runtime.shared_trace import DTYPE, Journal
+from agents.trace import Event
+from testbed.emulator.programs._deliveries import Multicast, Runs
+
+ORDER = {
+    "run": 1,
+    "sources": [0],
+    "messages": 1,
+    "settle": False,
+    "interval_s": 0.0,
+    "warm_up_s": 0.0,
+    "payload_bytes": 0,
+}
+
+
+class Told:
+    """One run with one multicast of node 0, and the events that it left."""
+
+    def __init__(self, path: Path, **settings: bool) -> None:
+        self._path = path / "runs.journal"
+        self._journal = Journal(self._path)
+        self.runs = Runs(self._journal, 3, lambda report: None, **settings)
+        (self.multicast,) = self.runs.begin(ORDER, 0)
+        self.runs.tell(self.multicast, 10)
+
+    def events(self, event: Event) -> list[tuple[int, int]]:
+        """The node and the time of each event of that kind."""
+        self._journal.close()
+        rows = np.fromfile(self._path, dtype=np.dtype(DTYPE))
+        return [(int(row["node"]), int(row["time_ns"])) for row in rows if row["event"] == event]
+
+
+@pytest.fixture
+def told(tmp_path: Path) -> Told:
+    return Told(tmp_path, renames=True)
+
+
+def test_a_delivery_counts_although_the_id_of_the_system_gets_known_later(told: Told) -> None:
+    """The others may have a multicast before the command that sent it has ended."""
+    told.runs.deliver(2, "7d6a", 30)
+    told.runs.deliver(1, "other", 31)
+    told.runs.rename(told.multicast, "7d6a", 40)
+    told.runs.deliver(1, "7d6a", 50)
+    assert told.events(Event.deliver) == [(0, 30), (2, 30), (1, 50)]
+
+
+def test_what_a_program_answers_and_prints_is_no_duplicate(told: Told) -> None:
+    id = told.multicast.id
+    told.runs.deliver(1, id, 20, asked=True)
+    for at_ns in (30, 40, 50):
+        told.runs.deliver(1, id, at_ns)
+    told.runs.deliver(1, id, 60, asked=True)
+    assert told.events(Event.note) == [(1, 40), (1, 50)]
+
+
+def test_ids_hold_no_others() -> None:
+    ids = [Multicast(run, 1, sequence, 0, 0).id for run in (1, 11) for sequence in (1, 11)]
+    assert not any(one in other for one in ids for other in ids if one != other)

@@ -1,0 +1,62 @@
+"""Lines of a program's output, however they are cut, and what they mean."""
+
+from __future__ import annotations
+
+import pytest
+
+from testbed.emulator.programs._output_parser import LONGEST, Ear, Lines, Said, printable
+
+DELIVERED = [Said("delivered", "m1")]
+
+
+@pytest.mark.parametrize(
+    ("pieces", "lines"),
+    [
+        ([b"one\ntwo\n"], ["one", "two"]),
+        ([b"on", b"e\ntw", b"o\n"], ["one", "two"]),
+        ([b'{"deliver": "m1"}'], ['{"deliver": "m1"}']),
+        ([b'{"deliver": ', b'"m1"}', b"\nmore\n"], ['{"deliver": "m1"}', "", "more"]),
+        ([b"{half}", b"\n"], ["{half}"]),
+        ([b"\xff\x00\n"], ["\ufffd\x00"]),
+    ],
+)
+def test_pieces_become_lines(pieces: list[bytes], lines: list[str]) -> None:
+    taken = Lines()
+    assert [line for piece in pieces for line in taken.take(piece)] == lines
+
+
+def test_a_line_without_an_end_takes_no_endless_memory() -> None:
+    taken = Lines()
+    assert taken.take(b"x" * LONGEST) == []
+    assert [len(line) for line in taken.take(b"x")] == [LONGEST + 1]
+
+
+def test_the_last_line_needs_no_newline() -> None:
+    taken = Lines()
+    assert taken.take(b"killed") == [] and taken.end() == ["killed"] and taken.end() == []
+
+
+@pytest.mark.parametrize(
+    ("line", "said"),
+    [
+        ('{"joined": "h3"}', [Said("joined", "h3")]),
+        ('{"ready": true}', [Said("ready", "True")]),
+        ('{"deliver"', []),
+        ("[1]", []),
+        ("got m1 of h2", DELIVERED),
+        ("{got m1", DELIVERED),
+        ('{"deliver": "got m1 "}', DELIVERED),
+        ("nothing", []),
+    ],
+)
+def test_a_line_means_what_json_or_a_pattern_says(line: str, said: list[Said]) -> None:
+    assert list(Ear({"delivered": r"got (?P<id>\S+)"}).understand(line)) == said
+
+
+def test_without_patterns_json_is_understood() -> None:
+    assert list(Ear({}).understand('{"deliver": "m1"}')) == DELIVERED
+
+
+def test_last_words_are_printable_and_short() -> None:
+    assert printable("a\x1b[31mb\x00") == "a?[31mb?"
+    assert len(printable("x" * 1000)) == 200

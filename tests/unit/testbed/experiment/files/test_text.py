@@ -1,0 +1,40 @@
+"""Tests of files.text: files from Notepad and spreadsheets are read, what is ambiguous is not."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+import pytest
+
+from testbed.experiment.files import text
+
+WORDS = "[experiment]\nname = 'Größe'\n"
+
+
+@pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig", "utf-16", "utf-32"])
+def test_a_text_is_the_same_in_each_encoding_that_it_marks(encoding: str) -> None:
+    assert text.decode(WORDS.encode(encoding)) == WORDS
+
+
+def test_utf_16_of_either_byte_order_is_read() -> None:
+    assert text.decode(b"\xfe\xff" + WORDS.encode("utf-16-be")) == WORDS
+    assert text.decode(b"\xff\xfe" + WORDS.encode("utf-16-le")) == WORDS
+
+
+@pytest.mark.parametrize(
+    ("data", "message"),
+    [
+        (WORDS.encode("cp1252"), "byte 0xf6 in line 2 is not UTF-8; save the file as UTF-8"),
+        (WORDS.encode("utf-16")[:-1], "is not UTF-16; save"),
+        ("a = 1".encode("utf-16-le"), "UTF-16 without a byte-order mark; save it as UTF-8"),
+    ],
+)
+def test_what_cannot_be_told_is_refused_with_the_remedy(data: bytes, message: str) -> None:
+    with pytest.raises(ValueError, match=message):
+        text.decode(data)
+
+
+def test_a_tilde_is_the_home_folder(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
+    monkeypatch.setenv("HOME", str(tmp_path))
+    assert text.place("~/day.csv") == tmp_path / "day.csv"
+    assert text.place("~nobody-of-that-name/day.csv") == Path("~nobody-of-that-name/day.csv")

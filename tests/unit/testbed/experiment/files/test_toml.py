@@ -1,0 +1,51 @@
+"""Tests of testbed.experiment.files.toml: what tomllib lets through, and what it raises
+otherwise."""
+
+from __future__ import annotations
+
+import pytest
+
+from testbed.experiment.files import toml
+
+WIDEST = f"[{-(2**63)}, {2**63 - 1}]"
+
+
+def test_whole_numbers_of_64_bits_are_taken() -> None:
+    assert toml.loads(f"a = {WIDEST}") == {"a": [-(2**63), 2**63 - 1]}
+
+
+@pytest.mark.parametrize("number", [str(2**63), str(-(2**63) - 1), "0x" + "f" * 5000, "9" * 5000])
+@pytest.mark.parametrize("text", ["a = {}", "[[b]]\na = [1, [{}]]", "a = {{ c = {} }}"])
+def test_longer_ones_are_refused(text: str, number: str) -> None:
+    with pytest.raises(ValueError, match="beyond 64 bits"):
+        toml.loads(text.format(number))
+
+
+def test_nesting_beyond_the_parser_is_an_error_of_the_text() -> None:
+    with pytest.raises(ValueError, match="nested too deep"):
+        toml.loads("a = " + "[" * 10_000)
+
+
+def test_lines_end_as_on_any_system() -> None:
+    for end in ("\n", "\r\n", "\r"):
+        assert toml.loads(f"[a]{end}b = 1{end}# c{end}d = 2{end}") == {"a": {"b": 1, "d": 2}}
+
+
+@pytest.mark.parametrize(
+    ("text", "cause"),
+    [
+        ("[a]\nb\u00a0= 1\n", "line 2 has a no-break space, type a plain one"),
+        ("a = \u201cb\u201d\n", "line 1 has a left double quotation mark, type a plain one"),
+        ("```toml\na = 1\n```\n", "line 1 is the mark of a code block, remove it"),
+        ("a = 1\n```\n", "line 2 is the mark of a code block, remove it"),
+    ],
+)
+def test_what_was_pasted_with_a_text_is_named(text: str, cause: str) -> None:
+    with pytest.raises(ValueError, match=rf"; {cause}$"):
+        toml.loads(text)
+
+
+def test_letters_of_any_language_are_no_mistake() -> None:
+    assert toml.loads('a = "\u00a0\u4e2d \u2013"') == {"a": "\u00a0\u4e2d \u2013"}
+    with pytest.raises(ValueError, match=r"\)$"):
+        toml.loads("\u00e9 = 1")

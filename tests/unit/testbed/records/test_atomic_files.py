@@ -1,0 +1,121 @@
+"""Files and folders: whole or not there, and in plain words why not."""
+
+from __future__ import annotations
+
+import errno
+import os
+import pickle
+from pathlib import Path
+
+import pytest
+
+from testbed.records import atomic_files
+from testbed.records.atomic_files import ResultsError
+
+
+def refused(number: int) -> OSError:
+    return OSError(number, os.strerror(number))
+
+
+def test_a_file_that_cannot_be_written_whole_stays_as_it_was(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    path = tmp_path / "verdicts.json"
+    atomic_files.write_whole(path, "old")
+
+    def full(_: int) -> None:
+        raise refused(errno.ENOSPC)
+
+    monkeypatch.setattr(os, "fsync", full)
+    with pytest.raises(ResultsError, match=r"verdicts\.json: No space left"):
+        atomic_files.write_whole(path, "new")
+    assert path.read_text() == "old"
+    assert os.listdir(tmp_path) == ["verdicts.json"]
+
+
+def test_the_disk_knows_of_each_new_folder(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    told: list[Path] = []
+    monkeypatch.setattr(atomic_files, "fsync", told.append)
+    atomic_files.make(tmp_path / "sweeps" / "latency-1" / "latency")
+    assert set(told) == {tmp_path, tmp_path / "sweeps", tmp_path / "sweeps" / "latency-1"}
+    told.clear()
+    atomic_files.make(tmp_path / "sweeps")
+    assert told == []
+
+
+def test_a_folder_is_made_where_one_may_write_and_not_read(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    opened = os.open
+
+    def open_(path: Path, flags: int) -> int:
+        if path == tmp_path:  # mode 0733; the tests' user may be root, who may read all
+            raise refused(errno.EACCES)
+        return opened(path, flags)
+
+    monkeypatch.setattr(os, "open", open_)
+    atomic_files.make(tmp_path / "results" / "latency")
+    assert (tmp_path / "results" / "latency").is_dir()
+
+
+@pytest.mark.parametrize("number", [errno.EINVAL, errno.ENOENT], ids=["vfat", "exFAT"])
+def test_a_name_that_a_drive_refuses_is_said_to_be_one(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, number: int
+) -> None:
+    def mkdir(*_: object, **__: object) -> None:
+        raise refused(number)
+
+    monkeypatch.setattr(Path, "mkdir", mkdir)
+    folder = tmp_path / "fan:out"
+    words = "this drive does not allow a folder of that name; name another folder with --results"
+    with pytest.raises(ResultsError, match=words), atomic_files.writing(folder):
+        atomic_files.make(folder)
+
+
+def test_a_drive_may_know_no_fsync_but_must_not_fail_at_it(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    numbers = iter([errno.EINVAL, errno.EIO])
+
+    def fsync(_: int) -> None:
+        raise refused(next(numbers))
+
+    monkeypatch.setattr(os, "fsync", fsync)
+    atomic_files.fsync(tmp_path)
+    with pytest.raises(OSError, match=os.strerror(errno.EIO)):
+        atomic_files.fsync(tmp_path)
+
+
+@pytest.mark.parametrize(
+    ("number", "remedy"),
+    [
+        (errno.ENOSPC, "make room, or name another folder with --results DIR"),
+        (errno.EDQUOT, "make room, or name another folder with --results DIR"),
+        (errno.EACCES, "name another folder with --results DIR"),
+        (errno.EROFS, "name another folder with --results DIR"),
+        (errno.EMFILE, r"allow more open files \(ulimit -n\)"),
+        (errno.ENOMEM, "end programs that hold much memory"),
+    ],
+)
+def test_the_remedy_fits_what_was_refused(tmp_path: Path, number: int, remedy: str) -> None:
+    words = rf"/x: {os.strerror(number)}; {remedy}$"
+    with pytest.raises(ResultsError, match=words), atomic_files.writing(tmp_path / "x"):
+        raise refused(number)
+
+
+@pytest.mark.parametrize(
+    ("number", "remedy"),
+    [
+        (errno.ENOSPC, "; make room"),
+        (errno.EACCES, ""),
+        (errno.EMFILE, "; allow more open files (ulimit -n)"),
+    ],
+)
+def test_another_folder_is_no_remedy_once_something_is_kept(
+    tmp_path: Path, number: int, remedy: str
+) -> None:
+    with pytest.raises(ResultsError) as refusal, atomic_files.writing(tmp_path / "x"):
+        raise refused(number)
+    across = pickle.loads(pickle.dumps(refusal.value))  # as from a worker
+    said = str(across.keeping("trials are kept"))
+    assert said == f"{tmp_path}/x: {os.strerror(number)}{remedy}; trials are kept"

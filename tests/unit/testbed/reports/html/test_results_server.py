@@ -1,0 +1,130 @@
+"""`testbed open`: all runs with their answers, on this machine alone."""
+
+from __future__ import annotations
+
+import json
+import shutil
+import threading
+from collections.abc import Iterator
+from http.client import HTTPConnection
+from pathlib import Path
+from typing import Any, ClassVar
+from urllib.parse import quote
+
+import pytest
+
+from testbed import experiment
+from testbed.progress import Progress
+from testbed.records import run_directory
+from testbed.reports.html.results_server import LOOPBACK, Home
+from testbed.runner import simulation
+from tests.chromium import opened
+from tests.unit.testbed.reports.html.test_report import EVIL, STORED, Page
+
+RUN = "latency/20261217T211842.221491Z-7"
+OTHER = "latency/20261217T211919.312544Z-7"
+
+
+@pytest.fixture
+def home(tmp_path: Path) -> Iterator[Home]:
+    """The page of a copy of the stored runs."""
+    folder = shutil.copytree(STORED, tmp_path / "results")
+    with Home(folder) as server:
+        threading.Thread(target=server.serve_forever, args=[0.01], daemon=True).start()
+        yield server
+        server.shutdown()
+
+
+def get(home: Home, address: str, host: str = "") -> tuple[int, str]:
+    connection = HTTPConnection(LOOPBACK, home.server_port, timeout=60)
+    connection.request("GET", address, headers={"Host": host} if host else {})
+    answer = connection.getresponse()
+    text = answer.read().decode()
+    connection.close()
+    return answer.status, text
+
+
+def test_the_list_has_all_runs_with_their_answers(home: Home) -> None:
+    whole = len(run_directory.whole_runs(home.folder)) + len([*home.folder.glob("sweeps/*")])
+    page = Page(get(home, "/")[1])
+    assert page.text.count("…") == whole  # they are from a version that kept no answers
+    news = json.loads(get(home, "/news")[1])
+    assert news["runs"] == whole
+    while missing := json.loads(get(home, "/news")[1])["headlines"]:
+        news["headlines"] |= missing
+    assert len(news["headlines"]) == whole
+    assert news["headlines"][RUN].startswith("Push reached all 16 hosts in 2.8 rounds")
+    assert news["headlines"][RUN] in get(home, "/")[1]
+
+
+def test_a_run_and_a_comparison_open_from_the_list(home: Home) -> None:
+    assert "<h1>Push reached all 16 hosts" in get(home, f"/run/{RUN}")[1]
+    status, text = get(home, f"/compare?run={RUN}&run={OTHER}")
+    assert status == 200, text
+    assert "<h1>B may be faster than A" in text or "<h1>A may be faster than B" in text
+
+
+def test_nobody_else_can_read_and_nothing_else_can_be_read(home: Home) -> None:
+    assert home.server_address[0] == "127.0.0.1"
+    assert get(home, "/", host=f"example.org:{home.server_port}")[0] == 403
+    (home.folder.parent / "secret" / "run").mkdir(parents=True)
+    (home.folder.parent / "secret" / "run" / run_directory.MANIFEST).write_text("{}")
+    for address in (
+        "/run/../secret/run",
+        "/run/%2e%2e/secret/run",
+        "/run//etc",
+        "/results",
+        "/run/",
+    ):
+        assert get(home, address)[0] == 404, address
+
+
+def test_text_of_users_stays_text(home: Home) -> None:
+    run_directory.keep_headline(home.folder / RUN, EVIL)
+    (home.folder / RUN).rename(home.folder / "latency" / "<img src=x onerror=alert(1)>")
+    page = Page(get(home, "/")[1])
+    assert (page.elements["script"], page.elements["img"], page.handlers) == (1, 0, [])
+    assert EVIL.replace("\u202e", r"\u202e") in page.text
+    assert get(home, f"/run/latency/{quote('<img src=x onerror=alert(1)>')}")[0] == 200
+
+
+def test_the_page_shows_how_far_a_run_has_got(home: Home) -> None:
+    class Asking(Progress):
+        """Asks the page whenever a new size begins."""
+
+        seen: ClassVar[list[Any]] = []
+
+        def note(self, text: str) -> None:
+            self.seen += json.loads(get(home, "/news")[1])["under_way"]
+
+    for run in home.runs():
+        run_directory.keep_headline(home.folder / run.path, "known")
+    home.listed.clear()
+    loaded = experiment.load("latency", settings=["nodes=8,12", "protocol=push"], repeats=2)
+    simulation.simulate(loaded, seed=1, folder=home.folder, progress=Asking())
+    assert {"name": "latency", "done": 1, "cells": 2} in Asking.seen
+    assert json.loads(get(home, "/news")[1])["under_way"] == []
+
+
+@pytest.mark.browser
+def test_the_list_is_filtered_and_two_ticked_runs_are_compared(home: Home) -> None:
+    for run in home.runs():
+        run_directory.keep_headline(home.folder / run.path, f"The answer of {run.path}")
+    home.listed.clear()
+    with opened(home.address, home.folder.parent / "browser") as page:
+        found = page.do("""
+            const filter = document.querySelector("#filter");
+            filter.value = "latency ANSWER";
+            filter.dispatchEvent(new Event("input"));
+            const shown = rows.filter((row) => !row.hidden);
+            const button = document.querySelector(".bar button");
+            const before = button.disabled;
+            shown.slice(0, 3).forEach((row) => row.querySelector("input").click());
+            return {
+              shown: shown.map((row) => row.textContent), before, after: button.disabled,
+              ticked: document.querySelectorAll(".runs input:checked").length,
+              asked: new URLSearchParams(new FormData(button.form)).toString(),
+            };""")
+    assert found["shown"] and all("latency" in text for text in found["shown"])
+    assert (found["before"], found["after"], found["ticked"]) == (True, False, 2)
+    assert found["asked"].count("run=latency") == 2

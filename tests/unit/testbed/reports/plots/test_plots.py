@@ -1,0 +1,444 @@
+"""Every plot says which claim, how many runs, which interval, and what was predicted."""
+
+from __future__ import annotations
+
+import dataclasses
+from itertools import pairwise
+from pathlib import Path
+
+import numpy as np
+import pandas as pd
+import pytest
+from matplotlib.figure import Figure
+from matplotlib.text import Text
+from tests.unit.testbed.claims import test_naks as naks
+
+from testbed import experiment
+from testbed.analysis.summaries import headline
+from testbed.errors import UsageError
+from testbed.progress import Progress
+from testbed.records import run_directory
+from testbed.records.tables import RunTables
+from testbed.reports import plots
+from testbed.reports.plots import _lines, _style, choice, fan_out
+from testbed.runner import simulation
+from testbed.simulator.oracles.reference import draw
+from tests import synthetic
+
+SMALL: dict[str, tuple[str, ...]] = {
+    "buffer_policies": ("protocol.buffered_push.packet_limit=10,3", "messages=25", "repeats=2"),
+    "deleted_item": ("nodes=8", "repeats=1"),
+    "missed_updates": ("nodes=8", "repeats=2"),
+    "dead_replica": ("nodes=4", "repeats=1", "messages=30"),
+    "meeting_room": ("nodes=6", "repeats=2"),
+    "flipped_bit": ("nodes=8", "repeats=1", "horizon_rounds=20"),
+    "membership": ("nodes=8", "protocol=swim", "repeats=1"),
+    "most_nodes_die": ("nodes=16", "protocol=plumtree", "faults.0.nodes=0.5", "repeats=2"),
+    "radio_flood": ("nodes=25", "topology=grid", "p=0.5,1.0", "copies=0", "repeats=4"),
+    "radio_sleep": ("nodes=25", "p=0.5", "q=0.0,1.0", "repeats=2"),
+    "long_distance_link": ("nodes=16", "repeats=2", "horizon_rounds=10", "distance_power=0,2"),
+    "fan_out": ("nodes=16", "repeats=4", "protocol.push.fan_out=[2,4]"),
+    "half_the_packets_die": ("nodes=8,16", "repeats=3"),
+    "half_the_nodes_die": ("nodes=8,16", "repeats=4"),
+    "early_death": ("nodes=16", "repeats=12", "concurrent=6"),
+    "partition_heals": ("nodes=8", "repeats=4"),
+    "twins": ("nodes=8,16", "repeats=3"),
+    "pbcast_histogram": ("nodes=12", "repeats=60"),
+    "perturbed_member": (
+        *("protocol=srm,rmtp", "repeats=1", "messages=250"),
+        "faults.0.share=0.6,0.1",
+    ),
+    "interior_node_dies": ("nodes=8,16", "repeats=1"),
+    "rmtp_status": ("nodes=8,16", "repeats=2", "concurrent=2", "messages=6"),
+    "sender_dies_midway": ("nodes=8", "protocol=push,tree", "messages=12", "repeats=1"),
+    "ack_implosion": ("nodes=8,16", "repeats=1"),
+    "third_approach": (
+        *("nodes=8,16,32", "protocol=push,srm", "loss_ratio=0.1", "messages=3"),
+        "protocol.srm.timers=fixed,adaptive",
+    ),
+}
+"""Shipped experiments that a plot of their name is tested with, and what makes them small."""
+
+
+@pytest.fixture(scope="module")
+def simulated(tmp_path_factory: pytest.TempPathFactory) -> dict[str, list[RunTables]]:
+    """Runs of the experiments that plots are named after; the same stand for those on hosts."""
+    folder = tmp_path_factory.mktemp("simulated")
+    progress = Progress()
+    paths = {
+        name: simulation.simulate(
+            experiment.load(name, settings=settings), seed=1, folder=folder, progress=progress
+        )
+        for name, settings in SMALL.items()
+    }
+    loaded = {name: run_directory.load(path) for name, path in paths.items()}
+    as_hosts = {**loaded["twins"].manifest, "evidence": "emulated"}
+    hosts = dataclasses.replace(loaded["twins"], manifest=as_hosts)
+    nak = ["nodes=8,16", "repeats=1", "protocol=tree", "aggregate=true", "repair=nak"]
+    asking = simulation.simulate(
+        experiment.load("ack_implosion", settings=nak), seed=1, folder=folder, progress=progress
+    )
+    several = ["nodes=8", "protocol=push,pull,push_pull", "repeats=2"]
+    choosing = simulation.simulate(
+        experiment.load("latency", settings=several), seed=1, folder=folder, progress=progress
+    )
+    drawn = {
+        "beliefs": [loaded["membership"]],
+        "choice": [run_directory.load(choosing)],
+        "twins": [hosts, loaded["twins"]],
+        "ack_implosion": [loaded["ack_implosion"], run_directory.load(asking)],
+        "core_traffic": [synthetic.program(repeats=4)],
+        "news_check": [synthetic.news()],
+        "news": [synthetic.news((4,)), synthetic.lossy(synthetic.news((4,)))],
+        "nak_implosion": [naks.run(naks.srm, losses=5)],
+        "nak_backoff": [
+            naks.run(naks.srm, (16,), losses=5, d1=60.0),
+            naks.run(naks.stormy, (16,), losses=5, d1=60.0, backoff=False),
+        ],
+    }
+    return {name: [each] for name, each in loaded.items()} | drawn
+
+
+@pytest.fixture(scope="module")
+def tables() -> list[RunTables]:
+    stopping = synthetic.latency(
+        (16,),
+        12,
+        protocols={"push": lambda n, b, rng: draw(n, b, rng=rng, rounds=3, loss_ratio=0.5)},
+        retention="rounds",
+        options='{"c": 1.0}',
+        loss_ratio=0.5,
+    )
+    return [
+        synthetic.latency((8, 16, 32), 12),
+        synthetic.core_load((16, 32, 64), 100),
+        stopping,
+    ]
+
+
+def words_of(figure: Figure) -> str:
+    texts = [figure.get_suptitle(), figure.get_supxlabel()]
+    for axes in figure.axes:
+        texts += [axes.get_xlabel(), axes.get_ylabel(), axes.get_title()]
+        legend = axes.get_legend()
+        texts += [text.get_text() for text in legend.get_texts()] if legend else []
+    return " ".join(texts).replace("\n", " ")
+
+
+def figures_of(name: str, tables: list[RunTables]) -> list[Figure]:
+    with _style.applied():
+        found = plots.load(name).draw(tables)
+    return list(found.values()) if isinstance(found, dict) else [found]
+
+
+def figure_of(name: str, tables: list[RunTables]) -> Figure:
+    """The first figure of a plot."""
+    return figures_of(name, tables)[0]
+
+
+@pytest.mark.parametrize(
+    ("name", "said"),
+    [
+        ("core_load", ["C11, C12", "n = ", "95% interval", "predicted", "a = ", "per round"]),
+        ("dissemination_time", ["C1, C12", "n = 12", "95% interval", "predicted", "ln N"]),
+        ("infection_curve", ["C1, C12", "N = 32", "n = 12", "80% of", "lecture's model"]),
+        ("reliability", ["n = 12", "95% interval", "predicted", "3 at N = 16", "datagrams lost"]),
+    ],
+)
+def test_a_plot_says_what_it_shows(name: str, said: list[str], tables: list[RunTables]) -> None:
+    words = words_of(figure_of(name, tables))
+    assert [text for text in said if text not in words] == []
+    assert "timing free, fan-out b = 2" in words
+
+
+def test_a_curve_under_faults_names_them_and_no_model_that_knows_none(
+    simulated: dict[str, list[RunTables]],
+) -> None:
+    words = words_of(figure_of("infection_curve", simulated["partition_heals"]))
+    assert "Faults: partition" in words
+    assert "lecture's model" not in words and "reference" not in words and "C1" not in words
+
+
+def test_the_curve_of_a_single_run_names_no_band_and_no_median() -> None:
+    words = words_of(figure_of("infection_curve", [synthetic.latency((16,), 1)]))
+    assert "A single run a panel" in words
+    assert "80%" not in words and "median" not in words and "1 runs" not in words
+
+
+@pytest.fixture(scope="module", params=plots.names())
+def drawn(
+    request: pytest.FixtureRequest,
+    tables: list[RunTables],
+    simulated: dict[str, list[RunTables]],
+    tmp_path_factory: pytest.TempPathFactory,
+) -> dict[Path, Figure]:
+    """The figures of each plot, with all texts in their places, by their files."""
+    figures, save = [], _style.save
+
+    def kept(figure: Figure, path: Path, begun: _style.Begun) -> list[Path]:
+        figures.append(figure)
+        return save(figure, path, begun)
+
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr(_style, "save", kept)
+        runs, folder = simulated.get(request.param, tables), tmp_path_factory.mktemp("plots")
+        files = plots.draw(runs, folder, [request.param]).values()
+    for figure in figures:
+        figure.draw_without_rendering()
+    return dict(zip(files, figures, strict=True))
+
+
+@pytest.fixture
+def laid_out(drawn: dict[Path, Figure]) -> list[Figure]:
+    return [*drawn.values()]
+
+
+def test_plots_are_written_as_png_and_svg(drawn: dict[Path, Figure]) -> None:
+    for path in drawn:
+        assert path.read_bytes().startswith(b"\x89PNG")
+        assert b"<svg" in path.with_suffix(".svg").read_bytes()[:500]
+    names = {path.stem for path in drawn}
+    assert ("third_approach" in names) == ("third_approach_core" in names)
+
+
+def test_no_text_leaves_the_page(laid_out: list[Figure]) -> None:
+    for figure in laid_out:
+        page = figure.bbox
+        ticks = {label for axes in figure.axes for label in axes.get_xticklabels()}
+        for artist in figure.findobj(Text):
+            # A tick may be out of limits.
+            if artist.get_visible() and artist.get_text() and artist not in ticks:
+                box = artist.get_window_extent()
+                assert page.x0 - 1 <= box.x0 and box.x1 <= page.x1 + 1, artist
+
+
+def test_no_label_of_an_axis_touches_the_title_or_the_footnote(laid_out: list[Figure]) -> None:
+    for figure in laid_out:
+        heads = (figure._suptitle, figure._supxlabel)
+        others = [text.get_window_extent() for text in heads if text]
+        for axes in figure.axes:
+            label = axes.yaxis.label.get_window_extent()
+            assert not any(label.overlaps(other) for other in others), axes.get_ylabel()
+
+
+def test_numbers_at_points_do_not_touch_each_other() -> None:
+    _, axes = _style.canvas()
+    many = range(1, 31)
+    rows = pd.DataFrame({"messages_per_node": many, "fan_out": many, "residue": 0.0})
+    rows = rows.assign(residue_low=0.0, residue_high=0.0)
+    rows = rows.assign(predicted_messages_per_node=many, predicted_residue=0.0)
+    fan_out._draw_arm(axes, rows, "", _style.nth_look(0), below=False)
+    axes.figure.draw_without_rendering()
+    boxes = [text.get_window_extent() for text in axes.texts]
+    assert len(boxes) > 10
+    assert not any(one.overlaps(other) for one, other in pairwise(boxes))
+
+
+def test_where_many_protocols_are_alike_some_stay_without_a_name() -> None:
+    one = headline.Mean(4.0, 3.9, 4.1, 20)
+    row = {"protocol": "push", "nodes": 16, "faults": ""}
+    ways = [headline.Way(f"push {n}", row, 1.0, one, one) for n in range(30)]
+    found = headline.Compared(
+        ways, headline.SUBJECTS["residue"], "rounds_to_all", "rounds", "", 0, one, 16
+    )
+    _, axes = _style.canvas()
+    choice._draw(axes, found, ways, [4.0] * len(ways))
+    assert 1 < len(axes.texts) < len(ways)
+
+
+def test_lines_are_named_where_they_end_and_the_seventh_is_grey() -> None:
+    protocols = ["pull", "push_pull", "pbcast", "srm", "rmtp", "tree", "centralized", "mine"]
+    arms = [(protocol, "") for protocol in protocols]
+    lines = [
+        _lines.Line(arm, "simulated", [8, 16], [1.0, 1.0 + 0.01 * n]) for n, arm in enumerate(arms)
+    ]
+    _, axes = _style.canvas()
+    axes.set_ylim(0, 2)
+    assert _lines.draw(axes, lines, _style.looks(arms)) == "Grey: push_pull, pbcast."
+    names = {text.get_text(): text.get_position()[1] for text in axes.texts}
+    assert list(names) == ["pull", "srm", "rmtp", "tree", "centralized", "mine"]
+    heights = list(names.values())
+    assert min(np.diff(heights)) == pytest.approx(_lines.GAP)
+    assert sum(line.get_color() == _lines.PALE for line in axes.get_lines()) == 2
+
+
+def test_the_same_runs_give_the_same_svg(tables: list[RunTables], tmp_path: Path) -> None:
+    first = plots.draw(tables, tmp_path / "a", ["core_load"])["core_load"].with_suffix(".svg")
+    again = plots.draw(tables, tmp_path / "b", ["core_load"])["core_load"].with_suffix(".svg")
+    assert first.read_bytes() == again.read_bytes()
+
+
+def test_a_plot_without_runs_is_left_out_unless_asked_for(
+    tables: list[RunTables], tmp_path: Path
+) -> None:
+    assert list(plots.draw(tables[1:2], tmp_path)) == ["core_load"]
+    with pytest.raises(UsageError, match=r"dissemination_time.*three sizes"):
+        plots.draw(tables[1:2], tmp_path, ["dissemination_time"])
+
+
+def test_an_unknown_plot_names_the_near_ones(tables: list[RunTables], tmp_path: Path) -> None:
+    with pytest.raises(UsageError, match="did you mean core_load"):
+        plots.draw(tables, tmp_path, ["core_laod"])
+
+
+def test_protocols_differ_in_more_than_colour() -> None:
+    looks = [_style.look(p, ["mine", "other"]) for p in ("push", "topology_aware", "mine")]
+    assert len({look.marker for look in looks}) == 3
+    assert len({look.line for look in looks}) == 3
+
+
+def test_every_protocol_of_a_comparison_has_a_look_of_its_own() -> None:
+    ours = ["push", "pull", "push_pull", "centralized", "tree", "srm", "rmtp", "pbcast", "mine"]
+    looks = [_style.look(protocol, ours) for protocol in ours]
+    assert len({look.marker for look in looks}) == len({look.colour for look in looks}) == 9
+
+
+def test_a_stranger_beside_all_known_protocols_differs_from_those_in_colour() -> None:
+    arms = [(protocol, "") for protocol in (*_style._KNOWN, "serf", "mine")]
+    looks = _style.looks(arms)
+    bright = [looks[arm] for arm in _lines.coloured(arms)]
+    assert {("serf", ""), ("mine", "")} < {*_lines.coloured(arms)}
+    assert len({look.colour for look in bright}) == len(bright)
+
+
+def test_the_numbers_of_a_plot_are_written_beside_it(
+    tables: list[RunTables], tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    numbers = pd.DataFrame({"nodes": [8], "load": [2.5]})
+    core_load = plots.load("core_load")
+    monkeypatch.setattr(core_load, "table", lambda _: numbers, raising=False)
+    plots.draw(tables, tmp_path, ["core_load"])
+    assert (tmp_path / "core_load.csv").read_text() == "nodes,load\n8,2.5\n"
+
+
+def test_runs_that_never_reached_everyone_are_drawn_and_counted(tables: list[RunTables]) -> None:
+    broken = synthetic.latency((8, 16, 32), 12, protocols={"push": synthetic.push_for_one_round})
+    figure = plots.load("dissemination_time").draw([broken])
+    assert "left a node unreached" in words_of(figure)
+    assert plots.load("infection_curve").draw([broken]) is not None
+
+
+def test_who_a_dead_node_cuts_off_lies_beside_the_prediction(
+    simulated: dict[str, list[RunTables]], tmp_path: Path
+) -> None:
+    numbers = plots.load("interior_node_dies").table(simulated["interior_node_dies"])
+    largest = numbers[numbers["nodes"] == 16].set_index("way")
+    assert largest["cut off"].to_list() == largest["predicted"].to_list() == [7, 7, 0]
+    assert largest["until_s"].isna().to_list() == [True, False, True]
+    assert "sender_dies_midway" not in plots.draw(simulated["interior_node_dies"], tmp_path)
+    assert "interior_node_dies" not in plots.draw(simulated["sender_dies_midway"], tmp_path)
+
+
+def test_without_a_run_that_counts_there_is_no_curve(tables: list[RunTables]) -> None:
+    voided = dataclasses.replace(tables[0], runs=tables[0].runs.assign(voided=True))
+    assert plots.load("infection_curve").draw([voided]) is None
+
+
+def test_a_comparison_of_acknowledgements_is_no_comparison_of_protocols(
+    simulated: dict[str, list[RunTables]], tmp_path: Path
+) -> None:
+    drawn = plots.draw(simulated["ack_implosion"], tmp_path)
+    assert {name.partition("_implosion")[0] for name in drawn} == {"ack"}
+
+
+def test_answers_at_the_source_are_those_of_the_theory(
+    simulated: dict[str, list[RunTables]],
+) -> None:
+    numbers = plots.load("ack_implosion").table(simulated["ack_implosion"])
+    assert numbers["way"].nunique() == 4
+    for column in ("source_data_per_message", "source_heard_control_per_message"):
+        assert numbers[column].to_list() == numbers[f"predicted_{column}"].to_list()
+    central = numbers[numbers["way"].str.startswith("centralized")].set_index("nodes")
+    copy_ms = 8 * 136 / 0.5e3
+    steps = central["predicted_t_last_ms"].diff().dropna()
+    assert steps.to_list() == pytest.approx([8 * copy_ms])
+    assert central["t_last_ms"].diff().dropna().to_list() == pytest.approx(steps, rel=0.3)
+
+
+def test_the_sleeper_is_whom_the_timeline_names_and_who_hears_nothing_counts_as_zero(
+    simulated: dict[str, list[RunTables]],
+) -> None:
+    (one,) = simulated["perturbed_member"]
+    first = one.manifest["timelines"][0]
+    run = first["runs"][0]
+    asleep = next(step for step in first["steps"] if step["do"] == "pause")["nodes"][0]
+    origin = one.deliveries.loc[one.deliveries["run"] == run, "origin"].iloc[0]
+    deaf = next(node for node in range(15, 0, -1) if node not in (asleep, origin))
+    gone = one.deliveries["host"].isin([asleep, deaf]) & (one.deliveries["run"] == run)
+    without = dataclasses.replace(one, deliveries=one.deliveries[~gone])
+    plot = plots.load("perturbed_member")
+    (arm,) = set(one.runs.loc[one.runs["run"] == run, "protocol"])
+    before, after = (
+        found[(found["protocol"] == arm) & (found["asleep"] == 0.4)].iloc[0]
+        for found in (plot.table([one]), plot.table([without]))
+    )
+    assert before["sleeper"] > after["sleeper"] == 0
+    assert after["others"] == pytest.approx(before["others"] * 13 / 14, rel=0.05)
+    assert after["others_variance"] > before["others_variance"]
+
+
+def test_a_sleeper_is_compared_share_by_share_with_the_time_before(
+    simulated: dict[str, list[RunTables]],
+) -> None:
+    plot = plots.load("perturbed_member")
+    numbers = plot.table(simulated["perturbed_member"])
+    kept = {}
+    for arm, rows in numbers.groupby(["protocol", "variant"]):
+        assert rows["asleep"].to_list() == [0.0, 0.4, 0.9], arm
+        assert rows["runs"].to_list() == [2, 1, 1]
+        others = rows.set_index("asleep")["others"]
+        kept[arm] = others[0.9] / others[0.0]
+    assert set(plot.series(simulated["perturbed_member"])["asleep"]) == {0.4, 0.9}
+    # RMTP's source waits for who reports to it, the sooner the shorter its window is.
+    assert kept["rmtp", "window = 16"] < 0.7 * kept["rmtp", "window = 64"]
+    assert kept["rmtp", "window = 64"] < 0.8 and kept["srm", ""] > 0.95
+
+
+def test_the_sleeper_is_named_and_is_the_node_after_the_source_in_every_run(
+    simulated: dict[str, list[RunTables]],
+) -> None:
+    (one,) = simulated["perturbed_member"]
+    origins = one.deliveries.groupby("run")["origin"].first()
+    for timeline in one.manifest["timelines"]:
+        asleep = {node for step in timeline["steps"] for node in step["nodes"]}
+        assert {(origins[run] + 1) % 16 for run in timeline["runs"]} == asleep
+    words = words_of(figure_of("perturbed_member", simulated["perturbed_member"]))
+    assert "who sleeps: nodes = source+1." in words
+
+
+def test_deliveries_of_pbcast_lie_beside_the_exact_distribution(
+    simulated: dict[str, list[RunTables]],
+) -> None:
+    plot = plots.load("pbcast_histogram")
+    numbers = plot.table(simulated["pbcast_histogram"])
+    for _, cell in numbers.groupby("buffer_rounds"):
+        assert list(cell["delivered"]) == [*range(1, 13)]
+        assert cell["multicasts"].sum() == 60
+        assert cell["predicted"].sum() == pytest.approx(60)
+    words = words_of(figure_of("pbcast_histogram", simulated["pbcast_histogram"]))
+    for text in ("n = 60", "95% interval", "exact", "(logarithmic)", "10% at the sender", "p = "):
+        assert text in words
+
+
+def test_the_load_of_a_buffer_is_the_rate_over_what_packets_carry(
+    simulated: dict[str, list[RunTables]],
+) -> None:
+    """40 multicasts a second in rounds of 0.25 s are 10 a round, for 2 packets of 10 or of 3."""
+    numbers = plots.load("buffer_policies").table(simulated["buffer_policies"])
+    assert sorted(set(numbers["load"])) == [0.5, 1.667]
+    assert (numbers["runs"] == 2).all() and numbers["policy"].nunique() == 5
+    high = numbers[numbers["policy"] == "highest_priority"]
+    assert (high["inversions_share"] == 0).all()
+    assert (high["top_priority"] > high["delivered"]).all()
+    assert (high["delivered"] > high["bottom_priority"]).all()
+    others = numbers[numbers["policy"] != "highest_priority"]
+    assert others["inversions_share"].between(0.1, 1.0).all()
+
+
+@pytest.mark.parametrize(
+    "name", ["buffer_policies", "half_the_nodes_die", "half_the_packets_die", "partition_heals"]
+)
+def test_voided_runs_alone_are_not_drawn(name: str, simulated: dict[str, list[RunTables]]) -> None:
+    (one,) = simulated[name]
+    spoilt = dataclasses.replace(one, runs=one.runs.assign(voided=True))
+    assert plots.load(name).draw([spoilt]) is None

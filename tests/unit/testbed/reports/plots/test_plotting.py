@@ -1,0 +1,91 @@
+"""Helpers of the plots."""
+
+from __future__ import annotations
+
+import errno
+import os
+from itertools import pairwise
+from pathlib import Path
+
+import pytest
+
+from testbed.reports.plots import _style
+
+
+def test_texts_at_one_place_are_moved_apart_evenly_and_others_stay() -> None:
+    assert _style.apart([0.0, 0.1, 0.9], 0.2) == pytest.approx([-0.05, 0.15, 0.9])
+    assert _style.apart([0.3, 0.3, 0.3], 0.1) == pytest.approx([0.2, 0.3, 0.4])
+    assert _style.apart([], 0.1) == []
+
+
+def test_a_plot_that_finds_no_room_leaves_the_one_before(tmp_path: Path) -> None:
+    file = tmp_path / "core_load.svg"
+    file.write_text("before")
+
+    def full(path: Path) -> None:
+        path.write_text("half")
+        raise OSError(errno.ENOSPC, os.strerror(errno.ENOSPC))
+
+    with pytest.raises(OSError, match="No space left"):
+        _style.write_whole(file, full)
+    assert [path.read_text() for path in tmp_path.iterdir()] == ["before"]
+
+
+@pytest.mark.parametrize("scale", ["linear", "log"])
+def test_a_legend_with_headroom_hides_no_point(scale: str) -> None:
+    with _style.applied():
+        figure, axes = _style.canvas()
+        axes.set_yscale(scale)
+        lines = [axes.plot([1, 2], [high, 9], label=f"line {high}")[0] for high in (3, 5, 7, 9)]
+        _style.headroom(axes, len(lines))
+        _style.legend(axes, "upper left", [(line, str(line.get_label())) for line in lines])
+    figure.draw_without_rendering()
+    box = axes.get_legend().get_window_extent()
+    assert axes.transData.transform((2, 9))[1] < box.y0
+
+
+def test_a_long_title_stays_inside_its_figure() -> None:
+    figure, _ = _style.canvas()
+    _style.title(figure, "C6", "half of the nodes dead, or half the group with half the packets?")
+    figure.draw_without_rendering()
+    assert figure._suptitle.get_window_extent().x1 <= figure.bbox.x1
+
+
+def test_a_plot_says_how_many_runs_its_means_have():
+    assert _style.means([10, 8, 10], 0.95) == "Means of 8 or 10 runs, with 95% intervals"
+    assert _style.means([4]) == "Means of 4 runs"
+    assert _style.means([1, 1], 0.95) == "Single runs"
+
+
+@pytest.mark.parametrize("ticks", [2, 10, 30])
+@pytest.mark.parametrize("along", ["x", "y"])
+def test_labels_of_an_axis_are_never_written_over_each_other(
+    tmp_path: Path, ticks: int, along: str
+) -> None:
+    figure, axes = _style.canvas()
+    axes.set(**{f"{along}ticks": range(ticks)})
+    axes.set(**{f"{along}ticklabels": [f"{_style.percent(n / 200)} lost" for n in range(ticks)]})
+    _style.save(figure, tmp_path / "plot")
+    shown = [
+        label for label in getattr(axes, f"{along}axis").get_ticklabels() if label.get_visible()
+    ]
+    boxes = [label.get_window_extent() for label in shown]
+    ends = [(getattr(box, f"{along}0"), getattr(box, f"{along}1")) for box in boxes]
+    assert all(high < low for (_, high), (low, _) in pairwise(sorted(ends)))
+    assert len(shown) >= min(ticks, 5)
+
+
+@pytest.mark.parametrize(
+    ("share", "text"), [(0, "0%"), (0.005, "0.5%"), (0.07, "7%"), (0.125, "12.5%"), (1, "100%")]
+)
+def test_a_share_has_the_digits_that_it_needs(share: float, text: str) -> None:
+    assert _style.percent(share) == text
+
+
+def test_rows_that_are_listed_from_the_top_keep_their_names(tmp_path: Path) -> None:
+    names = ["mail", "rumor", "both"]
+    figure, axes = _style.canvas()
+    axes.barh(names, [1, 2, 3])
+    axes.invert_yaxis()
+    _style.save(figure, tmp_path / "plot")
+    assert [label.get_text() for label in axes.get_yticklabels()] == names

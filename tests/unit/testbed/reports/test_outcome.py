@@ -1,0 +1,125 @@
+"""What a reader is shown of verdicts."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+import pytest
+
+from testbed.analysis import claims
+from testbed.analysis.stats.estimates import Interval
+from testbed.analysis.verdicts.model_samples import Engines
+from testbed.analysis.verdicts.verdict import INCONCLUSIVE, REFUTED, SUPPORTED, VERIFIED, Verdict
+from testbed.records.tables import CELL
+from testbed.reports import text_tables
+from testbed.reports.outcome import Outcome
+
+
+def verdict(**values: object) -> Verdict:
+    """A verdict with these values, the others being plain ones."""
+    numbers = {"predicted": 1.0, "measured": 1.0, "low": 0.9, "high": 1.1, "level": 0.95}
+    texts = {"part": "form", "unit": "rounds", "verdict": SUPPORTED, "expected": SUPPORTED}
+    rest = {"statement": "", "source": "", "plot": "", "conditions": {}, "margin": None}
+    more = {"p": 0.01, "p_refute": 1.0, "runs": 20, "voided": 0, "reasons": (), "notes": ()}
+    return Verdict(**{**numbers, **texts, **rest, **more, "check": False, **values})
+
+
+def shown(verdicts: list[Verdict], capsys: pytest.CaptureFixture[str]) -> str:
+    health = {"ok": True, "reasons": []}
+    Outcome(Path("results"), "validation", 1, health, [], verdicts, brief=True).show()
+    return " ".join(capsys.readouterr().out.split())
+
+
+def test_rows_of_one_part_name_what_tells_them_apart(capsys: pytest.CaptureFixture[str]) -> None:
+    rows = [
+        verdict(claim="C2", evidence="simulated", conditions={"fan_out": b}, reasons=("why",))
+        for b in (1, 2)
+    ]
+    rows.append(verdict(claim="C2", part="constant", evidence="simulated", reasons=("why",)))
+    text = shown(rows, capsys)
+    assert "C2 form (b = 1), C2 form (b = 2), C2 constant: why" in text
+
+
+def test_a_check_that_several_claims_have_stands_once(capsys: pytest.CaptureFixture[str]) -> None:
+    each = {"part": "check: targets", "evidence": "simulated", "check": True}
+    rows = [verdict(claim=claim, **each) for claim in ("C8", "C9")]
+    rows.append(verdict(claim="C9", measured=0.5, **each))
+    text = shown(rows, capsys)
+    assert (text.count("C8 check"), text.count("C9 check")) == (1, 1)
+
+
+def test_an_exact_number_has_no_interval(capsys: pytest.CaptureFixture[str]) -> None:
+    text = shown(claims.judge(["C4"], [], None, Engines(factor=0.1)), capsys)
+    assert "C4 figures 0.00342 0.00342 supported" in text
+
+
+def test_a_claim_that_was_not_run_has_a_reason_and_no_numbers(
+    capsys: pytest.CaptureFixture[str],
+) -> None:
+    left_out = claims.experiments()["C13"]
+    text = shown(claims.judge(["C13"], [], None, Engines(), left_out=left_out), capsys)
+    reason = "C13 all: not run: its runs on hosts take longer than this: slow_link"
+    assert text.startswith(f"C13 was not run. {reason}")
+
+
+def test_a_table_of_80_columns_breaks_no_word_and_has_hosts_first(
+    capsys: pytest.CaptureFixture[str],
+) -> None:
+    """Of the longest name that a part has, and the widest numbers."""
+    wide = {"predicted": Interval(0.0587, 0.1161), "measured": 1234.5, "low": -1.23e-10}
+    rows = [
+        verdict(claim="C12", evidence="simulated", verdict=VERIFIED, **wide),
+        verdict(claim="C12", part="topology_aware: crossings", evidence="emulated", **wide),
+        verdict(claim="C15", part="requests: each size", evidence="simulated", verdict=REFUTED),
+    ]
+    health = {"ok": True, "reasons": []}
+    Outcome(Path("results"), "validation", 1, health, [], rows, brief=True).show()
+    lines = capsys.readouterr().out.splitlines()
+    assert max(map(len, lines)) <= 80
+    words = " ".join(lines).split()
+    assert {"topology_aware:", "crossings", "0.0587..0.116", "[-1.23e-10,", "(model)"} <= {*words}
+    assert words.index("topology_aware:") < words.index("(model)")
+    assert lines[-1] == "C12 holds; C15 is refuted."
+
+
+def summary_row(**values: object) -> dict[str, object]:
+    about = {"protocol": "push", "nodes": 8, "loss_ratio": 0.3, "options": {}, "fan_out": 1}
+    return {**dict.fromkeys(CELL, "same"), **about, "runs": 20, "voided": 0, **values}
+
+
+def test_cells_are_told_apart_and_means_have_their_half_width(
+    capsys: pytest.CaptureFixture[str],
+) -> None:
+    mean = {"mean": 5.123, "sd": 1.0, "low": 4.891, "high": 5.355}
+    rows = [summary_row(rounds_to_all=mean), summary_row(fan_out=2, voided=3, traffic=mean)]
+    Outcome(Path("results"), "latency", 1, {"ok": True, "reasons": []}, rows).show()
+    first, second = [line.split() for line in capsys.readouterr().out.splitlines() if "±" in line]
+    assert first == ["push", "(b", "=", "1)", "20", "5.1±0.2"]
+    assert second == ["push", "(b", "=", "2)", "17", "of", "20", "5.1±0.2"]
+
+
+def test_cells_with_faults_are_told_apart_by_the_words_that_differ() -> None:
+    faults = ("partition [3] at_s 3 for_s 3", "partition [3] at_s 3 for_s 9")
+    rows = [summary_row(faults=fault) for fault in faults]
+    assert text_tables.names(rows) == ["push (for_s 3)", "push (for_s 9)"]
+    rows.append(summary_row(faults="kill 0.5 at_s 1"))
+    assert text_tables.names(rows) == [f"push ({row['faults']})" for row in rows]
+    assert text_tables.names(rows[:1]) == ["push"]
+
+
+def test_an_experiment_shows_the_claims_that_its_runs_can_judge(
+    capsys: pytest.CaptureFixture[str],
+) -> None:
+    few = {"evidence": "simulated", "verdict": INCONCLUSIVE}
+    rows = [
+        verdict(claim="C1", reasons=("needs 5 sizes",), **few),
+        verdict(claim="C2", reasons=("some 20 more runs would decide",), more_runs=20, **few),
+        verdict(claim="C5", evidence="simulated", verdict=VERIFIED),
+    ]
+    mean = {"mean": 5.123, "sd": 1.0, "low": 4.891, "high": 5.355}
+    summary = [summary_row(rounds_to_all=mean)]
+    Outcome(Path("results"), "latency", 1, {"ok": True, "reasons": []}, summary, rows).show()
+    text = capsys.readouterr().out
+    assert "C2 form: some 20 more runs would decide\n" in text
+    assert "C5 form" in text and "C1" not in text and "inconclusive" not in text
+    assert shown(rows, capsys).count("inconclusive") == 2

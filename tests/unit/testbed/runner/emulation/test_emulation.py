@@ -1,0 +1,169 @@
+"""What an emulation makes of its gates: whose runs are voided, with no network at all."""
+
+from __future__ import annotations
+
+from itertools import count
+from types import SimpleNamespace
+from typing import Any, cast
+
+import pandas as pd
+import pytest
+
+from testbed import experiment
+from testbed.emulator.hosts.fault_injector import Player
+from testbed.emulator.hosts.session import Session
+from testbed.experiment import Cell
+from testbed.experiment.batches import Batch
+from testbed.experiment.faults.timeline import Timeline
+from testbed.experiment.orders import SessionReport
+from testbed.experiment.replicates import Replicate, replicates
+from testbed.progress import Progress
+from testbed.runner.emulation._workloads import Workloads
+from testbed.runner.emulation.load_control import ATTEMPTS
+from testbed.runner.emulation.networks import Emulation
+
+LATENCY = experiment.load("latency", settings=["nodes=8", "protocol=push"])
+
+
+def emulation() -> Emulation:
+    return Emulation(LATENCY, 1, Progress(), 0)
+
+
+def workloads(tables: Emulation, session: Any = None) -> Workloads:
+    return Workloads(session, tables, tables.pace, Progress(), experiment=LATENCY, seed=1, boot=0)
+
+
+def runs(*, first: int, round_s: float) -> list[Replicate]:
+    return list(replicates(1, count(first), 0, LATENCY.cells[0], 2, round_s))
+
+
+def test_packets_that_left_their_links_late_void_the_runs_that_they_were_of_alone() -> None:
+    """Of two batches on one network the second is late, by more than a tenth of its round."""
+    lateness = iter([4.0, 25.0])
+    shaping = SimpleNamespace(late_ms=lambda: next(lateness))
+    session = cast(Session, SimpleNamespace(shaping=shaping))
+    early, late = runs(first=1, round_s=0.2), runs(first=3, round_s=0.2)
+    for each in (early, late):
+        workloads(emulation(), session)._judge_links(each)
+    assert [each.reasons for each in early] == [[], []]
+    assert [each.reasons for each in late] == [["packets 25 ms late at p99, limit 20 ms"]] * 2
+
+
+@pytest.mark.parametrize("late", ["", "step kill of fault 0 45 ms late, limit 40 ms"])
+def test_a_step_that_came_late_voids_every_run_of_its_batch(late: str) -> None:
+    batch = Batch(Timeline((), (0,), {}, {}, {}), runs(first=1, round_s=0.4))
+    player: Any = SimpleNamespace(windows=[], unplugged={3}, late=late, played=[])
+    mine = emulation()
+    faulty = cast(Cell, SimpleNamespace(faults=["a kill"]))
+    workloads(mine)._note_faults(faulty, batch, cast(Player, player))
+    assert [each.reasons for each in batch.replicates] == [[late] if late else []] * 2
+    assert mine.unplugged == {1: {3}, 2: {3}}
+
+
+def test_an_agent_that_stood_still_voids_the_runs_that_it_spoilt_and_no_other() -> None:
+    mine = emulation()
+    mine.replicates = runs(first=1, round_s=0.4)
+    mine._judge_session(0, SessionReport([], {}, {2: "the agent of h3 was stopped"}))
+    assert [each.reasons for each in mine.replicates] == [[], ["the agent of h3 was stopped"]]
+    mine._judge_session(0, SessionReport(["a datagram is unexplained", "another"], {}))
+    assert [each.reasons[-1] for each in mine.replicates] == ["a datagram is unexplained"] * 2
+
+
+class Played:
+    """An emulation whose runs begin a round apart and last three. Timers of some are late."""
+
+    def __init__(
+        self, protocol: str, *late: set[int], lossless: bool = True, late_s: float = 0.09
+    ) -> None:
+        """`late` are the places of the late runs in each batch."""
+        loaded = experiment.load(
+            "latency", settings=["nodes=8", f"protocol={protocol}"], repeats=40
+        )
+        self.cell = loaded.cells[0]
+        self.emulation = Emulation(loaded, 1, Progress(), 0)
+        self.batches: list[Batch] = []
+        self.cells: list[Cell] = []
+        self.forgiven = 0
+        self._late = iter(late)
+        self._lossless = lossless
+        self._late_ns = 1e9 * late_s
+
+    def play(self) -> None:
+        mine: Any = self.emulation
+        mine.read_events = self._read
+        session: Any = SimpleNamespace(
+            trace=None,
+            program=self.cell if self.cell.protocol == "serf" else None,
+            reckon=lambda: None,
+            worked_s=lambda: 0.0,
+            forgive=self._forgive,
+            lossless=lambda: self._lossless,
+        )
+        retries = mine._retries(session, 0)
+        retries._workloads.spread = self._spread
+        retries.play(self.cell)
+
+    def seeds(self) -> list[int]:
+        return sorted(each.order.seed for each in self.emulation.replicates)
+
+    def _forgive(self) -> None:
+        self.forgiven += 1
+
+    def _spread(self, cell: Cell, batch: Batch, round_s: float) -> None:
+        for place, each in enumerate(batch.replicates):
+            each.start_ns = int(place * round_s * 1e9)
+            each.stop_ns = each.start_ns + int(3 * round_s * 1e9)
+        self.emulation.replicates += batch.replicates
+        self.batches.append(batch)
+        self.cells.append(cell)
+
+    def _read(self, *_: object) -> pd.DataFrame:
+        late = next(self._late, set())
+        ticks = pd.DataFrame({"run": self.batches[-1].runs, "event": "tick", "value": 1e6})
+        ticks.loc[ticks.index.isin(late), "value"] = self._late_ns
+        found = ticks.assign(time_ns=1, host=0, reason=0)
+        self.emulation.events.append(found)
+        return found
+
+
+def test_runs_of_a_program_that_began_in_a_busy_moment_are_repeated_with_their_seeds() -> None:
+    """Timers are late when multicasts 14 to 16 have just begun. Those of the 10 periods before the
+    first one are disturbed, too."""
+    mine = Played("serf", {13, 14, 15})
+    mine.play()
+    kept = {each.order.run for each in mine.emulation.replicates}
+    assert kept == {*range(1, 5), *range(17, 41), *range(41, 53)}
+    assert mine.seeds() == sorted(each.order.seed for each in mine.batches[0].replicates)
+    assert len({*mine.seeds()}) == 40 and mine.emulation.repeated == 1
+    assert [cell.run.concurrent for cell in mine.cells] == [None, 2]
+
+
+def test_only_runs_that_were_under_way_in_a_busy_moment_are_repeated() -> None:
+    """Runs 21 to 23 are late. Runs 19 and 20 were still under way, and run 18 had just ended."""
+    mine = Played("push", {20, 21, 22})
+    mine.play()
+    assert [len(batch.replicates) for batch in mine.batches] == [40, 5]
+    kept = {each.order.run for each in mine.emulation.replicates}
+    assert kept == {*range(1, 19), *range(24, 41), *range(41, 46)}
+    assert {*pd.concat(mine.emulation.events)["run"]} == kept
+    assert mine.seeds() == sorted(each.order.seed for each in mine.batches[0].replicates)
+    assert len({*mine.seeds()}) == 40 and mine.forgiven == 0
+
+
+@pytest.mark.parametrize(("late", "lossless"), [({*range(0, 40, 2)}, True), ({20, 21, 22}, False)])
+def test_a_cell_is_repeated_whole_if_most_runs_were_disturbed_or_datagrams_got_lost(
+    late: set[int], lossless: bool
+) -> None:
+    mine = Played("push", late, lossless=lossless)
+    mine.play()
+    assert [len(batch.replicates) for batch in mine.batches] == [40, 40]
+    assert {each.order.run for each in mine.emulation.replicates} == {*range(41, 81)}
+    assert mine.batches[1].replicates[0].order.round_s > mine.batches[0].replicates[0].order.round_s
+    assert mine.forgiven == 1
+
+
+def test_a_machine_that_stays_busy_ends_the_attempts() -> None:
+    mine = Played("push", *[{*range(40)}] * 9, late_s=1.0)
+    mine.play()
+    assert len(mine.batches) == ATTEMPTS
+    assert len(mine.emulation.replicates) == 40

@@ -1,0 +1,42 @@
+"""What `testbed remote setup` sends is the same from a clone and from a wheel."""
+
+from __future__ import annotations
+
+import io
+import subprocess
+import sys
+import tarfile
+from pathlib import Path
+
+from testbed import commit
+from testbed.records import provenance
+from testbed.runner.remote import source_archive
+
+ROOT = Path(__file__).parents[4]
+
+SAY = """
+import sys
+from testbed.records import provenance as metadata
+from testbed.runner.remote import source_archive as bundle
+print(metadata.__file__, metadata.code())
+open("bundle.tar.gz", "wb").write(bundle.pack())
+"""
+
+
+def contents(archive: bytes) -> dict[str, bytes]:
+    with tarfile.open(fileobj=io.BytesIO(archive)) as files:
+        return {entry.name: files.extractfile(entry).read() for entry in files}
+
+
+def test_a_wheel_sends_what_a_clone_sends(tmp_path: Path) -> None:
+    build = [sys.executable, "setup.py", "-q", "build", "--build-base", tmp_path / "build"]
+    subprocess.run([*build, "--build-lib", tmp_path], cwd=ROOT, check=True, capture_output=True)
+    said = subprocess.run(
+        [sys.executable, "-c", SAY], cwd=tmp_path, capture_output=True, text=True, check=True
+    )
+    file, code = said.stdout.split()
+    assert Path(file).is_relative_to(tmp_path)
+    assert code == provenance.code()
+    sent = contents((tmp_path / "bundle.tar.gz").read_bytes())
+    assert sent == contents(source_archive.pack())
+    assert {*commit.SET_UP, "testbed/experiment/shipped/latency.toml"} <= set(sent)

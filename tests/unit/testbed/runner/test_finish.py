@@ -1,0 +1,21 @@
+"""A claim that a user's own network does not fit is named with what it assumes."""
+
+from __future__ import annotations
+
+from testbed.runner._finish import unjudged
+from topologies import catalog
+from topologies.formats import manifest_json
+
+CHOSEN = ["push_latency", "topology_aware"]
+
+
+def test_assumptions_that_a_network_does_not_meet_are_said() -> None:
+    graph = catalog.build("star", hosts_per_subnet=(3, 2, 1, 1))
+    cell = {"topology": "mine", "network": manifest_json.to_text(graph)}
+    claim, network = unjudged([cell, cell], CHOSEN, {"C1"})
+    assert claim.startswith("C12 is not judged here. It assumes two equal subnets joined by one")
+    assert network == "mine: core router r0, subnets with 3, 2, 1, 1 hosts"
+
+
+def test_nothing_is_said_about_shipped_topologies() -> None:
+    assert not [*unjudged([{"topology": "star", "network": ""}], CHOSEN, set())]

@@ -1,0 +1,56 @@
+"""A mistake in a user's protocol shows before a long run, and its prints are kept."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+import pytest
+
+from testbed import experiment
+from testbed.errors import Notice, UsageError
+from testbed.experiment import Experiment
+from testbed.progress import Progress
+from testbed.runner import simulation
+from testbed.runner.preflight import rehearse
+from testbed.simulator.sandbox import watchdog
+from testbed.teaching.grading import assignment
+
+RIGHT = assignment.answer(assignment.load("push"))
+
+
+def latency(folder: Path, old: str, new: str) -> Experiment:
+    assert old in RIGHT
+    file = folder / "mine.py"
+    file.write_text(RIGHT.replace(old, new))
+    return experiment.load("latency", protocols=(str(file),), settings=("nodes=8",), repeats=2)
+
+
+def test_a_call_that_never_returns_ends_the_command_with_its_line(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(watchdog, "PATIENCE_S", 0.5)
+    with pytest.raises(UsageError, match=r"mine: on_round took over .* \(mine.py, line \d+\)"):
+        rehearse(latency(tmp_path, "return sends", "while True: pass").cells)
+
+
+def test_a_loop_that_begins_later_ends_a_simulation(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(watchdog, "PATIENCE_S", 1.0)
+    loaded = latency(tmp_path, "return sends", "while k > 2: pass\n        return sends")
+    with pytest.raises(UsageError, match="on_round took over"):
+        simulation.simulate(loaded, seed=1, folder=tmp_path, progress=Progress())
+
+
+def test_an_exception_is_told_at_once(tmp_path: Path) -> None:
+    with pytest.warns(Notice, match="mine fails: NameError: name 'sent'"):
+        rehearse(latency(tmp_path, "return sends", "return sent").cells)
+
+
+def test_what_a_protocol_prints_is_in_the_run_directory(
+    tmp_path: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
+    loaded = latency(tmp_path, "return sends", "print('round', k)\n        return sends")
+    path = simulation.simulate(loaded, seed=1, folder=tmp_path, progress=Progress())
+    assert (path / "logs" / "printed.txt").read_text().startswith("round 1\n")
+    assert capsys.readouterr().out == ""

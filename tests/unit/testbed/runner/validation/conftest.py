@@ -1,0 +1,24 @@
+"""Validations without a network."""
+
+from __future__ import annotations
+
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from testbed.experiment import Experiment
+from testbed.runner import emulation, simulation
+
+
+@pytest.fixture
+def ran(monkeypatch: pytest.MonkeyPatch) -> list[str]:
+    """The experiments run so far; each is simulated in place of an emulation."""
+    names: list[str] = []
+
+    def emulate(experiment: Experiment, *, pace: object = None, **more: Any) -> Path:
+        names.append(experiment.name)
+        return simulation.simulate(experiment, **more)
+
+    monkeypatch.setattr(emulation, "emulate", emulate)
+    return names

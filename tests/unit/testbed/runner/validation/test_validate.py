@@ -1,0 +1,193 @@
+"""Validations that need no network."""
+
+from __future__ import annotations
+
+import dataclasses
+import json
+from pathlib import Path
+
+import pytest
+
+from testbed import experiment
+from testbed.analysis import claims
+from testbed.analysis.verdicts.model_samples import Engines
+from testbed.analysis.verdicts.verdict import INCONCLUSIVE, NOT_RUN, SUPPORTED, VERIFIED
+from testbed.errors import UsageError
+from testbed.progress import Progress
+from testbed.records import run_directory
+from testbed.reports.outcome import Outcome
+from testbed.runner.simulation import simulate
+from testbed.runner.validation import _plans
+from testbed.runner.validation.entry import validate
+from tests import synthetic
+
+
+class Counted(Progress):
+    def __init__(self) -> None:
+        self.expected, self.done = 0.0, 0.0
+        self.said: list[str] = []
+
+    def expect(self, seconds: float) -> None:
+        self.expected += seconds
+
+    def advance(self, seconds: float) -> None:
+        self.done += seconds
+
+    def say(self, text: str) -> None:
+        self.said.append(text)
+
+
+def judged(folder: Path, seed: int = 3) -> Outcome:
+    return validate(
+        ["C4", "C13", "C16"], folder=folder, progress=Progress(), variant="quick", seed=seed
+    )
+
+
+def test_a_validation_by_the_engines_lists_what_was_drawn(tmp_path: Path) -> None:
+    outcome = judged(tmp_path)
+    manifest = json.loads((outcome.run_dir / "manifest.json").read_text())
+    assert {row["engine"] for row in manifest["engines"]} == {"counts", "srm_star"}
+    written = json.loads((outcome.run_dir / "verdicts.json").read_text())["verdicts"]
+    assert [row["claim"] for row in written].count("C13") == 1
+
+
+def test_the_same_seed_gives_the_same_numbers(tmp_path: Path) -> None:
+    rows = [[row.row() for row in judged(tmp_path, seed).verdicts] for seed in (3, 3, 4)]
+    assert rows[0] == rows[1] != rows[2]
+
+
+def test_claims_judged_in_processes_of_their_own_find_what_they_find_in_one(
+    tmp_path: Path,
+) -> None:
+    rows = claims.judge(["C4", "C13", "C16"], [], None, Engines(3), left_out=["ack_implosion"])
+    apart = {(row.claim, row.part): row for row in judged(tmp_path).verdicts}
+    together = {(row.claim, row.part): row for row in rows if row.evidence != "emulated"}
+    assert together and together == {key: apart[key] for key in together}
+
+
+def test_what_only_a_longer_validation_runs_is_no_failure_of_a_short_one() -> None:
+    (row,) = claims.judge(["C11"], [], left_out=["core_load"])
+    assert row.verdict == NOT_RUN
+    assert "take longer" in row.reasons[0]
+    loads = synthetic.core_load()
+    rows = claims.judge(["C12"], [loads], left_out=["latency"])
+    found = {row.part: row.verdict for row in rows}
+    assert found == {"load: constant": SUPPORTED, "time: form": NOT_RUN, "time: constant": NOT_RUN}
+
+
+def test_a_claim_sees_the_runs_of_its_own_experiments_alone() -> None:
+    own, other = (
+        dataclasses.replace(
+            synthetic.latency(repeats=40, seed=seed), manifest={"experiment": {"name": name}}
+        )
+        for seed, name in enumerate(("latency", "another"))
+    )
+    for tables in ([own, other], [other]):
+        rows = claims.judge(["C1"], tables)
+        assert {row.runs for row in rows if row.verdict != NOT_RUN} == {5 * 40}
+
+
+def test_progress_is_told_what_was_expected(tmp_path: Path) -> None:
+    counted = Counted()
+    validate(["C4", "C16"], folder=tmp_path, progress=counted, variant="quick", seed=1)
+    assert counted.done == counted.expected > 0
+
+
+def test_without_hosts_simulations_judge_what_they_can(tmp_path: Path) -> None:
+    outcome = validate(
+        ["C1"],
+        folder=tmp_path,
+        progress=Progress(),
+        variant="quick",
+        settings=["nodes=8,16,32,64,128"],
+        seed=1,
+        hosts=False,
+    )
+    assert {row.evidence for row in outcome.verdicts} == {"simulated"}
+    assert VERIFIED in {row.verdict for row in outcome.verdicts}
+    assert SUPPORTED not in {row.verdict for row in outcome.verdicts}
+
+
+def protocols(names: list[str], variant: str, **stand_ins: str) -> dict[str, set[str]]:
+    plan = _plans.make(names, variant, (), stand_ins)
+    return {step.name: {cell.protocol for cell in step.experiment.cells} for step in plan.steps}
+
+
+def test_a_claim_alone_runs_only_the_protocols_that_it_needs() -> None:
+    both = {"push", "topology_aware"}
+    assert protocols(["C1"], "quick") == {"latency": {"push"}}
+    assert protocols(["C1"], "quick", push="rumor") == {"latency": {"rumor"}}
+    assert protocols(["C12"], "quick") == {"core_load": {"topology_aware"}, "latency": both}
+    assert protocols(["C1", "C11", "C12"], "quick") == {"latency": both, "core_load": both}
+    assert protocols(["C9"], "default") == {"in_step": {"pull"}}
+
+
+def needed() -> list[tuple[str, str]]:
+    """Each claim that names protocols of an experiment, with the experiment."""
+    found = {name: claims.load(name).CLAIM.protocols for name in claims.names()}
+    return [(name, experiment) for name, protocols in found.items() for experiment in protocols]
+
+
+@pytest.mark.parametrize(("name", "of"), needed())
+def test_a_claim_finds_the_same_without_the_other_protocols(
+    name: str, of: str, tmp_path: Path
+) -> None:
+    settings = ("nodes=8,16,32", "rounds=3" if of == "core_load" else "repeats=3")
+    loaded = experiment.load(of, settings=settings)
+    tables = run_directory.load(simulate(loaded, seed=1, folder=tmp_path, progress=Progress()))
+    mine = tables.runs["protocol"].isin(claims.load(name).CLAIM.protocols[of])
+    runs, cells = (set(tables.runs.loc[mine, column]) for column in ("run", "cell"))
+    alone = dataclasses.replace(
+        tables,
+        runs=tables.runs[mine],
+        events=tables.events[tables.events["run"].isin(runs)],
+        deliveries=tables.deliveries[tables.deliveries["run"].isin(runs)],
+        batches=tables.batches[tables.batches["cell"].isin(cells)],
+    )
+    assert len(runs) < len(tables.runs)
+    found = [
+        [str(row.row()) for row in claims.judge([name], [each]) if not row.check]
+        for each in (tables, alone)
+    ]
+    assert found[0] == found[1]
+
+
+def test_what_chance_left_open_runs_a_second_time(tmp_path: Path, ran: list[str]) -> None:
+    """Too few rounds for a load within 3% of the formula."""
+    settings = ("nodes=16,24,32,48,64", "rounds=4")
+    outcome = validate(
+        ["C11"], folder=tmp_path, progress=Progress(), variant="quick", settings=settings, seed=1
+    )
+    assert ran == ["core_load"] * 2
+    first, second = (
+        run_directory.load(path).runs["seed"] for path in tmp_path.glob("core_load/2*")
+    )
+    assert not {*first} & {*second}
+    assert "core_load, look 2" in outcome.notes[0]
+
+
+def test_runs_that_no_repetition_can_decide_are_not_repeated(
+    tmp_path: Path, ran: list[str]
+) -> None:
+    settings = ("nodes=16", "rounds=10")  # one size shows no growth
+    outcome = validate(
+        ["C11"], folder=tmp_path, progress=Progress(), variant="quick", settings=settings, seed=1
+    )
+    assert ran == ["core_load"]
+    assert {row.verdict for row in outcome.verdicts if not row.check} == {INCONCLUSIVE}
+
+
+def test_the_first_look_of_a_full_validation_can_judge_every_size() -> None:
+    plan = _plans.make(["C1"], "full", (), {})
+    (whole,) = (step.experiment for step in _plans.make(["C1", "C2"], "full", (), {}).steps[:1])
+    wanted = {cell.nodes: cell.run.repeats for cell in whole.cells if cell.protocol == "push"}
+    looks = [{c.nodes: c.run.repeats for c in step.experiment.cells} for step in plan.steps]
+    assert looks[0].keys() == wanted.keys() and min(looks[0].values()) == 10
+    assert {n: sum(look.get(n, 0) for look in looks) for n in wanted} == wanted
+
+
+def test_a_claim_of_full_validations_is_judged_if_it_is_named() -> None:
+    plan = _plans.make(["refdbms"], "default", (), {})
+    assert [step.name for step in plan.steps] == ["dead_replica"]
+    with pytest.raises(UsageError, match="refdbms: only a longer validation runs it"):
+        _plans.make(["refdbms"], "quick", (), {"refdbms": "bayou"})

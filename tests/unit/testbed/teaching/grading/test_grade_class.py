@@ -1,0 +1,108 @@
+"""A folder of solutions is graded: good ones, wrong ones, and files that are no solutions."""
+
+from __future__ import annotations
+
+import csv
+from pathlib import Path
+
+import pytest
+
+from benchmarks import grading
+from testbed.errors import UsageError
+from testbed.progress import Progress
+from testbed.teaching.grading import assignment, grade_class
+
+PUSH = assignment.load("push")
+
+
+def solution(*edit: str) -> str:
+    text = assignment.answer(PUSH)
+    assert not edit or edit[0] in text
+    return text.replace(*edit) if edit else text
+
+
+SOONER = "import signal as s; s.setitimer(s.ITIMER_VIRTUAL, s.getitimer(s.ITIMER_VIRTUAL)[0] / 10)"
+"""Shortens the time limit, if there is one."""
+STRANGE = {
+    "Jürgen Groß/push final.py": (solution().replace("\n", "\r\n"), ""),
+    "=cmd.py": (solution("return sends", "print('<b>hi</b>', k)\n        return sends"), ""),
+    "two.py": (solution() + "\n\nclass Other(Push):\n    pass\n", "2 subclasses of Protocol"),
+    "notes.txt": ("I could not do it", "is no Python file"),
+    "binary.py": ("\0\1\2", "is not text"),
+    "memory.py": (solution("self.held = {}", "self.held = {}; 'x' * 2**31"), "over 1 GB of memory"),
+    "table.py": (solution() + "\nTABLE = 'x' * 2**31\n", "over 1 GB of memory"),
+    "forks.py": ("import os\nwhile True: os.fork()\n" + solution(), "starts a process"),
+    "sleeps.py": (
+        f"{SOONER}\nwhile True: pass\n{solution()}",
+        "loop that never ends? (sleeps.py, line 2)",
+    ),
+    "raw.py": ("import os; os.write(1, b'no JSON')\n" + solution(), ""),
+    "ends.py": ("import os; os._exit(0)\n" + solution(), "was ended"),
+}
+
+
+def test_each_file_gets_a_row_with_its_cause(tmp_path: Path, monkeypatch) -> None:
+    folder, output = tmp_path / "class", tmp_path / "out"
+    for name, (text, _) in STRANGE.items():
+        (folder / name).parent.mkdir(parents=True, exist_ok=True)
+        (folder / name).write_text(text, encoding="utf-8", newline="")
+    grades = {each.file: each for each in grade_class.grade(folder, PUSH, output, Progress())}
+    assert grades.keys() == STRANGE.keys()
+    for name, (_, said) in STRANGE.items():
+        told = "; ".join(grades[name].feedback)
+        assert said in told if said else not told, (name, told)
+        assert grades[name].points == (0 if said else 10)
+    rows = list(csv.DictReader((output / "grades.csv").open(encoding="utf-8")))
+    assert "'=cmd.py" in [row["file"] for row in rows]  # no formula
+    page = (output / "=cmd.html").read_text(encoding="utf-8")
+    assert "&lt;b&gt;hi&lt;/b&gt; 1" in page and "10 of 10 points" in page
+    # The second time, nothing runs again.
+    monkeypatch.setattr(grade_class, "_asked", lambda *_: pytest.fail("graded again"))
+    assert {e.file: e for e in grade_class.grade(folder, PUSH, output, Progress())} == grades
+
+
+def test_ctrl_c_loses_no_grade(tmp_path: Path) -> None:
+    """benchmarks/grading.py does the same with 100 students."""
+    folder, output = tmp_path / "class", tmp_path / "out"
+    right = grading.write(folder, 6)
+    assert grading.grade(folder, output, until=2) == grading.INTERRUPTED
+    before = grading.kept(output)
+    assert 2 <= len(before) < 6
+    assert grading.grade(folder, output) == 0
+    after = grading.kept(output)
+    assert before.items() <= after.items() and len(after) == 6
+    rows = csv.DictReader((output / "grades.csv").open(encoding="utf-8"))
+    assert {row["file"]: row["passed"] == "yes" for row in rows} == right
+
+
+def test_a_folder_without_solutions_is_refused(tmp_path: Path) -> None:
+    with pytest.raises(UsageError, match="no solutions in it"):
+        grade_class.solutions(tmp_path)
+    with pytest.raises(UsageError, match="not a folder"):
+        grade_class.solutions(tmp_path / "missing")
+
+
+@pytest.mark.parametrize("name", assignment.names())
+def test_a_skeleton_runs_at_once_and_earns_less_than_everything(tmp_path: Path, name: str) -> None:
+    chosen = assignment.load(name)
+    (tmp_path / "mine.py").write_text(assignment.skeleton(chosen))
+    (grade,) = grade_class.grade(tmp_path, chosen, tmp_path / "out", Progress())
+    assert not grade.passed and grade.points < sum(chosen.points.values())
+    assert "crash" not in grade.kinds and "file" not in grade.kinds
+
+
+@pytest.mark.parametrize(
+    ("text", "said"),
+    [
+        ('like = "pusch"', "name a shipped protocol"),
+        ('like = "push"\ntitel = "x"', "unknown key titel; did you mean title?"),
+        ('like = "push"\n[points]\nrun = 1', "unknown key run; did you mean runs?"),
+        ('like = "push"\n[points]\nruns = -1', "runs = -1: write a number"),
+    ],
+)
+def test_a_slip_in_an_assignment_is_named(tmp_path: Path, text: str, said: str) -> None:
+    file = tmp_path / "mine.toml"
+    file.write_text(text)
+    with pytest.raises(UsageError) as raised:
+        assignment.load(str(file))
+    assert said in str(raised.value)

@@ -1,0 +1,62 @@
+"""A Graph as a JSON text and back, for the manifest of a run whose topology came from a file.
+
+Fields with their default are left out. A program that reads the manifest needs neither the file nor
+Mininet.
+"""
+
+from __future__ import annotations
+
+import json
+from dataclasses import MISSING, fields
+from functools import lru_cache
+from ipaddress import IPv4Address, IPv4Network
+from typing import Any
+
+from topologies.graph import Graph
+from topologies.parts.elements import Host, Impairment, Link, Router, Subnet
+
+_PARTS = {"routers": Router, "subnets": Subnet, "hosts": Host, "links": Link}
+_ADDRESSES = ("address", "gateway", "upper_address", "lower_address")
+_IMPAIRMENTS = ("receive", "send", "down", "up", "link")
+
+
+def to_text(graph: Graph) -> str:
+    """The JSON text of a Graph."""
+    found: dict[str, Any] = {"name": graph.name, "lan": graph.lan}
+    found |= {kind: [_plain(part) for part in getattr(graph, kind)] for kind in _PARTS}
+    return json.dumps(found | {"near": [sorted(nodes) for nodes in graph.near]})
+
+
+def _plain(part: Any) -> dict[str, Any]:
+    values = {each.name: (getattr(part, each.name), each.default) for each in fields(part)}
+    return {
+        name: _plain(value)
+        if isinstance(value, Impairment)
+        else str(value)
+        if isinstance(value, IPv4Address | IPv4Network)
+        else value
+        for name, (value, default) in values.items()
+        if default is MISSING or value != default
+    }
+
+
+@lru_cache(maxsize=64)
+def from_text(text: str) -> Graph:
+    """The Graph of a JSON text. Equal texts share one object. Raises GraphError for wrong parts."""
+    found = json.loads(text)
+    parts: dict[str, Any] = {
+        kind: tuple(_made(cls, each) for each in found[kind]) for kind, cls in _PARTS.items()
+    }
+    near = tuple(map(frozenset, found["near"]))
+    return Graph(found["name"], **parts, lan=found["lan"], near=near)
+
+
+def _made(cls: type, values: dict[str, Any]) -> Any:
+    for name, value in values.items():
+        if name == "prefix":
+            values[name] = IPv4Network(value)
+        elif name in _ADDRESSES:
+            values[name] = IPv4Address(value)
+        elif name in _IMPAIRMENTS:
+            values[name] = Impairment(**value)
+    return cls(**values)

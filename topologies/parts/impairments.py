@@ -1,0 +1,264 @@
+"""The impairments of links: of one direction of one link, and of all links of a topology.
+
+The model is that of sch_netem, so a field means the same to each backend and to the simulator. A
+packet may first be lost, then copied and corrupted. Then it waits for its delay and jitter;
+reordered packets do not wait. With a rate, the link is a queue: each packet needs time for its
+bytes, and starts after the packet before it.
+"""
+
+from __future__ import annotations
+
+import math
+import re
+from collections.abc import Mapping
+from dataclasses import dataclass, fields, replace
+from typing import Any, Literal, TypedDict, get_args
+
+from topologies.parts.errors import GraphError, near
+
+Distribution = Literal["uniform", "normal", "pareto"]
+LossKind = Literal["end_to_end", "per_link"]
+
+
+@dataclass(frozen=True, slots=True)
+class Impairment:
+    """The impairment of one direction of one link. By default there is none.
+
+    Ratios are 0..1 of the packets (a loss of 1 is a dead link). Raises GraphError for a value
+    outside its domain, nan included, and for a field that means nothing without another.
+    """
+
+    loss_ratio: float = 0.0
+    """The loss in the long run, with or without bursts."""
+    burst_packets: float | None = None
+    """The mean length of bad spells, in packets (Gilbert-Elliott). None: packets are lost
+    independently."""
+    bad_loss_ratio: float = 1.0
+    """The loss within a bad spell."""
+    good_loss_ratio: float = 0.0
+    """The loss between bad spells."""
+    delay_ms: float = 0.0
+    jitter_ms: float = 0.0
+    """Half the width of a uniform jitter, the standard deviation of the others."""
+    jitter_distribution: Distribution = "uniform"
+    """`pareto` has the shape 3; `normal` and `pareto` are cut off at 4 standard deviations, which
+    takes 0.023 of them from the mean of `pareto`."""
+    jitter_correlation: float = 0.0
+    """The correlation of successive jitters, as normal scores. It does not change the
+    distribution."""
+    reorder_ratio: float = 0.0
+    """The share of packets that skip delay and jitter, and so overtake others."""
+    duplicate_ratio: float = 0.0
+    """The share of packets that are sent twice. The second one may be lost or late
+    independently."""
+    corrupt_ratio: float = 0.0
+    """Share of the packets in which one bit is flipped."""
+    rate_mbit: float | None = None
+    """The rate of Ethernet frames: an IP packet and 14 bytes. None means no limit. A link with a
+    rate keeps the order of its packets, whatever the jitter."""
+    queue_packets: int | None = None
+    """The most packets that the link holds, with delayed ones. Further packets are dropped. None
+    means no limit."""
+
+    def __post_init__(self) -> None:
+        for field in fields(self):
+            name, value = field.name, getattr(self, field.name)
+            if value is None and field.default is None:
+                continue
+            if name == "jitter_distribution":
+                if value not in get_args(Distribution):
+                    raise GraphError(f"{name} = {value!r}: {near(str(value), _DISTRIBUTIONS)}")
+                continue
+            if isinstance(value, bool) or not isinstance(value, int | float):
+                raise GraphError(f"{name} = {value!r}: not a number; give one")
+            # Written so that nan fails too.
+            if name.endswith("_ratio") and not 0 <= value <= 1:
+                raise GraphError(f"{name} = {value}: outside 0..1; 0.5 is half of the packets")
+            if name.endswith("_ms") and not 0 <= value < math.inf:
+                raise GraphError(f"{name} = {value}: give a finite number of milliseconds from 0")
+        if self.rate_mbit is not None and not 0 < self.rate_mbit < math.inf:
+            raise GraphError(f"rate_mbit = {self.rate_mbit}: give a rate over 0, or none")
+        if not 0 <= self.jitter_correlation < 1:
+            raise GraphError(f"jitter_correlation = {self.jitter_correlation}: give 0 to below 1")
+        if self.queue_packets is not None and not (
+            isinstance(self.queue_packets, int) and self.queue_packets >= 1
+        ):
+            raise GraphError(f"queue_packets = {self.queue_packets}: give a whole number from 1")
+        self._check_company()
+        if self.burst_packets is not None:
+            self._check_burst(self.burst_packets)
+
+    def _check_company(self) -> None:
+        if self.reorder_ratio and not self.delay_ms:
+            raise GraphError(
+                f"reorder_ratio = {self.reorder_ratio}: without delay_ms there is nothing to "
+                "overtake; give a delay"
+            )
+        shaped = self.jitter_correlation or self.jitter_distribution != "uniform"
+        if shaped and not self.jitter_ms:
+            raise GraphError(
+                "jitter_distribution, jitter_correlation: have no effect without jitter_ms; give it"
+            )
+        if self.burst_packets is None and (self.bad_loss_ratio, self.good_loss_ratio) != (1.0, 0.0):
+            raise GraphError(
+                "bad_loss_ratio, good_loss_ratio: have no effect without burst_packets; give it"
+            )
+
+    def _check_burst(self, burst_packets: float) -> None:
+        if not 1 <= burst_packets < math.inf:
+            raise GraphError(f"burst_packets = {burst_packets}: give a number of packets from 1")
+        if not self.good_loss_ratio <= self.loss_ratio < self.bad_loss_ratio:
+            raise GraphError(
+                f"loss_ratio = {self.loss_ratio}: is the mean of good and bad spells; choose a "
+                f"value from good_loss_ratio = {self.good_loss_ratio} to below bad_loss_ratio = "
+                f"{self.bad_loss_ratio}"
+            )
+        worsens = self.spells[0]
+        if worsens > 1:
+            raise GraphError(
+                f"loss_ratio = {self.loss_ratio}, burst_packets = {burst_packets}: such short "
+                "bursts cannot lose so many packets; give more burst_packets"
+            )
+
+    @property
+    def spells(self) -> tuple[float, float]:
+        """The probabilities, for each packet, that a good link turns bad, and that a bad one turns
+        good.
+
+        A loss of 0.2 in bursts of 4: (0.0625, 0.25), bad for a fifth of the time.
+        """
+        assert self.burst_packets is not None
+        bad = (self.loss_ratio - self.good_loss_ratio) / (
+            self.bad_loss_ratio - self.good_loss_ratio
+        )
+        ends = 1 / self.burst_packets
+        return ends * bad / (1 - bad), ends
+
+    @property
+    def perfect(self) -> bool:
+        """True when there is nothing to shape."""
+        return self == PERFECT
+
+
+_DISTRIBUTIONS = get_args(Distribution)
+PERFECT = Impairment()
+FIELDS = frozenset(field.name for field in fields(Impairment))
+_MAY_LACK = frozenset(field.name for field in fields(Impairment) if field.default is None)
+
+
+def parse(text: str) -> dict[str, Any]:
+    """The fields that a text like `delay_ms=20,rate_mbit=none` names. Raises GraphError."""
+    found: dict[str, Any] = {}
+    for part in filter(None, (each.strip() for each in text.split(","))):
+        name, equals, value = (each.strip() for each in part.partition("="))
+        if not equals:
+            raise GraphError(f"{part!r}: write name=value, joined by commas")
+        found[name] = field_value(name, value)
+    return found
+
+
+def field_value(name: str, value: str) -> Any:
+    """The value of one field of an impairment, from its text. Raises GraphError."""
+    if name not in FIELDS:
+        raise GraphError(f"unknown impairment {name!r}; {near(name, FIELDS)}")
+    return value if name == "jitter_distribution" else _number(name, value)
+
+
+def _number(name: str, value: str) -> float | int | None:
+    """The number in a text, or None for `none` if the field may be None."""
+    may_lack = name in _MAY_LACK
+    if may_lack and value == "none":
+        return None
+    try:
+        number = float(value)
+        # Programs write whole numbers as 10.0 in a column where some are missing.
+        return int(number) if name == "queue_packets" and number.is_integer() else number
+    except ValueError as error:
+        remedy = "give one, or none" if may_lack else "give one"
+        raise GraphError(f"{name} = {value!r}: not a number; {remedy}") from error
+
+
+_MS = {"s": 1e3, "ms": 1.0, "us": 1e-3, "": 1e-3}
+"""The units of a time, as `tc` reads them, in milliseconds."""
+_AMOUNT = re.compile(r"(\d*\.?\d+) *([mu]?s|%|)(?:ecs?)?")
+
+
+def of_tclink(options: Mapping[str, Any]) -> Impairment:
+    """The impairment that the options of Mininet's `TCLink` stand for. Raises GraphError.
+
+    `bw=10, delay="5ms", loss=2` are a rate of 10 Mbit/s, a delay of 5 ms and a loss of 0.02. Other
+    options are left out.
+    """
+    percent = _amount("loss", options, {"": 1, "%": 1})
+    if percent > 100:
+        raise GraphError(f"loss = {options['loss']}: give a percentage from 0 to 100")
+    return Impairment(
+        loss_ratio=percent / 100,
+        delay_ms=_amount("delay", options, _MS),
+        jitter_ms=_amount("jitter", options, _MS),
+        rate_mbit=_amount("bw", options, {"": 1}) or None,
+        queue_packets=options.get("max_queue_size"),
+    )
+
+
+def _amount(name: str, options: Mapping[str, Any], units: Mapping[str, float]) -> float:
+    """The value of an option in the unit that counts as 1; 0 if it is missing."""
+    value = options.get(name) or 0
+    match = _AMOUNT.fullmatch(str(value))
+    if match is None or match[2] not in units:
+        known = " or ".join(unit for unit in units if unit) or "none"
+        raise GraphError(f"{name} = {value!r}: give a number from 0; units: {known}")
+    return float(match[1]) * units[match[2]]
+
+
+class OfLinks(TypedDict):
+    """The impairments that `Graph.grow` takes."""
+
+    receive: Impairment
+    send: Impairment
+    across: Impairment
+    across_up: Impairment
+
+
+def of_links(
+    loss_ratio: float = 0.0,
+    loss: LossKind = "end_to_end",
+    link_loss_ratio: float = 0.0,
+    access_delay_ms: float = 0.0,
+    core_delay_ms: float = 0.0,
+    access: str = "",
+    access_up: str = "",
+    core: str = "",
+    core_up: str = "",
+) -> OfLinks:
+    """Impairments from the parameters that all topologies have; see `topologies.parts.parameters`.
+
+    `access` and `core` are texts for `parse` and apply to both directions. `access_up` and
+    `core_up` are added in the direction away from the hosts. Raises GraphError.
+    """
+    if loss == "per_link" and link_loss_ratio:
+        raise GraphError(
+            f"link_loss_ratio = {link_loss_ratio}: with loss = 'per_link', loss_ratio "
+            "already sets the loss of every link; leave one of the two out"
+        )
+    per_link = loss_ratio if loss == "per_link" else 0.0
+    near_hosts = {"delay_ms": access_delay_ms}
+    routers = {"delay_ms": core_delay_ms, "loss_ratio": per_link or link_loss_ratio}
+    down, up = parse(access), parse(access) | parse(access_up)
+    return {
+        "receive": _made(near_hosts | {"loss_ratio": loss_ratio} | down),
+        "send": _made(near_hosts | {"loss_ratio": per_link} | up),
+        "across": _made(routers | parse(core)),
+        "across_up": _made(routers | parse(core) | parse(core_up)),
+    }
+
+
+def _made(values: dict[str, Any]) -> Impairment:
+    if not values["loss_ratio"]:
+        # Fields that describe the form of a loss. They are dropped if there is no loss, for example
+        # in one direction.
+        values = {name: each for name, each in values.items() if name not in _FORM_OF_LOSS}
+    return replace(PERFECT, **values)
+
+
+_FORM_OF_LOSS = ("burst_packets", "bad_loss_ratio", "good_loss_ratio")

@@ -1,0 +1,76 @@
+"""Fields of radio nodes: who is near enough to hear whom.
+
+All nodes share the air, which is modelled as one subnet. A broadcast crosses the subnet once, and
+only the neighbours of its sender receive it.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+from math import ceil, hypot, pi, sqrt
+from random import Random
+
+from topologies.parts.errors import GraphError
+
+Near = tuple[frozenset[int], ...]
+"""For each node, the nodes that hear it."""
+Field = Callable[[int], Near]
+"""Returns the neighbours of each node, given the number of nodes."""
+
+TRIES = 100
+"""How often random places are drawn, until all nodes are connected."""
+
+
+def in_grid(nodes: int) -> Near:
+    """Fills a square grid with the nodes, row by row. A node hears its four neighbours, or fewer at
+    the edges."""
+    row = ceil(sqrt(nodes))
+    found: list[set[int]] = [set() for _ in range(nodes)]
+    for node in range(nodes):
+        for other in (node + 1, node + row):
+            if other < nodes and (other == node + row or other % row):
+                found[node].add(other)
+                found[other].add(node)
+    return tuple(map(frozenset, found))
+
+
+def scattered(nodes: int, neighbours: int) -> Near:
+    """Places the nodes at random in a square. The same number of nodes always gives the same
+    places.
+
+    The radius is such that a node away from the edges hears `neighbours` others on average. Raises
+    `GraphError` if some nodes are out of reach in each of `TRIES` drawings.
+    """
+    radius = sqrt(neighbours / (pi * max(1, nodes - 1)))
+    for attempt in range(TRIES):
+        rng = Random(nodes * TRIES + attempt)
+        places = sorted((rng.random(), rng.random()) for _ in range(nodes))
+        near = _within(places, radius)
+        if _connected(near):
+            return near
+    raise GraphError(
+        f"neighbours = {neighbours}: {nodes} nodes at random places are not connected; give more"
+    )
+
+
+def _within(places: Sequence[tuple[float, float]], radius: float) -> Near:
+    """Finds the nodes within the radius of each node. `places` are sorted, so the search stops at
+    the first place that is too far away in x."""
+    found: list[set[int]] = [set() for _ in places]
+    for node, (x, y) in enumerate(places):
+        for other in range(node + 1, len(places)):
+            across, along = places[other]
+            if across - x > radius:
+                break
+            if hypot(across - x, along - y) <= radius:
+                found[node].add(other)
+                found[other].add(node)
+    return tuple(map(frozenset, found))
+
+
+def _connected(near: Near) -> bool:
+    found, edge = {0}, {0}
+    while edge:
+        edge = {other for node in edge for other in near[node]} - found
+        found |= edge
+    return len(found) == len(near)
