@@ -1,5 +1,11 @@
-"""What runs on a host: protocols, and the driver that gives them a socket and a clock.
+"""The code that runs on a host: protocols, and the drivers that give them a socket and a clock.
 
-It uses only the standard library and nothing of the sibling packages. So the folder can be copied
-to any machine that has Python 3.11.
+`api` is the contract between a protocol and its driver, with `options` and `wire`. `protocols/` has
+one protocol a file, `registry` finds them, and `parts/` has the code that they share. `runtime/`
+has the drivers, which record events in the format of `trace`.
+
+The package uses only the standard library, so the folder can be copied to any machine with Python
+3.11.
 """
+
+from agents import _moved  # noqa: F401 - makes old names work

@@ -16,11 +16,11 @@ from pathlib import Path
 from typing import Any
 
 from agents import registry
-from agents.address_table import PORT, Hosts
+from agents.address_table import PORT, AddressTable
 from agents.options import OptionError, make
 from agents.runtime.protocol_run import RunSpec
-from agents.runtime.stable_storage import Kept
-from agents.runtime.udp_driver import Runner, open_udp
+from agents.runtime.stable_storage import StableStorage
+from agents.runtime.udp_driver import UdpDriver, open_udp
 from agents.timing import MODES
 from agents.trace import Trace
 
@@ -29,7 +29,7 @@ LIFE = "agents: life"
 group."""
 
 
-class Console(Runner):
+class Console(UdpDriver):
     """A runner that reports to the terminal instead of a harness."""
 
     def report(self, message: dict[str, Any]) -> None:
@@ -54,7 +54,9 @@ def parse(arguments: list[str] | None) -> argparse.Namespace:
     add("--node", type=int, required=True, help="this node's place among the peers, from 0")
     who = parser.add_mutually_exclusive_group(required=True)
     who.add_argument("--peers", help="IPv4 addresses of all nodes, comma-separated")
-    who.add_argument("--hosts", type=Path, help="a file written by agents.address_table.Hosts.save")
+    who.add_argument(
+        "--hosts", type=Path, help="a file written by agents.address_table.AddressTable.save"
+    )
     add("--port", type=int, default=PORT, help=f"UDP port of every node ({PORT})")
     add("--protocol", default="push", help="a name, or a file: " + ", ".join(registry.names()))
     add("--set", action="append", default=[], metavar="KEY=VALUE", help="an option of the protocol")
@@ -80,7 +82,9 @@ def parse(arguments: list[str] | None) -> argparse.Namespace:
 
 def play(given: argparse.Namespace) -> None:
     """Runs the node until SIGINT or SIGTERM. Raises `OptionError` or `OSError`, one line each."""
-    hosts = Hosts.load(given.hosts) if given.hosts else Hosts.make(given.peers.split(","))
+    hosts = (
+        AddressTable.load(given.hosts) if given.hosts else AddressTable.make(given.peers.split(","))
+    )
     if given.port != PORT:
         hosts = replace(hosts, port=given.port)
     if not 0 < hosts.port < 1 << 16:
@@ -95,7 +99,7 @@ def play(given: argparse.Namespace) -> None:
     runner = Console(given.node, hosts, udp)
     signal.signal(signal.SIGTERM, signal.default_int_handler)
     runner.trace = Trace(given.trace)
-    runner.kept = Kept(given.kept)
+    runner.kept = StableStorage(given.kept)
     lives = begin(runner.kept, given, f"{plugin.name} with {len(hosts)} nodes")
     speaks = given.multicast is not None or given.payloads
     runner.start(
@@ -120,7 +124,7 @@ def play(given: argparse.Namespace) -> None:
     runner.loop(runner.trace)
 
 
-def begin(kept: Kept, given: argparse.Namespace, group: str) -> int:
+def begin(kept: StableStorage, given: argparse.Namespace, group: str) -> int:
     """Returns how often the node has started before, according to its stored values.
 
     Raises `OptionError` if another group stored them, because its values mean something else.

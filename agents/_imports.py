@@ -1,11 +1,12 @@
 """Two services of the import system for the three top-level packages: old names, and exports that
 load on first use. They are here because `agents` may import no other package.
 
-A table of old names has three kinds of rows, all with full names:
+A table of old names has three kinds of rows. Names leave out the table's own top-level package:
 
-    "a.old": "a.b.new"              a module; the modules of a package move with it
-    "a.new:Old": "a.other:New"      a name in a module, or `Class.old` for a member of a class
-    "a.new:*": "a.one a.two"        names that left a module when it was split
+    "old": "a.new"                  a module; the modules of a package move with it
+    "a.new:Old": "other:New"        a name in a module; ":New" if it is still in that module,
+                                    and "a.new:Class.old": ":Class.new" for a member of a class
+    "a.new:*": "a.one a.two"        the modules that have the rest of a module that was split
 
 Left of a colon stands the module as it is called today. A module still exists only once, so
 `import`, `from ... import`, `python -m`, patches and pickles all work by an old name.
@@ -37,24 +38,28 @@ def lazy_exports(package: str, names: Collection[str], *modules: str) -> Callabl
     return export
 
 
-def add_old_names(table: Mapping[str, str]) -> None:
-    """Makes the names of a table work from now on."""
+def add_old_names(top: str, table: Mapping[str, str]) -> None:
+    """Makes the table of the top-level package `top` work from now on."""
+
+    def in_full(name: str) -> str:
+        return name if name.startswith((":", "agents.", "topologies.")) else f"{top}.{name}"
+
+    modules = {f"{top}.{old}": in_full(new) for old, new in table.items() if ":" not in old}
+    _MODULES.update(modules)
+    for old, new in modules.items():
+        # `from old_package import module` asks for the module in the package's new place.
+        package, _, module = old.rpartition(".")
+        package = new_name(package) or package
+        if (asked := f"{package}.{module}") != new:
+            _MODULES.setdefault(asked, new)
+            _NAMES.setdefault(package, {})
     for old, new in table.items():
         module, colon, name = old.partition(":")
         if colon:
-            _NAMES.setdefault(module, {})[name] = new
-        else:
-            _MODULES[old] = new
-    for old, new in table.items():
-        if ":" not in old:
-            # `from old_package import module` asks for the module in the package's new place.
-            package, _, module = old.rpartition(".")
-            package = new_name(package) or package
-            if (asked := f"{package}.{module}") != new:
-                _MODULES.setdefault(asked, new)
-                _NAMES.setdefault(package, {})
+            _NAMES.setdefault(f"{top}.{module}", {})[name] = " ".join(map(in_full, new.split()))
     for module in _NAMES.keys() & sys.modules.keys():
-        _add_names(sys.modules[module])
+        if module.partition(".")[0] == top:
+            _add_names(sys.modules[module])
     if Finder not in sys.meta_path:
         sys.meta_path.insert(0, Finder)
 
@@ -132,8 +137,10 @@ def _add_names(module: ModuleType) -> None:
         if owner:
             kind = getattr(module, owner)
             setattr(kind, name, vars(kind)[new.rpartition(".")[2]])
-        elif place == here and new in vars(module):  # so that `import *` has it, too
-            setattr(module, old, vars(module)[new])
+        elif not place:  # at once, so that `import *` has it, too
+            setattr(module, old, getattr(module, new))
+        elif isinstance(vars(module).get(old), ModuleType):  # a file of that name hides it
+            setattr(module, old, getattr(import_module(place), new))
     exported = vars(module).get("__getattr__")
 
     def old_name(name: str) -> Any:

@@ -41,7 +41,7 @@ class Sockets(Sequence[tuple[str, int]]):
 
 
 @dataclass(frozen=True, slots=True)
-class Hosts:
+class AddressTable:
     """The table. `make` builds it, `save` writes it to a file, and agents `load` it."""
 
     packed: bytes
@@ -60,7 +60,7 @@ class Hosts:
         addresses: Sequence[str],
         groups: Sequence[tuple[range, ...]] | None = None,
         port: int = PORT,
-    ) -> Hosts:
+    ) -> AddressTable:
         """Builds the table; without groups all nodes are in one. Raises `OptionError`."""
         try:
             packed = b"".join(inet_pton(AF_INET, str(address)) for address in addresses)
@@ -102,7 +102,7 @@ class Hosts:
         path.write_text(json.dumps({**table, "groups": groups, "member": list(self.member)}))
 
     @classmethod
-    def load(cls, path: Path) -> Hosts:
+    def load(cls, path: Path) -> AddressTable:
         """Reads a table that `save` wrote; without groups all nodes are in one.
 
         Raises `OptionError` if the file is not such a table.

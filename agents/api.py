@@ -29,6 +29,29 @@ from dataclasses import dataclass
 from random import Random
 from typing import Any, ClassVar, NamedTuple, TypeAlias
 
+__all__ = [
+    "CREATED",
+    "LAWS",
+    "MAX_HOP",
+    "STATE",
+    "Action",
+    "Actions",
+    "Broadcast",
+    "CancelTimer",
+    "Deliver",
+    "Lost",
+    "Message",
+    "MessageId",
+    "NodeId",
+    "Note",
+    "Protocol",
+    "Radio",
+    "Send",
+    "SetTimer",
+    "Store",
+    "View",
+]
+
 NodeId: TypeAlias = int
 """0..N-1. The members of a subnet, and of every larger group, have consecutive numbers."""
 

@@ -20,7 +20,7 @@ NEIGHBOURS = -1
 """The receiver in the record of a broadcast."""
 
 
-def aim(action: Send | Broadcast, protocol: Protocol) -> tuple[int, int | None]:
+def resolve_destination(action: Send | Broadcast, protocol: Protocol) -> tuple[int, int | None]:
     """The group and the TTL of a send to several nodes. Raises `ValueError` if it is refused."""
     name = type(protocol).__name__
     if not protocol.GROUPS:

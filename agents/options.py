@@ -102,7 +102,7 @@ def make(cls: type[T], values: Mapping[str, Any]) -> T:
     known = _known(cast(Hashable, cls))
     for name in values:
         if name not in known:
-            raise OptionError(f"no option {name!r}; {near(name, known)}")
+            raise OptionError(f"no option {name!r}; {suggest_names(name, known)}")
     return cls(**{name: parse(known[name], value) for name, value in values.items()})
 
 
@@ -113,7 +113,7 @@ def parse(info: OptionInfo, value: Any) -> Any:
     except (TypeError, ValueError, OverflowError):
         raise _outside(info, value) from None
     if info.choices and converted not in info.choices:
-        remedy = near(str(value), info.choices)
+        remedy = suggest_names(str(value), info.choices)
         raise OptionError(f"{info.name}={value!r}: {remedy} (default {info.default_words})")
     too_low = info.low is not None and converted < info.low
     too_high = info.high is not None and converted > info.high
@@ -122,7 +122,7 @@ def parse(info: OptionInfo, value: Any) -> Any:
     return converted
 
 
-def near(name: str, known: Mapping[str, Any] | Sequence[str]) -> str:
+def suggest_names(name: str, known: Mapping[str, Any] | Sequence[str]) -> str:
     """The remedy for a misspelt name: the most similar known name, if there is one, and a list of
     all names."""
     from difflib import get_close_matches  # takes memory in every agent, so only on this path

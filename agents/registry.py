@@ -16,7 +16,7 @@ from types import ModuleType
 from zlib import crc32
 
 from agents.api import LAWS, Message, Protocol
-from agents.options import OptionError, near
+from agents.options import OptionError, suggest_names
 
 FOLDER = Path(__file__).parent / "protocols"
 
@@ -70,7 +70,7 @@ def _find(name: str) -> Plugin:
         check_among_shipped(plugin)
         return plugin
     if name not in names():
-        raise OptionError(f"protocol {name!r}: not found; {near(name, names())}")
+        raise OptionError(f"protocol {name!r}: not found; {suggest_names(name, names())}")
     path = FOLDER / f"{name}.py"
     return _inspect(path, _execute(path))
 
@@ -145,7 +145,7 @@ def _inspect(path: Path, module: ModuleType) -> Plugin:
         if message.DRAWN not in ("", *LAWS):
             raise OptionError(
                 f"protocol {path}: {message.__name__}.DRAWN={message.DRAWN!r}; "
-                f"{near(str(message.DRAWN), LAWS)}"
+                f"{suggest_names(str(message.DRAWN), LAWS)}"
             )
         messages[number] = message
     return Plugin(path.stem, path, protocol, messages)

@@ -57,7 +57,7 @@ class Packet(NamedTuple):
     message: Message
 
 
-class Dialect(NamedTuple):
+class MessageTypes(NamedTuple):
     """The messages of one run: its protocol's number, and its message classes by TYPE."""
 
     protocol: int
@@ -91,7 +91,7 @@ def encode(message: Message, *, run: int, protocol: int, sender: NodeId, sent_ns
     return head + CHECKSUM.pack(crc32(body, crc32(head))) + body
 
 
-def decode(datagram: bytes, runs: Mapping[int, Dialect]) -> Decoded:
+def decode(datagram: bytes, runs: Mapping[int, MessageTypes]) -> Decoded:
     """Decodes a datagram of one of the known runs, or returns the reason why it is refused."""
     size = len(datagram) - HEADER_BYTES
     if not 0 <= size <= MAX_BODY:

@@ -37,7 +37,7 @@ from testbed.emulator import lab
 from testbed.emulator.hosts.session import Session
 from testbed.emulator.network import Network
 from testbed.experiment.orders import Order
-from testbed.records.collector import agent_terms, read_traces
+from testbed.records.collector import agent_counts, read_traces
 from topologies import two_subnets
 
 PAYLOAD_BYTES = 64
@@ -68,7 +68,7 @@ def ours(
             session.stop([1])
             report = session.finish()
         records, _, _ = read_traces(folder)
-        terms = agent_terms(folder, {}).values()
+        terms = agent_counts(folder, {}).values()
     kinds = records["event"]
     lag_ns = records["value"][np.isin(kinds, [Event.receive, Event.duplicate])]
     return {

@@ -70,7 +70,7 @@ def main() -> int:
 
 def told(row: Mapping[Hashable, Any]) -> str:
     """A row of `compared` in words."""
-    called = _style.called(row["protocol"], row["variant"])
+    called = _style.protocol_label(row["protocol"], row["variant"])
     where = f"{called}, {row['nodes']} nodes, loss {row['loss_ratio']}"
     both = f"{row['hosts']:.4g} on hosts, {row['simulated']:.4g} simulated"
     return f"{where}: {row['metric']} {both}, p = {row['p_holm']:.2g}"

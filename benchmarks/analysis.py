@@ -29,7 +29,7 @@ from testbed.analysis import metrics
 from testbed.analysis.summaries import cell_summary
 from testbed.records import collector, run_directory, schema_checks
 from testbed.records.fidelity import health
-from testbed.records.fidelity.expected_lateness import unexcused
+from testbed.records.fidelity.expected_lateness import without_expected_lateness
 from testbed.records.tables import COLUMNS, RunTables
 
 NODES, MESSAGES, ROUNDS = 64, 500, 10
@@ -84,9 +84,9 @@ def write_traces(folder: Path, events: int, kind: str) -> None:
 def collect(folder: Path) -> int:
     """From traces to the tables of a run directory."""
     runs = pd.read_parquet(folder / "runs.parquet")
-    collector.agent_terms(folder, {})
+    collector.agent_counts(folder, {})
     events, _ = collector.read_events(folder, runs)
-    runs = health.void_runs(runs, unexcused(events, runs, {}, {}))
+    runs = health.void_runs(runs, without_expected_lateness(events, runs, {}, {}))
     hosts = pd.DataFrame(
         {"node": range(NODES), "name": "", "subnet": ["s1", "s2"] * (NODES // 2), "address": ""}
     )

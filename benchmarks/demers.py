@@ -21,7 +21,7 @@ sys.path.insert(0, str(Path(__file__).resolve().parent.parent))
 
 from testbed.analysis.theory.demers_1987 import SITES, rows
 from testbed.simulator.rounds import rumor
-from testbed.simulator.rounds.rumor import Rumor
+from testbed.simulator.rounds.rumor import RumorParameters
 
 TABLES: dict[int, tuple[str, dict[str, Any]]] = {
     1: ("push, feedback, counter", {"protocol": "push"}),
@@ -50,7 +50,7 @@ def main() -> None:
         print("| k | residue s | traffic m | t_ave, their accounting | t_ave, plain | t_last |")
         print("|---|---|---|---|---|---|")
         for row in rows(table):
-            found = rumor.spread(Rumor(nodes=SITES, k=row.k, **setting), runs, seed=1987)
+            found = rumor.spread(RumorParameters(nodes=SITES, k=row.k, **setting), runs, seed=1987)
             print(
                 f"| {row.k} | {row.residue:g} / {cell(found.residue)} "
                 f"| {row.traffic:g} / {cell(found.traffic)} "

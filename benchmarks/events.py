@@ -46,7 +46,7 @@ from testbed.simulator.events.trace_recorder import (
     RECEIVE,
     SEND,
     TICK,
-    What,
+    EventFields,
 )
 from testbed.simulator.events.unicast_paths import Network
 from topologies import star
@@ -121,7 +121,7 @@ class Peer:
             elif isinstance(action, Deliver):
                 hop = cause.hop + 1 if cause else 0
                 id = action.id
-                what = What(origin=id.origin, sequence=id.sequence, hop=hop, parent=sender)
+                what = EventFields(origin=id.origin, sequence=id.sequence, hop=hop, parent=sender)
                 self.write((round(env.now * 1e9), node.me, DELIVER, -1, node.timing.k, what))
                 node.delivered = {id}
                 node.timing.infect(env.now)

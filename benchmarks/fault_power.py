@@ -30,7 +30,7 @@ from testbed.analysis import claims
 from testbed.analysis.claims import die_out, node_failure, packet_loss
 from testbed.analysis.stats import estimates
 from testbed.analysis.verdicts import verdict
-from testbed.analysis.verdicts.model_samples import Engines
+from testbed.analysis.verdicts.model_samples import ModelSampler
 from testbed.analysis.verdicts.selection import Arm
 from testbed.experiment import Cell
 from testbed.experiment.faults import describe
@@ -90,13 +90,13 @@ def _power(
 ) -> pd.DataFrame:
     rng = np.random.default_rng(SEED)
     registered, families = claims.registered(), claims.families()
-    engines = Engines(SEED)
+    engines = ModelSampler(SEED)
     modelled = [f for m in (packet_loss, node_failure, die_out) for f in m.model(engines)]
     counts: Counter[str] = Counter()
     gc.freeze()
     for _ in range(arguments.validations):
         findings = _validation(cells, pools, rng, arguments.stretch)
-        for each in verdict.settle([*findings, *modelled], registered, families):
+        for each in verdict.decide([*findings, *modelled], registered, families):
             if each.evidence == "emulated":
                 counts[f"{each.claim} {each.part}"] += each.verdict == verdict.SUPPORTED
     return supported(counts, arguments.validations)

@@ -103,7 +103,7 @@ def started(words: Sequence[str], steps: Path, said: Path) -> int:
         def shown() -> Iterator[progress.Progress]:
             yield Noted(steps)
 
-        progress.shown = shown
+        progress.progress_bar = shown
         sys.argv = ["testbed", *words]
         os._exit(cli.main(words))
     finally:
@@ -156,7 +156,7 @@ def kept(*folders: Path) -> Rows:
     for folder in folders:
         paths = [path.parent for path in folder.rglob("manifest.json")]
         begun = (path.parent for path in folder.rglob(unfinished.LINES))
-        for path in [*paths, *(path for path in begun if not unfinished.is_spent(path))]:
+        for path in [*paths, *(path for path in begun if not unfinished.is_obsolete(path))]:
             if path.parent.name == "validation" or path.name.startswith(".partial-"):
                 continue
             runs = run_directory.load(path).runs
@@ -205,7 +205,7 @@ def one(
     for place in spare.glob("*/*"):  # the message has named this folder
         shutil.copytree(place, disk / "results" / place.name, dirs_exist_ok=True)
     if status != 0:
-        begun = [path for path in disk.glob("*/*/unfinished-*") if not unfinished.is_spent(path)]
+        begun = [path for path in disk.glob("*/*/unfinished-*") if not unfinished.is_obsolete(path)]
         if command == "validate":
             begun = [*disk.rglob("unfinished-*.jsonl")]
         more = ["--resume"] if begun and command != "sweep" else ["--seed", "1"]

@@ -31,12 +31,12 @@ sys.path.insert(0, str(Path(__file__).resolve().parent.parent))
 from agents.address_table import PORT
 from agents.runtime.udp_driver import ANCILLARY_BYTES, SO_TIMESTAMPNS, STAMP
 from testbed.emulator import lab
-from testbed.emulator.hosts._fault_rules import TABLE, Rules
-from testbed.emulator.kernel.namespaces import entered
+from testbed.emulator.hosts._fault_rules import TABLE, FaultRules
+from testbed.emulator.kernel.namespaces import in_netns
 from testbed.emulator.kernel.nft import Nft
 from testbed.emulator.network import Network
 from testbed.experiment import faults
-from testbed.experiment.faults.sampling import Drawing
+from testbed.experiment.faults.sampling import FaultSampler
 from testbed.experiment.faults.timeline import Timeline
 from topologies import two_subnets
 from topologies.graph import Graph
@@ -90,10 +90,10 @@ def main() -> int:
 def _measure(hosts: int, times: int, cuts: int) -> Figures:
     graph = two_subnets.build(hosts=hosts)
     parted = faults.parse("partition", [{"kind": "partition", "at_s": 0, "sets": [0.5]}])
-    timeline = Drawing(parted, graph, 1.0, 10).draw(1)
+    timeline = FaultSampler(parted, graph, 1.0, 10).draw(1)
     found = Figures()
     with Network(graph) as net:
-        rules = Rules(net, graph)
+        rules = FaultRules(net, graph)
         rules.arrange(parted, timeline)
         for turn in range(2 * -(-times // 2)):  # ends healed
             found.switched.append(_timed(partial(rules.switch, 0, turn % 2 == 0)))
@@ -191,7 +191,7 @@ def _await_turns(there: int) -> None:
 
 
 def _opened(net: Network, name: str) -> socket.socket:
-    with entered(net.get(name).netns):
+    with in_netns(net.get(name).netns):
         udp = socket.socket(socket.AF_INET, socket.SOCK_DGRAM)
     udp.setsockopt(socket.SOL_SOCKET, SO_TIMESTAMPNS, 1)
     udp.bind(("", PORT))

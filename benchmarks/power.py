@@ -34,7 +34,7 @@ from testbed.analysis.claims import push_latency, topology_aware, uniform_core_l
 from testbed.analysis.stats import estimates
 from testbed.analysis.stats.alpha_spending import EARLY, spending
 from testbed.analysis.verdicts import verdict
-from testbed.analysis.verdicts.model_samples import Engines
+from testbed.analysis.verdicts.model_samples import ModelSampler
 from testbed.analysis.verdicts.selection import Arm
 from testbed.experiment import Cell
 from testbed.runner.validation._plans import TWICE
@@ -71,7 +71,7 @@ class Budget:
         self.latency = experiment.load("latency", variant="quick").cells
         self.core = experiment.load("core_load", variant="quick").cells
         self.rng = np.random.default_rng(SEED)
-        self.modelled = push_latency.model(Engines())
+        self.modelled = push_latency.model(ModelSampler())
         """C1's part on large groups. Chance hardly changes it, so it is drawn only once."""
         self.pools = {cell.index: _pool(cell) for cell in self.latency}
 
@@ -182,7 +182,7 @@ def _judge(modelled: list[verdict.Finding], arms: list[Arm], level: float) -> li
         topology_aware.assess_time(aware),
         topology_aware.assess_slowdown(aware, uniform),
     ]
-    return claims.settle(findings, {"scaling": level})
+    return claims.decide_claims(findings, {"scaling": level})
 
 
 def _joined(one: Arm, other: Arm) -> Arm:

@@ -33,7 +33,7 @@ import numpy as np
 sys.path.insert(0, str(Path(__file__).resolve().parent.parent))
 
 from testbed.simulator.rounds import counts, uniform
-from testbed.simulator.rounds.parameters import Mixing
+from testbed.simulator.rounds.parameters import EpidemicParameters
 
 FAN_OUT = 2
 SIZES = (10**6, 10**7)
@@ -53,7 +53,7 @@ def timed(run: Callable[[], object], repeats: int) -> dict[str, float]:
 
 def per_node(nodes: int, repeats: int) -> dict[str, Any]:
     seeds = iter(range(1000))
-    mixing = Mixing(nodes=nodes, fan_out=FAN_OUT)
+    mixing = EpidemicParameters(nodes=nodes, fan_out=FAN_OUT)
     outcomes = []
     with ThreadPoolExecutor(len(os.sched_getaffinity(0))) as cores:
         spread = partial(uniform.spread, mixing, each=cores.map)
@@ -71,7 +71,7 @@ def per_node(nodes: int, repeats: int) -> dict[str, Any]:
 
 def by_counts(repeats: int) -> dict[str, Any]:
     seeds = iter(range(1000))
-    mixing = Mixing(nodes=2**32, fan_out=FAN_OUT)
+    mixing = EpidemicParameters(nodes=2**32, fan_out=FAN_OUT)
     times = timed(lambda: counts.spread(mixing, seed=next(seeds)), repeats)
     return {"engine": "counts", "nodes": mixing.nodes, **times}
 

@@ -20,7 +20,7 @@ tenth of the time of imports and simulations. Larger numbers keep garbage longer
 def main() -> int:
     """Runs the command `testbed`; returns its exit code, 129 (SIGHUP) for an orphan."""
     try:
-        parent_watch.hold()
+        parent_watch.watch_ancestors()
     except parent_watch.OrphanError:
         message = "testbed: the program that started this command has ended; use nohup to run on"
         print(message, file=sys.stderr)

@@ -89,7 +89,7 @@ def run(
     loaded = _load(experiment, variant, settings, protocols, repeats, results)
     if not protocols:
         loaded = installed(loaded)
-    folder = text.place(results)
+    folder = text.user_path(results)
 
     def emulate() -> Outcome:
         return emulation.run(loaded, folder=folder, progress=Progress(), seed=seed, resume=resume)
@@ -114,7 +114,7 @@ def simulate(
     from testbed.runner import simulation
 
     loaded = _load(experiment, variant, settings, protocols, repeats, results)
-    folder = text.place(results)
+    folder = text.user_path(results)
     return _result(
         simulation.run(loaded, folder=folder, progress=Progress(), seed=seed, resume=resume)
     )
@@ -138,14 +138,14 @@ def _load(
         protocols=[_typed(each) for each in protocols],
         repeats=repeats,
     )
-    run_directory.check_writable(text.place(folder))
+    run_directory.check_writable(text.user_path(folder))
     return loaded
 
 
 def _typed(name: str | Path) -> str:
     """A name or path in the form of the command line, where `mine` is a name and `./mine` a
     path."""
-    return name if isinstance(name, str) else os.path.join(".", text.place(name))
+    return name if isinstance(name, str) else os.path.join(".", text.user_path(name))
 
 
 def _result(outcome: Outcome) -> Result:

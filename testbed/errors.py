@@ -46,18 +46,18 @@ class PluginWarning(Notice):
     """A plug-in failed and is left out; the command continues without it."""
 
 
-def leave_out(plugins: str, error: Exception, file: str | None) -> str:
+def warn_plugin_failed(plugins: str, error: Exception, file: str | None) -> str:
     """Warns that plug-ins failed. Returns the reason, with the last line of `file` that the
     traceback names.
 
     `plugins` are words such as "plot latency is".
     """
-    reason = error_location.located(error, file)
+    reason = error_location.describe_error_in(error, file)
     warnings.warn(f"{plugins} left out: {reason}", PluginWarning, stacklevel=2)
     return reason
 
 
-def near(name: str, known: Iterable[str]) -> str:
+def suggest_names(name: str, known: Iterable[str]) -> str:
     """Suggests names in place of a wrong one. It follows "unknown ...: name; ".
 
     near("pusj", ["push", "pull"]) = "did you mean push? there are pull, push"

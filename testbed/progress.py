@@ -1,6 +1,7 @@
 """A progress bar with the time left, on stderr. Nothing is shown when that is not a terminal.
 
-A run on another machine writes its progress down instead (`Told`), and `play` shows it here.
+A run on another machine writes its progress down instead (`RemoteProgress`), and `relay_progress`
+shows it here.
 """
 
 from __future__ import annotations
@@ -45,7 +46,7 @@ class Progress:
         """Says how many packets the core router has forwarded since it was started."""
 
 
-class Shown(Progress):
+class BarProgress(Progress):
     """Shows the progress as a bar."""
 
     def __init__(self, bar: Bar) -> None:
@@ -68,17 +69,17 @@ class Shown(Progress):
 
 
 class Plain(Progress):
-    """Only prints lines, for a log. `Told` does that for another machine."""
+    """Only prints lines, for a log. `RemoteProgress` does that for another machine."""
 
     def say(self, text: str) -> None:
         print(text, file=sys.stderr, flush=True)
 
 
 TOLD = "\x1e"
-"""Begins each line of `Told`. No message begins with it."""
+"""Begins each line of `RemoteProgress`. No message begins with it."""
 
 
-class Told(Progress):
+class RemoteProgress(Progress):
     """Writes each step of the work as a line to stderr."""
 
     def expect(self, seconds: float) -> None:
@@ -97,8 +98,8 @@ class Told(Progress):
         print(f"{TOLD}{json.dumps([step, value])}", file=sys.stderr, flush=True)
 
 
-def play(line: str, progress: Progress) -> bool:
-    """Shows a line of `Told`. Returns False for any other line."""
+def relay_progress(line: str, progress: Progress) -> bool:
+    """Shows a line of `RemoteProgress`. Returns False for any other line."""
     if not line.startswith(TOLD):
         return False
     match json.loads(line.removeprefix(TOLD)):
@@ -114,7 +115,7 @@ def play(line: str, progress: Progress) -> bool:
 
 
 @contextmanager
-def shown() -> Iterator[Progress]:
+def progress_bar() -> Iterator[Progress]:
     """Shows a bar while the body runs, and removes it afterwards. Without a terminal there are only
     lines."""
     if not sys.stderr.isatty():
@@ -123,7 +124,7 @@ def shown() -> Iterator[Progress]:
     from rich.console import Console
 
     with bar(Console(stderr=True)) as drawn:
-        yield Shown(drawn)
+        yield BarProgress(drawn)
 
 
 def bar(console: Console) -> Bar:

@@ -95,7 +95,7 @@ class _Word(Message):
     TYPE = 0xA0
 
 
-_DIALECTS = {7: wire.Dialect(3, {_Word.TYPE: _Word})}
+_DIALECTS = {7: wire.MessageTypes(3, {_Word.TYPE: _Word})}
 
 
 def _wire(data: bytes) -> None:
@@ -223,7 +223,7 @@ def _counters(data: bytes) -> None:
 
 def _hosts(data: bytes) -> None:
     try:
-        table = address_table.Hosts.load(_file("hosts.json", data))
+        table = address_table.AddressTable.load(_file("hosts.json", data))
     except OptionError:
         return
     for node in range(min(len(table), 4)):

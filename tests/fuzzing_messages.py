@@ -103,7 +103,7 @@ def feeder(plugin: Plugin) -> Callable[[bytes], None]:
     """Feeds one message to a node of its own; AssertionError, or whatever it raises, is a fault."""
     kinds = [plugin.messages[kind] for kind in sorted(plugin.messages)]
     chosen = [make(plugin.protocol.Options, options) for options in setups(plugin)]
-    dialects = {RUN: wire.Dialect(plugin.number, plugin.messages)}
+    dialects = {RUN: wire.MessageTypes(plugin.number, plugin.messages)}
 
     def feed(data: bytes) -> None:
         if len(data) < HEAD.size:

@@ -30,7 +30,9 @@ def reasons(folder: Path) -> str:
     for file in folder.rglob("health.json"):
         state = json.loads(file.read_text())
         if not state["ok"]:
-            if not health.spoilt(state, pd.read_parquet(file.with_name("runs.parquet"))):
+            if not health.void_only_for_lateness(
+                state, pd.read_parquet(file.with_name("runs.parquet"))
+            ):
                 return ""
             said += state["reasons"]
     return "; ".join(said)

@@ -18,7 +18,7 @@ from agents.api import (
     View,
 )
 from agents.registry import Plugin
-from agents.runtime.protocol_run import Run, RunSpec
+from agents.runtime.protocol_run import ProtocolRun, RunSpec
 from agents.trace import Event, Record, Trace, read
 from agents.wire import Packet
 
@@ -91,7 +91,7 @@ class World:
     def __init__(self, path: Path, protocol: type[Scripted] = Scripted, **fields: Any) -> None:
         self.path = path
         self.trace = Trace(path)
-        self.wakes: list[tuple[int, int, Run, str | int]] = []
+        self.wakes: list[tuple[int, int, ProtocolRun, str | int]] = []
         self.sent: list[tuple[int, bytes]] = []
         self.reports: list[dict[str, Any]] = []
         self.errno = 0
@@ -101,7 +101,7 @@ class World:
         self.late_ns = 0
         self.opened = False
         spec = {"run": 7, "seed": 1, "protocol": "scripted", "at_ns": AT, "options": {}, **fields}
-        self.run = Run(
+        self.run = ProtocolRun(
             RunSpec.of({"round_s": 1.0, "timing": "sync", "sources": [], **spec}),
             replace(PLUGIN, protocol=protocol),
             View(2, (range(2, 5), range(5)), (range(2), range(2, 5))),
@@ -128,7 +128,7 @@ class World:
     def settled(self, run: int) -> set[MessageId]:
         return self.before
 
-    def wake(self, due_ns: int, serial: int, run: Run, name: str | int) -> None:
+    def wake(self, due_ns: int, serial: int, run: ProtocolRun, name: str | int) -> None:
         heappush(self.wakes, (due_ns, serial, run, name))
 
     def report(self, message: dict[str, Any]) -> None:

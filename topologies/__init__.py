@@ -1,1 +1,29 @@
-"""Networks as data. Each file is a topology, which `topologies.catalog` finds by its name."""
+"""Networks as data. Each topology is a file, which `catalog` finds by its name.
+
+Four files are no topologies: `graph` has the network and all that a topology imports, `catalog`
+builds one by its name, `mn` offers them to stock Mininet, and `script` runs one as a script.
+`parts/` has what a graph is made of, and `formats/` reads and writes graphs.
+"""
+
+from typing import TYPE_CHECKING
+
+from agents._imports import lazy_exports
+from topologies import _moved  # noqa: F401 - makes old names work
+
+__all__ = [
+    "Domain",
+    "Graph",
+    "GraphError",
+    "Impairment",
+    "Router",
+    "Shape",
+    "build",
+    "names",
+    "topology",
+]
+
+if TYPE_CHECKING:
+    from topologies.catalog import build, names
+    from topologies.graph import Domain, Graph, GraphError, Impairment, Router, Shape, topology
+else:
+    __getattr__ = lazy_exports(__name__, __all__, "graph", "catalog")

@@ -8,27 +8,20 @@ from collections.abc import Callable, Mapping
 from pathlib import Path
 from typing import Any, cast
 
+from topologies import _hooks
 from topologies.graph import Graph
 from topologies.parts import parameters as signature
-from topologies.parts.elements import GraphError, near
+from topologies.parts.elements import GraphError, suggest_names
 from topologies.parts.parameters import Parameter
 
 FOLDER = Path(__file__).parent
 
-PARTS = {
-    *("addresses", "catalog", "checks", "elements", "errors", "graph", "impairments", "layout"),
-    *("mn", "parameters", "radio", "routes", "script", "stored", "topo", "tree"),
-}
+PARTS = {"catalog", "graph", "mn", "script"}
 """Files in this folder that are not topologies."""
 
 COMMON = ("hosts", "loss_ratio")
 """Parameters that every topology has. The harness sets them to `nodes` and `loss_ratio` of its
 grid."""
-
-
-find_file: Callable[[str], Callable[..., Graph]] | None = None
-"""Returns the `build` of a user's file. `testbed.emulator.topology_files` sets it, because it reads
-files in a lab."""
 
 
 def names() -> list[str]:
@@ -39,11 +32,13 @@ def names() -> list[str]:
 
 def builder(name: str) -> Callable[..., Graph]:
     """A topology's `build`; GraphError when there is no such topology or it has none."""
-    if is_file(name) and find_file is not None:
-        return find_file(name)
+    if is_file(name) and _hooks.find_file is not None:
+        return _hooks.find_file(name)
     if name not in names():
         beside = Path(name).with_suffix(".py")
-        hint = f"for the file, write ./{beside}" if beside.is_file() else near(name, names())
+        hint = (
+            f"for the file, write ./{beside}" if beside.is_file() else suggest_names(name, names())
+        )
         raise GraphError(f"unknown topology {name!r}; {hint}")
     build = getattr(importlib.import_module(f"topologies.{name}"), "build", None)
     if not callable(build):
@@ -80,7 +75,9 @@ def fill(name: str, values: Mapping[str, Any]) -> dict[str, Any]:
     known = {each.name: each for each in parameters(name)}
     for key in values:
         if key not in known:
-            raise GraphError(f"topology {name} has no parameter {key!r}; {near(key, known)}")
+            raise GraphError(
+                f"topology {name} has no parameter {key!r}; {suggest_names(key, known)}"
+            )
     filled = signature.fill(builder(name), values)
     return {key: filled[key] for key in known}
 
@@ -90,10 +87,12 @@ def parse(name: str, texts: Mapping[str, str]) -> dict[str, Any]:
     known = {each.name: each for each in arguments(name)}
     for key in texts:
         if key not in known:
-            raise GraphError(f"topology {name} has no parameter {key!r}; {near(key, known)}")
+            raise GraphError(
+                f"topology {name} has no parameter {key!r}; {suggest_names(key, known)}"
+            )
     found = {}
     for key, text in texts.items():
-        with signature.told_of_share(key, text, known):
+        with signature.suggest_ratio_name(key, text, known):
             found[key] = known[key].parse(text)
     return found
 

@@ -28,8 +28,8 @@ from topologies.parts.elements import (
     host_device,
     link_device,
     mac_of,
-    near,
     router_port,
+    suggest_names,
 )
 from topologies.parts.impairments import of_links, parse
 from topologies.parts.layout import lay_out
@@ -221,7 +221,9 @@ def impaired(graph: Graph, links: str, loss_ratio: float = 0.0) -> Graph:
             down, up = (replace(way, **change) for way in (link.down, link.up))
             uplinks[name] = replace(link, down=down, up=up)
         else:
-            raise GraphError(f"links: no link above {name!r}; {near(name, (*uplinks, *hosts))}")
+            raise GraphError(
+                f"links: no link above {name!r}; {suggest_names(name, (*uplinks, *hosts))}"
+            )
     for name, host in hosts.items() if loss_ratio else ():
         lost = 1 - (1 - host.receive.loss_ratio) * (1 - loss_ratio)
         hosts[name] = replace(host, receive=replace(host.receive, loss_ratio=lost))

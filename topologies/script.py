@@ -16,7 +16,7 @@ from typing import NoReturn
 
 from topologies import catalog
 from topologies.graph import Graph
-from topologies.parts.elements import GraphError, near
+from topologies.parts.elements import GraphError, suggest_names
 
 ROOT = Path(__file__).resolve().parents[1]
 VENV = ROOT / ".venv"
@@ -78,7 +78,7 @@ def read(name: str, arguments: Sequence[str]) -> tuple[Graph, list[str]]:
     texts, unknown = parser.parse_known_args(arguments)
     if unknown:
         known = [_option(parameter.name) for parameter in catalog.arguments(name)]
-        raise GraphError(f"unknown argument {unknown[0]!r}; {near(unknown[0], known)}")
+        raise GraphError(f"unknown argument {unknown[0]!r}; {suggest_names(unknown[0], known)}")
     values = vars(texts)
     commands = values.pop("command")
     return catalog.build(name, **catalog.parse(name, values)), commands

@@ -70,7 +70,7 @@ def read(body: bytes) -> Page:
     return Page(checksum, bool(flags & CALLER), bool(flags & WHOLE), shown, heard, entries)
 
 
-class Comparison:
+class AntiEntropy:
     """The conversations of one node. `old` says whether the node knew an update before now."""
 
     def __init__(self, replica: Replica, direction: str, compare: str, recent_s: float) -> None:

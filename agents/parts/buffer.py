@@ -28,7 +28,7 @@ from agents.options import option
 from agents.parts import bundles
 from agents.parts.bundles import Entry
 from agents.parts.message_store import UNNAMED
-from agents.parts.retention import Hold, Retention, RumourOptions
+from agents.parts.retention import Retention, RetentionState, RumourOptions
 
 POLICIES = ("random_subset", "most_recent", "highest_priority", "oldest_first", "least_sent")
 
@@ -63,7 +63,7 @@ class Held:
 
     __slots__ = ("hold", "hop", "id", "payload", "priority", "sends", "since")
 
-    def __init__(self, entry: Entry, hold: Hold, since: float) -> None:
+    def __init__(self, entry: Entry, hold: RetentionState, since: float) -> None:
         self.id, self.hop, _, self.priority, self.payload = entry
         self.hold = hold
         self.since = since

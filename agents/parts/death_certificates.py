@@ -33,7 +33,7 @@ def kept_by(certificate: Entry, node: NodeId) -> bool:
     return (node,) in NODE.iter_unpack(certificate.value[:whole])
 
 
-class Terms:
+class CertificateLifetimes:
     """How long certificates last."""
 
     def __init__(self, kind: str, certificate_s: float, dormant_s: float) -> None:

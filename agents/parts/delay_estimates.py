@@ -40,7 +40,7 @@ def as_stamp(seconds: float) -> int:
     return min(round(seconds * SECOND), WRAP - 1)
 
 
-class Distances:
+class DelayEstimates:
     """The delays from one member to the others. `first_s` stands for delays that are not known
     yet."""
 

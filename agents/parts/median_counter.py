@@ -35,7 +35,7 @@ def limit(nodes: int) -> int:
     return 1 + max(1, ceil(log2(log(nodes)))) if nodes > 2 else 2
 
 
-def patience(nodes: int) -> int:
+def max_rounds(nodes: int) -> int:
     """The number of rounds after which a node stops, whatever the counters say."""
     return max(4, ceil(4 * log(nodes)))
 
@@ -61,7 +61,7 @@ class Heat:
         """Rounds in which the node spread the rumor."""
 
 
-class Medians:
+class MedianCounter:
     """The rumors that one node spreads."""
 
     def __init__(self, most: int, patience: int) -> None:

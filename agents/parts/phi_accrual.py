@@ -14,7 +14,7 @@ WINDOW = 1000
 """The number of latest gaps that count."""
 
 
-class Arrivals:
+class PhiAccrualDetector:
     """The signs of life of one node. Times are in seconds. `longest_s` stands for the first gap
     until one is measured. Longer gaps do not count. Otherwise, after a long outage, the next
     failure of the node would be noticed late.

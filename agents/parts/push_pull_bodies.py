@@ -16,7 +16,7 @@ DIGEST_BYTES = 156  # 13 origins; leaves 1,200 bytes for the payload
 MAX_PAYLOAD = MAX_BODY - HEAD.size - DIGEST_BYTES
 
 
-class Brought(NamedTuple):
+class PushPullBody(NamedTuple):
     """The content of one call or item."""
 
     age: int
@@ -25,12 +25,12 @@ class Brought(NamedTuple):
     payload: bytes
 
 
-def pack(brought: Brought) -> bytes:
+def pack(brought: PushPullBody) -> bytes:
     """Encodes the body."""
     return HEAD.pack(len(brought.digest), brought.age) + brought.digest + brought.payload
 
 
-def unpack(body: bytes) -> Brought:
+def unpack(body: bytes) -> PushPullBody:
     """Decodes a body. Raises `ValueError` if it is too short."""
     if len(body) < HEAD.size:
         raise ValueError(f"{len(body)} bytes; the head takes {HEAD.size}")
@@ -38,4 +38,4 @@ def unpack(body: bytes) -> Brought:
     end = HEAD.size + length
     if len(body) < end:
         raise ValueError(f"{len(body)} bytes; the digest ends at {end}")
-    return Brought(age, body[HEAD.size : end], body[end:])
+    return PushPullBody(age, body[HEAD.size : end], body[end:])

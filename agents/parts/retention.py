@@ -89,12 +89,12 @@ class Retention:
             limit = 1
         return cls(kind, limit, options.k_counter)
 
-    def hold(self, age: int = 0) -> Hold:
+    def hold(self, age: int = 0) -> RetentionState:
         """Makes the state of a rumour that starts here (age 0), or arrives with this age."""
-        return Hold(self, age)
+        return RetentionState(self, age)
 
 
-class Hold:
+class RetentionState:
     """Whether this node still sends one rumour. `age` is the age that its copies carry."""
 
     __slots__ = ("_over", "_rounds", "_rule", "_sends", "age")

@@ -65,7 +65,7 @@ class Try:
         self.receipts = 0
 
 
-class Outstanding:
+class PendingAcks:
     """What one sender expects from its receivers."""
 
     def __init__(self, options: RetryOptions) -> None:

@@ -11,7 +11,7 @@ from random import Random
 from struct import Struct
 
 from agents.api import Actions, Deliver, Message, MessageId, NodeId, Note, Send
-from agents.parts.retention import Hold, Retention, RumourOptions
+from agents.parts.retention import Retention, RetentionState, RumourOptions
 from agents.wire import MAX_BODY
 
 AGE = Struct(">H")
@@ -23,7 +23,7 @@ class Held:
 
     __slots__ = ("hold", "hop", "payload")
 
-    def __init__(self, hold: Hold, hop: int, payload: bytes) -> None:
+    def __init__(self, hold: RetentionState, hop: int, payload: bytes) -> None:
         self.hold = hold
         self.hop = hop
         self.payload = payload

@@ -15,7 +15,7 @@ from agents.api import NodeId, View
 from agents.parts import targets
 
 
-class Nearby:
+class SpatialSampler:
     """Draws for one node. Needs memory for its groups, not for their nodes."""
 
     def __init__(self, view: View, power: float) -> None:

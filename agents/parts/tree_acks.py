@@ -19,16 +19,16 @@ from collections.abc import Callable
 from struct import Struct
 
 from agents.api import Action, MessageId, NodeId, Note, Send, SetTimer
-from agents.parts.retransmission import Outstanding, RetryOptions
+from agents.parts.retransmission import PendingAcks, RetryOptions
 from agents.parts.tree_messages import TreeAck, TreeQuery, TreeReceipt
-from agents.parts.tree_state import Branch
+from agents.parts.tree_state import TreeState
 from agents.parts.trees import Trees
 
 BELOW = Struct(">I")
 """The subtree has every multicast below this number. So the next message makes up for a lost
 one."""
 
-Repair = Callable[[Branch, NodeId, int], Send]
+Repair = Callable[[TreeState, NodeId, int], Send]
 """Makes the copy that is sent again to a node."""
 
 
@@ -41,10 +41,12 @@ class Acks:
         self.me = me
         self.trees = trees
         self.gathers = gathers
-        self.outstanding = Outstanding(options)
+        self.outstanding = PendingAcks(options)
         self._repair = repair
 
-    def handed_on(self, branch: Branch, id: MessageId, everyone: range, now: float) -> list[Action]:
+    def handed_on(
+        self, branch: TreeState, id: MessageId, everyone: range, now: float
+    ) -> list[Action]:
         """Handles a new multicast after it was sent to all children."""
         if self.gathers:
             done: list[Action] = [self.expect(branch, to, id, now) for to in branch.children]
@@ -55,12 +57,12 @@ class Acks:
             return [_ack(branch, branch.origin, id)]
         return [self.expect(branch, to, id, now) for to in everyone if to != self.me]
 
-    def expect(self, branch: Branch, to: NodeId, id: MessageId, now: float) -> SetTimer:
+    def expect(self, branch: TreeState, to: NodeId, id: MessageId, now: float) -> SetTimer:
         """Expects an acknowledgement for a multicast that is sent to a node now."""
         self.outstanding.expect(to, id)
         return self.outstanding.sent(to, id, now, self._trips(branch, to))
 
-    def again(self, branch: Branch, id: MessageId, sender: NodeId) -> list[Action]:
+    def again(self, branch: TreeState, id: MessageId, sender: NodeId) -> list[Action]:
         """Answers if a multicast arrives again, or if a parent asks about it."""
         if not self.gathers:
             return [_ack(branch, branch.origin, id)]
@@ -68,7 +70,7 @@ class Acks:
         return [_ack(branch, sender, id) if whole else _receipt(branch, sender, id)]
 
     def heard(
-        self, branch: Branch, message: TreeAck | TreeReceipt, sender: NodeId, now: float
+        self, branch: TreeState, message: TreeAck | TreeReceipt, sender: NodeId, now: float
     ) -> list[Action]:
         """Takes an acknowledgement or a receipt."""
         if len(message.body) != BELOW.size:
@@ -84,7 +86,7 @@ class Acks:
                 done.append(self.outstanding.received(sender, id, now, levels))
         return done + self._settle(branch, sender, settled, now)
 
-    def unanswered(self, branch: Branch, name: str, now: float) -> list[Action]:
+    def unanswered(self, branch: TreeState, name: str, now: float) -> list[Action]:
         """Sends a multicast again after a time-out, or gives the receiver up."""
         due = self.outstanding.due(name)
         if due is None:
@@ -98,13 +100,13 @@ class Acks:
             copy = self._repair(branch, due.to, due.id.sequence)
         return [copy, self.outstanding.sent(due.to, due.id, now)]
 
-    def drop(self, branch: Branch, child: NodeId, now: float) -> list[Action]:
+    def drop(self, branch: TreeState, child: NodeId, now: float) -> list[Action]:
         """Forgets a child that has another parent now."""
         if not self.gathers:
             return []
         return self._settle(branch, child, self._of(branch, child), now)
 
-    def _lose(self, branch: Branch, child: NodeId, last: MessageId, now: float) -> list[Action]:
+    def _lose(self, branch: TreeState, child: NodeId, last: MessageId, now: float) -> list[Action]:
         """Gives up a child. Its own children get the multicasts that it did not acknowledge."""
         missed = sorted({last, *self._of(branch, child)})
         if not self.gathers or branch.children.pop(child, None) is None:
@@ -121,7 +123,7 @@ class Acks:
         return done + self._completed(branch, last)
 
     def _settle(
-        self, branch: Branch, to: NodeId, settled: list[MessageId], now: float
+        self, branch: TreeState, to: NodeId, settled: list[MessageId], now: float
     ) -> list[Action]:
         """Stops waiting for these acknowledgements, and reports multicasts that are now
         complete."""
@@ -135,7 +137,7 @@ class Acks:
                     done += self._completed(branch, id)
         return done
 
-    def _completed(self, branch: Branch, id: MessageId) -> list[Action]:
+    def _completed(self, branch: TreeState, id: MessageId) -> list[Action]:
         """Tells the parent once the whole subtree has a multicast."""
         if branch.is_complete(id.sequence) or id.sequence not in branch.items:
             return []
@@ -145,10 +147,10 @@ class Acks:
         parent = branch.parent
         return [] if parent is None else [_ack(branch, parent, id)]
 
-    def _of(self, branch: Branch, to: NodeId) -> list[MessageId]:
+    def _of(self, branch: TreeState, to: NodeId) -> list[MessageId]:
         return [id for id in self.outstanding.of(to) if id.origin == branch.origin]
 
-    def _trips(self, branch: Branch, to: NodeId) -> float:
+    def _trips(self, branch: TreeState, to: NodeId) -> float:
         """Round trips until the first answer of that node arrives.
 
         It is one for a gathered acknowledgement. Otherwise the copy goes down the tree, and the
@@ -159,9 +161,9 @@ class Acks:
         return (len(self.trees.ancestors(branch.origin, to)) + 1) / 2
 
 
-def _ack(branch: Branch, to: NodeId, id: MessageId) -> Send:
+def _ack(branch: TreeState, to: NodeId, id: MessageId) -> Send:
     return Send(to, TreeAck(*id, 0, 0, BELOW.pack(branch.reported)))
 
 
-def _receipt(branch: Branch, to: NodeId, id: MessageId) -> Send:
+def _receipt(branch: TreeState, to: NodeId, id: MessageId) -> Send:
     return Send(to, TreeReceipt(*id, 0, 0, BELOW.pack(branch.reported)))

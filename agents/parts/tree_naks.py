@@ -8,7 +8,7 @@ from random import Random
 from agents.api import Action, CancelTimer, MessageId, Send, SetTimer
 from agents.parts.ordering import Fifo
 from agents.parts.tree_messages import TreeNak
-from agents.parts.tree_state import Branch, ranges
+from agents.parts.tree_state import TreeState, ranges
 
 ASK = "ask"
 DOUBLINGS = 4  # how often the time between two requests doubles
@@ -24,7 +24,7 @@ class Naks:
     """The longest random wait before the first request."""
     retry_s: float
 
-    def look(self, branch: Branch, now: float) -> list[Action]:
+    def look(self, branch: TreeState, now: float) -> list[Action]:
         """After a message arrived: plans a request for missing multicasts, or cancels it if none is
         missing.
 
@@ -44,7 +44,7 @@ class Naks:
             return [SetTimer(_name(branch), now + self.rng.uniform(0.0, self.delay_s))]
         return []
 
-    def ask(self, branch: Branch, now: float) -> list[Action]:
+    def ask(self, branch: TreeState, now: float) -> list[Action]:
         """Asks for all missing multicasts, and plans the next request."""
         start = self.fifo.next(branch.origin)
         missing = [
@@ -63,5 +63,5 @@ class Naks:
         return [Send(to, request), SetTimer(_name(branch), now + wait_s)]
 
 
-def _name(branch: Branch) -> str:
+def _name(branch: TreeState) -> str:
     return f"{ASK}/{branch.origin}"

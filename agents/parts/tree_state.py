@@ -65,7 +65,7 @@ class Item(NamedTuple):
     payload: bytes
 
 
-class Branch:
+class TreeState:
     """The state of one origin's tree at one node."""
 
     def __init__(self, origin: NodeId, ancestors: Sequence[NodeId], children: list[NodeId]) -> None:

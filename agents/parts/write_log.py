@@ -105,7 +105,7 @@ def execute(database: Replica, write: Write) -> tuple[bytes, Entry | None] | Non
     return key, before
 
 
-class Ledger:
+class WriteLog:
     """The writes of a replica that are not truncated, and the database that they make."""
 
     def __init__(self) -> None:

@@ -52,7 +52,7 @@ from agents.parts import replicas, sessions, write_log
 from agents.parts.message_store import ANSWERS, UNNAMED
 from agents.parts.replicas import LAST, MAX_ENTRY, Entry, milliseconds
 from agents.parts.sessions import LOG, MAX_RECORD, Record, Sessions
-from agents.parts.write_log import TENTATIVE, TENTATIVES, Ledger, Write
+from agents.parts.write_log import TENTATIVE, TENTATIVES, Write, WriteLog
 from agents.wire import MAX_BODY
 
 WRITE, COMMIT, BEGIN, ITEM, BASE = 1, 2, 3, 4, 5
@@ -112,7 +112,7 @@ class Bayou(Protocol):
 
     def __init__(self, view: View, options: BayouOptions, rng: Random) -> None:
         super().__init__(view, options, rng)
-        self.ledger = Ledger()
+        self.ledger = WriteLog()
         self.vector: Vector = [(0, 0)] * view.nodes
         self.base_vector: Vector = [(0, 0)] * view.nodes
         """The version vector of the truncated writes."""

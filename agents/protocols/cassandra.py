@@ -49,7 +49,7 @@ from agents.parts import cassandra_messages
 from agents.parts.cassandra_messages import HEARTBEAT, MAX_VALUE, Digest, State
 from agents.parts.membership_notes import FAILED, JOINED, LEFT
 from agents.parts.message_store import UNNAMED
-from agents.parts.phi_accrual import Arrivals
+from agents.parts.phi_accrual import PhiAccrualDetector
 
 GENERATION = "generation"
 """The key under which a node stores its generation."""
@@ -112,7 +112,7 @@ class Endpoint:
 
     __slots__ = ("arrivals", "generation", "heartbeat", "states", "version")
 
-    def __init__(self, generation: int, arrivals: Arrivals) -> None:
+    def __init__(self, generation: int, arrivals: PhiAccrualDetector) -> None:
         self.generation = generation
         """The number of times that the endpoint has started; 0 if this node has not heard from it
         yet."""
@@ -141,7 +141,7 @@ class Cassandra(Protocol):
     def __init__(self, view: View, options: CassandraOptions, rng: Random) -> None:
         super().__init__(view, options, rng)
         self.endpoints = {
-            node: Endpoint(0, Arrivals(0.0, options.longest_s)) for node in view.everyone
+            node: Endpoint(0, PhiAccrualDetector(0.0, options.longest_s)) for node in view.everyone
         }
         self.mine = self.endpoints[view.me]
         self.mine.generation = 1
@@ -280,7 +280,9 @@ class Cassandra(Protocol):
             del self.forgotten[node]
         here = self.endpoints.get(node)
         if here is None:
-            here = self.endpoints[node] = Endpoint(0, Arrivals(now, self.options.longest_s))
+            here = self.endpoints[node] = Endpoint(
+                0, PhiAccrualDetector(now, self.options.longest_s)
+            )
         done: list[Action] = []
         if state.generation > here.generation and state.after == 0:
             if here.generation and node not in self.dead:

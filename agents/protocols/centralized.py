@@ -42,7 +42,7 @@ from agents.api import (
 )
 from agents.options import option
 from agents.parts.ordering import Fifo, Unordered
-from agents.parts.retransmission import Outstanding, RetryOptions
+from agents.parts.retransmission import PendingAcks, RetryOptions
 from agents.wire import HEADER_BYTES, MAX_BODY
 
 LOW = Struct(">I")  # the oldest multicast that the receiver may still get
@@ -95,7 +95,7 @@ class Centralized(Protocol):
     def __init__(self, view: View, options: CentralizedOptions, rng: Random) -> None:
         super().__init__(view, options, rng)
         self.reliable = options.mode == "ack"
-        self.outstanding = Outstanding(options)
+        self.outstanding = PendingAcks(options)
         self.payloads: dict[int, bytes] = {}
         self.missing: dict[int, int] = {}
         """For each multicast that is not settled: the number of missing acknowledgements."""

@@ -41,14 +41,13 @@ from agents.api import (
     View,
 )
 from agents.options import option
-from agents.parts import anti_entropy as comparison
 from agents.parts import database_operations
-from agents.parts.anti_entropy import Comparison, Page
-from agents.parts.death_certificates import Terms, appoint, kept_by
+from agents.parts.anti_entropy import COMPARE, DIRECTIONS, AntiEntropy, Page, read
+from agents.parts.death_certificates import CertificateLifetimes, appoint, kept_by
 from agents.parts.message_store import UNNAMED
 from agents.parts.replicas import MAX_ENTRY, Entry, Replica, decode, milliseconds
 from agents.parts.rumor_mongering import Mongering, MongeringOptions
-from agents.parts.spatial_targets import Nearby
+from agents.parts.spatial_targets import SpatialSampler
 
 ITEM = "item "
 """The prefix of the key under which an entry is stored."""
@@ -65,7 +64,7 @@ class ClearinghouseOptions(MongeringOptions):
     )
     anti_entropy: str = option(
         "push_pull",
-        choices=(*comparison.DIRECTIONS, "none"),
+        choices=(*DIRECTIONS, "none"),
         help="who sends entries when two nodes compare replicas",
     )
     anti_entropy_rounds: int = option(
@@ -73,7 +72,7 @@ class ClearinghouseOptions(MongeringOptions):
     )
     compare: str = option(
         "checksum",
-        choices=comparison.COMPARE,
+        choices=COMPARE,
         help="what two nodes exchange before they exchange everything",
     )
     recent_s: float = option(
@@ -165,14 +164,16 @@ class Clearinghouse(Mongering):
     def __init__(self, view: View, options: ClearinghouseOptions, rng: Random) -> None:
         super().__init__(view, options, rng)
         self.replica = Replica()
-        self.terms = Terms(options.certificates, options.certificate_s, options.dormant_s)
+        self.terms = CertificateLifetimes(
+            options.certificates, options.certificate_s, options.dormant_s
+        )
         self.active: dict[bytes, None] = {}
         """The keys whose entries are death certificates."""
         self.dormant: dict[bytes, Entry] = {}
-        self.comparison = Comparison(
+        self.comparison = AntiEntropy(
             self.replica, options.anti_entropy, options.compare, options.recent_s
         )
-        self.nearby = Nearby(view, options.distance_power)
+        self.nearby = SpatialSampler(view, options.distance_power)
         self.stamp = 0
         """The stamp of this node's latest update."""
 
@@ -262,7 +263,7 @@ class Clearinghouse(Mongering):
     def _go_on(self, body: bytes, sender: NodeId, now: float) -> Actions:
         """Takes the entries of a partner, and answers."""
         try:
-            page = comparison.read(body)
+            page = read(body)
         except ValueError:
             return [Note("bad_body", len(body))]
         done: list[Action] = []

@@ -42,10 +42,10 @@ from agents.api import (
 )
 from agents.options import OptionError, option
 from agents.parts import push_pull_bodies, targets
-from agents.parts.median_counter import Medians, limit, patience
+from agents.parts.median_counter import MedianCounter, limit, max_rounds
 from agents.parts.message_store import UNNAMED, Store
-from agents.parts.push_pull_bodies import DIGEST_BYTES, MAX_PAYLOAD, Brought
-from agents.parts.retention import KINDS, MAX_AGE, WHEN, Hold, Retention, RumourOptions
+from agents.parts.push_pull_bodies import DIGEST_BYTES, MAX_PAYLOAD, PushPullBody
+from agents.parts.retention import KINDS, MAX_AGE, WHEN, Retention, RetentionState, RumourOptions
 from agents.wire import MAX_BODY
 
 
@@ -110,10 +110,12 @@ class PushPull(Protocol):
         super().__init__(view, options, rng)
         self.retention = Retention.of(options, view.nodes)
         self.store = Store()
-        self.fresh: dict[MessageId, Hold] = {}
-        self.medians: Medians | None = None
+        self.fresh: dict[MessageId, RetentionState] = {}
+        self.medians: MedianCounter | None = None
         if options.termination == "median_counter":
-            self.medians = Medians(options.counter_limit or limit(view.nodes), patience(view.nodes))
+            self.medians = MedianCounter(
+                options.counter_limit or limit(view.nodes), max_rounds(view.nodes)
+            )
         self.round = 0
 
     @classmethod
@@ -235,7 +237,7 @@ class PushPull(Protocol):
             done.append(Send(sender, PushPullReply(self.view.me, UNNAMED, 0, self.round, digest)))
         return done
 
-    def _spread_round(self, medians: Medians) -> list[Action]:
+    def _spread_round(self, medians: MedianCounter) -> list[Action]:
         """Calls the partners of a round with every multicast that this node spreads."""
         done: list[Action] = []
         for target in self.draw():
@@ -249,7 +251,7 @@ class PushPull(Protocol):
                 done.append(Send(target, PushPullPoll(self.view.me, UNNAMED, 0, self.round)))
         return done
 
-    def _spread(self, medians: Medians, caller: NodeId, now: float) -> list[Action]:
+    def _spread(self, medians: MedianCounter, caller: NodeId, now: float) -> list[Action]:
         """Answers a call with every multicast that this node was spreading before it, needed or
         not."""
         medians.met()
@@ -261,10 +263,10 @@ class PushPull(Protocol):
 
     def _copy(self, kind: type[Message], id: MessageId, counter: int) -> Message:
         item = self.store.items[id]
-        body = push_pull_bodies.pack(Brought(counter, b"", item.payload))
+        body = push_pull_bodies.pack(PushPullBody(counter, b"", item.payload))
         return kind(id.origin, id.sequence, item.hop, self.round, body)
 
-    def _keep_fresh(self, id: MessageId, hold: Hold) -> None:
+    def _keep_fresh(self, id: MessageId, hold: RetentionState) -> None:
         if hold.active:
             self.fresh[id] = hold
         else:
@@ -275,12 +277,12 @@ class PushPull(Protocol):
             return PushPullPoll(self.view.me, UNNAMED, 0, self.round, digest)
         id = fresh[0]
         item = self.store.items[id]
-        body = push_pull_bodies.pack(Brought(self.fresh[id].age, digest, item.payload))
+        body = push_pull_bodies.pack(PushPullBody(self.fresh[id].age, digest, item.payload))
         return PushPullCall(id.origin, id.sequence, item.hop, self.round, body)
 
     def _item(self, id: MessageId) -> PushPullItem:
         item = self.store.items[id]
         hold = self.fresh.get(id)
         age = hold.age if hold else MAX_AGE
-        body = push_pull_bodies.pack(Brought(age, b"", item.payload))
+        body = push_pull_bodies.pack(PushPullBody(age, b"", item.payload))
         return PushPullItem(id.origin, id.sequence, item.hop, self.round, body)

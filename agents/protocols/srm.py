@@ -51,7 +51,7 @@ from agents.api import (
     View,
 )
 from agents.parts import srm_sessions
-from agents.parts.delay_estimates import Distances, as_stamp, stamp
+from agents.parts.delay_estimates import DelayEstimates, as_stamp, stamp
 from agents.parts.message_store import UNNAMED
 from agents.parts.srm_sessions import Session, Turns
 from agents.parts.srm_timers import SrmOptions
@@ -134,7 +134,7 @@ class Srm(Protocol):
     def __init__(self, view: View, options: SrmOptions, rng: Random) -> None:
         super().__init__(view, options, rng)
         self.requests, self.repairs = options.windows(view.nodes)
-        self.distances = Distances(options.first_distance_s)
+        self.distances = DelayEstimates(options.first_distance_s)
         self.held: dict[MessageId, tuple[int, bytes]] = {}
         """For each multicast: the hop of the copies to send, and the payload."""
         self.highest: dict[NodeId, int] = {}

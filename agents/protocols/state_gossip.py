@@ -50,7 +50,7 @@ from agents.api import (
 )
 from agents.options import option
 from agents.parts import anti_entropy, targets
-from agents.parts.anti_entropy import Comparison, Page
+from agents.parts.anti_entropy import AntiEntropy, Page
 from agents.parts.message_store import UNNAMED
 from agents.parts.replicas import LAST, MAX_ENTRY, Entry, Replica, decode
 from agents.parts.retention import check_fan_out
@@ -121,7 +121,7 @@ class StateGossip(Protocol):
         self.checksum = CHECKSUMS[options.checksum]
         self.tail = len(self.checksum(b""))
         self.table = Replica(self.tail)
-        self.comparison = Comparison(self.table, "push_pull", "checksum", 0.0)
+        self.comparison = AntiEntropy(self.table, "push_pull", "checksum", 0.0)
         self.mine: Entry | None = None
         """The state that this server publishes."""
         self.known: dict[MessageId, float] = {}

@@ -73,7 +73,7 @@ from agents.parts.tree_messages import (
     TreeRepair,
 )
 from agents.parts.tree_naks import ASK, Naks
-from agents.parts.tree_state import HEAD_BYTES, NODE, Branch, Head, early, named, ranges, read
+from agents.parts.tree_state import HEAD_BYTES, NODE, Head, TreeState, early, named, ranges, read
 from agents.parts.trees import Trees
 from agents.wire import MAX_BODY
 
@@ -108,7 +108,7 @@ class Tree(Protocol):
         self.trees = Trees(view, options.tree, options.k)
         self.mends = options.repair != "none"
         self.fifo = Fifo() if self.mends else Unordered()
-        self.branches: dict[NodeId, Branch] = {}
+        self.branches: dict[NodeId, TreeState] = {}
         self.acks: Acks | None = None
         self.naks: Naks | None = None
         if options.repair == "ack":
@@ -208,14 +208,14 @@ class Tree(Protocol):
 
     # Down the tree
 
-    def _branch(self, origin: NodeId) -> Branch:
+    def _branch(self, origin: NodeId) -> TreeState:
         if origin not in self.branches:
             me = self.view.me
             ancestors = self.trees.ancestors(origin, me)
-            self.branches[origin] = Branch(origin, ancestors, self.trees.children(origin, me))
+            self.branches[origin] = TreeState(origin, ancestors, self.trees.children(origin, me))
         return self.branches[origin]
 
-    def _head(self, branch: Branch) -> Head:
+    def _head(self, branch: TreeState) -> Head:
         return Head(branch.low, branch.beat_s or self.options.heartbeat_s, branch.ancestors)
 
     def _hear(
@@ -243,7 +243,7 @@ class Tree(Protocol):
             done += self._hand_on(branch, id, now)
         return [*done, *self.naks.look(branch, now)] if self.naks else done
 
-    def _hand_on(self, branch: Branch, id: MessageId, now: float) -> list[Action]:
+    def _hand_on(self, branch: TreeState, id: MessageId, now: float) -> list[Action]:
         """Sends a new multicast to all children."""
         item = branch.items[id.sequence]
         copy = TreeData(*id, item.hop, 0, self._head(branch).encode() + item.payload)
@@ -257,13 +257,13 @@ class Tree(Protocol):
             done += self.acks.handed_on(branch, id, self.view.everyone, now)
         return done
 
-    def _repair(self, branch: Branch, to: NodeId, sequence: int) -> Send:
+    def _repair(self, branch: TreeState, to: NodeId, sequence: int) -> Send:
         """Makes a copy of a multicast that is sent again."""
         item = branch.items[sequence]
         body = self._head(branch).encode() + item.payload
         return Send(to, TreeRepair(branch.origin, sequence, item.hop, 0, body))
 
-    def _asked(self, branch: Branch, message: Message, sender: NodeId) -> list[Action]:
+    def _asked(self, branch: TreeState, message: Message, sender: NodeId) -> list[Action]:
         """Sends the requested multicasts that this node has."""
         try:
             numbers = named(message.body, list(branch.items))
@@ -271,7 +271,7 @@ class Tree(Protocol):
             return [Note("bad_ranges", len(message.body))]
         return [self._repair(branch, sender, number) for number in numbers]
 
-    def _queried(self, branch: Branch, id: MessageId, sender: NodeId) -> list[Action]:
+    def _queried(self, branch: TreeState, id: MessageId, sender: NodeId) -> list[Action]:
         """Answers the query of a parent. A node that was down may lack the multicast."""
         if self.acks is None or id.origin == self.view.me:
             return []
@@ -283,12 +283,12 @@ class Tree(Protocol):
 
     # The tree itself
 
-    def _schedule_beat(self, branch: Branch, now: float) -> list[Action]:
+    def _schedule_beat(self, branch: TreeState, now: float) -> list[Action]:
         """Sets the timer for the first heartbeat after a multicast."""
         branch.beat_s = self.options.heartbeat_s
         return [SetTimer(f"{BEAT}/{branch.origin}", now + branch.beat_s)]
 
-    def _beat(self, branch: Branch, now: float) -> list[Action]:
+    def _beat(self, branch: TreeState, now: float) -> list[Action]:
         """Tells the children that this node is alive, and the highest number. The next interval is
         twice as long."""
         if not branch.children:
@@ -300,13 +300,13 @@ class Tree(Protocol):
         done: list[Action] = [Send(child, beat) for child in branch.children]
         return [*done, SetTimer(f"{BEAT}/{branch.origin}", now + branch.beat_s)]
 
-    def _heartbeat(self, branch: Branch) -> TreeHeartbeat:
+    def _heartbeat(self, branch: TreeState) -> TreeHeartbeat:
         head = self._head(branch).encode()
         return TreeHeartbeat(branch.origin, branch.highest, 0, 0, head)
 
     def _parentage(
         self,
-        branch: Branch,
+        branch: TreeState,
         message: Message,
         head: Head,
         sender: NodeId,
@@ -331,12 +331,12 @@ class Tree(Protocol):
         silence_s = BEATS * max(head.beat_s, self.options.heartbeat_s)
         return [*done, SetTimer(f"{SILENCE}/{branch.origin}", now + silence_s)]
 
-    def _request(self, branch: Branch, to: NodeId) -> Send:
+    def _request(self, branch: TreeState, to: NodeId) -> Send:
         start = self.fifo.next(branch.origin)
         body = ranges(early(self.fifo, branch.origin, branch.highest))
         return Send(to, TreeAttach(branch.origin, start, 0, 0, body))
 
-    def _attach(self, branch: Branch, to: NodeId, now: float) -> list[Action]:
+    def _attach(self, branch: TreeState, to: NodeId, now: float) -> list[Action]:
         """Asks another ancestor to become the parent. Each attempt asks the next one and waits
         longer."""
         branch.joined = False
@@ -348,7 +348,9 @@ class Tree(Protocol):
             SetTimer(f"{SILENCE}/{branch.origin}", now + wait_s),
         ]
 
-    def _joined(self, branch: Branch, message: Message, sender: NodeId, now: float) -> list[Action]:
+    def _joined(
+        self, branch: TreeState, message: Message, sender: NodeId, now: float
+    ) -> list[Action]:
         """Takes a child and sends it the multicasts that it lacks. A heartbeat confirms that it is
         accepted."""
         if sender in branch.ancestors:
@@ -369,12 +371,12 @@ class Tree(Protocol):
                     done.append(self.acks.expect(branch, sender, id, now))
         return done
 
-    def _await(self, branch: Branch, child: NodeId, now: float) -> SetTimer:
+    def _await(self, branch: TreeState, child: NodeId, now: float) -> SetTimer:
         """Sets the time by which a new child must have sent a message."""
         wait_s = BEATS * self.options.heartbeat_s
         return SetTimer(f"{CHILD}/{branch.origin}/{child}", now + wait_s)
 
-    def _silent(self, branch: Branch, child: NodeId, now: float) -> list[Action]:
+    def _silent(self, branch: TreeState, child: NodeId, now: float) -> list[Action]:
         """Handles a child that never sent a message. Its children may have heard nothing either."""
         branch.awaited.discard(child)
         if branch.children.get(child, True):

@@ -8,17 +8,17 @@ from __future__ import annotations
 import sys
 
 
-def worded(error: BaseException, protocol: object) -> str:
+def describe_error(error: BaseException, protocol: object) -> str:
     """`ZeroDivisionError: division by zero (mine.py, line 12)`; one line."""
     module = sys.modules.get(type(protocol).__module__)
-    text = located(error, getattr(module, "__file__", None))
+    text = describe_error_in(error, getattr(module, "__file__", None))
     if isinstance(error, TypeError) and text.endswith("object is not iterable"):
         # The driver looped over what the protocol's method had returned.
         return f"{text}; each method returns a list of actions"
     return text
 
 
-def located(error: BaseException, file: str | None) -> str:
+def describe_error_in(error: BaseException, file: str | None) -> str:
     """The same for any file. Without a line if the error did not come from there."""
     # The text of an error may be empty.
     text = f"{type(error).__name__}: {error}".splitlines()[0].removesuffix(": ")

@@ -23,19 +23,19 @@ from select import EPOLLIN, EPOLLOUT
 from typing import Any, NoReturn
 
 if __name__ == "__main__":  # the process is started by its path and with -I
-    sys.path.insert(0, str(Path(__file__).resolve().parent.parent))
+    sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
 
 from agents.runtime.protocol_run import watch
-from agents.runtime.shared_process import PR_SET_PDEATHSIG, Crew, main, prctl
-from agents.runtime.stable_storage import Kept
-from agents.runtime.udp_driver import COMMAND_BYTES, Runner
+from agents.runtime.shared_process import PR_SET_PDEATHSIG, SharedProcess, main, prctl
+from agents.runtime.stable_storage import StableStorage
+from agents.runtime.udp_driver import COMMAND_BYTES, UdpDriver
 from agents.trace import Trace
 
 
 class Child:
     """The process of one node, as the crew sees it."""
 
-    def __init__(self, crew: Zygote, node: int, pid: int, channel: socket.socket) -> None:
+    def __init__(self, crew: ForkServer, node: int, pid: int, channel: socket.socket) -> None:
         self.crew = crew
         self.node = node
         self.pid = pid
@@ -74,7 +74,7 @@ class Child:
         self.crew.epoll.modify(self.channel, EPOLLIN | (EPOLLOUT if self.unsent else 0))
 
 
-class Zygote(Crew):
+class ForkServer(SharedProcess):
     """The process that forks itself."""
 
     def __init__(self, *given: Any) -> None:
@@ -91,7 +91,7 @@ class Zygote(Crew):
         parent = os.getpid()
         pid = os.fork()
         if pid == 0:
-            self._become(Runner(node, self.hosts, udp, theirs), parent)
+            self._become(UdpDriver(node, self.hosts, udp, theirs), parent)
         theirs.close()
         udp.close()
         child = self.children[node] = Child(self, node, pid, ours)
@@ -125,7 +125,7 @@ class Zygote(Crew):
                 else:
                     child.order(data)
 
-    def _become(self, runner: Runner, parent: int) -> NoReturn:
+    def _become(self, runner: UdpDriver, parent: int) -> NoReturn:
         """The life of a forked node. It never returns."""
         status = 1
         try:
@@ -136,7 +136,7 @@ class Zygote(Crew):
             gc.enable()
             watch().start()
             self.stage.play(rounds=3)
-            runner.kept = Kept(f"{self.folder}/{runner.node}.kept")
+            runner.kept = StableStorage(f"{self.folder}/{runner.node}.kept")
             runner.loop(Trace(f"{self.folder}/{runner.node}.trace"))
             status = 0
         except BaseException as error:
@@ -147,4 +147,4 @@ class Zygote(Crew):
 
 
 if __name__ == "__main__":
-    sys.exit(main(sys.argv[1:], Zygote))
+    sys.exit(main(sys.argv[1:], ForkServer))

@@ -1,7 +1,7 @@
 """One run at one node: a protocol object, its rounds, its timers and its trace.
 
 This half of the UDP driver keeps the promises of `agents.api`. The other half
-(`agents.runtime.udp_driver`) has the sockets and the clock, and is given to a run as an `Outlet`.
+(`agents.runtime.udp_driver`) has the sockets and the clock, and is given to a run as an `DriverIO`.
 """
 
 from __future__ import annotations
@@ -31,11 +31,11 @@ from agents.api import (
 from agents.options import OptionError, make
 from agents.registry import Plugin
 from agents.runtime import error_location
-from agents.runtime.watchdog import Hung, Watch
+from agents.runtime.watchdog import Hung, Watchdog
 from agents.seeds import derive
 from agents.timing import Timing
 from agents.trace import Event, Trace
-from agents.wire import Dialect, Packet, Reason, encode
+from agents.wire import MessageTypes, Packet, Reason, encode
 
 # In Python 3.11, access to the members of an enumeration is slow, and these are used often.
 TICK, SEND, RECEIVE = Event.tick, Event.send, Event.receive
@@ -54,7 +54,7 @@ class ProtocolError(Exception):
     """A protocol returned an impossible action."""
 
 
-class Outlet(Protocol):
+class DriverIO(Protocol):
     """The functions that a run needs from its surroundings."""
 
     trace: Trace
@@ -74,7 +74,7 @@ class Outlet(Protocol):
     def settled(self, run: int) -> set[MessageId]:
         """The multicasts that the node delivered or declared lost before it was restarted."""
 
-    def wake(self, due_ns: int, serial: int, run: Run, name: str | int) -> None:
+    def wake(self, due_ns: int, serial: int, run: ProtocolRun, name: str | int) -> None:
         """Asks for `run.fire(serial, name, ...)` at a time."""
 
     def report(self, message: dict[str, Any]) -> None:
@@ -116,10 +116,10 @@ class RunSpec(NamedTuple):
             raise OptionError(f"start: {error}; give {', '.join(cls._fields)}") from None
 
 
-class Run:
+class ProtocolRun:
     """Drives one protocol object. Times are monotonic nanoseconds."""
 
-    def __init__(self, spec: RunSpec, plugin: Plugin, view: View, outlet: Outlet) -> None:
+    def __init__(self, spec: RunSpec, plugin: Plugin, view: View, outlet: DriverIO) -> None:
         options = make(plugin.protocol.Options, spec.options)
         plugin.protocol.check(options, view.nodes)
         me = view.me
@@ -129,7 +129,7 @@ class Run:
         self.id = spec.run
         self.me = me
         self.nodes = view.nodes
-        self.dialect = Dialect(plugin.number, plugin.messages)
+        self.dialect = MessageTypes(plugin.number, plugin.messages)
         self.protocol = plugin.protocol(view, options, derive(spec.seed, me, "targets" + life))
         self.timing = Timing(spec.timing, spec.round_s, derive(spec.seed, me, "phase" + life))
         self.stands_still = self.timing.stands_still(self.protocol)
@@ -307,7 +307,7 @@ class Run:
                 else:
                     self._do(action, now_ns, cause)
         except (Exception, Hung) as error:
-            reason = error_location.worded(error, self.protocol)
+            reason = error_location.describe_error(error, self.protocol)
             self.trace.write(Event.error, self.id, now_ns, round=self.timing.k)
             self.outlet.report({"is": "error", "node": self.me, "run": self.id, "text": reason})
             self.stop(now_ns)
@@ -373,7 +373,7 @@ class Run:
             if not 0 <= to < self.nodes:
                 raise ProtocolError(f"Send to {to!r}; there are 0..{self.nodes - 1}")
             return to, self.outlet.send(to, datagram)
-        group, ttl = groups.aim(action, self.protocol)
+        group, ttl = groups.resolve_destination(action, self.protocol)
         errno = self.outlet.cast(group, datagram, ttl)
         return (groups.NEIGHBOURS if to is None else groups.peer(group)), errno
 
@@ -428,6 +428,6 @@ class Run:
         return (now_ns - self.spec.at_ns) / 1e9
 
 
-def watch() -> Watch:
+def watch() -> Watchdog:
     """Makes a watch that interrupts calls of protocols that hang."""
-    return Watch(Run._call, Run._do)
+    return Watchdog(ProtocolRun._call, ProtocolRun._do)

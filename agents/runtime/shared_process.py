@@ -39,15 +39,15 @@ from time import monotonic_ns, sleep
 from typing import Any, Protocol
 
 if __name__ == "__main__":  # the process is started by its path and with -I
-    sys.path.insert(0, str(Path(__file__).resolve().parent.parent))
+    sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
 
 from agents import registry
-from agents.address_table import Hosts
+from agents.address_table import AddressTable
 from agents.api import MessageId
-from agents.runtime.protocol_run import Run, RunSpec, watch
-from agents.runtime.shared_trace import SUFFIX, Journal, Pages
-from agents.runtime.stable_storage import Kept
-from agents.runtime.udp_driver import COMMAND_BYTES, GOODBYE_S, Runner, open_udp
+from agents.runtime.protocol_run import ProtocolRun, RunSpec, watch
+from agents.runtime.shared_trace import SUFFIX, NodeTrace, SharedTrace
+from agents.runtime.stable_storage import StableStorage
+from agents.runtime.udp_driver import COMMAND_BYTES, GOODBYE_S, UdpDriver, open_udp
 from agents.runtime.warm_up import Stage
 from agents.runtime.watchdog import Hung
 
@@ -97,22 +97,22 @@ class Reader(Protocol):
     def receive(self) -> None: ...
 
 
-class Member(Runner):
+class SharedNode(UdpDriver):
     """One node of a crew: a runner whose timers, trace and reports go through the crew."""
 
-    def __init__(self, crew: Crew, node: int, udp: socket.socket) -> None:
+    def __init__(self, crew: SharedProcess, node: int, udp: socket.socket) -> None:
         super().__init__(node, crew.hosts, udp)
         self.crew = crew
         self.sockets = crew.sockets
         self.wakes = crew.wakes
-        self.trace = Pages(crew.journal, node)
-        self.kept = Kept(f"{crew.folder}/{node}.kept")
+        self.trace = NodeTrace(crew.journal, node)
+        self.kept = StableStorage(f"{crew.folder}/{node}.kept")
         self.unopened: dict[int, RunSpec] = {}
         """Runs that were ordered and are not opened yet."""
         self.paused = False
         self.inbox: list[dict[str, Any]] = []
         """Commands that arrived while the node was paused."""
-        self.held: list[tuple[int, int, Run, str | int]] = []
+        self.held: list[tuple[int, int, ProtocolRun, str | int]] = []
         """Timers that were due while it was paused."""
 
     def report(self, message: dict[str, Any]) -> None:
@@ -185,23 +185,23 @@ class Member(Runner):
         self.udp.close()
 
 
-class Crew:
+class SharedProcess:
     """The process: its nodes, their common timers, and the connection to the harness."""
 
     def __init__(
-        self, channel: socket.socket, hosts: Hosts, folder: str, number: int, stage: Stage
+        self, channel: socket.socket, hosts: AddressTable, folder: str, number: int, stage: Stage
     ) -> None:
         self.channel = channel
         self.hosts = hosts
         self.sockets = list(hosts.sockets)
         self.folder = folder
         self.stage = stage
-        self.journal = Journal(f"{folder}/{number}{SUFFIX}")
-        self.members: dict[int, Member] = {}
+        self.journal = SharedTrace(f"{folder}/{number}{SUFFIX}")
+        self.members: dict[int, SharedNode] = {}
         self.readers: dict[int, Reader] = {}
         """The nodes that read their sockets, by descriptor."""
-        self.wakes: list[tuple[int, int, Run, str | int]] = []
-        self.openings: deque[tuple[Member, int]] = deque()
+        self.wakes: list[tuple[int, int, ProtocolRun, str | int]] = []
+        self.openings: deque[tuple[SharedNode, int]] = deque()
         self.settled: dict[tuple[int, int], set[MessageId]] = {}
         """By node and run, the multicasts that an earlier life delivered or declared lost."""
         self.said: list[dict[str, Any]] = []
@@ -256,7 +256,7 @@ class Crew:
                 return
             wake = due_ns, serial, run, name = heappop(wakes)
             member = run.outlet
-            assert isinstance(member, Member)
+            assert isinstance(member, SharedNode)
             if member.paused:
                 member.held.append(wake)
             else:
@@ -333,7 +333,7 @@ class Crew:
 
     def _spawn(self, nodes: Sequence[int], namespaces: Sequence[int], nice: int) -> None:
         if nice > self.niced:  # added once to the niceness with which the crew was started
-            settle(os.nice(nice - self.niced))
+            set_autogroup_nice(os.nice(nice - self.niced))
             self.niced = nice
         try:
             for node, namespace in zip(nodes, namespaces, strict=True):
@@ -350,11 +350,11 @@ class Crew:
 
     def join(self, node: int, udp: socket.socket) -> None:
         """Starts a node with this socket."""
-        self.members[node] = Member(self, node, udp)
+        self.members[node] = SharedNode(self, node, udp)
         self._listen(self.members[node])
         self.report({"is": "ready", "node": node})
 
-    def _signal(self, member: Member, number: int) -> None:
+    def _signal(self, member: SharedNode, number: int) -> None:
         if number == signal.SIGSTOP and not member.paused:
             self._ignore(member)
             member.paused = True
@@ -367,15 +367,15 @@ class Crew:
             member.die()
             self.report({"is": "died", "node": member.node, "status": -number})
 
-    def _listen(self, member: Member) -> None:
+    def _listen(self, member: SharedNode) -> None:
         self.readers[member.udp_fd] = member
         self.epoll.register(member.udp_fd, EPOLLIN)
 
-    def _ignore(self, member: Member) -> None:
+    def _ignore(self, member: SharedNode) -> None:
         if self.readers.pop(member.udp_fd, None) is not None:
             self.epoll.unregister(member.udp_fd)
 
-    def _leave(self, member: Member) -> None:
+    def _leave(self, member: SharedNode) -> None:
         self._ignore(member)
         del self.members[member.node]
         member.leave()
@@ -388,7 +388,7 @@ class Crew:
         self.journal.close()
 
 
-def settle(niceness: int) -> None:
+def set_autogroup_nice(niceness: int) -> None:
     """Gives the session of this process the niceness of the process. If the kernel divides the
     processors among sessions, a process is only nice to others of its own session."""
     for _ in range(PATIENCE if niceness else 0):
@@ -417,7 +417,7 @@ def enter(namespace: int) -> None:
         raise OSError(code, f"setns to a network namespace: {os.strerror(code)}")
 
 
-def main(arguments: list[str], kind: type[Crew] = Crew) -> int:
+def main(arguments: list[str], kind: type[SharedProcess] = SharedProcess) -> int:
     parser = argparse.ArgumentParser(prog="crew", description="Drives agents in one process.")
     parser.add_argument("--hosts", type=Path, required=True)
     parser.add_argument("--trace", required=True)
@@ -426,7 +426,7 @@ def main(arguments: list[str], kind: type[Crew] = Crew) -> int:
     options = parser.parse_args(arguments)
     prctl(PR_SET_PDEATHSIG, signal.SIGKILL)
     signal.signal(signal.SIGINT, signal.SIG_IGN)  # Ctrl-C is for the harness, which ends us
-    settle(os.nice(0))
+    set_autogroup_nice(os.nice(0))
     ask_for_short_turns()
     _, most = resource.getrlimit(resource.RLIMIT_NOFILE)
     resource.setrlimit(resource.RLIMIT_NOFILE, (most, most))
@@ -437,11 +437,11 @@ def main(arguments: list[str], kind: type[Crew] = Crew) -> int:
     stage.play()
     channel = socket.socket(fileno=0)
     channel.setblocking(False)
-    hosts = Hosts.load(options.hosts)
+    hosts = AddressTable.load(options.hosts)
     crew = kind(channel, hosts, options.trace, options.number, stage)
     gc.collect()
     gc.freeze()
-    gc.disable()  # a collection halts a thousand nodes for 0.1 s; see `Member.stop`
+    gc.disable()  # a collection halts a thousand nodes for 0.1 s; see `SharedNode.stop`
     crew.serve()
     crew.close()
     return 0

@@ -29,7 +29,7 @@ POPULATE = getattr(mmap, "MAP_POPULATE", 0)
 as long as packing the records."""
 
 
-class Journal:
+class SharedTrace:
     """Appends the events of the nodes of one process. Raises `OSError` when the disk is full."""
 
     def __init__(self, path: Path | str) -> None:
@@ -59,10 +59,10 @@ class Journal:
         return mmap.mmap(self._fd, CHUNK_BYTES, flags=mmap.MAP_SHARED | POPULATE, offset=start)
 
 
-class Pages(trace.Trace):
+class NodeTrace(trace.Trace):
     """The trace of one node in the journal of its process."""
 
-    def __init__(self, journal: Journal, node: int) -> None:
+    def __init__(self, journal: SharedTrace, node: int) -> None:
         self._journal = journal
         self._node = node
 

@@ -21,7 +21,7 @@ from typing import NamedTuple
 from zlib import crc32
 
 
-class KeptError(ValueError):
+class StorageError(ValueError):
     """Stored values are damaged; the text names the file, the place and the remedy."""
 
 
@@ -37,7 +37,7 @@ class Line(NamedTuple):
     damage: str
 
 
-class Kept:
+class StableStorage:
     """The stored values of one node. Without a path they are lost when the process ends."""
 
     def __init__(self, path: Path | str | None = None) -> None:
@@ -68,7 +68,7 @@ class Kept:
     def of(self, run: int) -> Mapping[str, bytes]:
         """The latest value of each key of a run, in the order in which the keys were first stored.
 
-        Raises `KeptError` if a line is damaged.
+        Raises `StorageError` if a line is damaged.
         """
         if self._found is None:
             self._found = self._read()
@@ -78,9 +78,10 @@ class Kept:
         found: dict[int, dict[str, bytes]] = {}
         for line in lines(self._mend()):
             if line.damage:
-                raise KeptError(
+                raise StorageError(
                     f"{self._path}, byte {line.at}: {line.damage}; start with another file, or "
-                    f"with a copy without that value: python -m agents.runtime.stable_storage {self._path} COPY"
+                    "with a copy without that value: "
+                    f"python -m agents.runtime.stable_storage {self._path} COPY"
                 )
             found.setdefault(line.run, {})[line.key] = line.value
         return found

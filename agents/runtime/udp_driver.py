@@ -31,13 +31,13 @@ from time import monotonic_ns, time_ns
 from typing import Any
 
 from agents import groups, registry
-from agents.address_table import Hosts
+from agents.address_table import AddressTable
 from agents.api import MessageId
 from agents.options import OptionError
-from agents.runtime.protocol_run import Run, RunSpec
-from agents.runtime.stable_storage import Kept
+from agents.runtime.protocol_run import ProtocolRun, RunSpec
+from agents.runtime.stable_storage import StableStorage
 from agents.trace import Event, Trace, read
-from agents.wire import MAX_DATAGRAM, Dialect, Packet, Reason, decode
+from agents.wire import MAX_DATAGRAM, MessageTypes, Packet, Reason, decode
 
 SO_TIMESTAMPNS = 35  # Linux's asm-generic/socket.h; Python's socket module does not name them
 SO_RXQ_OVFL = 40
@@ -83,13 +83,13 @@ def _join(udp: socket.socket, address: str, member_of: Sequence[int]) -> None:
         udp.setsockopt(socket.IPPROTO_IP, socket.IP_ADD_MEMBERSHIP, there + own)
 
 
-class Runner:
+class UdpDriver:
     """The event loop of one agent."""
 
     def __init__(
         self,
         node: int,
-        hosts: Hosts,
+        hosts: AddressTable,
         udp: socket.socket,
         control: socket.socket | None = None,
     ) -> None:
@@ -105,9 +105,9 @@ class Runner:
         self.udp_fd = udp.fileno()
         self.control_fd = -1 if control is None else control.fileno()
         self.sources = [fd for fd in (self.control_fd, self.udp_fd) if fd >= 0]
-        self.runs: dict[int, Run] = {}
-        self.dialects: dict[int, Dialect] = {}
-        self.wakes: list[tuple[int, int, Run, str | int]] = []
+        self.runs: dict[int, ProtocolRun] = {}
+        self.dialects: dict[int, MessageTypes] = {}
+        self.wakes: list[tuple[int, int, ProtocolRun, str | int]] = []
         self.outbox: deque[bytes] = deque()
         self.exiting = False
         self.read_count = 0
@@ -115,7 +115,7 @@ class Runner:
         self.overflows = 0
         self.ttl = 0
         """The TTL of the latest multicast."""
-        self.kept = Kept()
+        self.kept = StableStorage()
         self.ahead_s = 0.0
         """Seconds by which the clock of the protocols is ahead."""
 
@@ -161,7 +161,7 @@ class Runner:
             if record.run == run and record.event in (Event.deliver, Event.lost)
         }
 
-    def wake(self, due_ns: int, serial: int, run: Run, name: str | int) -> None:
+    def wake(self, due_ns: int, serial: int, run: ProtocolRun, name: str | int) -> None:
         heappush(self.wakes, (due_ns, serial, run, name))
 
     def report(self, message: dict[str, Any]) -> None:
@@ -198,7 +198,7 @@ class Runner:
         """Starts a run. Raises `OptionError` for a wrong order."""
         if spec.run in self.runs:
             raise OptionError(f"run {spec.run} exists; choose another number")
-        run = Run(spec, registry.load(spec.protocol), self.view, self)
+        run = ProtocolRun(spec, registry.load(spec.protocol), self.view, self)
         run.set_clock(self.ahead_s)
         self.runs[spec.run] = run
         self.dialects[spec.run] = run.dialect

@@ -17,8 +17,8 @@ from time import monotonic_ns, time_ns
 from typing import Any, cast
 
 from agents import registry
-from agents.address_table import Hosts
-from agents.runtime.udp_driver import SO_TIMESTAMPNS, STAMP, Runner
+from agents.address_table import AddressTable
+from agents.runtime.udp_driver import SO_TIMESTAMPNS, STAMP, UdpDriver
 from agents.trace import Trace
 
 NODES = 8
@@ -35,7 +35,7 @@ START = {
 }
 
 
-class Loop:
+class LoopbackSocket:
     """Stands for a UDP socket. Every datagram comes back to its sender."""
 
     def __init__(self) -> None:
@@ -63,9 +63,9 @@ class Stage:
 
     def __init__(self, protocols: Sequence[str]) -> None:
         self.protocols = protocols
-        hosts = Hosts.make([f"127.0.0.{node + 1}" for node in range(NODES)])
-        self.network = Loop()
-        self.runner = Runner(0, hosts, cast(socket.socket, self.network))
+        hosts = AddressTable.make([f"127.0.0.{node + 1}" for node in range(NODES)])
+        self.network = LoopbackSocket()
+        self.runner = UdpDriver(0, hosts, cast(socket.socket, self.network))
         self.runner.trace = Trace("/dev/null")
         self.casts = any(registry.load(name).protocol.GROUPS for name in protocols)
         """Whether any of the protocols sends to groups."""

@@ -23,7 +23,7 @@ class Hung(BaseException):
     not catch it."""
 
 
-class Watch:
+class Watchdog:
     """Watches the calls that one function makes. `driver` is the function in which the driver does
     its own work."""
 

@@ -29,8 +29,8 @@ from testbed.cli.commands.simulate import simulate
 from testbed.cli.commands.site import site
 from testbed.cli.commands.sweep import sweep
 from testbed.cli.commands.validate import validate
-from testbed.cli.exits import say_warning, worded
-from testbed.errors import UsageError, near
+from testbed.cli.exits import catch_user_errors, say_warning
+from testbed.errors import UsageError, suggest_names
 
 
 class Commands(click.Group):
@@ -40,7 +40,9 @@ class Commands(click.Group):
         self, ctx: click.Context, args: list[str]
     ) -> tuple[str | None, click.Command | None, list[str]]:
         if args and not args[0].startswith("-") and self.get_command(ctx, args[0]) is None:
-            raise UsageError(f"unknown command {args[0]}; {near(args[0], self.list_commands(ctx))}")
+            raise UsageError(
+                f"unknown command {args[0]}; {suggest_names(args[0], self.list_commands(ctx))}"
+            )
         return super().resolve_command(ctx, args)
 
 
@@ -65,4 +67,6 @@ def main(arguments: Sequence[str] | None = None) -> int:
     given = None if arguments is None else list(arguments)
     with warnings.catch_warnings():
         warnings.showwarning = partial(say_warning, warnings.showwarning)
-        return worded(lambda: cli.main(given, prog_name="testbed", standalone_mode=False))
+        return catch_user_errors(
+            lambda: cli.main(given, prog_name="testbed", standalone_mode=False)
+        )

@@ -34,7 +34,7 @@ def in_lab(work: Callable[[], int], runs: Path | None = None, *, kept: str = "")
     from testbed.emulator import lab
 
     since_s = time.time()
-    status = lab.run(lambda: worded(work))
+    status = lab.run(lambda: catch_user_errors(work))
     if status not in KILLED:
         return status
     words = (
@@ -51,7 +51,7 @@ def _left_in(runs: Path, since_s: float) -> str:
     for path in unfinished.newest_first(runs):
         with unfinished.may_end(path):
             if any(file.stat().st_mtime >= since_s for file in path.iterdir()):  # else another's
-                return unfinished.continuing(path)
+                return unfinished.resume_hint(path)
     whole = [path.parent for path in runs.glob("[0-9]*/manifest.json")]
     latest = max(whole, key=lambda path: path.stat().st_mtime, default=None)
     if latest is None or latest.stat().st_mtime < since_s:
@@ -100,7 +100,7 @@ def print_json(document: dict[str, Any]) -> None:
     click.echo(json.dumps(document, indent=2, default=str))
 
 
-def worded(work: Callable[[], Any]) -> int:
+def catch_user_errors(work: Callable[[], Any]) -> int:
     """Does the work. Turns an error that the user can correct into one line and an exit code."""
     from agents.options import OptionError
     from topologies.graph import GraphError

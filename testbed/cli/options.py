@@ -19,11 +19,11 @@ if TYPE_CHECKING:
 Complete = Callable[[click.Context, click.Parameter, str], list[CompletionItem]]
 
 
-class PlaceType(click.Path):
+class UserPathType(click.Path):
     """A path in which ~ is the home folder. No shell replaces the ~ in --results=~/results."""
 
     def convert(self, value: Any, param: click.Parameter | None, ctx: click.Context | None) -> Any:
-        found = text.place(value)
+        found = text.user_path(value)
         if str(value).startswith("~") and str(found).startswith("~"):
             self.fail(f"{value}: there is no such user; write ./{value}", param, ctx)
         return super().convert(found, param, ctx)
@@ -52,7 +52,9 @@ def runs(ctx: click.Context, _: click.Parameter, typed: str) -> list[CompletionI
     from testbed.records import run_directory
 
     folder = ctx.params.get("results") or Path("results")
-    whole = [manifest.parent.relative_to(folder) for manifest in run_directory.whole_runs(folder)]
+    whole = [
+        manifest.parent.relative_to(folder) for manifest in run_directory.complete_runs(folder)
+    ]
     names = dict.fromkeys(["latest", *(str(path.parent) for path in whole), *map(str, whole)])
     return [CompletionItem(name) for name in names if name.startswith(typed)]
 
@@ -62,7 +64,7 @@ as_json = click.option(
 )
 results_option = click.option(
     "--results",
-    type=PlaceType(path_type=Path),
+    type=UserPathType(path_type=Path),
     default=Path("results"),
     show_default=True,
     help="Folder of the run directories.",
@@ -75,7 +77,7 @@ plots_option = click.option(
 )
 junit_option = click.option(
     "--junit",
-    type=PlaceType(path_type=Path),
+    type=UserPathType(path_type=Path),
     metavar="FILE",
     help="Write the verdicts into this file, as CI systems read them (JUnit XML).",
 )

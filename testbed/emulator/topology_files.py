@@ -23,7 +23,7 @@ from testbed.experiment.files import text
 from topologies import catalog
 from topologies.formats import mininet_topo
 from topologies.graph import Domain, Graph, Hosts, LanKind, OfSingleLinks, ReceiverLoss, impaired
-from topologies.parts.elements import GraphError, near
+from topologies.parts.elements import GraphError, suggest_names
 from topologies.parts.parameters import Parameter, describe, fill
 
 _Build = Callable[..., Graph]
@@ -54,13 +54,10 @@ def find(name: str) -> FileTopology:
 
 
 def _path(name: str) -> Path:
-    path = text.place(name).absolute()
+    path = text.user_path(name).absolute()
     if not path.is_file():
         raise GraphError(f"topology {name}: no such file; give the path of a Python file")
     return path
-
-
-catalog.find_file = find
 
 
 def script(name: str) -> Path | None:
@@ -156,7 +153,7 @@ def _build(name: str, makers: Mapping[str, Callable[..., Any]], core: str) -> _B
         **own: Any,
     ) -> Graph:
         if which not in makers:
-            raise GraphError(f"which = {which!r}: no such Topo; {near(which, makers)}")
+            raise GraphError(f"which = {which!r}: no such Topo; {suggest_names(which, makers)}")
         try:
             made = makers[which](**own)
         except TypeError as error:

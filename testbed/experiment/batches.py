@@ -13,7 +13,7 @@ from dataclasses import dataclass, replace
 from typing import Any
 
 from testbed.experiment.cells import Cell
-from testbed.experiment.faults.sampling import Drawing
+from testbed.experiment.faults.sampling import FaultSampler
 from testbed.experiment.faults.timeline import Timeline
 from testbed.experiment.replicates import Replicate, concurrency, derive_seed, replicates
 
@@ -77,7 +77,7 @@ def batches(
 ) -> Iterator[Batch]:
     """All repeats of a cell. Each run takes its number in the run directory from `numbers`."""
     horizon = cell.run.sending_s() / round_s + cell.run.horizon_rounds
-    drawing = Drawing(cell.faults, cell.graph(), round_s, horizon)
+    drawing = FaultSampler(cell.faults, cell.graph(), round_s, horizon)
     size = concurrency(cell, round_s)
     alike = not any(fault.follows_source for fault in cell.faults)
     if cell.run.kind != "stream" and alike and drawing.draw(0).settled:

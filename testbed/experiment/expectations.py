@@ -14,7 +14,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Any
 
-from testbed.errors import UsageError, near
+from testbed.errors import UsageError, suggest_names
 from testbed.experiment import plugin_index
 
 SHARE = 0.95
@@ -55,12 +55,14 @@ def read(source: str, table: Mapping[str, Any]) -> tuple[Bound, ...]:
 def _bound(source: str, metric: str, fields: Any, known: set[str]) -> Bound:
     place = f"{source}: [expect] {metric}"
     if metric not in known:
-        raise UsageError(f"{place}: no such metric; {near(metric, known)}")
+        raise UsageError(f"{place}: no such metric; {suggest_names(metric, known)}")
     if not isinstance(fields, dict) or not fields.keys() & {"least", "most"}:
         raise UsageError(f"{place} = {fields!r}: write {metric} = {EXAMPLE}")
     for key, value in fields.items():
         if key not in ("least", "most", "share"):
-            raise UsageError(f"{place}: unknown key {key}; {near(key, ('least', 'most', 'share'))}")
+            raise UsageError(
+                f"{place}: unknown key {key}; {suggest_names(key, ('least', 'most', 'share'))}"
+            )
         if type(value) not in (int, float) or math.isnan(value):
             raise UsageError(f"{place}: {key} = {value!r}: write a number")
     bound = Bound(metric, **{key: float(value) for key, value in fields.items()})

@@ -16,7 +16,7 @@ from pathlib import Path
 from typing import Any
 
 from agents.options import OptionInfo, describe
-from testbed.errors import UsageError, near
+from testbed.errors import UsageError, suggest_names
 from testbed.experiment import expectations, faults
 from testbed.experiment.expectations import Bound
 from testbed.experiment.faults import Fault
@@ -26,7 +26,7 @@ from testbed.experiment.settings import WORDS, Grid, RunSettings, check_type
 from topologies import catalog as topologies
 from topologies.parts.parameters import Parameter
 
-FOLDER = Path(__file__).parents[1] / "experiments"
+FOLDER = Path(__file__).parent / "shipped"
 VARIANTS = ("quick", "default", "full")
 TABLES = ("experiment", "grid", "protocol", "topology", "run", "faults", "expect", *VARIANTS)
 HEAD = ("name", "description", "claims", "variants", "simulated")
@@ -118,7 +118,7 @@ class Document:
                     if owner not in (*known, *self.names("protocol")):
                         raise UsageError(
                             f"{self.source}: [run] {key}: unknown protocol {owner};"
-                            f" {near(owner, known)}"
+                            f" {suggest_names(owner, known)}"
                         )
                 self.run[key] = {owner: self._pair(key, value[owner]) for owner in value}
             else:
@@ -157,7 +157,7 @@ class Document:
             raise UsageError(f"{self.source}: {key}: could be {' or '.join(homes)}; write which")
         bare = [known.partition(".")[2] for known in short]
         known = keys if "." in key else bare
-        raise UsageError(f"{self.source}: unknown key {key}; {near(key, known)}")
+        raise UsageError(f"{self.source}: unknown key {key}; {suggest_names(key, known)}")
 
 
 class BySize(dict[int, Any]):
@@ -203,7 +203,7 @@ def describe_owner(kind: str, name: str) -> Sequence[OptionInfo] | Sequence[Para
     """The options of a protocol, or the parameters of a topology."""
     if kind == "protocol":
         return describe(catalog.load(name).protocol.Options)
-    return topologies.parts.parameters(name)
+    return topologies.parameters(name)
 
 
 def names() -> list[str]:
@@ -220,7 +220,7 @@ def read(name: str, variant: str) -> Document:
         raise UsageError(f"{source}: is empty; write [grid] and [run], see docs/tutorial.md")
     for table, content in tables.items():
         if table not in TABLES:
-            raise UsageError(f"{source}: unknown table [{table}]; {near(table, TABLES)}")
+            raise UsageError(f"{source}: unknown table [{table}]; {suggest_names(table, TABLES)}")
         if table != "faults" and not isinstance(content, dict):
             raise UsageError(f"{source}: {table} = {content!r}: write a table, [{table}]")
     document = _head(source, path, tables.get("experiment", {}))
@@ -245,12 +245,12 @@ def read(name: str, variant: str) -> Document:
 
 def _find(name: str) -> Path:
     if name.lower().endswith(".toml") or "/" in name:
-        return text.place(name)
+        return text.user_path(name)
     if name not in names():
         for beside in (name, f"{name}.toml"):
             if os.path.isfile(beside):
                 raise UsageError(f"unknown experiment {name}; for the file, write ./{beside}")
-        raise UsageError(f"unknown experiment {name}; {near(name, names())}")
+        raise UsageError(f"unknown experiment {name}; {suggest_names(name, names())}")
     return FOLDER / f"{name}.toml"
 
 
@@ -297,7 +297,7 @@ def _known(
 ) -> dict[str, Any]:
     for key in content:
         if key not in known:
-            raise UsageError(f"{source}: [{table}] unknown key {key}; {near(key, known)}")
+            raise UsageError(f"{source}: [{table}] unknown key {key}; {suggest_names(key, known)}")
     return dict(content)
 
 
@@ -319,7 +319,7 @@ def _check_owners(document: Document) -> None:
             if owner not in (DEFAULT, *used):
                 raise UsageError(
                     f"{document.source}: [{kind}.{owner}] is not in the grid;"
-                    f" {near(owner, (DEFAULT, *used))}"
+                    f" {suggest_names(owner, (DEFAULT, *used))}"
                 )
             _known(document.source, f"{kind}.{owner}", content, document.options(kind))
 

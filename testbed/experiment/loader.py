@@ -374,6 +374,3 @@ def _of_program(program: Program, run: RunSettings, faults: Sequence[Fault]) -> 
     alone = program.apart_s is None or run.kind == "stream" or faults
     at_once = run.concurrent or (1 if alone else None)
     return replace(run, round_s=program.period_s or programs.SECOND, concurrent=at_once)
-
-
-Run = RunSettings  # its former name

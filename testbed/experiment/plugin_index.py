@@ -16,10 +16,16 @@ from pathlib import Path
 from typing import Any
 
 from agents.options import OptionInfo
-from testbed.errors import UsageError, near
+from testbed.errors import UsageError, suggest_names
 from topologies.parts.parameters import Parameter
 
-HERE = Path(__file__).parent
+_TESTBED = Path(__file__).parents[1]
+FOLDERS = {
+    "experiments": _TESTBED / "experiment" / "shipped",
+    "claims": _TESTBED / "analysis" / "claims",
+    "metrics": _TESTBED / "analysis" / "metrics",
+    "plots": _TESTBED / "reports" / "plots",
+}
 KEYS = ("id", "name")
 """The fields by which a claim may be named on the command line."""
 
@@ -33,13 +39,13 @@ def entries(kind: str) -> list[dict[str, Any]]:
     if kind == "topologies":
         return [_topology(name) for name in _topologies()]
     if kind == "experiments":
-        return [_experiment(path) for path in sorted((HERE / "experiments").glob("*.toml"))]
+        return [_experiment(path) for path in sorted(FOLDERS[kind].glob("*.toml"))]
     if kind == "claims":
-        return sorted(map(_claim, _plugins(HERE / kind)), key=lambda claim: _number(claim["id"]))
+        return sorted(map(_claim, _plugins(FOLDERS[kind])), key=lambda claim: _number(claim["id"]))
     if kind == "metrics":
-        listed = (metric for path in _plugins(HERE / kind) for metric in _metrics(path))
+        listed = (metric for path in _plugins(FOLDERS[kind]) for metric in _metrics(path))
         return sorted(listed, key=itemgetter("name"))
-    return [{"name": path.stem, "about": first_sentence(path)} for path in _plugins(HERE / kind)]
+    return [{"name": path.stem, "about": first_sentence(path)} for path in _plugins(FOLDERS[kind])]
 
 
 def check_claims(names: Sequence[str], *, checks: bool = True) -> tuple[str, ...]:
@@ -49,12 +55,12 @@ def check_claims(names: Sequence[str], *, checks: bool = True) -> tuple[str, ...
     Without `checks`, "all" means the claims of the lecture, which have numbers. Checks of the
     testbed itself (twins) or of a paper (pbcast) must then be named.
     """
-    listed = [{"name": path.stem, "id": _id(path)} for path in _plugins(HERE / "claims")]
+    listed = [{"name": path.stem, "id": _id(path)} for path in _plugins(FOLDERS["claims"])]
     listed.sort(key=lambda claim: _number(claim["id"]))
     known = {str(entry[key]).casefold(): str(entry["id"]) for entry in listed for key in KEYS}
     for name in names:
         if name.casefold() not in known:
-            guess, _, _ = near(name, [e[key] for e in listed for key in KEYS]).rpartition(
+            guess, _, _ = suggest_names(name, [e[key] for e in listed for key in KEYS]).rpartition(
                 "there are"
             )
             ids = ", ".join(entry["id"] for entry in listed)

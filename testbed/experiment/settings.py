@@ -165,6 +165,3 @@ def check_type(info: OptionInfo, value: Any) -> None:
             f"{info.name}={value!r}: wrong type; choose {kind}{also}: {info.domain}"
             f"{info.unit and ' ' + info.unit} (default {info.default_words})"
         )
-
-
-Run = RunSettings  # its former name

@@ -24,19 +24,19 @@ PROGRAMS = {
 """The remedies if the nodes were programs. Nobody can change the length of their rounds."""
 
 
-class Why(str):
+class VoidReason(str):
     """A reason with its cause, which is `OTHER` unless given."""
 
     cause: str
 
-    def __new__(cls, text: str, cause: str = OTHER) -> Why:
+    def __new__(cls, text: str, cause: str = OTHER) -> VoidReason:
         made = super().__new__(cls, text)
         made.cause = cause
         return made
 
 
 def of(reason: str) -> str:
-    return reason.cause if isinstance(reason, Why) else OTHER
+    return reason.cause if isinstance(reason, VoidReason) else OTHER
 
 
 def joined(causes: Iterable[str]) -> str:

@@ -1,7 +1,8 @@
-"""The file format: the files that a run leaves on disk.
+"""The collector, and the files that a run leaves on disk.
 
-`results` writes and reads run directories, `tables` lists their columns, and `collector` turns
-traces into tables. `metadata` has everything that is needed to repeat a run. `intact` checks files
-when they are read, and `disk` writes a file completely or not at all. `lab_boundary` says which
-paths end with a lab.
+`collector` turns traces and counters into `tables`. `checkpoints` adds them to the disk while a run
+is `unfinished`, and `run_directory` writes and reads the complete result. `provenance` has
+everything that is needed to repeat a run, `schema_checks` checks files when they are read, and
+`atomic_files` writes a file completely or not at all. `fidelity/` decides whether a run may be
+judged.
 """

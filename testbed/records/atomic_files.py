@@ -70,7 +70,7 @@ def shortage(error: Exception) -> str:
 
 
 @contextmanager
-def enough(what: str) -> Iterator[None]:
+def catch_shortage(what: str) -> Iterator[None]:
     """Turns a lack of memory, files or room in the body into an error that names `what` is made,
     and the remedy."""
     try:
@@ -84,7 +84,7 @@ def enough(what: str) -> Iterator[None]:
 
 
 @contextmanager
-def writing(path: Path) -> Iterator[None]:
+def catch_write_errors(path: Path) -> Iterator[None]:
     """Turns errors of the system into `ResultsError`. The body of the `with` writes to that
     place."""
     try:
@@ -112,13 +112,13 @@ def make(folder: Path) -> None:
         refused = "this drive does not allow a folder of that name"
         raise OSError(error.errno, refused, str(folder)) from error
     for each in missing:
-        hand_over(each)
+        chown_to_sudo_user(each)
         # A user may be allowed to write into a folder but not to read it.
         with suppress(PermissionError):
             fsync(each.parent)
 
 
-def put(partial: Path, path: Path) -> None:
+def durable_rename(partial: Path, path: Path) -> None:
     """Renames a file or folder, and waits until the disk has the new name."""
     partial.rename(path)
     with suppress(PermissionError):  # as in `make`; the rename itself has worked
@@ -133,7 +133,7 @@ def put_folder(partial: Path, path: Path, last: str) -> None:
     that file is copied last.
     """
     try:
-        put(partial, path)
+        durable_rename(partial, path)
     except OSError:
         if path.exists() or not partial.exists():
             raise
@@ -142,14 +142,14 @@ def put_folder(partial: Path, path: Path, last: str) -> None:
             for each in path.rglob("*"):
                 if not each.is_symlink():
                     fsync(each)
-            write_by(path / last, lambda beside: shutil.copyfile(partial / last, beside))
+            write_atomically_by(path / last, lambda beside: shutil.copyfile(partial / last, beside))
             fsync(path.parent)
         except (OSError, ResultsError):
             shutil.rmtree(path, ignore_errors=True)
             raise
 
 
-def hand_over(path: Path) -> None:
+def chown_to_sudo_user(path: Path) -> None:
     """Makes the user who called sudo the owner of files that a command has made.
 
     Nothing happens on a drive without owners, or if a share refuses.
@@ -169,7 +169,7 @@ def handing_over(folder: Path) -> Iterator[None]:
         yield
     finally:
         for path, _ in _entries(folder) - before:
-            hand_over(path)
+            chown_to_sudo_user(path)
 
 
 def _entries(folder: Path) -> set[tuple[Path, int]]:
@@ -182,21 +182,21 @@ def _entries(folder: Path) -> set[tuple[Path, int]]:
     return found
 
 
-def write_whole(path: Path, text: str) -> None:
+def write_atomically(path: Path, text: str) -> None:
     """Writes a text file. If that fails, the old file stays as it was."""
-    write_by(path, lambda partial: partial.write_text(text, encoding="utf-8"))
+    write_atomically_by(path, lambda partial: partial.write_text(text, encoding="utf-8"))
 
 
-def write_by(path: Path, write: Callable[[Path], object]) -> None:
+def write_atomically_by(path: Path, write: Callable[[Path], object]) -> None:
     """The same for a file that `write` writes. Raises `ResultsError`."""
     partial = path.with_name(f"{PARTIAL}{path.name}")
-    with writing(path):
+    with catch_write_errors(path):
         lock = _held(partial)
         try:
             write(partial)
             fsync(partial)
-            hand_over(partial)
-            put(partial, path)
+            chown_to_sudo_user(partial)
+            durable_rename(partial, path)
         except OSError:
             partial.unlink(missing_ok=True)
             raise
@@ -205,10 +205,10 @@ def write_by(path: Path, write: Callable[[Path], object]) -> None:
 
 
 @contextmanager
-def drawing(folder: Path) -> Iterator[None]:
+def plots_lock(folder: Path) -> Iterator[None]:
     """The body draws plots into the folder. It waits until no other command does."""
     file = folder / f"{PARTIAL}lock"
-    with writing(folder), handing_over(folder):
+    with catch_write_errors(folder), handing_over(folder):
         folder.mkdir(exist_ok=True)
         lock = _held(file)
         try:
@@ -256,10 +256,10 @@ def sync(descriptor: int) -> None:
 def spare_folders() -> Iterator[Path]:
     """New folders, possibly on other disks. /var/tmp survives a reboot, /tmp may not."""
     for place in (os.environ.get("TMPDIR"), "/var/tmp", "/tmp", ".", os.path.expanduser("~")):
-        if place and not lab_boundary.covers(Path(place)):
+        if place and not lab_boundary.is_private_path(Path(place)):
             with suppress(OSError):
                 folder = Path(tempfile.mkdtemp(prefix="gossip-testbed-", dir=place)).absolute()
-                hand_over(folder)
+                chown_to_sudo_user(folder)
                 yield folder
 
 

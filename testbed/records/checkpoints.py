@@ -46,7 +46,7 @@ _LENGTH = 8
 """Bytes of the number before each stream."""
 
 
-class Parts:
+class Checkpoints:
     """The parts in a folder. One process at a time may add some."""
 
     def __init__(
@@ -90,7 +90,7 @@ class Parts:
 
         def write() -> None:
             path = self.files / name
-            with atomic_files.writing(path):
+            with atomic_files.catch_write_errors(path):
                 atomic_files.make(path.parent)
                 path.write_bytes(text)
 
@@ -122,7 +122,7 @@ class Parts:
         """Writes the tables as Parquet files into a folder, and copies further files."""
         import pyarrow.parquet as pq
 
-        with atomic_files.writing(folder):
+        with atomic_files.catch_write_errors(folder):
             for name in COLUMNS:
                 chunks = self._chunks(name)
                 first = next(chunks)
@@ -180,13 +180,13 @@ class Parts:
             else:
                 path = self.folder / (name if name == LINES else f"{name}.arrows")
                 descriptor = os.open(path, self._flags, 0o666)
-                atomic_files.hand_over(path)
+                atomic_files.chown_to_sudo_user(path)
             self._open[name] = FileIO(descriptor, "r+" if self._flags else "r")
         return self._open[name]
 
     def _write(self, name: str, position: int, *texts: Any) -> int:
         """Writes at a position of a file. Returns the position after it."""
-        with atomic_files.writing(self.folder or Path(tempfile.gettempdir())):
+        with atomic_files.catch_write_errors(self.folder or Path(tempfile.gettempdir())):
             file = self._file(name)
             file.seek(position)
             for text in texts:
@@ -196,7 +196,7 @@ class Parts:
             return file.tell()
 
     def _sync(self, *names: str) -> None:
-        with atomic_files.writing(self.folder or Path(tempfile.gettempdir())):
+        with atomic_files.catch_write_errors(self.folder or Path(tempfile.gettempdir())):
             for name in names:
                 atomic_files.sync(self._file(name).fileno())
 

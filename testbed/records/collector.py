@@ -15,7 +15,7 @@ from agents import trace
 from agents.runtime import shared_trace
 from agents.trace import Event
 from agents.wire import Reason
-from testbed.records.fidelity.packet_counts import AgentTerms, Count
+from testbed.records.fidelity.packet_counts import AgentCounts, Count
 from testbed.records.tables import COLUMNS
 from topologies.graph import Graph
 
@@ -137,7 +137,7 @@ def deliveries(events: pd.DataFrame) -> pd.DataFrame:
     return delivered[list(COLUMNS["deliveries"])].reset_index(drop=True)
 
 
-def agent_terms(folder: Path, kills: Mapping[int, int]) -> dict[int, AgentTerms]:
+def agent_counts(folder: Path, kills: Mapping[int, int]) -> dict[int, AgentCounts]:
     """The number of datagrams that each agent sent and read, by node, from its own trace."""
     sent, received = np.zeros(0, np.int64), np.zeros(0, np.int64)
     for records, hosts, _ in pieces(folder):
@@ -147,14 +147,14 @@ def agent_terms(folder: Path, kills: Mapping[int, int]) -> dict[int, AgentTerms]
         sent[: len(own)] += np.array([terms.sent for terms in own.values()], np.int64)
         received[: len(own)] += np.array([terms.received for terms in own.values()], np.int64)
     return {
-        node: AgentTerms(int(sent[node]), int(received[node]), kills.get(node, 0))
+        node: AgentCounts(int(sent[node]), int(received[node]), kills.get(node, 0))
         for node in range(len(sent))
     }
 
 
 def terms_of(
     records: npt.NDArray[Any], hosts: npt.NDArray[np.int32], kills: Mapping[int, int]
-) -> dict[int, AgentTerms]:
+) -> dict[int, AgentCounts]:
     """The same from records and the host of each."""
     kinds, reasons = records["event"], records["reason"]
     dropped = (kinds == Event.drop) & (reasons != Reason.send_error)
@@ -166,7 +166,7 @@ def terms_of(
     # Datagrams that were read after the end of the runs. The trace has only their number.
     late = np.bincount(hosts[exits], weights=records["sequence"][exits], minlength=nodes)
     return {
-        node: AgentTerms(int(sent[node]), int(received[node] + late[node]), kills.get(node, 0))
+        node: AgentCounts(int(sent[node]), int(received[node] + late[node]), kills.get(node, 0))
         for node in range(nodes)
     }
 

@@ -22,7 +22,7 @@ def inside() -> bool:
     return os.environ.get(MARK) == os.readlink("/proc/self/ns/pid")
 
 
-def covers(path: Path) -> bool:
+def is_private_path(path: Path) -> bool:
     """Whether a path is private to the lab. Files there are lost when the lab ends."""
     parts = path.resolve().parts
     return parts[:2] == ("/", "run") and parts[2:3] not in [(name,) for name in RUN_KEPT]

@@ -42,7 +42,7 @@ def describe(protocols: Iterable[str] = ()) -> dict[str, Any]:
 
     `protocols` may be a user's files, which the hash then includes.
     """
-    hashed = code(protocols)
+    hashed = code_hash(protocols)
     return {
         "code": hashed,
         **_origin(hashed),
@@ -68,7 +68,7 @@ def _origin(_code: str) -> dict[str, Any]:
     return {"commit": commit.commit(), "modified": commit.modified()}
 
 
-def code(more: Iterable[str | Path] = ()) -> str:
+def code_hash(more: Iterable[str | Path] = ()) -> str:
     """A hash of all files that decide what a run does and how it is judged, and of `more` files.
 
     The commit alone is not enough, because files may have been changed since.

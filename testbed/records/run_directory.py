@@ -21,7 +21,7 @@ from datetime import UTC, datetime
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-from testbed.errors import TestbedError, UsageError, near
+from testbed.errors import TestbedError, UsageError, suggest_names
 from testbed.experiment.files import text
 from testbed.records import atomic_files, lab_boundary, schema_checks, unfinished
 from testbed.records.atomic_files import PARTIAL, ResultsError
@@ -53,18 +53,18 @@ class RunDirectory:
     partial: Path
 
     def write_table(self, name: str, table: pd.DataFrame) -> None:
-        with atomic_files.writing(self.partial):
+        with atomic_files.catch_write_errors(self.partial):
             table.to_parquet(self.partial / f"{name}.parquet", index=False)
 
     def write_log(self, name: str, text: bytes) -> None:
         path = self.partial / "logs" / name
-        with atomic_files.writing(path.parent):
+        with atomic_files.catch_write_errors(path.parent):
             path.parent.mkdir(parents=True, exist_ok=True)
             path.write_bytes(text)
 
     def write_json(self, name: str, document: Mapping[str, Any]) -> None:
         text = json.dumps(document, indent=2, sort_keys=True, default=str, allow_nan=True)
-        with atomic_files.writing(self.partial):
+        with atomic_files.catch_write_errors(self.partial):
             (self.partial / name).write_text(text + "\n")
 
     def finish(self) -> Path:
@@ -75,7 +75,7 @@ class RunDirectory:
             # The link is inside the run until the run is whole. So a SIGKILL leaves no stray link
             # beside it.
             (self.partial / link).symlink_to(self.final.name)
-        with atomic_files.writing(self.partial):
+        with atomic_files.catch_write_errors(self.partial):
             for path in self.partial.rglob("*"):
                 if not path.is_symlink():
                     atomic_files.fsync(path)
@@ -92,19 +92,19 @@ def _point_latest(link: Path) -> None:
         return
     latest = link.parent.with_name(LATEST)
     try:
-        atomic_files.put(link, latest)
+        atomic_files.durable_rename(link, latest)
     except OSError:  # `latest` is a folder: a copy that followed the link, as `scp -r` does
         with suppress(OSError):
             link.unlink()
     else:
-        atomic_files.hand_over(latest)
+        atomic_files.chown_to_sudo_user(latest)
 
 
 class KeptElsewhere(ResultsError):
     """The results folder does not take a run, but another folder does."""
 
 
-def keep(directory: RunDirectory, write: Callable[[RunDirectory], object]) -> Path:
+def write_run(directory: RunDirectory, write: Callable[[RunDirectory], object]) -> Path:
     """Lets `write` fill a run directory, and completes it. Returns its path.
 
     If the results folder has disappeared, it is made again. If the run cannot be written there, it
@@ -153,10 +153,12 @@ def new_run(
     name = name or f"{datetime.now(UTC).strftime('%Y%m%dT%H%M%S.%fZ')}-{seed}"
     parent = results / experiment
     run = RunDirectory(parent / name, parent / f"{PARTIAL}{name}")
-    with atomic_files.writing(run.partial):
+    with atomic_files.catch_write_errors(run.partial):
         lock = atomic_files.locked(run.partial)
     try:
-        with atomic_files.enough(experiment):  # the writers of results raise errors of their own
+        with atomic_files.catch_shortage(
+            experiment
+        ):  # the writers of results raise errors of their own
             yield run
     finally:
         shutil.rmtree(run.partial, ignore_errors=True)  # it does not exist if the run is whole
@@ -166,7 +168,7 @@ def new_run(
 def check_writable(results: Path) -> None:
     """Raises `UsageError` if no run directories can be made below `results`, or if they would end
     with the lab."""
-    if lab_boundary.covers(results):
+    if lab_boundary.is_private_path(results):
         raise UsageError(
             f"results folder {results}: each run has its own /run, which ends with it; name "
             "another one with --results DIR"
@@ -193,7 +195,7 @@ def remove_abandoned(results: Path) -> list[Path]:
         if (lock := atomic_files.lock_of(path, fcntl.LOCK_NB)) >= 0:
             # It is deleted under the lock. If a command has just made the directory and waits for
             # its lock, it then notices that the directory is gone.
-            if path.name.startswith(PARTIAL) or unfinished.is_spent(path):
+            if path.name.startswith(PARTIAL) or unfinished.is_obsolete(path):
                 shutil.rmtree(path, ignore_errors=True)
                 gone.append(path)
             os.close(lock)
@@ -204,24 +206,26 @@ def find(name: str, results: Path) -> Path:
     """The run directory that a user means by a path, an experiment's name (its latest run), or
     `latest` (the newest of all). If no run of an experiment is complete, this is the newest
     unfinished one."""
-    for path in (text.place(name), results / name):
-        whole = is_whole(path) or unfinished.is_one(path)
+    for path in (text.user_path(name), results / name):
+        whole = is_complete_run(path) or unfinished.is_unfinished(path)
         if path.name == LATEST and (whole or name != LATEST):
             found = _newest(path.parent)
         else:
             found = path if whole else _newest(path)
         if found is not None:
             return found.resolve()
-    runs = whole_runs(results)
+    runs = complete_runs(results)
     if name == LATEST and runs:
         return runs[-1].parent.resolve()
     known = [str(path.parent.relative_to(results)) for path in runs]
-    raise UsageError(f"run {name!r}: no such run directory in {results}; {near(name, known)}")
+    raise UsageError(
+        f"run {name!r}: no such run directory in {results}; {suggest_names(name, known)}"
+    )
 
 
 def sweep(name: str, results: Path) -> Path | None:
     """The folder of the sweep that a user means by a path or a name; None if it is no sweep."""
-    places = (text.place(name), results / name, results / "sweeps" / name)
+    places = (text.user_path(name), results / name, results / "sweeps" / name)
     return next((path.resolve() for path in places if (path / SWEEP).is_file()), None)
 
 
@@ -235,7 +239,7 @@ def _newest(experiment: Path) -> Path | None:
     return runs[-1].parent if runs else next(iter(unfinished.newest_first(experiment)), None)
 
 
-def whole_runs(results: Path) -> list[Path]:
+def complete_runs(results: Path) -> list[Path]:
     """The manifests of all whole runs below `results`, oldest first."""
     return _oldest_first(results.glob(f"*/*/{MANIFEST}"))
 
@@ -252,7 +256,7 @@ def _oldest_first(manifests: Iterable[Path]) -> list[Path]:
 def load(path: Path) -> RunTables:
     """Reads a run directory, or the finished part of an unfinished run. Raises `RunError` if
     something is missing."""
-    if unfinished.is_one(path):
+    if unfinished.is_unfinished(path):
         return unfinished.load(path)
     if path.name.startswith(PARTIAL):
         raise RunError(f"{path}: this run was never finished; run the experiment again")
@@ -275,7 +279,7 @@ def headline(run_dir: Path) -> str:
 
 def keep_headline(run_dir: Path, text: str) -> None:
     """Writes the answer beside the tables, so that a list of thousands of runs opens at once."""
-    atomic_files.write_whole(run_dir / HEADLINE, f"{text}\n")
+    atomic_files.write_atomically(run_dir / HEADLINE, f"{text}\n")
 
 
 def verdicts(run_dir: Path) -> list[dict[str, Any]]:
@@ -293,7 +297,7 @@ def discard(run_dir: Path) -> None:
     """Removes a run directory. If that is interrupted, the rest counts as a partial directory."""
     partial = run_dir.with_name(f"{PARTIAL}{run_dir.name}")
     try:
-        atomic_files.put(
+        atomic_files.durable_rename(
             run_dir, partial
         )  # so that it does not become whole again after a power loss
     except OSError:  # some file systems that consist of layers do not rename every folder
@@ -302,7 +306,7 @@ def discard(run_dir: Path) -> None:
     shutil.rmtree(partial, ignore_errors=True)
 
 
-def moved(recorded: str, results: Path) -> Path:
+def relocated_run(recorded: str, results: Path) -> Path:
     """A run directory by its recorded path, or else by its name below `results`.
 
     The results folder may have been moved or copied, and a relative path depends on the current
@@ -310,10 +314,10 @@ def moved(recorded: str, results: Path) -> Path:
     """
     path = Path(recorded)
     here = results / path.parent.name / path.name
-    return here if is_whole(here) else path
+    return here if is_complete_run(here) else path
 
 
-def is_whole(path: Path) -> bool:
+def is_complete_run(path: Path) -> bool:
     """Whether a path leads to a run directory. Also answers for paths that no file system
     accepts."""
     return os.path.isfile(path / MANIFEST)
@@ -326,4 +330,4 @@ def hand_over(*paths: Path) -> None:
     made.
     """
     for path in (*paths, *paths[-1].rglob("*")):
-        atomic_files.hand_over(path)
+        atomic_files.chown_to_sudo_user(path)

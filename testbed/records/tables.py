@@ -135,7 +135,7 @@ class RunTables:
         return self.runs[~self.runs["voided"].astype(bool)]
 
 
-def once(compute: Callable[P, Rows]) -> Callable[P, Rows]:
+def cached_frame(compute: Callable[P, Rows]) -> Callable[P, Rows]:
     """Caches the frame that a function computes from tables, because many metrics, claims and plots
     need it. The tables are its first argument; further arguments have results of their own.
 

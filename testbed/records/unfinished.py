@@ -23,7 +23,7 @@ from typing import TYPE_CHECKING, Any
 
 from testbed.errors import UsageError
 from testbed.records import atomic_files, schema_checks
-from testbed.records.checkpoints import LINES, Parts
+from testbed.records.checkpoints import LINES, Checkpoints
 from testbed.records.schema_checks import RunError
 from testbed.records.tables import COLUMNS, FORMAT, RunTables
 
@@ -47,7 +47,9 @@ SAME = {
 
 
 @contextmanager
-def growing(folder: Path, plan: Mapping[str, Any], *, resume: bool = False) -> Iterator[Parts]:
+def open_checkpoints(
+    folder: Path, plan: Mapping[str, Any], *, resume: bool = False
+) -> Iterator[Checkpoints]:
     """Begins a run below the results `folder`. With `resume`, continues the unfinished run with the
     same plan and seed, if there is one.
 
@@ -60,17 +62,17 @@ def growing(folder: Path, plan: Mapping[str, Any], *, resume: bool = False) -> I
     if taken is None:
         begun = datetime.now(UTC).strftime("%Y%m%dT%H%M%S.%fZ")
         place = folder / name / f"{PREFIX}{begun}-{plan['seed']}"
-        with atomic_files.writing(place):
+        with atomic_files.catch_write_errors(place):
             lock = atomic_files.locked(place)
-        taken = Parts(place, plan), lock
+        taken = Checkpoints(place, plan), lock
     run, lock = taken
     try:
-        with atomic_files.enough(name):
+        with atomic_files.catch_shortage(name):
             yield run
     except BaseException as error:
-        if len(run) and run.folder is not None and is_one(run.folder):
+        if len(run) and run.folder is not None and is_unfinished(run.folder):
             place = run.folder.parent.parent
-            error.add_note(continuing(run.folder, None if place == folder else place))
+            error.add_note(resume_hint(run.folder, None if place == folder else place))
         raise
     finally:
         if not len(run):
@@ -79,12 +81,12 @@ def growing(folder: Path, plan: Mapping[str, Any], *, resume: bool = False) -> I
         os.close(lock)
 
 
-def final_name(run: Parts) -> str | None:
+def final_name(run: Checkpoints) -> str | None:
     """The name of the run directory. None if the folder has none."""
     return None if run.folder is None else run.folder.name.removeprefix(PREFIX)
 
 
-def remove(run: Parts) -> None:
+def remove(run: Checkpoints) -> None:
     """Removes the folder of a run that is complete, or that has finished nothing."""
     if run.folder is not None:
         shutil.rmtree(run.folder, ignore_errors=True)
@@ -105,16 +107,20 @@ def seed_of(folder: Path, plan: Mapping[str, Any], seed: int | None) -> int:
     raise UsageError(f"--resume: nothing is unfinished in {place}; start without --resume")
 
 
-def is_one(path: Path) -> bool:
+def is_unfinished(path: Path) -> bool:
     """Whether a path leads to an unfinished run."""
     return os.path.isfile(path / LINES)
 
 
-def is_spent(path: Path) -> bool:
+def is_obsolete(path: Path) -> bool:
     """Whether an unfinished run has finished nothing, or has become a whole run directory."""
     whole = path.with_name(path.name.removeprefix(PREFIX)) / "manifest.json"
     try:
-        return whole.is_file() or not is_one(path) or (path / LINES).read_bytes().count(b"\n") < 2
+        return (
+            whole.is_file()
+            or not is_unfinished(path)
+            or (path / LINES).read_bytes().count(b"\n") < 2
+        )
     except FileNotFoundError:  # its own process has just completed and removed it
         return True
 
@@ -126,7 +132,7 @@ def may_end(path: Path) -> Iterator[None]:
     try:
         yield
     except (OSError, RunError):
-        if not is_spent(path):
+        if not is_obsolete(path):
             raise
 
 
@@ -144,7 +150,7 @@ def load(path: Path) -> RunTables:
         return RunTables(manifest=manifest(run), health=state, **tables)
 
 
-def manifest(run: Parts) -> dict[str, Any]:
+def manifest(run: Checkpoints) -> dict[str, Any]:
     """The manifest of the runs that are finished."""
     plan = {name: value for name, value in run.header.items() if name != ASKED}
     boots: dict[int, dict[str, Any]] = {}
@@ -153,7 +159,7 @@ def manifest(run: Parts) -> dict[str, Any]:
     return {**plan, "boots": [*boots.values()], "timelines": run.joined("timelines")}
 
 
-def health(run: Parts, runs: pd.DataFrame) -> dict[str, Any]:
+def health(run: Checkpoints, runs: pd.DataFrame) -> dict[str, Any]:
     """The document `health.json`. Notes of several parts are added up."""
     from testbed.records.fidelity import health  # loads pandas
 
@@ -163,7 +169,7 @@ def health(run: Parts, runs: pd.DataFrame) -> dict[str, Any]:
     return health.summarize(runs, run.joined("complaints"), notes)
 
 
-def progress(run: Parts) -> str:
+def progress(run: Checkpoints) -> str:
     """Says how much of a run is finished, and where it is."""
     done, cells = _cells(run)
     return f"finished runs are kept in {run.folder} ({done} of {cells} cells are complete)"
@@ -175,11 +181,11 @@ def cells(path: Path) -> tuple[int, int]:
         return _cells(run)
 
 
-def _cells(run: Parts) -> tuple[int, int]:
+def _cells(run: Checkpoints) -> tuple[int, int]:
     return len({*run.joined("cells")}), len(run.header["experiment"]["cells"])
 
 
-def continuing(path: Path, moved: Path | None = None) -> str:
+def resume_hint(path: Path, moved: Path | None = None) -> str:
     """Says what is kept of an interrupted run, and how it goes on. If its disk was full, it has
     `moved` to another results folder."""
     option = f" --results {moved}" if moved else ""
@@ -188,9 +194,9 @@ def continuing(path: Path, moved: Path | None = None) -> str:
 
 
 @contextmanager
-def _opened(path: Path) -> Iterator[Parts]:
+def _opened(path: Path) -> Iterator[Checkpoints]:
     """The parts of an unfinished run, to read them. Raises `RunError` if the plan is damaged."""
-    with closing(Parts(path, reads=True)) as run:
+    with closing(Checkpoints(path, reads=True)) as run:
         schema_checks.manifest(run.header, path / LINES, FORMAT)
         yield run
 
@@ -202,15 +208,15 @@ def _as_read(plan: Mapping[str, Any]) -> dict[str, Any]:
 
 def newest_first(place: Path) -> list[Path]:
     """The unfinished runs in the folder of an experiment."""
-    return sorted(filterfalse(is_spent, place.glob(f"{PREFIX}*")), reverse=True)
+    return sorted(filterfalse(is_obsolete, place.glob(f"{PREFIX}*")), reverse=True)
 
 
-def _taken(folder: Path, plan: Mapping[str, Any]) -> tuple[Parts, int] | None:
+def _taken(folder: Path, plan: Mapping[str, Any]) -> tuple[Checkpoints, int] | None:
     """The newest unfinished run with the same plan and seed, and its lock. Runs that are still
     going on are locked."""
     for path in newest_first(folder / plan["experiment"]["name"]):
         if (lock := atomic_files.lock_of(path, fcntl.LOCK_NB)) >= 0:
-            run = Parts(path)
+            run = Checkpoints(path)
             if run.header["seed"] == plan["seed"] and not _differences(run.header, plan):
                 return run, lock
             run.close()

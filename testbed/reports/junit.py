@@ -34,7 +34,7 @@ def write(path: Path, outcome: Outcome) -> None:
     ElementTree.indent(suite)
     text = ElementTree.tostring(suite, encoding="unicode", xml_declaration=True)
     path.parent.mkdir(parents=True, exist_ok=True)
-    atomic_files.write_whole(path, _printable(text) + "\n")
+    atomic_files.write_atomically(path, _printable(text) + "\n")
 
 
 def _add(suite: ElementTree.Element, row: Verdict, name: str, experiment: str) -> None:

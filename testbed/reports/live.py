@@ -19,7 +19,7 @@ from rich.progress import Progress as Bar
 from rich.text import Text
 
 from testbed import progress
-from testbed.progress import Progress, Shown
+from testbed.progress import BarProgress, Progress
 
 WIDTH, HEIGHT = 60, 8
 """Columns and rows of the curve."""
@@ -36,7 +36,7 @@ BLOCKS, PLAIN = " ▁▂▃▄▅▆▇█", "    #####"
 Unicode."""
 
 
-class Watching(Shown):
+class LiveProgress(BarProgress):
     """Moves the progress bar, and stores the data for the picture."""
 
     def __init__(self, bar: Bar, clock: Callable[[], float] = time.monotonic) -> None:
@@ -131,7 +131,7 @@ def shown() -> Iterator[Progress]:
     console = Console(stderr=True)
     blocks = BLOCKS if console.encoding.lower().startswith("utf") else PLAIN
     bar = progress.bar(console)
-    watching = Watching(bar)
+    watching = LiveProgress(bar)
 
     def drawn() -> Group:
         return Group(bar, watching.picture(blocks))

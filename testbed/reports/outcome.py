@@ -101,7 +101,7 @@ class Outcome:
         # The user asked for the verdicts of a validation, and for those on bounds. Those of an
         # experiment stand there if its runs decide the claim, or if more runs would.
         asked = self.verdicts if self.brief else wording.judgeable(self.verdicts)
-        open_claims = [] if self.brief else wording.unsettled(asked)
+        open_claims = [] if self.brief else wording.undecided_claims(asked)
         settled = [row for row in asked if row.claim == BOUND or row.claim not in open_claims]
         run = _each_check_once([row for row in settled if row.verdict != NOT_RUN])
         bounds = [row for row in run if row.claim == BOUND]

@@ -27,7 +27,7 @@ def redraw(
     # A validation has many experiments. Each plot shows only those of its own claims.
     of = claims.experiments() if len(own) > 1 else None
     try:
-        with atomic_files.drawing(run_dir / "plots"):
+        with atomic_files.plots_lock(run_dir / "plots"):
             drawn = plots.draw(tables, run_dir / "plots", chosen, of=of)
     except ResultsError as error:
         raise error.keeping("the run itself is complete") from error
@@ -52,4 +52,4 @@ def judged(run_dir: Path) -> list[Path]:
         schema_checks.manifest(manifest, path, run_directory.FORMAT)
     if not all(isinstance(each, str) for each in named):
         raise RunError(f"{path}: runs are named by text; restore it or validate again")
-    return [run_directory.moved(each, run_dir.parent.parent) for each in named]
+    return [run_directory.relocated_run(each, run_dir.parent.parent) for each in named]

@@ -1,5 +1,10 @@
-"""Carries out an experiment, and prints and stores its results.
+"""Carries experiments out, from the loaded cells to a judged run directory.
 
-`emulation` runs it on hosts, `simulation` in virtual time. `summary` computes a row for each cell,
-and `outcome` and `figures` print it. `redraw` draws the plots of a stored run.
+`emulation/` runs an experiment on hosts, and `simulation/` in virtual time, with the same seeds,
+protocol code and tables. Both collect their results in `_run_tables`, and end in `_finish`, which
+saves, judges and plots them. `validation/` runs the experiments that claims need, `sweep/` runs one
+experiment at many points, and `remote/` sends experiments to other machines.
+
+`preflight` tries users' protocols before a long run. `background` does a task on a second
+processor, and `fast_imports` loads the large libraries.
 """

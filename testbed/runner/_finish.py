@@ -17,7 +17,7 @@ from testbed.experiment import Experiment
 from testbed.experiment.programs import catalog
 from testbed.records import atomic_files, provenance, run_directory, unfinished
 from testbed.records.atomic_files import ResultsError
-from testbed.records.checkpoints import Parts
+from testbed.records.checkpoints import Checkpoints
 from testbed.records.run_directory import KeptElsewhere, RunDirectory
 from testbed.records.tables import RunTables
 from testbed.reports import plots
@@ -47,7 +47,7 @@ def plan(
     }
 
 
-def write(parts: Parts, folder: Path) -> Path:
+def write(parts: Checkpoints, folder: Path) -> Path:
     """Makes the run directory of a run that is complete, below `folder`. Returns its path.
 
     Raises `KeptElsewhere` if the directory had to be written elsewhere, see `run_directory.keep`.
@@ -65,7 +65,7 @@ def write(parts: Parts, folder: Path) -> Path:
         folder, manifest["experiment"]["name"], manifest["seed"], name
     ) as run:
         try:
-            final = run_directory.keep(run, fill)
+            final = run_directory.write_run(run, fill)
         except KeptElsewhere:
             unfinished.remove(parts)
             raise
@@ -126,17 +126,17 @@ def conclude(final: Path, engine: str = "", *, draws: bool = True) -> Outcome:
 def _concluded(final: Path, engine: str, draws: bool) -> Outcome:
     tables = run_directory.load(final)
     metrics.per_run(tables)  # once, for both processes
-    sketched: list[plots.Sketch] = []
-    with background.begun(partial(_judged, final, tables, engine)) as judged:
+    sketched: list[plots.PendingPlot] = []
+    with background.in_background(partial(_judged, final, tables, engine)) as judged:
         if draws:
             fast_imports.import_matplotlib()
             sketched += plots.sketches([tables])
         outcome = judged()
     document = {"verdicts": [row.row() for row in outcome.verdicts]}
-    atomic_files.write_whole(final / "verdicts.json", json.dumps(document, indent=2) + "\n")
+    atomic_files.write_atomically(final / "verdicts.json", json.dumps(document, indent=2) + "\n")
     if draws:  # after the verdicts, because plots might take the last room on the disk
-        with atomic_files.drawing(final / "plots"):
-            drawn = plots.write(sketched, final / "plots", background.begun)
+        with atomic_files.plots_lock(final / "plots"):
+            drawn = plots.write(sketched, final / "plots", background.in_background)
         outcome = replace(outcome, plots=drawn)
     run_directory.keep_headline(final, outcome.headline)
     return outcome
@@ -148,7 +148,7 @@ def _judged(final: Path, tables: RunTables, engine: str) -> Outcome:
     named = experiment.get("claims", [])
     chosen = claims.files(named) if named else []
     found = [finding for name in chosen for finding in claims.on_experiment(name, tables)]
-    judged = claims.settle([*found, *claims.of_programs([tables])]) + bounds.judge(tables)
+    judged = claims.decide_claims([*found, *claims.of_programs([tables])]) + bounds.judge(tables)
     verdicts = [row for row in judged if row.runs]
     unfit = unjudged(experiment["cells"], chosen, {row.claim for row in verdicts})
     return Outcome(

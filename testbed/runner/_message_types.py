@@ -40,7 +40,7 @@ def classes(experiment: Experiment) -> list[tuple[int, type[Message]]]:
     ]
 
 
-def told_apart(
+def renumber_types(
     experiment: Experiment, tables: Mapping[str, pd.DataFrame]
 ) -> dict[str, pd.DataFrame]:
     """The tables with these numbers instead of TYPEs."""

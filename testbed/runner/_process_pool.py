@@ -137,7 +137,7 @@ class Workers(Pool[Task]):
             yield Answer(worker.task, value, time.monotonic() - worker.began, worker.crowd)
 
 
-def side_by_side(
+def run_parallel(
     tasks: Mapping[str, Callable[[], Any]], done: Callable[[str, int], None]
 ) -> dict[str, Any]:
     """Runs tasks on all processors, and returns their results by name. The last task starts first.

@@ -14,19 +14,19 @@ import pandas as pd
 from testbed.experiment import Cell
 from testbed.experiment.replicates import Replicate
 from testbed.records import collector
-from testbed.records.checkpoints import Parts
+from testbed.records.checkpoints import Checkpoints
 from testbed.records.fidelity.packet_counts import Count
 from testbed.records.tables import COLUMNS
 from topologies.graph import Graph
 
 
-class Collection:
+class RunTableBuffer:
     """The latest runs of an experiment, their networks, and the counts of the core routers."""
 
-    def __init__(self, parts: Parts | None = None) -> None:
+    def __init__(self, parts: Checkpoints | None = None) -> None:
         """`parts` has the runs that were finished before, and gets the new ones. None is for parts
         that end with this object."""
-        self.parts = Parts() if parts is None else parts
+        self.parts = Checkpoints() if parts is None else parts
         self.replicates: list[Replicate] = []
         self.timelines: list[dict[str, Any]] = []
         """The faults of each batch of runs: what was drawn, and when each step took place."""

@@ -24,7 +24,7 @@ load the task's libraries again at each call."""
 
 
 @contextmanager
-def begun(task: Callable[[], T]) -> Iterator[Callable[[], T]]:
+def in_background(task: Callable[[], T]) -> Iterator[Callable[[], T]]:
     """Begins a task. Gives a function that waits for the result; call it once.
 
     A task that still runs at the end of the context is killed.

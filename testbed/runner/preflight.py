@@ -12,19 +12,19 @@ from testbed.errors import Notice, UsageError
 from testbed.experiment import Cell
 from testbed.experiment.programs import catalog
 from testbed.simulator.sandbox import captured_output
-from testbed.simulator.sandbox.driver import ROUND_S, World
+from testbed.simulator.sandbox.driver import ROUND_S, Sandbox
 from testbed.simulator.sandbox.schedule import Schedule
-from testbed.simulator.sandbox.watchdog import hung, limited
+from testbed.simulator.sandbox.watchdog import describe_hang, time_limit
 
 NODES, ROUNDS = 16, 8
 
 
-def rehearse(cells: Iterable[Cell]) -> None:
+def preflight_check(cells: Iterable[Cell]) -> None:
     """Warns if a user's protocol fails. Raises `UsageError` if it never returns from a call."""
     first = {cell.protocol_source: cell for cell in reversed([*cells])}
     for source, cell in first.items():
         if source.endswith(".py") and not catalog.find(source):
-            with captured_output.kept():
+            with captured_output.capture_output():
                 _play(cell)
 
 
@@ -38,11 +38,11 @@ def _play(cell: Cell) -> None:
     except OptionError:
         return  # they fit the true number of nodes
     try:
-        with limited():
-            world = World(plugin, options, Schedule(nodes=nodes, delay_s=0.001))
+        with time_limit():
+            world = Sandbox(plugin, options, Schedule(nodes=nodes, delay_s=0.001))
             world.advance(ROUNDS * ROUND_S)
     except Hung as error:
-        raise UsageError(f"{cell.protocol}: {hung(error, str(plugin.path))}") from None
+        raise UsageError(f"{cell.protocol}: {describe_hang(error, str(plugin.path))}") from None
     except Exception as error:  # its constructor fails
         failures = [f"{type(error).__name__}: {error}"]
     else:

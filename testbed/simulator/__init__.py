@@ -1,1 +1,6 @@
-"""Simulates epidemics in virtual time, without a network."""
+"""Epidemics in virtual time, without a network.
+
+`events/` runs the agents' own protocol code on a modelled network. `rounds/` has models of
+synchronous rounds for up to billions of nodes, and `oracles/` independent references for both.
+`sandbox/` runs protocol code under a schedule of faults, to test it.
+"""

@@ -8,7 +8,7 @@ from typing import Any
 from agents import registry
 from agents.parts import write_log
 from agents.protocols import bayou, clearinghouse, refdbms
-from testbed.simulator.sandbox.driver import World
+from testbed.simulator.sandbox.driver import Sandbox
 from testbed.simulator.sandbox.schedule import Crash, Partition, Schedule
 from testbed.teaching.checker import promises
 from testbed.teaching.checker.invariants import violations
@@ -52,9 +52,9 @@ def replicas_of(name: str) -> Callable[[], str]:
     return run
 
 
-def played(name: str, schedule: Schedule) -> World:
+def played(name: str, schedule: Schedule) -> Sandbox:
     plugin = registry.load(name)
-    world = World(plugin, promises.options(plugin, schedule, {}), schedule)
+    world = Sandbox(plugin, promises.options(plugin, schedule, {}), schedule)
     world.advance(END_S)
     return world
 
@@ -83,7 +83,7 @@ DATABASES = (
     (
         "bayou executes writes as they arrive",
         "bayou",
-        put(write_log.Ledger, "add", _at_the_end),
+        put(write_log.WriteLog, "add", _at_the_end),
     ),
     (
         "each server of bayou numbers the commits itself",

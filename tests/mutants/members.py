@@ -7,7 +7,7 @@ from typing import Any
 
 from agents.api import Actions, Message, NodeId, Protocol
 from agents.parts.membership_notes import FAILED, JOINED
-from agents.parts.phi_accrual import Arrivals
+from agents.parts.phi_accrual import PhiAccrualDetector
 from agents.protocols.cassandra import Cassandra
 from agents.protocols.hyparview import Hyparview
 from agents.protocols.plumtree import Plumtree, PlumtreeData
@@ -110,7 +110,7 @@ MEMBERS = (
     (
         "cassandra convicts after a third of the silence",
         "cassandra",
-        wrapped(Arrivals, "phi", _natural),
+        wrapped(PhiAccrualDetector, "phi", _natural),
     ),
     (
         "hyparview keeps its dead neighbours",

@@ -148,7 +148,7 @@ MULTICASTS = (
     (
         "SRM takes the round trip for the distance",
         "SRM star",
-        put(delay_estimates.Distances, "to", lambda self, peer: D_MS / 500),
+        put(delay_estimates.DelayEstimates, "to", lambda self, peer: D_MS / 500),
     ),
     (
         "in SRM, the node that asks first does not count as the closest",

@@ -18,7 +18,7 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import NamedTuple, Self
 
-from testbed.emulator.kernel.namespaces import entered
+from testbed.emulator.kernel.namespaces import in_netns
 
 _SOL_PACKET, _RX_RING, _STATISTICS, _VERSION = 263, 5, 6, 10
 _TPACKET_V2 = 1
@@ -45,7 +45,7 @@ class Ring:
     """Captures what comes in on one device from construction on; at most `packets` unread."""
 
     def __init__(self, netns: int, device: str, packets: int = 1 << 16) -> None:
-        with entered(netns):
+        with in_netns(netns):
             # Protocol 0: nothing is captured before the socket is bound to its device.
             self._socket = socket.socket(socket.AF_PACKET, socket.SOCK_RAW, 0)
         self._socket.setsockopt(_SOL_PACKET, _VERSION, _TPACKET_V2)
@@ -105,7 +105,7 @@ class Tcpdump:
         # Otherwise it takes packets in blocks, and one that is not full when it stops is lost. Its
         # buffer has room for whole snapshots only: by default 128 of them, so few that it drops.
         command += ["--immediate-mode", "-s", "128"]
-        with entered(netns):
+        with in_netns(netns):
             self._process = subprocess.Popen(
                 [*command, "-w", str(file), what], stderr=subprocess.PIPE, text=True
             )

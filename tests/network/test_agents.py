@@ -15,14 +15,14 @@ from typing import Any
 
 import pytest
 
-from agents.address_table import Hosts
+from agents.address_table import AddressTable
 from agents.protocols.push import PushRumour
 from agents.registry import load
 from agents.trace import Event, Record, read
 from agents.wire import Reason, encode
-from testbed.emulator.hosts._fleet import last_words
-from testbed.emulator.hosts._process_per_host import Processes
-from testbed.emulator.kernel.namespaces import entered
+from testbed.emulator.hosts._fleet import last_log_line
+from testbed.emulator.hosts._process_per_host import ProcessPerHost
+from testbed.emulator.kernel.namespaces import in_netns
 from testbed.emulator.network import Network
 from testbed.errors import TestbedError
 from topologies import two_subnets
@@ -50,11 +50,11 @@ class Harness:
         self.net = net
         self.folder = folder
         graph = two_subnets.build(hosts=NODES)
-        self.hosts = Hosts.make(
+        self.hosts = AddressTable.make(
             addresses or [str(host.address) for host in graph.hosts],
             [graph.groups(host.node) for host in graph.hosts],
         )
-        self.fleet = Processes(
+        self.fleet = ProcessPerHost(
             self.hosts, control=folder, trace=folder, protocols=["push", "topology_aware"]
         )
         self.reports: list[dict[str, Any]] = []
@@ -95,7 +95,7 @@ class Harness:
 
     def throw(self, sender: int, receiver: int, data: bytes) -> None:
         """Sends a datagram from a host's namespace, as a program of its own there would."""
-        with entered(self.net.hosts[sender].netns):
+        with in_netns(self.net.hosts[sender].netns):
             thrower = socket.socket(socket.AF_INET, socket.SOCK_DGRAM)
         with thrower:
             thrower.sendto(data, (self.hosts.address(receiver), self.hosts.port))
@@ -267,14 +267,14 @@ def test_an_address_that_the_host_does_not_have_is_named(tmp_path: Path) -> None
 
 def test_a_protocol_that_does_not_load_is_named(tmp_path: Path) -> None:
     with Network(two_subnets.build(hosts=2)) as net:
-        hosts = Hosts.make(["10.0.0.1", "10.0.0.2"])
-        fleet = Processes(hosts, control=tmp_path, trace=tmp_path, protocols=["pusch"])
+        hosts = AddressTable.make(["10.0.0.1", "10.0.0.2"])
+        fleet = ProcessPerHost(hosts, control=tmp_path, trace=tmp_path, protocols=["pusch"])
         fleet.spawn([(0, net.hosts[0].netns)])
         deadline = time.monotonic() + DEADLINE_S
         while not (deaths := [*fleet.reports(), *fleet.deaths()]):
             assert time.monotonic() < deadline
         fleet.close()
-        assert deaths[0].nodes == [0] and "did you mean 'push'" in last_words(tmp_path)
+        assert deaths[0].nodes == [0] and "did you mean 'push'" in last_log_line(tmp_path)
 
 
 def test_a_node_that_lives_is_not_started_twice(tmp_path: Path) -> None:

@@ -39,7 +39,7 @@ def test_streams_on_hosts_differ_in_no_figure_from_simulated_ones(tmp_path: Path
     rows = agreement.compared(emulated, simulated)
     voided = set(emulated.runs.loc[emulated.runs["voided"].astype(bool), "reasons"].map(str))
     compared = set(zip(rows["protocol"], rows["variant"], strict=True))
-    if compared < CELLS and health.spoilt(emulated.health, emulated.runs):
+    if compared < CELLS and health.void_only_for_lateness(emulated.health, emulated.runs):
         pytest.skip(f"the machine was late with all runs of a cell: {voided}")
     assert compared == CELLS, voided
     differ = rows[rows["p_holm"] < LEVEL]

@@ -30,10 +30,10 @@ SMALL = ("--set", "nodes=8", "--set", "repeats=2", "--set", "round_s=0.2")
 VALIDATION = ("validate", "C3", "C6", *SMALL, "--seed", "1")
 
 APART = """
-from testbed.runner.remote import dask_worker as worker
-def apart(hosts, facts=worker.facts):
+from testbed.runner.remote import dask_worker
+def apart(hosts, facts=dask_worker.facts):
     return {{**facts(hosts), "machine": {name!r}}}
-worker.facts = apart
+dask_worker.facts = apart
 """
 """Lets a worker say that it is on a machine of its own."""
 

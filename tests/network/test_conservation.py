@@ -12,12 +12,12 @@ from agents.address_table import PORT
 from testbed.emulator import shaping
 from testbed.emulator.counters import routers
 from testbed.emulator.hosts import _kernel_counts
-from testbed.emulator.kernel.namespaces import entered
+from testbed.emulator.kernel.namespaces import in_netns
 from testbed.emulator.kernel.nft import Nft
 from testbed.emulator.network import Network
-from testbed.emulator.shaping import Shaping
-from testbed.records.fidelity.conservation import explain
-from testbed.records.fidelity.packet_counts import AgentTerms, Terms
+from testbed.emulator.shaping import Shaper
+from testbed.records.fidelity.conservation import imbalances
+from testbed.records.fidelity.packet_counts import AgentCounts, KernelCounts
 from tests.network.traffic import Sockets, two_subnets
 from topologies.graph import Graph
 from topologies.parts.elements import Impairment
@@ -38,23 +38,23 @@ class Bench:
 
     def __init__(self, net: Any, graph: Graph, per_s: float | None = None) -> None:
         self.net, self.graph = net, graph
-        self.shaping: Shaping = shaping.apply(net, graph)
+        self.shaping: Shaper = shaping.apply(net, graph)
         self.counters = routers.install(net, graph)
         self.sockets = Sockets(net, graph, per_s)
 
-    def terms(self) -> Terms:
+    def terms(self) -> KernelCounts:
         return _kernel_counts.read(self.net, self.graph, self.counters, self.shaping)
 
-    def agents(self) -> dict[int, AgentTerms]:
+    def agents(self) -> dict[int, AgentCounts]:
         return {
-            node: AgentTerms(sent, received)
+            node: AgentCounts(sent, received)
             for node, (sent, received) in enumerate(
                 zip(self.sockets.sent, self.sockets.received, strict=True)
             )
         }
 
     def complaints(self) -> list[str]:
-        return [str(each) for each in explain(self.graph, self.terms(), self.agents())]
+        return [str(each) for each in imbalances(self.graph, self.terms(), self.agents())]
 
 
 def sabotage(net: Any, node: str, hook: str, match: str) -> None:
@@ -117,7 +117,7 @@ def test_datagrams_for_a_closed_port_or_a_full_socket_are_accounted_for() -> Non
 
 
 def unused(net: Any) -> socket.socket:
-    with entered(net.get("h2").netns):
+    with in_netns(net.get("h2").netns):
         udp = socket.socket(socket.AF_INET, socket.SOCK_DGRAM)
     udp.setblocking(False)
     udp.bind(("127.0.0.1", PORT))
@@ -141,7 +141,7 @@ def test_datagrams_that_vanish_are_noticed_where_they_do(
         bench = Bench(net, LOSSY)
         sabotage(net, node, hook, match)
         bench.sockets.send([(0, 3), (1, 2)], types=3, count=300)
-        found = explain(LOSSY, bench.terms(), bench.agents())
+        found = imbalances(LOSSY, bench.terms(), bench.agents())
     assert [each.place for each in found] == [place, "network"]
     # A device may have dropped a bridge's IGMP report, which explains one over the whole network.
     assert 0 <= found[0].packets - found[1].packets <= 5
@@ -168,7 +168,7 @@ def test_a_stretch_of_time_balances_by_itself() -> None:
         bench.sockets.received = [0] * 4
         bench.sockets.send(EVERY_PAIR, types=2, count=60)
         added = bench.terms().since(before)
-        assert explain(LOSSY, added, bench.agents()) == []
+        assert imbalances(LOSSY, added, bench.agents()) == []
         assert sum(host.sent for host in added.hosts.values()) == 16 * 60
 
 

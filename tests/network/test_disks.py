@@ -64,7 +64,7 @@ def test_a_full_disk_ends_a_sweep_in_one_line_and_more_room_lets_it_go_on(tmp_pa
     def full_then_larger() -> tuple[int, str, list[str], int, int]:
         status, words = said(*start, *more)
         left = [str(path) for path in disk.glob(f"sweeps/*/*/{PARTIAL}*")]
-        for manifest in run_directory.whole_runs(next(disk.glob("sweeps/*"))):
+        for manifest in run_directory.complete_runs(next(disk.glob("sweeps/*"))):
             run_directory.load(manifest.parent)  # what is there is whole
         larger(disk)
         later, _ = said(*start, *more)
@@ -73,7 +73,7 @@ def test_a_full_disk_ends_a_sweep_in_one_line_and_more_room_lets_it_go_on(tmp_pa
             words,
             left,
             later,
-            len(run_directory.whole_runs(next(disk.glob("sweeps/*")))),
+            len(run_directory.complete_runs(next(disk.glob("sweeps/*")))),
         )
 
     status, words, left, later, trials = on_a_disk(disk, "200k", full_then_larger)

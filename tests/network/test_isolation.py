@@ -56,7 +56,7 @@ def test_four_runs_at_once_do_not_see_each_other(tmp_path: Path) -> None:
     for out, _ in said:
         explained(json.loads(out))
     assert len({json.loads(out)["run_dir"] for out, _ in said}) == len(
-        run_directory.whole_runs(tmp_path)
+        run_directory.complete_runs(tmp_path)
     )
     assert seen == 4, "all four had a lab at one time"
     assert sorted(os.listdir("/sys/class/net")) == before

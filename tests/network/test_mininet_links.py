@@ -22,7 +22,7 @@ from mininet import link as stock
 from mininet import util
 
 from testbed.emulator.kernel import raw_sockets
-from testbed.emulator.kernel.namespaces import entered
+from testbed.emulator.kernel.namespaces import in_netns
 from testbed.emulator.network import Network, TCIntf, TCLink
 from testbed.errors import ShapingError, UsageError
 from tests.network.mininets import running_shells, single
@@ -56,9 +56,9 @@ def shortest_ms(net: Network) -> float:
 
 def arrives(net: Network, source: str, target: str) -> bool:
     """Whether a datagram does, one way."""
-    with entered(net[target].netns):
+    with in_netns(net[target].netns):
         inbox = socket.socket(socket.AF_INET, socket.SOCK_DGRAM)
-    with entered(net[source].netns):
+    with in_netns(net[source].netns):
         outbox = socket.socket(socket.AF_INET, socket.SOCK_DGRAM)
     with inbox, outbox:
         inbox.bind(("", 7000))
@@ -157,10 +157,10 @@ def test_a_delayed_link_carries_streams() -> None:
     """Their checksums are not computed yet when the packets are on the link."""
     text = b"x" * 300_000
     with pair(delay="1ms") as net:
-        with entered(net["h2"].netns):
+        with in_netns(net["h2"].netns):
             server = socket.create_server(("", 7001))
         with server:
-            with entered(net["h1"].netns):
+            with in_netns(net["h1"].netns):
                 client = socket.create_connection((net["h2"].IP(), 7001), timeout=30)
             with client, server.accept()[0] as there:
                 there.settimeout(30)
@@ -175,7 +175,7 @@ def test_a_delayed_link_keeps_the_tags_of_frames() -> None:
     with pair(delay="1ms") as net:
         taps = []
         for name in ("h1", "h2"):
-            with entered(net[name].netns):
+            with in_netns(net[name].netns):
                 taps.append(raw_sockets.tap(f"{name}-eth0"))
         taps[0].send(frame)
         taps[1].settimeout(10)

@@ -10,17 +10,17 @@ from typing import Any
 import pytest
 
 from agents import groups
-from agents.address_table import PORT, Hosts
+from agents.address_table import PORT, AddressTable
 from agents.runtime.udp_driver import open_udp
 from testbed.emulator import shaping
 from testbed.emulator.counters import routers
 from testbed.emulator.hosts import _kernel_counts
-from testbed.emulator.kernel.namespaces import entered
+from testbed.emulator.kernel.namespaces import in_netns
 from testbed.emulator.kernel.nft import Nft
 from testbed.emulator.network import Network
 from testbed.emulator.network.multicast import Multicast
-from testbed.records.fidelity.conservation import explain
-from testbed.records.fidelity.packet_counts import AgentTerms
+from testbed.records.fidelity.conservation import imbalances
+from testbed.records.fidelity.packet_counts import AgentCounts
 from testbed.simulator.events.unicast_paths import Network as Virtual
 from testbed.simulator.events.unicast_paths import Paths
 from tests.network.capture import Ring
@@ -38,13 +38,13 @@ class Members:
 
     def __init__(self, net: Any, graph: Graph) -> None:
         nested = [graph.groups(host.node) for host in graph.hosts]
-        self.hosts = Hosts.make([str(host.address) for host in graph.hosts], nested)
+        self.hosts = AddressTable.make([str(host.address) for host in graph.hosts], nested)
         self.sent = [0] * graph.nodes
         self.heard: list[Counter[tuple[int, int]]] = [Counter() for _ in graph.hosts]
         """(sender, group) that came to each host."""
         self.sockets = []
         for host in graph.hosts:
-            with entered(net.get(host.name).netns):
+            with in_netns(net.get(host.name).netns):
                 member_of = self.hosts.member_of(host.node)
                 self.sockets.append(open_udp(str(host.address), PORT, member_of))
 
@@ -88,12 +88,12 @@ class Bench:
         places = self.net, self.graph, self.counters, self.shaping
         found = _kernel_counts.read(*places, None, self.multicast)
         agents = {
-            node: AgentTerms(sent, heard.total())
+            node: AgentCounts(sent, heard.total())
             for node, (sent, heard) in enumerate(
                 zip(self.members.sent, self.members.heard, strict=True)
             )
         }
-        return [str(each) for each in explain(self.graph, found, agents)]
+        return [str(each) for each in imbalances(self.graph, found, agents)]
 
 
 @pytest.mark.parametrize("lan", ["routed", "switched"])

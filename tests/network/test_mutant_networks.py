@@ -11,8 +11,8 @@ import pytest
 from testbed.emulator.hosts.session import Session
 from testbed.emulator.kernel.nft import Nft
 from testbed.experiment.orders import Order
-from testbed.records.collector import agent_terms
-from testbed.records.fidelity.packet_counts import AgentTerms
+from testbed.records.collector import agent_counts
+from testbed.records.fidelity.packet_counts import AgentCounts
 from topologies import two_subnets
 
 pytestmark = [pytest.mark.network, pytest.mark.in_lab]
@@ -90,10 +90,10 @@ def test_the_books_name_what_is_wrong(wrong: Wrong, words: str, tmp_path: Path) 
 def test_a_single_line_that_a_trace_has_lost_is_missed(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    def one_less(folder: Path, kills: dict[int, int]) -> dict[int, AgentTerms]:
-        found = agent_terms(folder, kills)
+    def one_less(folder: Path, kills: dict[int, int]) -> dict[int, AgentCounts]:
+        found = agent_counts(folder, kills)
         agent = found[5]
-        return found | {5: AgentTerms(agent.sent, agent.received - 1, agent.kills)}
+        return found | {5: AgentCounts(agent.sent, agent.received - 1, agent.kills)}
 
-    monkeypatch.setattr("testbed.emulator.hosts._accounting.agent_terms", one_less)
+    monkeypatch.setattr("testbed.emulator.hosts._accounting.agent_counts", one_less)
     assert "h6" in run(nothing, tmp_path)

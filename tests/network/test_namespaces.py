@@ -20,13 +20,13 @@ def here() -> str:
 
 def test_a_new_network_is_another_one_and_the_caller_stays() -> None:
     before = here()
-    descriptor = ns.new_network()
+    descriptor = ns.new_netns()
     assert here() == before
     assert os.fstat(descriptor).st_ino != os.stat("/proc/thread-self/ns/net").st_ino
 
 
 def test_a_socket_made_in_the_block_belongs_to_the_entered_network() -> None:
-    with ns.entered(ns.new_network()), socket.socket() as inner:
+    with ns.in_netns(ns.new_netns()), socket.socket() as inner:
         pass_through = socket.if_nameindex()
         assert inner.fileno() >= 0
     assert [name for _, name in pass_through] == ["lo"]
@@ -35,7 +35,7 @@ def test_a_socket_made_in_the_block_belongs_to_the_entered_network() -> None:
 def test_only_the_calling_thread_is_in_the_entered_network() -> None:
     seen: list[str] = []
     before = here()
-    with ns.entered(ns.new_network()):
+    with ns.in_netns(ns.new_netns()):
         thread = threading.Thread(target=lambda: seen.append(here()))
         assert here() != before
         elsewhere = os.readlink(f"/proc/{os.getpid()}/ns/net")
@@ -47,7 +47,7 @@ def test_only_the_calling_thread_is_in_the_entered_network() -> None:
 
 def test_the_caller_is_back_after_an_exception_in_the_block() -> None:
     before = here()
-    with pytest.raises(KeyError), ns.entered(ns.new_network()):
+    with pytest.raises(KeyError), ns.in_netns(ns.new_netns()):
         raise KeyError
     assert here() == before
 
@@ -62,18 +62,18 @@ def test_ctrl_c_while_the_caller_moves_leaves_it_where_it_was(
         move(descriptor, kind)
         raise KeyboardInterrupt
 
-    other = ns.new_network()
+    other = ns.new_netns()
     monkeypatch.setattr(ns, "setns", interrupted)
-    with pytest.raises(KeyboardInterrupt), ns.entered(other):
+    with pytest.raises(KeyboardInterrupt), ns.in_netns(other):
         pass
     assert here() == before
 
 
 def test_blocks_nest() -> None:
-    outer, inner = ns.new_network(), ns.new_network()
-    with ns.entered(outer):
+    outer, inner = ns.new_netns(), ns.new_netns()
+    with ns.in_netns(outer):
         middle = here()
-        with ns.entered(inner):
+        with ns.in_netns(inner):
             assert here() != middle
         assert here() == middle
 
@@ -81,7 +81,7 @@ def test_blocks_nest() -> None:
 def test_a_descriptor_of_something_else_is_refused_and_nothing_is_left_open() -> None:
     with open("/proc/self/ns/uts") as other:
         before = os.listdir("/proc/self/fd")
-        with pytest.raises(OSError, match="setns"), ns.entered(other.fileno()):
+        with pytest.raises(OSError, match="setns"), ns.in_netns(other.fileno()):
             pass
         assert os.listdir("/proc/self/fd") == before
 

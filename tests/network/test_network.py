@@ -20,7 +20,7 @@ import pytest
 from mininet.link import TCLink
 
 from testbed.emulator.kernel import namespaces, rtnetlink, sysctls
-from testbed.emulator.kernel.netlink import Channel, NetlinkError
+from testbed.emulator.kernel.netlink import NetlinkError, NetlinkSocket
 from testbed.emulator.network import Network, bulk_build
 from testbed.errors import TestbedError, UsageError
 from topologies import hierarchy, two_subnets
@@ -43,14 +43,14 @@ def open_files() -> int:
 
 
 def setting(node: Any, name: str) -> str:
-    with namespaces.entered(node.netns):
+    with namespaces.in_netns(node.netns):
         return Path("/proc/sys/net", name).read_text().strip()
 
 
 @contextmanager
 def listening(netns: int, protocol: int) -> Iterator[socket.socket]:
     """A socket that hears all frames of a protocol in a namespace."""
-    with namespaces.entered(netns):
+    with namespaces.in_netns(netns):
         heard = socket.socket(socket.AF_PACKET, socket.SOCK_RAW, socket.htons(protocol))
     with heard:
         heard.setblocking(False)
@@ -189,10 +189,10 @@ def test_ipv6_can_be_switched_off() -> None:
 
 def longest_of_a_stream(source: Any, target: Any, on_the_way: int) -> int:
     """Bytes of the longest IP packet that a namespace sees of TCP, and of UDP sent in bulk."""
-    with namespaces.entered(target.netns):
+    with namespaces.in_netns(target.netns):
         server = socket.create_server(("", 5001))
     with listening(on_the_way, _ALL) as heard, server:
-        with namespaces.entered(source.netns):
+        with namespaces.in_netns(source.netns):
             client = socket.create_connection((target.IP(), 5001))
             udp = socket.socket(socket.AF_INET, socket.SOCK_DGRAM)
         with client, udp:
@@ -247,7 +247,7 @@ def test_start_waits_for_interfaces_that_pass_no_frames_yet(
 ) -> None:
     real, answers = rtnetlink.links, []
 
-    def late(channel: Channel) -> list[rtnetlink.LinkInfo]:
+    def late(channel: NetlinkSocket) -> list[rtnetlink.LinkInfo]:
         found = real(channel)
         answers.append(channel.where)
         if len(answers) < 3:
@@ -292,7 +292,7 @@ def test_a_link_that_was_down_works_again() -> None:
 def test_netns_is_open_while_the_node_exists() -> None:
     with Network(two_subnets.build(hosts=2)) as net:
         node = net["h1"]
-        with namespaces.entered(node.netns):
+        with namespaces.in_netns(node.netns):
             assert "h1-eth0" in (name for _, name in socket.if_nameindex())
     with pytest.raises(TestbedError, match="h1: its namespace is gone"):
         _ = node.netns
@@ -337,7 +337,7 @@ def test_stop_may_be_called_again() -> None:
 def test_a_process_left_in_a_node_is_named(caplog: pytest.LogCaptureFixture) -> None:
     net = Network(two_subnets.build(hosts=2))
     net.start()
-    with namespaces.entered(net["h2"].netns):
+    with namespaces.in_netns(net["h2"].netns):
         stranger = subprocess.Popen(["sleep", "1000"])
     with caplog.at_level(logging.WARNING):
         net.stop()
@@ -351,7 +351,7 @@ def test_a_process_that_ends_while_its_node_is_stopped_is_not_named(
 ) -> None:
     net = Network(two_subnets.build(hosts=2))
     net.build()
-    with namespaces.entered(net["h2"].netns):
+    with namespaces.in_netns(net["h2"].netns):
         dying = subprocess.Popen(["sleep", "0.2"])
     with caplog.at_level(logging.WARNING):
         net.stop()
@@ -393,14 +393,14 @@ def test_more_nodes_than_open_files_are_refused() -> None:
 def test_the_kernels_own_words_are_in_an_error() -> None:
     anywhere = ipaddress.IPv4Address("192.0.2.1")
     with (
-        Channel("here") as channel,
+        NetlinkSocket("here") as channel,
         pytest.raises(NetlinkError, match=r"ENODEV No such device \(.*Device not found\); the"),
     ):
         channel.ask([rtnetlink.address(9999, anywhere, 32, "nothing")])
 
 
 def test_the_first_refusal_of_a_batch_is_the_one_reported() -> None:
-    with Channel("here") as channel:
+    with NetlinkSocket("here") as channel:
         with pytest.raises(NetlinkError, match="here: cannot make the bridge br0: EEXIST"):
             channel.ask(
                 [

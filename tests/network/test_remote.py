@@ -173,7 +173,7 @@ def test_ports_are_forwarded_through_a_connection_that_ssh_keeps_open(
             return not caller.connect_ex(("127.0.0.1", port)) and caller.recv(4) == b"SSH-"
 
     with connection.connect(machines.find("lab1")) as connected:
-        ports = [tunnel.to_here(connected, PORT), tunnel.to_there(connected, PORT)]
+        ports = [tunnel.forward_remote(connected, PORT), tunnel.forward_local(connected, PORT)]
         assert [answers(port) for port in ports] == [True, True]
     assert [answers(port) for port in ports] == [False, False]
     assert answers(PORT + 1), "the user's own port is still forwarded"
@@ -210,7 +210,7 @@ def test_an_sshd_that_forwards_no_ports_is_an_error_with_the_remedy(
         connection.connect(machines.find("lab1")) as connected,
         pytest.raises(RemoteError, match=r"lab1: .* set AllowTcpForwarding yes"),
     ):
-        tunnel.to_here(connected, 9)
+        tunnel.forward_remote(connected, 9)
 
 
 @pytest.mark.parametrize("shared", [False, True])

@@ -90,7 +90,7 @@ def test_agents_that_do_not_fall_silent_are_a_complaint_and_no_crash(
     with Session(two_subnets.build(hosts=4), ["push"], tmp_path) as session:
         session.start([order(1, round_s=0.02)])  # no glance of 50 ms falls between two rounds
         session.wait_until(time.monotonic() + 0.5)
-        session.quieten()
+        session.wait_until_idle()
         session.stop([1])
         report = session.finish()
     (complaint,) = report.complaints
@@ -138,7 +138,7 @@ def test_the_books_balance_where_every_link_delays(tmp_path: Path) -> None:
 def test_what_a_router_refuses_is_explained_and_complained_of(tmp_path: Path) -> None:
     with Session(two_subnets.build(hosts=4), ["push"], tmp_path) as session:
         spread(session, 0.3)
-        session.quieten()
+        session.wait_until_idle()
         session.net.get("r1").cmd("ip route del default")
         session.start([order(3)])
         session.wait_until(time.monotonic() + 0.8)
@@ -158,7 +158,7 @@ def refuse(session: Session, run: int) -> None:
     session.start([order(run)])
     session.wait_until(time.monotonic() + 0.5)
     session.stop([run])
-    session.quieten()
+    session.wait_until_idle()
     r1.cmd(f"ip route add {route}")
 
 
@@ -183,10 +183,10 @@ def test_what_is_lost_where_a_fault_s_link_is_up_again_counts(tmp_path: Path) ->
     with Session(two_subnets.build(hosts=4), ["push"], tmp_path) as session:
         session.reckoning.unplugged.add("r1")
         refuse(session, 5)
-        session.plugged()
+        session.mark_links_up()
         before = refused(session)
         refuse(session, 6)
-        session.plugged()
+        session.mark_links_up()
         after = refused(session)
         (complaint,) = session.finish().complaints
     assert 0 < before < after

@@ -18,8 +18,8 @@ import pytest
 
 from agents.address_table import PORT
 from testbed.emulator import shaping
-from testbed.emulator.kernel.namespaces import entered
-from testbed.emulator.kernel.netlink import Channel
+from testbed.emulator.kernel.namespaces import in_netns
+from testbed.emulator.kernel.netlink import NetlinkSocket
 from testbed.emulator.kernel.nft import Nft
 from testbed.emulator.kernel.rtnetlink import link
 from testbed.emulator.network import Network
@@ -300,7 +300,7 @@ def test_no_packet_ends_the_queue_process(backend: str) -> None:
         targets += ["255.255.255.255", "224.0.0.1"]
         protocols = 1, 2, 17, 253  # ICMP, IGMP, UDP, and one for experiments
         sizes = 2, 1480, 1481, 3000, 65_515
-        with entered(net.get("h1").netns):
+        with in_netns(net.get("h1").netns):
             for protocol, target, size in product(protocols, targets, sizes):
                 # One for each, since what waits in the queue fills its sender's buffer.
                 with socket.socket(socket.AF_INET, socket.SOCK_RAW, protocol) as raw:
@@ -404,8 +404,8 @@ def test_a_queue_changed_behind_the_back_is_noticed(backend: str) -> None:
     graph = two_subnets(4, receive=loss(0.25))
     with Network(graph) as net:
         applied = shaping.apply(net, graph, backend)
-        with entered(net.get("r2").netns):
-            channel = Channel("r2")
+        with in_netns(net.get("r2").netns):
+            channel = NetlinkSocket("r2")
         channel.ask([replaced(link(channel, "p3").index, "p3", loss(0.2))])
         channel.close()
         with pytest.raises(ShapingError, match=r"r2 p3 .*wanted loss_ratio = 0.25.* says 0.2"):

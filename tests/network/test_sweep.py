@@ -56,13 +56,13 @@ def test_a_sweep_that_is_killed_again_and_again_ends_as_if_it_had_not_been(tmp_p
             process.wait()
             kills += 1
             wholes.append(
-                len(run_directory.whole_runs(next((folder / "sweeps").glob("*"), folder)))
+                len(run_directory.complete_runs(next((folder / "sweeps").glob("*"), folder)))
             )
     assert kills and wholes == sorted(wholes), "what was whole has stayed"
     again = sweep(folder, *more)
     assert answers(again) == answers(undisturbed)
     found = Path(again["sweep_dir"])
-    assert len(run_directory.whole_runs(found)) == 3
+    assert len(run_directory.complete_runs(found)) == 3
     assert not list(found.glob(f"**/{PARTIAL}*"))
 
 
@@ -88,7 +88,9 @@ def test_a_sweep_on_hosts_that_is_killed_twice_keeps_each_trial_that_was_whole(
 
 
 def whole(folder: Path) -> set[Path]:
-    return {path for sweep in folder.glob("sweeps/*") for path in run_directory.whole_runs(sweep)}
+    return {
+        path for sweep in folder.glob("sweeps/*") for path in run_directory.complete_runs(sweep)
+    }
 
 
 def test_emulated_trials_at_once_have_networks_of_their_own(tmp_path: Path) -> None:

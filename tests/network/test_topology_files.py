@@ -97,7 +97,7 @@ def test_a_script_is_read_up_to_its_network(write: Write) -> None:
 
 
 def test_a_network_that_starts_without_main_is_read_too(write: Write) -> None:
-    started = "from testbed.emulator.network import Network\nNetwork(topo=Office(3)).start()\nraise OSError"
+    started = "from testbed.emulator import Network\nNetwork(topo=Office(3)).start()\nraise OSError"
     assert catalog.own_size(write(TOPO + started), {}) == 6
 
 

@@ -20,7 +20,7 @@ from testbed.progress import Progress
 from testbed.records import run_directory
 from testbed.records.tables import RunTables
 from testbed.runner.emulation import emulate, expected_s
-from testbed.runner.emulation.load_control import Pace
+from testbed.runner.emulation.load_control import LoadController
 
 pytestmark = [pytest.mark.network, pytest.mark.in_lab]
 
@@ -170,7 +170,7 @@ class Counted(Progress):
 
 @pytest.mark.parametrize("name", ["latency", "core_load"])
 def test_the_progress_bar_ends_with_the_work_at_a_slow_pace(name: str, tmp_path: Path) -> None:
-    pace, counted = Pace(), Counted()
+    pace, counted = LoadController(), Counted()
     pace.datagrams_per_s = 1000
     loaded = experiment.load(name, settings=("nodes=8", "repeats=10", "rounds=10"))
     counted.expect(sum(map(expected_s, loaded.cells)))

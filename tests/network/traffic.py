@@ -11,7 +11,7 @@ from typing import Any
 from scipy.stats import binom
 
 from agents.address_table import PORT
-from testbed.emulator.kernel.namespaces import entered
+from testbed.emulator.kernel.namespaces import in_netns
 from topologies.graph import Graph
 from topologies.parts.elements import PERFECT, Host, Impairment, Router
 from topologies.parts.layout import lay_out
@@ -52,7 +52,7 @@ class Sockets:
         self.sockets: list[socket.socket] = []
         self._hosts = graph.hosts
         for host in graph.hosts:
-            with entered(net.get(host.name).netns):
+            with in_netns(net.get(host.name).netns):
                 udp = socket.socket(socket.AF_INET, socket.SOCK_DGRAM)
             udp.setblocking(False)
             # What a late queue process holds is charged to its sender, and comes all at once.

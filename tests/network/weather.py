@@ -23,7 +23,7 @@ from scipy import stats
 
 from agents.address_table import PORT
 from testbed.emulator import lab, shaping
-from testbed.emulator.kernel.namespaces import entered
+from testbed.emulator.kernel.namespaces import in_netns
 from testbed.emulator.network import Network
 from testbed.emulator.shaping import backend_choice
 from tests.network.traffic import BUFFER_BYTES, FAMILYWISE_ERROR, two_subnets
@@ -180,7 +180,7 @@ def traverse(
 
 def stamping_socket(net: Any, name: str, port: int = PORT) -> socket.socket:
     """A socket on a host that learns of each datagram when the kernel took it in."""
-    with entered(net.get(name).netns):
+    with in_netns(net.get(name).netns):
         udp = socket.socket(socket.AF_INET, socket.SOCK_DGRAM)
     udp.setblocking(False)
     for buffer in (socket.SO_SNDBUF, socket.SO_RCVBUF):
@@ -255,7 +255,7 @@ def of_bursts(run: Run, count: int, per_s: float, tests: int) -> list[Figure]:
     arrived = set(sample.numbers)
     gone = [number not in arrived for number in range(sample.sent)]
     lengths = [len(list(spell)) for bad, spell in groupby(gone) if bad]
-    remembers = 1 - sum(what.spells)
+    remembers = 1 - sum(what.transition_probabilities)
     wider = math.sqrt((1 + remembers) / (1 - remembers))
     ratio = sum(gone) / sample.sent
     half = stats.norm.isf(FAMILYWISE_ERROR / tests / 2) * wider

@@ -23,7 +23,7 @@ from agents.parts import (
 from agents.parts.cassandra_messages import Digest, State
 from agents.parts.delay_estimates import Echo
 from agents.parts.digests import Span
-from agents.parts.push_pull_bodies import DIGEST_BYTES, Brought
+from agents.parts.push_pull_bodies import DIGEST_BYTES, PushPullBody
 from agents.parts.rmtp_status import WIDEST, Status
 from agents.parts.srm_sessions import ECHOES_TOLD, ORIGINS_TOLD, Session
 from agents.parts.swim_news import News, Opinion
@@ -54,7 +54,7 @@ def statuses(draw: st.DrawFn) -> Status:
 
 CODECS = {
     "push_pull call": Codec(
-        st.builds(Brought, U16, st.binary(max_size=DIGEST_BYTES), st.binary()),
+        st.builds(PushPullBody, U16, st.binary(max_size=DIGEST_BYTES), st.binary()),
         push_pull_bodies.pack,
         push_pull_bodies.unpack,
     ),

@@ -10,15 +10,15 @@ from typing import Any
 from hypothesis import given
 from hypothesis import strategies as st
 
-from testbed.records.fidelity.conservation import explain
+from testbed.records.fidelity.conservation import imbalances
 from testbed.records.fidelity.packet_counts import (
-    AgentTerms,
-    Fanned,
-    HostTerms,
+    AgentCounts,
+    HostCounts,
+    KernelCounts,
     Loss,
-    PortTerms,
-    RouterTerms,
-    Terms,
+    MulticastCounts,
+    PortCounts,
+    RouterCounts,
 )
 from topologies.graph import Graph
 from topologies.parts.elements import PERFECT, Router
@@ -145,9 +145,9 @@ def loss(lost: int, full: int, stranded: int) -> Loss:
     return Loss(lost, lost, full=full, stranded=stranded)
 
 
-def terms_of(seen: Ledger) -> Terms:
+def terms_of(seen: Ledger) -> KernelCounts:
     hosts = {
-        host.name: HostTerms(
+        host.name: HostCounts(
             **{name: seen[host.name, name] for name in ("sent", "looped", "offered", *ENDS)},
             lost=loss(*(seen[host.name, each] for each in LOSSES)),
             lost_up=loss(*(seen[host.name, f"{each}_up"] for each in LOSSES)),
@@ -160,24 +160,24 @@ def terms_of(seen: Ledger) -> Terms:
         devices = {key[2] for key in seen if key[0] == router.name and key[1] in LOSSES}
         mine = {key: n for key, n in seen.items() if key[0] == router.name and len(key) == 4}
         casts = [(*key[1:], n) for key, n in mine.items()]
-        routers[router.name] = RouterTerms(
+        routers[router.name] = RouterCounts(
             {(came, went): n for (came, went), n in ways.items()},
             ports={
-                device: PortTerms(loss(*(seen[router.name, each, device] for each in LOSSES)))
+                device: PortCounts(loss(*(seen[router.name, each, device] for each in LOSSES)))
                 for device in sorted(devices)
             },
-            fanned=Fanned(
+            fanned=MulticastCounts(
                 {(came, int(to)): n for kind, came, to, n in casts if kind == "arrived"},
                 {(came, int(to)): n for kind, came, to, n in casts if kind == "ended"},
                 {(came, to): n for kind, came, to, n in casts if kind == "fanned"},
             ),
         )
-    return Terms(hosts, routers)
+    return KernelCounts(hosts, routers)
 
 
-def agents_of(terms: Terms) -> dict[int, AgentTerms]:
+def agents_of(terms: KernelCounts) -> dict[int, AgentCounts]:
     return {
-        host.node: AgentTerms(terms.hosts[host.name].sent, terms.hosts[host.name].read)
+        host.node: AgentCounts(terms.hosts[host.name].sent, terms.hosts[host.name].read)
         for host in GRAPH.hosts
     }
 
@@ -185,7 +185,7 @@ def agents_of(terms: Terms) -> dict[int, AgentTerms]:
 @given(st.randoms(use_true_random=False), st.integers(0, 60))
 def test_every_history_is_explained(random: Random, datagrams: int) -> None:
     terms = terms_of(history(random, datagrams))
-    assert explain(GRAPH, terms, agents_of(terms)) == []
+    assert imbalances(GRAPH, terms, agents_of(terms)) == []
 
 
 @given(st.randoms(use_true_random=False), st.integers(1, 60), st.sampled_from([-1, 1]))
@@ -195,12 +195,12 @@ def test_one_datagram_more_or_less_in_any_term_is_noticed(
     terms = terms_of(history(random, datagrams))
     agents = agents_of(terms)
     host = random.choice(GRAPH.hosts).name
-    exact = [each.name for each in fields(HostTerms) if each.name in ("sent", "offered", *ENDS)]
+    exact = [each.name for each in fields(HostCounts) if each.name in ("sent", "offered", *ENDS)]
     name = random.choice(exact)
     wrong: dict[str, Any] = {name: getattr(terms.hosts[host], name) + difference}
     changed = replace(terms.hosts[host], **wrong)
-    off = Terms({**terms.hosts, host: changed}, terms.routers)
-    assert explain(GRAPH, off, agents) != []
+    off = KernelCounts({**terms.hosts, host: changed}, terms.routers)
+    assert imbalances(GRAPH, off, agents) != []
 
 
 @given(st.randoms(use_true_random=False), st.integers(1, 60), st.sampled_from([-1, 1]))
@@ -214,7 +214,7 @@ def test_one_datagram_more_or_less_at_any_router_is_noticed(
     ways = dict(terms.routers[router].forwarded) or {("r1", "r2"): 0}
     way = random.choice(sorted(ways))
     ways[way] += difference
-    off = Terms(
+    off = KernelCounts(
         terms.hosts, {**terms.routers, router: replace(terms.routers[router], forwarded=ways)}
     )
-    assert explain(GRAPH, off) != []
+    assert imbalances(GRAPH, off) != []

@@ -19,7 +19,7 @@ from agents.api import MessageId, NodeId, Send, Store
 from agents.parts import replicas, write_log
 from agents.parts.write_log import TENTATIVE
 from agents.protocols import bayou, refdbms
-from testbed.simulator.sandbox.driver import World
+from testbed.simulator.sandbox.driver import Sandbox
 from testbed.simulator.sandbox.schedule import CALM_S, ClockStep, Crash, Partition, Schedule
 from testbed.teaching.checker import promises
 from testbed.teaching.checker.invariants import violations
@@ -106,7 +106,7 @@ def test_all_replicas_fix_the_same_order_for_good(
     assert sorted(orders[0]) == sorted(at.id for at in world.history if at.kind == "multicast")
 
 
-def fixed(world: World, node: NodeId) -> list[MessageId]:
+def fixed(world: Sandbox, node: NodeId) -> list[MessageId]:
     """The writes whose places a node stored as final, in the order of storing."""
     found = []
     for me, action in world.actions:
@@ -139,7 +139,7 @@ def test_datagrams_of_former_lives_change_nothing(name: str) -> None:
     assert final_states(world) == before
 
 
-def final_states(world: World) -> dict[int, str]:
+def final_states(world: Sandbox) -> dict[int, str]:
     return {at.node: at.text for at in world.history if at.kind == "state"}
 
 
@@ -148,7 +148,7 @@ def final_state(name: str, schedule: Schedule) -> str:
     return final_states(settled(name, schedule))[SOURCE]
 
 
-def settled(name: str, schedule: Schedule) -> World:
+def settled(name: str, schedule: Schedule) -> Sandbox:
     """A group that agrees; it has a minute for it.
 
     An update may have to wait until all clocks are past its date, which can be ahead.
@@ -156,7 +156,7 @@ def settled(name: str, schedule: Schedule) -> World:
     plugin = registry.load(name)
     options = promises.options(plugin, schedule, {})
     fifo, _ = plugin.protocol.promised(options)  # of each writer, a replica has a prefix
-    world = World(plugin, options, schedule)
+    world = Sandbox(plugin, options, schedule)
     since_s = 2 * CALM_S + sum(abs(step.seconds) for step in schedule.clock_steps)
     wrong = ["not begun"]
     while wrong and world.now < 60.0:

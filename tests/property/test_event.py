@@ -28,12 +28,12 @@ from agents.api import (
     Store,
 )
 from agents.registry import Plugin
-from agents.runtime.protocol_run import Run, RunSpec
+from agents.runtime.protocol_run import ProtocolRun, RunSpec
 from agents.timing import MODES
 from agents.trace import Event, Trace
 from agents.wire import Packet
 from testbed.simulator.events.engine import Simulation
-from testbed.simulator.events.trace_recorder import Row, What
+from testbed.simulator.events.trace_recorder import EventFields, Row
 from testbed.simulator.events.unicast_paths import Network
 from tests.scripted import Word, play
 from topologies.graph import Graph, Impairment, Router
@@ -65,7 +65,7 @@ class Twin:
         self.now_ns = 0
         self.kept: dict[str, bytes] = {}
         spec = RunSpec(run=1, protocol=plugin.name, at_ns=0, payload_bytes=64, **fields)
-        self.run = Run(spec, plugin, simulation.network.views[me], self)
+        self.run = ProtocolRun(spec, plugin, simulation.network.views[me], self)
         self.run.open(0)
 
     def write(self, event: int, run: int, time_ns: int, **fields: Any) -> None:
@@ -97,7 +97,7 @@ class Twin:
     def settled(self, run: int) -> set[MessageId]:
         return set()
 
-    def wake(self, due_ns: int, serial: int, run: Run, name: str | int) -> None:
+    def wake(self, due_ns: int, serial: int, run: ProtocolRun, name: str | int) -> None:
         heappush(self.wakes, (due_ns, serial, name))
 
     def report(self, message: dict[str, Any]) -> None:
@@ -115,9 +115,9 @@ class Twin:
 def seen(row: Row) -> Seen:
     time_ns, _, event, peer, k, what = row
     if event == Event.note:
-        assert isinstance(what, What)
+        assert isinstance(what, EventFields)
         return "note", time_ns, what.value
-    if isinstance(what, What):
+    if isinstance(what, EventFields):
         about = (what.type, what.origin, what.sequence, what.hop, what.parent, what.round + k)
     else:
         about = (what.TYPE, what.origin, what.sequence, what.hop, -1, what.round)
@@ -132,7 +132,7 @@ def agree(plugin: Plugin, simulation: Simulation, **fields: Any) -> None:
         twin = Twin(plugin, simulation, me, **fields)
         for time_ns, _, event, sender, _, what in mine:
             if event in (Event.receive, Event.duplicate):
-                assert not isinstance(what, What)
+                assert not isinstance(what, EventFields)
                 twin.until(time_ns)
                 twin.run.take(Packet(1, sender, 0, what), 0, 0, time_ns)
         twin.until(END_NS)

@@ -13,10 +13,10 @@ from agents import registry
 from agents.trace import Event
 from testbed.errors import UsageError
 from testbed.experiment import faults
-from testbed.experiment.faults.sampling import Drawing
+from testbed.experiment.faults.sampling import FaultSampler
 from testbed.experiment.faults.timeline import State, Timeline
 from testbed.simulator.events.engine import Simulation
-from testbed.simulator.events.fault_injector import VirtualPlayer
+from testbed.simulator.events.fault_injector import SimulatedFaultInjector
 from testbed.simulator.events.unicast_paths import Network
 from topologies import two_subnets
 
@@ -68,7 +68,7 @@ class Played:
     """One simulated run under faults: its records, and the state as it was at any time."""
 
     def __init__(self, tables: list[dict[str, Any]], seed: int) -> None:
-        drawing = Drawing(faults.parse("mine", tables), GRAPH, ROUND_S, HORIZON)
+        drawing = FaultSampler(faults.parse("mine", tables), GRAPH, ROUND_S, HORIZON)
         self.timeline: Timeline = drawing.draw(seed)
         simulation = Simulation(
             NETWORK,
@@ -78,7 +78,7 @@ class Played:
             round_s=ROUND_S,
             sources=[self.timeline.sources[0]],
         )
-        self.player = VirtualPlayer(
+        self.player = SimulatedFaultInjector(
             simulation, drawing.faults, self.timeline, seed=seed, source=self.timeline.sources[0]
         )
         self.whole = self.player.play(int(HORIZON * 1e9))

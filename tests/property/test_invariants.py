@@ -60,7 +60,7 @@ schedules = st.builds(
 @settings(max_examples=30, deadline=None)
 @given(schedule=schedules)
 def test_a_protocol_keeps_its_promises(name: str, schedule: Schedule) -> None:
-    assert promises.wrong(registry.load(name), schedule) == []
+    assert promises.broken_promises(registry.load(name), schedule) == []
 
 
 @pytest.mark.parametrize(("name", "values"), VARIANTS, ids=str)
@@ -71,7 +71,7 @@ def test_it_keeps_them_with_other_options_as_far_as_these_leave_them(
 ) -> None:
     plugin = registry.load(name)
     assume(promises.fits(plugin, schedule, values))
-    assert promises.wrong(plugin, schedule, values) == []
+    assert promises.broken_promises(plugin, schedule, values) == []
 
 
 @pytest.mark.parametrize("name", NAMES)
@@ -81,4 +81,4 @@ def test_strange_datagrams_neither_stop_it_nor_make_it_invent(
     name: str, schedule: Schedule
 ) -> None:
     plugin = registry.load(name)
-    assert promises.hostile_wrong(plugin, schedule) == []
+    assert promises.broken_under_fuzzing(plugin, schedule) == []

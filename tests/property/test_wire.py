@@ -11,7 +11,7 @@ from hypothesis import strategies as st
 from agents import registry
 from agents.api import Message
 from agents.registry import Plugin
-from agents.wire import MAX_BODY, Dialect, Packet, Reason, decode, encode
+from agents.wire import MAX_BODY, MessageTypes, Packet, Reason, decode, encode
 
 U16, U32, U64 = (st.integers(0, 2**bits - 1) for bits in (16, 32, 64))
 
@@ -27,11 +27,11 @@ messages = st.builds(
 
 
 @st.composite
-def datagrams(draw: st.DrawFn) -> tuple[bytes, dict[int, Dialect], Packet]:
+def datagrams(draw: st.DrawFn) -> tuple[bytes, dict[int, MessageTypes], Packet]:
     message, run, protocol = draw(messages), draw(U32), draw(U16)
     sender, sent_ns = draw(U32), draw(U64)
     data = encode(message, run=run, protocol=protocol, sender=sender, sent_ns=sent_ns)
-    runs = {run: Dialect(protocol, {Ping.TYPE: Ping})}
+    runs = {run: MessageTypes(protocol, {Ping.TYPE: Ping})}
     return data, runs, Packet(run, sender, sent_ns, message)
 
 
@@ -54,7 +54,7 @@ def test_every_kind_of_message_of_every_protocol_comes_back_the_same(
         message = kind(origin, sequence, up_to(2**16 - 1), round_, rng.randbytes(up_to(MAX_BODY)))
         sent_ns = up_to(2**64 - 1)
         data = encode(message, run=run, protocol=plugin.number, sender=sender, sent_ns=sent_ns)
-        found = decode(data, {run: Dialect(plugin.number, plugin.messages)})
+        found = decode(data, {run: MessageTypes(plugin.number, plugin.messages)})
         assert isinstance(found, Packet) and type(found.message) is kind
         assert found == Packet(run, sender, sent_ns, message)
     assert type(kind.DATA) is bool
@@ -62,7 +62,7 @@ def test_every_kind_of_message_of_every_protocol_comes_back_the_same(
 
 @given(datagrams(), st.data())
 def test_any_flipped_bit_is_caught(
-    case: tuple[bytes, dict[int, Dialect], Packet], data: st.DataObject
+    case: tuple[bytes, dict[int, MessageTypes], Packet], data: st.DataObject
 ) -> None:
     datagram, runs, _ = case
     bit = data.draw(st.integers(0, 8 * len(datagram) - 1))
@@ -72,7 +72,7 @@ def test_any_flipped_bit_is_caught(
 
 
 def test_every_bit_of_one_datagram_is_covered() -> None:
-    runs = {5: Dialect(77, {Ping.TYPE: Ping})}
+    runs = {5: MessageTypes(77, {Ping.TYPE: Ping})}
     datagram = encode(Ping(1, 2, 3, 4, b"body"), run=5, protocol=77, sender=6, sent_ns=7)
     for bit in range(8 * len(datagram)):
         flipped = bytearray(datagram)
@@ -82,12 +82,12 @@ def test_every_bit_of_one_datagram_is_covered() -> None:
 
 @given(st.binary(max_size=1500))
 def test_arbitrary_bytes_get_a_reason(data: bytes) -> None:
-    assert isinstance(decode(data, {0: Dialect(0, {0: Ping})}), Reason)
+    assert isinstance(decode(data, {0: MessageTypes(0, {0: Ping})}), Reason)
 
 
 @given(datagrams(), st.integers(0, 1400))
 def test_a_cut_datagram_is_truncated(
-    case: tuple[bytes, dict[int, Dialect], Packet], size: int
+    case: tuple[bytes, dict[int, MessageTypes], Packet], size: int
 ) -> None:
     datagram, runs, _ = case
     if size < len(datagram):

@@ -87,7 +87,8 @@ at_round = 1
 nodes = 3
 """
 LEFT_OUT = [
-    "metrics of load.py are left out: NameError: testbed.analysis.metrics has another load; rename the file",
+    "metrics of load.py are left out: NameError: testbed.analysis.metrics has another load; "
+    "rename the file",
     "metrics of misspelt.py are left out: SyntaxError: invalid syntax (misspelt.py, line 1)",
     "metric failing is left out: ZeroDivisionError: division by zero (quality.py, line 15)",
 ]

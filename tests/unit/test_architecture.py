@@ -7,10 +7,13 @@ import re
 import sys
 from collections.abc import Callable, Iterator
 from functools import cache
+from graphlib import CycleError, TopologicalSorter
+from importlib import import_module
 from pathlib import Path
 
 import pytest
 
+from agents import _imports
 from testbed.teaching.checker import purity
 from topologies import catalog
 
@@ -23,9 +26,27 @@ Files = dict[str, str]
 PURE_AGENTS = {*purity.AGENTS, "seeds", "timing"}
 
 KNOWS_MININET = re.compile(
-    r"topologies/mn\.py|testbed/((network|shaping|shell)/.*|topology_files)\.py"
+    r"topologies/mn\.py|testbed/emulator/((network|shaping|shell)/.*|topology_files)\.py"
 )
-PURE_FOLDERS = re.compile(r"testbed/(measures|metrics|theory|claims|plots)/.*\.py")
+PURE_FOLDERS = r"testbed/(analysis/(queries|metrics|theory|claims)|reports/plots)/.*\.py"
+ABOVE = ("__main__", "_retired", "_startup")
+BELOW = ("_wheel_imports", "commit", "_install_venv", "progress", "errors", "moved")
+"""The modules beside the nine packages, from top to bottom."""
+APART = {
+    "analysis": {"emulator"},
+    "reports": {"emulator"},
+    "teaching": {"emulator"},
+    "emulator": {"simulator"},
+}
+"""Packages that a package may not import, although they are below it."""
+INSIDE = {
+    "teaching": ("site", "grading", "checker"),
+    "runner": ("validation", "sweep", "remote", "emulation", "simulation"),
+    "reports": ("docs", "html", "plots"),
+    "analysis": ("claims", "summaries", "verdicts", "metrics", "queries", "stats", "theory"),
+    "emulator": ("hosts", "shell", "programs", "network", "counters", "shaping", "lab", "kernel"),
+}
+"""The order of the packages inside a package, from top to bottom."""
 STARTS_THINGS = {
     *("asyncio", "concurrent", "ctypes", "mininet", "multiprocessing", "os", "pty", "signal"),
     *("socket", "subprocess", "threading"),
@@ -59,8 +80,15 @@ def _nodes(tree: ast.AST, but_main: bool) -> Iterator[ast.AST]:
         yield from _nodes(child, but_main)
 
 
+class NoFile(Exception):
+    """A rule that sees no file would pass whatever the project did."""
+
+
 def python(files: Files, pattern: str) -> dict[str, str]:
-    return {path: text for path, text in files.items() if re.fullmatch(pattern, path)}
+    found = {path: text for path, text in files.items() if re.fullmatch(pattern, path)}
+    if not found:
+        raise NoFile(pattern)
+    return found
 
 
 def top(name: str) -> str:
@@ -94,7 +122,8 @@ def topologies_are_data(files: Files) -> list[str]:
     """A topology uses `topologies.graph` only; as a script it hands over to the harness."""
     found = []
     for path, text in python(files, r"topologies/.*\.py").items():
-        part = Path(path).stem in catalog.PARTS
+        stem = Path(path).stem
+        part = path.count("/") > 1 or stem in catalog.PARTS or stem.startswith("_")
         for name in imports(text, but_main=True):
             if top(name) == "topologies":
                 allowed = part or name.startswith("topologies.graph")
@@ -103,7 +132,9 @@ def topologies_are_data(files: Files) -> list[str]:
             elif top(name) == "testbed":
                 allowed = path == "topologies/script.py"
             else:
-                allowed = top(name) in sys.stdlib_module_names
+                allowed = top(name) in sys.stdlib_module_names or (
+                    stem in ("__init__", "_moved") and name.startswith("agents._imports.")
+                )
             if not allowed:
                 found.append(f"{path} imports {name}")
     return found
@@ -112,9 +143,7 @@ def topologies_are_data(files: Files) -> list[str]:
 def judging_starts_nothing(files: Files) -> list[str]:
     """Metrics, theory, claims and plots are functions of tables, whatever they import."""
     found = []
-    for start in files:
-        if not PURE_FOLDERS.fullmatch(start):
-            continue
+    for start in python(files, PURE_FOLDERS):
         seen, todo = {start}, [start]
         while todo:
             path = todo.pop()
@@ -132,7 +161,7 @@ def measuring_does_not_judge(files: Files) -> list[str]:
     """What is measured is the same whoever judges it: claims need metrics, never the reverse."""
     return [
         f"{path} imports {name}"
-        for path, text in python(files, r"testbed/(measures|metrics)/.*\.py").items()
+        for path, text in python(files, r"testbed/analysis/(queries|metrics)/.*\.py").items()
         for name in imports(text)
         if name.startswith(("testbed.analysis.verdicts", "testbed.analysis.claims"))
     ]
@@ -154,27 +183,84 @@ def few_know_mininet(files: Files) -> list[str]:
     ]
 
 
-def rooms() -> list[str]:
-    """The rooms of `testbed` from top to bottom, as the table of docs/architecture.md has them."""
+def packages() -> list[str]:
+    """The packages of `testbed` from top to bottom, as docs/architecture.md lists them."""
     page = (ROOT / "docs" / "architecture.md").read_text()
-    table = page.partition("| Room | Holds |")[2].partition("\n\n")[0]
-    cells = re.findall(r"^\| (`.*?) \|", table, re.MULTILINE)
-    return [name.rstrip("/") for cell in cells for name in re.findall(r"`(.+?)`", cell)]
+    table = page.partition("| Package | Holds |")[2].partition("\n\n")[0]
+    return re.findall(r"^\| `(\w+)/` \|", table, re.MULTILINE)
 
 
-def rooms_import_downwards(files: Files) -> list[str]:
-    """So no two rooms import each other, and each can be read after those below it."""
-    order = {name: place for place, name in enumerate(rooms())}
-    found = []
+def _across(files: Files) -> Iterator[tuple[str, list[str], list[str]]]:
+    """Each import within `testbed`: a text, and the importing and imported path as parts."""
     for path, text in python(files, r"testbed/(?!__init__).*\.py").items():
-        room = Path(path).parts[1].removesuffix(".py")
         for name in imports(text):
-            package, *parts = name.split(".")
-            if package != "testbed" or parts[0] == room:
-                continue
-            private = any(re.match("_[^_]", part) for part in parts[1:-1])
-            if private or order[parts[0]] < order[room]:
-                found.append(f"{path} imports {name}")
+            if top(name) == "testbed":
+                here = path.removesuffix(".py").split("/")[1:]
+                yield f"{path} imports {name}", here, name.split(".")[1:]
+
+
+def packages_import_downwards(files: Files) -> list[str]:
+    """So each package can be read after those below it."""
+    order = [*ABOVE, "cli", "api", *packages()[1:], *BELOW]
+    return [
+        text
+        for text, (here, *_), (there, *rest) in _across(files)
+        if here != there
+        if order.index(there) < order.index(here)
+        or there in APART.get(here, ())
+        or any(re.match("_[^_]", part) for part in rest[:-1])
+    ]
+
+
+def inner_packages_import_downwards(files: Files) -> list[str]:
+    return [
+        text
+        for text, here, there in _across(files)
+        if here[0] == there[0] and len(there) > 1
+        if {here[1], there[1]} <= {*(order := INSIDE.get(here[0], ()))}
+        if order.index(there[1]) < order.index(here[1])
+    ]
+
+
+def no_imports_form_a_circle(files: Files) -> list[str]:
+    """Also inside functions, and for the type checker."""
+    source = python(files, r"(agents|testbed|topologies)/.*\.py")
+    graph = {
+        path: {_file_of(name, source) for name in imports(text, but_main=True)} - {None, path}
+        for path, text in source.items()
+    }
+    try:
+        TopologicalSorter(graph).prepare()
+    except CycleError as error:
+        return [" <- ".join(error.args[1])]
+    return []
+
+
+def inits_only_export(files: Files) -> list[str]:
+    def exports(node: ast.stmt) -> bool:
+        if isinstance(node, ast.If):
+            return all(map(exports, node.body + node.orelse))
+        if isinstance(node, ast.Assign):
+            return ast.unparse(node.targets[0]) in ("__all__", "__getattr__")
+        return isinstance(node, ast.Import | ast.ImportFrom)
+
+    inits = python(files, r"(agents|testbed|topologies)/(.*/)?__init__\.py")
+    trees = {path: ast.parse(text) for path, text in inits.items()}
+    return [
+        path
+        for path, tree in trees.items()
+        if not ast.get_docstring(tree) or not all(map(exports, tree.body[1:]))
+    ]
+
+
+def nothing_uses_an_old_name(files: Files) -> list[str]:
+    """Neither in an import, nor in a text."""
+    tables = r"CHANGELOG.md|.*moved\.py|tests/(data|recorded)/.*|tests/unit/test_architecture.py"
+    found = []
+    for path, text in python(files, rf"(?!{tables}).*\.(py|md|toml|sh|js|ipynb)").items():
+        names = re.findall(r"(?<![\w./-])testbed(?:\.\w+)+|(?<=`)(?:agents|topologies)[\w.]+", text)
+        names += imports(text) if path.endswith(".py") and "/answers/" not in path else []
+        found += [f"{path}: {name}" for name in names if _imports.new_name(name)]
     return found
 
 
@@ -192,7 +278,7 @@ def nothing_names_a_machine(files: Files) -> list[str]:
     """No download addresses and no folders of somebody's machine."""
     return [
         f"{path}: {match.group()}"
-        for path, text in files.items()
+        for path, text in python(files, ".*").items()
         if path != "tests/unit/test_architecture.py"
         for pattern in (HOME, DOWNLOAD)
         for match in pattern.finditer(text)
@@ -224,13 +310,13 @@ BAD: list[tuple[Rule, Files]] = [
     (protocols_are_pure, {"agents/protocols/x.py": "from random import choice"}),
     (
         protocols_are_pure,
-        {"agents/protocols/x.py": "from agents.runtime import udp_driver as runner"},
+        {"agents/protocols/x.py": "from agents.runtime import udp_driver"},
     ),
     (protocols_are_pure, {"agents/protocols/x.py": "from agents.protocols.push import Push"}),
     (protocols_are_pure, {"agents/protocols/x.py": "open('/etc/hosts')"}),
     (
         protocols_are_pure,
-        {"agents/parts/targets.py": "from agents.runtime.udp_driver import Runner"},
+        {"agents/parts/targets.py": "from agents.runtime.udp_driver import UdpDriver"},
     ),
     (topologies_are_data, {"topologies/x.py": "from testbed.emulator.network import Network"}),
     (topologies_are_data, {"topologies/x.py": "from topologies.parts.layout import lay_out"}),
@@ -243,22 +329,29 @@ BAD: list[tuple[Rule, Files]] = [
     ),
     (
         measuring_does_not_judge,
-        {"testbed/analysis/metrics/x.py": "from testbed.analysis.stats import estimates as stats"},
+        {"testbed/analysis/metrics/x.py": "from testbed.analysis.verdicts import rules"},
     ),
     (
         measuring_does_not_judge,
         {"testbed/analysis/queries/x.py": "import testbed.analysis.claims.load"},
     ),
     (few_know_mininet, {"testbed/emulator/counters/routers.py": "from mininet.net import Mininet"}),
-    (rooms_import_downwards, {"testbed/emulator/lab/x.py": "from testbed import cli"}),
+    (packages_import_downwards, {"testbed/emulator/x.py": "from testbed import cli"}),
+    (packages_import_downwards, {"testbed/records/x.py": "from testbed.emulator import lab"}),
+    (packages_import_downwards, {"testbed/reports/x.py": "from testbed.emulator import lab"}),
+    (packages_import_downwards, {"testbed/runner/x.py": "from testbed.records._a import b"}),
     (
-        rooms_import_downwards,
-        {"testbed/experiment/faults/x.py": "from testbed.emulator.hosts import session"},
+        inner_packages_import_downwards,
+        {"testbed/emulator/lab/x.py": "from testbed.emulator.hosts import session"},
     ),
     (
-        rooms_import_downwards,
-        {"testbed/runner/x.py": "from testbed.emulator.hosts._quiescence import settle"},
+        no_imports_form_a_circle,
+        {"agents/a.py": "import agents.b", "agents/b.py": "def f():\n    from agents.a import g"},
     ),
+    (inits_only_export, {"testbed/cli/__init__.py": '"""Text."""\ndef main(): ...'}),
+    (inits_only_export, {"testbed/cli/__init__.py": "from testbed.cli.app import main"}),
+    (nothing_uses_an_old_name, {"tests/x.py": "from testbed import lab"}),
+    (nothing_uses_an_old_name, {"docs/x.md": "see `agents.parts.members`"}),
     (
         every_python_has_what_is_used,
         {"testbed/emulator/lab/x.py": "def f():\n    os.pidfd_open(1)"},
@@ -284,9 +377,31 @@ def test_a_topology_may_be_a_script() -> None:
     assert topologies_are_data({"topologies/x.py": source}) == []
 
 
-def test_every_room_stands_in_the_table() -> None:
-    there = {path.stem for path in (ROOT / "testbed").iterdir() if path.name != "commit.txt"}
-    assert there - {"__init__", "__pycache__"} == set(rooms())
+@pytest.mark.parametrize("rule", RULES)
+def test_a_rule_fails_if_it_sees_no_file(rule: Rule) -> None:
+    with pytest.raises(NoFile):
+        rule({})
+
+
+def test_the_page_lists_the_packages_that_there_are() -> None:
+    there = {path.parent.name for path in (ROOT / "testbed").glob("*/__init__.py")}
+    assert there == set(packages())
+    assert len(there) <= 9
+
+
+def test_the_packages_that_the_rules_name_exist() -> None:
+    for package, inside in INSIDE.items():
+        folders = (ROOT / "testbed" / package).glob("*/__init__.py")
+        assert {path.parent.name for path in folders} == set(inside)
+
+
+@pytest.mark.parametrize(
+    "name", ["testbed", "testbed.emulator", "agents.api", "topologies", "topologies.graph"]
+)
+def test_every_public_name_is_there(name: str) -> None:
+    module = import_module(name)
+    assert module.__all__
+    assert [each for each in module.__all__ if not hasattr(module, each)] == []
 
 
 def test_every_package_is_looked_at(project: Files) -> None:

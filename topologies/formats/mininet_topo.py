@@ -23,7 +23,7 @@ from topologies.parts.elements import (
     Router,
     Subnet,
     mac_of,
-    near,
+    suggest_names,
 )
 from topologies.parts.impairments import of_tclink
 from topologies.parts.layout import Parts, lay_out
@@ -85,7 +85,7 @@ def read(topo: Any, name: str, core: str = "") -> Graph:
     neighbours = _joined(edges, routers)
     _check_tree(neighbours)
     if core and core not in neighbours:
-        raise GraphError(f"core = {core!r}: no such router; {near(core, neighbours)}")
+        raise GraphError(f"core = {core!r}: no such router; {suggest_names(core, neighbours)}")
     tree = [*_walk(neighbours, core or _middle(neighbours, lans))]
     return Graph(name, *_parts(topo, tree, neighbours, lans), "switched")
 

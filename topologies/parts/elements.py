@@ -9,7 +9,7 @@ from dataclasses import dataclass
 from ipaddress import IPv4Address, IPv4Network
 from typing import Literal
 
-from topologies.parts.errors import LISTED, GraphError, near
+from topologies.parts.errors import LISTED, GraphError, suggest_names
 from topologies.parts.impairments import PERFECT, Impairment
 
 __all__ = [
@@ -25,8 +25,8 @@ __all__ = [
     "host_device",
     "link_device",
     "mac_of",
-    "near",
     "router_port",
+    "suggest_names",
 ]
 
 

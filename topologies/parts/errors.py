@@ -14,7 +14,7 @@ LISTED = 12
 """The most names in an error message. With more, nobody would see the end of the line."""
 
 
-def near(name: str, known: Iterable[str]) -> str:
+def suggest_names(name: str, known: Iterable[str]) -> str:
     """Suggests existing names: `did you mean star? there are hierarchy, star, two_subnets`."""
     names = sorted(known)
     close = difflib.get_close_matches(name, names)

@@ -14,7 +14,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass, fields, replace
 from typing import Any, Literal, TypedDict, get_args
 
-from topologies.parts.errors import GraphError, near
+from topologies.parts.errors import GraphError, suggest_names
 
 Distribution = Literal["uniform", "normal", "pareto"]
 LossKind = Literal["end_to_end", "per_link"]
@@ -67,7 +67,9 @@ class Impairment:
                 continue
             if name == "jitter_distribution":
                 if value not in get_args(Distribution):
-                    raise GraphError(f"{name} = {value!r}: {near(str(value), _DISTRIBUTIONS)}")
+                    raise GraphError(
+                        f"{name} = {value!r}: {suggest_names(str(value), _DISTRIBUTIONS)}"
+                    )
                 continue
             if isinstance(value, bool) or not isinstance(value, int | float):
                 raise GraphError(f"{name} = {value!r}: not a number; give one")
@@ -113,7 +115,7 @@ class Impairment:
                 f"value from good_loss_ratio = {self.good_loss_ratio} to below bad_loss_ratio = "
                 f"{self.bad_loss_ratio}"
             )
-        worsens = self.spells[0]
+        worsens = self.transition_probabilities[0]
         if worsens > 1:
             raise GraphError(
                 f"loss_ratio = {self.loss_ratio}, burst_packets = {burst_packets}: such short "
@@ -121,7 +123,7 @@ class Impairment:
             )
 
     @property
-    def spells(self) -> tuple[float, float]:
+    def transition_probabilities(self) -> tuple[float, float]:
         """The probabilities, for each packet, that a good link turns bad, and that a bad one turns
         good.
 
@@ -160,7 +162,7 @@ def parse(text: str) -> dict[str, Any]:
 def field_value(name: str, value: str) -> Any:
     """The value of one field of an impairment, from its text. Raises GraphError."""
     if name not in FIELDS:
-        raise GraphError(f"unknown impairment {name!r}; {near(name, FIELDS)}")
+        raise GraphError(f"unknown impairment {name!r}; {suggest_names(name, FIELDS)}")
     return value if name == "jitter_distribution" else _number(name, value)
 
 

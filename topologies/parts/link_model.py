@@ -46,7 +46,7 @@ class Copy(NamedTuple):
     corrupt: bool
 
 
-class Medium:
+class LinkModel:
     """One direction of one link, with a random source of its own."""
 
     __slots__ = (
@@ -68,7 +68,7 @@ class Medium:
         self._bad = False
         self.impairment = impairment
         if impairment.burst_packets is not None:
-            worsens, ends = impairment.spells
+            worsens, ends = impairment.transition_probabilities
             self._bad = rng.random() < worsens / (worsens + ends)
         self.change(impairment)
 
@@ -127,7 +127,7 @@ class Medium:
         what = self.impairment
         if what.burst_packets is None:
             return bool(what.loss_ratio) and self._random() < what.loss_ratio
-        worsens, ends = what.spells
+        worsens, ends = what.transition_probabilities
         bad = self._bad
         if self._random() < (ends if bad else worsens):
             self._bad = not bad

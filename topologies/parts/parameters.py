@@ -16,7 +16,7 @@ from contextlib import contextmanager
 from dataclasses import dataclass
 from typing import Annotated, Any, Literal, ParamSpec, TypeVar, get_args, get_origin, get_type_hints
 
-from topologies.parts.elements import GraphError, near
+from topologies.parts.elements import GraphError, suggest_names
 from topologies.parts.impairments import LossKind
 
 MOST = 1 << 20
@@ -179,16 +179,16 @@ def fill(build: Callable[..., Any], values: Mapping[str, Any]) -> dict[str, Any]
     known = {parameter.name: parameter for parameter in describe(build)}
     for name in values:
         if name not in known:
-            raise GraphError(f"no parameter {name!r}; {near(name, known)}")
+            raise GraphError(f"no parameter {name!r}; {suggest_names(name, known)}")
     filled = {}
     for name, parameter in known.items():
-        with told_of_share(name, values.get(name), known):
+        with suggest_ratio_name(name, values.get(name), known):
             filled[name] = parameter.check(values[name]) if name in values else parameter.default
     return filled
 
 
 @contextmanager
-def told_of_share(name: str, value: Any, known: Collection[str]) -> Iterator[None]:
+def suggest_ratio_name(name: str, value: Any, known: Collection[str]) -> Iterator[None]:
     """If the body refuses a number for a parameter such as `loss`, names `loss_ratio` instead."""
     try:
         yield

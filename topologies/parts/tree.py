@@ -11,7 +11,7 @@ from functools import cached_property
 from itertools import pairwise, product
 from typing import TypeVar
 
-from topologies.parts.elements import GraphError, Host, Link, Router, Subnet, near
+from topologies.parts.elements import GraphError, Host, Link, Router, Subnet, suggest_names
 from topologies.parts.parameters import Lan
 from topologies.parts.radio import Near
 
@@ -221,5 +221,5 @@ _Part = TypeVar("_Part")
 
 def _look_up(parts: dict[str, _Part], name: str, what: str) -> _Part:
     if name not in parts:
-        raise GraphError(f"no {what} {name!r}; {near(name, parts)}")
+        raise GraphError(f"no {what} {name!r}; {suggest_names(name, parts)}")
     return parts[name]

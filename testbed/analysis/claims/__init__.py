@@ -8,6 +8,8 @@ findings of several claims into verdicts.
 """
 
 from testbed.analysis.claims._registry import (
+    MODEL_S,
+    decide_claims,
     expected_s,
     experiments,
     families,
@@ -21,11 +23,12 @@ from testbed.analysis.claims._registry import (
     on_samples,
     programs,
     registered,
-    settle,
     tables,
 )
 
 __all__ = [
+    "MODEL_S",
+    "decide_claims",
     "expected_s",
     "experiments",
     "families",
@@ -39,6 +42,5 @@ __all__ = [
     "on_samples",
     "programs",
     "registered",
-    "settle",
     "tables",
 ]

@@ -25,7 +25,7 @@ def arms(tables: Sequence[RunTables], protocol: str) -> list[Arm]:
     means over the multicasts of a run."""
     frames = []
     for place, one in enumerate(tables):
-        rows = selection.marked(metrics.per_run(one), one, place)
+        rows = selection.arm_rows(metrics.per_run(one), one, place)
         rows = rows[(rows["kind"] == "stream") & (rows["timing"] == "sync")]
         rows = rows[(rows["loss_ratio"] == 0.0) & (rows["faults"] == "")]
         if len(rows):

@@ -15,9 +15,9 @@ import numpy as np
 from testbed.analysis.queries import program_runs
 from testbed.analysis.verdicts import target_check, verdict
 from testbed.analysis.verdicts.claim import Claim
-from testbed.analysis.verdicts.model_samples import Engines
+from testbed.analysis.verdicts.model_samples import ModelSampler
 from testbed.analysis.verdicts.user_protocols import protocols as users
-from testbed.errors import UsageError, leave_out, near
+from testbed.errors import UsageError, suggest_names, warn_plugin_failed
 from testbed.records.tables import RunTables
 
 MODEL_S = 2.0
@@ -34,7 +34,9 @@ def load(name: str) -> ModuleType:
     """The claim of that file name or number (`C1`, `c1`); raises `UsageError`."""
     found = _known()
     if name.lower() not in found:
-        raise UsageError(f"unknown claim {name!r}; {near(name, [*map(_id, names()), *names()])}")
+        raise UsageError(
+            f"unknown claim {name!r}; {suggest_names(name, [*map(_id, names()), *names()])}"
+        )
     return _module(found[name.lower()])
 
 
@@ -43,7 +45,7 @@ def registered() -> dict[str, int]:
     return {claim.id: claim.tests for claim in _all()}
 
 
-def expected_s(name: str, engines: Engines) -> float:
+def expected_s(name: str, engines: ModelSampler) -> float:
     """Roughly how long it takes to judge a claim."""
     return MODEL_S * engines.factor if hasattr(load(name), "model") else 0.0
 
@@ -62,7 +64,7 @@ def judge(
     chosen: Sequence[str],
     tables: Sequence[RunTables],
     stand_in: Mapping[str, str] | None = None,
-    engines: Engines | None = None,
+    engines: ModelSampler | None = None,
     *,
     left_out: Collection[str] = (),
     alphas: Mapping[str, float] | None = None,
@@ -76,7 +78,7 @@ def judge(
     for name in files(chosen):
         found += on_runs(name, tables, stand_in, left_out=left_out)
         found += on_samples(name, engines, stand_in)
-    return settle(found, alphas)
+    return decide_claims(found, alphas)
 
 
 def files(chosen: Sequence[str]) -> list[str]:
@@ -118,11 +120,11 @@ def on_runs(
         return _failed(module, error)
     if target_check.CHECK in claim.parts and any(each.runs for each in found):
         if claim.parts[target_check.CHECK].choices:
-            checked = target_check.as_assumed(claim, own, stand_in or {}, checks)
+            checked = target_check.target_findings(claim, own, stand_in or {}, checks)
         else:
             protocols = [str(each.conditions["protocol"]) for each in found if each.runs]
             checked = target_check.assess(claim, own, protocols)
-        found = target_check.guarded(found, checked)
+        found = target_check.with_target_checks(found, checked)
     if mine := [each for each in found if each.conditions.get("protocol") in users(own)]:
         # All other checks compare agents and network with a model of the claim's own protocol.
         asked = [each for each in mine if not each.check or each.part == target_check.CHECK]
@@ -162,7 +164,7 @@ def _judge_programs(
 
 
 def on_samples(
-    name: str, engines: Engines | None, stand_in: Mapping[str, str] | None = None
+    name: str, engines: ModelSampler | None, stand_in: Mapping[str, str] | None = None
 ) -> list[verdict.Finding]:
     """The findings of a claim on samples of the engines. Without `engines` none are drawn."""
     module = load(name)
@@ -184,15 +186,15 @@ def _failed(module: ModuleType, error: Exception) -> list[verdict.Finding]:
     """The findings of a claim whose file raised an exception. It gets no verdict, and the other
     claims are not affected."""
     claim: Claim = module.CLAIM
-    reason = leave_out(f"claim {claim.id} is", error, module.__file__)
+    reason = warn_plugin_failed(f"claim {claim.id} is", error, module.__file__)
     return [claim.finding(part, blocks=(f"its file failed: {reason}",)) for part in claim.parts]
 
 
-def settle(
+def decide_claims(
     found: Sequence[verdict.Finding], alphas: Mapping[str, float] | None = None, among: int = 1
 ) -> list[verdict.Verdict]:
-    """Turns the findings of several claims into verdicts, see `judging.verdict.settle`."""
-    return verdict.settle(found, registered(), families(), alphas, among)
+    """Turns the findings of several claims into verdicts, see `verdict.decide`."""
+    return verdict.decide(found, registered(), families(), alphas, among)
 
 
 def tables(verdicts: Sequence[verdict.Verdict]) -> dict[str, list[list[str]]]:

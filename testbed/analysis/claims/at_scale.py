@@ -78,7 +78,7 @@ def predict(conditions: Mapping[str, Any]) -> dict[str, float]:
 
 
 def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Finding]:
-    frames = [selection.marked(metrics.per_run(t), t, i) for i, t in enumerate(tables)]
+    frames = [selection.arm_rows(metrics.per_run(t), t, i) for i, t in enumerate(tables)]
     streams = [f[(f["kind"] == "stream") & (f["loss_ratio"] == LOSS)] for f in frames]
     arms = {
         name: [

@@ -18,7 +18,7 @@ from agents.parts.retention import round_limit
 from testbed.analysis.stats.estimates import Interval, Proportion
 from testbed.analysis.verdicts import rules, target_check
 from testbed.analysis.verdicts.claim import Claim, Part
-from testbed.analysis.verdicts.model_samples import Engines, conditions
+from testbed.analysis.verdicts.model_samples import ModelSampler, conditions
 from testbed.analysis.verdicts.selection import Arm, dissemination
 from testbed.analysis.verdicts.verdict import Finding
 from testbed.records.tables import RunTables
@@ -77,7 +77,7 @@ def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Find
     return found or CLAIM.not_run(WHOLE, because=because)
 
 
-def model(engines: Engines) -> list[Finding]:
+def model(engines: ModelSampler) -> list[Finding]:
     found = []
     for nodes, runs in RUNS.items():
         rounds = round_limit(C, nodes)

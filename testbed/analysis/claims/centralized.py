@@ -85,7 +85,7 @@ def predict(conditions: Mapping[str, Any]) -> dict[str, float]:
 def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Finding]:
     streams = []
     for place, one in enumerate(tables):
-        rows = selection.marked(metrics.per_run(one), one, place)
+        rows = selection.arm_rows(metrics.per_run(one), one, place)
         rows = rows.assign(link_mbit=rows["cell"].map(_rates(one)))
         streams.append(rows[(rows["kind"] == "stream") & (rows["loss_ratio"] == 0.0)])
     protocol = stand_in.get(PROTOCOL, PROTOCOL)

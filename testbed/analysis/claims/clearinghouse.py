@@ -163,8 +163,8 @@ def _link(tables: Sequence[RunTables], protocol: str) -> list[Finding]:
 def comparing(tables: Sequence[RunTables], protocol: str) -> list[Arm]:
     """Arms in which nodes compare replicas and nothing else spreads updates, with a row for each
     batch."""
-    having = selection.having(tables, protocol)
-    frames = [selection.marked(metrics.per_batch(t), t, i) for i, t in having]
+    having = selection.tables_with_protocol(tables, protocol)
+    frames = [selection.arm_rows(metrics.per_batch(t), t, i) for i, t in having]
     return [
         arm
         for arm in selection.arms(frames, protocol)

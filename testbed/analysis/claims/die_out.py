@@ -23,12 +23,12 @@ from testbed.analysis.stats.estimates import Estimate, Interval, Proportion
 from testbed.analysis.theory.branching import crash_extinction, infect_and_die_extinction
 from testbed.analysis.verdicts import target_check
 from testbed.analysis.verdicts.claim import Claim, Part
-from testbed.analysis.verdicts.model_samples import Engines, conditions
+from testbed.analysis.verdicts.model_samples import ModelSampler, conditions
 from testbed.analysis.verdicts.selection import Arm, dissemination
 from testbed.analysis.verdicts.verdict import Finding
 from testbed.experiment.faults import Fault
 from testbed.records.tables import RunTables
-from testbed.simulator.rounds.curves import Outcome
+from testbed.simulator.rounds.curves import InfectionCurves
 
 NEVER, STOPPING, CRASHING, DECAY = "loss alone", "infect and die", "crashes", "decay"
 STOPPING_HOSTS, CRASHING_HOSTS = "infect and die: hosts", "crashes: hosts"
@@ -269,7 +269,7 @@ def died_after(tables: Sequence[RunTables], arm: Arm, infected: int) -> Proporti
     return Proportion(died, trials)
 
 
-def model(engines: Engines) -> list[Finding]:
+def model(engines: ModelSampler) -> list[Finding]:
     predicted = predict({})
     unit = "share of runs that die out"
     stopping = {"retention": "infect_and_die", "replacement": False}
@@ -303,7 +303,7 @@ def model(engines: Engines) -> list[Finding]:
     return [*findings, _decay(engines)]
 
 
-def _decay(engines: Engines) -> Finding:
+def _decay(engines: ModelSampler) -> Finding:
     """The logarithm of the share that dies out, which should fall by ln q0 with each further node
     at the start."""
     fan_out, starts = 3, (1, 2, 3)
@@ -338,11 +338,11 @@ def _decay(engines: Engines) -> Finding:
     )
 
 
-def _died(outcome: Outcome) -> Proportion:
+def _died(outcome: InfectionCurves) -> Proportion:
     return Proportion(int((1.0 - outcome.residue < SMALL).sum()), outcome.runs)
 
 
-def _gap(outcome: Outcome) -> str:
+def _gap(outcome: InfectionCurves) -> str:
     reach = 1.0 - outcome.residue
     small, large = reach[reach < SMALL], reach[reach >= SMALL]
     return (

@@ -14,7 +14,7 @@ from testbed.analysis.stats import estimates
 from testbed.analysis.stats.estimates import Estimate, Interval
 from testbed.analysis.theory.asymptotics import push_rounds_bounds
 from testbed.analysis.verdicts.claim import Claim, Part
-from testbed.analysis.verdicts.model_samples import Engines, conditions
+from testbed.analysis.verdicts.model_samples import ModelSampler, conditions
 from testbed.analysis.verdicts.verdict import Finding
 
 FIGURES, ADDRESSES = "figures", "rounds: IPv4"
@@ -70,7 +70,7 @@ def predict(conditions: Mapping[str, Any]) -> dict[str, float]:
     }
 
 
-def model(engines: Engines, table: Mapping[int, float] = TABLE) -> list[Finding]:
+def model(engines: ModelSampler, table: Mapping[int, float] = TABLE) -> list[Finding]:
     predicted = predict({})
     off = max(abs(math.log2(n) - figure) / figure for n, figure in table.items())
     rounds = engines.rounds(RUNS, nodes=IPV4).rounds_to_all

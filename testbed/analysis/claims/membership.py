@@ -106,7 +106,7 @@ def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Find
 
 def loads(tables: Sequence[RunTables], protocol: str) -> list[Arm]:
     """The arms of a protocol, with a row for each count of the core router."""
-    frames = [selection.marked(metrics.per_batch(t), t, i) for i, t in enumerate(tables)]
+    frames = [selection.arm_rows(metrics.per_batch(t), t, i) for i, t in enumerate(tables)]
     return [
         arm
         for arm in selection.arms([f[f[LOAD].notna()] for f in frames if LOAD in f], protocol)

@@ -24,7 +24,7 @@ from testbed.analysis.stats.estimates import Estimate, Interval
 from testbed.analysis.theory import srm_star
 from testbed.analysis.verdicts import rules, selection, srm_arms
 from testbed.analysis.verdicts.claim import Claim, Part
-from testbed.analysis.verdicts.model_samples import Engines
+from testbed.analysis.verdicts.model_samples import ModelSampler
 from testbed.analysis.verdicts.selection import Arm
 from testbed.analysis.verdicts.verdict import Finding
 from testbed.records.tables import RunTables
@@ -173,7 +173,7 @@ def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Find
         (SPOKEN, assess_spoken),
     ):
         findings += map(assess, chance) if chance else CLAIM.not_run(part, because=missing)
-    frames = [selection.marked(metrics.per_run(t), t, i) for i, t in enumerate(tables)]
+    frames = [selection.arm_rows(metrics.per_run(t), t, i) for i, t in enumerate(tables)]
     reports = [f[f["status_per_message"].notna()] for f in frames]
     for arm in selection.arms(reports, rmtp):
         findings += [assess_growth(RMTP, arm, "status_per_message"), assess_source(arm)]
@@ -320,7 +320,7 @@ def _too_few(arm: Arm, *, sizes: int, span: int) -> tuple[str, ...]:
     return (f"sizes {arm.sizes}: needs {sizes} or more, the largest {span} times the smallest",)
 
 
-def model(engines: Engines) -> list[Finding]:
+def model(engines: ModelSampler) -> list[Finding]:
     sent = {n: estimates.mean(engines.star(RUNS, group=n, c2=C2).sent) for n in SIZES}
     runs = engines.runs(RUNS)
     stated = {"protocol": "srm", "topology": "star", "c2": C2, "sizes": list(SIZES)}

@@ -21,7 +21,7 @@ from testbed.analysis.stats.estimates import Estimate, Interval
 from testbed.analysis.theory import srm_star
 from testbed.analysis.verdicts import rules, srm_arms
 from testbed.analysis.verdicts.claim import Claim, Part
-from testbed.analysis.verdicts.model_samples import Engines
+from testbed.analysis.verdicts.model_samples import ModelSampler
 from testbed.analysis.verdicts.selection import Arm
 from testbed.analysis.verdicts.verdict import Finding
 from testbed.records.tables import RunTables
@@ -251,7 +251,7 @@ def _pooled(ratios: list[Estimate]) -> Estimate:
     return ratios[0] if len(ratios) == 1 else rules.pooled_ratio(ratios)
 
 
-def model(engines: Engines) -> list[Finding]:
+def model(engines: ModelSampler) -> list[Finding]:
     receivers = GROUP - 1
     peaks = {
         i: estimates.mean(engines.star(RUNS, group=GROUP, c2=C2, backoff=i).peak) for i in BACKOFFS

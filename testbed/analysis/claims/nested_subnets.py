@@ -63,7 +63,7 @@ def predict(conditions: Mapping[str, Any]) -> dict[str, float]:
 def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Finding]:
     frames = []
     for place, one in enumerate(tables):
-        rows = selection.marked(metrics.per_batch(one), one, place)
+        rows = selection.arm_rows(metrics.per_batch(one), one, place)
         rows = rows.assign(branches=rows["cell"].map(_branches(one)))
         spreading = (rows["sources"] == "all") & (rows["kind"] != "stream")
         frames.append(rows[spreading & rows["branches"].notna()])

@@ -24,7 +24,7 @@ from testbed.analysis.stats import estimates
 from testbed.analysis.stats.estimates import Interval
 from testbed.analysis.verdicts import rules, target_check
 from testbed.analysis.verdicts.claim import Claim, Part
-from testbed.analysis.verdicts.model_samples import Engines
+from testbed.analysis.verdicts.model_samples import ModelSampler
 from testbed.analysis.verdicts.selection import Arm, dissemination
 from testbed.analysis.verdicts.verdict import Finding
 from testbed.experiment.faults import Fault
@@ -160,7 +160,7 @@ def assess(failed: Arm, lossy: Arm | None, clean: Arm | None) -> list[Finding]:
     return found
 
 
-def model(engines: Engines) -> list[Finding]:
+def model(engines: ModelSampler) -> list[Finding]:
     sizes = dict.fromkeys(SIZES, RUNS)
     halves = dict.fromkeys([n // 2 for n in SIZES], RUNS)
     return assess(

@@ -23,7 +23,7 @@ from testbed.analysis.stats import estimates
 from testbed.analysis.stats.estimates import Estimate, Interval
 from testbed.analysis.verdicts import infection_curves, rules, target_check
 from testbed.analysis.verdicts.claim import Claim, Part
-from testbed.analysis.verdicts.model_samples import Engines
+from testbed.analysis.verdicts.model_samples import ModelSampler
 from testbed.analysis.verdicts.selection import Arm, dissemination
 from testbed.analysis.verdicts.verdict import Finding
 from testbed.records.tables import RunTables
@@ -139,7 +139,7 @@ def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Find
     return found or CLAIM.not_run(RELIABILITY, because=because)
 
 
-def model(engines: Engines) -> list[Finding]:
+def model(engines: ModelSampler) -> list[Finding]:
     """Synchronous rounds with fan-out 1, and 2 under loss."""
     few, many = dict.fromkeys(SIZES, GROWTH_RUNS), {NODES: RUNS}
     lossy, clean, doubled = (

@@ -26,7 +26,7 @@ from testbed.analysis.theory import pbcast
 from testbed.analysis.verdicts import rules
 from testbed.analysis.verdicts.bimodal import PROTOCOL, Floats, Histogram, histograms
 from testbed.analysis.verdicts.claim import Claim, Part
-from testbed.analysis.verdicts.selection import Arm, marked
+from testbed.analysis.verdicts.selection import Arm, arm_rows
 from testbed.analysis.verdicts.verdict import ALPHA, Finding
 from testbed.records.tables import RunTables
 
@@ -134,7 +134,7 @@ def _findings(
     blocks = {
         text: None
         for one, cell in found
-        for text in Arm(protocol, {}, marked(cell.runs, one, 0)).blocks()
+        for text in Arm(protocol, {}, arm_rows(cell.runs, one, 0)).blocks()
     }
     frame: dict[str, Any] = {
         "conditions": _stated(protocol, cells) | {"evidence": evidence},

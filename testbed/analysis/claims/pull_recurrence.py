@@ -19,7 +19,7 @@ import scipy
 from testbed.analysis.stats.estimates import Estimate, Interval
 from testbed.analysis.verdicts import infection_curves, target_check
 from testbed.analysis.verdicts.claim import Claim, Part
-from testbed.analysis.verdicts.model_samples import Engines
+from testbed.analysis.verdicts.model_samples import ModelSampler
 from testbed.analysis.verdicts.selection import Arm, undisturbed
 from testbed.analysis.verdicts.verdict import Finding
 from testbed.records.tables import RunTables
@@ -84,7 +84,7 @@ def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Find
     return found or CLAIM.not_run(RECURRENCE, because=because)
 
 
-def model(engines: Engines) -> list[Finding]:
+def model(engines: ModelSampler) -> list[Finding]:
     """More than one call in a round, which tells p^(k+1) from p^(2k)."""
     return [assess(engines.arm(RUNS, PROTOCOL, fan_out=k)) for k in CALLS]
 

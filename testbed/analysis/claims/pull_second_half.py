@@ -22,7 +22,7 @@ from testbed.analysis.theory.chain import mean
 from testbed.analysis.theory.pull_chain import answered, pull_chain
 from testbed.analysis.verdicts import rules, target_check
 from testbed.analysis.verdicts.claim import Claim, Part
-from testbed.analysis.verdicts.model_samples import Engines, conditions
+from testbed.analysis.verdicts.model_samples import ModelSampler, conditions
 from testbed.analysis.verdicts.selection import Arm, undisturbed
 from testbed.analysis.verdicts.verdict import Finding
 from testbed.records.tables import RunTables
@@ -144,11 +144,11 @@ def _second_half(arm: Arm, nodes: int) -> Estimate:
     return estimates.mean(times) if len(times) > 1 else Estimate(math.nan, math.nan)
 
 
-def model(engines: Engines) -> list[Finding]:
+def model(engines: ModelSampler) -> list[Finding]:
     return [_form(engines), _lossy(engines)]
 
 
-def _form(engines: Engines) -> Finding:
+def _form(engines: ModelSampler) -> Finding:
     tails = {n: _tail(engines, RUNS, n, "pull") for n in SIZES}
     lead = _lead(tails)
     stated = conditions("pull", sizes=list(SIZES))
@@ -165,7 +165,7 @@ def _form(engines: Engines) -> Finding:
     )
 
 
-def _lossy(engines: Engines) -> Finding:
+def _lossy(engines: ModelSampler) -> Finding:
     tails = {n: _tail(engines, LOSSY_RUNS, n, "pull", LOSS) for n in SIZES}
     floor = -1 / math.log2(1 - answered(LOSS, 2))
     return CLAIM.modelled(
@@ -180,7 +180,7 @@ def _lossy(engines: Engines) -> Finding:
 
 
 def _tail(
-    engines: Engines, runs: int, nodes: int, protocol: str, loss_ratio: float = 0.0
+    engines: ModelSampler, runs: int, nodes: int, protocol: str, loss_ratio: float = 0.0
 ) -> Estimate:
     """The mean number of rounds from half of the nodes to all, measured in each run."""
     drawn = engines.rounds(runs, nodes=nodes, protocol=protocol, loss_ratio=loss_ratio)

@@ -23,7 +23,7 @@ from testbed.analysis.stats.estimates import Estimate, Interval
 from testbed.analysis.theory import coupon_collector
 from testbed.analysis.verdicts import rules, target_check, user_protocols
 from testbed.analysis.verdicts.claim import Claim, Part
-from testbed.analysis.verdicts.model_samples import Engines, conditions
+from testbed.analysis.verdicts.model_samples import ModelSampler, conditions
 from testbed.analysis.verdicts.selection import Arm, dissemination
 from testbed.analysis.verdicts.verdict import ALPHA, Finding
 from testbed.records.tables import RunTables
@@ -126,7 +126,7 @@ def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Find
     return [finding for arm in arms for finding in assess(arm)]
 
 
-def model(engines: Engines) -> list[Finding]:
+def model(engines: ModelSampler) -> list[Finding]:
     """The growth in synchronous rounds with b = 1, in groups that no protocol object can run in."""
     times = {
         n: estimates.mean(engines.rounds(runs, nodes=n).rounds_to_all) for n, runs in SIZES.items()

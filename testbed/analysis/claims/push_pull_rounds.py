@@ -21,7 +21,7 @@ from testbed.analysis.stats import estimates
 from testbed.analysis.stats.estimates import Estimate, Interval, Proportion
 from testbed.analysis.verdicts import rules, target_check
 from testbed.analysis.verdicts.claim import Claim, Part
-from testbed.analysis.verdicts.model_samples import Engines, conditions
+from testbed.analysis.verdicts.model_samples import ModelSampler, conditions
 from testbed.analysis.verdicts.selection import Arm, undisturbed
 from testbed.analysis.verdicts.verdict import Finding
 from testbed.records.tables import RunTables
@@ -114,7 +114,7 @@ def assess(arm: Arm, part: str = CONSTANT) -> Finding:
     return CLAIM.compared(part, [arm], ratios, predicted=1.0, unit=unit)
 
 
-def model(engines: Engines) -> list[Finding]:
+def model(engines: ModelSampler) -> list[Finding]:
     return [_form(engines), _terminated(engines)]
 
 
@@ -123,7 +123,7 @@ def formula(nodes: int) -> float:
     return math.log(nodes, 3) + math.log2(math.log(nodes))
 
 
-def _form(engines: Engines) -> Finding:
+def _form(engines: ModelSampler) -> Finding:
     times = {
         n: estimates.mean(engines.rounds(RUNS, nodes=n, protocol="push_pull").rounds_to_all)
         for n in SIZES
@@ -141,7 +141,7 @@ def _form(engines: Engines) -> Finding:
     )
 
 
-def _terminated(engines: Engines) -> Finding:
+def _terminated(engines: ModelSampler) -> Finding:
     """The number of transmissions until the median counter has stopped all nodes. Calls do not
     count."""
     told = {n: engines.median(MEDIAN_RUNS, nodes=n) for n in MEDIAN_SIZES}

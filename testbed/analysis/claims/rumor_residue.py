@@ -23,7 +23,7 @@ from testbed.analysis.theory.demers_1987 import SITES, rows
 from testbed.analysis.theory.rumor import feedback_coin_residue, push_coin_residue
 from testbed.analysis.verdicts import rules, target_check
 from testbed.analysis.verdicts.claim import Choice, Claim, Part
-from testbed.analysis.verdicts.model_samples import Engines, conditions
+from testbed.analysis.verdicts.model_samples import ModelSampler, conditions
 from testbed.analysis.verdicts.selection import Arm, dissemination
 from testbed.analysis.verdicts.verdict import Finding
 from testbed.records.tables import RunTables
@@ -171,7 +171,7 @@ def _is_of_the_claim(arm: Arm) -> bool:
     return asked and arm.conditions["timing"] == "free"
 
 
-def model(engines: Engines) -> list[Finding]:
+def model(engines: ModelSampler) -> list[Finding]:
     coin = {k: engines.rumor(RUNS, nodes=SITES, k=k, coin=True) for k in PATIENCE}
     counter = {k: engines.rumor(RUNS, nodes=SITES, k=k) for k in PATIENCE}
     published = {row.k: row.residue for row in rows(1)}

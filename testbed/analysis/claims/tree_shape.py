@@ -21,7 +21,7 @@ from testbed.analysis.stats.estimates import Estimate, Interval
 from testbed.analysis.theory import k_ary_tree
 from testbed.analysis.verdicts import selection
 from testbed.analysis.verdicts.claim import Claim, Part
-from testbed.analysis.verdicts.model_samples import Engines
+from testbed.analysis.verdicts.model_samples import ModelSampler
 from testbed.analysis.verdicts.selection import Arm
 from testbed.analysis.verdicts.verdict import Finding
 from testbed.records.tables import RunTables
@@ -109,7 +109,7 @@ def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Find
 
 
 def _rows(tables: RunTables, place: int) -> pd.DataFrame:
-    runs = selection.marked(metrics.per_run(tables), tables, place)
+    runs = selection.arm_rows(metrics.per_run(tables), tables, place)
     runs = runs[(runs["kind"] == "stream") & (runs["loss_ratio"] == 0.0)]
     return runs.merge(cut_off_nodes.trees(tables), on="run")
 
@@ -147,7 +147,7 @@ def _asserted(arm: Arm, part: str, excess: pd.Series[float], unit: str, column: 
     )
 
 
-def model(engines: Engines) -> list[Finding]:
+def model(engines: ModelSampler) -> list[Finding]:
     trees = [(n, k) for k in ARITIES for n in SIZES]
     deep = sum(k_ary_tree.depth(n, k) > k_ary_tree.bound(n, k) for n, k in trees)
     broad = sum(k_ary_tree.most_children(n, k) > k for n, k in trees)

@@ -99,7 +99,8 @@ def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Find
 def loads(tables: Sequence[RunTables], protocol: str) -> list[Arm]:
     """The arms of a program, with a row for each count of the core router."""
     frames = [
-        selection.marked(metrics.per_batch(t), t, i) for i, t in selection.having(tables, protocol)
+        selection.arm_rows(metrics.per_batch(t), t, i)
+        for i, t in selection.tables_with_protocol(tables, protocol)
     ]
     return selection.arms([f[f[LOAD].notna()] for f in frames if LOAD in f], protocol)
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import sys
 from collections.abc import Callable
+from importlib.machinery import ModuleSpec
 from types import ModuleType
 from typing import Literal
 
@@ -42,6 +43,7 @@ class Metric(ModuleType):
         needs: Condition = always,
     ) -> None:
         super().__init__(f"{__package__}.{name}", compute.__doc__)
+        self.__spec__ = ModuleSpec(self.__name__, None)
         self.__file__ = sys.modules[compute.__module__].__file__
         self.UNIT, self.OF, self.TRACED, self.NEEDS = unit, of, traced, needs
         self.compute = compute

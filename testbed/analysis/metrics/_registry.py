@@ -13,8 +13,8 @@ import pandas as pd
 
 from testbed.analysis.metrics._definition import Metric, always
 from testbed.analysis.queries import program_runs
-from testbed.errors import UsageError, leave_out, near
-from testbed.records.tables import RunTables, once
+from testbed.errors import UsageError, suggest_names, warn_plugin_failed
+from testbed.records.tables import RunTables, cached_frame
 
 _PACKAGE = sys.modules[__package__]
 
@@ -26,18 +26,18 @@ def names() -> list[str]:
 def load(name: str) -> Metric:
     """The metric of that name; raises `UsageError` with the near matches."""
     if name not in _METRICS:
-        raise UsageError(f"unknown metric {name!r}; {near(name, names())}")
+        raise UsageError(f"unknown metric {name!r}; {suggest_names(name, names())}")
     return _METRICS[name]
 
 
-@once
+@cached_frame
 def per_run(tables: RunTables) -> pd.DataFrame:
     """`tables.runs` with a column for each metric of a run. In a thin run directory, the columns
     are already there."""
     return _joined(tables, tables.runs, "run")
 
 
-@once
+@cached_frame
 def per_batch(tables: RunTables) -> pd.DataFrame:
     """`tables.batches` with the parameters of each cell and a column for each metric of a batch."""
     of_runs = ["run", "seed", "boot", "start_ns", "stop_ns", "voided", "reasons", "causes"]
@@ -71,7 +71,7 @@ def _joined(tables: RunTables, frame: pd.DataFrame, of: str) -> pd.DataFrame:
                     values = frame["run"].map(values)
                 columns[name] = values.to_numpy(float, na_value=np.nan).reshape(len(frame))
             except Exception as error:
-                leave_out(f"metric {name} is", error, metric.__file__)
+                warn_plugin_failed(f"metric {name} is", error, metric.__file__)
     # In one block: 65 single columns would make each selection of rows slow.
     return pd.concat([frame, pd.DataFrame(columns, index=frame.index, dtype=float)], axis=1)
 
@@ -98,6 +98,6 @@ for _file in pkgutil.iter_modules(_PACKAGE.__path__):
         try:
             _read(_file.name)
         except Exception as _error:
-            leave_out(
+            warn_plugin_failed(
                 f"metrics of {_file.name}.py are", _error, f"{_PACKAGE.__path__[0]}/{_file.name}.py"
             )

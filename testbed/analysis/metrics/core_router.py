@@ -11,7 +11,7 @@ import pandas as pd
 
 from testbed.analysis.metrics import metric
 from testbed.analysis.queries import spread, streams
-from testbed.analysis.queries.by_run import by_row, counted, events_of, of_run
+from testbed.analysis.queries.by_run import by_row, count_per_run, events_of, of_run
 from testbed.analysis.queries.program_runs import idle
 from testbed.analysis.queries.spread import last_infection_ns, periods_to
 from testbed.records.tables import RunTables
@@ -71,7 +71,7 @@ def added_core_packets(tables: RunTables) -> pd.Series[float]:
     return added.where(single & ~idle(tables))
 
 
-@metric(unit="packets per multicast", of="batch", needs=streams.some)
+@metric(unit="packets per multicast", of="batch", needs=streams.has_streams)
 def core_packets_per_message(tables: RunTables) -> pd.Series[float]:
     """Packets that the core router forwards for each multicast of a stream.
 
@@ -82,7 +82,7 @@ def core_packets_per_message(tables: RunTables) -> pd.Series[float]:
     return with_data + without
 
 
-@metric(unit="bytes per multicast", of="batch", needs=streams.some)
+@metric(unit="bytes per multicast", of="batch", needs=streams.has_streams)
 def core_bytes_per_message(tables: RunTables) -> pd.Series[float]:
     """Bytes that cross the core router in a stream, for each multicast that was to be sent.
 
@@ -96,7 +96,7 @@ def core_bytes_per_message(tables: RunTables) -> pd.Series[float]:
     return (batches["core_bytes"] / sent).where(streams.of_streams(tables) & ~idle(tables))
 
 
-@metric(unit="bytes per second and node", of="batch", needs=streams.some)
+@metric(unit="bytes per second and node", of="batch", needs=streams.has_streams)
 def core_bytes_per_node(tables: RunTables) -> pd.Series[float]:
     """Bytes that cross the core router in a second of a stream, for each node of the group.
 
@@ -112,7 +112,7 @@ def core_bytes_per_node(tables: RunTables) -> pd.Series[float]:
     return rates.where(streams.of_streams(tables) & ~idle(tables))
 
 
-@metric(unit="packets per multicast", of="batch", traced=True, needs=streams.some)
+@metric(unit="packets per multicast", of="batch", traced=True, needs=streams.has_streams)
 def core_data_per_message(tables: RunTables) -> pd.Series[float]:
     """Packets with data that the core router forwards for each multicast of a stream.
 
@@ -122,7 +122,7 @@ def core_data_per_message(tables: RunTables) -> pd.Series[float]:
     return streams.core_per_message(tables, data=True)
 
 
-@metric(unit="packets per multicast", of="batch", traced=True, needs=streams.some)
+@metric(unit="packets per multicast", of="batch", traced=True, needs=streams.has_streams)
 def core_control_per_message(tables: RunTables) -> pd.Series[float]:
     """Packets without data that the core router forwards for each multicast of a stream.
 
@@ -131,7 +131,7 @@ def core_control_per_message(tables: RunTables) -> pd.Series[float]:
     return streams.core_per_message(tables, data=False)
 
 
-@metric(unit="datagrams per period", traced=True, needs=spread.some)
+@metric(unit="datagrams per period", traced=True, needs=spread.has_single_multicast)
 def core_crossings_per_round(tables: RunTables) -> pd.Series[float]:
     """Datagrams sent to another subnet until the last correct node is infected.
 
@@ -146,7 +146,7 @@ def core_crossings_per_round(tables: RunTables) -> pd.Series[float]:
     until = (peer >= 0) & (time_ns <= by_row(last, run))
     run, host, peer = run[until], host[until], peer[until]
     homes, boot = _homes(tables), by_row(of_run(tables, "boot"), run).astype(int)
-    counts = counted(tables, run[homes[boot, host] != homes[boot, peer]])
+    counts = count_per_run(tables, run[homes[boot, host] != homes[boot, peer]])
     periods = periods_to(tables, 1.0)
     rates: pd.Series[float] = counts.where(np.isfinite(last)) / periods.where(periods > 0)
     return rates

@@ -18,9 +18,9 @@ from testbed.analysis.metrics import metric
 from testbed.analysis.queries import notes, streams
 from testbed.analysis.queries.by_run import (
     by_row,
-    counted,
+    count_per_run,
     events_of,
-    most_of_a_host,
+    max_per_host,
     of_run,
     recorded,
 )
@@ -58,7 +58,7 @@ def most_sends(tables: RunTables) -> pd.Series[float]:
     Missing if no event was recorded.
     """
     run, time_ns, host = events_of(tables, "send", "run", "time_ns", "host")
-    return most_of_a_host(tables, run[time_ns >= 0], host[time_ns >= 0]).where(recorded(tables))
+    return max_per_host(tables, run[time_ns >= 0], host[time_ns >= 0]).where(recorded(tables))
 
 
 @metric(unit="messages")
@@ -71,12 +71,12 @@ def most_early_sends(tables: RunTables) -> pd.Series[float]:
     until_ns = of_run(tables, "round_s") * rounds * 1e9
     run, time_ns, host = events_of(tables, "send", "run", "time_ns", "host")
     early = (time_ns >= 0) & (time_ns <= by_row(until_ns, run))
-    return most_of_a_host(tables, run[early], host[early]).where(recorded(tables))
+    return max_per_host(tables, run[early], host[early]).where(recorded(tables))
 
 
 def _per_node(tables: RunTables, run: NDArray[Any]) -> pd.Series[float]:
     """By run, the number of these sends for each node."""
-    return (counted(tables, run) / of_run(tables, "nodes")).where(recorded(tables))
+    return (count_per_run(tables, run) / of_run(tables, "nodes")).where(recorded(tables))
 
 
 @metric(unit="bytes", traced=True)
@@ -84,34 +84,34 @@ def data_bytes(tables: RunTables) -> pd.Series[float]:
     """Mean size of a datagram with data, with its IP and UDP headers."""
     run, size, kind = events_of(tables, "send", "run", "bytes", "type")
     data = streams.carry_data(tables, kind)
-    return counted(tables, run[data], size[data]) / counted(tables, run[data]) + HEADERS
+    return count_per_run(tables, run[data], size[data]) / count_per_run(tables, run[data]) + HEADERS
 
 
-@metric(unit="datagrams per multicast", traced=True, needs=streams.some)
+@metric(unit="datagrams per multicast", traced=True, needs=streams.has_streams)
 def data_per_message(tables: RunTables) -> pd.Series[float]:
     """Datagrams with data that all nodes together send, repairs included."""
     return streams.per_message(tables, "send", data=True)
 
 
-@metric(unit="datagrams per multicast", traced=True, needs=streams.some)
+@metric(unit="datagrams per multicast", traced=True, needs=streams.has_streams)
 def control_per_message(tables: RunTables) -> pd.Series[float]:
     """Datagrams without data that all nodes together send."""
     return streams.per_message(tables, "send", data=False)
 
 
-@metric(unit="datagrams per multicast", traced=True, needs=streams.some)
+@metric(unit="datagrams per multicast", traced=True, needs=streams.has_streams)
 def source_data_per_message(tables: RunTables) -> pd.Series[float]:
     """Datagrams with data that the sources send."""
     return streams.per_message(tables, "send", data=True, by_sources=True)
 
 
-@metric(unit="datagrams per multicast", traced=True, needs=streams.some)
+@metric(unit="datagrams per multicast", traced=True, needs=streams.has_streams)
 def source_control_per_message(tables: RunTables) -> pd.Series[float]:
     """Datagrams without data that the sources send."""
     return streams.per_message(tables, "send", data=False, by_sources=True)
 
 
-@metric(unit="datagrams per multicast", traced=True, needs=streams.some)
+@metric(unit="datagrams per multicast", traced=True, needs=streams.has_streams)
 def source_heard_control_per_message(tables: RunTables) -> pd.Series[float]:
     """Datagrams without data that the sources hear.
 
@@ -120,7 +120,7 @@ def source_heard_control_per_message(tables: RunTables) -> pd.Series[float]:
     return streams.control_heard(tables, by_sources=True)
 
 
-@metric(unit="datagrams per multicast", traced=True, needs=streams.some)
+@metric(unit="datagrams per multicast", traced=True, needs=streams.has_streams)
 def control_heard_per_member(tables: RunTables) -> pd.Series[float]:
     """Datagrams without data that a node hears, on average over all nodes but the sources.
 
@@ -130,7 +130,7 @@ def control_heard_per_member(tables: RunTables) -> pd.Series[float]:
     return streams.control_heard_per_member(tables)
 
 
-@metric(unit="copies per multicast", needs=streams.some)
+@metric(unit="copies per multicast", needs=streams.has_streams)
 def duplicates_per_message(tables: RunTables) -> pd.Series[float]:
     """Copies of data that arrive at nodes which already have it.
 

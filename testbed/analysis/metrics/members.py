@@ -13,7 +13,7 @@ from testbed.analysis.queries import membership, notes
 from testbed.records.tables import RunTables
 
 
-@metric(unit="seconds", needs=notes.some)
+@metric(unit="seconds", needs=notes.has_notes)
 def seconds_to_conviction(tables: RunTables) -> pd.Series[float]:
     """Time from a node's death until all correct nodes have reported it.
 
@@ -23,13 +23,13 @@ def seconds_to_conviction(tables: RunTables) -> pd.Series[float]:
     return membership.seconds_until_all_say(tables, FAILED)
 
 
-@metric(unit="ratio of (node, death) pairs", needs=notes.some)
+@metric(unit="ratio of (node, death) pairs", needs=notes.has_notes)
 def noticed(tables: RunTables) -> pd.Series[float]:
     """Share of the correct nodes that have reported a death, of all that should."""
     return membership.notices(tables)["share"]
 
 
-@metric(unit="seconds", needs=notes.some)
+@metric(unit="seconds", needs=notes.has_notes)
 def seconds_to_last_notice(tables: RunTables) -> pd.Series[float]:
     """Time from a node's death until the last node that reported it at all.
 
@@ -39,7 +39,7 @@ def seconds_to_last_notice(tables: RunTables) -> pd.Series[float]:
     return membership.notices(tables)["seconds"]
 
 
-@metric(unit="seconds", needs=notes.some)
+@metric(unit="seconds", needs=notes.has_notes)
 def seconds_to_goodbye(tables: RunTables) -> pd.Series[float]:
     """Time from a node's goodbye until all correct nodes have reported that it has left.
 
@@ -48,7 +48,7 @@ def seconds_to_goodbye(tables: RunTables) -> pd.Series[float]:
     return membership.seconds_until_all_say(tables, LEFT)
 
 
-@metric(unit="seconds", needs=notes.some)
+@metric(unit="seconds", needs=notes.has_notes)
 def seconds_to_return(tables: RunTables) -> pd.Series[float]:
     """Time from the return of a dead, absent or cut-off node until all correct nodes report it.
 
@@ -59,7 +59,7 @@ def seconds_to_return(tables: RunTables) -> pd.Series[float]:
     return membership.seconds_until_all_say(tables, JOINED)
 
 
-@metric(unit="convictions", needs=notes.some)
+@metric(unit="convictions", needs=notes.has_notes)
 def false_convictions(tables: RunTables) -> pd.Series[float]:
     """How often a correct node reports a failure of a node that runs, or that has said goodbye."""
     return membership.false_convictions(tables)

@@ -14,7 +14,7 @@ from testbed.experiment.programs.note_names import EXCHANGED, MEMORY, PROCESSOR
 from testbed.records.tables import RunTables
 
 
-@metric(unit="MB", needs=notes.some)
+@metric(unit="MB", needs=notes.has_notes)
 def memory_mb(tables: RunTables) -> pd.Series[float]:
     """Mean memory of a host's processes.
 
@@ -23,13 +23,13 @@ def memory_mb(tables: RunTables) -> pd.Series[float]:
     return notes.mean(tables, MEMORY)
 
 
-@metric(unit="cores", needs=notes.some)
+@metric(unit="cores", needs=notes.has_notes)
 def processor(tables: RunTables) -> pd.Series[float]:
     """Mean processor use of a host's processes; 1 is one core in full use."""
     return notes.mean(tables, PROCESSOR)
 
 
-@metric(unit="messages per multicast", needs=streams.some)
+@metric(unit="messages per multicast", needs=streams.has_streams)
 def exchanged_per_message(tables: RunTables) -> pd.Series[float]:
     """Messages between nodes, answers included.
 

@@ -72,7 +72,7 @@ def designated_repairs(tables: RunTables) -> pd.Series[float]:
     return rmtp_repairs.designated_share(tables)
 
 
-@metric(unit="rounds", needs=notes.some)
+@metric(unit="rounds", needs=notes.has_notes)
 def age_at_loss(tables: RunTables) -> pd.Series[float]:
     """Buffers: mean age of a multicast when a full buffer discards it.
 
@@ -82,7 +82,7 @@ def age_at_loss(tables: RunTables) -> pd.Series[float]:
     return notes.mean(tables, AGE_AT_LOSS)
 
 
-@metric(unit="rumours per packet", needs=notes.some)
+@metric(unit="rumours per packet", needs=notes.has_notes)
 def priority_inversions(tables: RunTables) -> pd.Series[float]:
     """Buffers: rumours in a packet with a lower priority than a rumour that was left out.
 
@@ -91,7 +91,7 @@ def priority_inversions(tables: RunTables) -> pd.Series[float]:
     return notes.mean(tables, INVERSIONS)
 
 
-@metric(unit="ratio of time", needs=notes.some)
+@metric(unit="ratio of time", needs=notes.has_notes)
 def awake_ratio(tables: RunTables) -> pd.Series[float]:
     """PBBF: share of the time in which a node is awake, on average."""
     return notes.mean(tables, AWAKE)

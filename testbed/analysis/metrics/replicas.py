@@ -15,19 +15,19 @@ from testbed.analysis.queries import bit_flips, notes, replica_agreement
 from testbed.records.tables import RunTables
 
 
-@metric(unit="states", needs=notes.some)
+@metric(unit="states", needs=notes.has_notes)
 def different_states(tables: RunTables) -> pd.Series[float]:
     """How many different states the replicas end with; 1 if all agree."""
     return replica_agreement.differing(tables)
 
 
-@metric(unit="orders", needs=notes.some)
+@metric(unit="orders", needs=notes.has_notes)
 def different_orders(tables: RunTables) -> pd.Series[float]:
     """How many different sequences of states the replicas go through; 1 if all apply one order."""
     return replica_agreement.orders(tables)
 
 
-@metric(unit="updates", needs=notes.some)
+@metric(unit="updates", needs=notes.has_notes)
 def log_length(tables: RunTables) -> pd.Series[float]:
     """Updates that a replica keeps in its log at the end, mean over the replicas.
 
@@ -36,7 +36,7 @@ def log_length(tables: RunTables) -> pd.Series[float]:
     return replica_agreement.last_note(tables, LOG)
 
 
-@metric(unit="writes", needs=notes.some)
+@metric(unit="writes", needs=notes.has_notes)
 def tentative_writes(tables: RunTables) -> pd.Series[float]:
     """Bayou: writes that are not committed at the end, mean over the servers."""
     return replica_agreement.last_note(tables, TENTATIVES)
@@ -51,7 +51,7 @@ def states_while_parted(tables: RunTables) -> pd.Series[float]:
     return replica_agreement.while_parted(tables)
 
 
-@metric(unit="ratio of nodes", needs=notes.some)
+@metric(unit="ratio of nodes", needs=notes.has_notes)
 def outdated(tables: RunTables) -> pd.Series[float]:
     """Share of the replicas that do not end in the state after the source's last update.
 
@@ -60,13 +60,13 @@ def outdated(tables: RunTables) -> pd.Series[float]:
     return replica_agreement.outdated(tables)
 
 
-@metric(unit="periods", needs=notes.some)
+@metric(unit="periods", needs=notes.has_notes)
 def rounds_to_agreement(tables: RunTables) -> pd.Series[float]:
     """Time from the last update until all replicas agree for good; infinite if they never do."""
     return replica_agreement.periods(tables)
 
 
-@metric(unit="ratio of nodes", needs=bit_flips.some)
+@metric(unit="ratio of nodes", needs=bit_flips.has_flips)
 def misled(tables: RunTables) -> pd.Series[float]:
     """Share of the nodes that take wrong data after a bit flips at one node.
 
@@ -75,7 +75,7 @@ def misled(tables: RunTables) -> pd.Series[float]:
     return bit_flips.misled(tables).set_index("run")["misled"].reindex(tables.runs["run"])
 
 
-@metric(unit="datagrams per node and period", needs=bit_flips.some)
+@metric(unit="datagrams per node and period", needs=bit_flips.has_flips)
 def data_after_flip(tables: RunTables) -> pd.Series[float]:
     """Datagrams with data that a node sends after a bit flips at one node.
 

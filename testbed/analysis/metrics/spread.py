@@ -14,7 +14,7 @@ from numpy.typing import NDArray
 
 from testbed.analysis.metrics import metric
 from testbed.analysis.queries import spread, streams
-from testbed.analysis.queries.by_run import by_row, counted, events_of, of_run
+from testbed.analysis.queries.by_run import by_row, count_per_run, events_of, of_run
 from testbed.analysis.queries.program_runs import in_periods
 from testbed.analysis.queries.spread import (
     delays,
@@ -28,7 +28,7 @@ from testbed.analysis.queries.spread import (
 from testbed.records.tables import RunTables
 
 
-@metric(unit="periods", needs=spread.some)
+@metric(unit="periods", needs=spread.has_single_multicast)
 def rounds_to_half(tables: RunTables) -> pd.Series[float]:
     """Time until half of the correct nodes have the multicast; infinite if that never happens.
 
@@ -37,7 +37,7 @@ def rounds_to_half(tables: RunTables) -> pd.Series[float]:
     return in_periods(tables, periods_to(tables, 0.5))
 
 
-@metric(unit="periods", needs=spread.some)
+@metric(unit="periods", needs=spread.has_single_multicast)
 def rounds_to_all(tables: RunTables) -> pd.Series[float]:
     """Time until all correct nodes have the multicast; infinite if one never gets it.
 
@@ -46,13 +46,13 @@ def rounds_to_all(tables: RunTables) -> pd.Series[float]:
     return in_periods(tables, periods_to(tables, 1.0))
 
 
-@metric(unit="seconds", needs=spread.some)
+@metric(unit="seconds", needs=spread.has_single_multicast)
 def seconds_to_half(tables: RunTables) -> pd.Series[float]:
     """The same as `rounds_to_half` in seconds; not every program has a period."""
     return seconds_to(tables, 0.5)
 
 
-@metric(unit="seconds", needs=spread.some)
+@metric(unit="seconds", needs=spread.has_single_multicast)
 def seconds_to_all(tables: RunTables) -> pd.Series[float]:
     """The same as `rounds_to_all` in seconds; not every program has a period."""
     return seconds_to(tables, 1.0)
@@ -85,7 +85,7 @@ def t_ave(tables: RunTables) -> pd.Series[float]:
     over all its multicasts without their senders.
     """
     found = delays(tables).groupby("run")["delay"].mean()
-    if streams.some(tables):
+    if streams.has_streams(tables):
         found = pd.concat([found, streams.delays(tables).groupby("run")["delay"].mean()])
     return in_periods(tables, found.reindex(tables.runs["run"]))
 
@@ -98,13 +98,13 @@ def t_last(tables: RunTables) -> pd.Series[float]:
     In a stream, this is the mean over the multicasts that reached any node.
     """
     found = delays(tables).groupby("run")["delay"].max()
-    if streams.some(tables):
+    if streams.has_streams(tables):
         last = streams.delays(tables).groupby(streams.NAME)["delay"].max()
         found = pd.concat([found, last.groupby("run").mean()])
     return in_periods(tables, found.reindex(tables.runs["run"]))
 
 
-@metric(unit="messages", traced=True, needs=spread.some)
+@metric(unit="messages", traced=True, needs=spread.has_single_multicast)
 def sends_to_last_infection(tables: RunTables) -> pd.Series[float]:
     """Messages that all nodes together send until the last correct node is infected.
 
@@ -125,7 +125,7 @@ def sends_to_last_infection(tables: RunTables) -> pd.Series[float]:
     receiver, sender = _last_receipts(tables, last)
     infecting = np.flatnonzero((peer == by_row(receiver, run)) & (host == by_row(sender, run)))
     nth = infecting - np.searchsorted(run, run[infecting]) + 1.0
-    found = _latest(nth, run[infecting]).reindex(last.index).fillna(counted(tables, run))
+    found = _latest(nth, run[infecting]).reindex(last.index).fillna(count_per_run(tables, run))
     return found.where(last.notna())
 
 

@@ -13,7 +13,7 @@ from testbed.analysis.queries import cut_off_nodes, membership, streams
 from testbed.records.tables import RunTables
 
 
-@metric(unit="ratio of (node, multicast) pairs", needs=streams.some)
+@metric(unit="ratio of (node, multicast) pairs", needs=streams.has_streams)
 def delivery_ratio(tables: RunTables) -> pd.Series[float]:
     """Share of the stream that arrived at the correct nodes.
 
@@ -24,7 +24,7 @@ def delivery_ratio(tables: RunTables) -> pd.Series[float]:
     return (came / due).reindex(tables.runs["run"])
 
 
-@metric(unit="ratio of (node, multicast) pairs", needs=streams.some)
+@metric(unit="ratio of (node, multicast) pairs", needs=streams.has_streams)
 def delivery_while_up(tables: RunTables) -> pd.Series[float]:
     """The same as `delivery_ratio` for the nodes that were up when a multicast was sent.
 
@@ -36,7 +36,7 @@ def delivery_while_up(tables: RunTables) -> pd.Series[float]:
     return share.reindex(tables.runs["run"]).astype(float)
 
 
-@metric(unit="seconds", needs=streams.some)
+@metric(unit="seconds", needs=streams.has_streams)
 def seconds_to_last(tables: RunTables) -> pd.Series[float]:
     """Delay until a multicast arrives at the last node that it reaches, on average.
 
@@ -45,7 +45,7 @@ def seconds_to_last(tables: RunTables) -> pd.Series[float]:
     return _to_last(tables).groupby("run").mean().reindex(tables.runs["run"]).astype(float)
 
 
-@metric(unit="seconds", needs=streams.some)
+@metric(unit="seconds", needs=streams.has_streams)
 def median_to_last(tables: RunTables) -> pd.Series[float]:
     """Delay until the last node that it reaches has a multicast, for half of the multicasts.
 
@@ -54,7 +54,7 @@ def median_to_last(tables: RunTables) -> pd.Series[float]:
     return _to_last(tables).groupby("run").median().reindex(tables.runs["run"]).astype(float)
 
 
-@metric(unit="seconds", needs=streams.some)
+@metric(unit="seconds", needs=streams.has_streams)
 def longest_to_last(tables: RunTables) -> pd.Series[float]:
     """Longest delay between a multicast and its arrival at a node."""
     return _to_last(tables).groupby("run").max().reindex(tables.runs["run"]).astype(float)
@@ -65,7 +65,7 @@ def _to_last(tables: RunTables) -> pd.Series[float]:
     return streams.pairs(tables).groupby(streams.NAME)["delay_s"].max()
 
 
-@metric(unit="ratio of (node, multicast) pairs", needs=streams.some)
+@metric(unit="ratio of (node, multicast) pairs", needs=streams.has_streams)
 def final_delivery_ratio(tables: RunTables) -> pd.Series[float]:
     """The same as `delivery_ratio` for the last quarter of the multicasts.
 
@@ -79,7 +79,7 @@ def final_delivery_ratio(tables: RunTables) -> pd.Series[float]:
     return (came.reindex(total.index, fill_value=0) / total).reindex(tables.runs["run"])
 
 
-@metric(unit="hops", traced=True, needs=streams.some)
+@metric(unit="hops", traced=True, needs=streams.has_streams)
 def last_hop(tables: RunTables) -> pd.Series[float]:
     """The most hops that a first copy has travelled, as a mean over the multicasts.
 
@@ -90,7 +90,7 @@ def last_hop(tables: RunTables) -> pd.Series[float]:
     return furthest.groupby("run").mean().reindex(tables.runs["run"]).astype(float)
 
 
-@metric(unit="ratio of multicasts", needs=streams.some)
+@metric(unit="ratio of multicasts", needs=streams.has_streams)
 def atomicity(tables: RunTables) -> pd.Series[float]:
     """Share of the multicasts that all correct nodes delivered, or none but the sender.
 
@@ -104,7 +104,7 @@ def atomicity(tables: RunTables) -> pd.Series[float]:
     return share
 
 
-@metric(unit="multicasts per second", needs=streams.some)
+@metric(unit="multicasts per second", needs=streams.has_streams)
 def member_throughput(tables: RunTables) -> pd.Series[float]:
     """Rate at which the median member delivers, from its first delivery to its last.
 
@@ -123,7 +123,7 @@ def member_throughput(tables: RunTables) -> pd.Series[float]:
     return median.replace(np.inf, np.nan).reindex(tables.runs["run"]).astype(float)
 
 
-@metric(unit="seconds", needs=streams.some)
+@metric(unit="seconds", needs=streams.has_streams)
 def longest_silence(tables: RunTables) -> pd.Series[float]:
     """Longest time in which a correct node delivered nothing while others did.
 
@@ -146,7 +146,7 @@ def longest_silence(tables: RunTables) -> pd.Series[float]:
     return longest.reindex(runs.index).where(whole).reindex(tables.runs["run"]).astype(float)
 
 
-@metric(unit="hops", traced=True, needs=streams.some)
+@metric(unit="hops", traced=True, needs=streams.has_streams)
 def most_hops(tables: RunTables) -> pd.Series[float]:
     """Longest path of a first copy, of the multicasts sent before any kill.
 
@@ -158,7 +158,7 @@ def most_hops(tables: RunTables) -> pd.Series[float]:
     return found.groupby("run")["hop"].max().reindex(tables.runs["run"]).astype(float)
 
 
-@metric(unit="nodes", needs=streams.some)
+@metric(unit="nodes", needs=streams.has_streams)
 def most_receivers(tables: RunTables) -> pd.Series[float]:
     """Most nodes that one node sent the same multicast to, of the multicasts sent before any kill.
 
@@ -175,7 +175,7 @@ def most_receivers(tables: RunTables) -> pd.Series[float]:
     return each.groupby("run").max().reindex(tables.runs["run"]).astype(float)
 
 
-@metric(unit="datagrams per multicast", needs=streams.some)
+@metric(unit="datagrams per multicast", needs=streams.has_streams)
 def busiest_node(tables: RunTables) -> pd.Series[float]:
     """Datagrams that the busiest node sends and hears for a multicast, until all have it.
 

@@ -1,1 +1,1 @@
-"""Counts that several metrics, claims and plots share."""
+"""Counts in the tables of runs that several metrics, claims and plots share. One subject a file."""

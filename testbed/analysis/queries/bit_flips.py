@@ -11,7 +11,7 @@ import pandas as pd
 
 from testbed.analysis.queries.replica_agreement import states
 from testbed.analysis.queries.streams import with_data
-from testbed.records.tables import RunTables, once
+from testbed.records.tables import RunTables, cached_frame
 
 
 def times_ns(tables: RunTables) -> pd.Series[float]:
@@ -26,7 +26,7 @@ def times_ns(tables: RunTables) -> pd.Series[float]:
     return pd.Series(found, dtype=float)
 
 
-def some(tables: RunTables) -> bool:
+def has_flips(tables: RunTables) -> bool:
     """Whether a bit flipped in any run."""
     return not times_ns(tables).empty
 
@@ -38,7 +38,7 @@ def right(tables: RunTables, run: int) -> float:
     return float(rows.drop_duplicates("host", keep="last")["state"].mode()[0])
 
 
-@once
+@cached_frame
 def misled(tables: RunTables) -> pd.DataFrame:
     """Columns run, misled: the share of the nodes that ever had other data after the flip."""
     rows, nodes = states(tables), tables.runs.set_index("run")["nodes"].to_dict()

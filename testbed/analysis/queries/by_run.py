@@ -12,10 +12,10 @@ import numpy as np
 import pandas as pd
 from numpy.typing import ArrayLike, NDArray
 
-from testbed.records.tables import RunTables, once
+from testbed.records.tables import RunTables, cached_frame
 
 
-@once
+@cached_frame
 def of_run(tables: RunTables, column: str) -> pd.Series[Any]:
     """A column of `tables.runs`, by run."""
     runs = tables.runs
@@ -27,7 +27,7 @@ def by_row(values: pd.Series[float], runs: ArrayLike) -> NDArray[np.float64]:
     return np.append(values.to_numpy(float), np.nan)[_places(values, runs)]
 
 
-def counted(
+def count_per_run(
     tables: RunTables, runs: ArrayLike, weights: ArrayLike | None = None
 ) -> pd.Series[float]:
     """The number of rows that each run has, or the sum of their weights. `runs` is the column run
@@ -37,7 +37,7 @@ def counted(
     return pd.Series(sums[1:], known.index, float)
 
 
-def most_of_a_host(tables: RunTables, runs: ArrayLike, hosts: ArrayLike) -> pd.Series[float]:
+def max_per_host(tables: RunTables, runs: ArrayLike, hosts: ArrayLike) -> pd.Series[float]:
     """The most rows that one host has in each run."""
     known = of_run(tables, "run")
     pairs, rows = np.unique(pair(_places(known, runs) + 1, hosts), return_counts=True)
@@ -58,10 +58,10 @@ def events_of(tables: RunTables, event: str, *columns: str) -> list[NDArray[Any]
     return [events[name].to_numpy()[rows] for name in columns]
 
 
-@once
+@cached_frame
 def recorded(tables: RunTables) -> pd.Series[bool]:
     """Whether each run has any event, by run."""
-    return counted(tables, tables.events["run"].unique()) > 0
+    return count_per_run(tables, tables.events["run"].unique()) > 0
 
 
 def pair(runs: ArrayLike, hosts: ArrayLike) -> NDArray[np.int64]:

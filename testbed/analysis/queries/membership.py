@@ -16,7 +16,7 @@ import pandas as pd
 from agents.parts.membership_notes import FAILED, JOINED, LEFT
 from testbed.analysis.queries import notes, streams
 from testbed.analysis.queries.spread import of_correct
-from testbed.records.tables import RunTables, once
+from testbed.records.tables import RunTables, cached_frame
 
 LEAVES = {"leave": "restart", "kill": "restart", "pause": "resume", "down": "up", "cut": "join"}
 """The actions of a timeline that take a node away, and the actions that bring it back."""
@@ -82,7 +82,7 @@ def _hit(
         yield from ((node, everyone - side) for node in side)
 
 
-@once
+@cached_frame
 def opinions(tables: RunTables, name: str) -> pd.DataFrame:
     """Returns the notes of that name by correct nodes, with the columns run, host, other and
     time_ns."""
@@ -92,7 +92,7 @@ def opinions(tables: RunTables, name: str) -> pd.DataFrame:
     return of_correct(tables, frame.drop(columns="value"))
 
 
-def told(tables: RunTables) -> pd.Series[bool]:
+def reports_membership(tables: RunTables) -> pd.Series[bool]:
     """For each run, whether any node reports who is in the group."""
     if not (tables.events["event"] == "note").any():
         return pd.Series(False, index=tables.runs["run"])
@@ -100,7 +100,7 @@ def told(tables: RunTables) -> pd.Series[bool]:
     return pd.Series(tables.runs["run"].isin(said).to_numpy(), index=tables.runs["run"])
 
 
-class Notice(NamedTuple):
+class Detection(NamedTuple):
     """How a death, goodbye or return got known."""
 
     run: int
@@ -112,9 +112,9 @@ class Notice(NamedTuple):
     """When the last of them did, after the event; NaN if none did."""
 
 
-def noticed(tables: RunTables, name: str) -> pd.DataFrame:
-    """A row with the fields of `Notice` for each death, goodbye or return, by the kind of note that
-    reports it. Empty if no run has one."""
+def detections(tables: RunTables, name: str) -> pd.DataFrame:
+    """A row with the fields of `Detection` for each death, goodbye or return, by the kind of note
+    that reports it. Empty if no run has one."""
     said = opinions(tables, name)
     convicted = opinions(tables, FAILED)
     runs = tables.runs.set_index("run")
@@ -132,8 +132,8 @@ def noticed(tables: RunTables, name: str) -> pd.DataFrame:
             continue
         mine = _about(said, each, start_ns, math.inf)
         first = mine[mine["host"].isin(due)].groupby("host")["time_ns"].min()
-        rows.append(Notice(each.run, len(due), len(first), (first.max() - start_ns) / 1e9))
-    return pd.DataFrame(rows, columns=Notice._fields)
+        rows.append(Detection(each.run, len(due), len(first), (first.max() - start_ns) / 1e9))
+    return pd.DataFrame(rows, columns=Detection._fields)
 
 
 def _about(said: pd.DataFrame, each: Away, from_ns: float, until_ns: float) -> pd.DataFrame:
@@ -147,10 +147,10 @@ def seconds_until_all_say(tables: RunTables, name: str) -> pd.Series[float]:
     it. This is the mean over the events of a run. It is infinite if a node never reports one, and
     NaN if there are no events or the nodes never report who is in the group.
     """
-    reporting = told(tables)
+    reporting = reports_membership(tables)
     if not reporting.any():
         return reporting.where(reporting).astype(float)
-    found = noticed(tables, name)
+    found = detections(tables, name)
     seconds = found["seconds"].where(found["said"] == found["due"], math.inf).astype(float)
     means = seconds.groupby(found["run"]).mean()
     return means.reindex(tables.runs["run"]).astype(float).where(reporting)
@@ -159,8 +159,10 @@ def seconds_until_all_say(tables: RunTables, name: str) -> pd.Series[float]:
 def notices(tables: RunTables) -> pd.DataFrame:
     """For each run, how the deaths in it got known: `share` of the nodes that reported one, and
     `seconds` until the last of them did, as a mean over the deaths."""
-    reporting = told(tables)
-    found = noticed(tables, FAILED) if reporting.any() else pd.DataFrame(columns=Notice._fields)
+    reporting = reports_membership(tables)
+    found = (
+        detections(tables, FAILED) if reporting.any() else pd.DataFrame(columns=Detection._fields)
+    )
     each = found.groupby("run")
     shares = pd.DataFrame({"share": each["said"].sum() / each["due"].sum()})
     shares["seconds"] = each["seconds"].mean()
@@ -170,7 +172,7 @@ def notices(tables: RunTables) -> pd.DataFrame:
 def false_convictions(tables: RunTables) -> pd.Series[float]:
     """How often a correct node takes another for dead that is not away, or has said goodbye. NaN if
     the nodes never report who is in the group."""
-    reporting = told(tables)
+    reporting = reports_membership(tables)
     if not reporting.any():
         return reporting.where(reporting).astype(float)
     said = opinions(tables, FAILED)

@@ -14,7 +14,7 @@ COLUMNS = ("sequence", "peer", "origin", "parent", "round")
 """The columns of `events` that hold the name of a note instead (see `agents.trace`)."""
 
 
-def some(tables: RunTables) -> bool:
+def has_notes(tables: RunTables) -> bool:
     """Whether any node wrote a note."""
     return bool((tables.events["event"] == "note").any())
 

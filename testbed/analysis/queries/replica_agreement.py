@@ -14,12 +14,12 @@ from numpy.typing import NDArray
 from agents.api import STATE
 from testbed.analysis.queries import notes
 from testbed.analysis.queries.spread import of_correct
-from testbed.records.tables import RunTables, once
+from testbed.records.tables import RunTables, cached_frame
 
 Times = NDArray[np.float64]
 
 
-@once
+@cached_frame
 def states(tables: RunTables) -> pd.DataFrame:
     """Columns run, host, time_ns, state: a row for each change at a node, in order of time."""
     found = notes.named(tables.events, STATE).reindex(columns=["run", "host", "time_ns", "value"])

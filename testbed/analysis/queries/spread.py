@@ -12,35 +12,35 @@ import numpy as np
 import pandas as pd
 from numpy.typing import NDArray
 
-from testbed.analysis.queries.by_run import by_row, counted, of_run
-from testbed.records.tables import RunTables, once
+from testbed.analysis.queries.by_run import by_row, count_per_run, of_run
+from testbed.records.tables import RunTables, cached_frame
 
 
-@once
+@cached_frame
 def single_source(tables: RunTables) -> pd.DataFrame:
     """The runs with a single multicast, which one source sends."""
     runs = tables.runs
     return runs[(runs["sources"] != "all") & (runs["kind"] != "stream")]
 
 
-def some(tables: RunTables) -> bool:
+def has_single_multicast(tables: RunTables) -> bool:
     """Whether any run has a single multicast, which one source sends."""
     return not single_source(tables).empty
 
 
-@once
+@cached_frame
 def no_stream(tables: RunTables) -> pd.Series[bool]:
     """Whether each run has a single multicast, by run."""
     return of_run(tables, "kind") != "stream"
 
 
-@once
+@cached_frame
 def _from_one(tables: RunTables) -> pd.Series[bool]:
     """Whether each run is one of `single_source`, by run."""
     return no_stream(tables) & (of_run(tables, "sources") != "all")
 
 
-@once
+@cached_frame
 def _first_deliveries(tables: RunTables) -> pd.DataFrame:
     """Columns run, host, time_ns: when each node first delivered a multicast, sorted by run and
     host."""
@@ -52,7 +52,7 @@ def _first_deliveries(tables: RunTables) -> pd.DataFrame:
     return pd.DataFrame({"run": run[first], "host": host[first], "time_ns": time_ns[first]})
 
 
-@once
+@cached_frame
 def delays(tables: RunTables) -> pd.DataFrame:
     """Columns run, host, delay: periods from the multicast to a node's first delivery of it."""
     first = _first_deliveries(tables)
@@ -64,7 +64,7 @@ def delays(tables: RunTables) -> pd.DataFrame:
     return pd.DataFrame({"run": run, "host": host, "delay": delay})
 
 
-@once
+@cached_frame
 def curves(tables: RunTables) -> pd.DataFrame:
     """Columns run, infected_at: an array of the times at which 1, 2, ... correct nodes had the
     multicast, in periods; infinite for those that never had it.
@@ -92,24 +92,24 @@ def of_correct(tables: RunTables, frame: pd.DataFrame) -> pd.DataFrame:
     return frame[~mine.isin(left_out)]
 
 
-@once
+@cached_frame
 def _faulty(tables: RunTables) -> pd.DataFrame:
     """Columns run, faulty: a row for each node that is not correct."""
     return of_run(tables, "faulty").explode().dropna().reset_index()
 
 
-@once
+@cached_frame
 def reached(tables: RunTables) -> pd.Series[float]:
     """The number of correct nodes that have the multicast at the end of each run."""
-    return counted(tables, of_correct(tables, _first_deliveries(tables))["run"])
+    return count_per_run(tables, of_correct(tables, _first_deliveries(tables))["run"])
 
 
 def ever_reached(tables: RunTables) -> pd.Series[float]:
     """The number of nodes that ever had the multicast, also of nodes that failed later."""
-    return counted(tables, _first_deliveries(tables)["run"])
+    return count_per_run(tables, _first_deliveries(tables)["run"])
 
 
-@once
+@cached_frame
 def periods_to(tables: RunTables, share: float) -> pd.Series[float]:
     """Periods until `share` (0..1) of the correct nodes are infected, their number rounded up."""
     needed = np.ceil(share * of_run(tables, "survivors").to_numpy(float))
@@ -138,7 +138,7 @@ def seconds_to(tables: RunTables, share: float) -> pd.Series[float]:
     return periods_to(tables, share) * of_run(tables, "round_s")
 
 
-@once
+@cached_frame
 def last_infection_ns(tables: RunTables) -> pd.Series[float]:
     """When the last correct node was infected, on the run's clock; infinite if one never was."""
     survivors = of_run(tables, "survivors").to_numpy(float)

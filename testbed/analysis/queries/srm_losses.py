@@ -16,7 +16,7 @@ from numpy.typing import NDArray
 
 from agents.protocols.srm import SrmData, SrmRepair, SrmRequest
 from testbed.analysis.queries import message_types, notes
-from testbed.records.tables import RunTables, once
+from testbed.records.tables import RunTables, cached_frame
 
 NAME = ["run", "origin", "sequence"]
 COLUMNS = [*NAME, "missed", "requests", "late", "peak", "repairs", "delay"]
@@ -28,7 +28,7 @@ timers of the first backoff have fired by then."""
 DELAY = "request_delay"
 
 
-@once
+@cached_frame
 def losses(tables: RunTables) -> pd.DataFrame:
     """A row for each loss, with `COLUMNS`.
 

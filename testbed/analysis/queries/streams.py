@@ -11,21 +11,21 @@ import numpy as np
 import pandas as pd
 from numpy.typing import ArrayLike, NDArray
 
-from testbed.analysis.queries.by_run import counted, events_of, pair
+from testbed.analysis.queries.by_run import count_per_run, events_of, pair
 from testbed.analysis.queries.spread import of_correct
-from testbed.records.tables import RunTables, once
+from testbed.records.tables import RunTables, cached_frame
 
 NAME = ["run", "origin", "sequence"]
 """The columns that identify a multicast."""
 
 
-@once
+@cached_frame
 def streams(tables: RunTables) -> pd.DataFrame:
     """The runs that are streams."""
     return tables.runs[tables.runs["kind"] == "stream"]
 
 
-def some(tables: RunTables) -> bool:
+def has_streams(tables: RunTables) -> bool:
     """Whether any run is a stream."""
     return not streams(tables).empty
 
@@ -36,7 +36,7 @@ def of_streams(tables: RunTables) -> pd.Series[bool]:
     return tables.batches["cell"].map(kinds) == "stream"
 
 
-@once
+@cached_frame
 def multicasts(tables: RunTables) -> pd.DataFrame:
     """Columns run, origin, sequence, sent_ns: every multicast that was really sent."""
     events = tables.events
@@ -47,7 +47,7 @@ def multicasts(tables: RunTables) -> pd.DataFrame:
     return sent.drop_duplicates(NAME)
 
 
-@once
+@cached_frame
 def pairs(tables: RunTables) -> pd.DataFrame:
     """Columns run, origin, sequence, host, delay_s: the first delivery of each pair."""
     sent = multicasts(tables)
@@ -60,7 +60,7 @@ def pairs(tables: RunTables) -> pd.DataFrame:
     return of_correct(tables, found.drop(columns=["time_ns", "sent_ns"]))
 
 
-@once
+@cached_frame
 def delays(tables: RunTables) -> pd.DataFrame:
     """`pairs` with `delay`, in periods."""
     found = pairs(tables)
@@ -68,7 +68,7 @@ def delays(tables: RunTables) -> pd.DataFrame:
     return found.assign(delay=found["delay_s"] / found["run"].map(round_s))
 
 
-@once
+@cached_frame
 def wanted(tables: RunTables) -> pd.DataFrame:
     """`multicasts` with `hosts`, the number of correct nodes that should get each."""
     sent = multicasts(tables)
@@ -78,7 +78,7 @@ def wanted(tables: RunTables) -> pd.DataFrame:
     return sent.assign(hosts=sent["run"].map(runs["survivors"]) - correct.astype(int))
 
 
-@once
+@cached_frame
 def per_message(
     tables: RunTables,
     event: str,
@@ -105,8 +105,8 @@ def per_message(
     if sending:
         found = while_sending(pd.DataFrame({"run": run, "time_ns": time_ns[wanted]}), sent)
         run, sent = found["run"].to_numpy(), while_sending(sent, sent, "sent_ns")
-    messages = counted(tables, sent["run"])
-    return counted(tables, run) / messages.where(messages > 0)
+    messages = count_per_run(tables, sent["run"])
+    return count_per_run(tables, run) / messages.where(messages > 0)
 
 
 def while_sending(rows: pd.DataFrame, sent: pd.DataFrame, column: str = "time_ns") -> pd.DataFrame:
@@ -160,7 +160,7 @@ def carry_data(tables: RunTables, types: ArrayLike) -> NDArray[np.bool_]:
     return np.isin(types, tables.manifest.get("data_types", ()))
 
 
-@once
+@cached_frame
 def core_packets(tables: RunTables) -> pd.DataFrame:
     """Columns batch, type, packets, per_multicast: the packets that the core forwarded for streams.
 

@@ -18,7 +18,7 @@ from numpy.typing import NDArray
 from agents.api import LAWS
 from testbed.analysis.queries import networks
 from testbed.analysis.theory import target_laws
-from testbed.records.tables import RunTables, once
+from testbed.records.tables import RunTables, cached_frame
 from topologies.parts.errors import GraphError
 
 COLUMNS = ["protocol", "law", "nodes", "runs", "table", "chi_square", "freedom", "draws"]
@@ -40,7 +40,7 @@ def fits(tables: RunTables) -> pd.DataFrame:
     return pd.concat([pd.DataFrame(columns=COLUMNS), *found], ignore_index=True)
 
 
-@once
+@cached_frame
 def fits_of(tables: RunTables, protocol: str, law: str, steady: bool = True) -> pd.DataFrame:
     """Tests of the contacts of a protocol in all healthy runs with single multicasts.
 
@@ -86,7 +86,7 @@ def _single(tables: RunTables) -> pd.DataFrame:
     return runs[runs["kind"] != "stream"]
 
 
-@once
+@cached_frame
 def _contacts(tables: RunTables) -> pd.DataFrame:
     """All contacts in the order of run, node and time.
 

@@ -152,7 +152,7 @@ class Deviation:
         return float(scipy.special.chndtr(self.chi_square, self.freedom, self.draws * bound**2))
 
 
-def tested(measured: Estimate | Proportion, margin: Interval) -> tuple[float, float]:
+def margin_p_values(measured: Estimate | Proportion, margin: Interval) -> tuple[float, float]:
     """p against "outside the margin", and p against "within the margin". An infinite bound always
     holds.
 
@@ -179,18 +179,18 @@ def mean(sample: ArrayLike) -> Estimate:
     return Estimate(float(x.mean()), float(x.std(ddof=1) / math.sqrt(len(x))), len(x) - 1)
 
 
-def further(runs: int, half: float, wanted: float) -> int:
+def extra_runs(runs: int, half: float, wanted: float) -> int:
     """How many more runs narrow an interval from this `half` width to the wanted one, if they
     scatter as much. Half the width takes four times the runs: further(10, 2, 1) = 30."""
     return max(math.ceil(runs * (half / wanted) ** 2) - runs, 2)  # one run is too rough a guess
 
 
-def to_tell_apart(runs: int, difference: float, half: float, margin: float) -> int:
+def extra_runs_to_decide(runs: int, difference: float, half: float, margin: float) -> int:
     """How many more runs of each group would decide on two means whose difference has an interval
     of this `half` width. It is decided when the interval leaves out 0, or lies within the
     margin."""
     wanted = max(abs(difference), margin - abs(difference))
-    return further(runs, half, wanted) if wanted > 0 and math.isfinite(half) else 0
+    return extra_runs(runs, half, wanted) if wanted > 0 and math.isfinite(half) else 0
 
 
 def log(estimate: Estimate) -> Estimate:

@@ -14,7 +14,7 @@ import pandas as pd
 from testbed.analysis import metrics
 from testbed.analysis.queries import networks
 from testbed.analysis.stats import estimates
-from testbed.analysis.verdicts.selection import told_apart
+from testbed.analysis.verdicts.selection import distinguishing_conditions
 from testbed.records.tables import CELL, RunTables
 
 LEVEL = 0.95
@@ -104,7 +104,7 @@ def names(rows: Sequence[Mapping[str, Any]]) -> list[str]:
     for row in rows:
         alike = [_conditions(other) for other in rows if other["protocol"] == row["protocol"]]
         faults = _unlike(row["faults"], [other["faults"] for other in alike])
-        told = told_apart({**_conditions(row), "faults": faults}, alike)
+        told = distinguishing_conditions({**_conditions(row), "faults": faults}, alike)
         # Without this, a reader would take hosts that stop early for a protocol that fails.
         if row.get("retention") == STOPS and STOPS not in told:
             told = ", ".join(filter(None, [told, STOPS]))

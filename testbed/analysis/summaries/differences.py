@@ -17,12 +17,12 @@ from typing import Any
 import numpy as np
 
 from testbed.analysis import metrics
-from testbed.analysis.stats import estimates as stats
+from testbed.analysis.stats import estimates
 from testbed.analysis.stats.estimates import Estimate, Interval
 from testbed.analysis.summaries import cell_summary, headline, wording
 from testbed.analysis.summaries.headline import ALIKE, Mean
 from testbed.analysis.verdicts import conditions
-from testbed.analysis.verdicts.selection import told_apart
+from testbed.analysis.verdicts.selection import distinguishing_conditions
 from testbed.records.tables import CELL, RunTables
 
 ALPHA = 0.05
@@ -115,16 +115,20 @@ def compare(first: Group, second: Group, wanted: Sequence[str]) -> Comparison:
     samples = _samples(first, wanted), _samples(second, wanted)
     found = []
     for (a, b), mine in zip(pairs, shared, strict=True):
-        told = told_apart({**mine, "nodes": ""}, [{**each, "nodes": ""} for each in shared])
+        told = distinguishing_conditions(
+            {**mine, "nodes": ""}, [{**each, "nodes": ""} for each in shared]
+        )
         for name in wanted:
             if (a, name) in samples[0] and (b, name) in samples[1]:
                 values = samples[0][a, name], samples[1][b, name]
                 found.append((name, int(one[a]["nodes"]), told, *values))
-    estimates = [_difference(a, b) for *_, a, b in found]
-    steps = stats.holm([estimate.p_outside(0, 0) for estimate in estimates], len(found), ALPHA)
+    differences = [_difference(a, b) for *_, a, b in found]
+    steps = estimates.holm(
+        [estimate.p_outside(0, 0) for estimate in differences], len(found), ALPHA
+    )
     rows = [
         _row(name, nodes, told, a, b, estimate, step)
-        for (name, nodes, told, a, b), estimate, step in zip(found, estimates, steps, strict=True)
+        for (name, nodes, told, a, b), estimate, step in zip(found, differences, steps, strict=True)
     ]
     rows.sort(key=lambda row: (wanted.index(row.metric), row.conditions, row.nodes))
     alone = len(one) + len(other) - 2 * len(pairs)
@@ -194,7 +198,7 @@ def _pairs(
             yield index, twins[key(cell)]
 
 
-def _samples(group: Group, wanted: Sequence[str]) -> dict[tuple[int, str], stats.Floats]:
+def _samples(group: Group, wanted: Sequence[str]) -> dict[tuple[int, str], estimates.Floats]:
     """The values of healthy runs or batches, by cell and metric. Metrics with an infinite value are
     left out."""
     found = {}
@@ -220,23 +224,23 @@ def _never(group: Group, name: str) -> bool:
     return name in runs and bool(np.isinf(runs[name].to_numpy(float)).any())
 
 
-def _difference(one: stats.Floats, other: stats.Floats) -> Estimate:
-    return stats.combine([-1.0, 1.0], [stats.mean(one), stats.mean(other)])
+def _difference(one: estimates.Floats, other: estimates.Floats) -> Estimate:
+    return estimates.combine([-1.0, 1.0], [estimates.mean(one), estimates.mean(other)])
 
 
 def _row(
     name: str,
     nodes: int,
     told: str,
-    one: stats.Floats,
-    other: stats.Floats,
+    one: estimates.Floats,
+    other: estimates.Floats,
     estimate: Estimate,
-    step: stats.Step,
+    step: estimates.Step,
 ) -> Difference:
     interval = estimate.interval(1 - step.alpha)
     word = _word(interval, float(one.mean()), step.rejected)
     half, margin = (interval.high - interval.low) / 2, ALIKE * abs(float(one.mean()))
-    more = stats.to_tell_apart(min(len(one), len(other)), estimate.value, half, margin)
+    more = estimates.extra_runs_to_decide(min(len(one), len(other)), estimate.value, half, margin)
     return Difference(
         metric=name,
         unit=metrics.load(name).UNIT,

@@ -118,7 +118,7 @@ class Mean:
 
 
 @dataclass(frozen=True)
-class Way:
+class Alternative:
     """One of the protocols or conditions that a run compares: what it brings, and what it costs."""
 
     name: str
@@ -133,7 +133,7 @@ class Way:
         left = "survivors of " if "kill" in self.row["faults"].split() else ""
         return f"{left}{self.row['nodes']:,} hosts"
 
-    def beats(self, other: Way) -> bool:
+    def beats(self, other: Alternative) -> bool:
         """Whether it is worse in nothing, and better in something."""
         mine, theirs = ((-way.share, way.time.value, way.cost.value) for way in (self, other))
         return mine != theirs and all(a <= b for a, b in zip(mine, theirs, strict=True))
@@ -143,7 +143,7 @@ class Way:
 class Compared:
     """The ways that a run compares under the same conditions."""
 
-    ways: list[Way]
+    ways: list[Alternative]
     subject: Subject
     time: str
     """The metric of the times; "" if there is none."""
@@ -158,7 +158,7 @@ class Compared:
     fewest: int
 
     @property
-    def best(self) -> list[Way]:
+    def best(self) -> list[Alternative]:
         """The ways that no other one beats."""
         return [way for way in self.ways if not any(other.beats(way) for other in self.ways)]
 
@@ -216,7 +216,7 @@ def compared(rows: Sequence[Row], swept: Sequence[str] = ()) -> Compared | None:
     if all(row["sources"] == "all" and LOAD in row for _, row in shown):
         time, cost = "", LOAD
     ways = [
-        Way(name, row, _share(row, subject), _mean(row, time), _mean(row, cost))
+        Alternative(name, row, _share(row, subject), _mean(row, time), _mean(row, cost))
         for name, row in shown
     ]
     fewest = min((row for _, row in named), key=lambda row: int(row["nodes"]))
@@ -299,7 +299,7 @@ def _alone(found: Compared) -> str:
     return f"{time}; {found.fewest:,} hosts took {_number(found.first.value)}" if smaller else time
 
 
-def _reports(found: Compared, way: Way) -> str:
+def _reports(found: Compared, way: Alternative) -> str:
     """How many absences the hosts reported, and when, if not all of them reported a death."""
     said = f"{way.hosts} of {way.name} noticed {_percent(way.share)} of the absences"
     last_s, back_s = (
@@ -312,7 +312,7 @@ def _reports(found: Compared, way: Way) -> str:
     return f"{said}{_for(found, way)}"
 
 
-def _contrast(found: Compared, one: Way, other: Way, gap: Mean) -> str:
+def _contrast(found: Compared, one: Alternative, other: Alternative, gap: Mean) -> str:
     """What differs between two ways, the better one first. The gap is the other's time less that of
     the one."""
     if min(one.share, other.share) < 1:
@@ -356,16 +356,16 @@ def _choice(found: Compared) -> str:
     return said
 
 
-def _did(found: Compared, way: Way) -> str:
+def _did(found: Compared, way: Alternative) -> str:
     share = "all" if way.share == 1 else f"{_percent(way.share)} of"
     return f"{way.name} {found.subject.did.format(share, way.hosts)}"
 
 
-def _for(found: Compared, way: Way) -> str:
+def _for(found: Compared, way: Alternative) -> str:
     return f", for {_number(way.cost.value)} {found.price}" if found.price else ""
 
 
-def _times(found: Compared, one: Way, other: Way) -> str:
+def _times(found: Compared, one: Alternative, other: Alternative) -> str:
     """The cost of one way as a multiple of the other's."""
     mine, theirs = one.cost.value, other.cost.value
     if not found.price or math.inf in (mine, theirs) or mine == theirs:
@@ -377,10 +377,10 @@ def _times(found: Compared, one: Way, other: Way) -> str:
     return f", for about the same {load}" if ratio == "1" else f", for {ratio} times the {load}"
 
 
-def _more(gap: Mean, one: Way) -> str:
+def _more(gap: Mean, one: Alternative) -> str:
     """The number of further runs that would decide a gap, if they are like those that there are."""
     half = (gap.high - gap.low) / 2
-    more = estimates.to_tell_apart(gap.runs, gap.value, half, ALIKE * one.time.value)
+    more = estimates.extra_runs_to_decide(gap.runs, gap.value, half, ALIKE * one.time.value)
     return f"some {more:,} more runs of each" if more else "more runs of each"
 
 

@@ -15,7 +15,7 @@ from typing import Any
 import pandas as pd
 
 from testbed.analysis.verdicts import conditions
-from testbed.analysis.verdicts.selection import told_apart
+from testbed.analysis.verdicts.selection import distinguishing_conditions
 from testbed.records.tables import RunTables
 
 COLUMNS = ("topology", "nodes", "loss_ratio", "timing", "fan_out", "replacement", "retention")
@@ -47,7 +47,7 @@ def named(
             kept["parameters"] = parameters.get(row["cell"])
             alike.setdefault(row[among], {})[place, row["cell"]] = kept
     called = {
-        cell: told_apart(said, list(group.values()))
+        cell: distinguishing_conditions(said, list(group.values()))
         for group in alike.values()
         for cell, said in group.items()
     }

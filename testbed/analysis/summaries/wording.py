@@ -7,7 +7,7 @@ from collections.abc import Mapping, Sequence
 from typing import Any
 
 from testbed.analysis.stats.estimates import Interval
-from testbed.analysis.verdicts.selection import told_apart
+from testbed.analysis.verdicts.selection import distinguishing_conditions
 from testbed.analysis.verdicts.verdict import (
     ALPHA,
     BOUND,
@@ -62,7 +62,7 @@ def part(row: Verdict, rows: Sequence[Verdict]) -> str:
     alike = [other for other in rows if (other.claim, other.part) == (row.claim, row.part)]
     same = [_beside(row, other) for other in alike if other.evidence == row.evidence]
     source = [SOURCE.get(row.evidence, row.evidence)] if len(same) < len(alike) else []
-    told = ", ".join(filter(None, [*source, told_apart(row.conditions, same)]))
+    told = ", ".join(filter(None, [*source, distinguishing_conditions(row.conditions, same)]))
     return f"{row.part} ({told})" if told else row.part
 
 
@@ -133,7 +133,7 @@ def word(row: Verdict) -> str:
     return words.get(row.verdict, row.verdict)
 
 
-def standing(rows: Sequence[Verdict]) -> str:
+def claim_status(rows: Sequence[Verdict]) -> str:
     """The summary of the verdicts on one claim: a key of `STANDINGS`. Checks only count if there is
     nothing else."""
     found = {row.verdict for row in rows if not row.check} or {row.verdict for row in rows}
@@ -163,10 +163,10 @@ def missing(rows: Sequence[Verdict]) -> str:
     return ", ".join(found.values())
 
 
-def unsettled(rows: Sequence[Verdict]) -> list[str]:
+def undecided_claims(rows: Sequence[Verdict]) -> list[str]:
     """The claims that are still open."""
     claims = {row.claim: [other for other in rows if other.claim == row.claim] for row in rows}
-    return [claim for claim, mine in claims.items() if standing(mine) == OPEN]
+    return [claim for claim, mine in claims.items() if claim_status(mine) == OPEN]
 
 
 def judgeable(rows: Sequence[Verdict]) -> list[Verdict]:
@@ -193,7 +193,7 @@ def sum_up(rows: Sequence[Verdict]) -> str:
         if row.claim != BOUND and not row.own and (row.verdict != NOT_RUN or row.claim not in own)
     ]
     for claim in dict.fromkeys(row.claim for row in rows):
-        claims[standing([row for row in rows if row.claim == claim])].append(claim)
+        claims[claim_status([row for row in rows if row.claim == claim])].append(claim)
     said = [
         f"{listed(names)} {STANDINGS[word] if len(names) > 1 else word}{_share(names, rows)}"
         for word, names in claims.items()
@@ -209,7 +209,7 @@ def sum_up(rows: Sequence[Verdict]) -> str:
 
 def of_own(rows: Sequence[Verdict]) -> str:
     """One sentence on a user's protocol, judged by one claim: `your mine does what C1 says`."""
-    first, found = rows[0], standing(rows)
+    first, found = rows[0], claim_status(rows)
     if found == OPEN and any(row.check and row.p_refute <= ALPHA for row in rows):
         return f"your {first.own} does not choose its targets as {first.claim} assumes"
     if found == OPEN:

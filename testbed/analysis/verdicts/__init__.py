@@ -1,2 +1,7 @@
-"""Turns tables and samples into verdicts: estimates, tests, decision rules, and the data of
-claims."""
+"""The decision rules that claims share.
+
+`claim` is the record that a claim file registers. `selection` groups runs into arms, `rules` makes
+findings of them, and `verdict` decides the findings. `model_samples` draws samples of the
+simulators, `target_check` tests that nodes chose their targets as a claim assumes, and `bounds`
+judges the `[expect]` table of an experiment. The other files serve single claims.
+"""

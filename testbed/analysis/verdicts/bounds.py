@@ -11,8 +11,8 @@ import math
 
 from testbed.analysis import metrics
 from testbed.analysis.stats.estimates import Interval, Proportion
-from testbed.analysis.verdicts.selection import Arm, arms, marked
-from testbed.analysis.verdicts.verdict import ALPHA, BOUND, Finding, Verdict, settle
+from testbed.analysis.verdicts.selection import Arm, arm_rows, arms
+from testbed.analysis.verdicts.verdict import ALPHA, BOUND, Finding, Verdict, decide
 from testbed.experiment.expectations import Bound
 from testbed.records.tables import RunTables
 
@@ -26,12 +26,12 @@ def judge(tables: RunTables) -> list[Verdict]:
     bounds = [Bound(**fields) for fields in stored]
     if not bounds:
         return []
-    runs = marked(metrics.per_run(tables), tables, 0)
+    runs = arm_rows(metrics.per_run(tables), tables, 0)
     cells = [arm for protocol in runs["protocol"].unique() for arm in arms([runs], protocol)]
     found = [
         _finding(bound, arm, nodes) for bound in bounds for arm in cells for nodes in arm.sizes
     ]
-    return [verdict for finding in found for verdict in settle([finding], {})]
+    return [verdict for finding in found for verdict in decide([finding], {})]
 
 
 def _finding(bound: Bound, arm: Arm, nodes: int) -> Finding:

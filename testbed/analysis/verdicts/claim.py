@@ -8,7 +8,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import Any
 
-from testbed.analysis.stats.estimates import Estimate, Interval, Proportion, tested
+from testbed.analysis.stats.estimates import Estimate, Interval, Proportion, margin_p_values
 from testbed.analysis.verdicts.rules import pooled_ratio
 from testbed.analysis.verdicts.selection import Arm
 from testbed.analysis.verdicts.verdict import SUPPORTED, Finding
@@ -56,7 +56,7 @@ class Part:
     """A sentence for readers, with a place {} for the measured value or {note} for the first note.
     The first part that has one speaks for the claim."""
     choices: Mapping[str, Choice] = field(default_factory=dict)
-    """For `judging.contacts`: how the nodes of each protocol are assumed to choose."""
+    """For `target_check`: how the nodes of each protocol are assumed to choose."""
 
 
 @dataclass(frozen=True)
@@ -111,7 +111,9 @@ class Claim:
         registered = self.parts[part]
         frame: dict[str, Any] = {"margin": registered.margin, **measured}
         if "measured" in frame and "p_support" not in frame:
-            frame["p_support"], frame["p_refute"] = tested(frame["measured"], frame["margin"])
+            frame["p_support"], frame["p_refute"] = margin_p_values(
+                frame["measured"], frame["margin"]
+            )
         if arm is not None:
             frame = {
                 "conditions": {

@@ -18,8 +18,8 @@ from agents.seeds import derive
 from testbed.analysis.verdicts.selection import Arm
 from testbed.simulator.oracles import reference, srm_star
 from testbed.simulator.rounds import counts, median, rumor, uniform
-from testbed.simulator.rounds.curves import Outcome
-from testbed.simulator.rounds.parameters import Mixing
+from testbed.simulator.rounds.curves import InfectionCurves
+from testbed.simulator.rounds.parameters import EpidemicParameters
 
 T = TypeVar("T")
 Floats = NDArray[np.float64]
@@ -32,7 +32,7 @@ PER_NODE = 1 << 14
 is just as exact."""
 
 
-class Engines:
+class ModelSampler:
     """Draws samples and remembers them. `drawn` lists them for the manifest."""
 
     def __init__(self, seed: int = 1, factor: float = 1.0) -> None:
@@ -44,13 +44,14 @@ class Engines:
         """The number of runs that are drawn if a claim asks for `wanted`."""
         return max(2, round(wanted * self.factor))
 
-    def rounds(self, runs: int, *, keep_nodes: bool = False, **conditions: Any) -> Outcome:
-        """Synchronous rounds; `conditions` are the fields of `Mixing`, targets may repeat.
+    def rounds(self, runs: int, *, keep_nodes: bool = False, **conditions: Any) -> InfectionCurves:
+        """Synchronous rounds; `conditions` are the fields of `EpidemicParameters`, targets may
+        repeat.
 
         `keep_nodes` keeps each node's round of infection, for groups of up to `PER_NODE`.
         """
         conditions = {"replacement": True, **conditions}
-        mixing = Mixing(**conditions)
+        mixing = EpidemicParameters(**conditions)
         if mixing.nodes > PER_NODE:
             return self._draw("counts", runs, conditions, lambda n, s: counts.spread(mixing, n, s))
         name = "rounds, each node" if keep_nodes else "rounds"
@@ -95,11 +96,11 @@ class Engines:
         )
 
     def rumor(self, runs: int, **conditions: Any) -> rumor.RumorOutcome:
-        """Rumor mongering in cycles; `conditions` are the fields of `Rumor`."""
-        spreads = rumor.Rumor(**conditions)
+        """Rumor mongering in cycles; `conditions` are the fields of `RumorParameters`."""
+        spreads = rumor.RumorParameters(**conditions)
         return self._draw("rumor", runs, conditions, lambda n, s: rumor.spread(spreads, n, s))
 
-    def median(self, runs: int, *, nodes: int) -> median.Told:
+    def median(self, runs: int, *, nodes: int) -> median.MedianOutcome:
         """Push-pull with the median-counter rule, which starts at one of `nodes` nodes."""
         return self._draw("median", runs, {"nodes": nodes}, lambda n, s: median.spread(nodes, n, s))
 

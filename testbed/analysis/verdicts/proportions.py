@@ -19,11 +19,12 @@ from testbed.analysis.verdicts.verdict import Finding
 from testbed.records.tables import RunTables
 
 
-@selection.remembered
+@selection.cached_arms
 def arms(tables: Sequence[RunTables], protocol: str) -> list[Arm]:
     """The arms of a protocol, for single multicasts and streams, with a row for each run."""
     frames = [
-        selection.marked(metrics.per_run(t), t, i) for i, t in selection.having(tables, protocol)
+        selection.arm_rows(metrics.per_run(t), t, i)
+        for i, t in selection.tables_with_protocol(tables, protocol)
     ]
     return selection.arms(frames, protocol)
 
@@ -87,4 +88,7 @@ def pooled(arms: Sequence[Arm]) -> dict[str, Any]:
 def _named(arm: Arm, arms: Sequence[Arm]) -> str:
     """How an arm differs from the others."""
     every = [{**each.conditions, "options": each.options} for each in arms]
-    return selection.told_apart({**arm.conditions, "options": arm.options}, every) or arm.protocol
+    return (
+        selection.distinguishing_conditions({**arm.conditions, "options": arm.options}, every)
+        or arm.protocol
+    )

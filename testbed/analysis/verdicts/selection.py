@@ -26,7 +26,7 @@ from testbed.analysis.stats import estimates
 from testbed.analysis.verdicts import conditions
 from testbed.experiment.faults import Fault
 from testbed.records.fidelity.health import MAX_VOIDED_SHARE
-from testbed.records.tables import RunTables, once
+from testbed.records.tables import RunTables, cached_frame
 
 CONDITIONS = (
     "evidence",
@@ -130,7 +130,7 @@ def _example(cell: pd.DataFrame) -> str:
 Select = Callable[[Sequence[RunTables], str], list[Arm]]
 
 
-def remembered(select: Select) -> Select:
+def cached_arms(select: Select) -> Select:
     """Caches the arms of a protocol in a single run directory, because a dozen claims and plots ask
     for them. Each caller gets rows to which it may add columns."""
     found: WeakKeyDictionary[RunTables, dict[str, list[Arm]]] = WeakKeyDictionary()
@@ -148,18 +148,18 @@ def remembered(select: Select) -> Select:
     return known
 
 
-@remembered
+@cached_arms
 def dissemination(tables: Sequence[RunTables], protocol: str) -> list[Arm]:
     """Arms of runs that start at one node. There is a row for each run, with its metrics and its
     curve."""
-    frames = [_runs(t).assign(directory=i) for i, t in having(tables, protocol)]
+    frames = [_runs(t).assign(directory=i) for i, t in tables_with_protocol(tables, protocol)]
     return arms([f[(f["sources"] != "all") & (f["kind"] != "stream")] for f in frames], protocol)
 
 
-@once
+@cached_frame
 def _runs(tables: RunTables) -> pd.DataFrame:
-    """The `marked` runs of a directory with their metrics and curves, for `dissemination`."""
-    return marked(metrics.per_run(tables).merge(curves(tables), how="left", on="run"), tables, 0)
+    """The `arm_rows` runs of a directory with their metrics and curves, for `dissemination`."""
+    return arm_rows(metrics.per_run(tables).merge(curves(tables), how="left", on="run"), tables, 0)
 
 
 def undisturbed(tables: Sequence[RunTables], protocol: str, timing: str) -> list[Arm]:
@@ -177,7 +177,9 @@ def saturated(tables: Sequence[RunTables], protocol: str) -> list[Arm]:
     """Arms of batches in which every node spreads the multicast. There is a row for each part of a
     batch, with the metrics of batches."""
     frames = [
-        marked(metrics.per_batch(t), t, i) for i, t in having(tables, protocol) if len(t.batches)
+        arm_rows(metrics.per_batch(t), t, i)
+        for i, t in tables_with_protocol(tables, protocol)
+        if len(t.batches)
     ]
     return arms([f[(f["sources"] == "all") & (f["kind"] != "stream")] for f in frames], protocol)
 
@@ -186,18 +188,20 @@ def spreading(tables: Sequence[RunTables], protocol: str) -> list[Arm]:
     """Arms with the packets that the core forwarded while multicasts spread from single nodes, or
     while there were none."""
     frames = [
-        marked(metrics.per_batch(t), t, i) for i, t in having(tables, protocol) if len(t.batches)
+        arm_rows(metrics.per_batch(t), t, i)
+        for i, t in tables_with_protocol(tables, protocol)
+        if len(t.batches)
     ]
     return arms([f[(f["sources"] != "all") & (f["kind"] != "stream")] for f in frames], protocol)
 
 
-def having(tables: Sequence[RunTables], protocol: str) -> list[tuple[int, RunTables]]:
+def tables_with_protocol(tables: Sequence[RunTables], protocol: str) -> list[tuple[int, RunTables]]:
     """The run directories that have runs of a protocol, each with its index. Most claims and plots
     look for protocols that a run does not have."""
     return [(i, t) for i, t in enumerate(tables) if (t.runs["protocol"] == protocol).any()]
 
 
-def marked(frame: pd.DataFrame, tables: RunTables, place: int) -> pd.DataFrame:
+def arm_rows(frame: pd.DataFrame, tables: RunTables, place: int) -> pd.DataFrame:
     """The rows of one run directory with the columns that an arm needs. `place` is the index of the
     directory."""
     # Unexplained datagrams concern all runs. Voided runs are counted for each cell.
@@ -213,7 +217,7 @@ def marked(frame: pd.DataFrame, tables: RunTables, place: int) -> pd.DataFrame:
 
 
 def arms(frames: Sequence[pd.DataFrame], protocol: str) -> list[Arm]:
-    """The arms of a protocol among `marked` rows."""
+    """The arms of a protocol among `arm_rows` rows."""
     chosen = [f[f["protocol"] == protocol] for f in frames]
     chosen = [f for f in chosen if len(f)]
     if not chosen:
@@ -240,7 +244,9 @@ def _conditions(key: Sequence[Any]) -> dict[str, Any]:
     return {name: None if _missing(value) else value for name, value in named}
 
 
-def told_apart(mine: Mapping[str, Any], all_of_them: Sequence[Mapping[str, Any]]) -> str:
+def distinguishing_conditions(
+    mine: Mapping[str, Any], all_of_them: Sequence[Mapping[str, Any]]
+) -> str:
     """The conditions, including options, in which these differ from the others, in words.
 
     A parameter that another topology does not have is left out, because the topologies' names

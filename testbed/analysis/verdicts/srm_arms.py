@@ -8,7 +8,7 @@ from collections.abc import Sequence
 import pandas as pd
 
 from testbed.analysis.queries import srm_losses
-from testbed.analysis.verdicts.selection import Arm, arms, having, marked
+from testbed.analysis.verdicts.selection import Arm, arm_rows, arms, tables_with_protocol
 from testbed.records.tables import RunTables
 
 SWITCHES = ("backoff", "suppression", "randomness")
@@ -16,7 +16,10 @@ SWITCHES = ("backoff", "suppression", "randomness")
 
 def lost_by_all(tables: Sequence[RunTables], protocol: str = srm_losses.PROTOCOL) -> list[Arm]:
     """Arms with one row for each loss that every receiver had."""
-    frames = [_of_runs(srm_losses.losses(one), one, i) for i, one in having(tables, protocol)]
+    frames = [
+        _of_runs(srm_losses.losses(one), one, i)
+        for i, one in tables_with_protocol(tables, protocol)
+    ]
     return arms([rows[rows["missed"] == rows["nodes"] - 1] for rows in frames], protocol)
 
 
@@ -41,7 +44,7 @@ def _by_chance(arm: Arm) -> bool:
 
 def _of_runs(rows: pd.DataFrame, tables: RunTables, place: int) -> pd.DataFrame:
     """The rows with the columns of their runs that an arm needs."""
-    runs = marked(tables.runs, tables, place).drop(columns=["sources"], errors="ignore")
+    runs = arm_rows(tables.runs, tables, place).drop(columns=["sources"], errors="ignore")
     return rows.merge(runs, on="run")
 
 

@@ -72,7 +72,7 @@ def assess(claim: Claim, tables: Sequence[RunTables], protocols: Iterable[str]) 
     return [_finding(claim, own, str(evidence), 1) for (_, evidence), own in groups]
 
 
-def as_assumed(
+def target_findings(
     claim: Claim, tables: Sequence[RunTables], stand_in: Mapping[str, str], among: int = 1
 ) -> list[Finding]:
     """A finding for each protocol of the check or what stands in for it, separately for hosts and
@@ -138,7 +138,7 @@ def _finding(claim: Claim, rows: pd.DataFrame, evidence: str, among: int) -> Fin
     )
 
 
-def guarded(findings: Sequence[Finding], checks: Sequence[Finding]) -> list[Finding]:
+def with_target_checks(findings: Sequence[Finding], checks: Sequence[Finding]) -> list[Finding]:
     """The findings, followed by the checks. A check that fails adds doubts to the findings of its
     evidence that are about its protocol. If there are none, the other findings are compared with
     that protocol, and get the doubts."""

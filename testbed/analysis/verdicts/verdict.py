@@ -1,7 +1,7 @@
 """Makes verdicts of findings, by rules that all claims share.
 
 A claim's `judge` returns *findings*: an estimate, p for support, p for refutation, and reasons
-against a verdict. `settle` makes the verdicts of all claims together, because the level of each
+against a verdict. `decide` makes the verdicts of all claims together, because the level of each
 test depends on the others. Holm's procedure runs over the claim's registered family, even if only a
 part was run, once for support and once for refutation.
 """
@@ -137,7 +137,7 @@ _EMPTY: dict[str, Any] = {
 """Values for missing fields. Every row has at least its claim and its verdict."""
 
 
-def settle(
+def decide(
     findings: Sequence[Finding],
     registered: Mapping[str, int],
     families: Mapping[str, str] | None = None,
@@ -246,7 +246,7 @@ def _more_runs(finding: Finding, level: float) -> int:
     ):
         return 0
     # The interval of a share near 0 or 1 lies almost wholly on one side of it.
-    return estimates.further(finding.runs, high - value if bound > value else value - low, room)
+    return estimates.extra_runs(finding.runs, high - value if bound > value else value - low, room)
 
 
 def _word(

@@ -41,7 +41,7 @@ def check(protocol: str, schedules: int, task: str | None, seed: int, as_json: b
     from testbed.teaching.grading import assignment as assignments
 
     question = assignments.question(protocol, task)
-    with progress.shown() as shown:
+    with progress.progress_bar() as shown:
         found = report.check(protocol, schedules, seed, shown, question=question)
     if as_json:
         print_json(report.document(found))

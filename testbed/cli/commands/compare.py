@@ -10,8 +10,8 @@ from typing import TYPE_CHECKING, Any
 import click
 
 from testbed.cli.exits import print_json
-from testbed.cli.options import PlaceType, as_json, names_of, results_option, runs
-from testbed.errors import UsageError, near
+from testbed.cli.options import UserPathType, as_json, names_of, results_option, runs
+from testbed.errors import UsageError, suggest_names
 
 if TYPE_CHECKING:
     from testbed.analysis.summaries.differences import Comparison, Difference, Group
@@ -37,7 +37,7 @@ if TYPE_CHECKING:
 )
 @click.option(
     "--output",
-    type=PlaceType(path_type=Path, dir_okay=False),
+    type=UserPathType(path_type=Path, dir_okay=False),
     metavar="FILE",
     help="Also write the comparison as an HTML page.",
 )
@@ -95,7 +95,7 @@ def _protocol(name: str, tables: RunTables) -> Group:
 
     known = sorted(set(tables.runs["protocol"]))
     if name not in known:
-        raise UsageError(f"the run has no protocol {name}; {near(name, known)}")
+        raise UsageError(f"the run has no protocol {name}; {suggest_names(name, known)}")
     return Group(name, tables, name)
 
 

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 import click
 
 from testbed.cli.exits import in_lab, print_json, say
-from testbed.cli.options import PlaceType, as_json
+from testbed.cli.options import UserPathType, as_json
 from testbed.errors import LabRefused, UsageError
 
 if TYPE_CHECKING:
@@ -18,7 +18,7 @@ if TYPE_CHECKING:
 
 
 @click.command()
-@click.argument("folder", type=PlaceType(path_type=Path))
+@click.argument("folder", type=UserPathType(path_type=Path))
 @click.option(
     "--assignment",
     "name",
@@ -28,7 +28,7 @@ if TYPE_CHECKING:
 )
 @click.option(
     "--output",
-    type=PlaceType(path_type=Path),
+    type=UserPathType(path_type=Path),
     default=Path("grades"),
     show_default=True,
     help="Folder for grades.csv and a page of feedback for each solution.",
@@ -57,7 +57,7 @@ def grade(folder: Path, name: str, output: Path, hosts: int, as_json: bool) -> i
     def work() -> int:
         from testbed import progress
 
-        with progress.shown() as bar:
+        with progress.progress_bar() as bar:
             grades = grade_class.grade(folder, chosen, output, bar, on_hosts=hosts)
         if as_json:
             print_json(grade_class.document(grades))
@@ -77,7 +77,7 @@ def grade(folder: Path, name: str, output: Path, hosts: int, as_json: bool) -> i
 
 @click.command()
 @click.argument("name", required=False)
-@click.argument("folder", type=PlaceType(path_type=Path), default=Path("."))
+@click.argument("folder", type=UserPathType(path_type=Path), default=Path("."))
 @click.option("--answer", is_flag=True, help="Write the model answer instead, for yourself.")
 def assignment(name: str | None, folder: Path, answer: bool) -> int:
     """Writes an assignment for students: a text and a file to complete.

@@ -11,7 +11,7 @@ from testbed.cli.exits import print_json
 from testbed.cli.options import (
     as_json,
 )
-from testbed.errors import UsageError, near
+from testbed.errors import UsageError, suggest_names
 
 KINDS = ("protocols", "programs", "topologies", "experiments", "claims", "metrics", "plots")
 
@@ -24,7 +24,7 @@ def list_(kind: str, as_json: bool) -> int:
     from testbed.experiment import plugin_index
 
     if kind not in KINDS:
-        raise UsageError(f"unknown kind {kind}; {near(kind, KINDS)}")
+        raise UsageError(f"unknown kind {kind}; {suggest_names(kind, KINDS)}")
     entries = plugin_index.entries(kind)
     if as_json:
         print_json({"schema": 1, "kind": kind, "entries": entries})

@@ -27,12 +27,12 @@ def open_(port: int, results: Path) -> int:
     The page lists all runs with their answers, compares two of them, and shows how far a run under
     way has got. Only this machine can open it. Ctrl-C ends the command.
     """
-    from testbed.reports.html.results_server import Home
+    from testbed.reports.html.results_server import ResultsServer
 
     if not results.is_dir():
         raise UsageError(f"results folder {results}: there is none; name another --results DIR")
     try:
-        home = Home(results.resolve(), port)
+        home = ResultsServer(results.resolve(), port)
     except OSError as error:
         raise UsageError(f"--port {port}: {error.strerror}; choose another one") from error
     with home:

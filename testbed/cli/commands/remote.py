@@ -131,7 +131,7 @@ def run(machine: str, results: Path, as_json: bool, seed: int | None, **asked: A
     found = machines.find(machine)
     loaded = experiment.load(**asked)
     check_results(results)
-    with progress.shown() as bar:
+    with progress.progress_bar() as bar:
         run_dir = dispatch.run(
             found,
             loaded,
@@ -164,7 +164,7 @@ def fetch(machine: str, results: Path, as_json: bool) -> int:
 
     found = machines.find(machine)
     check_results(results)
-    with progress.shown() as bar:
+    with progress.progress_bar() as bar:
         fetched = dispatch.fetch(found, results, bar)
     outcomes = _concluded(fetched)
     if as_json:

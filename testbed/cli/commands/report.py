@@ -7,13 +7,7 @@ from pathlib import Path
 import click
 
 from testbed.cli.exits import print_json, say
-from testbed.cli.options import (
-    PlaceType,
-    as_json,
-    names_of,
-    results_option,
-    runs,
-)
+from testbed.cli.options import UserPathType, as_json, names_of, results_option, runs
 
 
 @click.command()
@@ -57,7 +51,7 @@ def plot(
 @click.argument("run", default="latest", shell_complete=runs)
 @click.option(
     "--output",
-    type=PlaceType(path_type=Path, dir_okay=False),
+    type=UserPathType(path_type=Path, dir_okay=False),
     metavar="FILE",
     help="Write the page to this file; to NAME.gif, the epidemic as a moving picture for slides. "
     "[default: report.html in the run directory]",

@@ -58,7 +58,7 @@ def run(
         from testbed.reports import live as picture
         from testbed.runner import fast_imports
 
-        with picture.shown() if live else progress.shown() as bar:
+        with picture.shown() if live else progress.progress_bar() as bar:
             with fast_imports.imports("numpy"):  # this takes longer than all steps before
                 from testbed.runner import emulation
 

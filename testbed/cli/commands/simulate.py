@@ -75,7 +75,7 @@ def simulate(
         if "numpy" not in sys.modules:
             os.environ.update(LEAN | os.environ)
 
-        with progress.shown() as bar:
+        with progress.progress_bar() as bar:
             with fast_imports.imports("numpy"):
                 from testbed.runner import simulation
 

@@ -6,16 +6,14 @@ from pathlib import Path
 
 import click
 
-from testbed.cli.options import (
-    PlaceType,
-)
+from testbed.cli.options import UserPathType
 
 
 @click.command()
-@click.argument("folder", metavar="DIR", type=PlaceType(path_type=Path, file_okay=False))
+@click.argument("folder", metavar="DIR", type=UserPathType(path_type=Path, file_okay=False))
 @click.option(
     "--pyodide",
-    type=PlaceType(path_type=Path, file_okay=False),
+    type=UserPathType(path_type=Path, file_okay=False),
     metavar="DIR",
     default=Path("node_modules/pyodide"),
     show_default=True,

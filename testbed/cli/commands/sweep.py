@@ -13,7 +13,7 @@ from testbed.cli.options import check_results, cluster_options, experiment_optio
 from testbed.errors import UsageError
 
 if TYPE_CHECKING:
-    from testbed.runner.remote.dask_cluster import ClusterCrew
+    from testbed.runner.remote.dask_cluster import ClusterWorkers
 
 KEPT = "finished trials are kept; the same command continues the sweep"
 
@@ -77,12 +77,12 @@ def sweep(
         raise UsageError(f"--resume: there is no {folder}; start without --resume")
     at_once = workers or (len(os.sched_getaffinity(0)) if simulated else 1)
 
-    def work(crew: ClusterCrew | None = None) -> int:
+    def work(crew: ClusterWorkers | None = None) -> int:
         from testbed import progress
         from testbed.runner.sweep import text_table
 
         try:
-            with progress.shown() as bar:
+            with progress.progress_bar() as bar:
                 found = sweeps.run(plan, folder=results, progress=bar, workers=at_once, crew=crew)
         except KeyboardInterrupt:
             return say(f"interrupted; {KEPT}", INTERRUPTED)
@@ -97,7 +97,7 @@ def sweep(
             raise UsageError("--workers: the other machines have their own; leave it out")
         from testbed.runner.remote import dask_cluster
 
-        with dask_cluster.joined(cluster, remote, simulated=simulated) as crew:
+        with dask_cluster.connect_workers(cluster, remote, simulated=simulated) as crew:
             return work(crew)
     # A simulation needs no network. It runs in a lab so that all of its processes end with the
     # command.

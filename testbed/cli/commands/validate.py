@@ -23,7 +23,7 @@ from testbed.cli.options import (
 from testbed.errors import UsageError
 
 if TYPE_CHECKING:
-    from testbed.runner.remote.dask_cluster import ClusterCrew
+    from testbed.runner.remote.dask_cluster import ClusterWorkers
 
 
 @click.command()
@@ -81,11 +81,11 @@ def validate(
     stand_ins = dict(map(_pair, replace))
     check_results(results)
 
-    def judge(crew: ClusterCrew | None = None, on_hosts: bool = True) -> int:
+    def judge(crew: ClusterWorkers | None = None, on_hosts: bool = True) -> int:
         from testbed import progress
 
         try:
-            with progress.shown() as shown:
+            with progress.progress_bar() as shown:
                 from testbed.runner.validation import entry
 
                 outcome = entry.validate(
@@ -111,7 +111,7 @@ def validate(
     if cluster or remote:
         from testbed.runner.remote import dask_cluster
 
-        with dask_cluster.joined(cluster, remote, simulated=False) as crew:
+        with dask_cluster.connect_workers(cluster, remote, simulated=False) as crew:
             return judge(crew)
     if not hosts and (obstacle := doctor.obstacle()):
         say(f"no hosts can be emulated here, so simulations judge the claims: {obstacle}", 0)

@@ -96,7 +96,7 @@ update @rest {{ {key} }}
 """
 
 
-class Loops:
+class LoopbackCounters:
     """Counts the UDP datagrams that each host sends to itself."""
 
     def __init__(self, net: Nodes, graph: Graph) -> None:

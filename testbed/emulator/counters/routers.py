@@ -17,7 +17,7 @@ from typing import Any
 
 from agents.address_table import PORT
 from testbed.emulator.kernel.nft import Nft, NftError
-from testbed.emulator.shaping.backend import Nodes, WithNamespace
+from testbed.emulator.shaping.backend import Nodes
 from testbed.errors import TestbedError
 from testbed.records.fidelity import multicast_reach
 from testbed.records.fidelity.multicast_reach import device_names
@@ -261,6 +261,3 @@ def _strange(what: str, error: Exception) -> CountersError:
         f"{what}: nftables lists it in a form that is not known ({error!r}); "
         "is libnftables older than 1.0 or newer than what this was written for?"
     )
-
-
-Node = WithNamespace  # its former name

@@ -11,19 +11,19 @@ import time
 from collections.abc import Callable, Sized
 from pathlib import Path
 
-from testbed.emulator.counters.program_ports import Loops, PortCounters
+from testbed.emulator.counters.program_ports import LoopbackCounters, PortCounters
 from testbed.emulator.counters.routers import Counters
 from testbed.emulator.hosts import _kernel_counts
-from testbed.emulator.hosts._fault_rules import Cut
+from testbed.emulator.hosts._fault_rules import FaultDrops
 from testbed.emulator.hosts._fleet import Fleet
-from testbed.emulator.hosts._quiescence import Rest
+from testbed.emulator.hosts._quiescence import QuiescenceWait
 from testbed.emulator.network import Network
 from testbed.emulator.network.multicast import Multicast
-from testbed.emulator.shaping import Shaping
-from testbed.records.collector import agent_terms
+from testbed.emulator.shaping import Shaper
+from testbed.records.collector import agent_counts
 from testbed.records.fidelity import achieved_loss, conservation
-from testbed.records.fidelity.packet_counts import Terms
-from testbed.records.fidelity.unplanned_loss import Reckoning
+from testbed.records.fidelity.packet_counts import KernelCounts
+from testbed.records.fidelity.unplanned_loss import UnplannedLoss
 from topologies.graph import Graph
 
 DRAIN_S = 5.0
@@ -40,13 +40,13 @@ class Accounting:
         net: Network,
         graph: Graph,
         fleet: Fleet,
-        reckoning: Reckoning,
+        reckoning: UnplannedLoss,
         *,
         counters: Counters,
-        shaping: Shaping,
+        shaping: Shaper,
         multicast: Multicast | None,
-        loops: Loops | None,
-        fault_drops: Callable[[], Cut | None],
+        loops: LoopbackCounters | None,
+        fault_drops: Callable[[], FaultDrops | None],
         kills: dict[int, int],
         running: Sized,
         listen: Callable[[float], None],
@@ -80,7 +80,7 @@ class Accounting:
         """Assigns all losses so far to the runs so far; see `discard_losses`."""
         if self._fleet.rests:
             self.drain()
-            self._reckoning.reckon(self.kernel_counts(), self._kills)
+            self._reckoning.mark_losses(self.kernel_counts(), self._kills)
         self._shaping.late_ms()
         self._was_restless = self._restless
 
@@ -96,15 +96,15 @@ class Accounting:
             return
         self.drain()
         self._restless = self._was_restless
-        self._reckoning.forgive(self.kernel_counts())
-        self._shaping.forgive()
+        self._reckoning.discard_losses(self.kernel_counts())
+        self._shaping.discard_losses()
 
     def note_links_up(self) -> None:
         """Notes that all links are up again. From now on, losses at them are not expected any
         more."""
         if self._reckoning.unplugged and self._fleet.rests:
             self.drain()
-            self._reckoning.reckon(self.kernel_counts(), self._kills)
+            self._reckoning.mark_losses(self.kernel_counts(), self._kills)
             self._reckoning.unplugged.clear()
 
     def finish(self, trace: Path, end_agents: Callable[[], None]) -> tuple[list[str], int]:
@@ -117,16 +117,16 @@ class Accounting:
             # Only the first fragment of a datagram has ports. So with fragments, the counts do not
             # match.
             whole = not self._counters.fragments()
-            found = conservation.explain(self._graph, stood, kills=self._kills) if whole else []
+            found = conservation.imbalances(self._graph, stood, kills=self._kills) if whole else []
         else:
             self.drain()
             end_agents()
             stood = self.kernel_counts()
-            agents = agent_terms(trace, self._kills)
+            agents = agent_counts(trace, self._kills)
             sent = sum(agent.sent for agent in agents.values())
-            found = conservation.explain(self._graph, stood, agents)
+            found = conservation.imbalances(self._graph, stood, agents)
         complaints = [str(each) for each in found]
-        self._reckoning.reckon(stood, self._kills)
+        self._reckoning.mark_losses(stood, self._kills)
         complaints += self._reckoning.complaints
         complaints += self._counters.complaints() + self._shaping.complaints()
         complaints += achieved_loss.complaints(self._shaping.by_ratio(independent=True))
@@ -134,7 +134,7 @@ class Accounting:
             complaints.append(self._restless)
         return complaints, sent
 
-    def _stopped(self) -> Terms:
+    def _stopped(self) -> KernelCounts:
         """Reads the terms while all programs are stopped, because programs send all the time."""
         everyone = range(self._graph.nodes)
         self._fleet.signal(everyone, signal.SIGSTOP)
@@ -143,7 +143,7 @@ class Accounting:
         self._fleet.signal(everyone, signal.SIGCONT)
         return stood
 
-    def kernel_counts(self) -> Terms:
+    def kernel_counts(self) -> KernelCounts:
         """The present counts of the whole network."""
         cut = self._fault_drops()
         looped = None if self._loops is None else self._loops.read()
@@ -152,7 +152,7 @@ class Accounting:
 
     def drain(self) -> None:
         """Waits until no link holds a packet and the datagram counts of all hosts stand still."""
-        rest = Rest(DRAIN_S + self._shaping.longest_s, self._at_rest)
+        rest = QuiescenceWait(DRAIN_S + self._shaping.longest_s, self._at_rest)
         self._listen(0)
         while rest.awaited(
             time.monotonic(),

@@ -40,7 +40,7 @@ _PRIORITY = 0
 
 
 @dataclass(frozen=True, slots=True)
-class Cut:
+class FaultDrops:
     """Datagrams that rules for faults have dropped."""
 
     ports: Mapping[str, int] = field(default_factory=dict)
@@ -49,7 +49,7 @@ class Cut:
     """Forwarded datagrams, by router and by the device through which they would have left."""
 
 
-class Rules:
+class FaultRules:
     """The rules of one network. Raises `TestbedError` if nftables refuses them."""
 
     def __init__(self, net: Nodes, graph: Graph) -> None:
@@ -93,7 +93,7 @@ class Rules:
         if addresses:
             self._change("ip", "down", [address.packed for address in addresses], down)
 
-    def cut(self) -> Cut:
+    def cut(self) -> FaultDrops:
         """The datagrams that were dropped so far; exact after traffic has stopped."""
         ports = {router_port(host): host.name for host in self._graph.hosts}
         towards: dict[str, int] = {}
@@ -102,7 +102,7 @@ class Rules:
             listed = self._nft[name].listed(f"set bridge {TABLE} cut_udp")
             towards |= {ports[device]: count for device, count in _counts(listed).items()}
             forwarded[name] = _counts(self._nft[name].listed(f"set ip {TABLE} cut_udp"))
-        return Cut(towards, forwarded)
+        return FaultDrops(towards, forwarded)
 
     def _change(self, family: str, name: str, keys: Sequence[bytes], present: bool) -> None:
         switches = self._switches.values()

@@ -95,7 +95,7 @@ def check_room(traces: Path) -> None:
         raise TestbedError(f"{traces}: no space left for the agents' traces; {remedy}")
 
 
-def last_words(traces: Path) -> str:
+def last_log_line(traces: Path) -> str:
     """The last line of the agents' log, for the end of an error message."""
     said = (traces / "agents.log").read_text(errors="replace").split("\n")
     return f"their log ends with {said[-2]!r}" if len(said) > 1 else "their log is empty"

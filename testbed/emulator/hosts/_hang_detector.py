@@ -12,11 +12,11 @@ from pathlib import Path
 from typing import NamedTuple
 
 from testbed.emulator.hosts._fleet import Fleet
-from testbed.experiment.void_reasons import STOPPED, Why
+from testbed.experiment.void_reasons import STOPPED, VoidReason
 
 STATES = {
-    "T": Why("was stopped by a signal (SIGSTOP?)", STOPPED),
-    "t": Why("was stopped by a debugger", STOPPED),
+    "T": VoidReason("was stopped by a signal (SIGSTOP?)", STOPPED),
+    "t": VoidReason("was stopped by a debugger", STOPPED),
 }
 """Words for the states in /proc."""
 
@@ -42,7 +42,7 @@ class Stop(NamedTuple):
     overflows: int
 
 
-class Watch:
+class HangDetector:
     """The missing confirmations of one session's agents, and the agents that do not answer."""
 
     def __init__(self, overflows: Callable[[int], int]) -> None:

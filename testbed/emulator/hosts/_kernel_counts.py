@@ -12,20 +12,20 @@ from collections.abc import Iterator, Mapping
 from typing import NamedTuple
 
 from testbed.emulator.counters.routers import Counters, Offered
-from testbed.emulator.hosts._fault_rules import Cut
+from testbed.emulator.hosts._fault_rules import FaultDrops
 from testbed.emulator.kernel import namespaces, snmp
 from testbed.emulator.kernel.snmp import Counts
 from testbed.emulator.network.multicast import Multicast
-from testbed.emulator.shaping import Shaped, Shaping
+from testbed.emulator.shaping import Shaper, ShapingCounts
 from testbed.emulator.shaping.backend import Nodes
 from testbed.records.fidelity.multicast_reach import device_names
 from testbed.records.fidelity.packet_counts import (
-    Fanned,
-    HostTerms,
+    HostCounts,
+    KernelCounts,
     Loss,
-    PortTerms,
-    RouterTerms,
-    Terms,
+    MulticastCounts,
+    PortCounts,
+    RouterCounts,
 )
 from topologies.graph import Graph
 from topologies.parts.elements import Host, Link, host_device, link_device, router_port
@@ -61,21 +61,21 @@ def read(
     net: Nodes,
     graph: Graph,
     counters: Counters,
-    shaping: Shaping,
-    cut: Cut | None = None,
+    shaping: Shaper,
+    cut: FaultDrops | None = None,
     multicast: Multicast | None = None,
     looped: Mapping[str, int] | None = None,
-) -> Terms:
+) -> KernelCounts:
     """The present counts of a whole network. They are consistent once traffic has stopped.
 
     `cut` has the datagrams that rules of faults have dropped, and `multicast` the copies that
     routers have made. `looped` has the datagrams that each host sent to itself. It is None for
     agents, because then the device `lo` carries nothing else.
     """
-    cut = cut or Cut()
+    cut = cut or FaultDrops()
     shaped = shaping.counted()
     routers, hosts = {}, {}
-    with namespaces.at_home_again():
+    with namespaces.restore_netns():
         for router in graph.routers:
             routers[router.name] = _visit(net.get(router.name).netns, "snmp", "netstat")
         for host in graph.hosts:
@@ -83,9 +83,9 @@ def read(
     offered: dict[str, Offered] = {}
     for router in graph.routers:
         offered.update(counters.offered(router.name))
-    return Terms(
+    return KernelCounts(
         {
-            host.name: host_terms(
+            host.name: host_counts(
                 host,
                 hosts[host.name],
                 routers[graph.router_of(host).name],
@@ -105,15 +105,15 @@ def read(
                 counters,
                 shaped,
                 cut.forwarded.get(router.name, {}),
-                Fanned() if multicast is None else multicast.read(router.name),
+                MulticastCounts() if multicast is None else multicast.read(router.name),
             )
             for router in graph.routers
         },
-        room(),
+        socket_capacity(),
     )
 
 
-def room() -> int:
+def socket_capacity() -> int:
     """The most datagrams that a socket of the default size can hold. The kernel's limit is in
     bytes.
 
@@ -131,7 +131,7 @@ def datagrams(net: Nodes, graph: Graph) -> tuple[int, int]:
     Both numbers stop growing when no datagram is under way. This takes some 50 us for each host.
     """
     sent = ended = 0
-    with namespaces.at_home_again():
+    with namespaces.restore_netns():
         for host in graph.hosts:
             namespaces.setns(net.get(host.name).netns, namespaces.CLONE_NEWNET)
             udp = snmp.udp()
@@ -142,24 +142,24 @@ def datagrams(net: Nodes, graph: Graph) -> tuple[int, int]:
 
 def overflows(netns: int) -> int:
     """The datagrams so far that found their socket full, in a namespace."""
-    with namespaces.entered(netns):
+    with namespaces.in_netns(netns):
         return snmp.udp()["RcvbufErrors"]
 
 
-def host_terms(
+def host_counts(
     host: Host,
     own: Namespace,
     router: Namespace,
     offered: Offered,
-    shaped: Shaped | None,
-    shaped_up: Shaped | None = None,
+    shaped: ShapingCounts | None,
+    shaped_up: ShapingCounts | None = None,
     cut: int = 0,
     looped: int | None = None,
-) -> HostTerms:
+) -> HostCounts:
     """Combines the counts for one host, from its own namespace and its router's."""
     udp, ip = own.snmp["Udp"], own.snmp["Ip"]
     near, far = own.devices[host_device(host)], router.devices[router_port(host)]
-    return HostTerms(
+    return HostCounts(
         sent=udp["OutDatagrams"],
         looped=own.devices["lo"].received if looped is None else looped,
         read=udp["InDatagrams"],
@@ -194,10 +194,10 @@ def _router_terms(
     graph: Graph,
     routers: dict[str, Namespace],
     counters: Counters,
-    shaped: dict[tuple[str, str], Shaped],
+    shaped: dict[tuple[str, str], ShapingCounts],
     cut: Mapping[str, int],
-    fanned: Fanned,
-) -> RouterTerms:
+    fanned: MulticastCounts,
+) -> RouterCounts:
     own = routers[name]
     names = device_names(graph, name)
     forwarded: dict[tuple[str, str], int] = {}
@@ -205,13 +205,13 @@ def _router_terms(
     for count in datagrams:
         way = count.input, count.output
         forwarded[way] = forwarded.get(way, 0) + count.packets
-    return RouterTerms(
+    return RouterCounts(
         forwarded,
         {names.get(device, device): packets for device, packets in cut.items()},
         sum(own.snmp["Ip"][each] for each in _REFUSED) + own.snmp["IpExt"]["InNoRoutes"],
         others,
         {
-            device: PortTerms(
+            device: PortCounts(
                 _loss(shaped.get((name, device))),
                 own.devices[device].send_dropped + routers[peer].devices[far].receive_dropped,
             )
@@ -231,7 +231,7 @@ def _links_of(links: tuple[Link, ...], router: str) -> Iterator[tuple[str, str, 
             yield lower, link.upper, upper
 
 
-def _loss(shaped: Shaped | None) -> Loss:
+def _loss(shaped: ShapingCounts | None) -> Loss:
     if shaped is None:
         return Loss()
     return Loss(

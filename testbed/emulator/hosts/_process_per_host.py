@@ -10,10 +10,10 @@ from typing import Any
 
 import agents.runtime.fork_server
 from testbed.emulator.hosts._fleet import Death
-from testbed.emulator.hosts._shared_processes import Crews
+from testbed.emulator.hosts._shared_processes import SharedProcesses
 
 
-class Processes(Crews):
+class ProcessPerHost(SharedProcesses):
     """The `testbed.emulator.hosts._fleet.Fleet` in which the number of a process is that of its
     node."""
 

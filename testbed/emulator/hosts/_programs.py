@@ -12,19 +12,19 @@ from pathlib import Path
 from typing import Any
 
 import testbed.emulator.programs.driver
-from agents.address_table import Hosts
-from testbed.emulator.hosts._shared_processes import Crews
+from agents.address_table import AddressTable
+from testbed.emulator.hosts._shared_processes import SharedProcesses
 from testbed.experiment.programs import catalog
 
 
-class Programs(Crews):
+class Programs(SharedProcesses):
     """The `testbed.emulator.hosts._fleet.Fleet` of one program on all hosts."""
 
     rests = False
 
     def __init__(
         self,
-        hosts: Hosts,
+        hosts: AddressTable,
         *,
         control: Path,
         trace: Path,

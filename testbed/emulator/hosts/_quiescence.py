@@ -10,7 +10,7 @@ from __future__ import annotations
 from math import inf
 
 
-class Rest:
+class QuiescenceWait:
     """One wait. The caller passes in what it counts in the network. Times are in seconds."""
 
     def __init__(self, patience_s: float, before: tuple[int, ...] | None = None) -> None:

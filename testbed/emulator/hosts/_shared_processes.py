@@ -19,7 +19,7 @@ from signal import SIGKILL
 from typing import Any
 
 import agents.runtime.shared_process
-from agents.address_table import Hosts
+from agents.address_table import AddressTable
 from testbed.emulator.hosts._fleet import BATCH, Death
 from testbed.errors import TestbedError
 
@@ -84,7 +84,7 @@ class CrewProcess:
             self.process.wait()
 
 
-class Crews:
+class SharedProcesses:
     """All crews of a network. This is a `testbed.emulator.hosts._fleet.Fleet` with one or two
     processes for each core."""
 
@@ -101,7 +101,7 @@ class Crews:
 
     def __init__(
         self,
-        hosts: Hosts,
+        hosts: AddressTable,
         *,
         control: Path,
         trace: Path,

@@ -30,7 +30,7 @@ from testbed.records.fidelity.expected_lateness import Window
 from topologies.graph import Graph
 
 
-class Player:
+class FaultInjector:
     """The faults of the runs of one batch. Times are monotonic nanoseconds."""
 
     def __init__(
@@ -133,9 +133,9 @@ class Player:
         if dead:
             self._session.revive(dead)
         self._session.await_ready(range(self._graph.nodes))
-        self._session.plugged()
+        self._session.mark_links_up()
         if self._weathers:  # packets that links still hold would delay those of later runs
-            self._session.quieten()
+            self._session.wait_until_idle()
 
     def _do(self, steps: Sequence[Step]) -> None:
         for step in steps:

@@ -16,16 +16,16 @@ from contextlib import contextmanager
 from pathlib import Path
 
 from testbed.emulator.counters import routers
-from testbed.emulator.hosts._fault_rules import Rules
+from testbed.emulator.hosts._fault_rules import FaultRules
 from testbed.emulator.hosts.session import Session
 from testbed.emulator.kernel import namespaces, rtnetlink
-from testbed.emulator.kernel.netlink import Channel, Request
+from testbed.emulator.kernel.netlink import NetlinkSocket, Request
 from testbed.emulator.kernel.nft import Nft
 from testbed.emulator.network import Network
 from testbed.emulator.network.multicast import Multicast
 from testbed.errors import TestbedError
 from testbed.experiment.faults import Fault
-from testbed.experiment.faults.sampling import Drawing
+from testbed.experiment.faults.sampling import FaultSampler
 from testbed.experiment.orders import Order
 from topologies import two_subnets
 
@@ -58,8 +58,8 @@ def faults() -> None:
         Fault("loss", at_s=0.0, nodes="all", loss_ratio=0.5),
     ]
     with Network(GRAPH) as net:
-        rules = Rules(net, GRAPH)
-        rules.arrange(wrong, Drawing(wrong, GRAPH, 1.0, 1.0).draw(seed=1))
+        rules = FaultRules(net, GRAPH)
+        rules.arrange(wrong, FaultSampler(wrong, GRAPH, 1.0, 1.0).draw(seed=1))
         for on in (True, False):
             rules.switch(0, on)
         rules.close()
@@ -109,8 +109,8 @@ def program(line: str) -> None:
 def _link(request: Callable[[int], Request]) -> None:
     with (
         _namespace() as netns,
-        namespaces.entered(netns),
-        Channel("a network namespace") as channel,
+        namespaces.in_netns(netns),
+        NetlinkSocket("a network namespace") as channel,
     ):
         channel.ask([request(netns)])
 
@@ -128,7 +128,7 @@ def _rules(text: str, table: str) -> None:
 
 @contextmanager
 def _namespace() -> Iterator[int]:
-    netns = namespaces.new_network()
+    netns = namespaces.new_netns()
     try:
         yield netns
     finally:

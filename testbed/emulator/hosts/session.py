@@ -21,18 +21,18 @@ from pathlib import Path
 from types import TracebackType
 from typing import Any
 
-from agents.address_table import Hosts
+from agents.address_table import AddressTable
 from testbed.emulator import shaping
 from testbed.emulator.counters import routers
-from testbed.emulator.counters.program_ports import Loops, PortCounters
+from testbed.emulator.counters.program_ports import LoopbackCounters, PortCounters
 from testbed.emulator.hosts import _kernel_counts
 from testbed.emulator.hosts._accounting import Accounting
-from testbed.emulator.hosts._fault_rules import Rules
-from testbed.emulator.hosts._fleet import Death, Fleet, check_room, last_words
-from testbed.emulator.hosts._hang_detector import EXIT, PACE_S, Watch
-from testbed.emulator.hosts._process_per_host import Processes
+from testbed.emulator.hosts._fault_rules import FaultRules
+from testbed.emulator.hosts._fleet import Death, Fleet, check_room, last_log_line
+from testbed.emulator.hosts._hang_detector import EXIT, PACE_S, HangDetector
+from testbed.emulator.hosts._process_per_host import ProcessPerHost
 from testbed.emulator.hosts._programs import Programs
-from testbed.emulator.hosts._shared_processes import Crews
+from testbed.emulator.hosts._shared_processes import SharedProcesses
 from testbed.emulator.network import Network
 from testbed.emulator.network.multicast import Multicast
 from testbed.errors import TestbedError
@@ -40,12 +40,12 @@ from testbed.experiment import void_reasons
 from testbed.experiment.faults.weather import places
 from testbed.experiment.orders import Order, SessionReport
 from testbed.experiment.programs import catalog
-from testbed.experiment.void_reasons import Why
+from testbed.experiment.void_reasons import VoidReason
 from testbed.records.fidelity.packet_counts import Count
-from testbed.records.fidelity.unplanned_loss import Reckoning
+from testbed.records.fidelity.unplanned_loss import UnplannedLoss
 from topologies.graph import Graph, Impairment
 
-AGENTS: Mapping[str, Callable[..., Fleet]] = {"crew": Crews, "process": Processes}
+AGENTS: Mapping[str, Callable[..., Fleet]] = {"crew": SharedProcesses, "process": ProcessPerHost}
 """By `run.agents`."""
 
 ORDER_BYTES = 50_000
@@ -96,7 +96,7 @@ class Session:
         self._casts = any(catalog.load(each).protocol.GROUPS for each in protocols)
         self.program = catalog.find(protocols[0]) if len(protocols) == 1 else None
         """The program that runs on the hosts instead of agents, if there is one."""
-        self._loops: Loops | None = None
+        self._loops: LoopbackCounters | None = None
         self._lost: set[int] = set()
         """Nodes whose program has ended before it was ready: nobody starts it again."""
         self._stack = ExitStack()
@@ -108,13 +108,13 @@ class Session:
         self._running: dict[int, dict[str, Any]] = {}
         self._missed: dict[int, set[int]] = {}  # by node, the runs that began before its agent
         self._ahead_s: dict[int, float] = {}
-        self._rules: Rules | None = None
-        self.reckoning = Reckoning(graph)
+        self._rules: FaultRules | None = None
+        self.reckoning = UnplannedLoss(graph)
         self.ready: set[int] = set()
         """Nodes whose agents are ready for orders."""
         self._exited: set[int] = set()
         self._leaving = False
-        self._watch = Watch(self._overflows)
+        self._watch = HangDetector(self._overflows)
 
     def __enter__(self) -> Session:
         with ExitStack() as stack:
@@ -128,18 +128,18 @@ class Session:
                 self.counters = routers.install(net, self.graph)
             else:
                 self.counters = PortCounters(net, self.graph, self.program.ports)
-                self._loops = Loops(net, self.graph)
+                self._loops = LoopbackCounters(net, self.graph)
                 stack.callback(self._loops.close)
             stack.callback(self.counters.close)
             self.multicast = Multicast(net, self.graph) if self._casts else None
             if self.multicast is not None:
                 stack.callback(self.multicast.close)
             if self.graph.near:
-                self._rules = Rules(net, self.graph)
+                self._rules = FaultRules(net, self.graph)
                 stack.callback(self._rules.close)
             # /run belongs to the lab, so nothing remains there after a SIGKILL.
             folder = stack.enter_context(tempfile.TemporaryDirectory(prefix="testbed-", dir="/run"))
-            hosts = Hosts.make(
+            hosts = AddressTable.make(
                 [str(host.address) for host in self.graph.hosts],
                 [self.graph.groups(host.node) for host in self.graph.hosts],
             )
@@ -147,7 +147,7 @@ class Session:
             if self.program is not None:
                 make = partial(Programs, seed=self._seed, options=self._options)
             elif self._agents == "crew":
-                make = partial(Crews, per_core=self._crews_per_core)
+                make = partial(SharedProcesses, per_core=self._crews_per_core)
             self.fleet: Fleet = make(
                 hosts, control=Path(folder), trace=self.trace, protocols=self._protocols
             )
@@ -232,10 +232,10 @@ class Session:
         return self.fleet
 
     @property
-    def rules(self) -> Rules:
+    def rules(self) -> FaultRules:
         """The rules for faults at the routers. They are created on first use."""
         if self._rules is None:
-            self._rules = Rules(self.net, self.graph)
+            self._rules = FaultRules(self.net, self.graph)
             self._stack.callback(self._rules.close)
         return self._rules
 
@@ -287,7 +287,7 @@ class Session:
                 ticks += int(fields[11]) + int(fields[12])  # utime and stime, see proc_pid_stat(5)
         return ticks / os.sysconf("SC_CLK_TCK") / len(os.sched_getaffinity(0))
 
-    def quieten(self) -> None:
+    def wait_until_idle(self) -> None:
         """Waits until no datagram is under way. If that never happens, the report at the end says
         so."""
         if self.fleet.rests:
@@ -312,24 +312,25 @@ class Session:
 
         Afterwards `shaping.late_ms` is the lateness of the trial alone.
         """
-        self.reckon()
+        self.mark_losses()
         yield
-        self.forgive()
+        self.discard_losses()
 
-    def reckon(self) -> None:
-        """Assigns all losses so far to the runs so far; see `forgive`."""
+    def mark_losses(self) -> None:
+        """Assigns all losses so far to the runs so far; see `discard_losses`."""
         self._accounting.mark_losses()
 
     def lossless(self) -> bool:
-        """Whether the experiment asked for all losses since `reckon`. This waits until no datagram
-        is under way."""
+        """Whether the experiment asked for all losses since `mark_losses`. This waits until no
+        datagram is under way."""
         return self._accounting.lossless()
 
-    def forgive(self) -> None:
-        """Forgets the losses since `reckon`, because the runs since then will not be judged."""
+    def discard_losses(self) -> None:
+        """Forgets the losses since `mark_losses`, because the runs since then will not be
+        judged."""
         self._accounting.discard_losses()
 
-    def plugged(self) -> None:
+    def mark_links_up(self) -> None:
         """Notes that all links are up again. From now on, losses at them are not expected any
         more."""
         self._accounting.note_links_up()
@@ -368,7 +369,7 @@ class Session:
 
     def _await(self, what: str, missing: Callable[[], set[int]]) -> None:
         """Waits until `missing` returns no more nodes, and receives reports meanwhile."""
-        # Twice as long for the end: `Watch` ends an agent that does not exit.
+        # Twice as long for the end: `HangDetector` ends an agent that does not exit.
         patience_s = READY_S * (1 + (what == "exit"))
         if self.program is not None:  # the driver reports and ends programs that do not get ready
             patience_s += 3 * (self.program.ready_s + self.graph.nodes)
@@ -379,7 +380,7 @@ class Session:
             if what == "start" and self._deaths:
                 if self.program is not None:
                     raise SessionError(self._deaths[0])
-                said = last_words(self.trace)
+                said = last_log_line(self.trace)
                 raise SessionError(f"{self._deaths[0]} before it was ready; {said}")
             if time.monotonic() > deadline:
                 raise self._overdue(left, what)
@@ -390,7 +391,7 @@ class Session:
         return SessionError(
             f"{len(missing)} of {self.graph.nodes} agents did not {what} within {READY_S:.0f} s, "
             f"{self.graph.host(min(missing)).name} first; {rounds}use fewer nodes or a machine "
-            f"with less to do; {last_words(self.trace)}"
+            f"with less to do; {last_log_line(self.trace)}"
         )
 
     def _tell(self, command: dict[str, Any], nodes: Sequence[int] | None = None) -> None:
@@ -426,7 +427,7 @@ class Session:
                 said = report["text"]
                 if self.program is None:
                     said = f"the agent of {name} failed: {said}"
-                self._deaths.append(Why(said, void_reasons.FAILED))
+                self._deaths.append(VoidReason(said, void_reasons.FAILED))
         for death in self.fleet.deaths():
             if self._leaving and death.status == 0:
                 self._exited |= {*death.nodes}
@@ -452,9 +453,9 @@ class Session:
         others = f" and {len(mourned) - 1} others" if len(mourned) > 1 else ""
         said = f"the agent of {self.graph.host(mourned[0]).name}{others} {how}"
         if self.program is not None and death.process:  # the driver itself died: a bug
-            said += f"; {last_words(self.trace)}"
+            said += f"; {last_log_line(self.trace)}"
         cause = void_reasons.FAILED if death.said else void_reasons.of(how)
-        self._deaths.append(Why(death.said or said, cause))
+        self._deaths.append(VoidReason(death.said or said, cause))
         if death.process:
             self.reckoning.excused += self._watch.gone(process, self._deaths[-1])
         if self._leaving:

@@ -109,7 +109,7 @@ def network() -> int:
 
 
 @contextmanager
-def at_home_again() -> Iterator[None]:
+def restore_netns() -> Iterator[None]:
     """Returns the calling thread to its network namespace afterwards, also if Ctrl-C comes while it
     moves."""
     home = network()
@@ -120,20 +120,20 @@ def at_home_again() -> Iterator[None]:
         os.close(home)
 
 
-def new_network() -> int:
+def new_netns() -> int:
     """Makes a network namespace, which lives while the returned descriptor is open."""
-    with at_home_again():
+    with restore_netns():
         unshare(CLONE_NEWNET)
         return network()
 
 
 @contextmanager
-def entered(netns_fd: int) -> Iterator[None]:
+def in_netns(netns_fd: int) -> Iterator[None]:
     """Puts the calling thread, and no other, into a network namespace for the length of the block.
 
     Sockets opened and processes started in the block belong to that namespace. Not to be held
     over a `yield` to code that may run in another thread.
     """
-    with at_home_again():
+    with restore_netns():
         setns(netns_fd, CLONE_NEWNET)
         yield

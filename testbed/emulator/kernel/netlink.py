@@ -112,7 +112,7 @@ def attributes(data: bytes) -> dict[int, bytes]:
     return found
 
 
-class Channel:
+class NetlinkSocket:
     """A routing socket in the present network namespace of the calling thread.
 
     It stays there when the thread moves on. `where` names the namespace in errors.

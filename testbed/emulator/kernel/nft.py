@@ -18,7 +18,7 @@ import threading
 from collections.abc import Iterator
 from typing import Any
 
-from testbed.emulator.kernel.namespaces import entered
+from testbed.emulator.kernel.namespaces import in_netns
 from testbed.errors import TestbedError
 
 _JSON = 1 << 4  # NFT_CTX_OUTPUT_JSON of <nftables/libnftables.h>
@@ -82,7 +82,7 @@ class Nft:
     def __init__(self, netns: int) -> None:
         library = _library()
         self._netns = netns
-        with _lock, entered(netns):
+        with _lock, in_netns(netns):
             self._context = library.nft_ctx_new(0)
         if not self._context:
             raise NftError("libnftables: no netlink socket; is `ulimit -n` used up?")
@@ -99,7 +99,7 @@ class Nft:
 
     def _change(self, commands: str) -> None:
         try:
-            with entered(self._netns):
+            with in_netns(self._netns):
                 done = subprocess.run(
                     ["nft", "-f", "-"], input=commands, capture_output=True, text=True, check=False
                 )

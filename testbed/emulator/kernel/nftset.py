@@ -13,7 +13,7 @@ import socket
 import struct
 from collections.abc import Sequence
 
-from testbed.emulator.kernel.namespaces import entered
+from testbed.emulator.kernel.namespaces import in_netns
 from testbed.emulator.kernel.netlink import attribute
 from testbed.errors import TestbedError
 
@@ -35,7 +35,7 @@ class SetSwitch:
     def __init__(self, netns: int, where: str) -> None:
         self.where = where
         self._sequence = 0
-        with entered(netns):
+        with in_netns(netns):
             self._socket = socket.socket(socket.AF_NETLINK, socket.SOCK_RAW, _NETLINK_NETFILTER)
 
     def close(self) -> None:

@@ -15,7 +15,7 @@ from testbed.emulator.kernel.netlink import (
     CREATE,
     EXCL,
     REPLACE,
-    Channel,
+    NetlinkSocket,
     Request,
     attribute,
     attributes,
@@ -247,13 +247,13 @@ def forward(index: int, mac: str, name: str) -> Request:
     return Request(_NEWNEIGH, CREATE | REPLACE, body, f"place {mac} behind bridge port {name}")
 
 
-def link(channel: Channel, name: str) -> LinkInfo:
+def link(channel: NetlinkSocket, name: str) -> LinkInfo:
     """One interface. Raises NetlinkError (ENODEV) if there is none of that name."""
     body = _link(0) + text(_NAME, name)
     return _info(channel.fetch(_GETLINK, body, f"find {name}", dump=False)[0])
 
 
-def links(channel: Channel) -> list[LinkInfo]:
+def links(channel: NetlinkSocket) -> list[LinkInfo]:
     """Every interface of the namespace."""
     return [_info(answer) for answer in channel.fetch(_GETLINK, _link(0), "list the interfaces")]
 
@@ -278,7 +278,7 @@ def _info(answer: bytes) -> LinkInfo:
     )
 
 
-def forget_addresses(channel: Channel, index: int, name: str) -> None:
+def forget_addresses(channel: NetlinkSocket, index: int, name: str) -> None:
     """Removes all IPv4 addresses from an interface."""
     question = _ADDR.pack(socket.AF_INET, 0, 0, 0, 0)
     for answer in channel.fetch(_GETADDR, question, "list the addresses"):
@@ -287,7 +287,7 @@ def forget_addresses(channel: Channel, index: int, name: str) -> None:
             channel.ask([Request(_DELADDR, 0, answer, f"take an address from {name}")])
 
 
-def device_to(channel: Channel, ip: Address) -> int:
+def device_to(channel: NetlinkSocket, ip: Address) -> int:
     """The index of the interface that packets for `ip` leave through."""
     body = _ROUTE.pack(socket.AF_INET, 32, 0, 0, 0, 0, 0, 0, 0) + attribute(_DESTINATION, ip.packed)
     answer = channel.fetch(_GETROUTE, body, f"find the way to {ip}", dump=False)[0]

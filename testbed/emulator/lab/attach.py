@@ -24,11 +24,11 @@ from typing import NoReturn
 
 from testbed.emulator.kernel import namespaces as ns
 from testbed.emulator.lab import init_process
-from testbed.errors import LabError, TestbedError, UsageError, near
+from testbed.errors import LabError, TestbedError, UsageError, suggest_names
 from testbed.records import lab_boundary
 
 _HOSTS = Path("/run/testbed/hosts.json")
-_NAMES = Path("/run/testbed/emulator/hosts")
+_NAMES = Path("/run/testbed/hosts")
 """What attached commands find in the place of /etc/hosts."""
 
 
@@ -169,7 +169,7 @@ def _known_host(lab: Lab, host: str) -> tuple[int, int]:
         ) from None
     hosts: dict[str, int] = table["hosts"]
     if host not in hosts:
-        raise UsageError(f"attach: unknown host {host}; {near(host, hosts)}")
+        raise UsageError(f"attach: unknown host {host}; {suggest_names(host, hosts)}")
     return table["pid"], hosts[host]
 
 

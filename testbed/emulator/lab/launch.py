@@ -10,7 +10,7 @@ import traceback
 from collections.abc import Callable
 from typing import TypeVar, cast
 
-from testbed.emulator.lab.supervisor import Keeper
+from testbed.emulator.lab.supervisor import Supervisor
 from testbed.errors import LabError, LabRefused
 
 GRACE_S = 15.0
@@ -33,7 +33,7 @@ def run(main: Callable[[], int], *, shell: bool = False, grace_s: float = GRACE_
         raise LabRefused(
             f"a lab needs Linux, not {sys.platform}; use a virtual machine: vagrant up"
         )
-    return Keeper(shell, grace_s).run(main)
+    return Supervisor(shell, grace_s).run(main)
 
 
 def call(function: Callable[[], _Result]) -> _Result:

@@ -36,7 +36,7 @@ class OrphanError(Exception):
     """A process that waited for this one has ended."""
 
 
-def hold() -> None:
+def watch_ancestors() -> None:
     """Watches the ancestors from now on. Call it at the start of a command. Raises
     `OrphanError`."""
     global _held
@@ -44,8 +44,8 @@ def hold() -> None:
 
 
 def held() -> list[int]:
-    """The descriptors of `watched` from the time when this process called `hold`; without such a
-    call, from now.
+    """The descriptors of `watched` from the time when this process called `watch_ancestors`;
+    without such a call, from now.
 
     If an ancestor has ended since then, its descriptor is readable. The caller closes them.
     """

@@ -33,7 +33,7 @@ _CREDENTIALS = struct.Struct("3i")  # struct ucred: process, user, group
 _KILLED = 128 + signal.SIGKILL
 
 
-class Keeper:
+class Supervisor:
     """Runs one function in one lab, once."""
 
     def __init__(self, shell: bool, grace_s: float) -> None:

@@ -12,7 +12,7 @@ import subprocess
 from collections.abc import Sequence
 
 from testbed.emulator.kernel import namespaces, rtnetlink
-from testbed.emulator.kernel.netlink import Channel, attributes
+from testbed.emulator.kernel.netlink import NetlinkSocket, attributes
 from testbed.errors import ShapingError
 
 _GETQDISC, _GETTCLASS = 38, 42
@@ -52,7 +52,7 @@ def limit(netns: int, device: str, commands: Sequence[str]) -> None:
 
 def _tc(netns: int, commands: Sequence[str]) -> str:
     """Number and reason of the command that failed, as `2: Illegal rate`; "" if none did."""
-    with namespaces.entered(netns):
+    with namespaces.in_netns(netns):
         try:
             done = subprocess.run(
                 ["tc", "-batch", "-"], input="\n".join(commands), capture_output=True, text=True
@@ -69,7 +69,7 @@ def _tc(netns: int, commands: Sequence[str]) -> str:
 
 def _held_mbit(netns: int, device: str) -> list[float]:
     """The limits of the classes of HTB, and of TBF."""
-    with namespaces.entered(netns), Channel(device) as channel:
+    with namespaces.in_netns(netns), NetlinkSocket(device) as channel:
         index = rtnetlink.link(channel, device).index
         question = _TCMSG.pack(0, index, 0, 0, 0)
         answers = channel.fetch(_GETTCLASS, question, f"list the classes of {device}")

@@ -26,7 +26,7 @@ from ipaddress import IPv4Address, IPv4Network
 from typing import Literal, NamedTuple
 
 from testbed.emulator.kernel import namespaces, rtnetlink, sysctls
-from testbed.emulator.kernel.netlink import Channel, Request
+from testbed.emulator.kernel.netlink import NetlinkSocket, Request
 from testbed.errors import TestbedError
 from topologies import graph as graphs
 from topologies.graph import Graph
@@ -58,7 +58,7 @@ class End:
 
 
 @dataclass(slots=True)
-class World:
+class BuiltNetwork:
     """The result: a descriptor for each node's namespace, the bridges, and the wires."""
 
     settings: Mapping[str, str]
@@ -75,12 +75,12 @@ class World:
         self.namespaces.clear()
 
 
-def make(graph: Graph, ipv6: bool = True) -> World:
+def make(graph: Graph, ipv6: bool = True) -> BuiltNetwork:
     """Builds a graph and waits until every interface passes frames. Raises TestbedError.
 
     With `ipv6`, hosts and routers can be given IPv6 addresses. They have none by default.
     """
-    world = World(settings=sysctls.SILENT if ipv6 else sysctls.NODE)
+    world = BuiltNetwork(settings=sysctls.SILENT if ipv6 else sysctls.NODE)
     home = namespaces.network()
     routers: dict[str, _Router] = {}
     try:
@@ -113,7 +113,7 @@ class _Router:
     def __init__(self, name: str, descriptor: int, indices: Iterator[int]) -> None:
         self.name = name
         self.descriptor = descriptor
-        self.channel = Channel(name)
+        self.channel = NetlinkSocket(name)
         self.channel.ask([rtnetlink.switch(rtnetlink.LOOPBACK, True, "lo")])
         self.indices = indices
         self.devices: dict[str, int] = {}
@@ -134,7 +134,7 @@ class _Router:
         self.channel.ask(requests)
 
 
-def _new_namespace(world: World, name: str) -> int:
+def _new_namespace(world: BuiltNetwork, name: str) -> int:
     """Moves the thread into a new network namespace, and keeps a descriptor of it."""
     try:
         namespaces.unshare(namespaces.CLONE_NEWNET)
@@ -153,7 +153,9 @@ def namespace_problem(name: str, error: OSError) -> str:
     )
 
 
-def _join(world: World, graph: Graph, link: graphs.Link, upper: _Router, lower: _Router) -> None:
+def _join(
+    world: BuiltNetwork, graph: Graph, link: graphs.Link, upper: _Router, lower: _Router
+) -> None:
     """A point-to-point link of two routers."""
     sides: tuple[tuple[_Router, Literal["upper", "lower"], IPv4Address], ...] = (
         (upper, "upper", link.upper_address),
@@ -195,7 +197,7 @@ def _join(world: World, graph: Graph, link: graphs.Link, upper: _Router, lower: 
     world.wires.append((near, far))
 
 
-def _fill(world: World, graph: Graph, subnet: graphs.Subnet, router: _Router) -> None:
+def _fill(world: BuiltNetwork, graph: Graph, subnet: graphs.Subnet, router: _Router) -> None:
     """The bridge of a subnet, and its hosts."""
     routed = graph.lan == "routed"
     device = graphs.bridge_device(subnet)
@@ -242,7 +244,7 @@ def _fill(world: World, graph: Graph, subnet: graphs.Subnet, router: _Router) ->
             near.setup += (rtnetlink.neighbour(_HOST_INDEX, subnet.gateway, gateway.mac, name),)
         router.channel.ask(there)
         assert near.length
-        with Channel(host.name) as channel:
+        with NetlinkSocket(host.name) as channel:
             channel.ask(
                 [
                     rtnetlink.switch(rtnetlink.LOOPBACK, True, "lo"),

@@ -16,12 +16,12 @@ import socket
 from collections.abc import Sequence
 
 from testbed.emulator.kernel import rtnetlink
-from testbed.emulator.kernel.netlink import Channel, NetlinkError, Request
+from testbed.emulator.kernel.netlink import NetlinkError, NetlinkSocket, Request
 
 _MARK = "testbed-"
 
 
-def ask(channel: Channel, request: Request, staying: Sequence[str] = ()) -> None:
+def ask(channel: NetlinkSocket, request: Request, staying: Sequence[str] = ()) -> None:
     """Has the kernel make interfaces, in place of any leftovers.
 
     `staying` are the names of those that would outlive the program, in the namespace of `channel`.
@@ -42,7 +42,7 @@ def ask(channel: Channel, request: Request, staying: Sequence[str] = ()) -> None
 def _remove() -> bool:
     """Removes all leftovers. Returns whether there were any."""
     found = False
-    with Channel("leftovers") as channel:
+    with NetlinkSocket("leftovers") as channel:
         for link in rtnetlink.links(channel):
             if link.alias.startswith(_MARK) and not _runs(link.alias):
                 found = True

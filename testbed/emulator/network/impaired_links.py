@@ -14,12 +14,12 @@ from collections.abc import Sequence
 from typing import Any, NamedTuple
 
 from testbed.emulator.kernel import namespaces, rtnetlink, sysctls
-from testbed.emulator.kernel.netlink import Channel
+from testbed.emulator.kernel.netlink import NetlinkSocket
 from testbed.emulator.network import cleanup
-from testbed.emulator.network.links import settle
+from testbed.emulator.network.links import wait_until_up
 from testbed.emulator.network.nodes import netns_of
-from testbed.emulator.shaping import Port, Shaping
-from testbed.emulator.shaping.backend import asked
+from testbed.emulator.shaping import Port, Shaper
+from testbed.emulator.shaping.backend import nondefault_fields
 from testbed.emulator.shaping.backend_choice import FOR_CABLES, choose_for
 from testbed.emulator.shaping.frame_relay import BRIDGE
 from topologies.parts.elements import PERFECT, Impairment
@@ -54,12 +54,12 @@ class Cable:
         self._plugs = plugs
         self._impairments = [PERFECT, PERFECT]
         self._settled = False
-        self._shaping = Shaping(self, None, [])
-        self.netns = namespaces.new_network()
+        self._shaping = Shaper(self, None, [])
+        self.netns = namespaces.new_netns()
         try:
-            with namespaces.entered(self.netns):
+            with namespaces.in_netns(self.netns):
                 sysctls.apply(sysctls.NODE | sysctls.BRIDGE, self.name)
-                channel = Channel(self.name)
+                channel = NetlinkSocket(self.name)
             with channel:
                 channel.ask([rtnetlink.bridge(BRIDGE, _BRIDGE_INDEX, snooping=False)])
                 for number, (end, plug) in enumerate(zip(_ENDS, plugs, strict=True), 1):
@@ -90,7 +90,7 @@ class Cable:
         )
 
     def impair(self, side: int, impairment: Impairment) -> None:
-        """Impairs what the interface of one side (0 or 1) sends, from the first `settle` on.
+        """Impairs what the interface of one side (0 or 1) sends, from the first `wait_until_up` on.
 
         Raises ShapingError.
         """
@@ -104,14 +104,14 @@ class Cable:
             for sender, each in enumerate(self._impairments)
         ]
         old = self._shaping
-        impaired = any(asked(each) for each in self._impairments)
+        impaired = any(nondefault_fields(each) for each in self._impairments)
         backend = choose_for(ports, FOR_CABLES) if impaired else None
         if backend and backend.changes and backend.name == old.backend:
             for port in ports:
                 old.change(port.router, port.way, port.impairment)
             old.check()
             return
-        self._shaping = Shaping(self, backend, ports, random.getrandbits(32))
+        self._shaping = Shaper(self, backend, ports, random.getrandbits(32))
         self._shaping.apply()
         if old.backend != self._shaping.backend:
             old.remove()
@@ -122,13 +122,13 @@ class Cable:
         if not self._settled:
             self._settled = True
             self._apply()
-        with namespaces.entered(self.netns), Channel(self.name) as channel:
+        with namespaces.in_netns(self.netns), NetlinkSocket(self.name) as channel:
             for end in _ENDS:
-                settle(channel, end)
+                wait_until_up(channel, end)
 
     def delete_interfaces(self) -> None:
         """Deletes the interfaces that it joins, and returns when they are gone."""
-        with namespaces.entered(self.netns), Channel(self.name) as channel:
+        with namespaces.in_netns(self.netns), NetlinkSocket(self.name) as channel:
             channel.ask([rtnetlink.delete(_BRIDGE_INDEX + number, self.name) for number in (1, 2)])
 
     def close(self) -> None:

@@ -17,7 +17,7 @@ from typing import Any
 import mininet.link
 
 from testbed.emulator.kernel import namespaces, rtnetlink
-from testbed.emulator.kernel.netlink import Channel, NetlinkError, Request
+from testbed.emulator.kernel.netlink import NetlinkError, NetlinkSocket, Request
 from testbed.emulator.network import cleanup
 from testbed.emulator.network.nodes import Node, netns_of
 from testbed.errors import TestbedError
@@ -26,19 +26,19 @@ _SETTLED_S = 10.0
 
 
 @contextmanager
-def channel_of(node: Any) -> Iterator[Channel]:
+def channel_of(node: Any) -> Iterator[NetlinkSocket]:
     """A netlink socket in the namespace of any node."""
     descriptor = netns_of(node)
     try:
-        with namespaces.entered(descriptor):
-            channel = Channel(node.name)
+        with namespaces.in_netns(descriptor):
+            channel = NetlinkSocket(node.name)
     finally:
         os.close(descriptor)
     with channel:
         yield channel
 
 
-def settle(channel: Channel, name: str) -> None:
+def wait_until_up(channel: NetlinkSocket, name: str) -> None:
     """Waits until the kernel has noticed that an interface and its peer are up, if they are."""
     deadline = time.monotonic() + _SETTLED_S
     while rtnetlink.link(channel, name).settling:
@@ -180,7 +180,7 @@ class Link(mininet.link.Link):
         """Waits until the kernel has noticed at both ends that they are up, if they are."""
         for intf in (self.intf1, self.intf2):
             with channel_of(intf.node) as channel:
-                settle(channel, intf.name)
+                wait_until_up(channel, intf.name)
 
     @classmethod
     def existing(cls, ends: Sequence[tuple[str, Any, int, str, Sequence[Request]]]) -> Any:

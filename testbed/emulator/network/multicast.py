@@ -30,12 +30,12 @@ from typing import Any, Protocol
 from agents import groups
 from agents.address_table import PORT
 from testbed.emulator.kernel import namespaces, rtnetlink
-from testbed.emulator.kernel.netlink import Channel
+from testbed.emulator.kernel.netlink import NetlinkSocket
 from testbed.emulator.kernel.nft import Nft, NftError
 from testbed.errors import TestbedError
 from testbed.records.fidelity import multicast_reach
 from testbed.records.fidelity.multicast_reach import device_names as devices
-from testbed.records.fidelity.packet_counts import Fanned
+from testbed.records.fidelity.packet_counts import MulticastCounts
 from topologies.graph import Graph
 from topologies.parts.elements import bridge_device, host_device
 
@@ -91,15 +91,15 @@ class Multicast:
         for nft in self._nft.values():
             nft.close()
 
-    def read(self, router: str) -> Fanned:
+    def read(self, router: str) -> MulticastCounts:
         """The counts of a router so far."""
         fanned = self._counted(router)
         return replace(fanned, withheld=self._missed(router, fanned))
 
-    def _counted(self, router: str) -> Fanned:
+    def _counted(self, router: str) -> MulticastCounts:
         names = devices(self._graph, router)
         inputs = dict(enumerate(names.values(), 1))
-        return Fanned(
+        return MulticastCounts(
             {
                 (names[came], _group(to)): packets
                 for (came, to), packets in self._set(router, "arrived").items()
@@ -129,14 +129,14 @@ class Multicast:
                     missed = self._due(port, fanned) - self._down.pop(port)
                     self._withheld[port[:2]] = self._withheld.get(port[:2], 0) + missed
 
-    def _due(self, port: Port, fanned: Fanned) -> int:
+    def _due(self, port: Port, fanned: MulticastCounts) -> int:
         """The number of multicasts so far of which a port should get a copy."""
         router, side, _ = port
         if side in (subnet.name for subnet in self._graph.subnets_of(router)):
             return multicast_reach.spread(self._graph, side, fanned)
-        return multicast_reach.due(self._graph, router, side, fanned)
+        return multicast_reach.expected_copies(self._graph, router, side, fanned)
 
-    def _missed(self, router: str, fanned: Fanned) -> dict[str, int]:
+    def _missed(self, router: str, fanned: MulticastCounts) -> dict[str, int]:
         """The largest number of copies that were not made so far, by side."""
         found = dict.fromkeys(multicast_reach.sides(self._graph, router), 0)
         found |= {side: missed for (at, side), missed in self._withheld.items() if at == router}
@@ -150,7 +150,7 @@ class Multicast:
         return _parse(listed)
 
     def _route(self, router: str, netns: int) -> None:
-        with namespaces.entered(netns), Channel(router) as channel:
+        with namespaces.in_netns(netns), NetlinkSocket(router) as channel:
             for subnet in self._graph.subnets_of(router):
                 device = bridge_device(subnet)
                 index = rtnetlink.link(channel, device).index
@@ -165,7 +165,7 @@ class Multicast:
         subnet = self._graph.subnet(host.subnet)
         near = [groups.ALL, multicast_reach.subnets(self._graph).index(subnet.name) + 1]
         name = host_device(host)
-        with namespaces.entered(own.netns), Channel(host.name) as channel:
+        with namespaces.in_netns(own.netns), NetlinkSocket(host.name) as channel:
             index = rtnetlink.link(channel, name).index
             requests = [
                 rtnetlink.route(IPv4Network(groups.address(group)), None, index, name)
@@ -249,6 +249,3 @@ def _parse(objects: list[dict[str, Any]]) -> dict[tuple[Any, str], int]:
             first, second = element["elem"]["val"]["concat"]
             found[first, second] = element["elem"]["counter"]["packets"]
     return found
-
-
-Node = WithInterfaces  # its former name

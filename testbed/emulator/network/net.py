@@ -62,7 +62,7 @@ class Network(mininet.net.Mininet):
         self.graph = graph
         self._ipv6 = ipv6
         self._shaped = shaped
-        self.shaping: shaping.Shaping | None = None
+        self.shaping: shaping.Shaper | None = None
         """The impairments of the graph's links."""
         self.built: bool
         self.routers: list[Any] = []
@@ -95,7 +95,7 @@ class Network(mininet.net.Mininet):
         if self._shaped:
             self.shaping = shaping.apply(self, graph)
 
-    def _adopt(self, world: bulk_build.World, graph: Graph) -> None:
+    def _adopt(self, world: bulk_build.BuiltNetwork, graph: Graph) -> None:
         """Makes Mininet's objects for the nodes and links that the kernel has."""
         ports: dict[str, int] = {}
         for router in graph.routers:
@@ -208,7 +208,7 @@ class Network(mininet.net.Mininet):
         if self.shaping is not None:
             self.shaping.close()
         nodes = [*self.hosts, *self.switches, *self.routers]
-        with teardown.awaited(nodes):
+        with teardown.wait_for_teardown(nodes):
             super().stop()
             for router in self.routers:
                 router.terminate()

@@ -24,7 +24,7 @@ import mininet.node
 from mininet.log import warn
 
 from testbed.emulator.kernel import namespaces, rtnetlink, sysctls
-from testbed.emulator.kernel.netlink import Channel, NetlinkError
+from testbed.emulator.kernel.netlink import NetlinkError, NetlinkSocket
 from testbed.emulator.network.bulk_build import namespace_problem
 from testbed.errors import TestbedError, UsageError
 
@@ -66,10 +66,10 @@ class Node(mininet.node.Node):
         return self._netns
 
     @contextmanager
-    def channel(self) -> Iterator[Channel]:
+    def channel(self) -> Iterator[NetlinkSocket]:
         """A netlink socket in the node's namespace."""
-        with namespaces.entered(self.netns):
-            channel = Channel(self.name)
+        with namespaces.in_netns(self.netns):
+            channel = NetlinkSocket(self.name)
         with channel:
             yield channel
 
@@ -94,12 +94,12 @@ class Node(mininet.node.Node):
         if not self.inNamespace:
             return namespaces.network()
         try:
-            descriptor = namespaces.new_network()
+            descriptor = namespaces.new_netns()
         except OSError as error:
             raise TestbedError(namespace_problem(self.name, error)) from error
-        with namespaces.entered(descriptor):
+        with namespaces.in_netns(descriptor):
             sysctls.apply(self.settings, self.name)
-            with Channel(self.name) as channel:
+            with NetlinkSocket(self.name) as channel:
                 channel.ask([rtnetlink.switch(rtnetlink.LOOPBACK, True, "lo")])
         return descriptor
 
@@ -113,7 +113,7 @@ class Node(mininet.node.Node):
             if self.inNamespace:  # cmd: mnexec, its options, what to run
                 cmd = ["mnexec", "-cd", *_OWN_MOUNTS, *cmd[2:]]
             try:
-                with namespaces.entered(self.netns):
+                with namespaces.in_netns(self.netns):
                     shell: subprocess.Popen[bytes] = super()._popen(cmd, **params)
             except FileNotFoundError as error:
                 remedy = "install Debian's package mininet, or in a clone: make setup-all"

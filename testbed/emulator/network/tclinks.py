@@ -102,7 +102,7 @@ class TCIntf(Intf, mininet.link.TCIntf):
         words = [word for name, on in features.items() for word in (name, "on" if on else "off")]
         netns = netns_of(self.node)
         try:
-            with namespaces.entered(netns):
+            with namespaces.in_netns(netns):
                 subprocess.run(
                     ["ethtool", "-K", self.name, *words], check=True, capture_output=True, text=True
                 )

@@ -15,7 +15,7 @@ from contextlib import contextmanager
 from typing import Any
 
 from testbed.emulator.kernel import namespaces, rtnetlink
-from testbed.emulator.kernel.netlink import Channel
+from testbed.emulator.kernel.netlink import NetlinkSocket
 from testbed.emulator.network.nodes import Node
 
 _GONE_S = 60.0
@@ -34,7 +34,7 @@ _log = logging.getLogger(__name__)
 
 
 @contextmanager
-def awaited(nodes: Sequence[Any]) -> Iterator[None]:
+def wait_for_teardown(nodes: Sequence[Any]) -> Iterator[None]:
     """Ends the nodes' namespaces in the block. Returns when the kernel has removed them.
 
     If a foreign process is still in a namespace, the namespace stays, and a warning names the
@@ -60,14 +60,14 @@ def _wait() -> None:
     The kernel removes namespaces in order, and the interfaces of a batch together, so this one is
     in the last batch. Both ends are in new namespaces, so the caller's namespace is not touched.
     """
-    near = namespaces.new_network()
+    near = namespaces.new_netns()
     try:
-        with namespaces.entered(near):
-            channel = Channel(_WATCHER)
+        with namespaces.in_netns(near):
+            channel = NetlinkSocket(_WATCHER)
     finally:
         os.close(near)
     with channel:
-        far = namespaces.new_network()
+        far = namespaces.new_netns()
         try:
             channel.ask([rtnetlink.veth(_WATCHER, 0, None, _WATCHED, 0, None, far)])
         finally:

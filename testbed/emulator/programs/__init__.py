@@ -1,7 +1,7 @@
-"""Programs as nodes: runs any implementation on the testbed's networks. A TOML file describes it.
+"""Programs as nodes: runs any implementation in place of the agents.
 
-`description` reads and checks the file; `catalog` finds a program or a protocol by its name.
-`driver` is the process that runs a program on every host. `_place` gives each program a machine of
-its own, `_speech` interprets its output, `_commands` runs further commands on its host, and
-`_questions` asks it what it knows. The TOML files here describe the shipped programs.
+`driver` is the process that runs a program on every host. It gets the same orders as agents, and
+writes the same trace. `_host_sandbox` gives each program a machine of its own, `_output_parser`
+reads its output, `_commands` runs further commands on its host, and `_polling` asks it for its
+state. `testbed.experiment.programs` reads the TOML file that describes a program.
 """

@@ -11,7 +11,7 @@ from time import monotonic_ns
 from typing import NamedTuple
 
 from testbed.emulator.programs import _host_sandbox
-from testbed.emulator.programs._event_loop import Loop
+from testbed.emulator.programs._event_loop import EventLoop
 from testbed.emulator.programs._node import READ_BYTES, HostProgram
 from testbed.emulator.programs._output_parser import printable
 
@@ -50,7 +50,7 @@ class _Command(NamedTuple):
 class Commands:
     """The commands that run now, by the number of their process."""
 
-    def __init__(self, loop: Loop) -> None:
+    def __init__(self, loop: EventLoop) -> None:
         self._loop = loop
         self._running: dict[int, _Command] = {}
 

@@ -12,7 +12,7 @@ from dataclasses import dataclass, field
 from typing import Any, NamedTuple
 
 from agents.parts.buffer import DUPLICATES
-from agents.runtime.shared_trace import Journal, Pages
+from agents.runtime.shared_trace import NodeTrace, SharedTrace
 from agents.streams import due_ns
 from agents.trace import Event
 
@@ -61,14 +61,14 @@ class Runs:
 
     def __init__(
         self,
-        journal: Journal,
+        journal: SharedTrace,
         nodes: int,
         report: Callable[[dict[str, Any]], None],
         renames: bool = False,
     ) -> None:
         """`renames` says whether the system gives ids of its own to multicasts."""
         self.active: dict[int, ProgramRun] = {}
-        self._pages = [Pages(journal, node) for node in range(nodes)]
+        self._pages = [NodeTrace(journal, node) for node in range(nodes)]
         self._report = report
         self._known: dict[str, Multicast] = {}
         self._names: dict[str, str] = {}

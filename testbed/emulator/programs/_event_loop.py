@@ -12,7 +12,7 @@ Work = Callable[[int], None]
 """Gets the time when it was due, or for a descriptor the time now, in monotonic nanoseconds."""
 
 
-class Loop:
+class EventLoop:
     """Calls work when a descriptor can be read, or when its time has come."""
 
     def __init__(self) -> None:

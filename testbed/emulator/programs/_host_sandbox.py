@@ -44,7 +44,7 @@ NOT_STARTED = 127
 
 
 @dataclass(frozen=True, slots=True)
-class Place:
+class HostSandbox:
     """The names and folders of one host."""
 
     name: str
@@ -56,7 +56,7 @@ class Place:
     user: str = ""
 
 
-class Life(NamedTuple):
+class RunningProgram(NamedTuple):
     """A running program: the first process of its host, and the program's pipes."""
 
     pid: int
@@ -82,8 +82,13 @@ class Ending(NamedTuple):
 
 
 def start(
-    place: Place, words: Sequence[str], env: Mapping[str, str], stop: int, *, apart: bool = False
-) -> Life:
+    place: HostSandbox,
+    words: Sequence[str],
+    env: Mapping[str, str],
+    stop: int,
+    *,
+    apart: bool = False,
+) -> RunningProgram:
     """Starts a program on a host whose network namespace the caller is in.
 
     `stop` is the signal that ends the program. `apart` gives its standard error a pipe of its own.
@@ -103,10 +108,12 @@ def start(
     finally:
         for descriptor in {home, stdin, stdout, stderr, status}:
             os.close(descriptor)
-    return Life(pid, to_stdin, from_stdout, from_stderr, from_status)
+    return RunningProgram(pid, to_stdin, from_stdout, from_stderr, from_status)
 
 
-def run(first: int, place: Place, words: Sequence[str], env: Mapping[str, str]) -> tuple[int, int]:
+def run(
+    first: int, place: HostSandbox, words: Sequence[str], env: Mapping[str, str]
+) -> tuple[int, int]:
     """Runs a command on the host whose first process has the number `first`. Returns the number of
     the process to wait for, and a pipe with its output.
     """
@@ -136,7 +143,7 @@ def _shell_status(status: int) -> int:
 
 
 def _live(
-    place: Place,
+    place: HostSandbox,
     words: Sequence[str],
     env: Mapping[str, str],
     stop: int,
@@ -214,7 +221,7 @@ def _only(descriptors: Sequence[int]) -> None:
     os.closerange(last, os.sysconf("SC_OPEN_MAX"))
 
 
-def _make_world(place: Place) -> None:
+def _make_world(place: HostSandbox) -> None:
     """Mounts the host's own files over those of the machine, visible only on this host."""
     socket.sethostname(place.name)
     ns.mount("proc", "/proc", "proc")
@@ -256,7 +263,7 @@ def _make_devices() -> None:
     os.symlink(f"/run/testbed/{LOG}", "/dev/log")
 
 
-def _become(place: Place, words: Sequence[str], env: Mapping[str, str]) -> NoReturn:
+def _become(place: HostSandbox, words: Sequence[str], env: Mapping[str, str]) -> NoReturn:
     """Replaces this process by the command. If that fails, the reason goes to its output."""
     try:
         os.setsid()

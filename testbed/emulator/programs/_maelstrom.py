@@ -18,8 +18,8 @@ from select import EPOLLIN, EPOLLOUT, epoll
 from typing import Any
 
 from testbed.emulator.programs._node import READ_BYTES, HostProgram
-from testbed.emulator.programs._output_parser import Lines, Said, printable
-from testbed.emulator.programs._transport import WIRES, TooLong, Wires
+from testbed.emulator.programs._output_parser import Lines, ProgramEvent, printable
+from testbed.emulator.programs._transport import WIRES, TooLong, Transport
 
 CLIENT = "c0"
 """The name under which the driver asks."""
@@ -92,7 +92,7 @@ class MaelstromNode(HostProgram):
         self._messages = Lines(LONGEST_MESSAGE)
         self._bridge = Bridge(self._cluster, self.number, self.life.stdin, self._has)
 
-    def sources(self) -> Mapping[int, Callable[[int], Iterator[Said]]]:
+    def sources(self) -> Mapping[int, Callable[[int], Iterator[ProgramEvent]]]:
         assert self.life is not None and self.life.stderr is not None
         return {
             self.life.stdout: self.hear,
@@ -100,7 +100,7 @@ class MaelstromNode(HostProgram):
             self._bridge.fileno(): self._carry,
         }
 
-    def hear(self, now_ns: int) -> Iterator[Said]:
+    def hear(self, now_ns: int) -> Iterator[ProgramEvent]:
         assert self.life is not None
         data = _read(self.life.stdout)
         lines = self._messages.take(data)
@@ -136,18 +136,18 @@ class MaelstromNode(HostProgram):
     def missing(self, others: int) -> str:
         return f"it has not answered {'`topology`' if self.up else '`init`'}"
 
-    def end(self) -> tuple[list[Said], str]:
+    def end(self) -> tuple[list[ProgramEvent], str]:
         said = [*self.hear(0), *self._hear_errors(0)]
         self._bridge.close()
         more, how = super().end()
         return [*said, *more], how
 
-    def _hear_errors(self, now_ns: int) -> Iterator[Said]:
+    def _hear_errors(self, now_ns: int) -> Iterator[ProgramEvent]:
         assert self.life is not None and self.life.stderr is not None
         data = _read(self.life.stderr)
         yield from self._understand(self._lines.take(data), data, now_ns)
 
-    def _carry(self, _now_ns: int) -> Iterator[Said]:
+    def _carry(self, _now_ns: int) -> Iterator[ProgramEvent]:
         self._bridge.carry()
         return iter(())
 
@@ -178,7 +178,7 @@ class Bridge:
         self._stdin = stdin
         self._unsaid = bytearray()
         """What the node's standard input has no room for yet."""
-        self._wires: Wires = cluster.wires(cluster.addresses, number)
+        self._wires: Transport = cluster.wires(cluster.addresses, number)
         self._epoll = epoll()
         self._epoll.register(self._wires.fileno(), EPOLLIN)
         self._asked: dict[int, str] = {}
@@ -206,7 +206,7 @@ class Bridge:
                     self._give(message)
                     self._stale = True
 
-    def hear(self, line: str) -> Iterator[Said]:
+    def hear(self, line: str) -> Iterator[ProgramEvent]:
         """Handles a line that the node printed, and yields the facts in it. Raises
         `ProtocolError`."""
         try:
@@ -259,13 +259,13 @@ class Bridge:
         self._wires.close()
         self._epoll.close()
 
-    def _answered(self, kind: str, body: dict[str, Any]) -> Iterator[Said]:
+    def _answered(self, kind: str, body: dict[str, Any]) -> Iterator[ProgramEvent]:
         request = self._asked.pop(body.get("in_reply_to", 0), "")
         if kind == "error" and (request, body.get("code")) != ("topology", NOT_SUPPORTED):
             said = f"{body.get('code')}: {printable(str(body.get('text', '')))}"
             raise ProtocolError(f"answered {request or 'a request'} with the error {said}")
         if request == "init":
-            yield Said("ready", "")
+            yield ProgramEvent("ready", "")
         elif request == "topology":
             self.ready = True
         elif request == "read":
@@ -274,7 +274,7 @@ class Bridge:
                 id = self._cluster.id(value)
                 if id is not None and id not in self._known:
                     self._known.add(id)
-                    yield Said("delivered", id)
+                    yield ProgramEvent("delivered", id)
 
     def _new(self, values: Any) -> set[object]:
         """The values that the node has not listed before. Each answer lists all multicasts so far,

@@ -16,9 +16,9 @@ from pathlib import Path
 
 from testbed.emulator.kernel import open_ports
 from testbed.emulator.programs import _host_sandbox
-from testbed.emulator.programs._host_sandbox import Ending, Life, Place
+from testbed.emulator.programs._host_sandbox import Ending, HostSandbox, RunningProgram
 from testbed.emulator.programs._log import HostLog
-from testbed.emulator.programs._output_parser import Ear, Lines, Said, printable
+from testbed.emulator.programs._output_parser import Lines, OutputParser, ProgramEvent, printable
 from testbed.emulator.programs._polling import Answers
 from testbed.emulator.programs._usage import children
 from testbed.experiment.programs.description import Program
@@ -67,9 +67,9 @@ class HostProgram:
         self.program = program
         self.number = number
         self.name = group.names[number]
-        self.place = Place(self.name, control / "own" / self.name, control, program.user)
+        self.place = HostSandbox(self.name, control / "own" / self.name, control, program.user)
         self.values = _values(program, group, number, self.place.folder, seed)
-        self.life: Life | None = None
+        self.life: RunningProgram | None = None
         self.up = False
         """Whether the program has reported that it is ready, or has opened its ports."""
         self.ready = False
@@ -89,7 +89,7 @@ class HostProgram:
         self._group = group
         self._lines, self._beside = Lines(), Lines()
         self.answers = Answers()
-        self._ear = Ear({**program.patterns, **program.events})
+        self._ear = OutputParser({**program.patterns, **program.events})
         self._log = HostLog(logs / f"{self.name}.log")
         self._last: deque[str] = deque(maxlen=1)
         self._second = self._count = self._bytes = 0
@@ -126,7 +126,7 @@ class HostProgram:
         """Whether the host is set up, and its program has been started."""
         return self.life is not None and bool(children(self.life.pid))
 
-    def sources(self) -> Mapping[int, Callable[[int], Iterator[Said]]]:
+    def sources(self) -> Mapping[int, Callable[[int], Iterator[ProgramEvent]]]:
         """The descriptors to watch while the program runs. Each has the method that reads it."""
         assert self.life is not None
         return {self.life.stdout: self.hear}
@@ -152,7 +152,7 @@ class HostProgram:
         mine |= {"HOME": folder, "TMPDIR": folder, "PATH": self.program.search_path}
         return {**USUAL, **os.environ, **mine}
 
-    def hear(self, now_ns: int) -> Iterator[Said]:
+    def hear(self, now_ns: int) -> Iterator[ProgramEvent]:
         """Reads the program's output so far."""
         assert self.life is not None
         try:
@@ -161,11 +161,11 @@ class HostProgram:
             return
         yield from self._understand(self._lines.take(data), data, now_ns)
 
-    def hear_beside(self, data: bytes, now_ns: int) -> Iterator[Said]:
+    def hear_beside(self, data: bytes, now_ns: int) -> Iterator[ProgramEvent]:
         """Reads the output of the command that runs beside the program."""
         yield from self._understand(self._beside.take(data), data, now_ns, "beside")
 
-    def hear_answer(self, answer: str) -> list[Said]:
+    def hear_answer(self, answer: str) -> list[ProgramEvent]:
         """Reads what the program has answered to `ask`, and returns what is new in it. The log has
         the first answer, so that patterns can be compared with it."""
         if self.answers.none:
@@ -180,7 +180,7 @@ class HostProgram:
         found = re.search(self.program.patterns["sent"], output, re.MULTILINE)
         return found["id"] if found else ""
 
-    def hear_syslog(self, now_ns: int) -> Iterator[Said]:
+    def hear_syslog(self, now_ns: int) -> Iterator[ProgramEvent]:
         """Reads what the program has sent to syslog(3) so far, or the first `AT_ONCE` lines."""
         for _ in range(AT_ONCE):
             try:
@@ -191,11 +191,11 @@ class HostProgram:
             text = line.decode(errors="replace")
             yield from self._understand([text], line + b"\n", now_ns, "syslog")
 
-    def end(self) -> tuple[list[Said], str]:
+    def end(self) -> tuple[list[ProgramEvent], str]:
         """Closes the pipes of a program that has ended. Returns its last output and how it
         ended."""
         assert self.life is not None
-        said: list[Said] = []
+        said: list[ProgramEvent] = []
         while True:  # the pipe still holds all its output
             try:
                 data = os.read(self.life.stdout, READ_BYTES)
@@ -261,7 +261,7 @@ class HostProgram:
 
     def _understand(
         self, lines: Sequence[str], data: bytes, now_ns: int, source: str = "output"
-    ) -> Iterator[Said]:
+    ) -> Iterator[ProgramEvent]:
         self._log.keep(source, data)
         if self._is_too_much(len(lines), len(data), now_ns):
             return

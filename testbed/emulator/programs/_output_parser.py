@@ -25,7 +25,7 @@ JSON_KINDS = {
 """For each key of a JSON line, the pattern that means the same."""
 
 
-class Said(NamedTuple):
+class ProgramEvent(NamedTuple):
     """One fact that a program reported, such as `ready`, or `delivered` with an id."""
 
     kind: str
@@ -57,13 +57,13 @@ class Lines:
         return [rest.decode(errors="replace")] if rest else []
 
 
-class Ear:
+class OutputParser:
     """Interprets the lines of one program."""
 
     def __init__(self, patterns: Mapping[str, str]) -> None:
         self._patterns = {kind: re.compile(pattern) for kind, pattern in patterns.items()}
 
-    def understand(self, line: str) -> Iterator[Said]:
+    def understand(self, line: str) -> Iterator[ProgramEvent]:
         """Yields the facts that a line reports, if any. A pattern takes precedence over the JSON
         key that means the same."""
         if line.startswith("{"):
@@ -71,7 +71,7 @@ class Ear:
         for kind, pattern in self._patterns.items():
             for match in pattern.finditer(line):
                 groups = match.groupdict()
-                yield Said(kind, groups.get("id") or groups.get("node") or "")
+                yield ProgramEvent(kind, groups.get("id") or groups.get("node") or "")
 
 
 def printable(line: str, most: int = 200) -> str:
@@ -82,7 +82,7 @@ def printable(line: str, most: int = 200) -> str:
     return plain if len(plain) <= most else f"{plain[: most - 3]}..."
 
 
-def _from_json(line: str) -> Iterator[Said]:
+def _from_json(line: str) -> Iterator[ProgramEvent]:
     try:
         found = json.loads(line)
     except (ValueError, RecursionError):
@@ -90,7 +90,7 @@ def _from_json(line: str) -> Iterator[Said]:
     if isinstance(found, dict):
         for key, kind in JSON_KINDS.items():
             if key in found:
-                yield Said(kind, str(found[key]))
+                yield ProgramEvent(kind, str(found[key]))
 
 
 def _is_json(data: bytes) -> bool:

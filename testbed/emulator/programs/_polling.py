@@ -11,7 +11,7 @@ from collections.abc import Iterable
 from select import EPOLLIN, EPOLLOUT, epoll
 from urllib.parse import urlsplit
 
-from testbed.emulator.programs._output_parser import Said
+from testbed.emulator.programs._output_parser import ProgramEvent
 
 SCHEME = "http://"
 MOST_BYTES = 1 << 24
@@ -22,9 +22,9 @@ class Answers:
     """The latest answer of one program."""
 
     def __init__(self) -> None:
-        self._before: frozenset[Said] | None = None
+        self._before: frozenset[ProgramEvent] | None = None
 
-    def news(self, said: Iterable[Said]) -> list[Said]:
+    def news(self, said: Iterable[ProgramEvent]) -> list[ProgramEvent]:
         """The facts of an answer that the one before did not have, in their order."""
         now = list(dict.fromkeys(said))
         before, self._before = self._before or frozenset(), frozenset(now)

@@ -34,7 +34,7 @@ class TooLong(Exception):
     """A message does not fit into a datagram."""
 
 
-class Wires(Protocol):
+class Transport(Protocol):
     """The connection of one node with all others."""
 
     def fileno(self) -> int: ...
@@ -46,7 +46,7 @@ class Wires(Protocol):
     def close(self) -> None: ...
 
 
-class Datagrams:
+class UdpTransport:
     """UDP: the network may lose a message."""
 
     def __init__(self, addresses: Sequence[Address], me: int) -> None:
@@ -85,7 +85,7 @@ class Outgoing:
     waiting: bytearray = field(default_factory=bytearray)
 
 
-class Connections:
+class TcpTransport:
     """TCP: a message arrives, however late, unless a node ends. Each node opens a connection to
     each other one that it sends to."""
 
@@ -133,7 +133,7 @@ class Connections:
     def _connect(self, to: int) -> Outgoing:
         # The driver is in another namespace by now. Tests are not, and may not change theirs.
         away = os.fstat(self._netns.fileno()).st_ino != os.stat(OWN).st_ino
-        with namespaces.entered(self._netns.fileno()) if away else nullcontext():
+        with namespaces.in_netns(self._netns.fileno()) if away else nullcontext():
             link = self._outgoing[to] = Outgoing(socket.socket())
         link.socket.setblocking(False)
         link.socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
@@ -189,8 +189,8 @@ class Connections:
         link.socket.close()
 
 
-WIRES: dict[str, Callable[[Sequence[Address], int], Wires]] = {
-    "udp": Datagrams,
-    "tcp": Connections,
+WIRES: dict[str, Callable[[Sequence[Address], int], Transport]] = {
+    "udp": UdpTransport,
+    "tcp": TcpTransport,
 }
 """The kinds by their name in a description (`description.WIRES`)."""

@@ -30,19 +30,19 @@ from time import monotonic_ns
 from typing import Any
 
 if __name__ == "__main__":  # python -I does not put the package on the path
-    sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
+    sys.path.insert(0, str(Path(__file__).resolve().parents[3]))
 
-from agents.address_table import Hosts
+from agents.address_table import AddressTable
 from agents.parts.membership_notes import JOINED
-from agents.runtime.shared_trace import SUFFIX, Journal
+from agents.runtime.shared_trace import SUFFIX, SharedTrace
 from testbed.emulator.kernel import namespaces as ns
 from testbed.emulator.programs import _host_sandbox, _usage
 from testbed.emulator.programs._commands import Commands, Result
 from testbed.emulator.programs._deliveries import Multicast, Runs
-from testbed.emulator.programs._event_loop import Loop
+from testbed.emulator.programs._event_loop import EventLoop
 from testbed.emulator.programs._maelstrom import Cluster, MaelstromNode
 from testbed.emulator.programs._node import Group, HostProgram
-from testbed.emulator.programs._output_parser import Said
+from testbed.emulator.programs._output_parser import ProgramEvent
 from testbed.emulator.programs._polling import Get
 from testbed.experiment.programs import description
 from testbed.experiment.programs.note_names import EXCHANGED, MEMORY, PROCESSOR
@@ -75,7 +75,7 @@ class Driver:
     """The driver's process: its programs, its timers, and its connection to the harness."""
 
     def __init__(
-        self, channel: socket.socket, nodes: Sequence[HostProgram], journal: Journal
+        self, channel: socket.socket, nodes: Sequence[HostProgram], journal: SharedTrace
     ) -> None:
         self.nodes = nodes
         self.program = nodes[0].program
@@ -84,7 +84,7 @@ class Driver:
         self._runs = Runs(
             journal, len(nodes), self._report, renames="sent" in self.program.patterns
         )
-        self._loop = Loop()
+        self._loop = EventLoop()
         self._commands = Commands(self._loop)
         self._waiting: deque[tuple[HostProgram, int]] = deque()
         """Programs to start, each with the descriptor of its host's network namespace."""
@@ -258,7 +258,9 @@ class Driver:
 
     # The output of the programs
 
-    def _hear(self, node: HostProgram, hear: Callable[[int], Iterator[Said]], now_ns: int) -> None:
+    def _hear(
+        self, node: HostProgram, hear: Callable[[int], Iterator[ProgramEvent]], now_ns: int
+    ) -> None:
         for said in hear(now_ns):
             self._take(node, said, now_ns)
         if node.why:
@@ -268,7 +270,7 @@ class Driver:
         for said in node.hear_syslog(now_ns):
             self._take(node, said, now_ns)
 
-    def _take(self, node: HostProgram, said: Said, now_ns: int) -> None:
+    def _take(self, node: HostProgram, said: ProgramEvent, now_ns: int) -> None:
         if said.kind == "ready":
             node.up = True
         elif said.kind == "delivered":
@@ -514,7 +516,7 @@ def main(arguments: list[str]) -> int:
     resource.setrlimit(resource.RLIMIT_NOFILE, (most, most))
     program = description.parse(options.program)
     program = replace(program, options={**program.options, **options.options})
-    hosts = Hosts.load(options.hosts)
+    hosts = AddressTable.load(options.hosts)
     addresses = [hosts.address(node) for node in range(len(hosts))]
     group = Group([f"h{node + 1}" for node in range(len(hosts))], addresses)
     (options.control / "hosts").write_text(group.table())
@@ -528,7 +530,7 @@ def main(arguments: list[str]) -> int:
     ]
     channel = socket.socket(fileno=0)
     channel.setblocking(False)
-    journal = Journal(f"{options.trace}/{options.number}{SUFFIX}")
+    journal = SharedTrace(f"{options.trace}/{options.number}{SUFFIX}")
     driver = Driver(channel, nodes, journal)
     try:
         driver.serve()

@@ -50,7 +50,7 @@ class Port:
 
 
 @dataclass(frozen=True, slots=True)
-class Shaped:
+class ShapingCounts:
     """The backend's counts for one port since it was applied."""
 
     passed: int
@@ -133,7 +133,7 @@ class Backend(abc.ABC):
         """The present impairments by `Port.way`. Ports without one are not listed."""
 
     @abc.abstractmethod
-    def counted(self, netns: int) -> dict[str, Shaped]:
+    def counted(self, netns: int) -> dict[str, ShapingCounts]:
         """Packets passed and dropped by `Port.way`; exact once traffic has stopped."""
 
     def change(self, netns: int, port: Port) -> None:
@@ -197,7 +197,7 @@ class _OneNode:
         return self
 
 
-def asked(impairment: Impairment) -> dict[str, float | str]:
+def nondefault_fields(impairment: Impairment) -> dict[str, float | str]:
     """The fields of an impairment that differ from their defaults, by name."""
     return {
         field.name: getattr(impairment, field.name)
@@ -215,7 +215,7 @@ def ports(graph: Graph, later: Later | None = None) -> Iterator[Port]:
     later = later or {}
     for port in _all_ports(graph):
         changes = tuple(later.get((port.router, port.way), ()))
-        if asked(port.impairment) or changes:
+        if nondefault_fields(port.impairment) or changes:
             yield dataclasses.replace(port, later=changes)
 
 
@@ -235,6 +235,3 @@ def _all_ports(graph: Graph) -> Iterator[Port]:
     for link in graph.links:
         yield Port(link.upper, link_device(link, "upper"), link.lower, False, link.down)
         yield Port(link.lower, link_device(link, "lower"), link.upper, False, link.up)
-
-
-Node = WithNamespace  # its former name

@@ -12,12 +12,12 @@ import os
 from collections.abc import Iterator, Sequence
 
 from testbed.emulator.kernel import namespaces
-from testbed.emulator.shaping.backend import Backend, Later, Port, asked, ports
+from testbed.emulator.shaping.backend import Backend, Later, Port, nondefault_fields, ports
 from testbed.emulator.shaping.frame_relay import Relay
 from testbed.emulator.shaping.netem import Netem
 from testbed.emulator.shaping.nfqueue import Nfqueue
 from testbed.emulator.shaping.nftables import Nftables
-from testbed.errors import ShapingError, UsageError, near
+from testbed.errors import ShapingError, UsageError, suggest_names
 from topologies.graph import Graph, Impairment
 
 BACKENDS: tuple[Backend, ...] = (Nftables(), Netem(), Nfqueue())
@@ -36,7 +36,7 @@ def choose(graph: Graph, only: str | None = None, later: Later | None = None) ->
     candidates = [each for each in BACKENDS if only in (None, each.name)]
     if not candidates:
         names = [each.name for each in BACKENDS]
-        raise UsageError(f"shaping backend {only}: unknown; {near(str(only), names)}")
+        raise UsageError(f"shaping backend {only}: unknown; {suggest_names(str(only), names)}")
     wanted = list(ports(graph, later))
     return choose_for(wanted, candidates) if wanted else None
 
@@ -45,24 +45,24 @@ def choose_for(wanted: list[Port], candidates: Sequence[Backend]) -> Backend:
     """The first candidate that supports the impairments of all ports. Raises ShapingError."""
     reasons = []
     for backend in candidates:
-        reason = unable(backend, wanted) or probed(backend)
+        reason = unsupported_field(backend, wanted) or probed(backend)
         if reason is None:
             return backend
         reasons.append(f"{backend.name}: {reason}")
     raise ShapingError(f"{_first(wanted)}: no backend supports it here; {'; '.join(reasons)}")
 
 
-def able() -> list[str]:
+def usable_backends() -> list[str]:
     """The names of the backends that work on this kernel."""
     return [backend.name for backend in BACKENDS if probed(backend) is None]
 
 
-def unable(backend: Backend, wanted: list[Port]) -> str | None:
+def unsupported_field(backend: Backend, wanted: list[Port]) -> str | None:
     """The first wanted field that the backend does not support on any kernel."""
     for port, impairment in _impairments(wanted):
         if port.later and not backend.changes:
             return f"cannot change {port.to}'s link during a run"
-        for field in asked(impairment):
+        for field in nondefault_fields(impairment):
             if field not in backend.can:
                 return f"gives {', '.join(sorted(backend.can))} only, not {port.to}'s {field}"
         refusal = backend.refusal(impairment)
@@ -90,7 +90,7 @@ def probed(backend: Backend) -> str | None:
     if backend in _working:
         return None
     try:
-        netns = namespaces.new_network()
+        netns = namespaces.new_netns()
     except OSError as error:
         return f"no network namespace to try it in: {error.strerror}; run as root or inside a lab"
     try:
@@ -104,12 +104,12 @@ def probed(backend: Backend) -> str | None:
 
 def _first(wanted: list[Port]) -> str:
     # The impairment with the most fields tells the reader most.
-    port, impairment = max(_impairments(wanted), key=lambda each: len(asked(each[1])))
+    port, impairment = max(_impairments(wanted), key=lambda each: len(nondefault_fields(each[1])))
     return f"{port.to}: {_worded(impairment)}"
 
 
 def _worded(impairment: Impairment) -> str:
     return ", ".join(
         f"{field} = {value if isinstance(value, str) else format(value, 'g')}"
-        for field, value in asked(impairment).items()
+        for field, value in nondefault_fields(impairment).items()
     )

@@ -12,8 +12,8 @@ from collections import Counter
 from collections.abc import Sequence
 
 from testbed.emulator.kernel import raw_sockets, rtnetlink
-from testbed.emulator.kernel.namespaces import entered
-from testbed.emulator.kernel.netlink import Channel, NetlinkError
+from testbed.emulator.kernel.namespaces import in_netns
+from testbed.emulator.kernel.netlink import NetlinkError, NetlinkSocket
 from testbed.emulator.shaping.backend import Nodes, Port
 from testbed.emulator.shaping.nfqueue import Nfqueue, QueueProcess, plain
 from testbed.errors import ShapingError
@@ -33,7 +33,7 @@ class Relay(Nfqueue):
 
     def probe(self, netns: int) -> str | None:
         try:
-            with entered(netns):
+            with in_netns(netns):
                 raw_sockets.tap("lo").close()
         except OSError as error:
             return f"no packet sockets: {error.strerror}; the kernel needs CONFIG_PACKET"
@@ -53,7 +53,7 @@ class Relay(Nfqueue):
         taps = []
         try:
             _bridged(netns, False)
-            with entered(netns):
+            with in_netns(netns):
                 taps = [raw_sockets.tap(entry) for entry in entries]
             # Two networks may have links of the same name.
             key = f"{node} {netns}"
@@ -121,7 +121,7 @@ os.register_at_fork(after_in_child=_lent.clear)
 
 def _bridged(netns: int, bridged: bool) -> None:
     """Joins the ends of a cable by the bridge of the kernel, or parts them."""
-    with entered(netns), Channel(BRIDGE) as channel:
+    with in_netns(netns), NetlinkSocket(BRIDGE) as channel:
         bridge = rtnetlink.link(channel, BRIDGE).index if bridged else 0
         channel.ask(
             [rtnetlink.join(rtnetlink.link(channel, end).index, bridge, end) for end in ("1", "2")]

@@ -22,18 +22,18 @@ from dataclasses import replace
 from typing import Any, NamedTuple
 
 from testbed.emulator.kernel import rtnetlink, snmp
-from testbed.emulator.kernel.namespaces import entered
+from testbed.emulator.kernel.namespaces import in_netns
 from testbed.emulator.kernel.netlink import (
     CREATE,
     REPLACE,
-    Channel,
     NetlinkError,
+    NetlinkSocket,
     Request,
     attribute,
     attributes,
     text,
 )
-from testbed.emulator.shaping.backend import Backend, Nodes, Port, Shaped
+from testbed.emulator.shaping.backend import Backend, Nodes, Port, ShapingCounts
 from testbed.errors import ShapingError
 from topologies.parts.errors import GraphError
 from topologies.parts.impairments import Distribution, Impairment
@@ -74,7 +74,7 @@ class Qdisc(NamedTuple):
 
     device_index: int
     impairment: Impairment
-    shaped: Shaped
+    shaped: ShapingCounts
 
 
 class Netem(Backend):
@@ -147,7 +147,7 @@ class Netem(Backend):
     def read_back(self, netns: int) -> dict[str, Impairment]:
         return {name: qdisc.impairment for name, qdisc in _named(netns)}
 
-    def counted(self, netns: int) -> dict[str, Shaped]:
+    def counted(self, netns: int) -> dict[str, ShapingCounts]:
         return {
             name: replace(qdisc.shaped, emptied=self._emptied[netns, name])
             for name, qdisc in _named(netns)
@@ -193,7 +193,7 @@ def replaced(index: int, device: str, impairment: Impairment) -> Request:
     if impairment.jitter_ms:
         options += attribute(_DISTRIBUTION, _table(impairment.jitter_distribution))
     if impairment.burst_packets is not None:
-        worsens, ends = impairment.spells
+        worsens, ends = impairment.transition_probabilities
         keeps = 1 - impairment.bad_loss_ratio
         chances = map(encoded_ratio, (worsens, ends, keeps, impairment.good_loss_ratio))
         options += attribute(_LOSS, attribute(_GILBERT_ELLIOTT, _FOUR.pack(*chances)))
@@ -251,7 +251,9 @@ def parse(answer: bytes) -> Qdisc | None:
         packets = struct.unpack("=Q", stats[_PACKETS64])[0]
     waiting, _, dropped = struct.unpack_from("=III", stats[_QUEUE])
     doubtful = packets if duplicate or corrupt else 0
-    return Qdisc(index, held, Shaped(packets, dropped, None, held=waiting, doubtful=doubtful))
+    return Qdisc(
+        index, held, ShapingCounts(packets, dropped, None, held=waiting, doubtful=doubtful)
+    )
 
 
 def _losses(loss: int, options: dict[int, bytes]) -> dict[str, Any]:
@@ -268,12 +270,12 @@ def _losses(loss: int, options: dict[int, bytes]) -> dict[str, Any]:
     }
 
 
-def _channel(netns: int, where: str) -> Channel:
-    with entered(netns):
-        return Channel(where)
+def _channel(netns: int, where: str) -> NetlinkSocket:
+    with in_netns(netns):
+        return NetlinkSocket(where)
 
 
-def _queues(channel: Channel) -> Iterator[Qdisc]:
+def _queues(channel: NetlinkSocket) -> Iterator[Qdisc]:
     question = _TCMSG.pack(0, 0, 0, 0, 0)
     for answer in channel.fetch(_GETQDISC, question, "list the queueing disciplines"):
         qdisc = parse(answer)
@@ -281,7 +283,7 @@ def _queues(channel: Channel) -> Iterator[Qdisc]:
             yield qdisc
 
 
-def _queue(channel: Channel, device: str) -> Qdisc:
+def _queue(channel: NetlinkSocket, device: str) -> Qdisc:
     """The netem queue of one device. The other devices of a large router are not read."""
     question = _TCMSG.pack(0, rtnetlink.link(channel, device).index, 0, _ROOT, 0)
     (answer,) = channel.fetch(_GETQDISC, question, f"look at the queue of {device}", dump=False)
@@ -296,7 +298,7 @@ def _handed(netns: int) -> int:
     The copies that a bridge makes of a multicast need no extra count, because each device gets only
     one, and so does the router's IP layer.
     """
-    with entered(netns):
+    with in_netns(netns):
         counts = snmp.read("snmp")
     return counts["Udp"]["OutDatagrams"] + counts["Ip"]["InReceives"]
 

@@ -28,9 +28,9 @@ from threading import Lock
 from typing import Any
 
 from testbed.emulator.kernel import nfqueue, rtnetlink
-from testbed.emulator.kernel.namespaces import entered
-from testbed.emulator.kernel.netlink import Channel, NetlinkError
-from testbed.emulator.shaping.backend import Backend, Nodes, Port, Shaped
+from testbed.emulator.kernel.namespaces import in_netns
+from testbed.emulator.kernel.netlink import NetlinkError, NetlinkSocket
+from testbed.emulator.shaping.backend import Backend, Nodes, Port, ShapingCounts
 from testbed.errors import ShapingError
 from topologies.parts.elements import Impairment
 
@@ -68,7 +68,7 @@ class Nfqueue(Backend):
 
     def probe(self, netns: int) -> str | None:
         try:
-            with entered(netns):
+            with in_netns(netns):
                 rules = nfqueue.Rules()
                 rules.queue([nfqueue.Queued(nfqueue.POSTROUTING, "lo")])
                 rules.close()
@@ -111,7 +111,7 @@ class Nfqueue(Backend):
         descriptors: list[socket.socket] = []
         try:
             links = _links(netns, node)
-            with entered(netns):
+            with in_netns(netns):
                 table = nfqueue.Rules()
                 table.queue([*rules])
                 table.close()
@@ -136,7 +136,7 @@ class Nfqueue(Backend):
         self._whole |= {node} if whole else set()
 
     def read_back(self, netns: int) -> dict[str, Impairment]:
-        with entered(netns):
+        with in_netns(netns):
             table = nfqueue.Rules()
             listed = table.listed()
             table.close()
@@ -150,9 +150,9 @@ class Nfqueue(Backend):
             if rule in listed
         }
 
-    def counted(self, netns: int) -> dict[str, Shaped]:
+    def counted(self, netns: int) -> dict[str, ShapingCounts]:
         return {
-            way: Shaped(
+            way: ShapingCounts(
                 passed=each["passed"],
                 dropped=each["lost"],
                 dropped_udp=each["lost_udp"],
@@ -180,7 +180,7 @@ class Nfqueue(Backend):
         self._process_of(node).ask(order)
 
     def clear(self, netns: int) -> None:
-        with entered(netns):
+        with in_netns(netns):
             table = nfqueue.Rules()
             table.remove()
             table.close()
@@ -188,7 +188,7 @@ class Nfqueue(Backend):
     def dropped(self) -> dict[str, int]:
         found = {}
         for netns, node in self._names.items():
-            with entered(netns):
+            with in_netns(netns):
                 found[node] = nfqueue.overflows()
         return found
 
@@ -320,11 +320,11 @@ def _copies(nodes: Nodes, port: Port) -> socket.socket:
     """A socket for a port's copies. Packets that are sent through it do not pass the port again."""
     if port.inward:
         # From the other end of the host's link, with an address that the rule ignores.
-        with entered(nodes.get(port.to).netns):
+        with in_netns(nodes.get(port.to).netns):
             frames = socket.socket(socket.AF_PACKET, socket.SOCK_RAW, 0)
         frames.bind((port.far, 0))
         return frames
-    with entered(nodes.get(port.router).netns):
+    with in_netns(nodes.get(port.router).netns):
         raw = socket.socket(socket.AF_INET, socket.SOCK_RAW, socket.IPPROTO_RAW)
         raw.setsockopt(socket.SOL_SOCKET, socket.SO_MARK, nfqueue.MARK)
         raw.setsockopt(socket.SOL_SOCKET, socket.SO_BINDTODEVICE, port.device.encode())
@@ -334,5 +334,5 @@ def _copies(nodes: Nodes, port: Port) -> socket.socket:
 
 
 def _links(netns: int, node: str) -> dict[str, rtnetlink.LinkInfo]:
-    with entered(netns), Channel(node) as channel:
+    with in_netns(netns), NetlinkSocket(node) as channel:
         return {link.name: link for link in rtnetlink.links(channel)}

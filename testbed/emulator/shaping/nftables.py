@@ -15,7 +15,7 @@ from dataclasses import replace
 from typing import Any, NamedTuple
 
 from testbed.emulator.kernel.nft import Nft, NftError
-from testbed.emulator.shaping.backend import Backend, Nodes, Port, Shaped
+from testbed.emulator.shaping.backend import Backend, Nodes, Port, ShapingCounts
 from testbed.errors import ShapingError
 from topologies.parts.elements import Impairment
 
@@ -89,7 +89,7 @@ class Nftables(Backend):
             for way, ratio in parse_ratios(objects, place).items()
         }
 
-    def counted(self, netns: int) -> dict[str, Shaped]:
+    def counted(self, netns: int) -> dict[str, ShapingCounts]:
         return {
             way: shaped
             for place, objects in self._tables(netns)
@@ -189,7 +189,7 @@ def parse_ratios(objects: Sequence[dict[str, Any]], place: Place) -> dict[str, f
     return ratios
 
 
-def parse_counts(objects: Sequence[dict[str, Any]], place: Place) -> dict[str, Shaped]:
+def parse_counts(objects: Sequence[dict[str, Any]], place: Place) -> dict[str, ShapingCounts]:
     """Passed and dropped packets by `Port.way`."""
     lost: dict[str, dict[str, int]] = {"lost_udp": {}, "lost_other": {}}
     for each in objects:
@@ -201,7 +201,7 @@ def parse_counts(objects: Sequence[dict[str, Any]], place: Place) -> dict[str, S
     counts = {}
     for device, _, offered in _ports_of(objects):
         udp, other = lost["lost_udp"][device], lost["lost_other"][device]
-        counts[_way(device, place)] = Shaped(offered - udp - other, udp + other, udp)
+        counts[_way(device, place)] = ShapingCounts(offered - udp - other, udp + other, udp)
     return counts
 
 

@@ -39,13 +39,13 @@ from pathlib import Path
 from typing import Any
 
 if __name__ == "__main__":  # started by its path, with -I, so the project is not in sys.path yet
-    sys.path.insert(0, str(Path(__file__).resolve().parent.parent.parent))
+    sys.path.insert(0, str(Path(__file__).resolve().parents[3]))
 
 from agents.seeds import derive
 from testbed.emulator.kernel import nfqueue, raw_sockets
 from testbed.emulator.kernel.packets import UDP, damaged, fragments, is_fragment
 from topologies.parts.impairments import Impairment
-from topologies.parts.link_model import FULL, NS_A_MS, Copy, Medium
+from topologies.parts.link_model import FULL, NS_A_MS, Copy, LinkModel
 
 AT_ONCE = 64
 """The most packets to read from one queue before packets that are due are sent, and the most
@@ -83,7 +83,7 @@ class Link:
     ) -> None:
         self.node = node
         self.random = derive(seed, "link", about["name"])
-        self.medium = Medium(Impairment(**about["impairment"]), self.random)
+        self.medium = LinkModel(Impairment(**about["impairment"]), self.random)
         self.device: int = about["device"]
         self.frame: bytes | None = None
         if about["mac"] is not None:
@@ -464,6 +464,3 @@ if __name__ == "__main__":
     gc.freeze()
     gc.disable()  # nothing here makes cycles, and a collection would make packets late
     serve(socket.socket(fileno=0))
-
-
-Node = QueuedNamespace  # its former name

@@ -16,9 +16,9 @@ from testbed.emulator.shaping.backend import (
     Later,
     Nodes,
     Port,
-    Shaped,
-    asked,
+    ShapingCounts,
     by_router,
+    nondefault_fields,
     ports,
 )
 from testbed.emulator.shaping.backend_choice import choose
@@ -36,7 +36,7 @@ MOST_LINKS = 8
 """More links than any path has. A hierarchy of two levels has six between two hosts."""
 
 
-class Shaping:
+class Shaper:
     """The impairments of one network. `backend` is "none" if the graph has none."""
 
     def __init__(
@@ -95,7 +95,7 @@ class Shaping:
                 held = self._backend.read_back(self._netns[node])
                 compare(self._backend, its_ports, held)
 
-    def counted(self) -> dict[tuple[str, str], Shaped]:
+    def counted(self) -> dict[tuple[str, str], ShapingCounts]:
         """Packets passed and dropped by (router, `Port.way`); exact once traffic has stopped.
 
         Empty if the backend has ended.
@@ -132,7 +132,7 @@ class Shaping:
             if (more := packets - self._forgiven.get(node, 0))
         ]
 
-    def forgive(self) -> None:
+    def discard_losses(self) -> None:
         """Removes any overload so far from `complaints`."""
         if self._backend is not None and not self._backend.dead():
             self._forgiven = self._backend.dropped()
@@ -205,7 +205,7 @@ def apply(
     only: str | None = None,
     seed: int = 0,
     later: Later | None = None,
-) -> Shaping:
+) -> Shaper:
     """Applies the impairments of the graph to a network that is up, and reads them back from the
     kernel.
 
@@ -213,10 +213,10 @@ def apply(
     may get during a run. A network that has applied them itself lets go of them. Raises
     ShapingError.
     """
-    own: Shaping | None = getattr(net, "shaping", None)
+    own: Shaper | None = getattr(net, "shaping", None)
     if own is not None:
         own.remove()
-    shaping = Shaping(net, choose(graph, only, later), list(ports(graph, later)), seed)
+    shaping = Shaper(net, choose(graph, only, later), list(ports(graph, later)), seed)
     try:
         shaping.apply()
     except BaseException:
@@ -245,7 +245,7 @@ def compare(backend: Backend, wanted: Sequence[Port], held: Mapping[str, Impairm
     for way in sorted(set(held) - {port.way for port in wanted}):
         raise ShapingError(
             f"{wanted[0].router} {way}: the kernel has an unexpected impairment, "
-            f"{asked(held[way])}; remove it, or make the network anew"
+            f"{nondefault_fields(held[way])}; remove it, or make the network anew"
         )
 
 

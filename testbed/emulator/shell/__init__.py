@@ -1,6 +1,6 @@
 """Opens Mininet's command line on a network, in a lab, or runs a script that does.
 
-`commands` is the command line, and `scripts` runs files that were written for Mininet.
+`mininet_cli` is the command line, and `scripts` runs files that were written for Mininet.
 """
 
 from testbed.emulator.shell.launch import main, open_on

@@ -52,7 +52,7 @@ def options(text: str) -> dict[str, Any] | None:
     return found
 
 
-def carried_out(node: network.Node, command: str) -> bool:
+def emulate_tc(node: network.Node, command: str) -> bool:
     """Applies a command that would need netem. Returns False if the shell should run the command.
 
     Raises ShapingError if the command cannot be applied.
@@ -86,7 +86,7 @@ def install() -> None:
 
     def send_or_apply(node: network.Node, *words: Any, **params: Any) -> None:
         listed = words[0] if words and isinstance(words[0], list) else words
-        done = carried_out(node, " ".join(map(str, listed)))
+        done = emulate_tc(node, " ".join(map(str, listed)))
         send(node, *(["true"] if done else words), **params)
 
     network.Node.sendCmd = send_or_apply

@@ -1,14 +1,11 @@
-"""Faults as data: the `[[faults]]` tables of an experiment file.
+"""Faults as data: the `[[faults]]` tables of an experiment file, see docs/faults.md.
 
-This module reads the tables. `kinds` has a record for each kind of fault. `drawing` draws the nodes
+`kinds` has a record for each kind of fault, and `parsing` reads the tables. `sampling` draws nodes
 and times from the run's seed. The result is a `timeline`: the steps of all faults, and which nodes
 are correct at any time. `weather` reads files about links that change over time.
 
-Nothing here touches a host. `testbed.emulator.hosts.fault_injector` carries out a timeline on
-hosts, and `testbed.simulator.events.fault_injector` in virtual time.
-
-A mistake in a table is a `UsageError` of one line, before a network is built. docs/faults.md
-describes the tables.
+Nothing here touches a host. The emulator and the simulator each have a `fault_injector`, which
+carries out a timeline.
 """
 
 from testbed.experiment.faults.kinds import KINDS, Fault, Selector, after_source

@@ -142,7 +142,7 @@ def _short(value: object) -> str:
 
 
 @dataclass(frozen=True)
-class Spell:
+class Occurrence:
     """One occurrence of a fault: at some nodes, from one time to another, in seconds since the
     start."""
 
@@ -155,11 +155,11 @@ class Spell:
     round_s: float
 
 
-Course = Callable[[Spell, Random], Iterator[tuple[float, str, tuple[int, ...]]]]
+Course = Callable[[Occurrence, Random], Iterator[tuple[float, str, tuple[int, ...]]]]
 """Turns a spell into steps: the time of each step, its name, and its nodes."""
 
 
-def lasting(spell: Spell, _: Random) -> Iterator[tuple[float, str, tuple[int, ...]]]:
+def lasting(spell: Occurrence, _: Random) -> Iterator[tuple[float, str, tuple[int, ...]]]:
     """A first step and, if the spell ends by itself, a last one."""
     first, *last = spell.fault.record.steps
     yield spell.at_s, first, spell.nodes
@@ -172,7 +172,7 @@ GOODBYE_S = 3.0
 seconds for the news to spread."""
 
 
-def leaving(spell: Spell, _: Random) -> Iterator[tuple[float, str, tuple[int, ...]]]:
+def leaving(spell: Occurrence, _: Random) -> Iterator[tuple[float, str, tuple[int, ...]]]:
     """Says goodbye, ends, and starts again if the spell ends by itself."""
     goodbye, end, back = spell.fault.record.steps
     yield spell.at_s, goodbye, spell.nodes
@@ -186,20 +186,20 @@ SLOW_PERIOD_S = 0.1
 machine such turns."""
 
 
-def slow(spell: Spell, _: Random) -> Iterator[tuple[float, str, tuple[int, ...]]]:
+def slow(spell: Occurrence, _: Random) -> Iterator[tuple[float, str, tuple[int, ...]]]:
     """Runs for its share of every period, then waits for the rest."""
     share, period_s = spell.fault.share or 0.0, spell.fault.period_s or SLOW_PERIOD_S
     return _turns(spell, period_s, share * period_s, (1 - share) * period_s)
 
 
-def flapping(spell: Spell, _: Random) -> Iterator[tuple[float, str, tuple[int, ...]]]:
+def flapping(spell: Occurrence, _: Random) -> Iterator[tuple[float, str, tuple[int, ...]]]:
     """Is down for its share of every period, then up for the rest."""
     share, period_s = spell.fault.share or 0.0, spell.fault.period_s or 0.0
     return _turns(spell, period_s, 0.0, share * period_s)
 
 
 def _turns(
-    spell: Spell, period_s: float, first_s: float, length_s: float
+    spell: Occurrence, period_s: float, first_s: float, length_s: float
 ) -> Iterator[tuple[float, str, tuple[int, ...]]]:
     """Off in every period, from `first_s` after its begin for `length_s`."""
     off, on = spell.fault.record.steps
@@ -210,7 +210,7 @@ def _turns(
         turn += 1
 
 
-def churning(spell: Spell, rng: Random) -> Iterator[tuple[float, str, tuple[int, ...]]]:
+def churning(spell: Occurrence, rng: Random) -> Iterator[tuple[float, str, tuple[int, ...]]]:
     """Each node leaves and comes back, at random times of its own."""
     leave, back = spell.fault.record.steps
     leave_ratio, away_rounds = spell.fault.leave_ratio or 0.0, spell.fault.away_rounds or 0.0
@@ -227,7 +227,7 @@ def churning(spell: Spell, rng: Random) -> Iterator[tuple[float, str, tuple[int,
             yield at_s, back, (node,)
 
 
-def by_rows(spell: Spell, _: Random) -> Iterator[tuple[float, str, tuple[int, ...]]]:
+def by_rows(spell: Occurrence, _: Random) -> Iterator[tuple[float, str, tuple[int, ...]]]:
     """A step for each row of the profile, with the row's number instead of nodes."""
     (step,) = spell.fault.record.steps
     for number, row in enumerate(spell.fault.profile or ()):

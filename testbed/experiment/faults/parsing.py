@@ -11,7 +11,7 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Any
 
-from testbed.errors import UsageError, near
+from testbed.errors import UsageError, suggest_names
 from testbed.experiment.faults import weather
 from testbed.experiment.faults.kinds import (
     DOMAINS,
@@ -90,18 +90,18 @@ def check(source: str, tables: object) -> list[dict[str, Any]]:
 def _fault(where: str, table: Mapping[str, Any], folder: Path) -> Fault:
     kind = table.get("kind")
     if kind not in KINDS:
-        raise UsageError(f"{where}: kind = {kind!r}; {near(str(kind), KINDS)}")
+        raise UsageError(f"{where}: kind = {kind!r}; {suggest_names(str(kind), KINDS)}")
     where = f"{where}, {kind}"
     record = KINDS[str(kind)]
     for name in table:
         if name not in ("kind", *record.fields):
-            raise UsageError(f"{where}: no field {name}; {near(name, record.fields)}")
+            raise UsageError(f"{where}: no field {name}; {suggest_names(name, record.fields)}")
     for name in record.needs:
         if name not in table:
             raise UsageError(f"{where}: {name} is missing; add it")
     values = {name: _value(where, name, value) for name, value in table.items()}
     if "profile" in values:
-        values["profile"] = weather.load(where, folder / text.place(values["profile"]))
+        values["profile"] = weather.load(where, folder / text.user_path(values["profile"]))
     _check_times(where, record, values)
     _check_place(where, record, values)
     return Fault(**values)
@@ -130,7 +130,7 @@ def _value(where: str, name: str, value: Any) -> Any:
             )
         return sides
     if name == "source" and value not in SOURCE:
-        raise UsageError(f"{where}: source = {value!r}; {near(str(value), SOURCE)}")
+        raise UsageError(f"{where}: source = {value!r}; {suggest_names(str(value), SOURCE)}")
     if not isinstance(value, str):
         raise UsageError(f"{where}: {name} = {value!r}: write a text")
     return value

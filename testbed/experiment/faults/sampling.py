@@ -19,14 +19,14 @@ from math import inf, log1p
 from random import Random
 
 from agents.seeds import derive
-from testbed.errors import Notice, UsageError, near
+from testbed.errors import Notice, UsageError, suggest_names
 from testbed.experiment.faults import Fault, Selector, after_source, weather
-from testbed.experiment.faults.kinds import Spell
+from testbed.experiment.faults.kinds import Occurrence
 from testbed.experiment.faults.timeline import ALL, Step, Timeline
 from topologies.graph import Graph
 
 
-class Drawing:
+class FaultSampler:
     """Draws the faults of one cell. Raises `UsageError` if a fault does not fit the network."""
 
     def __init__(
@@ -86,7 +86,7 @@ class Drawing:
         length_s = self._seconds(fault.for_s, fault.for_rounds) or inf
         for at_s, nodes in self._times(fault, hit, rng):
             end_s = min(at_s + length_s, self.horizon_s)
-            spell = Spell(fault, at_s, end_s, length_s < inf, nodes, self.round_s)
+            spell = Occurrence(fault, at_s, end_s, length_s < inf, nodes, self.round_s)
             for step_s, do, some in fault.record.course(spell, rng):
                 yield Step(step_s, do, some, place, fault.at_infected, fault.record.lifts)
 
@@ -116,11 +116,11 @@ class Drawing:
         down."""
         routers = {router.name for router in self.graph.routers}
         if name not in routers:
-            raise UsageError(f"fault {fault}: no router {name!r}; {near(name, routers)}")
+            raise UsageError(f"fault {fault}: no router {name!r}; {suggest_names(name, routers)}")
         if fault.record.of_links and name == self.graph.core.name:
             raise UsageError(
                 f"fault {fault}: {name} is the core, which has no link above it; "
-                f"{near('', routers - {name})} below it"
+                f"{suggest_names('', routers - {name})} below it"
             )
 
     def _seconds(self, seconds: float | None, rounds: float | None) -> float:
@@ -178,7 +178,9 @@ class Drawing:
         graph = self.graph
         names = [*(s.name for s in graph.subnets), *(r.name for r in graph.routers)]
         if name not in names:
-            raise UsageError(f"fault {fault}: no subnet or router {name!r}; {near(name, names)}")
+            raise UsageError(
+                f"fault {fault}: no subnet or router {name!r}; {suggest_names(name, names)}"
+            )
         if name in (subnet.name for subnet in graph.subnets):
             return [host.node for host in graph.hosts_of(name)]
         return [host.node for host in graph.hosts if name in _above(graph, host.node)]
@@ -242,7 +244,7 @@ def check(
             raise UsageError(f'fault {fault}: links of hosts need lan = "routed"')
     profiles = {place: fault.profile for place, fault in enumerate(faults, 1) if fault.profile}
     weather.check(graph, profiles)
-    drawing = Drawing(faults, graph, round_s, horizon_rounds)
+    drawing = FaultSampler(faults, graph, round_s, horizon_rounds)
     happening = {step.fault for step in drawing.draw(0, source=0).steps}
     for place, fault in enumerate(faults):
         if place not in happening and (

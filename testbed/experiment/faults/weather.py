@@ -23,7 +23,7 @@ from functools import lru_cache
 from pathlib import Path
 from typing import Any, TypeVar
 
-from testbed.errors import UsageError, near
+from testbed.errors import UsageError, suggest_names
 from testbed.experiment.files import spreadsheet, text, toml
 from topologies.graph import Graph, router_port
 from topologies.parts.errors import GraphError
@@ -145,7 +145,7 @@ def members(graph: Graph, link: str) -> list[str]:
         return [link]
     if link not in CLASSES:
         raise UsageError(
-            f"no link {link!r}; {near(link, CLASSES)}, or a port like h1, h1> or r1>r0"
+            f"no link {link!r}; {suggest_names(link, CLASSES)}, or a port like h1, h1> or r1>r0"
         )
     kind, _, way = link.partition("_")
     found: list[str] = []

@@ -22,7 +22,7 @@ MOST_BYTES = 20_000_000
 """The largest file. 100,000 rows of ten numbers have half as many bytes."""
 
 
-def place(name: str | Path) -> Path:
+def user_path(name: str | Path) -> Path:
     """The path that a user typed. `~` is the home folder, even if no shell has replaced it."""
     try:
         return Path(name).expanduser()

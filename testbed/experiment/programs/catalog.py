@@ -17,13 +17,13 @@ from typing import Any
 
 from agents import registry
 from agents.api import Protocol
-from agents.options import OptionError, near, option
+from agents.options import OptionError, option, suggest_names
 from agents.registry import Plugin
 from testbed.experiment.files import text
 from testbed.experiment.programs import description
 from testbed.experiment.programs.description import MAELSTROM, Program
 
-FOLDER = Path(__file__).parent
+FOLDER = Path(__file__).parent / "shipped"
 
 TIMING = ""
 """Stands for a mode of `agents.timing`, since nobody knows when the rounds of a program begin."""
@@ -37,7 +37,7 @@ class NoOptions:
     """Those of a program whose description names none."""
 
 
-class Foreign(Protocol):
+class ProgramStub(Protocol):
     """Stands for the class of a protocol. The program makes all decisions itself."""
 
     Options = NoOptions
@@ -47,10 +47,10 @@ class Foreign(Protocol):
 def _stand_in(options: tuple[tuple[str, Any], ...]) -> type[Protocol]:
     """The class that stands for a program with these options, each with its default."""
     if not options:
-        return Foreign
+        return ProgramStub
     fields = [(name, type(default), option(default)) for name, default in options]
     made = make_dataclass("Options", fields, frozen=True)
-    return type("Foreign", (Foreign,), {"Options": made})
+    return type("Foreign", (ProgramStub,), {"Options": made})
 
 
 def names() -> list[str]:
@@ -65,7 +65,7 @@ def find(name: str) -> Program | None:
     if name.startswith(f"{MAELSTROM}:"):
         return description.parse(name)
     if name.lower().endswith(".toml"):
-        return _read(text.place(name).absolute(), name)
+        return _read(text.user_path(name).absolute(), name)
     return _read(FOLDER / f"{name}.toml", name) if name in names() else None
 
 
@@ -82,7 +82,7 @@ def load(name: str) -> Plugin:
         if name.endswith(".py") or "/" in name or name in registry.names():
             raise
     beside = next((each for each in (name, f"{name}.toml") if os.path.isfile(each)), None)
-    hint = f"for the file, write ./{beside}" if beside else near(name, known())
+    hint = f"for the file, write ./{beside}" if beside else suggest_names(name, known())
     raise OptionError(f"protocol {name!r}: not found; {hint}")
 
 

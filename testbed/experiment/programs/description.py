@@ -27,7 +27,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
 
-from testbed.errors import UsageError, near
+from testbed.errors import UsageError, suggest_names
 from testbed.experiment.files import text, toml
 
 PLACEHOLDERS = {
@@ -226,13 +226,13 @@ def parse(source: str) -> Program:
     `UsageError`."""
     kind, colon, command = source.partition(":")
     if kind != MAELSTROM or not colon:
-        return read(text.place(source).absolute(), source)
+        return read(text.user_path(source).absolute(), source)
     try:
         words = shlex.split(command)
     except ValueError as error:
         raise UsageError(f"protocol {source!r}: {error}; close the quotation") from None
     # The program runs in a folder of its own, so it needs whole paths.
-    paths = {word: text.place(word).absolute() for word in words if "/" in word}
+    paths = {word: text.user_path(word).absolute() for word in words if "/" in word}
     files = [path for path in paths.values() if path.is_file()]
     if not words:
         raise UsageError(f"protocol {source!r}: no command; write {MAELSTROM}:./my-node")
@@ -250,7 +250,7 @@ def read(path: Path, source: str = "") -> Program:
     tables = _tables(path, source)
     for key, value in tables.items():
         if key not in KINDS:
-            raise UsageError(f"{source}: unknown key {key}; {near(key, KINDS)}")
+            raise UsageError(f"{source}: unknown key {key}; {suggest_names(key, KINDS)}")
         _check_kind(source, key, value)
     if not tables.get("start"):
         raise UsageError(f"{source}: no start; write {KINDS['start'][1]}")
@@ -264,7 +264,9 @@ def read(path: Path, source: str = "") -> Program:
     _check_words(source, "wires", program.wires, WIRES)
     for key in program.patterns:
         if key not in GROUPS:
-            raise UsageError(f"{source}: [patterns] unknown key {key}; {near(key, GROUPS)}")
+            raise UsageError(
+                f"{source}: [patterns] unknown key {key}; {suggest_names(key, GROUPS)}"
+            )
     for key, pattern in program.patterns.items():
         _check_pattern(source, f"[patterns] {key}", pattern, GROUPS[key])
     if "sent" in program.patterns and not program.multicast:
@@ -346,7 +348,7 @@ def _check_kind(source: str, key: str, value: Any) -> None:
 
 def _check_words(source: str, key: str, word: str, known: Iterable[str]) -> None:
     if word not in known:
-        raise UsageError(f"{source}: {key} = {word!r}: {near(word, filter(None, known))}")
+        raise UsageError(f"{source}: {key} = {word!r}: {suggest_names(word, filter(None, known))}")
 
 
 def _check_placeholders(source: str, program: Program) -> None:
@@ -386,7 +388,7 @@ def _check_text(source: str, key: str, words: str, known: Mapping[str, object]) 
             continue
         if name not in known:
             raise UsageError(
-                f"{source}: {key}: unknown placeholder {{{name}}}; {near(name, known)}"
+                f"{source}: {key}: unknown placeholder {{{name}}}; {suggest_names(name, known)}"
             )
         if form or conversion:
             raise UsageError(f"{source}: {key}: {words!r}: write {{{name}}} alone")
@@ -441,7 +443,7 @@ def _check_numbers(source: str, program: Program) -> None:
     if program.stop not in signal.Signals.__members__:
         known = [name for name in signal.Signals.__members__ if name in _ENDING]
         raise UsageError(
-            f"{source}: stop = {program.stop!r}: no signal; {near(program.stop, known)}"
+            f"{source}: stop = {program.stop!r}: no signal; {suggest_names(program.stop, known)}"
         )
     for name in program.files:
         if not name or name.startswith("/") or ".." in Path(name).parts:

@@ -82,7 +82,7 @@ class Unexplained:
         return f"{self.place}: {abs(self.packets)} datagrams {word}: {self.why}"
 
 
-def accused(balance: Balance, packets: int) -> str:
+def unplanned_loss_reason(balance: Balance, packets: int) -> str:
     """The complaint about datagrams that the network lost although the experiment did not ask for
     it."""
     kinds = {how for (how, _), most in balance.unasked.items() if most}

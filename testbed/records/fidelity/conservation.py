@@ -1,14 +1,14 @@
 """Packet conservation: every datagram that an agent sent was received or was lost at a known place.
 
-This is arithmetic over the counts in `accounts`, which `testbed.emulator.hosts._kernel_counts`
+This is arithmetic over the counts in `packet_counts`, which `testbed.emulator.hosts._kernel_counts`
 reads after traffic has stopped. A balance compares the datagrams that arrived at a place with those
 that left it. The balances of agents, subnets, links and hosts show where a difference is. The
 balance of the whole network shows that no place was forgotten.
 
 Some counts are only upper bounds: a device counts dropped packets, but not their kind. Such a count
 can explain a difference up to its bound. So losses by devices and routers are explained, although
-the experiment did not ask for them. `unasked` reports these losses, except at links that a fault
-took down.
+the experiment did not ask for them. `unplanned_losses` reports these losses, except at links that a
+fault took down.
 
 A multicast is one datagram until it is copied. The bridge of its own subnet makes a copy for each
 other host, each router a copy for each side with members, and the bridge of another subnet a copy
@@ -20,24 +20,30 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable, Iterator, Mapping
 
 from testbed.records.fidelity import multicast_reach
-from testbed.records.fidelity._balance import DROPPED, REFUSED, Balance, Unexplained, accused
+from testbed.records.fidelity._balance import (
+    DROPPED,
+    REFUSED,
+    Balance,
+    Unexplained,
+    unplanned_loss_reason,
+)
 from testbed.records.fidelity.packet_counts import (
-    AgentTerms,
-    Fanned,
-    HostTerms,
+    AgentCounts,
+    HostCounts,
+    KernelCounts,
     Loss,
-    PortTerms,
-    RouterTerms,
-    Terms,
+    MulticastCounts,
+    PortCounts,
+    RouterCounts,
 )
 from topologies.graph import Graph
 from topologies.parts.elements import Host, Link, Subnet, link_device
 
 
-def explain(
+def imbalances(
     graph: Graph,
-    terms: Terms,
-    agents: Mapping[int, AgentTerms] | None = None,
+    terms: KernelCounts,
+    agents: Mapping[int, AgentCounts] | None = None,
     kills: Mapping[int, int] | None = None,
 ) -> list[Unexplained]:
     """The balances with a difference; empty if every datagram is accounted for.
@@ -52,17 +58,17 @@ def explain(
     ]
 
 
-def unasked(
-    graph: Graph, terms: Terms, kills: Mapping[int, int], spared: Collection[str] = ()
+def unplanned_losses(
+    graph: Graph, terms: KernelCounts, kills: Mapping[int, int], spared: Collection[str] = ()
 ) -> list[str]:
     """A complaint for each place where devices or routers lost datagrams by themselves.
 
     `kills` has the number of kills by node. `spared` are the hosts and routers at links that faults
     took down, where losses are expected.
     """
-    agents = {host.node: AgentTerms(0, 0, kills.get(host.node, 0)) for host in graph.hosts}
+    agents = {host.node: AgentCounts(0, 0, kills.get(host.node, 0)) for host in graph.hosts}
     return [
-        accused(balance, packets)
+        unplanned_loss_reason(balance, packets)
         for balance in balances(graph, terms, agents)
         if (packets := balance.lost(spared))
     ]
@@ -70,8 +76,8 @@ def unasked(
 
 def balances(
     graph: Graph,
-    terms: Terms,
-    agents: Mapping[int, AgentTerms] | None = None,
+    terms: KernelCounts,
+    agents: Mapping[int, AgentCounts] | None = None,
     kills: Mapping[int, int] | None = None,
 ) -> Iterator[Balance]:
     """All balances of the network, from the senders to the receivers."""
@@ -97,7 +103,7 @@ def balances(
         yield _network(graph, terms, agents)
 
 
-def _agent(host: Host, terms: HostTerms, agent: AgentTerms) -> Iterator[Balance]:
+def _agent(host: Host, terms: HostCounts, agent: AgentCounts) -> Iterator[Balance]:
     unrecorded = {"unrecorded when killed": agent.kills}
     recorded = {"recorded by its agent": agent.sent}
     yield Balance(f"{host.name}, sending", {"sent": terms.sent}, recorded, unrecorded)
@@ -105,7 +111,7 @@ def _agent(host: Host, terms: HostTerms, agent: AgentTerms) -> Iterator[Balance]
     yield Balance(f"{host.name}, receiving", {"read": terms.read}, recorded, unrecorded)
 
 
-def _into_router(graph: Graph, subnet: Subnet, terms: Terms) -> Balance:
+def _into_router(graph: Graph, subnet: Subnet, terms: KernelCounts) -> Balance:
     hosts = [terms.hosts[host.name] for host in graph.hosts_of(subnet.name)]
     router = terms.routers[subnet.router]
     return Balance(
@@ -129,7 +135,7 @@ def _into_router(graph: Graph, subnet: Subnet, terms: Terms) -> Balance:
     )
 
 
-def _into_subnet(graph: Graph, subnet: Subnet, terms: Terms) -> Balance:
+def _into_subnet(graph: Graph, subnet: Subnet, terms: KernelCounts) -> Balance:
     hosts = [terms.hosts[host.name] for host in graph.hosts_of(subnet.name)]
     router = terms.routers[subnet.router]
     return Balance(
@@ -149,7 +155,7 @@ def _into_subnet(graph: Graph, subnet: Subnet, terms: Terms) -> Balance:
     )
 
 
-def _switched(graph: Graph, subnet: Subnet, terms: Terms) -> Balance:
+def _switched(graph: Graph, subnet: Subnet, terms: KernelCounts) -> Balance:
     # Hosts of a switched subnet reach each other without the router's forward hook.
     hosts = [terms.hosts[host.name] for host in graph.hosts_of(subnet.name)]
     router = terms.routers[subnet.router]
@@ -180,14 +186,14 @@ def _switched(graph: Graph, subnet: Subnet, terms: Terms) -> Balance:
     )
 
 
-def _crossing(link: Link, terms: Terms, *, downwards: bool) -> Balance:
+def _crossing(link: Link, terms: KernelCounts, *, downwards: bool) -> Balance:
     if downwards:
         sender, receiver, output, came = link.upper, link.lower, link.lower, "up"
         device = link_device(link, "upper")
     else:
         sender, receiver, output, came = link.lower, link.upper, "up", link.lower
         device = link_device(link, "lower")
-    port = terms.routers[sender].ports.get(device, PortTerms())
+    port = terms.routers[sender].ports.get(device, PortCounts())
     lost, doubtful = port.lost.split(terms.routers[sender].others)
     return Balance(
         f"{sender} to {receiver}",
@@ -214,7 +220,7 @@ def _crossing(link: Link, terms: Terms, *, downwards: bool) -> Balance:
     )
 
 
-def _into_host(host: Host, terms: HostTerms, unread: int) -> Balance:
+def _into_host(host: Host, terms: HostCounts, unread: int) -> Balance:
     lost, doubtful = terms.lost.split(terms.offered_other)
     return Balance(
         f"{host.name}, arriving",
@@ -244,7 +250,7 @@ def _into_host(host: Host, terms: HostTerms, unread: int) -> Balance:
     )
 
 
-def _network(graph: Graph, terms: Terms, agents: Mapping[int, AgentTerms]) -> Balance:
+def _network(graph: Graph, terms: KernelCounts, agents: Mapping[int, AgentCounts]) -> Balance:
     hosts, routers = terms.hosts.values(), terms.routers.values()
     losses = [host.lost.split(host.offered_other) for host in hosts]
     losses.append((_surely_up(hosts), _maybe_up(hosts)))
@@ -291,7 +297,7 @@ def _network(graph: Graph, terms: Terms, agents: Mapping[int, AgentTerms]) -> Ba
     )
 
 
-def _copied(graph: Graph, router: str, fanned: Fanned) -> Iterator[Balance]:
+def _copied(graph: Graph, router: str, fanned: MulticastCounts) -> Iterator[Balance]:
     """The copies that a router makes of the multicasts from each side, if there were any."""
     if not (fanned.arrived or fanned.forwarded):
         return
@@ -314,7 +320,7 @@ def _copied(graph: Graph, router: str, fanned: Fanned) -> Iterator[Balance]:
         )
 
 
-def _copies_in(graph: Graph, subnet: Subnet, fanned: Fanned) -> int:
+def _copies_in(graph: Graph, subnet: Subnet, fanned: MulticastCounts) -> int:
     """Datagrams that the bridge of a subnet adds: for each multicast, one less than its hosts.
 
     A multicast from the router is one datagram already. For a multicast from a host of the subnet,
@@ -325,7 +331,7 @@ def _copies_in(graph: Graph, subnet: Subnet, fanned: Fanned) -> int:
     )
 
 
-def _copies_on(graph: Graph, name: str, terms: Terms) -> int:
+def _copies_on(graph: Graph, name: str, terms: KernelCounts) -> int:
     """Datagrams that a router and the bridges of its subnets add by copying multicasts."""
     fanned = terms.routers[name].fanned
     came = sum(fanned.arrived.values()) + sum(fanned.ended.values())
@@ -333,7 +339,7 @@ def _copies_on(graph: Graph, name: str, terms: Terms) -> int:
     return sum(fanned.forwarded.values()) - came + bridges
 
 
-def _uncopied(subnet: Subnet, router: RouterTerms, hosts: int) -> int:
+def _uncopied(subnet: Subnet, router: RouterCounts, hosts: int) -> int:
     """The largest number of copies that a bridge did not make because a fault had already dropped
     the multicast."""
     spread = sum(
@@ -342,14 +348,14 @@ def _uncopied(subnet: Subnet, router: RouterTerms, hosts: int) -> int:
     return min(router.cut.get(subnet.name, 0), spread) * (hosts - 1)
 
 
-def _arrived(router: RouterTerms, came: str) -> int:
+def _arrived(router: RouterCounts, came: str) -> int:
     """The number of multicasts that arrived at a router from one side."""
     fanned = router.fanned
     ways = (*fanned.arrived.items(), *fanned.ended.items())
     return sum(packets for (side, _), packets in ways if side == came)
 
 
-def _single(router: RouterTerms, *, came: str) -> int:
+def _single(router: RouterCounts, *, came: str) -> int:
     """The number of datagrams to single nodes that a router forwarded from one side."""
     copies = sum(packets for (side, _), packets in router.fanned.forwarded.items() if side == came)
     return _sum(router, came=came) - copies
@@ -371,7 +377,7 @@ def _with_queues(ways: Iterable[Loss]) -> dict[str, int]:
     return {"in the queues of links that went down": sum(way.emptied for way in ways)}
 
 
-def _lost_up(graph: Graph, subnet: Subnet, terms: Terms) -> dict[tuple[str, str], int]:
+def _lost_up(graph: Graph, subnet: Subnet, terms: KernelCounts) -> dict[tuple[str, str], int]:
     """The largest number of packets that devices and the router lost between hosts and their
     router."""
     hosts = [host.name for host in graph.hosts_of(subnet.name)]
@@ -381,18 +387,18 @@ def _lost_up(graph: Graph, subnet: Subnet, terms: Terms) -> dict[tuple[str, str]
     }
 
 
-def _surely_up(hosts: Iterable[HostTerms]) -> int:
+def _surely_up(hosts: Iterable[HostCounts]) -> int:
     """Datagrams that shaping certainly lost on their way to the router."""
     return sum(host.lost_up.udp or 0 for host in hosts)
 
 
-def _maybe_up(hosts: Iterable[HostTerms]) -> int:
+def _maybe_up(hosts: Iterable[HostCounts]) -> int:
     """Packets that shaping lost on this way and that may have been datagrams."""
     unknown = sum(host.lost_up.packets for host in hosts if host.lost_up.udp is None)
     return unknown + sum(host.lost_up.doubtful for host in hosts)
 
 
-def _sum(router: RouterTerms, *, came: str | None = None, went: str | None = None) -> int:
+def _sum(router: RouterCounts, *, came: str | None = None, went: str | None = None) -> int:
     """The number of datagrams that a router forwarded from one side, or to one side."""
     return sum(
         packets

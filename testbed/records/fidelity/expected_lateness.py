@@ -28,7 +28,7 @@ class Window(NamedTuple):
     until_ns: int
 
 
-def unexcused(
+def without_expected_lateness(
     events: pd.DataFrame,
     runs: pd.DataFrame,
     windows: Mapping[int, Sequence[Window]],

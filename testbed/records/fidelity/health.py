@@ -27,7 +27,7 @@ import pandas as pd
 
 from agents.wire import Reason
 from testbed.experiment import void_reasons
-from testbed.experiment.void_reasons import Why
+from testbed.experiment.void_reasons import VoidReason
 
 MAX_LATE_SHARE = 0.10
 """As a share of the round. Being late by a tenth of a round shifts a dissemination time of seven
@@ -48,7 +48,7 @@ GATES = {
 """What must not be late: a name for it, and the events whose lateness counts."""
 
 
-def spoilt(state: Mapping[str, Any], runs: pd.DataFrame) -> bool:
+def void_only_for_lateness(state: Mapping[str, Any], runs: pd.DataFrame) -> bool:
     """Whether runs may not be judged, and lateness is the only reason. Then the machine was busy
     with something else, and it makes sense to repeat the runs. A death, an error or an unexplained
     datagram must be investigated instead.
@@ -56,7 +56,7 @@ def spoilt(state: Mapping[str, Any], runs: pd.DataFrame) -> bool:
     return not state["ok"] and not state["unexplained"] and _all_late(runs)
 
 
-def late_alone(runs: pd.DataFrame, *, together: bool = False) -> bool:
+def cell_void_for_lateness(runs: pd.DataFrame, *, together: bool = False) -> bool:
     """Whether too many runs of one cell are void, and all of them for lateness alone.
 
     If the core counts the packets of several runs `together`, as it does for saturated ones, one
@@ -134,7 +134,7 @@ def void_runs(runs: pd.DataFrame, events: pd.DataFrame) -> pd.DataFrame:
     return judged
 
 
-def void_more(
+def add_void_reasons(
     runs: pd.DataFrame, of_all: Sequence[str], of_each: Mapping[int, str]
 ) -> pd.DataFrame:
     """Adds reasons to a table of judged runs: some `of_all` runs, and one for each run that
@@ -167,7 +167,7 @@ def late(what: str, late_s: float, round_s: float, *, at: str = " at p99") -> st
     if not late_s >= limit_s:  # also if the lateness is not known
         return ""
     said = f"{what} {late_s * 1e3:.0f} ms late{at}, limit {limit_s * 1e3:.0f} ms"
-    return Why(said, void_reasons.LATE)
+    return VoidReason(said, void_reasons.LATE)
 
 
 def _refusals(events: pd.DataFrame) -> dict[int, str]:

@@ -11,7 +11,7 @@ from collections.abc import Iterable
 from functools import lru_cache
 
 from agents.groups import ALL
-from testbed.records.fidelity.packet_counts import Fanned
+from testbed.records.fidelity.packet_counts import MulticastCounts
 from topologies.graph import Graph
 from topologies.parts.elements import bridge_device, link_device
 
@@ -89,7 +89,7 @@ def floods(graph: Graph, subnet: str, group: int) -> bool:
     return group == ALL or subnets(graph)[group - 1] == subnet
 
 
-def spread(graph: Graph, subnet: str, fanned: Fanned) -> int:
+def spread(graph: Graph, subnet: str, fanned: MulticastCounts) -> int:
     """The number of multicasts that the bridge of a subnet sent to all its ports except the
     sender's."""
     number = sum(packets for (_, went), packets in fanned.forwarded.items() if went == subnet)
@@ -99,7 +99,7 @@ def spread(graph: Graph, subnet: str, fanned: Fanned) -> int:
     return number
 
 
-def due(graph: Graph, router: str, side: str, fanned: Fanned) -> int:
+def expected_copies(graph: Graph, router: str, side: str, fanned: MulticastCounts) -> int:
     """The number of copies that a router must send to one side."""
     return sum(
         packets

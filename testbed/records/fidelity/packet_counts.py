@@ -57,7 +57,7 @@ class Loss:
 
 
 @dataclass(frozen=True, slots=True)
-class HostTerms:
+class HostCounts:
     """The kernel's counts for one host and its access link. Datagrams are UDP."""
 
     sent: int = 0
@@ -87,7 +87,7 @@ class HostTerms:
 
 
 @dataclass(frozen=True, slots=True)
-class PortTerms:
+class PortCounts:
     """Losses on a link between two routers, in the direction away from one of them."""
 
     lost: Loss = Loss()
@@ -96,7 +96,7 @@ class PortTerms:
 
 
 @dataclass(frozen=True, slots=True)
-class Fanned:
+class MulticastCounts:
     """Counts of multicasts at one router."""
 
     arrived: Mapping[tuple[str, int], int] = field(default_factory=dict)
@@ -111,7 +111,7 @@ class Fanned:
 
 
 @dataclass(frozen=True, slots=True)
-class RouterTerms:
+class RouterCounts:
     """The kernel's counts for one router."""
 
     forwarded: Mapping[tuple[str, str], int] = field(default_factory=dict)
@@ -124,25 +124,25 @@ class RouterTerms:
     header."""
     others: int = 0
     """Forwarded packets that were not datagrams of the testbed."""
-    ports: Mapping[str, PortTerms] = field(default_factory=dict)
+    ports: Mapping[str, PortCounts] = field(default_factory=dict)
     """Its links to other routers, by device."""
-    fanned: Fanned = Fanned()
+    fanned: MulticastCounts = MulticastCounts()
     """Its multicasts. Their copies are part of `forwarded`."""
 
 
 @dataclass(frozen=True, slots=True)
-class Terms:
+class KernelCounts:
     """All counts of the kernel since the network began. `since` gives the counts between two
     readings."""
 
-    hosts: Mapping[str, HostTerms]
-    routers: Mapping[str, RouterTerms]
+    hosts: Mapping[str, HostCounts]
+    routers: Mapping[str, RouterCounts]
     room: int = 0
     """The most datagrams that the socket of an agent holds. They are lost when the agent is
     killed."""
 
-    def since(self, earlier: Terms) -> Terms:
-        return Terms(
+    def since(self, earlier: KernelCounts) -> KernelCounts:
+        return KernelCounts(
             {name: _host_since(terms, earlier.hosts[name]) for name, terms in self.hosts.items()},
             {
                 name: _router_since(terms, earlier.routers[name])
@@ -153,7 +153,7 @@ class Terms:
 
 
 @dataclass(frozen=True, slots=True)
-class AgentTerms:
+class AgentCounts:
     """Counts from an agent's own trace."""
 
     sent: int
@@ -165,33 +165,33 @@ class AgentTerms:
     unrecorded."""
 
 
-def _host_since(later: HostTerms, earlier: HostTerms) -> HostTerms:
+def _host_since(later: HostCounts, earlier: HostCounts) -> HostCounts:
     numbers = {
         each.name: getattr(later, each.name) - getattr(earlier, each.name)
-        for each in fields(HostTerms)
+        for each in fields(HostCounts)
         if each.name not in ("lost", "lost_up")
     }
-    return HostTerms(
+    return HostCounts(
         **numbers,
         lost=_loss_since(later.lost, earlier.lost),
         lost_up=_loss_since(later.lost_up, earlier.lost_up),
     )
 
 
-def _router_since(later: RouterTerms, earlier: RouterTerms) -> RouterTerms:
-    return RouterTerms(
+def _router_since(later: RouterCounts, earlier: RouterCounts) -> RouterCounts:
+    return RouterCounts(
         _since(later.forwarded, earlier.forwarded),
         _since(later.cut, earlier.cut),
         later.refused - earlier.refused,
         later.others - earlier.others,
         {
-            device: PortTerms(
+            device: PortCounts(
                 _loss_since(port.lost, earlier.ports[device].lost),
                 port.dropped - earlier.ports[device].dropped,
             )
             for device, port in later.ports.items()
         },
-        Fanned(
+        MulticastCounts(
             _since(later.fanned.arrived, earlier.fanned.arrived),
             _since(later.fanned.ended, earlier.fanned.ended),
             _since(later.fanned.forwarded, earlier.fanned.forwarded),

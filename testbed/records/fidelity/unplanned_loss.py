@@ -1,7 +1,7 @@
 """Counts the losses that the experiment did not ask for. It does so when no datagram is under way.
 
 Each count covers the time since the previous one, because different losses may be excused in each.
-`testbed.records.fidelity.conservation.unasked` says which losses count.
+`testbed.records.fidelity.conservation.unplanned_losses` says which losses count.
 """
 
 from __future__ import annotations
@@ -9,11 +9,11 @@ from __future__ import annotations
 from collections.abc import Mapping
 
 from testbed.records.fidelity import conservation
-from testbed.records.fidelity.packet_counts import Terms
+from testbed.records.fidelity.packet_counts import KernelCounts
 from topologies.graph import Graph
 
 
-class Reckoning:
+class UnplannedLoss:
     """The complaints about one network so far, and the excuses for losses since the last count."""
 
     def __init__(self, graph: Graph) -> None:
@@ -23,22 +23,22 @@ class Reckoning:
         self.unplugged: set[str] = set()
         """Hosts and routers at links that faults took down. Losses there are expected."""
         self._graph = graph
-        self._stood: Terms | None = None
+        self._stood: KernelCounts | None = None
 
-    def reckon(self, stood: Terms, kills: Mapping[int, int]) -> None:
+    def mark_losses(self, stood: KernelCounts, kills: Mapping[int, int]) -> None:
         """Adds complaints about losses since the last count."""
         self.complaints += self.found(stood, kills)
-        self.forgive(stood)
+        self.discard_losses(stood)
 
-    def found(self, stood: Terms, kills: Mapping[int, int]) -> list[str]:
+    def found(self, stood: KernelCounts, kills: Mapping[int, int]) -> list[str]:
         """Complaints about losses since the last count. `kills` has the number of kills by node."""
         added = stood if self._stood is None else stood.since(self._stood)
-        found = conservation.unasked(self._graph, added, kills, self.unplugged)
+        found = conservation.unplanned_losses(self._graph, added, kills, self.unplugged)
         overflows = sum(host.overflows for host in added.hosts.values()) - self.excused
         if overflows:
             found.append(f"{overflows} datagrams found the socket of their agent full")
         return found
 
-    def forgive(self, stood: Terms) -> None:
+    def discard_losses(self, stood: KernelCounts) -> None:
         """Starts a new count, and forgets the losses since the last one."""
         self._stood, self.excused = stood, 0

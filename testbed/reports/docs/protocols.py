@@ -18,7 +18,7 @@ from agents.api import Message
 from agents.options import OptionInfo, describe
 from agents.registry import Plugin
 
-PAGE = Path(__file__).parents[2] / "docs" / "protocols.md"
+PAGE = Path(__file__).parents[3] / "docs" / "protocols.md"
 ITEMS = ("Reference", "Timers", "Order")
 PROMISES = {
     "FIFO": "multicasts of one origin in their order",

@@ -1,9 +1,9 @@
 """A run, or a comparison of two, as one HTML page that needs no other file and no network.
 
-`content` reads the run directory, `epidemics` and `layout` make the drawings that can be played,
-`facts` the sentences, `charts` the small charts, and `page` fills the templates. Each function
-imports its modules when it is called, because `testbed.teaching.site` uses some of them without
-pandas.
+`run_page` writes the page, from the `content` of the run directory. `epidemics`, `epidemic_model`
+and `network_layout` make the drawings that can be played, and `gif` the same as an animation.
+`charts` has the small charts, and `rendering` fills the `templates/`. `results_server` serves all
+runs (`testbed open`).
 """
 
 from testbed.reports.html.run_page import comparison, text, write, write_comparison

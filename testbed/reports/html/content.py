@@ -240,7 +240,7 @@ def of(run_dir: Path) -> tuple[Content, list[RunTables]]:
 def _of_sweep(folder: Path) -> tuple[Content, list[RunTables]]:
     """The trials of a sweep as one experiment: a table of all points, and an epidemic of each."""
     plan = schema_checks.document(folder / run_directory.SWEEP)
-    paths = [path.parent for path in run_directory.whole_runs(folder)]
+    paths = [path.parent for path in run_directory.complete_runs(folder)]
     if not paths:
         raise RunError(f"{folder}: no trial of this sweep is complete; run the sweep again")
     trials = sorted(plan["trials"], key=lambda trial: int(trial["index"]))
@@ -327,7 +327,7 @@ def _claims(verdicts: Sequence[Verdict]) -> list[Claim]:
             Claim(
                 id=claim,
                 title=title,
-                standing=wording.standing(rows),
+                standing=wording.claim_status(rows),
                 fact=wording.fact(speaks, says.get(speaks.part, "")) if speaks else "",
                 strip=charts.strip(speaks) if speaks else None,
                 parts=[Part(row, wording.part(row, rows), charts.strip(row)) for row in rows],

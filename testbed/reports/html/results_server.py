@@ -51,7 +51,7 @@ class Entry(NamedTuple):
         return quote(self.path)
 
 
-class Home(ThreadingHTTPServer):
+class ResultsServer(ThreadingHTTPServer):
     """Serves a results folder to browsers on this machine. `port` 0 is any free one."""
 
     daemon_threads = True
@@ -83,7 +83,7 @@ class Home(ThreadingHTTPServer):
     def _entry(self, path: str) -> Entry | None:
         """The entry of a run or a sweep; None for anything else."""
         run_dir, name = self.folder / path, path.rpartition("/")[2]
-        if run_directory.is_whole(run_dir):
+        if run_directory.is_complete_run(run_dir):
             made = f"{name[:4]}-{name[4:6]}-{name[6:8]} {name[9:11]}:{name[11:13]}"
         elif (run_dir / run_directory.SWEEP).is_file():
             time_s = (run_dir / run_directory.SWEEP).stat().st_mtime
@@ -171,7 +171,7 @@ class Home(ThreadingHTTPServer):
 class Request(BaseHTTPRequestHandler):
     """One request of a browser. Only reading is possible."""
 
-    server: Home
+    server: ResultsServer
 
     def do_GET(self) -> None:
         if self.headers.get("Host") not in self.server.hosts:

@@ -89,7 +89,7 @@ def _put(file: Path, page: str | bytes) -> Path:
 
     try:
         data = page if isinstance(page, bytes) else page.encode()
-        atomic_files.write_by(file, lambda partial: partial.write_bytes(data))
+        atomic_files.write_atomically_by(file, lambda partial: partial.write_bytes(data))
     except atomic_files.ResultsError as error:
         raise error.keeping("name another file with --output FILE") from error
     return file

@@ -11,6 +11,6 @@ tried without such runs, which saves time.
 Plots load matplotlib, which takes half a second, so they are imported only when one is drawn.
 """
 
-from testbed.reports.plots._registry import Sketch, draw, every, load, names, sketches, write
+from testbed.reports.plots._registry import PendingPlot, draw, every, load, names, sketches, write
 
-__all__ = ["Sketch", "draw", "every", "load", "names", "sketches", "write"]
+__all__ = ["PendingPlot", "draw", "every", "load", "names", "sketches", "write"]

@@ -74,7 +74,7 @@ def draw(
     axes: Axes,
     lines: Sequence[Line],
     looks: _style.Looks,
-    called: Callable[[str, str], str] = _style.called,
+    called: Callable[[str, str], str] = _style.protocol_label,
     markers: bool = True,
     names: bool = True,
 ) -> str:
@@ -120,7 +120,7 @@ def name(
             axes.transData.transform((line.x[-1], line.y[-1]))
         )
     ordered = sorted(ends, key=ends.__getitem__)
-    places = _style.apart([ends[arm] for arm in ordered], GAP)
+    places = _style.spread_labels([ends[arm] for arm in ordered], GAP)
     for above, arm, place in zip(range(len(ends))[::-1], ordered, places, strict=True):
         axes.text(
             1.02,

@@ -11,7 +11,7 @@ from pathlib import Path
 from types import ModuleType
 from typing import TYPE_CHECKING, NamedTuple
 
-from testbed.errors import UsageError, leave_out, near
+from testbed.errors import UsageError, suggest_names, warn_plugin_failed
 from testbed.records.tables import RunTables
 
 if TYPE_CHECKING:
@@ -20,7 +20,7 @@ if TYPE_CHECKING:
     from testbed.reports.plots._style import Begun
 
 
-class Sketch(NamedTuple):
+class PendingPlot(NamedTuple):
     """A plot that is not written yet. `figures` are by what is added to the plot's name."""
 
     name: str
@@ -38,7 +38,7 @@ def names() -> list[str]:
 def load(name: str) -> ModuleType:
     """The plot of that name; raises `UsageError` with the near matches."""
     if name not in names():
-        raise UsageError(f"unknown plot {name!r}; {near(name, names())}")
+        raise UsageError(f"unknown plot {name!r}; {suggest_names(name, names())}")
     return importlib.import_module(f"{__package__}.{name}")
 
 
@@ -72,7 +72,7 @@ def sketches(
     tables: Sequence[RunTables],
     chosen: Sequence[str] = (),
     of: Mapping[str, Collection[str]] | None = None,
-) -> Iterator[Sketch]:
+) -> Iterator[PendingPlot]:
     """The first half of `draw`, which writes no file."""
     from testbed.reports.plots import _style
 
@@ -85,22 +85,26 @@ def sketches(
         try:
             found = None
             if _may_fit(module, shown):
-                with _style.applied():
+                with _style.style_context():
                     found = module.draw(shown)
         except Exception as error:
             if chosen:
                 raise
-            leave_out(f"plot {name} is", error, module.__file__)
+            warn_plugin_failed(f"plot {name} is", error, module.__file__)
             continue
         if found is None and chosen:
             raise UsageError(
                 f"plot {name!r}: there is no data for it in these runs; {module.NEEDS}"
             )
         if found is not None:
-            yield Sketch(name, module, shown, found if isinstance(found, dict) else {"": found})
+            yield PendingPlot(
+                name, module, shown, found if isinstance(found, dict) else {"": found}
+            )
 
 
-def write(sketched: Iterable[Sketch], folder: Path, begun: Begun = nullcontext) -> dict[str, Path]:
+def write(
+    sketched: Iterable[PendingPlot], folder: Path, begun: Begun = nullcontext
+) -> dict[str, Path]:
     """The second half of `draw`."""
     from testbed.reports.plots import _style
 

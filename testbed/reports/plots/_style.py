@@ -31,10 +31,11 @@ from numpy.typing import ArrayLike
 from testbed.analysis import metrics
 from testbed.analysis.stats import estimates
 from testbed.analysis.stats.estimates import Estimate
-from testbed.analysis.verdicts.selection import Arm, told_apart
+from testbed.analysis.verdicts.selection import Arm, distinguishing_conditions
 
 Begun = Callable[[Callable[[], bytes]], AbstractContextManager[Callable[[], bytes]]]
-"""Begins a task, perhaps on another processor, as `testbed.runner.background.begun` does."""
+"""Begins a task, perhaps on another processor, as `testbed.runner.background.in_background`
+does."""
 
 
 ROOM = 8
@@ -65,25 +66,25 @@ STYLE: Any = {
 }
 
 
-class Look(NamedTuple):
+class SeriesStyle(NamedTuple):
     colour: str
     marker: str
     line: str
 
 
-Looks = Mapping[tuple[str, str], Look]
+Looks = Mapping[tuple[str, str], SeriesStyle]
 """By (protocol, variant), or by other pairs if a plot is not about protocols."""
 
 _LOOKS = (
-    Look("#0072B2", "o", "-"),
-    Look("#D55E00", "s", "--"),
-    Look("#009E73", "^", "-."),
-    Look("#CC79A7", "D", ":"),
-    Look("#56B4E9", "v", "-"),
-    Look("#E69F00", "P", "--"),
-    Look("#1a1a1a", "X", "-."),
-    Look("#8c6d1f", "*", ":"),
-    Look("#999999", "h", "-"),
+    SeriesStyle("#0072B2", "o", "-"),
+    SeriesStyle("#D55E00", "s", "--"),
+    SeriesStyle("#009E73", "^", "-."),
+    SeriesStyle("#CC79A7", "D", ":"),
+    SeriesStyle("#56B4E9", "v", "-"),
+    SeriesStyle("#E69F00", "P", "--"),
+    SeriesStyle("#1a1a1a", "X", "-."),
+    SeriesStyle("#8c6d1f", "*", ":"),
+    SeriesStyle("#999999", "h", "-"),
 )
 _KNOWN = (
     *("push", "topology_aware", "pull", "push_pull", "centralized", "tree", "srm", "rmtp"),
@@ -92,12 +93,12 @@ _KNOWN = (
 """Protocols in the order of their looks. Those of the lecture's main claim come first."""
 
 
-def nth_look(place: int) -> Look:
+def nth_style(place: int) -> SeriesStyle:
     """The looks in turn, for anything but protocols."""
     return _LOOKS[place % len(_LOOKS)]
 
 
-def look(protocol: str, others: Sequence[str] = ()) -> Look:
+def protocol_style(protocol: str, others: Sequence[str] = ()) -> SeriesStyle:
     """A protocol's look, the same in every plot. A user's own protocol gets one that is free."""
     if protocol in _KNOWN:
         return _LOOKS[_KNOWN.index(protocol)]
@@ -116,7 +117,9 @@ def is_shipped(protocol: str) -> bool:
     return protocol in _KNOWN
 
 
-def looks(arms: Sequence[tuple[str, str]], ways: Sequence[str] = ()) -> dict[tuple[str, str], Look]:
+def variant_styles(
+    arms: Sequence[tuple[str, str]], ways: Sequence[str] = ()
+) -> dict[tuple[str, str], SeriesStyle]:
     """A look for each (protocol, variant). All variants of a protocol have its colour.
 
     The first variant also has the protocol's marker and line, the others have different ones. Where
@@ -125,16 +128,16 @@ def looks(arms: Sequence[tuple[str, str]], ways: Sequence[str] = ()) -> dict[tup
     owners = list(dict.fromkeys(owner for owner, _ in arms))
     shown = {}
     for owner in owners:
-        own = nth_look(ways.index(owner)) if ways else look(owner, owners)
+        own = nth_style(ways.index(owner)) if ways else protocol_style(owner, owners)
         place = _LOOKS.index(own)
         alike = [arm for arm in arms if arm[0] == owner]
         for further, arm in enumerate(alike):
-            other = nth_look(place + further)
-            shown[arm] = Look(own.colour, other.marker, other.line)
+            other = nth_style(place + further)
+            shown[arm] = SeriesStyle(own.colour, other.marker, other.line)
     return shown
 
 
-def face(evidence: str, look: Look) -> str:
+def face(evidence: str, look: SeriesStyle) -> str:
     """The colour that fills a marker. Markers of simulated runs are hollow."""
     return look.colour if evidence == "emulated" else "white"
 
@@ -150,7 +153,7 @@ def words(protocol: str) -> str:
     return {"push": "uniform push", "topology_aware": "topology-aware"}.get(protocol, protocol)
 
 
-def called(protocol: str, variant: str) -> str:
+def protocol_label(protocol: str, variant: str) -> str:
     """A protocol in words, with its variant if it has one."""
     return f"{words(protocol)} ({variant})" if variant else words(protocol)
 
@@ -158,7 +161,7 @@ def called(protocol: str, variant: str) -> str:
 def names(arms: Sequence[Arm]) -> list[str]:
     """The name of each arm: its protocol, and how it differs from the others."""
     told = differences(arms)
-    return [called(arm.protocol, each) for arm, each in zip(arms, told, strict=True)]
+    return [protocol_label(arm.protocol, each) for arm, each in zip(arms, told, strict=True)]
 
 
 def differences(arms: Sequence[Arm]) -> list[str]:
@@ -166,7 +169,7 @@ def differences(arms: Sequence[Arm]) -> list[str]:
 
     Arms of different protocols are compared in the conditions that both have, not in their options.
     """
-    return [told_apart(_stated(arm), _beside(arm, arms)) for arm in arms]
+    return [distinguishing_conditions(_stated(arm), _beside(arm, arms)) for arm in arms]
 
 
 def _beside(arm: Arm, arms: Sequence[Arm]) -> list[dict[str, Any]]:
@@ -182,7 +185,7 @@ def _stated(arm: Arm) -> dict[str, Any]:
     return {**arm.conditions, "parameters": arm.parameters, "options": arm.options}
 
 
-def from_where(evidence: str, every: Iterable[str]) -> str:
+def evidence_label(evidence: str, every: Iterable[str]) -> str:
     """Says whether the numbers behind a name are from hosts or simulated; "" if that is the same
     for all names."""
     return "" if set(every) <= {evidence} else f", {evidence}"
@@ -214,7 +217,7 @@ def left_out(count: int) -> str:
     return f" Not drawn: {count} more group{'s' * (count > 1)} of runs." if count else ""
 
 
-def applied() -> AbstractContextManager[None]:
+def style_context() -> AbstractContextManager[None]:
     """The style, for all text that is written inside this context."""
     return mpl.rc_context(STYLE)
 
@@ -231,7 +234,7 @@ def canvas(
 
     One row shares its y, if it is `shared`.
     """
-    with applied():
+    with style_context():
         figure = Figure(figsize=(width, height), layout="constrained")
         axes = figure.subplots(rows, columns, sharey=shared and rows == 1, squeeze=False).ravel()
     for one in axes:
@@ -306,7 +309,9 @@ def with_interval(column: str, mean: Estimate) -> dict[str, float]:
     return {column: mean.value, f"{column}_low": low, f"{column}_high": high}
 
 
-def intervals(axes: Axes, at: ArrayLike, means: Iterable[Estimate], look: Look, **more: Any) -> Any:
+def intervals(
+    axes: Axes, at: ArrayLike, means: Iterable[Estimate], look: SeriesStyle, **more: Any
+) -> Any:
     """Draws means with their intervals at the places `at`."""
     numbers = [(mean.value, *mean.interval(LEVEL)) for mean in means]
     middle, low, high = np.array(numbers, dtype=float).reshape(-1, 3).T
@@ -349,11 +354,11 @@ def size_axis(axes: Axes, sizes: Sequence[int]) -> None:
     axes.set_xlabel("nodes N (logarithmic)")
 
 
-def apart(places: Sequence[float], gap: float) -> list[float]:
+def spread_labels(places: Sequence[float], gap: float) -> list[float]:
     """Moves ascending places as little as possible (least squares) until they are at least `gap`
     apart.
 
-    `apart([0.0, 0.1, 0.9], 0.2) = [-0.05, 0.15, 0.9]`.
+    `spread_labels([0.0, 0.1, 0.9], 0.2) = [-0.05, 0.15, 0.9]`.
     """
     steps = gap * np.arange(len(places))
     return list(scipy.optimize.isotonic_regression(np.asarray(places) - steps).x + steps)
@@ -392,7 +397,7 @@ def save(figure: Figure, path: Path, begun: Begun = nullcontext) -> list[Path]:
     # For readers who cannot see the plot.
     titled = {"Title": figure.get_suptitle().replace("\n", " ")}
     FigureCanvasAgg(figure)  # it keeps its renderer, so texts are measured once for layout and PNG
-    with applied():
+    with style_context():
         if engine := figure.get_layout_engine():
             # Once for both files: otherwise each would compute the layout again, and draw
             # everything twice.

@@ -85,7 +85,7 @@ def draw(tables: Sequence[RunTables]) -> dict[str, Figure] | None:
     if numbers["way"].nunique() < 3 or numbers["nodes"].nunique() < 2:
         return None
     lines = numbers[LINE[:2]].drop_duplicates().itertuples(index=False, name=None)
-    looks = _style.looks(list(lines), WAYS)
+    looks = _style.variant_styles(list(lines), WAYS)
     return {ending: _figure(tables, numbers, asked, looks) for ending, asked in FIGURES.items()}
 
 

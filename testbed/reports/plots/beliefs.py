@@ -24,7 +24,7 @@ TITLE = "who is taken for dead, and who really is out of reach"
 NEEDS = "it needs runs whose nodes say whom they take for dead: the experiment membership"
 CLAIMS = ("membership",)
 
-TRUE, BELIEVED = _style.nth_look(0).colour, _style.nth_look(1).colour
+TRUE, BELIEVED = _style.nth_style(0).colour, _style.nth_style(1).colour
 MOST = 4
 """The most groups of runs in one figure."""
 ROOM = 16

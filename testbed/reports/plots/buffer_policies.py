@@ -59,7 +59,7 @@ def draw(tables: Sequence[RunTables]) -> dict[str, Figure] | None:
     if numbers["load"].nunique() < 2:
         return None
     lines = numbers[LINE[:2]].drop_duplicates().itertuples(index=False, name=None)
-    looks = _style.looks(sorted(lines, key=lambda line: POLICIES.index(line[0])), POLICIES)
+    looks = _style.variant_styles(sorted(lines, key=lambda line: POLICIES.index(line[0])), POLICIES)
     runs = _named(tables)
     figures = {}
     for ending, (column, title, label) in FIGURES.items():
@@ -80,7 +80,7 @@ def draw(tables: Sequence[RunTables]) -> dict[str, Figure] | None:
 
 
 def _called(policy: str, variant: str) -> str:
-    return _style.called(policy, variant).replace("_", " ")
+    return _style.protocol_label(policy, variant).replace("_", " ")
 
 
 def _draw_bounds(axes: Axes, loads: pd.Series[float]) -> str:

@@ -15,7 +15,7 @@ from matplotlib.figure import Figure
 from matplotlib.ticker import FuncFormatter, LogLocator, NullLocator
 
 from testbed.analysis.summaries import cell_summary, headline
-from testbed.analysis.summaries.headline import Compared, Way
+from testbed.analysis.summaries.headline import Alternative, Compared
 from testbed.records.tables import RunTables
 from testbed.reports import plots
 from testbed.reports.plots import _style
@@ -70,7 +70,7 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
     return figure
 
 
-def _draw(axes: Axes, found: Compared, ways: Sequence[Way], costs: Sequence[float]) -> None:
+def _draw(axes: Axes, found: Compared, ways: Sequence[Alternative], costs: Sequence[float]) -> None:
     best = found.best
     times = [way.time.value for way in ways]
     for axis, values in ((axes.xaxis, costs), (axes.yaxis, times)):
@@ -89,7 +89,9 @@ def _draw(axes: Axes, found: Compared, ways: Sequence[Way], costs: Sequence[floa
     for place in sorted(range(len(ways)), key=lambda place: ways[place] not in best):
         way, (x, y) = ways[place], points[place]
         chosen = way in best
-        look = _style.look(str(way.row["protocol"]), [str(each.row["protocol"]) for each in ways])
+        look = _style.protocol_style(
+            str(way.row["protocol"]), [str(each.row["protocol"]) for each in ways]
+        )
         colour = look.colour if chosen else _style.GREY
         axes.plot(costs[place], times[place], look.marker, color=colour, ms=10 if chosen else 5)
         name = way.name if way.share == 1 else f"{way.name}, {100 * way.share:.3g}% arrives"

@@ -35,7 +35,9 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
         return None
     figure, axes = _style.canvas()
     entries, names = [], _style.names(arms)
-    looks = _style.looks([(arm.protocol, name) for arm, name in zip(arms, names, strict=True)])
+    looks = _style.variant_styles(
+        [(arm.protocol, name) for arm, name in zip(arms, names, strict=True)]
+    )
     for arm, name in zip(arms, names, strict=True):
         entries += _draw_arm(axes, arm, name, looks[arm.protocol, name])
     _style.size_axis(axes, sorted({n for arm in arms for n in arm.sizes}))
@@ -63,7 +65,7 @@ def _rounds(arm: Arm) -> float:
     return float((arm.healthy["rounds"] * arm.healthy["runs"]).sum())
 
 
-def _draw_arm(axes: Axes, arm: Arm, name: str, look: _style.Look) -> list[tuple[Any, str]]:
+def _draw_arm(axes: Axes, arm: Arm, name: str, look: _style.SeriesStyle) -> list[tuple[Any, str]]:
     """Draws the counts and the prediction of one arm. Returns the entries of the legend."""
     loads = {n: arm.core_load(n) for n in arm.sizes if (arm.healthy["nodes"] == n).any()}
     if not loads:

@@ -34,7 +34,9 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
         return None
     figure, axes = _style.canvas()
     names = _style.names(arms)
-    looks = _style.looks([(arm.protocol, name) for arm, name in zip(arms, names, strict=True)])
+    looks = _style.variant_styles(
+        [(arm.protocol, name) for arm, name in zip(arms, names, strict=True)]
+    )
     entries: list[tuple[Any, str]] = []
     for arm, name in zip(arms, names, strict=True):
         look = looks[arm.protocol, name]
@@ -57,7 +59,7 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
 
 
 def _draw(
-    axes: Axes, arm: Arm, column: str, look: _style.Look, face: str, name: str
+    axes: Axes, arm: Arm, column: str, look: _style.SeriesStyle, face: str, name: str
 ) -> list[tuple[Any, str]]:
     """Draws one column of an arm; returns its entry in the legend, if there is anything."""
     means = {}

@@ -31,7 +31,7 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
     lines = [_line(tables, arm) for arm in arms]
     figure, axes = _style.canvas(width=8.6)
     axes.set_ylim(0, 1.08 * max(max(line.y) for line in lines))
-    looks = _style.looks([line.arm for line in lines], [line.arm[0] for line in lines])
+    looks = _style.variant_styles([line.arm for line in lines], [line.arm[0] for line in lines])
     said = _lines.draw(axes, lines, looks, called=lambda name, _: name, markers=False)
     fault = proportions.cell_of(tables, arms[0])["faults"][0]
     axes.axvline(fault["at_s"], color=_style.GREY, ls=":")

@@ -81,7 +81,7 @@ def _draw_panel(
         lines.append(Line(name, str(arm.conditions["evidence"]), list(times_s), list(share)))
     panel.set_ylim(-0.04, 1.04)
     panel.set_xlim(0, times_s[-1])
-    looks = {(kind, ""): _style.nth_look(place) for place, kind in enumerate(WORDS)}
+    looks = {(kind, ""): _style.nth_style(place) for place, kind in enumerate(WORDS)}
     _lines.draw(panel, lines, looks, lambda *name: words[name], markers=False, names=names)
     panel.axvspan(fault["at_s"], fault["at_s"] + fault["for_s"], color=OUTAGE, zorder=0)
     panel.axvline(deleted_s, color=_style.GREY, ls=":")

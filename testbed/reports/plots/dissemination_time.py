@@ -46,9 +46,11 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
     figure, axes = _style.canvas()
     entries: list[tuple[Any, str]] = []
     names = _style.differences(arms)
-    looks = _style.looks([(arm.protocol, name) for arm, name in zip(arms, names, strict=True)])
+    looks = _style.variant_styles(
+        [(arm.protocol, name) for arm, name in zip(arms, names, strict=True)]
+    )
     for arm, name in zip(arms, names, strict=True):
-        called = _style.called(arm.protocol, name)
+        called = _style.protocol_label(arm.protocol, name)
         entries += _draw_arm(axes, arm, called, looks[arm.protocol, name])
     several = len(arms) > FORMULAS  # too many for a legend: names stand where the lines end
     if several:
@@ -59,7 +61,7 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
     axes.set_ylim(bottom=0)
     _style.headroom(axes, len(entries))
     if several:
-        _lines.name(axes, _means(arms, names), looks, _style.called)
+        _lines.name(axes, _means(arms, names), looks, _style.protocol_label)
     axes.set_ylabel(_style.with_unit("time to the last node", "rounds_to_all"))
     _style.legend(axes, "upper left", entries)
     _style.title(figure, ", ".join(CLAIMS), TITLE)
@@ -89,7 +91,7 @@ def _means(arms: Sequence[Arm], names: Sequence[str]) -> list[_lines.Line]:
     return found
 
 
-def _draw_arm(axes: Axes, arm: Arm, name: str, look: _style.Look) -> list[tuple[Any, str]]:
+def _draw_arm(axes: Axes, arm: Arm, name: str, look: _style.SeriesStyle) -> list[tuple[Any, str]]:
     """Draws one arm's runs, means and fitted line. Returns the entries of the legend."""
     rng = np.random.default_rng(1)
     aside = 1.04 if arm.protocol == "topology_aware" else 1 / 1.04

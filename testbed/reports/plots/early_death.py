@@ -33,7 +33,7 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
     figure, axes = _style.canvas(len(arms), width=max(7.4, 3.7 * len(arms)), height=4.4)
     panels = axes if isinstance(axes, list) else [axes]
     for place, (panel, arm) in enumerate(zip(panels, arms, strict=True)):
-        _panel(panel, arm, _style.nth_look(place))
+        _panel(panel, arm, _style.nth_style(place))
         panel.set_title(_title(arm, arms))
     panels[0].set_ylabel("share of the multicasts")
     panels[0].yaxis.set_major_formatter(_style.percents())
@@ -71,7 +71,7 @@ def _title(arm: Arm, arms: Sequence[Arm]) -> str:
     return _words(arm) + f"\n({told})" * bool(told)
 
 
-def _panel(panel: Axes, arm: Arm, look: _style.Look) -> None:
+def _panel(panel: Axes, arm: Arm, look: _style.SeriesStyle) -> None:
     reach = arm.healthy["reach"].to_numpy(dtype=float)
     weights = np.full(len(reach), 1 / len(reach))
     panel.hist(

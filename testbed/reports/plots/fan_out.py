@@ -46,8 +46,8 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
     for place, ((variant, evidence, nodes, loss), rows) in enumerate(lines):
         name = f"{variant}, " * bool(variant) + f"{_style.percent(loss)} loss"
         name += f", N = {nodes}" * (len(sizes) > 1)
-        name += _style.from_where(evidence, numbers["evidence"])
-        _draw_arm(axes, rows, name, _style.nth_look(place), below=place == 0)
+        name += _style.evidence_label(evidence, numbers["evidence"])
+        _draw_arm(axes, rows, name, _style.nth_style(place), below=place == 0)
     axes.set_xlim(left=-0.2)
     axes.set_ylim(-0.09, 1.05)
     axes.set_xlabel("messages sent per node")
@@ -114,7 +114,9 @@ def _runs(tables: Sequence[RunTables]) -> pd.DataFrame:
     return pd.concat(variant_names.named(tables, found, beside=shown), ignore_index=True)
 
 
-def _draw_arm(axes: Axes, rows: pd.DataFrame, name: str, look: _style.Look, *, below: bool) -> None:
+def _draw_arm(
+    axes: Axes, rows: pd.DataFrame, name: str, look: _style.SeriesStyle, *, below: bool
+) -> None:
     """Draws a line, with the fan-out `below` its points or above them."""
     axes.plot(
         rows["predicted_messages_per_node"],

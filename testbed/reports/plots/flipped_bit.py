@@ -24,7 +24,7 @@ TITLE = "one flipped bit misleads all servers, unless states carry a checksum"
 NEEDS = "it needs runs of state_gossip in which a bit flips: the experiment flipped_bit"
 CLAIMS = ("state_gossip",)
 WORDS = {"off": "no checksum", "crc32": "CRC-32", "sha256": "SHA-256"}
-LOOKS = {(kind, ""): _style.nth_look(place) for place, kind in enumerate(WORDS)}
+LOOKS = {(kind, ""): _style.nth_style(place) for place, kind in enumerate(WORDS)}
 
 
 def draw(tables: Sequence[RunTables]) -> Figure | None:

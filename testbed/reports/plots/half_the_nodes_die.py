@@ -73,7 +73,7 @@ def _expected(axes: Axes, dead: Arm) -> Any:
         rules.reference_sample(n // 2, lossy.conditions, topology_aware=False).rounds_to_all.mean()
         for n in sizes
     ]
-    style = _style.nth_look(2)
+    style = _style.nth_style(2)
     (drawn,) = axes.plot(sizes, means, style.line, color=style.colour, marker=style.marker)
     return drawn
 

@@ -87,7 +87,7 @@ def line(axes: Axes, arm: Arm, look: int, shift: float, *, at: float = 1.0) -> A
     """Means and intervals of an arm over its sizes, drawn at `at` times the size."""
     means = [estimates.mean(arm.values("rounds_to_all", n)) for n in arm.sizes]
     places = [n * at * 2**shift for n in arm.sizes]
-    return _style.intervals(axes, places, means, _style.nth_look(look))
+    return _style.intervals(axes, places, means, _style.nth_style(look))
 
 
 def _twice(axes: Axes, arm: Arm) -> Any:

@@ -55,7 +55,7 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
     end = 1.1 * max(float(np.quantile(c, 0.999)) for c in finite) or 1.0
     entries = []
     for panel, arm, curve, name in zip(panels, arms, curves, _style.names(arms), strict=True):
-        look = _style.look(arm.protocol, protocols)
+        look = _style.protocol_style(arm.protocol, protocols)
         entries.append(_draw_panel(panel, arm, curve, nodes, end, look))
         panel.set_title(textwrap.fill(name, 36))
     # Once for all panels, beside the curve that rises first.
@@ -114,7 +114,7 @@ def share_of(curves: Floats, times: Floats) -> Floats:
 
 
 def _draw_panel(
-    axes: Axes, arm: Arm, curves: Floats, nodes: int, end: float, look: _style.Look
+    axes: Axes, arm: Arm, curves: Floats, nodes: int, end: float, look: _style.SeriesStyle
 ) -> dict[str, Any]:
     """Draws one arm and its predictions. Returns the entries of the legend, by label."""
     times = np.linspace(0, end, 300)

@@ -50,8 +50,8 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
         alike = (runs[[*ARM, "nodes"]] == row[[*ARM, "nodes"]]).all(axis=1)
         run = runs[alike].iloc[0]
         shown.append(run)
-        name = _style.called(row["way"], row["variant"])
-        name += _style.from_where(row["evidence"], mine["evidence"])
+        name = _style.protocol_label(row["way"], row["variant"])
+        name += _style.evidence_label(row["evidence"], mine["evidence"])
         _panel(panel, tables[run["place"]], run)
         panel.set_title(f"{textwrap.fill(name, TITLE_COLUMNS)}\n{_said(row)}")
     limits = [panel.get_xlim() for panel in panels]

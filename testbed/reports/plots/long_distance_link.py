@@ -46,7 +46,7 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
         if len(delays) > 1:
             measured[time] = estimates.mean(delays)
         for panel, estimate in measured.items():
-            look = _style.nth_look(0)
+            look = _style.nth_style(0)
             face = _style.face(evidence, look)
             style = {"mfc": face, "ms": 8, "capsize": 0, "ls": "none"}
             _style.intervals(panel, [power], [estimate], look, **style)

@@ -40,7 +40,7 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
     ]
     figure, axes = _style.canvas(width=8.6)
     axes.set_ylim(0, 1.04 * max(max(line.y) for line in lines))
-    looks = {line.arm: _style.nth_look(place) for place, line in enumerate(lines)}
+    looks = {line.arm: _style.nth_style(place) for place, line in enumerate(lines)}
     _lines.draw(axes, lines, looks, called=lambda name, _: name, markers=False)
     for fault in cell["faults"]:
         if fault["kind"] == "partition" and fault["for_s"]:

@@ -45,9 +45,9 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
     every = [str(arm.conditions["evidence"]) for arm in told]
     for panel, (column, words) in zip(panels, PANELS.items(), strict=True):
         for arm in counted if column == LOAD else told:
-            look = _style.nth_look(ways.index(_way(arm, lossy)))
+            look = _style.nth_style(ways.index(_way(arm, lossy)))
             evidence = str(arm.conditions["evidence"])
-            label = _way(arm, lossy) + _style.from_where(evidence, every)
+            label = _way(arm, lossy) + _style.evidence_label(evidence, every)
             _draw(panel, arm, column, look, _style.face(evidence, look), label)
         _style.size_axis(panel, sorted({nodes for arm in told for nodes in arm.sizes}))
         panel.set_ylabel(words)
@@ -82,7 +82,9 @@ def _known(arm: Arm) -> bool:
     return bool(np.isfinite(times.to_numpy(dtype=float)).any())
 
 
-def _draw(panel: Axes, arm: Arm, column: str, look: _style.Look, face: str, label: str) -> None:
+def _draw(
+    panel: Axes, arm: Arm, column: str, look: _style.SeriesStyle, face: str, label: str
+) -> None:
     """Draws the mean for each size. There is no mark if a run at this size has an infinite
     value."""
     means: dict[int, estimates.Estimate] = {}

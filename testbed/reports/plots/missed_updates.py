@@ -36,7 +36,7 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
         for place, arm in zip(places, arms.values(), strict=True):
             mean = estimates.mean(arm.healthy[metric])
             low, high = mean.interval(LEVEL)
-            look = _style.nth_look(int(arm.options["anti_entropy"] != "none"))
+            look = _style.nth_style(int(arm.options["anti_entropy"] != "none"))
             face = _style.face(str(arm.conditions["evidence"]), look)
             error = [[mean.value - low], [high - mean.value]]
             panel.errorbar(

@@ -41,7 +41,7 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
     figure, panels = _style.canvas(len(PANELS), width=13.0, height=4.6, shared=False)
     shown = list(dict.fromkeys(protocol for protocol, _ in lines))
     for (protocol, evidence), by_share in lines.items():
-        look = _style.nth_look(shown.index(protocol))
+        look = _style.nth_style(shown.index(protocol))
         dead = sorted(by_share)
         means = [_means(by_share[share]) for share in dead]
         for panel, name in zip(panels, PANELS, strict=True):
@@ -51,7 +51,8 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
                 [each[name] for each in means],
                 look,
                 mfc=_style.face(evidence, look),
-                label=_style.words(protocol) + _style.from_where(evidence, (e for _, e in lines)),
+                label=_style.words(protocol)
+                + _style.evidence_label(evidence, (e for _, e in lines)),
             )
     for panel, words in zip(panels, PANELS.values(), strict=True):
         panel.set_ylabel(words)

@@ -50,7 +50,7 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
         return None
     figure, axes = _style.canvas(2, width=9.6)
     lines = numbers[["variant", "differs"]].drop_duplicates().itertuples(index=False, name=None)
-    looks = _style.looks(list(lines), list(VARIANTS.values()))
+    looks = _style.variant_styles(list(lines), list(VARIANTS.values()))
     for panel, (column, says) in zip(axes, PANELS.items(), strict=True):
         _draw_panel(panel, numbers, column, looks)
         panel.set_title(says)
@@ -126,7 +126,7 @@ def _draw_panel(axes: Axes, numbers: pd.DataFrame, column: str, looks: _style.Lo
             mfc=_style.face(rows["evidence"].iloc[0], look),
             markersize=6,
             capsize=3,
-            label=_style.called(name, differs),
+            label=_style.protocol_label(name, differs),
         )
     axes.set_xticks(sorted(set(numbers["nodes"])))
     axes.set_xlim(0, numbers["nodes"].max() * 1.08)

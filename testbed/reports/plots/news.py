@@ -41,7 +41,7 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
     figure, axes = _style.canvas()
     several = len({protocol for protocol, _ in found}) > 1
     for place, (protocol, loss) in enumerate(sorted(found)):
-        look = _style.nth_look(place)
+        look = _style.nth_style(place)
         at = np.sort(np.maximum(pd.concat(found[protocol, loss]).to_numpy(), 1e-3))
         share = np.arange(1, len(at) + 1) / servers[protocol, loss]
         label = f"{_style.percent(loss)} loss" + f", {protocol}" * several

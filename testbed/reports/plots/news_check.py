@@ -23,7 +23,7 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
         return None
     figure, axes = _style.canvas()
     for arm in arms:
-        look = _style.nth_look([*WORDS].index(arm.protocol))
+        look = _style.nth_style([*WORDS].index(arm.protocol))
         means = [_style.estimate(arm.values(LOAD, nodes) / 1000) for nodes in arm.sizes]
         _style.intervals(axes, arm.sizes, means, look, label=WORDS[arm.protocol])
     _style.size_axis(axes, sorted({nodes for arm in arms for nodes in arm.sizes}))

@@ -48,7 +48,7 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
     entries: list[tuple[Any, str]] = []
     told = _style.differences(arms)
     for place, (arm, curves) in enumerate(found):
-        look, share = _style.nth_look(place), share_of(curves, times)
+        look, share = _style.nth_style(place), share_of(curves, times)
         (drawn,) = axes.plot(times, np.median(share, axis=0), look.line, color=look.colour)
         low, high = np.quantile(share, BAND, axis=0)
         axes.fill_between(times, low, high, color=look.colour, alpha=0.18, linewidth=0)

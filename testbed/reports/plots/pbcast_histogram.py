@@ -44,7 +44,7 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
     floor = 0.3 / max(cell["runs"] for cell in cells)
     for panel, cell in zip(panels, cells, strict=True):
         _panel(panel, cell, floor)
-        if where := _style.from_where(cell["evidence"], (each["evidence"] for each in cells)):
+        if where := _style.evidence_label(cell["evidence"], (each["evidence"] for each in cells)):
             panel.set_title(panel.get_title(loc="left") + where)
     panels[0].set_ylabel("share of the multicasts (logarithmic)")
     panels[0].legend(loc="upper center", frameon=False)
@@ -112,7 +112,7 @@ def _cells(tables: Sequence[RunTables]) -> list[dict[str, Any]]:
 
 def _panel(panel: Axes, cell: dict[str, Any], floor: float) -> None:
     counts, exact, runs = cell["counts"], cell["exact"], cell["runs"]
-    look = _style.look("pbcast")
+    look = _style.protocol_style("pbcast")
     numbers = np.arange(1, cell["nodes"] + 1)
     seen = numbers[counts[1:] > 0]
     shares = counts[seen] / runs

@@ -79,7 +79,7 @@ def draw(tables: Sequence[RunTables]) -> dict[str, Figure] | None:
     cells = _cells(tables)
     if not cells:
         return None
-    looks = _style.looks(list(dict.fromkeys(cell.arm for cell in cells)))
+    looks = _style.variant_styles(list(dict.fromkeys(cell.arm for cell in cells)))
     return {"": _against_share(tables, cells, looks), "_time": _over_time(cells, looks)}
 
 

@@ -59,7 +59,7 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
 def _draw(panel: Axes, by_p: dict[float, Arm]) -> None:
     """A histogram for each p, and the broadcasts for each node."""
     chosen = sorted(by_p)
-    look, other = _style.nth_look(0), _style.nth_look(1)
+    look, other = _style.nth_style(0), _style.nth_style(1)
     for place, p in enumerate(chosen):
         counts, _ = np.histogram(by_p[p].healthy["reach"], BINS)
         panel.barh(

@@ -36,7 +36,7 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
     chosen = sorted({p for _, p in lines})
     every = [evidence for evidence, _ in lines]
     for (evidence, p), by_q in sorted(lines.items()):
-        look = _style.nth_look(chosen.index(p))
+        look = _style.nth_style(chosen.index(p))
         for panel, column in zip(panels, PANELS, strict=True):
             values = [by_q[q].healthy[column] for q in sorted(by_q)]
             middle = [v.median() if column == "seconds_to_half" else v.mean() for v in values]
@@ -47,7 +47,7 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
                 ls=look.line,
                 color=look.colour,
                 mfc=_style.face(evidence, look),
-                label=f"p = {p:g}{_style.from_where(evidence, every)}",
+                label=f"p = {p:g}{_style.evidence_label(evidence, every)}",
             )
     for panel, words in zip(panels, PANELS.values(), strict=True):
         panel.set_ylabel(words)

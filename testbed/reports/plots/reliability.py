@@ -50,9 +50,9 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
         place = groups.index(tuple(cell[name] for name in GROUP))
         aside = min(0.22, 0.8 / len(groups)) * (place - (len(groups) - 1) / 2)
         name = f"N = {cell['nodes']}" + f", {cell['variant']}" * bool(cell["variant"])
-        name += _style.from_where(cell["evidence"], (each["evidence"] for each in cells))
+        name += _style.evidence_label(cell["evidence"], (each["evidence"] for each in cells))
         at = losses.index(cell["loss_ratio"]) + aside
-        entries |= _draw_cell(axes, cell, at, _style.nth_look(place), name)
+        entries |= _draw_cell(axes, cell, at, _style.nth_style(place), name)
     brief = len(losses) > ROOMY
     axes.set_xticks(range(len(losses)), [_tick(loss, cells, brief) for loss in losses])
     axes.set_xlim(-0.5, len(losses) - 0.5)
@@ -110,7 +110,7 @@ def _cells(tables: Sequence[RunTables]) -> list[dict[str, Any]]:
 
 
 def _draw_cell(
-    axes: Axes, cell: dict[str, Any], at: float, look: _style.Look, name: str
+    axes: Axes, cell: dict[str, Any], at: float, look: _style.SeriesStyle, name: str
 ) -> dict[str, Any]:
     """Draws one cell at a place on the axis; returns its entries of the legend."""
     residue = cell["residue"]

@@ -42,7 +42,7 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
     figure, axes = _style.canvas()
     sizes = sorted(set(numbers["nodes"]))
     for place, (column, name) in enumerate(SHOWN.items()):
-        look = _style.nth_look(place)
+        look = _style.nth_style(place)
         axes.errorbar(
             numbers["nodes"],
             numbers[column],
@@ -109,6 +109,6 @@ def _reports(arm: selection.Arm) -> float:
 
 
 def _arms(tables: Sequence[RunTables]) -> list[selection.Arm]:
-    frames = [selection.marked(metrics.per_run(t), t, i) for i, t in enumerate(tables)]
+    frames = [selection.arm_rows(metrics.per_run(t), t, i) for i, t in enumerate(tables)]
     found = [f[f["status_per_message"].notna() & (f["subnets"] > 1)] for f in frames]
     return selection.arms(found, rmtp_statuses.PROTOCOL)

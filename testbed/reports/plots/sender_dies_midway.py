@@ -35,9 +35,9 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
         return None
     sized = numbers["nodes"].nunique() > 1
     names = [
-        _style.called(row["protocol"], row["variant"])
+        _style.protocol_label(row["protocol"], row["variant"])
         + f", N = {row['nodes']}" * sized
-        + _style.from_where(row["evidence"], numbers["evidence"])
+        + _style.evidence_label(row["evidence"], numbers["evidence"])
         for _, row in numbers.iterrows()
     ]
     figure, axes = _style.canvas(width=8.6, height=1.9 + 0.42 * len(names))

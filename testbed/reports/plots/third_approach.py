@@ -78,7 +78,7 @@ def draw(tables: Sequence[RunTables]) -> dict[str, Figure] | None:
     if numbers.empty or numbers["protocol"].nunique() < 2:
         return None
     numbers["at_source"] = numbers["source"] + numbers["source_heard_control"]
-    looks = _style.looks(
+    looks = _style.variant_styles(
         sorted(set(numbers[variant_names.VARIANT].itertuples(index=False, name=None)))
     )
     losses, largest = sorted(set(numbers["loss_ratio"])), int(numbers["nodes"].max())
@@ -227,7 +227,7 @@ def _in_order(protocol: str, options: Mapping[str, Any]) -> bool:
 def _unjudged(tables: Sequence[RunTables]) -> str:
     """A text about the cells that have no point because all of their runs were voided."""
     cells = [
-        f"{_style.called(run['protocol'], run['variant'])} with {run['nodes']} nodes at "
+        f"{_style.protocol_label(run['protocol'], run['variant'])} with {run['nodes']} nodes at "
         f"{_style.percent(run['loss_ratio'])}"
         for _, run in protocol_costs.unjudged(tables).iterrows()
     ]

@@ -106,7 +106,7 @@ def _draw_pair(
         mine, other = (_sorted(each.values(metric, nodes)) for each in (arm, twin))
         if not len(mine) or not len(other):
             continue
-        colour = _style.nth_look(sizes.index(nodes)).colour
+        colour = _style.nth_style(sizes.index(nodes)).colour
         (shown,) = axes.step(mine, _share(mine), line, color=colour, lw=3.2, alpha=0.6)
         (thin,) = axes.step(other, _share(other), line, color=_style.INK, lw=0.9)
         entries |= {f"N = {nodes}, on hosts": shown, "simulated": thin} if line == "-" else {}

@@ -6,6 +6,6 @@
 """
 
 from testbed.runner.emulation.duration import expected_s
-from testbed.runner.emulation.entry import conclude, emulate, emulate_apart, run
+from testbed.runner.emulation.entry import conclude, emulate, emulate_in_lab, run
 
-__all__ = ["conclude", "emulate", "emulate_apart", "expected_s", "run"]
+__all__ = ["conclude", "emulate", "emulate_in_lab", "expected_s", "run"]

@@ -11,7 +11,7 @@ import time
 from collections import deque
 from collections.abc import Callable
 
-from testbed.emulator.hosts.fault_injector import Player
+from testbed.emulator.hosts.fault_injector import FaultInjector
 from testbed.emulator.hosts.session import Session
 from testbed.experiment import Cell
 from testbed.experiment.batches import Batch
@@ -29,7 +29,7 @@ class Dissemination:
     def __init__(
         self, session: Session, batch: Batch, cell: Cell, round_s: float, progress: Progress
     ) -> None:
-        self.player = Player(session, cell.faults, batch.timeline, round_s)
+        self.player = FaultInjector(session, cell.faults, batch.timeline, round_s)
         self._session = session
         self._batch = batch
         self._nodes = cell.nodes

@@ -16,11 +16,11 @@ from testbed.experiment import Cell, Experiment
 from testbed.experiment.replicates import Replicate, concurrency
 from testbed.progress import Progress
 from testbed.records.fidelity import health
-from testbed.records.fidelity.expected_lateness import unexcused
+from testbed.records.fidelity.expected_lateness import without_expected_lateness
 from testbed.runner.emulation._tables import EmulationTables
 from testbed.runner.emulation._workloads import Workloads
 from testbed.runner.emulation.duration import planned_s, playing_s
-from testbed.runner.emulation.load_control import ATTEMPTS, Pace
+from testbed.runner.emulation.load_control import ATTEMPTS, LoadController
 
 PART_S, PART_ROUNDS = 5.0, 5
 """A saturated cell is measured in parts of about so many seconds or rounds, whichever is longer. If
@@ -38,7 +38,7 @@ class Retries:
         self,
         session: Session,
         tables: EmulationTables,
-        pace: Pace,
+        pace: LoadController,
         progress: Progress,
         workloads: Workloads,
         *,
@@ -86,17 +86,17 @@ class Retries:
         long = self._session.program is not None and playing_s(cell) > SHORT_S
         for attempt in range(ATTEMPTS):
             first = len(self._tables.replicates)
-            self._session.reckon()
+            self._session.mark_losses()
             paced, before_s = self._pace.set(cell), self._session.worked_s()
             self._workloads.play(paced)
             judged, _ = self._judge(self._tables.replicates[first:])
             if self._session.program is None:
                 self._pace.learn_from(judged)
                 self._pace.leave_room(paced, judged, self._session.worked_s() - before_s)
-            if long or attempt + 1 == ATTEMPTS or not health.late_alone(judged):
+            if long or attempt + 1 == ATTEMPTS or not health.cell_void_for_lateness(judged):
                 break
             self._repeat(cell, set(judged["run"]), len(judged))
-            self._session.forgive()
+            self._session.discard_losses()
         self._progress.judged(len(judged), int(judged["voided"].sum()))
 
     def _spread_calmly(self, cell: Cell) -> None:
@@ -112,7 +112,7 @@ class Retries:
             if batch is None:
                 paced = self._pace.set(cell) if mine else cell
                 (batch,) = self._workloads.batches(paced, self._pace.round_of(paced))
-            self._session.reckon()
+            self._session.mark_losses()
             round_s, before_s = batch.replicates[0].order.round_s, self._session.worked_s()
             self._workloads.spread(paced, batch, round_s)
             latest, events = self._judge(batch.replicates)
@@ -120,12 +120,14 @@ class Retries:
             if mine:
                 self._pace.learn_from(latest)
                 self._pace.leave_room(paced, latest, self._session.worked_s() - before_s)
-            if attempt + 1 == ATTEMPTS or not health.late_alone(judged, together=not mine):
+            if attempt + 1 == ATTEMPTS or not health.cell_void_for_lateness(
+                judged, together=not mine
+            ):
                 break
             busy = self._under_way(latest, events) if mine else health.disturbed(latest, events)
             if mine and (len(busy) > len(latest) / 2 or not self._session.lossless()):
                 self._repeat(cell, set(judged["run"]), len(judged))
-                self._session.forgive()
+                self._session.discard_losses()
                 batch, kept = None, pd.DataFrame()
             elif busy:
                 self._repeat(cell, busy, len(judged))
@@ -163,5 +165,7 @@ class Retries:
         runs = pd.DataFrame([replicate.row() for replicate in latest])
         events = self._tables.read_events(self._session.trace, self._boot)
         events = events[events["run"].isin(runs["run"])]
-        excused = unexcused(events, runs, self._tables.windows, self._tables.unplugged)
+        excused = without_expected_lateness(
+            events, runs, self._tables.windows, self._tables.unplugged
+        )
         return health.void_runs(runs, excused), events

@@ -10,15 +10,15 @@ import pandas as pd
 
 from testbed.experiment import Cell
 from testbed.records import collector
-from testbed.records.checkpoints import Parts
+from testbed.records.checkpoints import Checkpoints
 from testbed.records.fidelity.expected_lateness import Window
-from testbed.runner._run_tables import Collection
+from testbed.runner._run_tables import RunTableBuffer
 
 
-class EmulationTables(Collection):
+class EmulationTables(RunTableBuffer):
     """The latest runs on hosts, their events, and the lateness that their faults explain."""
 
-    def __init__(self, parts: Parts | None = None) -> None:
+    def __init__(self, parts: Checkpoints | None = None) -> None:
         super().__init__(parts)
         self.events: list[pd.DataFrame] = []
         self.torn = 0

@@ -12,7 +12,7 @@ import time
 from collections import deque
 from collections.abc import Iterator, Sequence
 
-from testbed.emulator.hosts.fault_injector import Player
+from testbed.emulator.hosts.fault_injector import FaultInjector
 from testbed.emulator.hosts.session import Session
 from testbed.experiment import Cell, Experiment
 from testbed.experiment.batches import Batch, batches
@@ -22,7 +22,7 @@ from testbed.records.fidelity import health
 from testbed.runner.emulation._dissemination import Dissemination
 from testbed.runner.emulation._tables import EmulationTables
 from testbed.runner.emulation.duration import planned_s
-from testbed.runner.emulation.load_control import Pace
+from testbed.runner.emulation.load_control import LoadController
 
 EVE_S = 0.05
 """After a warm-up, the core's counters are read this long before the first multicast."""
@@ -39,7 +39,7 @@ class Workloads:
         self,
         session: Session,
         tables: EmulationTables,
-        pace: Pace,
+        pace: LoadController,
         progress: Progress,
         *,
         experiment: Experiment,
@@ -101,7 +101,7 @@ class Workloads:
         self._note_faults(cell, batch, dissemination.player)
         self._judge_links(batch.replicates)
         if uncounted:
-            self._session.quieten()
+            self._session.wait_until_idle()
             now_ns, after = self._session.sample_core()
             lengths = [each.stop_ns - each.start_ns for each in batch.replicates]
             samples = [(0, before), (now_ns - since_ns, after)]
@@ -144,8 +144,8 @@ class Workloads:
             mine = together.replicates
             # A program's rounds are not in step with the faults, but its multicasts are.
             scale_s = max(round_s, cell.run.interval_s) if self._session.program else round_s
-            player = Player(self._session, cell.faults, together.timeline, round_s, scale_s)
-            self._session.quieten()
+            player = FaultInjector(self._session, cell.faults, together.timeline, round_s, scale_s)
+            self._session.wait_until_idle()
             _, before = self._session.sample_core()
             player.begin()
             self._start(mine)
@@ -156,13 +156,13 @@ class Workloads:
             self._follow(mine, round_s, player)
             player.end()
             self._note_faults(cell, together, player)
-            self._session.quieten()
+            self._session.wait_until_idle()
             self._judge_links(mine)
             after_ns, after = self._session.sample_core()
             self._tables.add_batch(mine, [(0, before), (after_ns - mine[0].start_ns, after)])
             self._progress.advance(planned_s(self._experiment, cell) * len(mine) / cell.run.repeats)
 
-    def _follow(self, mine: Sequence[Replicate], round_s: float, player: Player) -> None:
+    def _follow(self, mine: Sequence[Replicate], round_s: float, player: FaultInjector) -> None:
         """Carries out the faults of streams, waits until the streams are over, and ends them."""
         run = mine[0].cell.run
         horizon_ns = int((run.sending_s() + run.horizon_rounds * round_s) * 1e9)
@@ -209,7 +209,7 @@ class Workloads:
             replicate.start_ns = start_ns + replicate.order.first_ns
         self._tables.replicates += replicates
 
-    def _note_faults(self, cell: Cell, batch: Batch, player: Player) -> None:
+    def _note_faults(self, cell: Cell, batch: Batch, player: FaultInjector) -> None:
         """Stores the faults that took place, and the lateness that they excuse. If a step was too
         late, voids all runs."""
         if cell.faults:

@@ -17,9 +17,9 @@ from testbed.records import atomic_files, run_directory, unfinished
 from testbed.reports.outcome import Outcome
 from testbed.runner import _finish
 from testbed.runner.emulation.duration import expected_s
-from testbed.runner.emulation.load_control import Pace
+from testbed.runner.emulation.load_control import LoadController
 from testbed.runner.emulation.networks import Emulation
-from testbed.runner.preflight import rehearse
+from testbed.runner.preflight import preflight_check
 
 
 def emulate(
@@ -29,7 +29,7 @@ def emulate(
     folder: Path,
     progress: Progress,
     nice: int = 0,
-    pace: Pace | None = None,
+    pace: LoadController | None = None,
     pcap: bool = False,
     resume: bool = False,
 ) -> Path:
@@ -46,7 +46,7 @@ def emulate(
             check_commands(program)
     run_directory.remove_abandoned(folder)
     plan = _finish.plan(experiment, seed, "emulated", pcap=pcap)
-    with unfinished.growing(folder, plan, resume=resume) as parts:
+    with unfinished.open_checkpoints(folder, plan, resume=resume) as parts:
         if pcap:
             atomic_files.make(parts.files)
         captures = parts.files if pcap else None
@@ -54,7 +54,7 @@ def emulate(
         return _finish.write(parts, folder)
 
 
-def emulate_apart(
+def emulate_in_lab(
     experiment: Experiment, *, seed: int, folder: Path, progress: Progress, resume: bool = False
 ) -> Path:
     """Does the same in a lab of its own, so that it does not disturb other runs on the machine."""
@@ -104,7 +104,7 @@ def run(
         plan = _finish.plan(experiment, 0, "emulated", pcap=pcap)
         seed = unfinished.seed_of(folder, plan, seed)
     seed = secrets.randbits(32) if seed is None else seed
-    rehearse(experiment.cells)
+    preflight_check(experiment.cells)
     progress.expect(sum(map(expected_s, experiment.cells)))
     final = emulate(
         experiment, seed=seed, folder=folder, progress=progress, pcap=pcap, resume=resume

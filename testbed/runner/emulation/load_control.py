@@ -74,7 +74,7 @@ FULL = 0.9
 share wastes time, because busy agents sleep less often, and need less time for a datagram."""
 
 
-class Pace:
+class LoadController:
     """The load that the machine can handle, as far as it is known."""
 
     def __init__(self) -> None:

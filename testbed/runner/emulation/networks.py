@@ -22,12 +22,12 @@ from testbed.experiment.batches import batches
 from testbed.experiment.faults.weather import needs
 from testbed.experiment.orders import SessionReport
 from testbed.experiment.programs import catalog as programs
-from testbed.experiment.void_reasons import Why
+from testbed.experiment.void_reasons import VoidReason
 from testbed.progress import Progress
 from testbed.records import collector
-from testbed.records.checkpoints import Parts
+from testbed.records.checkpoints import Checkpoints
 from testbed.records.fidelity import health
-from testbed.records.fidelity.expected_lateness import unexcused
+from testbed.records.fidelity.expected_lateness import without_expected_lateness
 from testbed.records.fidelity.health import Pressure
 from testbed.runner import _message_types
 from testbed.runner._run_tables import judged_batches
@@ -35,7 +35,7 @@ from testbed.runner.emulation._retries import Retries
 from testbed.runner.emulation._tables import EmulationTables
 from testbed.runner.emulation._workloads import Workloads
 from testbed.runner.emulation.duration import expected_s, start_s
-from testbed.runner.emulation.load_control import Pace
+from testbed.runner.emulation.load_control import LoadController
 from testbed.simulator.sandbox import captured_output
 
 IDLE_S = 5.0
@@ -54,9 +54,9 @@ class Emulation(EmulationTables):
         seed: int,
         progress: Progress,
         nice: int,
-        pace: Pace | None = None,
+        pace: LoadController | None = None,
         captures: Path | None = None,
-        parts: Parts | None = None,
+        parts: Checkpoints | None = None,
     ) -> None:
         """`captures` is the folder for captures of the core's packets; None for no captures. The
         cells that `parts` has are not run again."""
@@ -69,7 +69,7 @@ class Emulation(EmulationTables):
         self.progress = progress
         self.nice = nice
         self.complaints: list[str] = []
-        self.pace = pace or Pace()
+        self.pace = pace or LoadController()
         self._since = Pressure.now()
         """The pressure on the machine when the runs began that are not in the parts yet."""
 
@@ -91,7 +91,7 @@ class Emulation(EmulationTables):
     def _keep(self, session: Session, boot: int, cell: Cell) -> None:
         """Adds the runs of a cell to the parts while its network goes on. If the network is never
         taken down in order, they are judged by the losses so far."""
-        session.reckon()
+        session.mark_losses()
         for replicate in self.replicates:
             replicate.reasons += session.reckoning.complaints[:1]
         self.read_events(session.trace, boot)
@@ -103,7 +103,9 @@ class Emulation(EmulationTables):
         runs = pd.DataFrame([replicate.row() for replicate in self.replicates])
         events = pd.concat(self.events, ignore_index=True)
         self.events = []  # ten million events take half a gigabyte
-        runs = health.void_runs(runs, unexcused(events, runs, self.windows, self.unplugged))
+        runs = health.void_runs(
+            runs, without_expected_lateness(events, runs, self.windows, self.unplugged)
+        )
         notes = {
             "torn_records": self.torn,
             "repeated_cells": self.repeated,
@@ -118,7 +120,7 @@ class Emulation(EmulationTables):
         }
         number = next(self.run_numbers)
         self._add_part(
-            _message_types.told_apart(self.experiment, tables),
+            _message_types.renumber_types(self.experiment, tables),
             number - 1,
             cells,
             complaints=self.complaints,
@@ -148,7 +150,7 @@ class Emulation(EmulationTables):
         for cell in cells:
             for batch in batches(self.seed, self.run_numbers, boot, cell, cell.run.planned_round_s):
                 for replicate in batch.replicates:
-                    replicate.reasons.append(Why(why, void_reasons.FAILED))
+                    replicate.reasons.append(VoidReason(why, void_reasons.FAILED))
                 self.replicates += batch.replicates
             self.progress.advance(expected_s(cell))
         self.add_network(boot, cells[0].graph())
@@ -245,7 +247,7 @@ class Emulation(EmulationTables):
                     replicate.reasons.append(report.spoilt[replicate.order.run])
         if self._written and (report.complaints or report.spoilt):
             written = {name: pd.concat([part[name] for part in self._written]) for name in WRITTEN}
-            runs = health.void_more(written["runs"], report.complaints[:1], report.spoilt)
+            runs = health.add_void_reasons(written["runs"], report.complaints[:1], report.spoilt)
             batches = judged_batches(written["batches"], runs)
             self.parts.replace(len(self._written), {"runs": runs, "batches": batches})
 

@@ -44,7 +44,7 @@ class ClusterError(TestbedError):
 
 
 @dataclass(frozen=True)
-class ClusterCrew:
+class ClusterWorkers:
     """The workers that passed the check and may run jobs. They may come and go."""
 
     client: Any
@@ -73,7 +73,7 @@ class ClusterCrew:
         """The most workers that share a machine."""
         return max(Counter(each["machine"] for each in self.workers.values()).values(), default=1)
 
-    def apart(self) -> ClusterCrew:
+    def apart(self) -> ClusterWorkers:
         """The same crew with one worker on each machine, so that runs do not disturb each other."""
         one = {each["machine"]: address for address, each in self.workers.items()}
         workers = {address: self.workers[address] for address in one.values()}
@@ -102,9 +102,9 @@ FACTS = ("kernel", "python", "backends")
 
 
 @contextmanager
-def joined(
+def connect_workers(
     cluster: str | None, remote: str | None, *, simulated: bool
-) -> Iterator[ClusterCrew | None]:
+) -> Iterator[ClusterWorkers | None]:
     """Yields the workers of a scheduler, or of machines that were added with `testbed remote add`.
 
     `cluster` and `remote` are the values of the options `--cluster` and `--remote`. Without either,
@@ -123,7 +123,7 @@ def joined(
 
 
 @contextmanager
-def _hired(names: Sequence[str], simulated: bool) -> Iterator[ClusterCrew]:
+def _hired(names: Sequence[str], simulated: bool) -> Iterator[ClusterWorkers]:
     """Starts a scheduler on this machine, and a worker on each remote one. They end with the
     context."""
     from testbed.runner.remote import machines, tunnel
@@ -144,18 +144,18 @@ def _hired(names: Sequence[str], simulated: bool) -> Iterator[ClusterCrew]:
         port = int(scheduler.scheduler_address.rpartition(":")[2])
         for machine in found:
             connection = stack.enter_context(connect(machine))
-            place = connection.ask("hire", provenance.code())
+            place = connection.ask("worker_setup", provenance.code_hash())
             lead = f"tcp://{tunnel.HERE}"
             options = {
                 "listen-address": f"{lead}:{place['port']}",
-                "contact-address": f"{lead}:{tunnel.to_there(connection, place['port'])}",
+                "contact-address": f"{lead}:{tunnel.forward_local(connection, place['port'])}",
                 "name": machine.name,
                 "nthreads": "1",
                 "death-timeout": "60",
             }
             command = [
                 *(".venv/bin/python", "-m", "distributed.cli.dask_worker"),
-                f"{lead}:{tunnel.to_here(connection, port)}",
+                f"{lead}:{tunnel.forward_remote(connection, port)}",
                 *(f"--{name}={value}" for name, value in options.items()),
                 *("--no-nanny", "--no-dashboard"),
             ]
@@ -169,7 +169,7 @@ def _hired(names: Sequence[str], simulated: bool) -> Iterator[ClusterCrew]:
 @contextmanager
 def _connected(
     address: str, option: str, simulated: bool, starting: int = 0
-) -> Iterator[ClusterCrew]:
+) -> Iterator[ClusterWorkers]:
     """Connects to a scheduler, and checks its workers. Raises `ClusterError`.
 
     `starting` is the number of workers to wait for.
@@ -184,7 +184,7 @@ def _connected(
         if starting:
             with suppress(TimeoutError):
                 client.wait_for_workers(starting, timeout=EXAMINE_S)
-        crew = ClusterCrew(client, option, {}, simulated)
+        crew = ClusterWorkers(client, option, {}, simulated)
         crew.renew()
         if not crew.seen:
             raise ClusterError(f"{option}: the scheduler has no workers; start some: dask worker")
@@ -219,7 +219,7 @@ def _examined(
         each: client.submit(dask_worker.facts, not simulated, workers=[each], pure=False)
         for each in known
     }
-    code = provenance.code()
+    code = provenance.code_hash()
     accepted: dict[str, dict[str, Any]] = {}
     deadline = monotonic() + EXAMINE_S
     for each, future in sorted(asked.items(), key=lambda pair: str(known[pair[0]]["name"])):
@@ -248,7 +248,7 @@ class Cluster(Pool[Task]):
 
     def __init__(
         self,
-        crew: ClusterCrew,
+        crew: ClusterWorkers,
         job: Callable[[Task], Job],
         keep: Callable[[Task, Path], Any],
         to: Path,
@@ -338,7 +338,7 @@ class Cluster(Pool[Task]):
 
         def fill(partial: Path) -> None:
             for file, data in ended["files"].items():
-                job_archive.beside(partial, file).write_bytes(data)
+                job_archive.safe_path(partial, file).write_bytes(data)
 
         return job_archive.receive(self._to, ended["about"], ended["run"], fill)
 
@@ -363,6 +363,3 @@ class Cluster(Pool[Task]):
     def _lost(self) -> ClusterError:
         again = "start them again, and repeat the command to continue"
         return ClusterError(f"{self._crew.option}: no scheduler or no worker is left; {again}")
-
-
-Crew = ClusterCrew  # its former name

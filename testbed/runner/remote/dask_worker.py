@@ -30,7 +30,7 @@ def facts(hosts: bool) -> dict[str, Any]:
     such runs.
     """
     found = {
-        "code": provenance.code(),
+        "code": provenance.code_hash(),
         "machine": Path("/proc/sys/kernel/random/boot_id").read_text().strip(),
     }
     if not hosts:
@@ -75,7 +75,7 @@ def machine() -> dict[str, Any]:
     return {
         "kernel": platform.release(),
         "python": platform.python_version(),
-        "backends": lab.call(backend_choice.able),
+        "backends": lab.call(backend_choice.usable_backends),
     }
 
 

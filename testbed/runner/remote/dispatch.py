@@ -19,7 +19,7 @@ from typing import Any, TypeVar
 
 from testbed.errors import TestbedError
 from testbed.experiment import Experiment
-from testbed.progress import Progress, play
+from testbed.progress import Progress, relay_progress
 from testbed.records import provenance
 from testbed.records.atomic_files import ResultsError
 from testbed.runner.remote import job_archive, source_archive, ssh_endpoint
@@ -56,7 +56,7 @@ def run(
     data = job_archive.pack(Job(experiment, seed, tuple(command)))
     try:
         # This request is repeated if the connection breaks. The job still starts only once.
-        line.ask("start", name, provenance.code(), data=data)
+        line.ask("start", name, provenance.code_hash(), data=data)
         return follow(line, name, folder, progress)
     except KeyboardInterrupt:
         line.ask("end", name)
@@ -186,7 +186,7 @@ class _Log:
         *lines, self._begun = (self._begun + said).split(b"\n")
         for line in lines:
             text = line.decode(errors="replace")
-            if not play(text, self._progress):
+            if not relay_progress(text, self._progress):
                 print(text, file=sys.stderr)
 
 
@@ -197,7 +197,7 @@ def _fetched(connection: Connection, job: dict[str, Any], folder: Path) -> Path:
         document, blocks = connection.stream("results", job["id"])
         digest, rest = hashlib.sha256(), _Reader(blocks, connection.machine.name)
         for file, size in document["files"]:
-            with open(job_archive.beside(partial, file), "wb") as copy:
+            with open(job_archive.safe_path(partial, file), "wb") as copy:
                 for block in rest.read(size):
                     digest.update(block)
                     copy.write(block)
@@ -235,4 +235,4 @@ def set_up(machine: Machine, execute: Callable[[Connection, str], int]) -> None:
         status = execute(connection, f"sh {shlex.quote(folder)}/setup.sh --all")
         if status:
             raise TestbedError(f"{machine.name}: setup.sh ended with status {status}; see above")
-        connection.ask("finish", provenance.code())
+        connection.ask("finish", provenance.code_hash())

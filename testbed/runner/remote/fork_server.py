@@ -23,21 +23,21 @@ from testbed.records import provenance
 LOG = "log"
 """The file in a job's folder that has its output."""
 
-_idle: deque[Starter] = deque()
+_idle: deque[ForkServer] = deque()
 """Each thread of a worker takes a starter from here for one job."""
 
 
-class Starter:
+class ForkServer:
     """The worker's end of a starter."""
 
     def __init__(self) -> None:
-        self._code = provenance.code()
+        self._code = provenance.code_hash()
         command = [sys.executable, "-m", "testbed.runner.remote.fork_server"]
         self._process = subprocess.Popen(command, stdin=PIPE, stdout=PIPE, bufsize=0)
 
     def usable(self) -> bool:
         """Whether it still runs, and has loaded the files of the testbed as they are now."""
-        return self._process.poll() is None and self._code == provenance.code()
+        return self._process.poll() is None and self._code == provenance.code_hash()
 
     def run(self, folder: Path) -> int:
         """Returns the exit status of the job, or that of the starter if it ended first."""
@@ -64,12 +64,12 @@ def run(folder: Path) -> int:
     return status
 
 
-def _taken() -> Starter:
+def _taken() -> ForkServer:
     with suppress(IndexError):
         while not (starter := _idle.pop()).usable():
             starter.close()
         return starter
-    return Starter()
+    return ForkServer()
 
 
 def _serve() -> int:

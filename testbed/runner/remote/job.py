@@ -3,9 +3,9 @@
 The folder has the files that were sent with the job. The job adds a log of its output, the run
 directory, and `ended.json` with the path of the run directory or an error.
 
-`there` starts a job for `testbed remote`. Such a job continues if the connection breaks. `starter`
-starts a job in a cluster. Such a job ends with the worker, which holds the job's standard input
-open. So does a job with `--tied`.
+`ssh_endpoint` starts a job for `testbed remote`. Such a job continues if the connection breaks.
+`fork_server` starts a job in a cluster. Such a job ends with the worker, which holds the job's
+standard input open. So does a job with `--tied`.
 """
 
 from __future__ import annotations
@@ -22,7 +22,7 @@ from pathlib import Path
 from testbed.emulator import lab
 from testbed.errors import TestbedError
 from testbed.experiment import Experiment
-from testbed.progress import Told
+from testbed.progress import RemoteProgress
 
 FILE = "job.pickle"
 
@@ -60,10 +60,10 @@ def _run(folder: Path) -> Path:
     from testbed.runner import emulation, simulation  # they load pandas
 
     sys.argv = list(job.command)
-    progress = Told()
+    progress = RemoteProgress()
     expected_s = simulation.expected_s if job.simulated else emulation.expected_s
     progress.expect(sum(map(expected_s, job.experiment.cells)))
-    carry_out = simulation.simulate if job.simulated else emulation.emulate_apart
+    carry_out = simulation.simulate if job.simulated else emulation.emulate_in_lab
     return carry_out(
         _settled(job.experiment, folder),
         seed=job.seed,

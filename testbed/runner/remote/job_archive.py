@@ -83,16 +83,16 @@ def receive(folder: Path, about: dict[str, Any], run: str, fill: Callable[[Path]
     seed = name.rpartition("-")[2]
     if not (_NAME.fullmatch(experiment) and _NAME.fullmatch(name) and seed.isdecimal()):
         raise RemoteError(f"{run!r}: not the name of a run directory")
-    if run_directory.is_whole(folder / experiment / name):
+    if run_directory.is_complete_run(folder / experiment / name):
         return folder / experiment / name
     with run_directory.new_run(folder, experiment, int(seed), name) as directory:
-        with atomic_files.writing(directory.partial):
+        with atomic_files.catch_write_errors(directory.partial):
             fill(directory.partial)
         _rename_sources(directory.partial / run_directory.MANIFEST, about["sources"])
         return directory.finish()
 
 
-def beside(folder: Path, file: str) -> Path:
+def safe_path(folder: Path, file: str) -> Path:
     """The path for a file below `folder`; makes the folders above it. Another machine has chosen
     the name, so it is checked."""
     if not all(map(_NAME.fullmatch, file.split("/"))):
@@ -110,4 +110,4 @@ def _rename_sources(manifest: Path, sources: dict[str, str]) -> None:
         for source, path in sources.items():
             if cell["protocol_source"].endswith(source):
                 cell["protocol_source"] = path
-    atomic_files.write_whole(manifest, json.dumps(document, indent=2, sort_keys=True) + "\n")
+    atomic_files.write_atomically(manifest, json.dumps(document, indent=2, sort_keys=True) + "\n")

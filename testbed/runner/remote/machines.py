@@ -13,7 +13,7 @@ from pathlib import Path
 
 import click
 
-from testbed.errors import UsageError, near
+from testbed.errors import UsageError, suggest_names
 from testbed.records import atomic_files, schema_checks
 
 FILE = "machines.json"
@@ -70,7 +70,9 @@ def find(name: str) -> Machine:
     machines = known()
     if name not in machines:
         add = f"testbed remote add {name} USER@HOST"
-        raise UsageError(f"unknown machine {name}; {near(name, machines)}; to add it: {add}")
+        raise UsageError(
+            f"unknown machine {name}; {suggest_names(name, machines)}; to add it: {add}"
+        )
     return machines[name]
 
 
@@ -90,9 +92,9 @@ def _write(machines: dict[str, Machine]) -> None:
     for table in tables.values():
         del table["name"]
     path = _file()
-    with atomic_files.writing(path.parent):
+    with atomic_files.catch_write_errors(path.parent):
         atomic_files.make(path.parent)
-    atomic_files.write_whole(path, json.dumps(tables, indent=2) + "\n")
+    atomic_files.write_atomically(path, json.dumps(tables, indent=2) + "\n")
 
 
 def _file() -> Path:

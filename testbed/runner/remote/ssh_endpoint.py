@@ -74,7 +74,7 @@ def install() -> None:
     answer({"folder": CODE})
 
 
-def hire(code: str) -> None:
+def worker_setup(code: str) -> None:
     """Answers with what a worker of a cluster needs: the folder of the code, and a free port."""
     _check_code(code)
     with socket.create_server(("127.0.0.1", 0)) as server:
@@ -261,7 +261,7 @@ def send(data: bytes) -> None:
 
 
 def main(request: str, *arguments: str) -> None:
-    requests = (look, hire, install, finish, start, follow, results, end)
+    requests = (look, worker_setup, install, finish, start, follow, results, end)
     try:
         {each.__name__: each for each in requests}[request](*arguments)
     except Refused as error:

@@ -20,7 +20,7 @@ HERE = "127.0.0.1"
 _BLOCK = 65536
 
 
-def to_there(connection: Connection, port: int) -> int:
+def forward_local(connection: Connection, port: int) -> int:
     """Opens a port on this machine that leads to `port` on the remote one, as long as the ssh
     connection lasts. Returns its number."""
     if connection.master:
@@ -46,7 +46,7 @@ def to_there(connection: Connection, port: int) -> int:
     return int(listener.getsockname()[1])
 
 
-def to_here(connection: Connection, port: int) -> int:
+def forward_remote(connection: Connection, port: int) -> int:
     """Opens a port on the remote machine that leads to `port` on this one. Returns its number."""
 
     def serve(far: Any, _origin: object, _server: object) -> None:

@@ -23,14 +23,14 @@ from testbed.experiment.batches import batches
 from testbed.experiment.replicates import Replicate, concurrency, replicates, warm_up_s
 from testbed.progress import Progress
 from testbed.records import collector
-from testbed.records.checkpoints import Parts
+from testbed.records.checkpoints import Checkpoints
 from testbed.records.fidelity import health
 from testbed.records.fidelity.packet_counts import Count
 from testbed.records.tables import RunTables
 from testbed.runner import _finish, _message_types
-from testbed.runner._run_tables import Collection
+from testbed.runner._run_tables import RunTableBuffer
 from testbed.simulator.events.engine import Simulation
-from testbed.simulator.events.fault_injector import VirtualPlayer
+from testbed.simulator.events.fault_injector import SimulatedFaultInjector
 from testbed.simulator.events.trace_recorder import Recorder
 from testbed.simulator.events.unicast_paths import Network
 from testbed.simulator.memory_limit import check_memory
@@ -58,7 +58,7 @@ PART_S = 5.0
 """Finished runs are written after so many seconds, even if their cell is not finished."""
 
 
-class EventSimulation(Collection):
+class EventSimulation(RunTableBuffer):
     """Simulates the cells of one experiment, and collects the results."""
 
     def __init__(
@@ -68,7 +68,7 @@ class EventSimulation(Collection):
         progress: Progress,
         *,
         thin: bool = False,
-        parts: Parts | None = None,
+        parts: Checkpoints | None = None,
     ) -> None:
         """With `thin`, only the metrics of each run are kept, not its events. Runs that `parts`
         has are not simulated again."""
@@ -185,7 +185,7 @@ class EventSimulation(Collection):
                     continue
                 self._write_if_due(network)
                 simulation = self._start(network, replicate)
-                player = VirtualPlayer(
+                player = SimulatedFaultInjector(
                     simulation,
                     cell.faults,
                     batch.timeline,
@@ -216,7 +216,7 @@ class EventSimulation(Collection):
             for replicate in mine:
                 simulation = self._start(network, replicate)
                 replicate.start_ns = start_ns
-                player = VirtualPlayer(
+                player = SimulatedFaultInjector(
                     simulation,
                     cell.faults,
                     together.timeline,
@@ -274,7 +274,7 @@ class EventSimulation(Collection):
             "events": events,
             "deliveries": collector.deliveries(events),
         }
-        return _message_types.told_apart(self.experiment, found)
+        return _message_types.renumber_types(self.experiment, found)
 
 
 class Tally:

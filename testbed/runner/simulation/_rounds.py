@@ -31,10 +31,10 @@ from testbed.records import run_directory, unfinished
 from testbed.records.fidelity import health
 from testbed.runner import _finish
 from testbed.simulator.rounds import counts, nested, rumor, uniform
-from testbed.simulator.rounds.curves import Outcome
-from testbed.simulator.rounds.nested import Nested
-from testbed.simulator.rounds.parameters import Mixing
-from testbed.simulator.rounds.rumor import Rumor
+from testbed.simulator.rounds.curves import InfectionCurves
+from testbed.simulator.rounds.nested import NestedParameters
+from testbed.simulator.rounds.parameters import EpidemicParameters
+from testbed.simulator.rounds.rumor import RumorParameters
 from topologies import catalog
 
 UNIFORM = ("push", "pull", "push_pull")
@@ -69,7 +69,7 @@ def simulate(
         check(cell, engine)
     run_directory.remove_abandoned(folder)
     plan = _finish.plan(experiment, seed, "simulated", engine)
-    with unfinished.growing(folder, plan, resume=resume) as parts:
+    with unfinished.open_checkpoints(folder, plan, resume=resume) as parts:
         finished, numbers = {*parts.joined("cells")}, count(parts.last("run", 0) + 1)
         for cell in experiment.cells:
             progress.note(f"{cell.protocol}, {cell.nodes} nodes, loss {cell.loss_ratio}")
@@ -162,13 +162,13 @@ def _runs(cell: Cell, engine: str, seed: int, numbers: count[int]) -> pd.DataFra
     return frame.assign(**measured, **dict.fromkeys(missing, np.nan))
 
 
-def _mixing(cell: Cell) -> Mixing:
+def _mixing(cell: Cell) -> EpidemicParameters:
     options: Mapping[str, Any] = cell.options
     kept = {"forever": None, "infect_and_die": 1}
     retention = options.get("retention", "forever")
     if retention == "rounds":
         kept["rounds"] = round_limit(float(options["c"]), cell.nodes)
-    return Mixing(
+    return EpidemicParameters(
         nodes=cell.nodes,
         protocol=cell.protocol,
         fan_out=int(options["fan_out"]),
@@ -189,7 +189,7 @@ def _counts(cell: Cell, seed: int) -> Measured:
 
 
 def _nested(cell: Cell, seed: int) -> Measured:
-    setting = Nested(
+    setting = NestedParameters(
         levels=nested.two_subnets(cell.nodes),
         fan_out=int(cell.options["fan_out"]),
         loss_ratio=cell.loss_ratio,
@@ -198,7 +198,7 @@ def _nested(cell: Cell, seed: int) -> Measured:
     return _curves(nested.spread(setting, cell.run.repeats, seed)[0])
 
 
-def _curves(outcome: Outcome) -> Measured:
+def _curves(outcome: InfectionCurves) -> Measured:
     return {
         "rounds_to_half": outcome.rounds_to_half,
         "rounds_to_all": outcome.rounds_to_all,
@@ -209,7 +209,7 @@ def _curves(outcome: Outcome) -> Measured:
 def _rumor(cell: Cell, seed: int) -> Measured:
     options = cell.options
     outcome = rumor.spread(
-        Rumor(
+        RumorParameters(
             nodes=cell.nodes,
             protocol=str(options["direction"]),
             k=int(options["k_counter"]),

@@ -11,19 +11,19 @@ import secrets
 from pathlib import Path
 
 from agents.runtime.watchdog import Hung
-from testbed.errors import UsageError, near
+from testbed.errors import UsageError, suggest_names
 from testbed.experiment import Experiment, without
 from testbed.experiment.programs import catalog as programs
 from testbed.progress import Progress
 from testbed.records import run_directory, unfinished
 from testbed.reports.outcome import Outcome
 from testbed.runner import _finish
-from testbed.runner.preflight import rehearse
+from testbed.runner.preflight import preflight_check
 from testbed.runner.simulation import _rounds
 from testbed.runner.simulation._events import EventSimulation, check_size, expected_s
 from testbed.simulator.events import fault_injector
 from testbed.simulator.sandbox import captured_output
-from testbed.simulator.sandbox.watchdog import hung, watched
+from testbed.simulator.sandbox.watchdog import call_time_limit, describe_hang
 
 EVENT = "event"
 ENGINES = (EVENT, *_rounds.ENGINES)
@@ -49,7 +49,7 @@ def simulate(
         fault_injector.check(cell.faults)
     run_directory.remove_abandoned(folder)
     plan = _finish.plan(experiment, seed, "simulated", EVENT, thin=thin)
-    with unfinished.growing(folder, plan, resume=resume) as parts:
+    with unfinished.open_checkpoints(folder, plan, resume=resume) as parts:
         _watched(EventSimulation(experiment, seed, progress, thin=thin, parts=parts))
         return _finish.write(parts, folder)
 
@@ -61,12 +61,12 @@ def _watched(simulation: EventSimulation) -> None:
     if not own:
         simulation.run()
         return
-    with captured_output.kept() as log:
+    with captured_output.capture_output() as log:
         try:
-            with watched(own):
+            with call_time_limit(own):
                 simulation.run()
         except Hung as error:
-            raise UsageError(hung(error, *own)) from None
+            raise UsageError(describe_hang(error, *own)) from None
     if log.text:
         simulation.parts.add_file(f"logs/{captured_output.NAME}", log.text.encode())
 
@@ -86,7 +86,7 @@ def without_programs(experiment: Experiment) -> Experiment:
 def check_engine(name: str) -> None:
     """Raises `UsageError` for an unknown engine."""
     if name not in ENGINES:
-        raise UsageError(f"unknown engine {name!r}; {near(name, ENGINES)}")
+        raise UsageError(f"unknown engine {name!r}; {suggest_names(name, ENGINES)}")
 
 
 def run(
@@ -117,7 +117,7 @@ def run(
             experiment, engine, seed=seed, folder=folder, progress=progress, resume=resume
         )
     else:
-        rehearse(experiment.cells)
+        preflight_check(experiment.cells)
         progress.expect(sum(map(expected_s, experiment.cells)))
         final = simulate(experiment, seed=seed, folder=folder, progress=progress, resume=resume)
     progress.note("judging and drawing plots" if plots else "judging")

@@ -33,7 +33,7 @@ from testbed.records.atomic_files import ResultsError
 from testbed.records.fidelity import health
 from testbed.runner import emulation, simulation
 from testbed.runner._process_pool import Answer, Pool, Workers
-from testbed.runner.remote.dask_cluster import Cluster, ClusterCrew
+from testbed.runner.remote.dask_cluster import Cluster, ClusterWorkers
 from testbed.runner.remote.job import Job
 from testbed.runner.sweep import plan as plans
 from testbed.runner.sweep import space
@@ -120,7 +120,7 @@ def run(
     folder: Path,
     progress: Progress,
     workers: int = 1,
-    crew: ClusterCrew | None = None,
+    crew: ClusterWorkers | None = None,
 ) -> Sweep:
     """Runs the trials that are not finished, and joins all trials.
 
@@ -143,7 +143,7 @@ def run(
             said = headline.of(rows, swept=[*plan.trials[0].point])
             run_directory.keep_headline(place, said)
         except ResultsError as error:
-            if not run_directory.whole_runs(place):
+            if not run_directory.complete_runs(place):
                 raise
             kept = "finished trials are kept; the same command continues the sweep"
             raise error.keeping(kept) from error
@@ -169,7 +169,7 @@ class _Running:
         place: Path,
         progress: Progress,
         workers: int,
-        crew: ClusterCrew | None = None,
+        crew: ClusterWorkers | None = None,
     ) -> None:
         self.plan = plan
         self.place = place
@@ -260,7 +260,7 @@ def _kept(plan: Plan, place: Path) -> dict[int, Path]:
 def _spoilt(path: Path) -> tuple[bool, pd.DataFrame]:
     """Whether a trial was too late to be judged, and its table of runs."""
     runs = schema_checks.table(path / "runs.parquet", "runs")
-    return health.spoilt(schema_checks.document(path / "health.json"), runs), runs
+    return health.void_only_for_lateness(schema_checks.document(path / "health.json"), runs), runs
 
 
 def _simulated(trial: Trial, place: Path) -> Path:
@@ -270,7 +270,7 @@ def _simulated(trial: Trial, place: Path) -> Path:
 
 
 def _emulated(trial: Trial, place: Path) -> Path:
-    return emulation.emulate_apart(
+    return emulation.emulate_in_lab(
         trial.experiment, seed=trial.seed, folder=place, progress=Progress(), resume=True
     )
 
@@ -318,4 +318,4 @@ def _write(place: Path, table: pd.DataFrame) -> None:
         "trials.csv": lambda path: table.to_csv(path, index=False),
     }
     for name, write in writers.items():
-        atomic_files.write_by(place / name, write)
+        atomic_files.write_atomically_by(place / name, write)

@@ -105,7 +105,9 @@ def make(loaded: Sequence[tuple[Point, Experiment]], *, seed: int, evidence: str
     The order is random, so that a slow change of the machine does not look like an effect of a
     parameter.
     """
-    code = cache(provenance.code)  # this reads many files, and few trials have files of their own
+    code = cache(
+        provenance.code_hash
+    )  # this reads many files, and few trials have files of their own
     sources = [
         frozenset(cell.protocol_source for cell in experiment.cells) for _, experiment in loaded
     ]
@@ -126,7 +128,7 @@ def opened(plan: Plan, results_folder: Path) -> Iterator[Path]:
     another kernel.
     """
     folder = plan.folder(results_folder)
-    with atomic_files.writing(folder):
+    with atomic_files.catch_write_errors(folder):
         atomic_files.make(folder)
         lock = os.open(folder, os.O_RDONLY | os.O_DIRECTORY)
     try:
@@ -142,7 +144,7 @@ def opened(plan: Plan, results_folder: Path) -> Iterator[Path]:
             _check_machine(document, plan.machine(), folder)
         else:
             text = json.dumps(plan.document(), indent=2, default=str)
-            atomic_files.write_whole(folder / FILE, text + "\n")
+            atomic_files.write_atomically(folder / FILE, text + "\n")
         yield folder
     finally:
         os.close(lock)
@@ -176,7 +178,7 @@ def done(plan: Plan, folder: Path) -> dict[int, Path]:
     """The run directories of the finished trials, by the trial's index, one for each."""
     by_seed = {trial.seed: trial for trial in plan.trials}
     found: dict[int, Path] = {}
-    for manifest in run_directory.whole_runs(folder):
+    for manifest in run_directory.complete_runs(folder):
         document = schema_checks.document(manifest)
         seed = document.get("seed")
         if not isinstance(seed, int):

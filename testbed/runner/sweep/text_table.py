@@ -6,7 +6,7 @@ from rich.console import Console
 from rich.text import Text
 
 from testbed.reports import text_tables
-from testbed.runner.sweep import TABLE, Sweep
+from testbed.runner.sweep.entry import TABLE, Sweep
 
 MOST = 40
 """The most rows that are printed. The files have all of them."""

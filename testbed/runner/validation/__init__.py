@@ -1,1 +1,7 @@
-"""Runs many experiments: `validate` judges claims, `sweep` varies parameters."""
+"""Judges claims: `testbed validate`.
+
+`_plans` lists the experiments that the claims need, without the protocols that no claim needs.
+`entry` runs them, and `_judging` adds samples of the models and decides. A claim with interim
+analyses is judged as soon as its own experiments are done. `_resumption` continues an interrupted
+validation, and `_idle_work` uses the processors while the hosts wait.
+"""

@@ -24,7 +24,7 @@ AUTOGROUP = Path("/proc/self/autogroup")
 _fork = multiprocessing.get_context("fork")
 
 
-class Ahead:
+class IdleWork:
     """A context manager. Processes that still run at its end are ended."""
 
     def __init__(self) -> None:

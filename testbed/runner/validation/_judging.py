@@ -14,14 +14,14 @@ from typing import Any
 from testbed.analysis import claims as claimed
 from testbed.analysis import metrics
 from testbed.analysis.summaries import wording
-from testbed.analysis.verdicts.model_samples import FACTOR, Engines
+from testbed.analysis.verdicts.model_samples import FACTOR, ModelSampler
 from testbed.analysis.verdicts.verdict import INCONCLUSIVE, Finding, Verdict
 from testbed.progress import Progress
 from testbed.records import atomic_files
 from testbed.records.tables import RunTables
 from testbed.reports import plots
 from testbed.runner import background
-from testbed.runner._process_pool import side_by_side
+from testbed.runner._process_pool import run_parallel
 from testbed.runner.validation._plans import Plan
 
 ON_RUNS, PLOTS = "on runs", "plots"
@@ -50,7 +50,7 @@ class Family:
         """Judges the runs so far at this error rate. Returns a sentence for each claim that this
         has decided."""
         tasks = samples(plan, self.seed, self.claims).values()
-        with background.begun(lambda: [task() for task in tasks]) as sampled:
+        with background.in_background(lambda: [task() for task in tasks]) as sampled:
             # In this process, because other claims and the plots need much of it again.
             found = _on_runs(self.claims, tables, plan)
             answers = sampled()
@@ -59,7 +59,7 @@ class Family:
         self.samples = [row for _, rows in answers for row in rows]
         undecided = self._undecided() if self.rows else {finding.claim for finding in found}
         self.level, self.open = level, set()
-        verdicts = claimed.settle(found, {self.name: level}, plan.families)
+        verdicts = claimed.decide_claims(found, {self.name: level}, plan.families)
         for place, (finding, row) in enumerate(zip(found, verdicts, strict=True)):
             key = f"{row.claim} {row.part} {row.evidence} {row.conditions}"
             if self.rows.setdefault(key, row).verdict != INCONCLUSIVE:
@@ -85,7 +85,7 @@ class Family:
         title = claimed.load(claim).CLAIM.title
         if rows[0].own:
             return f"{wording.of_own(rows)}: {title}"
-        return f"{claim} {wording.standing(rows)}: {title}"
+        return f"{claim} {wording.claim_status(rows)}: {title}"
 
 
 def _on_runs(claims: Sequence[str], tables: Sequence[RunTables], plan: Plan) -> list[Finding]:
@@ -106,7 +106,7 @@ def samples(plan: Plan, seed: int, claims: Sequence[str]) -> dict[str, Callable[
     """
 
     def draw(name: str) -> Sampled:
-        engines = Engines(seed, FACTOR[plan.variant])
+        engines = ModelSampler(seed, FACTOR[plan.variant])
         return claimed.on_samples(name, engines, plan.stand_in), engines.drawn
 
     return {name: partial(draw, name) for name in claims if hasattr(claimed.load(name), "model")}
@@ -134,7 +134,7 @@ def conclude(
         metrics.per_run(each)  # before the fork, because the summary also needs the metrics
 
     def draw() -> dict[str, Path]:
-        with atomic_files.writing(folder):
+        with atomic_files.catch_write_errors(folder):
             return plots.draw([*runs.values()], folder, of=claimed.experiments())
 
     left = {name: task for name, task in tasks.items() if name not in done}
@@ -149,14 +149,14 @@ def conclude(
         ON_RUNS: partial(_on_runs, rest, planned, plan),
         PLOTS: draw,
     }
-    answers = {**done, **side_by_side({**left, **both}, told)}
+    answers = {**done, **run_parallel({**left, **both}, told)}
     found, drawn = answers[ON_RUNS], answers[PLOTS]
     samples = {row["seed"]: row for family in families for row in family.samples}
     for name in tasks:
         findings, rows = answers[name]
         found += findings
         samples |= {row["seed"]: row for row in rows}
-    verdicts = claimed.settle(found, among=plan.families)
+    verdicts = claimed.decide_claims(found, among=plan.families)
     verdicts += [row for family in families for row in family.rows.values()]
     order = [claimed.load(name).CLAIM.id for name in names]
     verdicts.sort(key=lambda row: order.index(row.claim))

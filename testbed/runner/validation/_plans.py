@@ -21,7 +21,7 @@ from testbed.analysis.verdicts import target_check
 from testbed.analysis.verdicts.claim import Claim
 from testbed.analysis.verdicts.selection import LEAST_RUNS
 from testbed.analysis.verdicts.verdict import ALPHA
-from testbed.errors import PluginWarning, UsageError, near
+from testbed.errors import PluginWarning, UsageError, suggest_names
 from testbed.experiment import Experiment, experiment_file
 from testbed.experiment.programs import catalog as programs
 from testbed.runner import emulation, simulation
@@ -141,7 +141,7 @@ def make(
         if any(unknown[0] in each for each in needed.values()):
             raise UsageError(f"{unknown[0]}: only a longer validation runs it; give --full")
         raise UsageError(
-            f"{unknown[0]}: no claim is about this protocol; {near(unknown[0], protocols)}"
+            f"{unknown[0]}: no claim is about this protocol; {suggest_names(unknown[0], protocols)}"
         )
 
     def load(name: str) -> Experiment:

@@ -33,7 +33,7 @@ PATTERN = "unfinished-*.jsonl"
 
 
 @dataclass
-class Ledger:
+class ResumeLog:
     """The finished experiments of one validation, by name. A context manager."""
 
     seed: int
@@ -62,7 +62,7 @@ class Ledger:
         """Deletes the file after the last experiment."""
         self._path.unlink(missing_ok=True)
 
-    def __enter__(self) -> Ledger:
+    def __enter__(self) -> ResumeLog:
         return self
 
     def __exit__(self, _: object = None, error: object = None, __: object = None) -> None:
@@ -71,7 +71,7 @@ class Ledger:
         self._file.close()
 
 
-def begin(folder: Path, request: Mapping[str, Any], seed: int) -> Ledger:
+def begin(folder: Path, request: Mapping[str, Any], seed: int) -> ResumeLog:
     """The ledger of a new validation. It replaces the ledger of an earlier one with the same
     request.
 
@@ -99,12 +99,12 @@ def begin(folder: Path, request: Mapping[str, Any], seed: int) -> Ledger:
         new = FileIO(partial, "w")
         fcntl.flock(new, fcntl.LOCK_EX)
         _append(path, new, {"seed": seed, **request})
-        atomic_files.put(partial, path)
-        atomic_files.hand_over(path)
-    return Ledger(seed, path, new)
+        atomic_files.durable_rename(partial, path)
+        atomic_files.chown_to_sudo_user(path)
+    return ResumeLog(seed, path, new)
 
 
-def resume(folder: Path, request: Mapping[str, Any], seed: int | None) -> Ledger:
+def resume(folder: Path, request: Mapping[str, Any], seed: int | None) -> ResumeLog:
     """The newest ledger of the same request. Raises `UsageError` if there is none."""
     place = folder / NAME
     with _alone(place), ExitStack() as files:
@@ -147,7 +147,7 @@ def request_of(
         "variant": variant,
         "settings": list(settings),
         "stand_ins": dict(stand_ins),
-        "code": provenance.code(files),
+        "code": provenance.code_hash(files),
         "format": run_directory.FORMAT,
         "kernel": platform.release(),
         "python": platform.python_version(),
@@ -165,7 +165,7 @@ def _differences(header: Mapping[str, Any], request: Mapping[str, Any]) -> list[
 @contextmanager
 def _alone(place: Path) -> Iterator[None]:
     """Lets only one validation at a time look for ledgers. Raises `ResultsError`."""
-    with atomic_files.writing(place):
+    with atomic_files.catch_write_errors(place):
         atomic_files.make(place)
         lock = os.open(place, os.O_RDONLY | os.O_DIRECTORY)
         try:
@@ -228,25 +228,27 @@ def _read(path: Path, file: FileIO) -> tuple[dict[str, Any], list[dict[str, str]
 
 def _ledger(
     path: Path, file: FileIO, header: Mapping[str, Any], lines: Sequence[Mapping[str, str]]
-) -> Ledger:
+) -> ResumeLog:
     """The ledger of a validation that continues. Experiments whose run directory is gone are run
     again."""
-    ledger = Ledger(int(header["seed"]), path, file, resumed=True)
+    ledger = ResumeLog(int(header["seed"]), path, file, resumed=True)
     for line in lines:
         name = line["experiment"]
         ledger.whole.pop(name, None)
         ledger.spoilt.pop(name, None)
-        run_dir = run_directory.moved(line["run_dir"], path.parent.parent)
-        if run_directory.is_whole(run_dir):
+        run_dir = run_directory.relocated_run(line["run_dir"], path.parent.parent)
+        if run_directory.is_complete_run(run_dir):
             ledger.whole[name] = run_dir
             if "spoilt" in line:
-                ledger.spoilt[name] = run_directory.moved(line["spoilt"], path.parent.parent)
+                ledger.spoilt[name] = run_directory.relocated_run(
+                    line["spoilt"], path.parent.parent
+                )
     return ledger
 
 
 def _append(path: Path, file: FileIO, line: Mapping[str, Any]) -> None:
     data = (json.dumps(line) + "\n").encode()
-    with atomic_files.writing(path):
+    with atomic_files.catch_write_errors(path):
         while data:
             data = data[file.write(data) :]
         os.fsync(file.fileno())

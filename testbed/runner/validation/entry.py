@@ -23,16 +23,16 @@ from testbed.records.fidelity import health
 from testbed.records.tables import RunTables
 from testbed.reports.outcome import Outcome
 from testbed.runner import emulation, simulation
-from testbed.runner._process_pool import side_by_side
-from testbed.runner.emulation.load_control import Pace
-from testbed.runner.preflight import rehearse
-from testbed.runner.remote.dask_cluster import Cluster, ClusterCrew
+from testbed.runner._process_pool import run_parallel
+from testbed.runner.emulation.load_control import LoadController
+from testbed.runner.preflight import preflight_check
+from testbed.runner.remote.dask_cluster import Cluster, ClusterWorkers
 from testbed.runner.remote.job import Job
 from testbed.runner.validation import _judging, _plans, _resumption
-from testbed.runner.validation._idle_work import Ahead
+from testbed.runner.validation._idle_work import IdleWork
 from testbed.runner.validation._judging import Family
 from testbed.runner.validation._plans import Plan, Step
-from testbed.runner.validation._resumption import NAME, Ledger
+from testbed.runner.validation._resumption import NAME, ResumeLog
 
 
 def validate(
@@ -45,7 +45,7 @@ def validate(
     stand_ins: Mapping[str, str] | None = None,
     seed: int | None = None,
     resume: bool = False,
-    crew: ClusterCrew | None = None,
+    crew: ClusterWorkers | None = None,
     hosts: bool = True,
 ) -> Outcome:
     """Runs the experiments that the claims need, and judges the claims.
@@ -62,7 +62,7 @@ def validate(
     `KeyboardInterrupt` names the experiments that were finished, so there is something to resume.
     """
     plan = _plans.make(claims, variant, settings, stand_ins or {}, hosts)
-    rehearse(cell for step in plan.steps for cell in step.experiment.cells)
+    preflight_check(cell for step in plan.steps for cell in step.experiment.cells)
     if crew is not None:
         crew = crew.apart()
         facts = {name: crew.facts()[name] for name in ("kernel", "python")}
@@ -88,14 +88,14 @@ def validate(
 
 
 def _validate(
-    plan: Plan, ledger: Ledger, folder: Path, progress: Progress, crew: ClusterCrew | None
+    plan: Plan, ledger: ResumeLog, folder: Path, progress: Progress, crew: ClusterWorkers | None
 ) -> Outcome:
-    work = Work(plan, ledger, folder, progress, crew)
+    work = PlanExecutor(plan, ledger, folder, progress, crew)
     hosts = [step for step in plan.steps if not (step.look or step.simulated)]
     progress.expect(sum(step.expected_s for step in work.left(hosts)))
     rest = [name for name in plan.claims if claimed.load(name).CLAIM.family not in plan.looks]
     samples = _judging.samples(plan, ledger.seed, rest)
-    with Ahead() as ahead:
+    with IdleWork() as ahead:
         if hosts:
             ahead.begin({**samples, **work.simulations()})
         families = [work.look_at(family) for family in plan.looks]
@@ -144,15 +144,15 @@ def _validate(
 
 
 @dataclass(frozen=True)
-class Work:
+class PlanExecutor:
     """Carries out the steps of a plan that are not finished yet."""
 
     plan: Plan
-    ledger: Ledger
+    ledger: ResumeLog
     folder: Path
     progress: Progress
-    crew: ClusterCrew | None = None
-    pace: Pace = field(default_factory=Pace)
+    crew: ClusterWorkers | None = None
+    pace: LoadController = field(default_factory=LoadController)
     _read: dict[str, RunTables] = field(default_factory=dict)
 
     def carry_out(self, steps: Sequence[Step]) -> None:
@@ -163,7 +163,7 @@ class Work:
         for step in left:
             self._make(step)
 
-    def _hand_out(self, steps: Sequence[Step], crew: ClusterCrew) -> None:
+    def _hand_out(self, steps: Sequence[Step], crew: ClusterWorkers) -> None:
         """Has all steps carried out by the workers of a cluster."""
 
         def job(step: Step) -> Job:
@@ -216,7 +216,7 @@ class Work:
         expected_s = {step.name: step.expected_s for step in self.plan.steps}
         left = {name: task for name, task in tasks.items() if name not in done}
         self.progress.expect(sum(expected_s[name] for name in left))
-        found = side_by_side(left, lambda name, _: self.progress.advance(expected_s[name]))
+        found = run_parallel(left, lambda name, _: self.progress.advance(expected_s[name]))
         for name in tasks:
             self.ledger.add(name, {**done, **found}[name])
 
@@ -249,7 +249,7 @@ class Work:
         return replicates.derive_seed(seed, "look", step.look) if step.look else seed
 
 
-def _notes(plan: Plan, ledger: Ledger) -> tuple[str, ...]:
+def _notes(plan: Plan, ledger: ResumeLog) -> tuple[str, ...]:
     notes = [
         f"{name} was run twice, because the machine was too busy at first: {path} is not judged"
         for name, path in ledger.spoilt.items()

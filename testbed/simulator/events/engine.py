@@ -52,11 +52,17 @@ from agents.seeds import derive
 from agents.timing import Timing
 from agents.wire import HEADER_BYTES, MAX_BODY, Reason, encode
 from testbed.errors import TestbedError
-from testbed.experiment.void_reasons import FAILED, Why
+from testbed.experiment.void_reasons import FAILED, VoidReason
 from testbed.simulator.events import trace_recorder
 from testbed.simulator.events.hops import Crossing
 from testbed.simulator.events.multicast_paths import Forwards
-from testbed.simulator.events.node import Flight, InRounds, SimulatedNode, Stepped, Wake
+from testbed.simulator.events.node import (
+    ClockOffsetWrapper,
+    Flight,
+    SimulatedNode,
+    SynchronousWrapper,
+    Wake,
+)
 from testbed.simulator.events.trace_recorder import (
     BLOCK,
     DELIVER,
@@ -72,8 +78,8 @@ from testbed.simulator.events.trace_recorder import (
     STOP,
     TICK,
     WIDTH,
+    EventFields,
     Recorder,
-    What,
 )
 from testbed.simulator.events.unicast_paths import Network, Paths
 
@@ -269,7 +275,7 @@ class Simulation:
                 k = timing.begin()
                 heapreplace(self._wakes, (round(timing.due * 1e9), next(self._serials), node, None))
                 late_ns = self.now_ns - due_ns  # only after a pause
-                what = What(value=float(late_ns)) if late_ns else NOTHING
+                what = EventFields(value=float(late_ns)) if late_ns else NOTHING
                 self._write((self.now_ns, node.me, TICK, -1, k, what))
                 actions = node.protocol.on_round(k, self._now)
             else:
@@ -296,7 +302,9 @@ class Simulation:
             if node.held is not None or node.down:
                 return
             reason = Reason.other_run if node.over else Reason.radio_off
-            what = What(message.TYPE, bytes=HEADER_BYTES + len(message.body), reason=int(reason))
+            what = EventFields(
+                message.TYPE, bytes=HEADER_BYTES + len(message.body), reason=int(reason)
+            )
             peer = -1 if node.over else sender
             self._write((self.now_ns, to, DROP, peer, 0, what))
             return
@@ -338,7 +346,7 @@ class Simulation:
             self._record(node, NOTE, trace_recorder.note(action.kind, action.value), 0)
         elif isinstance(action, Lost):
             origin, sequence = action.id
-            self._record(node, trace_recorder.LOST, What(origin=origin, sequence=sequence))
+            self._record(node, trace_recorder.LOST, EventFields(origin=origin, sequence=sequence))
             self._settle(node, action.id)
         elif isinstance(action, Radio):
             node.listening = action.on
@@ -364,7 +372,7 @@ class Simulation:
         if hop is None and cause is not None and cause.id == id:
             hop = cause.hop + 1
         parent = -1 if hop is None else sender  # -1, too, where no message was the cause
-        what = What(origin=id.origin, sequence=id.sequence, hop=hop or 0, parent=parent)
+        what = EventFields(origin=id.origin, sequence=id.sequence, hop=hop or 0, parent=parent)
         self._record(node, DELIVER, what)
         self._settle(node, id)
         if isinstance(node.delivered, set):
@@ -394,9 +402,9 @@ class Simulation:
 
     def _fail(self, node: SimulatedNode, error: Exception) -> None:
         """An exception of the protocol ends the run at this node only."""
-        reason = error_location.worded(error, node.protocol)
+        reason = error_location.describe_error(error, node.protocol)
         name = self.network.graph.hosts[node.me].name
-        self.failures.append(Why(f"the agent of {name} failed: {reason}", FAILED))
+        self.failures.append(VoidReason(f"the agent of {name} failed: {reason}", FAILED))
         self._record(node, ERROR)
         self._record(node, STOP)
         node.over = True
@@ -407,7 +415,7 @@ class Simulation:
             heappush(self._wakes, (due_ns, next(self._serials), node, None))
 
     def _record(
-        self, node: SimulatedNode, kind: int, what: What = NOTHING, k: int | None = None
+        self, node: SimulatedNode, kind: int, what: EventFields = NOTHING, k: int | None = None
     ) -> None:
         own_round = node.timing.k if k is None else k
         self._write((self.now_ns, node.me, kind, -1, own_round, what))
@@ -495,8 +503,8 @@ class Simulation:
     def _set_clock(self, node: SimulatedNode) -> None:
         if node.me in self._ahead_s:
             protocol = node.protocol
-            inner = protocol.inner if isinstance(protocol, Stepped) else protocol
-            node.protocol = cast(Protocol, Stepped(inner, self._ahead_s[node.me]))
+            inner = protocol.inner if isinstance(protocol, ClockOffsetWrapper) else protocol
+            node.protocol = cast(Protocol, ClockOffsetWrapper(inner, self._ahead_s[node.me]))
 
     def _living(self, me: NodeId, what: str) -> SimulatedNode:
         node = self.nodes[me]
@@ -524,7 +532,7 @@ class Simulation:
         )
         node.life = life
         if self.network.slow and node.timing.stands_still(node.protocol):
-            node.protocol = cast(Protocol, InRounds(node.protocol, node.timing))
+            node.protocol = cast(Protocol, SynchronousWrapper(node.protocol, node.timing))
         return node
 
     def _open(self, node: SimulatedNode) -> None:
@@ -550,7 +558,7 @@ class Simulation:
         node.begun += 1
         actions = node.protocol.multicast(self._payload(node.begun - 1, node.me), self._now)
         origin, sequence = streams.named(node.me, actions)
-        self._record(node, MULTICAST, What(origin=origin, sequence=sequence))
+        self._record(node, MULTICAST, EventFields(origin=origin, sequence=sequence))
         return actions
 
     def _schedule_multicast(self, node: SimulatedNode) -> None:
@@ -592,7 +600,7 @@ class Simulation:
 
     def _cast(self, node: SimulatedNode, action: Send | Broadcast) -> None:
         """Sends to a group, or to the neighbours."""
-        group, ttl = groups.aim(action, node.protocol)
+        group, ttl = groups.resolve_destination(action, node.protocol)
         message, me = action.message, node.me
         if message is not self._checked:
             self._check(node, message)
@@ -622,6 +630,3 @@ class Simulation:
         if not (fits and named and len(message.body) <= MAX_BODY):
             encode(message, run=0, protocol=0, sender=node.me, sent_ns=0)  # words the error
         self._checked = message
-
-
-Node = SimulatedNode  # its former name

@@ -28,7 +28,7 @@ def check(faults: Sequence[Fault]) -> None:
             unicast_paths.check(f"[[faults]] number {number}, {row}", *limits)
 
 
-class VirtualPlayer:
+class SimulatedFaultInjector:
     """The faults of one simulated run, whose timeline begins at `start_ns`.
 
     Nodes that `source` cannot reach are not correct.

@@ -6,7 +6,7 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 
-from topologies.parts.link_model import LOST, Medium
+from topologies.parts.link_model import LOST, LinkModel
 
 HEADERS_BYTES = 28
 """Bytes of the IP and UDP headers, which datagrams of the simulator do not have."""
@@ -41,7 +41,7 @@ class Crossing:
         return found
 
 
-def through(port: Medium, late: Sequence[int], size: int, bad: list[int]) -> Sequence[int]:
+def cross_port(port: LinkModel, late: Sequence[int], size: int, bad: list[int]) -> Sequence[int]:
     """The delay of each copy after one more port. Corrupted copies are added to `bad`, and are not
     lost any more."""
     if port.plain:

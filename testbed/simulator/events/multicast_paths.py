@@ -13,9 +13,9 @@ from dataclasses import dataclass
 
 from agents.api import NodeId
 from agents.groups import ALL
-from testbed.simulator.events.hops import AT_ONCE, Crossing, through
+from testbed.simulator.events.hops import AT_ONCE, Crossing, cross_port
 from topologies.graph import Graph
-from topologies.parts.link_model import Medium
+from topologies.parts.link_model import LinkModel
 
 Forwards = Callable[[str], bool]
 """Whether a router forwards a datagram. For a multicast, it is called for each copy."""
@@ -36,7 +36,7 @@ class Branch:
 
     router: str
     """The router."""
-    port: Medium | None
+    port: LinkModel | None
     crossing: Crossing | None
     """The counter; None except at the core."""
     nodes: range
@@ -53,9 +53,9 @@ class Tree:
     """The members in the sender's subnet, with the sender."""
     branches: tuple[Branch, ...]
     """The outputs of the gateway."""
-    sender: Callable[[NodeId], Medium | None]
+    sender: Callable[[NodeId], LinkModel | None]
     """The impairment on the way out of a host."""
-    receiver: Callable[[NodeId], Medium | None]
+    receiver: Callable[[NodeId], LinkModel | None]
     """The impairment on the way into a host."""
 
     def carry(
@@ -80,7 +80,7 @@ class _Walk:
 
     def __init__(
         self,
-        receiver: Callable[[NodeId], Medium | None],
+        receiver: Callable[[NodeId], LinkModel | None],
         kind: int,
         size: int,
         forwards: Forwards | None,
@@ -90,12 +90,12 @@ class _Walk:
         self.forwards = forwards
         self.reached: Reached = []
 
-    def pass_on(self, port: Medium | None, late: Late, bad: Late) -> tuple[Late, Late]:
+    def pass_on(self, port: LinkModel | None, late: Late, bad: Late) -> tuple[Late, Late]:
         """The copies, good and corrupted, after one more port."""
         if port is None:
             return late, bad
         worse = list(bad)
-        return through(port, late, self.what[1], worse), worse
+        return cross_port(port, late, self.what[1], worse), worse
 
     def forward(self, branches: tuple[Branch, ...], ttl: int, late: Late, bad: Late) -> None:
         copies = len(late) + len(bad)
@@ -123,14 +123,14 @@ class _Walk:
                 self.reached += [(node, late_ns) for late_ns in good]
 
 
-def grow(
+def build_tree(
     graph: Graph,
     home: int,
     group: int,
-    port: Callable[[str, str], Medium | None],
+    port: Callable[[str, str], LinkModel | None],
     crossing: Callable[[str, str], Crossing],
-    sender: Callable[[NodeId], Medium | None],
-    receiver: Callable[[NodeId], Medium | None],
+    sender: Callable[[NodeId], LinkModel | None],
+    receiver: Callable[[NodeId], LinkModel | None],
 ) -> Tree:
     """The tree from subnet number `home` of the graph to a group of `agents.groups`.
 

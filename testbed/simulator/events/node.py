@@ -64,7 +64,7 @@ class SimulatedNode:
         """The serial of the wake-up that each timer waits for."""
 
 
-class InRounds:
+class SynchronousWrapper:
     """Wraps a protocol in synchronous rounds if messages take time. All messages of a round arrive
     at the time at which it began, see `agents.timing`."""
 
@@ -79,7 +79,7 @@ class InRounds:
         return self.inner.on_message(message, sender, self.timing.began)
 
 
-class Stepped:
+class ClockOffsetWrapper:
     """Wraps a protocol after a fault has changed its clock. It converts the times that the protocol
     gets and returns."""
 
@@ -116,6 +116,3 @@ class Stepped:
             replace(action, at=action.at - self.seconds) if isinstance(action, SetTimer) else action
             for action in actions
         ]
-
-
-Node = SimulatedNode  # its former name

@@ -27,7 +27,7 @@ BLOCK = 1 << 18
 """Events that are packed together: 40 MB of values, 12 MB of records."""
 
 
-class What(NamedTuple):
+class EventFields(NamedTuple):
     """The fields of a record that describe the message or note of the event."""
 
     type: int = 0
@@ -42,9 +42,9 @@ class What(NamedTuple):
     value: float = 0.0
 
 
-NOTHING = What()
+NOTHING = EventFields()
 
-Row = tuple[int, int, int, int, int, Message | What]
+Row = tuple[int, int, int, int, int, Message | EventFields]
 """time_ns, host, event, peer, own round, and the message or note of the event."""
 
 WIDTH = 6
@@ -54,12 +54,12 @@ _OVER = Struct("<IiiiI")
 """The fields of a record that hold the name of a note: sequence, peer, origin, parent, round."""
 
 
-def note(name: str, value: float) -> What:
+def note(name: str, value: float) -> EventFields:
     """A note. Its name takes the place of other fields, as in a trace."""
     name_bytes = name.encode()[: NAME.size].ljust(NAME.size, b"\0")
     sequence, peer, origin, parent, round_ = _OVER.unpack(name_bytes)
     # `peer` is added to the peer of the row, which is -1.
-    return What(0, origin, sequence, 0, parent, 0, round_, 0, peer + 1, value)
+    return EventFields(0, origin, sequence, 0, parent, 0, round_, 0, peer + 1, value)
 
 
 class Recorder:
@@ -115,19 +115,19 @@ class Recorder:
 
 @cache
 def _types() -> tuple[np.dtype[Any], np.dtype[Any]]:
-    """The types of a record, and of the fields in `What`."""
+    """The types of a record, and of the fields in `EventFields`."""
     import numpy as np
 
-    fields = [(name, "i8") for name in What._fields[:-1]] + [("value", "f8")]
+    fields = [(name, "i8") for name in EventFields._fields[:-1]] + [("value", "f8")]
     return np.dtype(DTYPE), np.dtype(fields)
 
 
 _COPIED = ("type", "origin", "sequence", "hop", "parent", "bytes", "reason", "value")
 
 
-def _about(what: Message | What) -> tuple[float, ...]:
-    """The fields of `What`. A plain tuple is made in a quarter of the time."""
-    if isinstance(what, What):
+def _about(what: Message | EventFields) -> tuple[float, ...]:
+    """The fields of `EventFields`. A plain tuple is made in a quarter of the time."""
+    if isinstance(what, EventFields):
         return what
     size = HEADER_BYTES + len(what.body)
     return what.TYPE, what.origin, what.sequence, what.hop, -1, size, what.round, 0, 0, 0.0

@@ -18,10 +18,10 @@ from agents.api import NodeId, View
 from agents.groups import subnets as spans_of
 from agents.seeds import derive
 from testbed.errors import UsageError
-from testbed.simulator.events.hops import AT_ONCE, Crossing, through
-from testbed.simulator.events.multicast_paths import Tree, grow
+from testbed.simulator.events.hops import AT_ONCE, Crossing, cross_port
+from testbed.simulator.events.multicast_paths import Tree, build_tree
 from topologies.graph import Graph, GraphError, Impairment
-from topologies.parts.link_model import Medium
+from topologies.parts.link_model import LinkModel
 
 
 class Network:
@@ -61,7 +61,11 @@ class Path:
     __slots__ = ("_after", "_before", "_paths", "still", "tally")
 
     def __init__(
-        self, paths: Paths, before: list[Medium], crossing: Crossing | None, after: list[Medium]
+        self,
+        paths: Paths,
+        before: list[LinkModel],
+        crossing: Crossing | None,
+        after: list[LinkModel],
     ) -> None:
         self._paths = paths
         self._before = before
@@ -77,17 +81,17 @@ class Path:
         bad: list[int] = []
         if not self.still:
             if (port := self._paths.sender(sender)) is not None:
-                late = through(port, late, size, bad)
+                late = cross_port(port, late, size, bad)
             for port in self._before:
-                late = through(port, late, size, bad)
+                late = cross_port(port, late, size, bad)
         crossed = len(late) + len(bad)
         if self.tally is not None and crossed:
             self.tally[kind, size] = self.tally.get((kind, size), 0) + crossed
         if not self.still:
             for port in self._after:
-                late = through(port, late, size, bad)
+                late = cross_port(port, late, size, bad)
             if (port := self._paths.receiver(to)) is not None:
-                late = through(port, late, size, bad)
+                late = cross_port(port, late, size, bad)
         return late
 
 
@@ -103,19 +107,19 @@ class Paths(dict[int, "Path | None"]):
         self.network = network
         self.perfect_hosts = network.perfect_hosts
         self._seed = seed
-        self._ports: dict[str, Medium | None] = {}
+        self._ports: dict[str, LinkModel | None] = {}
         self._trees: dict[tuple[int, int], Tree] = {}
-        self._media: dict[str, Medium] = {}
+        self._media: dict[str, LinkModel] = {}
         self._changed: dict[str, Impairment] = {}
-        self._senders: dict[NodeId, Medium | None] = {}
-        self._receivers: dict[NodeId, Medium | None] = {}
+        self._senders: dict[NodeId, LinkModel | None] = {}
+        self._receivers: dict[NodeId, LinkModel | None] = {}
         self.crossings: dict[tuple[str, str], Crossing] = {}
 
     def __missing__(self, key: int) -> Path | None:
         network, graph = self.network, self.network.graph
         here, there = divmod(key, network.subnets)
-        before: list[Medium] = []
-        after: list[Medium] = []
+        before: list[LinkModel] = []
+        after: list[LinkModel] = []
         crossing = None
         routers = _routers(graph, network.first[here], network.first[there], here == there)
         for above, router, below in zip(
@@ -131,14 +135,14 @@ class Paths(dict[int, "Path | None"]):
         self[key] = path
         return path
 
-    def sender(self, node: NodeId) -> Medium | None:
+    def sender(self, node: NodeId) -> LinkModel | None:
         """The impairment on the way out of a host; None if there is none."""
         if node not in self._senders:
             host = self.network.graph.hosts[node]
             self._senders[node] = self._make(f"{host.name}>", host.send)
         return self._senders[node]
 
-    def receiver(self, node: NodeId) -> Medium | None:
+    def receiver(self, node: NodeId) -> LinkModel | None:
         """The impairment on the way into a host; None if there is none."""
         if node not in self._receivers:
             host = self.network.graph.hosts[node]
@@ -149,7 +153,7 @@ class Paths(dict[int, "Path | None"]):
         """The tree from a subnet, given by its index, to a group of `agents.groups`."""
         if (home, group) not in self._trees:
             graph, hosts = self.network.graph, (self.sender, self.receiver)
-            tree = grow(graph, home, group, self._port, self._crossing, *hosts)
+            tree = build_tree(graph, home, group, self._port, self._crossing, *hosts)
             self._trees[home, group] = tree
         return self._trees[home, group]
 
@@ -174,7 +178,7 @@ class Paths(dict[int, "Path | None"]):
     def _crossing(self, source: str, target: str) -> Crossing:
         return self.crossings.setdefault((source, target), Crossing(source, target, {}))
 
-    def _port(self, router: str, following: str) -> Medium | None:
+    def _port(self, router: str, following: str) -> LinkModel | None:
         """The link from one router to the next; None when it is perfect."""
         name = f"{router}>{following}"
         if name not in self._ports:
@@ -186,12 +190,12 @@ class Paths(dict[int, "Path | None"]):
             self._ports[name] = self._make(name, link.up if up else link.down)
         return self._ports[name]
 
-    def _make(self, name: str, impairment: Impairment) -> Medium | None:
+    def _make(self, name: str, impairment: Impairment) -> LinkModel | None:
         impairment = self._changed.get(name, impairment)
         if impairment.perfect:
             return None
         if name not in self._media:
-            self._media[name] = Medium(impairment, derive(self._seed, "link", name))
+            self._media[name] = LinkModel(impairment, derive(self._seed, "link", name))
         return self._media[name]
 
 

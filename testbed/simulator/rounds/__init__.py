@@ -1,1 +1,5 @@
-"""Engines of synchronous rounds that keep the state of every node."""
+"""Models of synchronous rounds.
+
+`uniform`, `nested`, `rumor` and `median` keep the state of every node. `counts` only draws how many
+nodes are infected, and so serves any size. They take `parameters`, and return `curves`.
+"""

@@ -17,8 +17,8 @@ from typing import Any
 import numpy as np
 
 from testbed.simulator.jit import compiled, uniform
-from testbed.simulator.rounds.curves import Outcome
-from testbed.simulator.rounds.parameters import Mixing
+from testbed.simulator.rounds.curves import InfectionCurves
+from testbed.simulator.rounds.parameters import EpidemicParameters
 from testbed.simulator.rounds.population import DEAD, SUSCEPTIBLE
 
 SHARE = 1 << 18
@@ -108,12 +108,12 @@ def _act(
 
 
 def spread(
-    mixing: Mixing,
+    mixing: EpidemicParameters,
     seed: np.random.SeedSequence,
     *,
     keep_nodes: bool = False,
     each: Callable[..., Iterable[Any]] = map,
-) -> Outcome:
+) -> InfectionCurves:
     """One run. `each` maps a function over shares of the nodes, for example on several
     processors."""
     rng = np.random.Generator(np.random.SFC64(seed))
@@ -146,7 +146,7 @@ def spread(
         fresh, still = survey(now)
         infected.append(infected[-1] + fresh)
         going, active = active + fresh, still
-    return Outcome(
+    return InfectionCurves(
         mixing.alive,
         np.array([infected]),
         np.array([sends]),

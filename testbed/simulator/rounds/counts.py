@@ -13,19 +13,19 @@ from functools import lru_cache
 import numpy as np
 from numpy.typing import NDArray
 
-from testbed.simulator.rounds.curves import Outcome, join
+from testbed.simulator.rounds.curves import InfectionCurves, join
 from testbed.simulator.rounds.distinct_hits import distinct_hits, missed
 from testbed.simulator.rounds.occupancy import distinct
-from testbed.simulator.rounds.parameters import Mixing
+from testbed.simulator.rounds.parameters import EpidemicParameters
 
 
-def spread(mixing: Mixing, runs: int = 1, seed: int = 0) -> Outcome:
+def spread(mixing: EpidemicParameters, runs: int = 1, seed: int = 0) -> InfectionCurves:
     """Simulates independent runs. Run r of a seed does not depend on the number of runs."""
     seeds = np.random.SeedSequence(seed).spawn(runs)
     return join(mixing.alive, [_run(mixing, np.random.default_rng(one)) for one in seeds])
 
 
-def _run(mixing: Mixing, rng: np.random.Generator) -> Outcome:
+def _run(mixing: EpidemicParameters, rng: np.random.Generator) -> InfectionCurves:
     susceptible = mixing.alive - mixing.sources
     cohorts = [mixing.sources]  # gossiping nodes by the round of their infection, oldest first
     gossiping = mixing.sources
@@ -48,10 +48,12 @@ def _run(mixing: Mixing, rng: np.random.Generator) -> Outcome:
         susceptible = left
         infected.append(mixing.alive - susceptible)
         sends.append(sends[-1] + callers * mixing.fan_out)
-    return Outcome(mixing.alive, np.array([infected]), np.array([sends]))
+    return InfectionCurves(mixing.alive, np.array([infected]), np.array([sends]))
 
 
-def _pulled(mixing: Mixing, rng: np.random.Generator, gossiping: int, susceptible: int) -> int:
+def _pulled(
+    mixing: EpidemicParameters, rng: np.random.Generator, gossiping: int, susceptible: int
+) -> int:
     """The number of susceptible nodes that learn the rumour by asking."""
     miss = _miss(
         mixing.nodes - 1, gossiping, mixing.fan_out, mixing.pull_success, mixing.replacement
@@ -60,7 +62,11 @@ def _pulled(mixing: Mixing, rng: np.random.Generator, gossiping: int, susceptibl
 
 
 def _pushed(
-    mixing: Mixing, rng: np.random.Generator, gossiping: int, susceptible: int, left: int
+    mixing: EpidemicParameters,
+    rng: np.random.Generator,
+    gossiping: int,
+    susceptible: int,
+    left: int,
 ) -> int:
     """How many of the `left` nodes are reached by pushes that go to all `susceptible` nodes of the
     round."""

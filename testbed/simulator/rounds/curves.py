@@ -12,7 +12,7 @@ Floats = NDArray[np.float64]
 
 
 @dataclass(frozen=True, slots=True)
-class Outcome:
+class InfectionCurves:
     """Runs with the same parameters. A run ends when all nodes are infected, or none gossips any
     more."""
 
@@ -69,7 +69,7 @@ class Outcome:
         return self.sends[:, -1]
 
 
-def join(alive: int, parts: list[Outcome]) -> Outcome:
+def join(alive: int, parts: list[InfectionCurves]) -> InfectionCurves:
     """Joins blocks of runs. The last values of a block with fewer rounds are repeated."""
     columns = np.arange(max(part.infected.shape[1] for part in parts))
 
@@ -77,7 +77,7 @@ def join(alive: int, parts: list[Outcome]) -> Outcome:
         return curve.take(columns, axis=1, mode="clip")
 
     rounds = [part.infected_round for part in parts if part.infected_round is not None]
-    return Outcome(
+    return InfectionCurves(
         alive,
         np.concatenate([stretch(part.infected) for part in parts]),
         np.concatenate([stretch(part.sends) for part in parts]),

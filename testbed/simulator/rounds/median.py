@@ -12,13 +12,13 @@ from dataclasses import dataclass
 import numpy as np
 from numpy.typing import NDArray
 
-from agents.parts.median_counter import limit, patience
+from agents.parts.median_counter import limit, max_rounds
 
 UNHEARD, SILENT, COOLING = 0, -1, 1 << 20
 
 
 @dataclass(frozen=True)
-class Told:
+class MedianOutcome:
     """For each run: copies of the rumor sent, nodes never reached, and rounds until no node spreads
     it."""
 
@@ -27,13 +27,13 @@ class Told:
     rounds: NDArray[np.int64]
 
 
-def spread(nodes: int, runs: int, seed: int, *, most: int = 0) -> Told:
+def spread(nodes: int, runs: int, seed: int, *, most: int = 0) -> MedianOutcome:
     """Draws runs of one rumor that starts at one node. `most` is the limit, 0 for the protocol's
     own."""
     rng = np.random.default_rng(seed)
     found = [_run(nodes, rng, most or limit(nodes)) for _ in range(runs)]
     sent, missed, rounds = (np.array(column) for column in zip(*found, strict=True))
-    return Told(sent.astype(np.float64), missed, rounds)
+    return MedianOutcome(sent.astype(np.float64), missed, rounds)
 
 
 def _run(nodes: int, rng: np.random.Generator, most: int) -> tuple[int, int, int]:
@@ -66,6 +66,6 @@ def _run(nodes: int, rng: np.random.Generator, most: int) -> tuple[int, int, int
         cooled += cold
         spread_for += active
         state[cold & (cooled >= most)] = SILENT
-        state[active & (spread_for >= patience(nodes))] = SILENT
+        state[active & (spread_for >= max_rounds(nodes))] = SILENT
         state[new] = np.where(cooling[new], COOLING, 1)
     return sent, int((state == UNHEARD).sum()), rounds

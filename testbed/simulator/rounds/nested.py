@@ -18,7 +18,7 @@ from numpy.typing import NDArray
 
 from testbed.errors import UsageError
 from testbed.simulator.memory_limit import check_memory
-from testbed.simulator.rounds.curves import Outcome, join
+from testbed.simulator.rounds.curves import InfectionCurves, join
 from testbed.simulator.rounds.parameters import LAST_ROUND
 from testbed.simulator.rounds.population import CHUNK, Population
 from testbed.simulator.rounds.uniform import blocks
@@ -27,7 +27,7 @@ Ints = NDArray[np.int64]
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Nested:
+class NestedParameters:
     """One multicast over nested groups. UsageError for a value outside its domain."""
 
     levels: tuple[tuple[int, ...], ...]
@@ -73,7 +73,7 @@ def two_subnets(nodes: int) -> tuple[tuple[int, ...], ...]:
     return ((nodes // 2, nodes - nodes // 2),)
 
 
-def spread(nested: Nested, runs: int = 1, seed: int = 0) -> tuple[Outcome, Ints]:
+def spread(nested: NestedParameters, runs: int = 1, seed: int = 0) -> tuple[InfectionCurves, Ints]:
     """Simulates independent runs. Returns their outcome, and the crossings [run, round, level].
 
     A crossing of level l is a datagram that leaves the sender's group of that level. Each round is
@@ -90,7 +90,9 @@ def spread(nested: Nested, runs: int = 1, seed: int = 0) -> tuple[Outcome, Ints]
     return join(nested.nodes - nested.crashed, parts), np.concatenate(padded)
 
 
-def _block(nested: Nested, runs: int, rng: np.random.Generator) -> tuple[Population, Ints]:
+def _block(
+    nested: NestedParameters, runs: int, rng: np.random.Generator
+) -> tuple[Population, Ints]:
     nodes = nested.nodes
     dead = np.zeros((runs, nodes), dtype=np.bool_)
     for run in range(runs if nested.crashed else 0):
@@ -121,7 +123,7 @@ def _block(nested: Nested, runs: int, rng: np.random.Generator) -> tuple[Populat
     return people, np.stack(crossings, axis=1)
 
 
-def _groups(nested: Nested) -> tuple[list[Ints], list[Ints]]:
+def _groups(nested: NestedParameters) -> tuple[list[Ints], list[Ints]]:
     """For each level and node: the first number of the node's group, and the group's size."""
     starts, sizes = [], []
     for level in nested.levels:
@@ -132,7 +134,11 @@ def _groups(nested: Nested) -> tuple[list[Ints], list[Ints]]:
 
 
 def _targets(
-    nested: Nested, rng: np.random.Generator, me: Ints, starts: list[Ints], sizes: list[Ints]
+    nested: NestedParameters,
+    rng: np.random.Generator,
+    me: Ints,
+    starts: list[Ints],
+    sizes: list[Ints],
 ) -> Ints:
     """One target for each sender: uniform in a ring between an inner and an outer group."""
     inner_start, inner_size = me, np.ones_like(me)

@@ -10,7 +10,7 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
-from testbed.errors import UsageError, near
+from testbed.errors import UsageError, suggest_names
 
 PROTOCOLS = ("push", "pull", "push_pull")
 
@@ -19,7 +19,7 @@ LAST_ROUND = 32_000
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Mixing:
+class EpidemicParameters:
     """One multicast by uniform gossip. Raises UsageError for a value outside its domain."""
 
     nodes: int
@@ -48,7 +48,9 @@ class Mixing:
 
     def __post_init__(self) -> None:
         if self.protocol not in PROTOCOLS:
-            raise UsageError(f"unknown protocol: {self.protocol}; {near(self.protocol, PROTOCOLS)}")
+            raise UsageError(
+                f"unknown protocol: {self.protocol}; {suggest_names(self.protocol, PROTOCOLS)}"
+            )
         self._between("nodes", 2, 2**40)
         self._between("fan_out", 1, 2**16 if self.replacement else self.nodes - 1)
         self._between("loss_ratio", 0.0, 1.0)

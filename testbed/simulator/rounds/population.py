@@ -12,7 +12,7 @@ from __future__ import annotations
 import numpy as np
 from numpy.typing import NDArray
 
-from testbed.simulator.rounds.curves import Outcome
+from testbed.simulator.rounds.curves import InfectionCurves
 
 Ints = NDArray[np.int64]
 Bools = NDArray[np.bool_]
@@ -111,9 +111,9 @@ class Population:
         """Those of the nodes whose runs are not over."""
         return ids.compress(~self.done.take(ids // self.nodes)) if self.done.any() else ids
 
-    def outcome(self, *, keep_nodes: bool) -> Outcome:
+    def outcome(self, *, keep_nodes: bool) -> InfectionCurves:
         """The curves so far. With `keep_nodes`, also the round of each node's infection."""
-        return Outcome(
+        return InfectionCurves(
             self.alive,
             np.stack(self._infected, axis=1),
             np.stack(self._sends, axis=1),

@@ -21,7 +21,7 @@ from dataclasses import dataclass, fields
 import numpy as np
 from numpy.typing import NDArray
 
-from testbed.errors import UsageError, near
+from testbed.errors import UsageError, suggest_names
 from testbed.simulator.memory_limit import check_memory
 from testbed.simulator.rounds.limited_connections import connect
 from testbed.simulator.rounds.parameters import PROTOCOLS
@@ -35,7 +35,7 @@ _SUSCEPTIBLE, _HOT, _REMOVED, _DEAD = range(4)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Rumor:
+class RumorParameters:
     """One update, and the rule by which nodes lose interest. Raises UsageError for a value outside
     its domain."""
 
@@ -63,7 +63,9 @@ class Rumor:
 
     def __post_init__(self) -> None:
         if self.protocol not in PROTOCOLS:
-            raise UsageError(f"unknown protocol: {self.protocol}; {near(self.protocol, PROTOCOLS)}")
+            raise UsageError(
+                f"unknown protocol: {self.protocol}; {suggest_names(self.protocol, PROTOCOLS)}"
+            )
         for name, low, high in (
             ("nodes", 2, 2**31),
             ("k", 1, 2**15 - 1),
@@ -106,7 +108,7 @@ class RumorOutcome:
     """Cycles until no node is hot."""
 
 
-def spread(rumor: Rumor, runs: int = 1, seed: int = 0) -> RumorOutcome:
+def spread(rumor: RumorParameters, runs: int = 1, seed: int = 0) -> RumorOutcome:
     """Simulates independent runs; the same (rumor, runs, seed) gives the same outcome."""
     # Bytes for a node: 4 for state, counter and round, and some ten numbers of 8 bytes for the
     # calls, partners and updates of a cycle.
@@ -123,7 +125,7 @@ def spread(rumor: Rumor, runs: int = 1, seed: int = 0) -> RumorOutcome:
 class _Block:
     """Runs that advance together; node `n` of run `r` is number `r * nodes + n`."""
 
-    def __init__(self, rumor: Rumor, runs: int, rng: np.random.Generator) -> None:
+    def __init__(self, rumor: RumorParameters, runs: int, rng: np.random.Generator) -> None:
         self.rumor, self.runs, self.rng = rumor, runs, rng
         state = np.full((runs, rumor.nodes), _SUSCEPTIBLE, dtype=np.int8)
         state[:, rumor.nodes - rumor.crashed :] = _DEAD

@@ -14,8 +14,8 @@ import numpy as np
 from numpy.typing import NDArray
 
 from testbed.simulator.memory_limit import check_memory
-from testbed.simulator.rounds.curves import Outcome, join
-from testbed.simulator.rounds.parameters import Mixing
+from testbed.simulator.rounds.curves import InfectionCurves, join
+from testbed.simulator.rounds.parameters import EpidemicParameters
 from testbed.simulator.rounds.population import CHUNK, SUSCEPTIBLE, Population
 from testbed.simulator.rounds.target_sampling import others
 
@@ -36,13 +36,13 @@ machine."""
 
 
 def spread(
-    mixing: Mixing,
+    mixing: EpidemicParameters,
     runs: int = 1,
     seed: int = 0,
     *,
     keep_nodes: bool = False,
     each: Callable[..., Iterable[Any]] = map,
-) -> Outcome:
+) -> InfectionCurves:
     """Simulates independent runs. The same (mixing, runs, seed) gives the same outcome.
 
     `keep_nodes` keeps every node's round of infection. For large groups, `each` maps a function
@@ -72,7 +72,7 @@ def blocks(runs: int, nodes: int, seed: int) -> Iterator[tuple[int, np.random.Ge
         yield min(size, runs - number * size), np.random.Generator(np.random.SFC64(child))
 
 
-def _block(mixing: Mixing, runs: int, rng: np.random.Generator) -> Population:
+def _block(mixing: EpidemicParameters, runs: int, rng: np.random.Generator) -> Population:
     first = np.arange(runs, dtype=np.int64)[:, None] * mixing.nodes
     dead = np.zeros((runs, mixing.nodes), dtype=np.bool_)
     dead[:, mixing.alive :] = True
@@ -106,7 +106,9 @@ def _block(mixing: Mixing, runs: int, rng: np.random.Generator) -> Population:
     return people
 
 
-def _pushes(mixing: Mixing, people: Population, rng: np.random.Generator) -> Iterator[Ints]:
+def _pushes(
+    mixing: EpidemicParameters, people: Population, rng: np.random.Generator
+) -> Iterator[Ints]:
     """The nodes that the active ones' datagrams reach, chunk by chunk."""
     for start in range(0, len(people.active), CHUNK):
         senders = people.active[start : start + CHUNK]
@@ -117,7 +119,7 @@ def _pushes(mixing: Mixing, people: Population, rng: np.random.Generator) -> Ite
 
 
 def _pulls(
-    mixing: Mixing,
+    mixing: EpidemicParameters,
     people: Population,
     left: Ints,
     gossips: NDArray[np.bool_],
@@ -132,7 +134,9 @@ def _pulls(
         yield askers.compress(answers.any(axis=0))
 
 
-def _targets(mixing: Mixing, people: Population, ids: Ints, rng: np.random.Generator) -> Ints:
+def _targets(
+    mixing: EpidemicParameters, people: Population, ids: Ints, rng: np.random.Generator
+) -> Ints:
     base = people.base(ids)
     drawn = others(rng, ids - base, mixing.nodes, mixing.fan_out, replacement=mixing.replacement)
     drawn += base

@@ -30,7 +30,7 @@ class Log(io.TextIOBase):
 
 
 @contextmanager
-def kept(most: int = MOST) -> Iterator[Log]:
+def capture_output(most: int = MOST) -> Iterator[Log]:
     """Keeps what is printed in this context."""
     log = Log(most)
     with redirect_stdout(log):

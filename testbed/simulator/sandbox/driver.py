@@ -37,7 +37,7 @@ from agents.registry import Plugin
 from agents.runtime import error_location
 from agents.seeds import derive
 from agents.timing import Timing
-from agents.wire import Dialect, Packet, decode, encode
+from agents.wire import MessageTypes, Packet, decode, encode
 from testbed.simulator.sandbox.schedule import Schedule
 
 ROUND_S = 0.25
@@ -47,7 +47,7 @@ RUN = 1
 UNDELIVERED = "multicast does not deliver to the origin itself"
 
 
-class Happening(NamedTuple):
+class HistoryEntry(NamedTuple):
     """One line of the history. `life` counts a node's starts, from 0."""
 
     time_s: float
@@ -59,7 +59,7 @@ class Happening(NamedTuple):
     text: str = ""
 
 
-class Life:
+class Incarnation:
     """A node from a start to its next crash."""
 
     def __init__(self, protocol: Protocol, timing: Timing, life: int) -> None:
@@ -70,28 +70,28 @@ class Life:
         self.timers: dict[str, int] = {}
 
 
-class World:
+class Sandbox:
     """One run of a schedule. `history` lists the events, `sends` counts messages by type."""
 
     def __init__(self, plugin: Plugin, options: Any, schedule: Schedule) -> None:
         self.plugin = plugin
         self.options = options
         self.schedule = schedule
-        self.history: list[Happening] = []
+        self.history: list[HistoryEntry] = []
         self.sends: dict[int, int] = {}
         self.actions: list[tuple[NodeId, Action]] = []
         self.times_s: list[float] = []
         """When each of the actions was asked for."""
         self.now = 0.0
         self.stored: list[dict[str, bytes]] = [{} for _ in range(schedule.nodes)]
-        self.nodes: list[Life | None] = [None] * schedule.nodes
+        self.nodes: list[Incarnation | None] = [None] * schedule.nodes
         self._lives = [0] * schedule.nodes
         self._made = [0] * schedule.nodes
         self._ahead_s = [0.0] * schedule.nodes
         """Seconds by which the clock of each node is ahead."""
         self._views = schedule.views
         self._chance = derive(schedule.seed, "adversary")
-        self._dialects = {RUN: Dialect(plugin.number, plugin.messages)}
+        self._dialects = {RUN: MessageTypes(plugin.number, plugin.messages)}
         self._encoded: tuple[Message, Message] | None = None
         """The last message that was sent, and the same as its receivers decode it."""
         self._serials = count()
@@ -102,14 +102,14 @@ class World:
             self._start(node)
         for crash in schedule.crashes:
             node = crash.node % schedule.nodes
-            self._at(crash.at_s, World._crash, node)
+            self._at(crash.at_s, Sandbox._crash, node)
             if crash.back_s is not None:
-                self._at(max(crash.back_s, crash.at_s), World._start, node)
+                self._at(max(crash.back_s, crash.at_s), Sandbox._start, node)
         for step in schedule.clock_steps:
-            self._at(step.at_s, World._step_clock, step.node % schedule.nodes, step.seconds)
+            self._at(step.at_s, Sandbox._step_clock, step.node % schedule.nodes, step.seconds)
         for number, (time_s, node) in enumerate(schedule.multicasts):
             payload = schedule.payloads[number % len(schedule.payloads)]
-            self._at(time_s, World._multicast, node % schedule.nodes, payload)
+            self._at(time_s, Sandbox._multicast, node % schedule.nodes, payload)
 
     def advance(self, until_s: float) -> None:
         """Runs up to a time. A standstill is recorded as an error."""
@@ -141,23 +141,23 @@ class World:
             self._views[me], self.options, derive(seed, me, "targets", life)
         )
         timing = Timing("free", ROUND_S, derive(seed, me, "phase", life))
-        here = self.nodes[me] = Life(protocol, timing, life)
+        here = self.nodes[me] = Incarnation(protocol, timing, life)
         self._tell(me, "start")
         if life:
             for key, value in self.stored[me].items():
                 protocol.on_stored(key, value)
         self._call(me, protocol.on_start, self._clock(me))
-        self._at(self.now + timing.due, World._tick, me, here, self.now)
+        self._at(self.now + timing.due, Sandbox._tick, me, here, self.now)
 
     def _crash(self, me: NodeId) -> None:
         if self.nodes[me] is not None:
             self._tell(me, "crash")
             self.nodes[me] = None
 
-    def _tick(self, me: NodeId, here: Life, since_s: float) -> None:
+    def _tick(self, me: NodeId, here: Incarnation, since_s: float) -> None:
         if self.nodes[me] is here:
             k = here.timing.begin()
-            self._at(since_s + here.timing.due, World._tick, me, here, since_s)
+            self._at(since_s + here.timing.due, Sandbox._tick, me, here, since_s)
             self._call(me, here.protocol.on_round, k, self._clock(me))
 
     def _clock(self, me: NodeId) -> float:
@@ -195,7 +195,7 @@ class World:
                 self._do(me, action)
         except Exception as error:
             here = self.nodes[me]
-            text = error_location.worded(error, here.protocol if here else None)
+            text = error_location.describe_error(error, here.protocol if here else None)
             self._tell(me, "error", text=text)
             self.nodes[me] = None
 
@@ -225,15 +225,15 @@ class World:
         else:
             raise TypeError(f"{action!r} is not an action")
 
-    def _set(self, me: NodeId, here: Life, action: SetTimer) -> None:
+    def _set(self, me: NodeId, here: Incarnation, action: SetTimer) -> None:
         if not isfinite(action.at):
             raise ValueError(f"timer {action.name!r} at {action.at}; give a time in seconds")
         serial = here.timers[action.name] = next(self._serials)
         late_s = self._chance.uniform(0.0, self.schedule.late_s)
         due_s = action.at - self._ahead_s[me]
-        self._at(max(due_s, self.now) + late_s, World._fire, me, here, action.name, serial)
+        self._at(max(due_s, self.now) + late_s, Sandbox._fire, me, here, action.name, serial)
 
-    def _fire(self, me: NodeId, here: Life, name: str, serial: int) -> None:
+    def _fire(self, me: NodeId, here: Incarnation, name: str, serial: int) -> None:
         if self.nodes[me] is here and here.timers.get(name) == serial:
             del here.timers[name]
             self._call(me, here.protocol.on_timer, name, self._clock(me))
@@ -259,7 +259,7 @@ class World:
             self._encoded = message, self._over_the_wire(me, message)
         heard = self._encoded[1]
         if to == me:
-            self._at(self.now, World.hear, me, heard, me)
+            self._at(self.now, Sandbox.hear, me, heard, me)
             return
         if self.schedule.partitions and self._parted(me, to):
             return
@@ -269,7 +269,7 @@ class World:
         for _ in range(copies):
             if calm or chance.random() >= schedule.loss_ratio:
                 late_s = schedule.delay_s * chance.random()
-                self._at(self.now + late_s, World.hear, to, heard, me)
+                self._at(self.now + late_s, Sandbox.hear, to, heard, me)
 
     def _over_the_wire(self, me: NodeId, message: Message) -> Message:
         protocol = self._dialects[RUN].protocol
@@ -290,7 +290,4 @@ class World:
 
     def _tell(self, node: NodeId, kind: str, id: MessageId | None = None, text: str = "") -> None:
         life = self._lives[node] - 1
-        self.history.append(Happening(self.now, node, life, kind, id, text))
-
-
-Node = Life  # its former name
+        self.history.append(HistoryEntry(self.now, node, life, kind, id, text))

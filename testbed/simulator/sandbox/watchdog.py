@@ -15,7 +15,7 @@ PATIENCE_S = 5.0
 
 
 @contextmanager
-def limited(patience_s: float | None = None) -> Iterator[None]:
+def time_limit(patience_s: float | None = None) -> Iterator[None]:
     """Raises `Hung` in code that takes too long: by default, more than `PATIENCE_S`. Only the
     processor time of this process counts, so a busy machine ends nothing."""
 
@@ -32,7 +32,7 @@ def limited(patience_s: float | None = None) -> Iterator[None]:
 
 
 @contextmanager
-def watched(files: Collection[str]) -> Iterator[None]:
+def call_time_limit(files: Collection[str]) -> Iterator[None]:
     """Raises `Hung` in a call of these files' code that takes too long, whatever else goes on."""
     seen: FrameType | None = None
     looks = 0
@@ -58,7 +58,7 @@ def watched(files: Collection[str]) -> Iterator[None]:
         signal.signal(signal.SIGVTALRM, before)
 
 
-def hung(error: Hung, *files: str) -> str:
+def describe_hang(error: Hung, *files: str) -> str:
     """`on_round took over 5 s; is there a loop that never ends? (mine.py, line 12)`. The loop is in
     one of these files."""
     trace = error.__traceback__
@@ -69,4 +69,4 @@ def hung(error: Hung, *files: str) -> str:
     what = "the file" if method == "<module>" else method
     text = f"{what} took over {PATIENCE_S:.0f} s; is there a loop that never ends?"
     named = Hung(text).with_traceback(error.__traceback__)
-    return error_location.located(named, file).removeprefix("Hung: ")
+    return error_location.describe_error_in(named, file).removeprefix("Hung: ")

@@ -1,7 +1,11 @@
 """Tests a protocol without a network: `testbed check FILE`.
 
-`diagnosis` looks for mistakes, and names them. `examine` tests promises:
-protocol objects run in memory under random schedules of loss, delay, reordering, duplication, late
-timers and crashes. Then all faults end. The history must keep the promises: no multicast is
-delivered twice, none is invented, and order and delivery hold if the protocol promises them.
+`promises` runs the protocol in `testbed.simulator.sandbox` under random schedules of loss, delay
+and crashes, and `invariants` checks the history: no multicast is delivered twice or invented, and
+order and delivery hold if the protocol promises them. `fuzzing` sends it malformed datagrams, and
+`purity` reads its source.
+
+`diagnosis` names mistakes against the requirements of a `task`, with the checks in `spread`,
+`target_choice`, `repairs` and `failure_detection`. `counterexample` finds the smallest run that
+shows one of these `findings`, and `report` prints them.
 """

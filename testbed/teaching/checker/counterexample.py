@@ -13,9 +13,9 @@ from typing import NamedTuple
 from agents.api import NodeId, Note, Send
 from agents.parts.membership_notes import FAILED, JOINED
 from agents.runtime.watchdog import Hung
-from testbed.simulator.sandbox.driver import ROUND_S, World
+from testbed.simulator.sandbox.driver import ROUND_S, Sandbox
 from testbed.simulator.sandbox.schedule import Crash, Schedule
-from testbed.simulator.sandbox.watchdog import limited
+from testbed.simulator.sandbox.watchdog import time_limit
 from testbed.teaching.checker import failure_detection, repairs
 from testbed.teaching.checker.findings import Event, Example, Finding
 from testbed.teaching.checker.task import Task, play, sent
@@ -34,13 +34,13 @@ class Seen(NamedTuple):
     node: NodeId | None = None
 
 
-Witness = Callable[[World], Seen | None]
+Witness = Callable[[Sandbox], Seen | None]
 
 
 def smallest(task: Task, kind: str) -> Example | None:
     """The smallest run found that shows a kind of mistake; None if there is no simple one."""
     try:
-        with limited(PATIENCE_S):
+        with time_limit(PATIENCE_S):
             for schedule, rounds, witness in _tries(task, kind):
                 world = play(task.plugin, schedule, rounds)
                 if seen := witness(world):
@@ -74,7 +74,7 @@ def _found(
     task: Task,
     kind: str,
     test: Callable[[Task, Schedule], Iterator[Finding]],
-    world: World,
+    world: Sandbox,
 ) -> Seen | None:
     """Where a run shows a kind of mistake that a test finds in it: mostly at its end."""
     if kind not in [each.kind for each in test(task, world.schedule)]:
@@ -85,7 +85,7 @@ def _found(
     return Seen(reports[0].at_s, reports[0].node) if reports else Seen(world.now)
 
 
-def _told(world: World, seen: Seen) -> Example:
+def _told(world: Sandbox, seen: Seen) -> Example:
     """The events of a run until the mistake shows."""
     own = {(at.time_s, at.node) for at in world.history if at.kind == "multicast"}
     events = [
@@ -122,7 +122,7 @@ HAPPENED = {
 # When a mistake shows
 
 
-def _second(world: World, kind: str) -> Seen | None:
+def _second(world: Sandbox, kind: str) -> Seen | None:
     """The second event of a kind with the same node and multicast."""
     before = set()
     for at in world.history:
@@ -133,42 +133,42 @@ def _second(world: World, kind: str) -> Seen | None:
     return None
 
 
-def _failed(world: World) -> Seen | None:
+def _failed(world: Sandbox) -> Seen | None:
     return next((Seen(at.time_s, at.node) for at in world.history if at.kind == "error"), None)
 
 
-def _unreached(world: World) -> Seen | None:
+def _unreached(world: Sandbox) -> Seen | None:
     """Some node never gets the multicast."""
     had = {at.node for at in world.history if at.kind == "deliver"}
     return next((Seen(world.now, node) for node in _nodes(world) if node not in had), None)
 
 
-def _passed_over(world: World) -> Seen | None:
+def _passed_over(world: Sandbox) -> Seen | None:
     """Nobody chooses one of the nodes."""
     chosen = {to for each in sent(world) for to in each.to}
     return next((Seen(world.now, node) for node in _nodes(world) if node not in chosen), None)
 
 
-def _own(world: World) -> Seen | None:
+def _own(world: Sandbox) -> Seen | None:
     """A node chooses itself."""
     calls = sent(world)
     return next((Seen(each.at_s, each.sender) for each in calls if each.sender in each.to), None)
 
 
-def _narrow(world: World) -> Seen | None:
+def _narrow(world: Sandbox) -> Seen | None:
     """A node always chooses the same few others."""
     others = {to for each in sent(world) if each.sender == 0 for to in each.to}
     return Seen(3 * ROUND_S) if len(others) < (len(_nodes(world)) - 1) / 2 else None
 
 
-def _doubled(world: World) -> Seen | None:
+def _doubled(world: Sandbox) -> Seen | None:
     """The copies of three rounds go to one node each."""
     calls = [each for each in sent(world) if len(each.to) > 1][:3]
     alike = len(calls) == 3 and all(len({*each.to}) == 1 for each in calls)
     return Seen(calls[0].at_s, calls[0].sender) if alike and len(_nodes(world)) > 3 else None
 
 
-def _in_step(world: World) -> Seen | None:
+def _in_step(world: Sandbox) -> Seen | None:
     """All nodes choose the same places in their lists of the others."""
     places: dict[NodeId, list[int]] = {}
     for each in sent(world):
@@ -178,13 +178,13 @@ def _in_step(world: World) -> Seen | None:
     return Seen(3 * ROUND_S) if alike else None
 
 
-def _first_copies(world: World) -> Seen | None:
+def _first_copies(world: Sandbox) -> Seen | None:
     """The first copies; only a group of six shows their number."""
     calls = sent(world) if len(_nodes(world)) > 5 else []
     return next((Seen(each.at_s, each.sender) for each in calls), None)
 
 
-def _empty(world: World) -> Seen | None:
+def _empty(world: Sandbox) -> Seen | None:
     """A copy lacks the text."""
     text = world.schedule.payloads[0]
     for at_s, (node, action) in zip(world.times_s, world.actions, strict=True):
@@ -193,7 +193,7 @@ def _empty(world: World) -> Seen | None:
     return None
 
 
-def _nodes(world: World) -> range:
+def _nodes(world: Sandbox) -> range:
     return range(world.schedule.nodes)
 
 

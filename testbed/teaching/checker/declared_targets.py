@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING
 
 from agents.api import Send
 from agents.registry import Plugin
-from testbed.simulator.sandbox.driver import World
+from testbed.simulator.sandbox.driver import Sandbox
 from testbed.simulator.sandbox.schedule import Schedule
 
 if TYPE_CHECKING:
@@ -34,7 +34,7 @@ def violations(plugin: Plugin, options: object) -> list[str]:
     law."""
     found = []
     for law in sorted({message.DRAWN for message in plugin.messages.values()} - {""}):
-        world = World(plugin, options, CALM)
+        world = Sandbox(plugin, options, CALM)
         drawn: list[tuple[int, int, int]] = []
         while len(drawn) < ENOUGH and world.now < LONGEST_S:
             world.advance(world.now + STEP_S)

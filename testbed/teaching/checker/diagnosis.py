@@ -11,7 +11,7 @@ from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass, field
 
 from agents.runtime.watchdog import Hung
-from testbed.simulator.sandbox.watchdog import hung, limited
+from testbed.simulator.sandbox.watchdog import describe_hang, time_limit
 from testbed.teaching.checker import failure_detection, repairs, spread, target_choice
 from testbed.teaching.checker.counterexample import smallest
 from testbed.teaching.checker.findings import Example, Finding
@@ -57,7 +57,7 @@ class Diagnosis:
     example: Example | None = None
 
 
-def examined(task: Task) -> Diagnosis:
+def diagnose(task: Task) -> Diagnosis:
     """Tests a protocol until it fails or has passed everything."""
     found = Diagnosis([*findings(task)])
     if found.findings:
@@ -72,10 +72,10 @@ def findings(task: Task) -> Iterator[Finding]:
             continue
         found: list[Finding] = []
         try:
-            with limited():
+            with time_limit():
                 found.extend(test(task))  # keeps what was found before a call that hangs
         except Hung as error:
-            found.append(Finding("hangs", hung(error, str(task.plugin.path))))
+            found.append(Finding("hangs", describe_hang(error, str(task.plugin.path))))
         yield from found
         if any(finding.kind in ("crash", "hangs") for finding in found):
             return

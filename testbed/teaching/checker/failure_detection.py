@@ -13,7 +13,7 @@ from typing import NamedTuple
 
 from agents.api import NodeId, Note
 from agents.parts.membership_notes import FAILED, JOINED
-from testbed.simulator.sandbox.driver import ROUND_S, World
+from testbed.simulator.sandbox.driver import ROUND_S, Sandbox
 from testbed.simulator.sandbox.schedule import Crash, Schedule
 from testbed.teaching.checker.findings import Finding
 from testbed.teaching.checker.task import Task, errors, play
@@ -87,7 +87,7 @@ def test(task: Task, schedule: Schedule = GROUP) -> Iterator[Finding]:
         yield Finding("back", f"{len(deaf)} of {others} hosts never say that a host is back")
 
 
-def reports(world: World) -> list[Said]:
+def reports(world: Sandbox) -> list[Said]:
     """What nodes said about others."""
     return [
         Said(at_s, node, action.kind, int(action.value))
@@ -96,7 +96,7 @@ def reports(world: World) -> list[Said]:
     ]
 
 
-def mistakes(world: World) -> dict[str, list[Said]]:
+def mistakes(world: Sandbox) -> dict[str, list[Said]]:
     """The reports that should not be there, by the kind of finding."""
     said = reports(world)
     (crash,) = world.schedule.crashes

@@ -15,7 +15,7 @@ from struct import pack
 from agents.api import Message, MessageId, Send
 from agents.registry import Plugin
 from agents.wire import MAX_BODY
-from testbed.simulator.sandbox.driver import UNDELIVERED, World
+from testbed.simulator.sandbox.driver import UNDELIVERED, Sandbox
 from testbed.simulator.sandbox.schedule import CALM_S, Schedule
 
 STRANGE = (0, 1, 2, 3, 255, 65_535, 65_536, 2**31, 2**32 - 2, 2**32 - 1)
@@ -52,7 +52,7 @@ def violations(plugin: Plugin, options: object, schedule: Schedule) -> list[str]
     The protocol may deliver multicasts that a strange message names, in its id or body, but no
     others.
     """
-    world = World(plugin, options, schedule)
+    world = Sandbox(plugin, options, schedule)
     rng = Random(schedule.seed)
     kinds = list(plugin.messages.values())
     named: set[MessageId] = set()

@@ -10,11 +10,11 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 
 from agents.api import MessageId, NodeId
-from testbed.simulator.sandbox.driver import Happening
+from testbed.simulator.sandbox.driver import HistoryEntry
 
 
 def violations(
-    history: Sequence[Happening], *, fifo: bool, reliable: bool, agrees: bool = False
+    history: Sequence[HistoryEntry], *, fifo: bool, reliable: bool, agrees: bool = False
 ) -> list[str]:
     """All violations, one line each. Order, delivery and agreement are checked if they are
     promised."""
@@ -28,11 +28,11 @@ def violations(
     return found
 
 
-def _errors(history: Sequence[Happening]) -> Iterator[str]:
+def _errors(history: Sequence[HistoryEntry]) -> Iterator[str]:
     return (f"{_who(at)} failed: {at.text}" for at in history if at.kind == "error")
 
 
-def _repeated(history: Sequence[Happening]) -> Iterator[str]:
+def _repeated(history: Sequence[HistoryEntry]) -> Iterator[str]:
     settled: dict[tuple[NodeId, int, MessageId | None], str] = {}
     for at in history:
         if at.kind in ("deliver", "lost"):
@@ -42,7 +42,7 @@ def _repeated(history: Sequence[Happening]) -> Iterator[str]:
             settled[key] = at.kind
 
 
-def _created(history: Sequence[Happening]) -> Iterator[str]:
+def _created(history: Sequence[HistoryEntry]) -> Iterator[str]:
     made: set[MessageId | None] = set()
     for at in history:
         if at.kind == "multicast":
@@ -53,7 +53,7 @@ def _created(history: Sequence[Happening]) -> Iterator[str]:
             yield f"{_who(at)} delivered {_id(at)}, which nobody had sent"
 
 
-def _out_of_order(history: Sequence[Happening]) -> Iterator[str]:
+def _out_of_order(history: Sequence[HistoryEntry]) -> Iterator[str]:
     last: dict[tuple[NodeId, int, NodeId], int] = {}
     lost: set[tuple[NodeId, int, MessageId]] = set()
     for at in history:
@@ -76,7 +76,7 @@ def _out_of_order(history: Sequence[Happening]) -> Iterator[str]:
                 yield f"{_who(at)} delivered {_id(at)} before {missing}"
 
 
-def _missing(history: Sequence[Happening]) -> Iterator[str]:
+def _missing(history: Sequence[HistoryEntry]) -> Iterator[str]:
     nodes = {at.node for at in history if at.kind == "start"}
     steady = nodes - {at.node for at in history if at.kind in ("crash", "error")}
     done = {(at.node, at.id) for at in history if at.kind == "deliver"}
@@ -87,7 +87,7 @@ def _missing(history: Sequence[Happening]) -> Iterator[str]:
                     yield f"node {node} never delivered {_id(at)}, sent at {at.time_s:.3f} s"
 
 
-def _different(history: Sequence[Happening]) -> Iterator[str]:
+def _different(history: Sequence[HistoryEntry]) -> Iterator[str]:
     """Nodes that are up at the end and whose data differ from those of the first such node."""
     states: dict[NodeId, str] = {}
     for at in history:
@@ -102,9 +102,9 @@ def _different(history: Sequence[Happening]) -> Iterator[str]:
             yield f"node {node} ends with state {states[node]}, node {first} with {states[first]}"
 
 
-def _who(at: Happening) -> str:
+def _who(at: HistoryEntry) -> str:
     return f"node {at.node} at {at.time_s:.3f} s"
 
 
-def _id(at: Happening) -> str:
+def _id(at: HistoryEntry) -> str:
     return f"({at.id.origin}, {at.id.sequence})" if at.id else "nothing"

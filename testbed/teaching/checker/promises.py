@@ -14,7 +14,7 @@ from agents import registry
 from agents.options import OptionError, OptionInfo, describe, make
 from agents.registry import Plugin
 from agents.seeds import derive
-from testbed.simulator.sandbox.driver import World
+from testbed.simulator.sandbox.driver import Sandbox
 from testbed.simulator.sandbox.schedule import CALM_S, Schedule, draw
 from testbed.teaching.checker import declared_targets, fuzzing, purity
 from testbed.teaching.checker.findings import Example, Finding
@@ -64,13 +64,15 @@ class Report(NamedTuple):
         return self.failure is None and not self.impurities and not self.findings
 
 
-def play(plugin: Plugin, schedule: Schedule, values: Mapping[str, Any]) -> tuple[World, list[str]]:
+def play(
+    plugin: Plugin, schedule: Schedule, values: Mapping[str, Any]
+) -> tuple[Sandbox, list[str]]:
     """Runs a schedule until the protocol has delivered or agreed as it promises, or until the time
     is over. Returns the world and the broken promises."""
     chosen = options(plugin, schedule, values)
     fifo, reliable = plugin.protocol.promised(chosen)
     agrees = plugin.protocol.agrees(chosen)
-    world = World(plugin, chosen, schedule)
+    world = Sandbox(plugin, chosen, schedule)
     while True:
         world.advance(max(world.now, CALM_S) + STEP_S)
         found = violations(world.history, fifo=fifo, reliable=reliable, agrees=agrees)
@@ -78,7 +80,9 @@ def play(plugin: Plugin, schedule: Schedule, values: Mapping[str, Any]) -> tuple
             return world, found
 
 
-def wrong(plugin: Plugin, schedule: Schedule, values: Mapping[str, Any] = NOTHING) -> list[str]:
+def broken_promises(
+    plugin: Plugin, schedule: Schedule, values: Mapping[str, Any] = NOTHING
+) -> list[str]:
     """The promises that the protocol breaks in a schedule. If a repetition of the schedule gives
     other actions, that also counts."""
     world, found = play(plugin, schedule, values)
@@ -140,7 +144,11 @@ def examine(
         schedule = draw(derive(seed, "schedule", number), least)
         others = [*variants(plugin, schedule)]
         turn = others[number % len(others)] if others else NOTHING
-        for find, values in ((wrong, NOTHING), (hostile_wrong, NOTHING), (wrong, turn)):
+        for find, values in (
+            (broken_promises, NOTHING),
+            (broken_under_fuzzing, NOTHING),
+            (broken_promises, turn),
+        ):
             failing = partial(find, plugin, values=values)
             if failing(schedule):
                 simplest = shrink(schedule, failing, least)
@@ -154,7 +162,7 @@ def examine(
     return Report(plugin.name, schedules, promises, None, [])
 
 
-def hostile_wrong(
+def broken_under_fuzzing(
     plugin: Plugin, schedule: Schedule, values: Mapping[str, Any] = NOTHING
 ) -> list[str]:
     """The promises that the protocol breaks when it also receives strange datagrams."""

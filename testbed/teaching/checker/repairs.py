@@ -11,7 +11,7 @@ from collections.abc import Iterator
 from typing import NamedTuple
 
 from agents.api import MessageId, NodeId, Send
-from testbed.simulator.sandbox.driver import ROUND_S, World
+from testbed.simulator.sandbox.driver import ROUND_S, Sandbox
 from testbed.simulator.sandbox.schedule import Schedule
 from testbed.teaching.checker.findings import Finding
 from testbed.teaching.checker.task import Task, errors, play, repeated
@@ -35,7 +35,7 @@ def streams(nodes: int, multicasts: int, rounds: int, seed: int = 0) -> Schedule
 STREAMS = streams(6, multicasts=30, rounds=60)
 
 
-class Question(NamedTuple):
+class RepairRequest(NamedTuple):
     """A node asks for a multicast."""
 
     node: NodeId
@@ -65,7 +65,7 @@ def test(task: Task, schedule: Schedule = STREAMS) -> Iterator[Finding]:
         )
 
 
-def _unrepaired(world: World, asked: list[Question], answers: int) -> Iterator[Finding]:
+def _unrepaired(world: Sandbox, asked: list[RepairRequest], answers: int) -> Iterator[Finding]:
     """Why some nodes never get some multicasts."""
     nodes = world.schedule.nodes
     sent = [at.id for at in world.history if at.kind == "multicast"]
@@ -90,12 +90,12 @@ def _unrepaired(world: World, asked: list[Question], answers: int) -> Iterator[F
         )
 
 
-def questions(world: World) -> list[Question]:
+def questions(world: Sandbox) -> list[RepairRequest]:
     """What nodes asked for, in order."""
     since = {(at.node, at.id): at.time_s for at in reversed(world.history) if at.kind == "deliver"}
     found = []
     for at_s, (node, action) in zip(world.times_s, world.actions, strict=True):
         if isinstance(action, Send) and not action.message.DATA and action.message.origin != node:
             id = action.message.id
-            found.append(Question(node, id, since.get((node, id), at_s) < at_s))
+            found.append(RepairRequest(node, id, since.get((node, id), at_s) < at_s))
     return found

@@ -15,14 +15,14 @@ from testbed.experiment.programs import catalog as programs
 from testbed.progress import Progress
 from testbed.simulator.sandbox import captured_output
 from testbed.simulator.sandbox.captured_output import Log
-from testbed.simulator.sandbox.watchdog import hung, watched
+from testbed.simulator.sandbox.watchdog import call_time_limit, describe_hang
 from testbed.teaching.checker import diagnosis, promises, purity
 from testbed.teaching.checker.diagnosis import Diagnosis
 from testbed.teaching.checker.findings import Example, Finding
 from testbed.teaching.checker.promises import Report
-from testbed.teaching.checker.task import Question, Task
+from testbed.teaching.checker.task import Requirements, Task
 
-GENERAL = Question()
+GENERAL = Requirements()
 """What any gossip must do."""
 SCHEDULE_S = 0.05
 """Roughly how long one schedule takes, for the progress bar."""
@@ -43,7 +43,7 @@ def check(
     seed: int,
     progress: Progress,
     *,
-    question: Question = GENERAL,
+    question: Requirements = GENERAL,
 ) -> Report:
     """Checks a protocol, given by its name or file. `question` is what an assignment asks of it.
 
@@ -54,24 +54,24 @@ def check(
     if impure := _impurities(name):  # before any of its code runs
         return Report(Path(name).stem, 0, [], None, impure)
     path = str(Path(name).expanduser().resolve())
-    with captured_output.kept() as log:
+    with captured_output.capture_output() as log:
         try:
-            with watched([path]):
+            with call_time_limit([path]):
                 plugin = registry.load(name)
                 registry.check_among_shipped(plugin)
             progress.note(f"{plugin.name}: schedules")
             progress.expect(schedules * SCHEDULE_S)
             found = Diagnosis()
             if plugin.path.parent != registry.FOLDER:
-                found = diagnosis.examined(Task(plugin, question))
+                found = diagnosis.diagnose(Task(plugin, question))
             if any(finding.kind == "hangs" for finding in found.findings):
                 return Report(plugin.name, 0, [], None, [], found.findings, log=log)
-            with watched([path]):
+            with call_time_limit([path]):
                 report = promises.examine(
                     plugin, schedules, seed, lambda: progress.advance(SCHEDULE_S)
                 )
         except Hung as error:
-            hangs = [Finding("hangs", hung(error, path))]
+            hangs = [Finding("hangs", describe_hang(error, path))]
             return Report(Path(name).stem, 0, [], None, [], hangs, log=log)
     return report._replace(findings=found.findings, example=found.example, log=log)
 

@@ -11,7 +11,7 @@ from typing import Any, NamedTuple
 from agents import registry
 from agents.api import NodeId, Send
 from agents.registry import Plugin
-from testbed.simulator.sandbox.driver import ROUND_S, World
+from testbed.simulator.sandbox.driver import ROUND_S, Sandbox
 from testbed.simulator.sandbox.schedule import Schedule
 from testbed.teaching.checker import promises
 from testbed.teaching.checker.findings import Finding
@@ -76,7 +76,7 @@ def _spread(
     times, curves = [], []
     for seed in range(SINGLES):
         schedule = Schedule(seed=seed, nodes=GROUP, delay_s=0.001)
-        world = World(plugin, promises.options(plugin, schedule, values), schedule)
+        world = Sandbox(plugin, promises.options(plugin, schedule, values), schedule)
         reached: dict[NodeId, float] = {}
         while len(reached) < GROUP and world.now < LONGEST * ROUND_S:
             world.advance(world.now + 4 * ROUND_S)
@@ -88,7 +88,7 @@ def _spread(
     return times, [*map(mean, zip(*curves, strict=True))]
 
 
-def _reached(world: World) -> dict[NodeId, float]:
+def _reached(world: Sandbox) -> dict[NodeId, float]:
     """When each node had the multicast, in rounds."""
     found: dict[NodeId, float] = {}
     for at in world.history:

@@ -12,7 +12,7 @@ from itertools import combinations
 from statistics import mean
 
 from agents.api import NodeId, Send
-from testbed.simulator.sandbox.driver import ROUND_S, World
+from testbed.simulator.sandbox.driver import ROUND_S, Sandbox
 from testbed.simulator.sandbox.schedule import Crash, Schedule
 from testbed.teaching.checker.findings import Finding
 from testbed.teaching.checker.task import Sent, Task, errors, play, repeated, sent
@@ -152,7 +152,7 @@ def _equal(places: Mapping[NodeId, Mapping[int, int]]) -> bool:
     return len(pairs) > 100 and sum(a == b for a, b in pairs) > len(pairs) / 2
 
 
-def _known(world: World, model: World) -> Iterator[Finding]:
+def _known(world: Sandbox, model: Sandbox) -> Iterator[Finding]:
     """Whether copies go to nodes that cannot need them."""
     share, theirs = map(_spare, (world, model))
     if share > theirs + SPARE:
@@ -162,7 +162,7 @@ def _known(world: World, model: World) -> Iterator[Finding]:
         )
 
 
-def _together(world: World, model: World) -> Iterator[Finding]:
+def _together(world: Sandbox, model: Sandbox) -> Iterator[Finding]:
     """Whether several multicasts at once disturb each other."""
     share, theirs = (
         len({(at.node, at.id) for at in each.history if at.kind == "deliver"}) / CROWD**2
@@ -176,7 +176,7 @@ def _together(world: World, model: World) -> Iterator[Finding]:
         )
 
 
-def _spare(world: World) -> float:
+def _spare(world: Sandbox) -> float:
     """The share of the copies whose receiver already had the multicast when they were sent."""
     since = {(at.node, at.id): at.time_s for at in reversed(world.history) if at.kind == "deliver"}
     spare = [
@@ -187,7 +187,7 @@ def _spare(world: World) -> float:
     return sum(spare) / len(spare) if spare else 0.0
 
 
-def _bodies(world: World) -> Iterator[Finding]:
+def _bodies(world: Sandbox) -> Iterator[Finding]:
     """A copy must have the payload of its multicast."""
     payload = world.schedule.payloads[0]
     for _, action in world.actions:

@@ -10,14 +10,14 @@ from typing import Any, NamedTuple
 from agents import registry
 from agents.api import NodeId, Send
 from agents.registry import Plugin
-from testbed.simulator.sandbox.driver import ROUND_S, World
+from testbed.simulator.sandbox.driver import ROUND_S, Sandbox
 from testbed.simulator.sandbox.schedule import Schedule
 from testbed.teaching.checker import promises
 from testbed.teaching.checker.findings import Finding
 
 
 @dataclass(frozen=True)
-class Question:
+class Requirements:
     """What is asked of a protocol."""
 
     criteria: Sequence[str] = ("chooses",)
@@ -32,7 +32,7 @@ class Question:
 class Task:
     """A protocol and what is asked of it. Tests add figures for a drawing."""
 
-    def __init__(self, plugin: Plugin, question: Question) -> None:
+    def __init__(self, plugin: Plugin, question: Requirements) -> None:
         self.plugin = plugin
         self.question = question
         self.like = registry.load(question.like) if question.like else None
@@ -55,19 +55,19 @@ class Sent(NamedTuple):
 
 def play(
     plugin: Plugin, schedule: Schedule, rounds: float, values: Mapping[str, Any] = promises.NOTHING
-) -> World:
+) -> Sandbox:
     """A run of that many rounds."""
-    world = World(plugin, promises.options(plugin, schedule, values), schedule)
+    world = Sandbox(plugin, promises.options(plugin, schedule, values), schedule)
     world.advance(rounds * ROUND_S)
     return world
 
 
-def errors(world: World) -> list[Finding]:
+def errors(world: Sandbox) -> list[Finding]:
     """The first exception of the protocol, if there was one."""
     return [Finding("crash", at.text) for at in world.history if at.kind == "error"][:1]
 
 
-def repeated(world: World) -> list[Finding]:
+def repeated(world: Sandbox) -> list[Finding]:
     """Multicasts that a node delivers more than once."""
     delivered = Counter((at.node, at.id) for at in world.history if at.kind == "deliver")
     if again := sum(count > 1 for count in delivered.values()):
@@ -76,7 +76,7 @@ def repeated(world: World) -> list[Finding]:
     return []
 
 
-def sent(world: World) -> list[Sent]:
+def sent(world: Sandbox) -> list[Sent]:
     """What was sent to single nodes, call by call."""
     found: dict[tuple[Any, ...], list[NodeId]] = {}
     for at_s, (me, action) in zip(world.times_s, world.actions, strict=True):

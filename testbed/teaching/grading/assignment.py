@@ -24,10 +24,10 @@ from typing import Any
 
 from agents import registry
 from agents.options import OptionError, make
-from testbed.errors import UsageError, near
+from testbed.errors import UsageError, suggest_names
 from testbed.experiment.files import text, toml
 from testbed.teaching.checker.diagnosis import CRITERIA
-from testbed.teaching.checker.task import Question
+from testbed.teaching.checker.task import Requirements
 
 FOLDER = Path(__file__).parent / "assignments"
 ANSWERS = Path(__file__).parent / "answers"
@@ -52,9 +52,9 @@ class Assignment:
     )
 
     @property
-    def question(self) -> Question:
+    def question(self) -> Requirements:
         """What is asked of a solution."""
-        return Question((*self.points,), self.like, self.options)
+        return Requirements((*self.points,), self.like, self.options)
 
     def graded(self, kinds: Iterable[str]) -> float:
         """The points of a solution with findings of these kinds. One that does not run has none."""
@@ -69,9 +69,9 @@ def names() -> list[str]:
 
 def load(name: str) -> Assignment:
     """The assignment of that name or path. Raises `UsageError`."""
-    path = text.place(name) if name.lower().endswith(".toml") else FOLDER / f"{name}.toml"
+    path = text.user_path(name) if name.lower().endswith(".toml") else FOLDER / f"{name}.toml"
     if path.parent == FOLDER and path.stem not in names():
-        raise UsageError(f"unknown assignment {name}; {near(name, names())}")
+        raise UsageError(f"unknown assignment {name}; {suggest_names(name, names())}")
     try:
         table = toml.loads(text.read(path))
     except OSError as error:
@@ -82,7 +82,7 @@ def load(name: str) -> Assignment:
     return Assignment(path.stem, **{"title": path.stem, **table})
 
 
-def question(file: str, name: str | None = None) -> Question:
+def question(file: str, name: str | None = None) -> Requirements:
     """What an assignment asks of a file. Without a name, it is the shipped assignment that the file
     names in its line `ASSIGNMENT = ...`. If there is none, the question is a general one."""
     if name is None:
@@ -91,7 +91,7 @@ def question(file: str, name: str | None = None) -> Question:
                 match node:
                     case ast.Assign([ast.Name("ASSIGNMENT")], ast.Constant(str(named))):
                         name = named if named in names() else None
-    return load(name).question if name else Question()
+    return load(name).question if name else Requirements()
 
 
 def skeleton(assignment: Assignment) -> str:
@@ -128,7 +128,7 @@ def completed(assignment: Assignment, methods: str) -> str:
 def _check(name: str, table: Mapping[str, Any]) -> None:
     for key, value in table.items():
         if key not in KEYS:
-            raise UsageError(f"{name}: unknown key {key}; {near(key, KEYS)}")
+            raise UsageError(f"{name}: unknown key {key}; {suggest_names(key, KEYS)}")
         if not isinstance(value, KEYS[key]):
             raise UsageError(f"{name}: {key} = {value!r}: write a {KEYS[key].__name__}")
     points, like = table.get("points", dict.fromkeys(COMPARED)), table.get("like")
@@ -142,7 +142,7 @@ def _check(name: str, table: Mapping[str, Any]) -> None:
     for criterion, worth in table.get("points", {}).items():
         if criterion not in CRITERIA:
             raise UsageError(
-                f"{name}: [points] unknown key {criterion}; {near(criterion, CRITERIA)}"
+                f"{name}: [points] unknown key {criterion}; {suggest_names(criterion, CRITERIA)}"
             )
         if type(worth) not in (int, float) or worth < 0:
             raise UsageError(f"{name}: [points] {criterion} = {worth!r}: write a number")

@@ -62,7 +62,7 @@ def grade(
     kept = output / KEPT
     atomic_files.make(kept)
     progress.expect(len(found) * EACH_S)
-    code = provenance.code()
+    code = provenance.code_hash()
     grades, documents = {}, {}
     workers = ThreadPoolExecutor(len(os.sched_getaffinity(0)))
     try:
@@ -81,20 +81,20 @@ def grade(
         workers.shutdown(cancel_futures=True)
     best = sorted(found, key=lambda name: (-grades[name].points, name))
     for name in [name for name in best if grades[name].points][:on_hosts]:
-        from testbed.teaching.grading import on_hosts as hosts  # loads pandas, which takes long
+        from testbed.teaching.grading.on_hosts import played  # loads pandas, which takes long
 
         progress.note(f"{name} on hosts")
-        said = hosts.played(found[name], output / "hosts", progress)
+        said = played(found[name], output / "hosts", progress)
         grades[name] = replace(grades[name], on_hosts=said)
         _write(output, grades[name], documents[name], assignment)
     ordered = [grades[name] for name in found]
-    atomic_files.write_whole(output / "grades.csv", _table(ordered))
+    atomic_files.write_atomically(output / "grades.csv", _table(ordered))
     return ordered
 
 
 def _write(output: Path, grade: Grade, document: Any, assignment: Assignment) -> None:
     """Writes the page of one student."""
-    atomic_files.write_whole(
+    atomic_files.write_atomically(
         output / f"{_flat(grade.file)}.html", feedback_page.of(grade, document, assignment)
     )
 
@@ -118,7 +118,7 @@ def _graded(path: Path, assignment: Assignment, kept: Path, code: str) -> Any:
     if file.is_file():
         return json.loads(file.read_text(encoding="utf-8"))
     document = _asked(path, question)
-    atomic_files.write_whole(file, json.dumps(document))
+    atomic_files.write_atomically(file, json.dumps(document))
     return document
 
 

@@ -2,9 +2,9 @@
 
     python -m testbed.teaching.grading.grade_one FILE QUESTION
 
-QUESTION is a `testbed.teaching.checker.task.Question` as JSON. The result is one line of JSON on
-standard output. The solution cannot write files, start processes or open sockets: it gets an error
-with its line instead. That catches mistakes. It is no protection from malicious code.
+QUESTION is a `testbed.teaching.checker.task.Requirements` as JSON. The result is one line of JSON
+on standard output. The solution cannot write files, start processes or open sockets: it gets an
+error with its line instead. That catches mistakes. It is no protection from malicious code.
 """
 
 from __future__ import annotations
@@ -21,11 +21,11 @@ from agents.options import OptionError
 from agents.runtime import error_location
 from agents.runtime.watchdog import Hung
 from testbed.simulator.sandbox.captured_output import Log
-from testbed.simulator.sandbox.watchdog import hung, limited
+from testbed.simulator.sandbox.watchdog import describe_hang, time_limit
 from testbed.teaching.checker import diagnosis
 from testbed.teaching.checker.diagnosis import Diagnosis
 from testbed.teaching.checker.findings import Finding
-from testbed.teaching.checker.task import Question, Task
+from testbed.teaching.checker.task import Requirements, Task
 
 MEMORY_BYTES = 1 << 30
 SECONDS = 60
@@ -64,26 +64,28 @@ def guard(event: str, arguments: tuple[Any, ...]) -> None:
         raise Forbidden(f"{FORBIDDEN[event]}; a protocol only returns actions")
 
 
-def grade(file: str, question: Question) -> dict[str, Any]:
+def grade(file: str, question: Requirements) -> dict[str, Any]:
     """The diagnosis of the solution in a file, as a JSON document."""
     sys.addaudithook(guard)
     task = None
     try:
-        with limited():
+        with time_limit():
             plugin = registry.load(file)
         task = Task(plugin, question)
-        found = diagnosis.examined(task)
+        found = diagnosis.diagnose(task)
     except OptionError as error:
         found = _only("file", str(error).removeprefix(f"protocol {file}: "))
     except Forbidden as error:
-        found = _only("forbidden", error_location.located(error, file).removeprefix("Forbidden: "))
+        found = _only(
+            "forbidden", error_location.describe_error_in(error, file).removeprefix("Forbidden: ")
+        )
     except Hung as error:
-        found = _only("hangs", hung(error, file))
+        found = _only("hangs", describe_hang(error, file))
     except MemoryError as error:
-        where = error_location.located(error, file).removeprefix("MemoryError")
+        where = error_location.describe_error_in(error, file).removeprefix("MemoryError")
         found = _only("crash", f"needs over {MEMORY_BYTES >> 30} GB of memory{where}")
     except BaseException as error:  # a constructor may raise anything
-        found = _only("crash", error_location.located(error, file))
+        found = _only("crash", error_location.describe_error_in(error, file))
     return {
         "curve": task.curve if task else [],
         "usual": task.usual if task else [],
@@ -103,7 +105,7 @@ def main(file: str, asked: str) -> int:
         (resource.RLIMIT_CORE, 0),
     ):
         resource.setrlimit(limit, (value, value))
-    question = Question(**json.loads(asked))
+    question = Requirements(**json.loads(asked))
     if question.like:
         registry.load(question.like)  # before anything is forbidden
     # A solution may write to descriptor 1 directly. The result has one of its own.

@@ -39,9 +39,9 @@ def write(folder: Path, pyodide: Path, *, one_file: bool = False) -> Path:
         files=list(files),
         carried=pyodide_bundle.carried(files) if one_file else {},
     )
-    with atomic_files.writing(folder):
+    with atomic_files.catch_write_errors(folder):
         atomic_files.make(folder)
     for name, data in files.items() if not one_file else ():
-        atomic_files.write_by(folder / name, partial(Path.write_bytes, data=data))
-    atomic_files.write_whole(folder / "index.html", text)
+        atomic_files.write_atomically_by(folder / name, partial(Path.write_bytes, data=data))
+    atomic_files.write_atomically(folder / "index.html", text)
     return folder / "index.html"

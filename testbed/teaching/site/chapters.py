@@ -12,7 +12,7 @@ from statistics import fmean
 from typing import Any
 
 from testbed.analysis.theory import logistic
-from testbed.errors import UsageError, near
+from testbed.errors import UsageError, suggest_names
 from testbed.teaching.site.multicast import Multicast
 
 LINKS_MS = (5.0, 20.0)
@@ -404,5 +404,5 @@ def load(name: str) -> Chapter:
     """Raises `UsageError` for an unknown chapter."""
     known = {chapter.name: chapter for chapter in (*CHAPTERS, OWN)}
     if name not in known:
-        raise UsageError(f"unknown chapter {name!r}; {near(name, known)}")
+        raise UsageError(f"unknown chapter {name!r}; {suggest_names(name, known)}")
     return known[name]

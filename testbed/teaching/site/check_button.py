@@ -13,7 +13,7 @@ from agents import registry
 from testbed.errors import UsageError
 from testbed.simulator.sandbox import captured_output
 from testbed.teaching.checker import diagnosis, promises, purity
-from testbed.teaching.checker.task import Question, Task
+from testbed.teaching.checker.task import Requirements, Task
 from testbed.teaching.grading import feedback_page
 
 SCHEDULES = 20
@@ -35,15 +35,15 @@ class Verdict:
     schedules: int = SCHEDULES
 
 
-def of(file: Path, question: Question) -> Verdict:
+def of(file: Path, question: Requirements) -> Verdict:
     """Raises `UsageError` if the file uses what a protocol must not use, before it runs, and
     `OptionError` if it has no protocol."""
     with suppress(SyntaxError):  # loading the file says more about it
         if found := purity.impurities(file.read_bytes(), calls=purity.DRAFT):
             raise UsageError(f"Not allowed: {found[0]}.")
-    with captured_output.kept(LETTERS) as log:
+    with captured_output.capture_output(LETTERS) as log:
         task = Task(registry.load(str(file)), question)
-        diagnosed = diagnosis.examined(task)
+        diagnosed = diagnosis.diagnose(task)
         report = promises.examine(task.plugin, SCHEDULES, SEED, draws=False)
     broken = report.failure.violations[:SHOWN] if report.failure else []
     example = diagnosed.example

@@ -16,7 +16,7 @@ from testbed.records.fidelity import multicast_reach
 from testbed.reports.html import network_layout
 from testbed.reports.html.epidemic_model import Epidemic, Link, way
 from testbed.simulator.events.engine import Simulation
-from testbed.simulator.events.trace_recorder import DELIVER, SEND, Recorder, What
+from testbed.simulator.events.trace_recorder import DELIVER, SEND, EventFields, Recorder
 from testbed.simulator.events.unicast_paths import Network
 from topologies import catalog
 
@@ -82,7 +82,7 @@ class Watched(Recorder):
 
     def pack(self) -> None:
         for time_ns, host, kind, peer, _, what in self.rows():
-            if kind == DELIVER and isinstance(what, What):
+            if kind == DELIVER and isinstance(what, EventFields):
                 self.first.setdefault(host, (time_ns, what.parent))
             elif kind == SEND:
                 self.sends.append((time_ns, host, peer))

@@ -20,10 +20,10 @@ PYODIDE = (
     "python_stdlib.zip",
 )
 PROJECT = "project.zip"
-ROOM = Path(__file__).parents[1]
+PACKAGE = Path(__file__).parents[2]
 DATA = (
-    *("grading/run.*", "grading/assignments/*.toml"),
-    *("report/templates/epidemic.html", "site/templates/answer.html"),
+    *("teaching/grading/run.*", "teaching/grading/assignments/*.toml"),
+    *("reports/html/templates/epidemic.html", "teaching/site/templates/answer.html"),
 )
 """Files that the modules read."""
 ROOTS = ("agents", "topologies", "testbed", "jinja2", "markupsafe")
@@ -36,7 +36,7 @@ LOADED = f"""
 import sys
 sys.modules.update(dict.fromkeys({MISSING}))
 from agents import registry
-from testbed.teaching.site import run_button as answers
+from testbed.teaching.site import run_button
 from topologies import catalog
 for name in registry.names():
     registry.load(name)
@@ -81,15 +81,15 @@ def project() -> bytes:
         for name, file in sorted(modules().items()):
             packed.write(file, name)
         for pattern in DATA:
-            for file in sorted(ROOM.glob(pattern)):
-                packed.write(file, Path(ROOM.name, file.relative_to(ROOM)))
+            for file in sorted(PACKAGE.glob(pattern)):
+                packed.write(file, Path(PACKAGE.name, file.relative_to(PACKAGE)))
     return archive.getvalue()
 
 
 def modules() -> dict[str, Path]:
     """The modules that the page loads, by their place in the archive."""
     run = [sys.executable, "-c", LOADED]
-    root = Path(__file__).parents[2]
+    root = Path(__file__).parents[3]
     said = subprocess.run(run, cwd=root, check=True, capture_output=True, text=True).stdout
     found = {}
     for line in said.splitlines():

@@ -58,7 +58,7 @@ def answer(asked: str) -> str:
     except (OptionError, GraphError, TestbedError) as error:
         said = str(error).replace(f"{path.parent}/", "")
         if error.__cause__ is not None and "line" not in said:
-            said = error_location.located(error.__cause__, str(path))
+            said = error_location.describe_error_in(error.__cause__, str(path))
         found = {"error": said}
     line = re.search(r"\(mine\.py, line (\d+)\)|^Not allowed: line (\d+)", said)
     return json.dumps({**found, "line": int(line[1] or line[2]) if line else None})

@@ -26,7 +26,7 @@ from agents.api import (
 from agents.options import OptionError, describe, make, parse
 from agents.registry import Plugin
 from agents.seeds import derive
-from agents.wire import Dialect, Packet, decode, encode
+from agents.wire import MessageTypes, Packet, decode, encode
 
 NODES = 12
 SUBNETS = (range(4), range(4, NODES))
@@ -131,7 +131,7 @@ def test_a_multicast_is_delivered_at_most_once_at_a_node(plugin: Plugin) -> None
 
 
 def test_every_message_sent_survives_the_wire(plugin: Plugin) -> None:
-    runs = {1: Dialect(plugin.number, plugin.messages)}
+    runs = {1: MessageTypes(plugin.number, plugin.messages)}
     for me, send in sends(list(play(group(plugin, seed=5)))):
         data = encode(send.message, run=1, protocol=plugin.number, sender=me, sent_ns=0)
         assert decode(data, runs) == Packet(1, me, 0, send.message)

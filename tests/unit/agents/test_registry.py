@@ -8,7 +8,7 @@ import pytest
 
 from agents import registry
 from agents.api import Message, Protocol
-from agents.options import OptionError, near
+from agents.options import OptionError, suggest_names
 from agents.protocols.push import Push
 
 MINE = """
@@ -74,7 +74,7 @@ def test_a_copy_of_a_shipped_protocol_may_keep_its_type(tmp_path: Path) -> None:
 def test_a_misspelt_name_finds_the_near_one() -> None:
     with pytest.raises(OptionError, match="did you mean 'push'"):
         registry.load("pusch")
-    assert near("zzz", ["push"]) == "choose one of: push"
+    assert suggest_names("zzz", ["push"]) == "choose one of: push"
 
 
 @pytest.mark.parametrize(

@@ -14,9 +14,9 @@ from agents.runtime import shared_process
 
 CODE = """
 import os
-from agents.runtime import shared_process as crew
+from agents.runtime import shared_process
 before = os.nice(3)
-crew.ask_for_short_turns()
+shared_process.ask_for_short_turns()
 assert os.nice(0) == before
 print(open("/proc/self/sched").read())
 """

@@ -14,7 +14,7 @@ from agents.wire import (
     HEADER_BYTES,
     MAX_BODY,
     MAX_DATAGRAM,
-    Dialect,
+    MessageTypes,
     Packet,
     Reason,
     WireError,
@@ -33,7 +33,7 @@ class Pong(Message):
     TYPE = 0xA1
 
 
-RUNS = {5: Dialect(77, {Ping.TYPE: Ping})}
+RUNS = {5: MessageTypes(77, {Ping.TYPE: Ping})}
 PING = Ping(origin=3, sequence=9, hop=2, round=14, body=b"news")
 
 

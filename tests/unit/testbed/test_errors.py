@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from testbed.errors import LabError, ShapingError, TestbedError, UsageError, near
+from testbed.errors import LabError, ShapingError, TestbedError, UsageError, suggest_names
 
 
 @pytest.mark.parametrize(
@@ -18,11 +18,11 @@ from testbed.errors import LabError, ShapingError, TestbedError, UsageError, nea
     ],
 )
 def test_near_says_what_could_have_been_meant(name: str, known: list[str], words: str) -> None:
-    assert near(name, known) == words
+    assert suggest_names(name, known) == words
 
 
 def test_near_keeps_a_long_list_on_one_line() -> None:
-    words = near("h1025", [f"h{number}" for number in range(1, 1025)])
+    words = suggest_names("h1025", [f"h{number}" for number in range(1, 1025)])
     assert words.startswith("did you mean ")
     assert words.endswith(" and 1012 more")
     assert len(words) < 160

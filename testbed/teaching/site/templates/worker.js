@@ -17,8 +17,8 @@ onmessage = async ({ data: files }) => {
 import signal, sys
 signal.setitimer = lambda *_: None  # a browser has no timers for code that never returns, but Stop
 sys.path.insert(0, "/project")
-from testbed.teaching.site import run_button as answers
-answers.answer
+from testbed.teaching.site import run_button
+run_button.answer
 `);
   onmessage = ({ data }) => {
     let said;

@@ -7,7 +7,7 @@ from random import Random
 import pytest
 
 from agents.parts import anti_entropy
-from agents.parts.anti_entropy import COMPARE, DIRECTIONS, Comparison
+from agents.parts.anti_entropy import COMPARE, DIRECTIONS, AntiEntropy
 from agents.parts.replicas import Entry, Replica
 
 COMMON = [Entry(b"%d" % n, n, 0, n, bytes(100)) for n in range(1, 61)]
@@ -24,7 +24,7 @@ def replica(entries: list[Entry]) -> Replica:
 def talk(caller: Replica, called: Replica, direction: str, compare: str) -> int:
     """Has two nodes compare their replicas; returns the number of datagrams."""
     both = caller, called
-    nodes = [Comparison(each, direction, compare, recent_s=0.01) for each in both]
+    nodes = [AntiEntropy(each, direction, compare, recent_s=0.01) for each in both]
     page, datagrams, turn = nodes[0].call(now_ms=100), 0, 1
     while page is not None:
         datagrams += 1

@@ -5,24 +5,24 @@ from __future__ import annotations
 import pytest
 
 from agents.api import MessageId
-from agents.parts.median_counter import COOLING, Medians, limit
+from agents.parts.median_counter import COOLING, MedianCounter, limit
 
 ID = MessageId(0, 1)
 
 
-def spreading(counter: int = 1, most: int = 3) -> Medians:
-    made = Medians(most, 30)
+def spreading(counter: int = 1, most: int = 3) -> MedianCounter:
+    made = MedianCounter(most, 30)
     made.start(ID)
     made.begin_round()
     made.hot[ID].counter = counter
     return made
 
 
-def counter(made: Medians) -> int:
+def counter(made: MedianCounter) -> int:
     return made.hot[ID].counter
 
 
-def meet(made: Medians, *told: int | None) -> None:
+def meet(made: MedianCounter, *told: int | None) -> None:
     """A round in which the partners told these counters, or nothing, and the next begins."""
     for each in told:
         made.met()
@@ -76,7 +76,7 @@ def test_it_cools_down_for_as_many_rounds_as_the_limit_and_is_silent() -> None:
 
 
 def test_who_hears_from_c_is_in_c_for_whole_rounds() -> None:
-    made = Medians(2, 30)
+    made = MedianCounter(2, 30)
     made.start(ID, COOLING)
     for _ in range(2):
         made.begin_round()
@@ -86,7 +86,7 @@ def test_who_hears_from_c_is_in_c_for_whole_rounds() -> None:
 
 
 def test_the_round_in_which_it_was_heard_counts_for_nothing_but_a_c() -> None:
-    made = Medians(3, 30)
+    made = MedianCounter(3, 30)
     made.start(ID, 1)
     meet(made, 3, 3)
     assert counter(made) == 1
@@ -96,7 +96,7 @@ def test_the_round_in_which_it_was_heard_counts_for_nothing_but_a_c() -> None:
 
 
 def test_among_the_silent_a_node_stops_after_its_patience() -> None:
-    made = Medians(3, patience=5)
+    made = MedianCounter(3, patience=5)
     made.start(ID)
     for _ in range(5):
         meet(made, None)

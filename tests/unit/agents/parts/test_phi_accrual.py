@@ -6,11 +6,11 @@ from math import log
 
 import pytest
 
-from agents.parts.phi_accrual import WINDOW, Arrivals
+from agents.parts.phi_accrual import WINDOW, PhiAccrualDetector
 
 
 def test_after_gaps_of_a_second_phi_is_8_after_18_seconds() -> None:
-    arrivals = Arrivals(0.0, longest_s=2.0)
+    arrivals = PhiAccrualDetector(0.0, longest_s=2.0)
     for time in range(1, 2 * WINDOW):
         arrivals.arrive(float(time))
     assert arrivals.phi(arrivals.last_s + 8 * log(10)) == pytest.approx(8.0)
@@ -18,7 +18,7 @@ def test_after_gaps_of_a_second_phi_is_8_after_18_seconds() -> None:
 
 
 def test_long_gaps_do_not_count_and_one_instant_is_one_sign() -> None:
-    arrivals = Arrivals(0.0, longest_s=2.0)
+    arrivals = PhiAccrualDetector(0.0, longest_s=2.0)
     for time in (1.0, 1.0, 50.0, 51.0):
         arrivals.arrive(time)
     assert arrivals.gaps == [2.0, 1.0, 1.0] and arrivals.total_s == 4.0

@@ -8,17 +8,17 @@ from statistics import mean
 import pytest
 
 from agents.options import OptionError, make
-from agents.parts.retention import KINDS, Hold, Retention, RumourOptions, round_limit
+from agents.parts.retention import KINDS, Retention, RetentionState, RumourOptions, round_limit
 
 B = 3
 
 
-def hold(kind: str, nodes: int = 1001, age: int = 0, **values: float) -> Hold:
+def hold(kind: str, nodes: int = 1001, age: int = 0, **values: float) -> RetentionState:
     options = make(RumourOptions, {"retention": kind, **values})
     return Retention.of(options, nodes).hold(age)
 
 
-def gossip(held: Hold, rng: Random, rounds: int = 200) -> list[int]:
+def gossip(held: RetentionState, rng: Random, rounds: int = 200) -> list[int]:
     """Sends a round until it stops, with a fan-out of B."""
     sends: list[int] = []
     while held.active and len(sends) < rounds:

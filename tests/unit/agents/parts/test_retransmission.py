@@ -8,19 +8,19 @@ import pytest
 
 from agents.api import CancelTimer, MessageId
 from agents.options import OptionError, make
-from agents.parts.retransmission import Due, Outstanding, RetryOptions
+from agents.parts.retransmission import Due, PendingAcks, RetryOptions
 
 ID, NEXT = MessageId(0, 1), MessageId(0, 2)
 TO = 5
 
 
-def outstanding(**options: Any) -> Outstanding:
-    made = Outstanding(make(RetryOptions, options))
+def outstanding(**options: Any) -> PendingAcks:
+    made = PendingAcks(make(RetryOptions, options))
     made.expect(TO, ID)
     return made
 
 
-def waits(made: Outstanding, times: int, id: MessageId = ID, **more: Any) -> list[float]:
+def waits(made: PendingAcks, times: int, id: MessageId = ID, **more: Any) -> list[float]:
     return [round(made.sent(TO, id, 10.0, **more).at - 10.0, 6) for _ in range(times)]
 
 

@@ -7,7 +7,7 @@ from random import Random
 import pytest
 
 from agents.api import View
-from agents.parts.spatial_targets import Nearby
+from agents.parts.spatial_targets import SpatialSampler
 from testbed.analysis.theory.near_partners import far_share
 
 GROUPS = (range(8, 16), range(16), range(32))
@@ -15,7 +15,7 @@ GROUPS = (range(8, 16), range(16), range(32))
 
 @pytest.mark.parametrize("power", [0.0, 2.0])
 def test_partners_across_the_largest_group(power: float) -> None:
-    nearby, rng = Nearby(View(9, GROUPS), power), Random(1)
+    nearby, rng = SpatialSampler(View(9, GROUPS), power), Random(1)
     drawn = [nearby.pick(rng) for _ in range(4000)]
     assert 9 not in drawn and len(set(drawn)) == 31
     share = far_share([*map(len, GROUPS)], power)

@@ -6,7 +6,7 @@ from random import Random
 
 import pytest
 
-from agents.parts.write_log import TENTATIVE, Ledger, Write, decode
+from agents.parts.write_log import TENTATIVE, Write, WriteLog, decode
 
 HOURS = b"book 9 | 10 | 11"
 
@@ -16,14 +16,14 @@ def writes(number: int) -> list[Write]:
     return [Write(n // 2, n % 3, n, payloads[n % 5]) for n in range(number)]
 
 
-def ledger(*added: Write) -> Ledger:
-    made = Ledger()
+def ledger(*added: Write) -> WriteLog:
+    made = WriteLog()
     for write in added:
         made.add(write)
     return made
 
 
-def booked(made: Ledger) -> dict[str, int]:
+def booked(made: WriteLog) -> dict[str, int]:
     """Who has which hour."""
     return {key.decode(): entry.origin for key, entry in made.database.entries.items()}
 
@@ -64,7 +64,7 @@ def test_a_truncated_ledger_goes_on_from_its_base(keep: int) -> None:
     wanted = dict(made.database.entries)
     gone = made.truncate(keep)
     assert gone == [write._replace(number=n) for n, write in enumerate(several[: 12 - keep], 1)]
-    again = Ledger()
+    again = WriteLog()
     again.restart(made.base.entries.values(), made.truncated, reversed(made.writes))
     for each in (made, again):
         assert each.database.entries == wanted

@@ -10,19 +10,19 @@ from agents.options import OptionError, make
 from agents.parts.sessions import Sessions
 from agents.protocols.bayou import BASE, MOST_NODES, Bayou, BayouWrites
 from agents.seeds import derive
-from testbed.simulator.sandbox.driver import World
+from testbed.simulator.sandbox.driver import Sandbox
 from testbed.simulator.sandbox.schedule import Crash, Schedule
 from testbed.teaching.checker import promises
 
 
-def played(schedule: Schedule, until_s: float = 12.0, **values: int) -> World:
+def played(schedule: Schedule, until_s: float = 12.0, **values: int) -> Sandbox:
     plugin = registry.load("bayou")
-    world = World(plugin, promises.options(plugin, schedule, values), schedule)
+    world = Sandbox(plugin, promises.options(plugin, schedule, values), schedule)
     world.advance(until_s)
     return world
 
 
-def final_states(world: World) -> dict[int, str]:
+def final_states(world: Sandbox) -> dict[int, str]:
     return {at.node: at.text for at in world.history if at.kind == "state"}
 
 

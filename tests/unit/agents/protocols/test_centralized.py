@@ -11,7 +11,7 @@ from agents.api import Actions, Deliver, Lost, MessageId, Note, Send, SetTimer, 
 from agents.options import OptionError, make
 from agents.protocols.centralized import LOW, PACE, Centralized, CentralizedAck, CentralizedData
 from agents.seeds import derive
-from testbed.simulator.sandbox.driver import World
+from testbed.simulator.sandbox.driver import Sandbox
 from testbed.simulator.sandbox.schedule import Schedule
 from testbed.teaching.checker.promises import options as chosen
 
@@ -38,7 +38,7 @@ def test_without_loss_each_receiver_costs_one_send_and_one_acknowledgement(
 ) -> None:
     plugin = registry.load("centralized")
     schedule = Schedule(nodes=nodes, multicasts=((0.0, 0), (0.1, 0), (0.2, 1)))
-    world = World(plugin, chosen(plugin, schedule, {"mode": mode}), schedule)
+    world = Sandbox(plugin, chosen(plugin, schedule, {"mode": mode}), schedule)
     world.advance(30.0)
     assert world.sends.get(CentralizedData.TYPE) == 3 * (nodes - 1)
     assert world.sends.get(CentralizedAck.TYPE, 0) == acks * 3 * (nodes - 1)

@@ -9,24 +9,24 @@ from agents.api import View
 from agents.options import OptionError, make
 from agents.protocols.refdbms import MOST_NODES, Refdbms
 from agents.seeds import derive
-from testbed.simulator.sandbox.driver import World
+from testbed.simulator.sandbox.driver import Sandbox
 from testbed.simulator.sandbox.schedule import Crash, Schedule
 from testbed.teaching.checker import promises
 
 WRITES = tuple((0.1 * number, number % 4) for number in range(20))
 
 
-def replicas(*crashes: Crash, session_bytes: int = 10_000) -> World:
+def replicas(*crashes: Crash, session_bytes: int = 10_000) -> Sandbox:
     """Five replicas for 12 s; the first four write for 2 s."""
     plugin = registry.load("refdbms")
     schedule = Schedule(3, nodes=5, loss_ratio=0.3, multicasts=WRITES, crashes=crashes)
     options = promises.options(plugin, schedule, {"session_bytes": session_bytes})
-    world = World(plugin, options, schedule)
+    world = Sandbox(plugin, options, schedule)
     world.advance(12.0)
     return world
 
 
-def logs(world: World) -> list[int]:
+def logs(world: Sandbox) -> list[int]:
     return [len(node.protocol.log) for node in world.nodes if node is not None]  # type: ignore[attr-defined]
 
 

@@ -25,7 +25,7 @@ from agents.parts.tree_state import Head
 from agents.protocols.tree import ANCESTORS, Tree
 from agents.seeds import derive
 from testbed.analysis.theory import k_ary_tree
-from testbed.simulator.sandbox.driver import World
+from testbed.simulator.sandbox.driver import Sandbox
 from testbed.simulator.sandbox.schedule import Crash, Schedule
 from tests.groups import Group
 
@@ -37,8 +37,8 @@ def node(me: int, nodes: int = 15, **options: Any) -> Tree:
     return Tree(View(me, (range(nodes),)), chosen, derive(1, me, "targets"))
 
 
-def world(schedule: Schedule, **options: Any) -> World:
-    return World(registry.load("tree"), make(Tree.Options, options), schedule)
+def world(schedule: Schedule, **options: Any) -> Sandbox:
+    return Sandbox(registry.load("tree"), make(Tree.Options, options), schedule)
 
 
 def data(sequence: int = 1, low: int = 1, ancestors: tuple[int, ...] = ()) -> TreeData:
@@ -49,7 +49,7 @@ def sends(actions: Actions) -> list[Send]:
     return [action for action in actions if isinstance(action, Send)]
 
 
-def delivered(made: World, id: MessageId = ID) -> dict[int, float]:
+def delivered(made: Sandbox, id: MessageId = ID) -> dict[int, float]:
     return {at.node: at.time_s for at in made.history if at.kind == "deliver" and at.id == id}
 
 
@@ -80,7 +80,7 @@ def test_without_loss_counts_match_to_the_packet(
     assert not again & set(made.sends)
 
 
-def _inner(made: World) -> set[int]:
+def _inner(made: Sandbox) -> set[int]:
     """Those that hand on what is not their own."""
     return {
         me

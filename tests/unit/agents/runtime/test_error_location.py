@@ -20,7 +20,7 @@ def words(call: Callable[[], object], protocol: object) -> str:
     try:
         call()
     except Exception as error:
-        return error_location.worded(error, protocol)
+        return error_location.describe_error(error, protocol)
     return ""
 
 

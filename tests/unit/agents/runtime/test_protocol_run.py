@@ -25,7 +25,7 @@ from agents.options import OptionError
 from agents.runtime.protocol_run import RunSpec
 from agents.seeds import derive
 from agents.trace import Event
-from agents.wire import MAX_BODY, Dialect, Packet, Reason, decode
+from agents.wire import MAX_BODY, MessageTypes, Packet, Reason, decode
 from tests.outlet import AT, PLUGIN, SECOND, Untimed, Word, World
 
 
@@ -115,7 +115,7 @@ def test_a_send_is_a_datagram_of_the_run_and_a_record(world: World) -> None:
     world.until(1)
     ((node, datagram),) = world.sent
     assert node == 4
-    packet = decode(datagram, {7: Dialect(PLUGIN.number, PLUGIN.messages)})
+    packet = decode(datagram, {7: MessageTypes(PLUGIN.number, PLUGIN.messages)})
     assert isinstance(packet, Packet) and (packet.message, packet.sender) == (word, 2)
     (record,) = world.events(Event.send)
     assert (record.peer, record.hop, record.type, record.bytes) == (4, 3, 0x90, len(datagram))

@@ -9,7 +9,7 @@ import pytest
 
 from agents.__main__ import LIFE, main
 from agents.runtime import stable_storage
-from agents.runtime.stable_storage import Kept, KeptError
+from agents.runtime.stable_storage import StableStorage, StorageError
 
 VALUES = {"a": b"\0\xff", "b": b"", "c": b"x" * 100}
 
@@ -18,7 +18,7 @@ VALUES = {"a": b"\0\xff", "b": b"", "c": b"x" * 100}
 def path(tmp_path: Path) -> Path:
     """A file with three values of run 1 and one of run 2."""
     found = tmp_path / "3.kept"
-    store = Kept(found)
+    store = StableStorage(found)
     store.store(1, "a", b"older")
     for key, value in VALUES.items():
         store.store(1, key, value)
@@ -27,13 +27,13 @@ def path(tmp_path: Path) -> Path:
 
 
 def test_the_latest_values_of_a_run_come_back(path: Path) -> None:
-    assert dict(Kept(path).of(1)) == VALUES
-    assert dict(Kept(path).of(2)) == {"a": b"other"}
-    assert dict(Kept(path.with_name("none")).of(1)) == dict(Kept().of(1)) == {}
+    assert dict(StableStorage(path).of(1)) == VALUES
+    assert dict(StableStorage(path).of(2)) == {"a": b"other"}
+    assert dict(StableStorage(path.with_name("none")).of(1)) == dict(StableStorage().of(1)) == {}
 
 
 def test_the_file_is_read_once_for_all_runs(path: Path) -> None:
-    store = Kept(path)
+    store = StableStorage(path)
     assert dict(store.of(1)) == VALUES
     path.unlink()
     assert dict(store.of(2)) == {"a": b"other"}
@@ -44,7 +44,7 @@ def test_a_value_that_was_torn_by_a_kill_was_not_stored(path: Path, read_first: 
     whole = path.read_bytes()
     for size in range(len(whole) - 20, len(whole) - 1):
         path.write_bytes(whole[:size])
-        again = Kept(path)
+        again = StableStorage(path)
         if read_first:
             assert dict(again.of(2)) == {}
         again.store(2, "b", b"new")
@@ -54,9 +54,9 @@ def test_a_value_that_was_torn_by_a_kill_was_not_stored(path: Path, read_first: 
 def test_a_file_of_an_older_version_is_whole(tmp_path: Path) -> None:
     path = tmp_path / "3.kept"
     path.write_bytes(b'\n[1, "a", "00"]\n[1, "b", "ff"]')
-    assert dict(Kept(path).of(1)) == {"a": b"\0", "b": b"\xff"}
-    Kept(path).store(1, "c", b"")
-    assert dict(Kept(path).of(1)) == {"a": b"\0", "b": b"\xff", "c": b""}
+    assert dict(StableStorage(path).of(1)) == {"a": b"\0", "b": b"\xff"}
+    StableStorage(path).store(1, "c", b"")
+    assert dict(StableStorage(path).of(1)) == {"a": b"\0", "b": b"\xff", "c": b""}
 
 
 def test_damage_is_one_line_with_its_place_and_a_copy_leaves_it_out(
@@ -65,8 +65,10 @@ def test_damage_is_one_line_with_its_place_and_a_copy_leaves_it_out(
     whole = path.read_bytes()
     (at,) = [line.at for line in stable_storage.lines(whole) if line.key == "c"]
     path.write_bytes(whole[: at + 30] + b"9" + whole[at + 31 :])
-    with pytest.raises(KeptError, match=f"3.kept, byte {at}: the checksum of 'c' is wrong") as told:
-        Kept(path).of(1)
+    with pytest.raises(
+        StorageError, match=f"3.kept, byte {at}: the checksum of 'c' is wrong"
+    ) as told:
+        StableStorage(path).of(1)
     assert "\n" not in str(told.value) and "agents.runtime.stable_storage" in str(told.value)
     peers = ["--node", "0", "--peers", "127.0.0.1,127.0.0.2", "--set", "fan_out=1"]
     assert main([*peers, "--kept", str(path)]) == 2
@@ -74,7 +76,7 @@ def test_damage_is_one_line_with_its_place_and_a_copy_leaves_it_out(
     copy = path.with_name("copy")
     assert stable_storage.main([str(path), str(copy)]) == 0
     assert f"byte {at}: left out" in capsys.readouterr().out
-    assert dict(Kept(copy).of(1)) == {key: VALUES[key] for key in "ab"}
+    assert dict(StableStorage(copy).of(1)) == {key: VALUES[key] for key in "ab"}
     assert stable_storage.main([str(path), str(copy)]) == 2
     assert "File exists" in capsys.readouterr().err
 
@@ -82,7 +84,7 @@ def test_damage_is_one_line_with_its_place_and_a_copy_leaves_it_out(
 def test_a_node_refuses_the_values_of_another_group(
     path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    Kept(path).store(1, LIFE, b"1 clearinghouse with 3 nodes")
+    StableStorage(path).store(1, LIFE, b"1 clearinghouse with 3 nodes")
     peers = ["--node", "0", "--peers", "127.0.0.1,127.0.0.2", "--protocol", "bayou"]
     assert main([*peers, "--kept", str(path)]) == 2
     assert "clearinghouse with 3 nodes, not to bayou with 2 nodes" in capsys.readouterr().err
@@ -93,7 +95,7 @@ def test_a_full_disk_is_an_error_and_leaves_no_half_a_value(
 ) -> None:
     write = os.write
     monkeypatch.setattr(os, "write", lambda fd, data: write(fd, data[:10]))
-    store = Kept(path)
+    store = StableStorage(path)
     with pytest.raises(OSError, match="No space left"):
         store.store(1, "d", b"lost")
     monkeypatch.undo()

@@ -12,12 +12,12 @@ from typing import Any
 
 import pytest
 
-from agents.address_table import Hosts
+from agents.address_table import AddressTable
 from agents.api import Message
 from agents.protocols.push import PushRumour
 from agents.registry import load
 from agents.runtime import udp_driver
-from agents.runtime.udp_driver import Runner, open_udp
+from agents.runtime.udp_driver import UdpDriver, open_udp
 from agents.trace import Event, Record, Trace, read
 from agents.wire import Reason, encode
 
@@ -53,9 +53,9 @@ class Bench:
         port = self.udp.getsockname()[1]
         self.peer = open_udp("127.0.0.2", port)
         self.stranger = open_udp("127.0.0.3", port)
-        hosts = Hosts.make(["127.0.0.1", "127.0.0.2", "127.0.0.9"], port=port)
+        hosts = AddressTable.make(["127.0.0.1", "127.0.0.2", "127.0.0.9"], port=port)
         self.address = ("127.0.0.1", port)
-        self.runner = Runner(0, hosts, self.udp, control)
+        self.runner = UdpDriver(0, hosts, self.udp, control)
         self.runner.trace = Trace(path)
 
     def close(self) -> None:
@@ -298,7 +298,7 @@ def test_a_full_socket_is_noticed(bench: Bench) -> None:
 
 
 def test_a_send_that_fails_is_counted(bench: Bench) -> None:
-    hosts = Hosts.make(["127.0.0.1", "255.255.255.255"], port=9)  # broadcast: EACCES
+    hosts = AddressTable.make(["127.0.0.1", "255.255.255.255"], port=9)  # broadcast: EACCES
     bench.runner.hosts, bench.runner.sockets = hosts, hosts.sockets
     bench.runner.view = hosts.view(0)
     bench.start(sources=[0])

@@ -183,7 +183,7 @@ def test_an_error_for_the_user_has_no_traceback(
     def fail() -> int:
         raise error
 
-    assert exits.worded(fail) == status
+    assert exits.catch_user_errors(fail) == status
     assert capsys.readouterr().err.count("\n") == 1
 
 
@@ -193,7 +193,7 @@ def test_what_is_kept_is_said_in_the_line_of_the_error(capsys: pytest.CaptureFix
         error.add_note("2 of 3 cells are finished")
         raise error
 
-    assert exits.worded(fail) == 130
+    assert exits.catch_user_errors(fail) == 130
     assert capsys.readouterr().err == "testbed: interrupted; 2 of 3 cells are finished\n"
 
 
@@ -201,7 +201,7 @@ def test_a_lack_of_memory_is_one_line_with_the_remedy(capsys: pytest.CaptureFixt
     def fail() -> int:
         raise MemoryError
 
-    assert exits.worded(fail) == 1
+    assert exits.catch_user_errors(fail) == 1
     assert capsys.readouterr().err == (
         "testbed: Cannot allocate memory; end programs that hold much memory\n"
     )

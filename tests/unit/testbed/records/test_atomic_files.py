@@ -21,14 +21,14 @@ def test_a_file_that_cannot_be_written_whole_stays_as_it_was(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     path = tmp_path / "verdicts.json"
-    atomic_files.write_whole(path, "old")
+    atomic_files.write_atomically(path, "old")
 
     def full(_: int) -> None:
         raise refused(errno.ENOSPC)
 
     monkeypatch.setattr(os, "fsync", full)
     with pytest.raises(ResultsError, match=r"verdicts\.json: No space left"):
-        atomic_files.write_whole(path, "new")
+        atomic_files.write_atomically(path, "new")
     assert path.read_text() == "old"
     assert os.listdir(tmp_path) == ["verdicts.json"]
 
@@ -68,7 +68,7 @@ def test_a_name_that_a_drive_refuses_is_said_to_be_one(
     monkeypatch.setattr(Path, "mkdir", mkdir)
     folder = tmp_path / "fan:out"
     words = "this drive does not allow a folder of that name; name another folder with --results"
-    with pytest.raises(ResultsError, match=words), atomic_files.writing(folder):
+    with pytest.raises(ResultsError, match=words), atomic_files.catch_write_errors(folder):
         atomic_files.make(folder)
 
 
@@ -99,7 +99,7 @@ def test_a_drive_may_know_no_fsync_but_must_not_fail_at_it(
 )
 def test_the_remedy_fits_what_was_refused(tmp_path: Path, number: int, remedy: str) -> None:
     words = rf"/x: {os.strerror(number)}; {remedy}$"
-    with pytest.raises(ResultsError, match=words), atomic_files.writing(tmp_path / "x"):
+    with pytest.raises(ResultsError, match=words), atomic_files.catch_write_errors(tmp_path / "x"):
         raise refused(number)
 
 
@@ -114,7 +114,7 @@ def test_the_remedy_fits_what_was_refused(tmp_path: Path, number: int, remedy: s
 def test_another_folder_is_no_remedy_once_something_is_kept(
     tmp_path: Path, number: int, remedy: str
 ) -> None:
-    with pytest.raises(ResultsError) as refusal, atomic_files.writing(tmp_path / "x"):
+    with pytest.raises(ResultsError) as refusal, atomic_files.catch_write_errors(tmp_path / "x"):
         raise refused(number)
     across = pickle.loads(pickle.dumps(refusal.value))  # as from a worker
     said = str(across.keeping("trials are kept"))

@@ -13,7 +13,7 @@ import pytest
 
 from testbed.records import atomic_files, checkpoints
 from testbed.records.atomic_files import ResultsError
-from testbed.records.checkpoints import LINES, Parts
+from testbed.records.checkpoints import LINES, Checkpoints
 from testbed.records.schema_checks import RunError
 
 
@@ -21,9 +21,9 @@ def rows(first: int, number: int = 3, **more: object) -> dict[str, pd.DataFrame]
     return {"runs": pd.DataFrame({"run": range(first, first + number), **more})}
 
 
-def begun(folder: Path) -> Parts:
+def begun(folder: Path) -> Checkpoints:
     folder.mkdir(parents=True)
-    made = Parts(folder, {"seed": 7})
+    made = Checkpoints(folder, {"seed": 7})
     made.add(rows(1), run=3, names=["a"])
     made.add(rows(4), run=6, names=["b", "c"])
     return made
@@ -31,11 +31,11 @@ def begun(folder: Path) -> Parts:
 
 def test_parts_are_read_back_joined(tmp_path: Path) -> None:
     begun(tmp_path / "x")
-    found = Parts(tmp_path / "x", reads=True)
+    found = Checkpoints(tmp_path / "x", reads=True)
     assert (found.header, len(found)) == ({"seed": 7}, 2)
     assert list(found.table("runs")["run"]) == [1, 2, 3, 4, 5, 6]
     assert found.joined("names") == ["a", "b", "c"]
-    assert (found.last("run", 0), Parts().last("run", 0)) == (6, 0)
+    assert (found.last("run", 0), Checkpoints().last("run", 0)) == (6, 0)
 
 
 def test_rows_of_the_last_parts_are_replaced_in_their_place(tmp_path: Path) -> None:
@@ -43,7 +43,7 @@ def test_rows_of_the_last_parts_are_replaced_in_their_place(tmp_path: Path) -> N
     made.add(rows(7), run=9)
     made.replace(2, rows(14, 5))
     made.add(rows(20, 1))
-    for found in (made, Parts(tmp_path / "x", reads=True)):
+    for found in (made, Checkpoints(tmp_path / "x", reads=True)):
         assert list(found.table("runs")["run"]) == [1, 2, 3, 14, 15, 16, 17, 18, 20]
         assert found.last("run", 0) == 9
     made.replace(5, rows(0, 1))
@@ -51,7 +51,7 @@ def test_rows_of_the_last_parts_are_replaced_in_their_place(tmp_path: Path) -> N
 
 
 def test_a_column_may_be_empty_in_one_part_and_have_numbers_or_lists_in_the_next() -> None:
-    made = Parts()
+    made = Checkpoints()
     made.add(rows(1, 1, fan_out=None, faulty=[[]]))
     made.add(rows(2, 1, fan_out=2, faulty=[[5]]))
     found = made.table("runs")
@@ -60,7 +60,7 @@ def test_a_column_may_be_empty_in_one_part_and_have_numbers_or_lists_in_the_next
 
 
 def test_a_table_without_rows_has_its_columns(tmp_path: Path) -> None:
-    made = Parts()
+    made = Checkpoints()
     made.add({"counters": pd.DataFrame({"batch": [], "more": []})})
     assert list(made.table("counters")) == ["batch", "more"]
     assert "time_ns" in made.table("events")
@@ -74,17 +74,24 @@ def test_what_was_being_written_when_the_command_ended_is_replaced(
     begun(tmp_path / "x").close()
     with (tmp_path / "x" / LINES).open("r+b") as file:
         file.truncate(file.seek(0, os.SEEK_END) - cut)
-    found = Parts(tmp_path / "x")
+    found = Checkpoints(tmp_path / "x")
     assert list(found.table("runs")["run"]) == [1, 2, 3]
     found.add(rows(10), run=12)
-    assert list(Parts(tmp_path / "x", reads=True).table("runs")["run"]) == [1, 2, 3, 10, 11, 12]
+    assert list(Checkpoints(tmp_path / "x", reads=True).table("runs")["run"]) == [
+        1,
+        2,
+        3,
+        10,
+        11,
+        12,
+    ]
 
 
 def test_a_part_whose_rows_a_power_loss_took_does_not_count(tmp_path: Path) -> None:
     begun(tmp_path / "x").close()
     with (tmp_path / "x" / "runs.arrows").open("r+b") as file:
         file.truncate(file.seek(0, os.SEEK_END) - 1)
-    assert list(Parts(tmp_path / "x").table("runs")["run"]) == [1, 2, 3]
+    assert list(Checkpoints(tmp_path / "x").table("runs")["run"]) == [1, 2, 3]
 
 
 def test_the_files_do_not_depend_on_the_parts(
@@ -94,7 +101,7 @@ def test_the_files_do_not_depend_on_the_parts(
     monkeypatch.setattr(checkpoints, "ROWS", 4)
     saved = []
     for sizes in ([10], [1, 2, 3, 4], [5, 5]):
-        made, first = Parts(), 0
+        made, first = Checkpoints(), 0
         for size in sizes:
             made.add(rows(first, size))
             first += size
@@ -134,7 +141,7 @@ def test_on_a_full_disk_all_parts_move_to_another(
     assert not (full / "latency" / "x").exists(), "it takes up room"
     (moved,) = tmp_path.glob("spare/*/latency/x")
     assert made.folder == moved
-    found = Parts(moved, reads=True)
+    found = Checkpoints(moved, reads=True)
     assert list(found.table("runs")["run"]) == [*range(1, 10)]
     assert (found.files / "logs" / "h1.log").read_bytes() == b"one"
 
@@ -149,7 +156,7 @@ def test_without_a_disk_that_has_room_the_finished_parts_stay(
         made.add(rows(7), run=9)
     (full / "full").unlink()
     made.add(rows(7), run=9)
-    assert list(Parts(full / "latency" / "x").table("runs")["run"]) == [*range(1, 10)]
+    assert list(Checkpoints(full / "latency" / "x").table("runs")["run"]) == [*range(1, 10)]
 
 
 def test_parts_survive_the_removal_of_their_folder(tmp_path: Path) -> None:
@@ -165,7 +172,7 @@ def test_parts_survive_the_removal_of_their_folder(tmp_path: Path) -> None:
 def test_damaged_lines_are_an_error_that_names_the_file(tmp_path: Path, text: bytes) -> None:
     (tmp_path / LINES).write_bytes(text)
     with pytest.raises(RunError, match=rf"{LINES}: damaged; remove its folder, and run again"):
-        Parts(tmp_path, reads=True)
+        Checkpoints(tmp_path, reads=True)
 
 
 def test_a_damaged_table_is_an_error_that_names_it(tmp_path: Path) -> None:
@@ -173,4 +180,4 @@ def test_a_damaged_table_is_an_error_that_names_it(tmp_path: Path) -> None:
     file = tmp_path / "x" / "runs.arrows"
     file.write_bytes(b"\xff" * file.stat().st_size)
     with pytest.raises(RunError, match="table runs is damaged; run again"):
-        Parts(tmp_path / "x", reads=True).table("runs")
+        Checkpoints(tmp_path / "x", reads=True).table("runs")

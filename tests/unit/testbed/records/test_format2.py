@@ -43,7 +43,7 @@ def stored(tmp_path: Path) -> Path:
 
 
 def test_every_run_directory_stored_is_opened_here() -> None:
-    named = {str(path.parent.relative_to(STORED)) for path in run_directory.whole_runs(STORED)}
+    named = {str(path.parent.relative_to(STORED)) for path in run_directory.complete_runs(STORED)}
     assert named == {*RUNS, "validation/20261217T211924.529438Z-7"}
 
 

@@ -12,5 +12,5 @@ def test_the_hash_changes_with_a_file_while_a_program_goes_on(tmp_path, monkeypa
     hashes = []
     for text in ("a = 1", "a = 22", "a = 1"):
         own.write_text(text)
-        hashes += [provenance.code([users]), provenance.code()]
+        hashes += [provenance.code_hash([users]), provenance.code_hash()]
     assert hashes[:2] == hashes[4:] and len(set(hashes)) == 4

@@ -59,7 +59,7 @@ def test_a_drive_without_symbolic_links_keeps_runs_and_finds_the_newest(tmp_path
     newest = write_whole(tmp_path, seed=2)
     assert run_directory.load(newest).manifest["seed"] == 2
     assert sorted(os.listdir(tmp_path / "latency")) == [
-        path.parent.name for path in run_directory.whole_runs(tmp_path)
+        path.parent.name for path in run_directory.complete_runs(tmp_path)
     ]
     for name in ("latency", "latency/latest", str(tmp_path / "latency" / "latest"), "latest"):
         assert run_directory.find(name, tmp_path) == newest
@@ -108,8 +108,8 @@ def test_a_results_folder_that_disappears_during_a_run_is_made_again(tmp_path: P
     folder = tmp_path / "results"
     with run_directory.new_run(folder, "latency", 7) as directory:
         shutil.rmtree(folder)
-        run = run_directory.keep(directory, fill)
-    assert run_directory.whole_runs(folder) == [run / "manifest.json"]
+        run = run_directory.write_run(directory, fill)
+    assert run_directory.complete_runs(folder) == [run / "manifest.json"]
 
 
 def test_a_run_that_its_folder_does_not_take_is_kept_elsewhere(
@@ -122,7 +122,7 @@ def test_a_run_that_its_folder_does_not_take_is_kept_elsewhere(
     def fill_up(directory: RunDirectory) -> None:
         fill(directory)
         if full in directory.partial.parents:
-            with atomic_files.writing(directory.partial):
+            with atomic_files.catch_write_errors(directory.partial):
                 raise OSError(errno.ENOSPC, os.strerror(errno.ENOSPC))
 
     words = (
@@ -130,7 +130,7 @@ def test_a_run_that_its_folder_does_not_take_is_kept_elsewhere(
     )
     refused = pytest.raises(ResultsError, match=words)
     with refused as refusal, run_directory.new_run(full, "latency", 7) as directory:
-        run_directory.keep(directory, fill_up)
+        run_directory.write_run(directory, fill_up)
     (kept,) = spare.glob("*/latency/*-7")
     assert str(kept) in str(refusal.value) and (kept / "manifest.json").is_file()
     assert list((full / "latency").iterdir()) == []
@@ -157,7 +157,7 @@ def test_a_run_is_whole_where_folders_cannot_be_renamed(tmp_path: Path) -> None:
     assert run_directory.load(run).manifest["seed"] == 7
     assert sorted(os.listdir(run.parent)) == [run.name, "latest"]
     run_directory.discard(run)
-    assert run_directory.whole_runs(tmp_path) == [] and not run.exists()
+    assert run_directory.complete_runs(tmp_path) == [] and not run.exists()
 
 
 def test_latest_alone_is_the_newest_run_of_all_experiments(tmp_path: Path) -> None:
@@ -186,7 +186,7 @@ def test_a_partial_run_is_not_read(tmp_path: Path) -> None:
     (partial / "manifest.json").write_text(json.dumps({"format": run_directory.FORMAT}))
     with pytest.raises(RunError, match="never finished"):
         run_directory.load(partial)
-    assert run_directory.whole_runs(tmp_path) == []
+    assert run_directory.complete_runs(tmp_path) == []
 
 
 def test_an_abandoned_partial_run_is_removed_and_a_live_one_stays(tmp_path: Path) -> None:
@@ -267,8 +267,8 @@ def test_a_results_folder_that_a_lab_covers_is_a_usage_error(folder: str) -> Non
     with pytest.raises(UsageError, match=r"each run has its own /run"):
         run_directory.check_writable(Path(folder))
     assert not Path("/run/results").exists()
-    assert not lab_boundary.covers(Path("/run/user/0/results"))
-    assert not lab_boundary.covers(Path("/runs"))
+    assert not lab_boundary.is_private_path(Path("/run/user/0/results"))
+    assert not lab_boundary.is_private_path(Path("/runs"))
 
 
 def test_who_has_the_lock_of_a_removed_directory_leaves_its_successor_alone(
@@ -310,7 +310,7 @@ def test_runs_that_begin_and_clear_up_at_once_do_no_harm(tmp_path: Path) -> None
         end.set()
         for thread in threads:
             thread.join()
-    assert len(run_directory.whole_runs(tmp_path)) == 100
+    assert len(run_directory.complete_runs(tmp_path)) == 100
     assert not list((tmp_path / "latest").glob(".*"))
 
 
@@ -396,5 +396,5 @@ def test_a_drive_that_refuses_a_new_owner_keeps_the_run(
 
 def test_a_path_that_no_file_system_takes_leads_to_no_run(tmp_path):
     far = f"latency/{'x' * 5000}"
-    assert run_directory.moved(far, tmp_path) == Path(far)
-    assert not run_directory.is_whole(Path(far))
+    assert run_directory.relocated_run(far, tmp_path) == Path(far)
+    assert not run_directory.is_complete_run(Path(far))

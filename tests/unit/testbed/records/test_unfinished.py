@@ -59,7 +59,7 @@ def test_an_interrupted_run_says_what_is_kept(tmp_path: Path) -> None:
 def test_a_run_that_is_removed_while_another_process_looks_at_it_is_left_out(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    path, is_one = interrupted(tmp_path), unfinished.is_one
+    path, is_one = interrupted(tmp_path), unfinished.is_unfinished
     assert unfinished.newest_first(path.parent) == [path]
 
     def seen_and_removed(path: Path) -> bool:
@@ -67,7 +67,7 @@ def test_a_run_that_is_removed_while_another_process_looks_at_it_is_left_out(
         shutil.rmtree(path)
         return seen
 
-    monkeypatch.setattr(unfinished, "is_one", seen_and_removed)
+    monkeypatch.setattr(unfinished, "is_unfinished", seen_and_removed)
     assert unfinished.newest_first(path.parent) == []
 
 
@@ -139,7 +139,7 @@ def test_an_unfinished_run_is_opened_with_its_finished_cells(tmp_path: Path) -> 
     assert set(tables.runs["nodes"]) == {8, 12} and len(tables.runs) == 6
     assert not tables.health["ok"]
     assert tables.health["reasons"][0].startswith("unfinished: finished runs are kept")
-    assert run_directory.whole_runs(tmp_path) == []
+    assert run_directory.complete_runs(tmp_path) == []
 
 
 def test_a_run_that_has_finished_nothing_says_so(tmp_path: Path) -> None:

@@ -8,7 +8,7 @@ import pytest
 
 from testbed.analysis import claims
 from testbed.analysis.stats.estimates import Interval
-from testbed.analysis.verdicts.model_samples import Engines
+from testbed.analysis.verdicts.model_samples import ModelSampler
 from testbed.analysis.verdicts.verdict import INCONCLUSIVE, REFUTED, SUPPORTED, VERIFIED, Verdict
 from testbed.records.tables import CELL
 from testbed.reports import text_tables
@@ -49,7 +49,7 @@ def test_a_check_that_several_claims_have_stands_once(capsys: pytest.CaptureFixt
 
 
 def test_an_exact_number_has_no_interval(capsys: pytest.CaptureFixture[str]) -> None:
-    text = shown(claims.judge(["C4"], [], None, Engines(factor=0.1)), capsys)
+    text = shown(claims.judge(["C4"], [], None, ModelSampler(factor=0.1)), capsys)
     assert "C4 figures 0.00342 0.00342 supported" in text
 
 
@@ -57,7 +57,7 @@ def test_a_claim_that_was_not_run_has_a_reason_and_no_numbers(
     capsys: pytest.CaptureFixture[str],
 ) -> None:
     left_out = claims.experiments()["C13"]
-    text = shown(claims.judge(["C13"], [], None, Engines(), left_out=left_out), capsys)
+    text = shown(claims.judge(["C13"], [], None, ModelSampler(), left_out=left_out), capsys)
     reason = "C13 all: not run: its runs on hosts take longer than this: slow_link"
     assert text.startswith(f"C13 was not run. {reason}")
 

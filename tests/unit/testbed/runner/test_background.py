@@ -19,7 +19,7 @@ def two_processors(monkeypatch):
 
 
 def done(task):
-    with background.begun(task) as result:
+    with background.in_background(task) as result:
         return result()
 
 
@@ -70,7 +70,7 @@ def test_ctrl_c_leaves_no_process():
         os.write(write, str(os.getpid()).encode())
         time.sleep(1000)
 
-    with pytest.raises(KeyboardInterrupt), background.begun(task):
+    with pytest.raises(KeyboardInterrupt), background.in_background(task):
         process = int(os.read(read, 20))
         raise KeyboardInterrupt
     with pytest.raises(ProcessLookupError):

@@ -11,7 +11,7 @@ from testbed.errors import Notice, UsageError
 from testbed.experiment import Experiment
 from testbed.progress import Progress
 from testbed.runner import simulation
-from testbed.runner.preflight import rehearse
+from testbed.runner.preflight import preflight_check
 from testbed.simulator.sandbox import watchdog
 from testbed.teaching.grading import assignment
 
@@ -30,7 +30,7 @@ def test_a_call_that_never_returns_ends_the_command_with_its_line(
 ) -> None:
     monkeypatch.setattr(watchdog, "PATIENCE_S", 0.5)
     with pytest.raises(UsageError, match=r"mine: on_round took over .* \(mine.py, line \d+\)"):
-        rehearse(latency(tmp_path, "return sends", "while True: pass").cells)
+        preflight_check(latency(tmp_path, "return sends", "while True: pass").cells)
 
 
 def test_a_loop_that_begins_later_ends_a_simulation(
@@ -44,7 +44,7 @@ def test_a_loop_that_begins_later_ends_a_simulation(
 
 def test_an_exception_is_told_at_once(tmp_path: Path) -> None:
     with pytest.warns(Notice, match="mine fails: NameError: name 'sent'"):
-        rehearse(latency(tmp_path, "return sends", "return sent").cells)
+        preflight_check(latency(tmp_path, "return sends", "return sent").cells)
 
 
 def test_what_a_protocol_prints_is_in_the_run_directory(

@@ -11,11 +11,11 @@ from typing import Any
 import pytest
 
 from testbed.errors import TestbedError, UsageError
-from testbed.runner._process_pool import side_by_side
+from testbed.runner._process_pool import run_parallel
 
 
 def worked(**tasks: Callable[[], Any]) -> dict[str, Any]:
-    return side_by_side(tasks, lambda *_: None)
+    return run_parallel(tasks, lambda *_: None)
 
 
 def test_answers_come_by_name() -> None:

@@ -243,7 +243,7 @@ RUMORS: list[dict[str, Any]] = [
 def test_synchronous_rumors_follow_the_engine_of_rounds(options: dict[str, Any]) -> None:
     """Residue, updates sent and the last infection, where no connection limit is at work."""
     nodes, update = 24, 0x17
-    setting = rounds.Rumor(
+    setting = rounds.RumorParameters(
         nodes=nodes,
         protocol=options["direction"],
         k=options["k_counter"],

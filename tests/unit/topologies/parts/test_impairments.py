@@ -41,14 +41,14 @@ def test_a_field_that_means_nothing_is_refused(impairment: dict[str, Any], messa
 
 
 def test_a_fifth_lost_in_bursts_of_four_is_bad_for_a_fifth_of_the_time() -> None:
-    worsens, ends = Impairment(loss_ratio=0.2, burst_packets=4).spells
+    worsens, ends = Impairment(loss_ratio=0.2, burst_packets=4).transition_probabilities
     assert (worsens, ends) == pytest.approx((0.0625, 0.25))
     assert worsens / (worsens + ends) == pytest.approx(0.2)
 
 
 def test_losses_within_and_between_spells_have_the_asked_mean() -> None:
     what = Impairment(loss_ratio=0.2, burst_packets=5, bad_loss_ratio=0.6, good_loss_ratio=0.1)
-    worsens, ends = what.spells
+    worsens, ends = what.transition_probabilities
     bad = worsens / (worsens + ends)
     assert bad * 0.6 + (1 - bad) * 0.1 == pytest.approx(0.2)
 

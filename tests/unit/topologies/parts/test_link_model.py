@@ -12,21 +12,21 @@ import pytest
 from scipy import stats
 
 from topologies.parts.impairments import Distribution, Impairment
-from topologies.parts.link_model import FULL, Medium, quantile, share_below
+from topologies.parts.link_model import FULL, LinkModel, quantile, share_below
 
 PACKETS = 40_000
 LEAST_P = 1e-4
 
 
-def medium(seed: int = 1, **impairment: Any) -> Medium:
-    return Medium(Impairment(**impairment), Random(seed))
+def medium(seed: int = 1, **impairment: Any) -> LinkModel:
+    return LinkModel(Impairment(**impairment), Random(seed))
 
 
 def binomial(successes: int, ratio: float) -> bool:
     return bool(stats.binomtest(successes, PACKETS, ratio).pvalue > LEAST_P)
 
 
-def lost(link: Medium) -> list[bool]:
+def lost(link: LinkModel) -> list[bool]:
     return [not link.meet(0, 100) for _ in range(PACKETS)]
 
 
@@ -41,7 +41,7 @@ def test_bursts_have_their_mean_length_and_leave_the_ratio_alone() -> None:
     error = 4 * statistics.stdev(lengths) / math.sqrt(len(lengths))
     assert abs(statistics.mean(lengths) - 4) < error
     # A two-state chain's mean varies more than a binomial's: by (1 + r) / (1 - r), r = 1 - p - q.
-    remembers = 1 - sum(Impairment(loss_ratio=0.2, burst_packets=4).spells)
+    remembers = 1 - sum(Impairment(loss_ratio=0.2, burst_packets=4).transition_probabilities)
     spread = math.sqrt(0.2 * 0.8 / PACKETS * (1 + remembers) / (1 - remembers))
     assert abs(sum(losses) / PACKETS - 0.2) < 4 * spread
     assert 4 * spread < 0.025
@@ -49,7 +49,7 @@ def test_bursts_have_their_mean_length_and_leave_the_ratio_alone() -> None:
 
 def test_spells_lose_what_they_are_told_to() -> None:
     link = medium(loss_ratio=0.35, burst_packets=50, bad_loss_ratio=0.6, good_loss_ratio=0.1)
-    remembers = 1 - sum(link.impairment.spells)
+    remembers = 1 - sum(link.impairment.transition_probabilities)
     losses = lost(link)
     both = sum(a and b for a, b in pairwise(losses)) / PACKETS
     expected = 0.35**2 + remembers * 0.25**2  # half of the time bad: a variance of 0.25 squared

@@ -5,7 +5,7 @@ from typing import Any
 import pytest
 
 from topologies import hierarchy, two_subnets
-from topologies.parts.elements import GraphError, near
+from topologies.parts.elements import GraphError, suggest_names
 from topologies.parts.parameters import describe, fill, sizes
 
 KNOWN = {parameter.name: parameter for parameter in describe(hierarchy.build)}
@@ -135,6 +135,6 @@ def test_hosts_that_do_not_fit_the_subnets_are_refused(
 
 
 def test_many_names_are_cut_short() -> None:
-    listed = near("r9999", [f"r{n}" for n in range(100)])
+    listed = suggest_names("r9999", [f"r{n}" for n in range(100)])
     assert listed.endswith(" and 88 more")
-    assert near("x", []) == "there are none"
+    assert suggest_names("x", []) == "there are none"

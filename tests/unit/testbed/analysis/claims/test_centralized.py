@@ -42,7 +42,7 @@ def arm(
 
 
 def verdicts(given: Arm) -> dict[str, str]:
-    return {row.part: row.verdict for row in verdict.settle(centralized.assess(given), {})}
+    return {row.part: row.verdict for row in verdict.decide(centralized.assess(given), {})}
 
 
 def test_a_sender_of_n_minus_1_behind_a_slow_link_supports_c13() -> None:
@@ -70,6 +70,6 @@ def test_few_sizes_are_not_judged() -> None:
 
 def test_a_pace_of_the_sender_says_nothing_of_the_latency() -> None:
     for given in (arm(link=np.inf), arm(pace=1.0)):
-        found = {row.part: row for row in verdict.settle(centralized.assess(given), {})}
+        found = {row.part: row for row in verdict.decide(centralized.assess(given), {})}
         assert found["latency"].reasons[0].startswith("not run")
         assert found["load"].verdict == SUPPORTED

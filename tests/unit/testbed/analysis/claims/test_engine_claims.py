@@ -16,11 +16,11 @@ import pytest
 from testbed.analysis import claims
 from testbed.analysis.claims import log_is_low
 from testbed.analysis.theory import k_ary_tree
-from testbed.analysis.verdicts.model_samples import Engines
-from testbed.analysis.verdicts.verdict import NOT_RUN, SUPPORTED, VERIFIED, settle
+from testbed.analysis.verdicts.model_samples import ModelSampler
+from testbed.analysis.verdicts.verdict import NOT_RUN, SUPPORTED, VERIFIED, decide
 from testbed.simulator.oracles import reference, srm_star
-from testbed.simulator.rounds.curves import Outcome
-from testbed.simulator.rounds.median import Told
+from testbed.simulator.rounds.curves import InfectionCurves
+from testbed.simulator.rounds.median import MedianOutcome
 from testbed.simulator.rounds.rumor import RumorOutcome
 
 MODELLED = [name for name in claims.names() if hasattr(claims.load(name), "model")]
@@ -28,7 +28,7 @@ Conditions = dict[str, Any]
 Change = Callable[[Conditions], Conditions]
 
 
-class Wrong(Engines):
+class Wrong(ModelSampler):
     """Draws from other conditions than a claim asks for: by engine, what becomes of them."""
 
     def __init__(self, **changes: Change) -> None:
@@ -38,7 +38,7 @@ class Wrong(Engines):
     def changed(self, engine: str, asked: Conditions) -> Conditions:
         return self.changes[engine](asked) if engine in self.changes else asked
 
-    def rounds(self, runs: int, *, keep_nodes: bool = False, **conditions: Any) -> Outcome:
+    def rounds(self, runs: int, *, keep_nodes: bool = False, **conditions: Any) -> InfectionCurves:
         changed = self.changed("rounds", conditions)
         return super().rounds(runs, keep_nodes=keep_nodes, **changed)
 
@@ -48,7 +48,7 @@ class Wrong(Engines):
     def rumor(self, runs: int, **conditions: Any) -> RumorOutcome:
         return super().rumor(runs, **self.changed("rumor", conditions))
 
-    def median(self, runs: int, *, nodes: int) -> Told:
+    def median(self, runs: int, *, nodes: int) -> MedianOutcome:
         told = super().median(runs, nodes=nodes)
         if "median" not in self.changes:
             return told
@@ -101,7 +101,7 @@ def impatient(asked: Conditions) -> Conditions:
     return {**asked, "k": 1}
 
 
-MUTANTS: list[tuple[str, str, Engines]] = [
+MUTANTS: list[tuple[str, str, ModelSampler]] = [
     ("C1", "large groups", Wrong(rounds=lost_again(0.3))),
     ("C4", "rounds: IPv4", Wrong(rounds=lost_again(0.5))),
     ("C5", "form", Wrong(rounds=to(own_rounds=2))),
@@ -135,11 +135,11 @@ MUTANTS: list[tuple[str, str, Engines]] = [
 
 
 @pytest.fixture(scope="module")
-def right() -> Engines:
-    return Engines(seed=7)
+def right() -> ModelSampler:
+    return ModelSampler(seed=7)
 
 
-def verdicts(name: str, engines: Engines) -> dict[str, set[str]]:
+def verdicts(name: str, engines: ModelSampler) -> dict[str, set[str]]:
     """The verdicts of each part, one for each set of conditions."""
     found: dict[str, set[str]] = {}
     for row in claims.judge([name], [], None, engines):
@@ -148,7 +148,7 @@ def verdicts(name: str, engines: Engines) -> dict[str, set[str]]:
 
 
 @pytest.mark.parametrize("name", MODELLED)
-def test_a_right_sample_gets_the_registered_verdict(name: str, right: Engines) -> None:
+def test_a_right_sample_gets_the_registered_verdict(name: str, right: ModelSampler) -> None:
     for row in claims.judge([name], [], None, right):
         if row.runs:  # the other parts are judged from runs on hosts
             word = VERIFIED if row.evidence != "arithmetic" else SUPPORTED
@@ -156,20 +156,20 @@ def test_a_right_sample_gets_the_registered_verdict(name: str, right: Engines) -
 
 
 @pytest.mark.parametrize(("claim", "part", "wrong"), MUTANTS, ids=lambda x: getattr(x, "id", None))
-def test_a_wrong_sample_refutes_the_part(claim: str, part: str, wrong: Engines) -> None:
+def test_a_wrong_sample_refutes_the_part(claim: str, part: str, wrong: ModelSampler) -> None:
     assert "refuted" in verdicts(claim, wrong)[part]
 
 
-def test_every_part_meets_a_wrong_sample(right: Engines) -> None:
+def test_every_part_meets_a_wrong_sample(right: ModelSampler) -> None:
     """But those that are refuted as it is; arithmetic and trees have tests of their own."""
     judged = claims.judge(MODELLED, [], None, right)
     parts = {(row.claim, row.part) for row in judged if row.runs and row.expected == SUPPORTED}
     assert parts == {(claim, part) for claim, part, _ in MUTANTS}
 
 
-def test_a_wrong_figure_refutes_the_table_of_logarithms(right: Engines) -> None:
+def test_a_wrong_figure_refutes_the_table_of_logarithms(right: ModelSampler) -> None:
     found = log_is_low.model(right, {10**6: 20, 10**9: 40})
-    row = settle(found, claims.registered(), claims.families())[0]
+    row = decide(found, claims.registered(), claims.families())[0]
     assert (row.part, row.verdict) == ("figures", "refuted")
 
 
@@ -177,14 +177,14 @@ def test_a_wrong_figure_refutes_the_table_of_logarithms(right: Engines) -> None:
     ("function", "part"), [("depth", "depth"), ("most_children", "load"), ("cut_off", "failure")]
 )
 def test_a_wrong_tree_is_refuted(
-    function: str, part: str, right: Engines, monkeypatch: pytest.MonkeyPatch
+    function: str, part: str, right: ModelSampler, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     true = getattr(k_ary_tree, function)
     monkeypatch.setattr(k_ary_tree, function, lambda *given: true(*given) + 1)
     assert verdicts("C14", right)[part] == {"refuted"}
 
 
-def test_a_stand_in_is_not_judged_by_the_model_of_another(right: Engines) -> None:
+def test_a_stand_in_is_not_judged_by_the_model_of_another(right: ModelSampler) -> None:
     rows = claims.judge(["C4"], [], {"push": "mine"}, right)
     assert [(row.verdict, row.part) for row in rows] == [(NOT_RUN, "all")]
     assert "the engines do not know mine" in rows[0].reasons[0]

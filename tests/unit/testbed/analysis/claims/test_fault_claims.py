@@ -56,7 +56,7 @@ def arm(
 
 
 def verdicts(findings: list[Finding]) -> dict[str, str]:
-    return {row.part: row.verdict for row in verdict.settle(findings, {})}
+    return {row.part: row.verdict for row in verdict.decide(findings, {})}
 
 
 @pytest.fixture(scope="module")

@@ -16,7 +16,7 @@ def verdicts(tables, **stand_in: str) -> dict[str, str]:
     if stand_in:
         rows = claims.judge(["C1"], [tables], stand_in)
     else:
-        rows = claims.settle(claims.of_programs([tables]))
+        rows = claims.decide_claims(claims.of_programs([tables]))
     return {f"{row.claim} {row.part}": row.verdict for row in rows}
 
 

@@ -25,7 +25,7 @@ from testbed.analysis.claims import (
     unsynchronised,
 )
 from testbed.analysis.verdicts import verdict
-from testbed.analysis.verdicts.model_samples import Engines
+from testbed.analysis.verdicts.model_samples import ModelSampler
 from testbed.analysis.verdicts.selection import Arm
 from testbed.analysis.verdicts.verdict import REFUTED, SUPPORTED, VERIFIED, Finding
 from tests.unit.testbed.analysis.claims.test_fault_claims import arm as free
@@ -37,7 +37,7 @@ LARGE = {**SIZES, 256: 60}
 @cache
 def in_step(protocol: str, **conditions: Any) -> Arm:
     """Runs in synchronous rounds that say of themselves that b = 1 and nothing is lost."""
-    drawn = Engines(seed=3, factor=1.0).arm(LARGE, protocol, **conditions)
+    drawn = ModelSampler(seed=3, factor=1.0).arm(LARGE, protocol, **conditions)
     return replace(drawn, conditions={**drawn.conditions, "fan_out": 1, "loss_ratio": 0.0})
 
 
@@ -117,7 +117,7 @@ RIGHT: dict[str, tuple[Callable[[], list[Finding]], int]] = {
 @pytest.mark.parametrize("name", RIGHT)
 def test_right_runs_support_each_part(name: str) -> None:
     judge, parts = RIGHT[name]
-    rows = verdict.settle(judge(), {})
+    rows = verdict.decide(judge(), {})
     assert len(rows) == parts
     assert {row.verdict for row in rows} <= {SUPPORTED, VERIFIED}, rows
 
@@ -161,6 +161,6 @@ WRONG: dict[str, Callable[[], list[Finding]]] = {
 
 @pytest.mark.parametrize("part", WRONG)
 def test_a_wrong_run_refutes_its_part(part: str) -> None:
-    rows = verdict.settle(WRONG[part](), {})
+    rows = verdict.decide(WRONG[part](), {})
     found = {f"{row.claim} {row.part}": row.verdict for row in rows}
     assert found[part.removesuffix(" at once")] == REFUTED

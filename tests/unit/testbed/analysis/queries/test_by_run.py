@@ -25,7 +25,7 @@ def test_rows_are_counted_and_summed_by_run(tables):
     events, runs = tables.events, tables.runs["run"]
     for weights, wanted in ((None, "size"), (events["peer"], "sum")):
         known = events.groupby("run")["peer"].agg(wanted).reindex(runs, fill_value=0)
-        assert by_run.counted(tables, events["run"], weights).to_dict() == known.to_dict()
+        assert by_run.count_per_run(tables, events["run"], weights).to_dict() == known.to_dict()
 
 
 def test_a_row_gets_the_value_of_its_run(tables):

@@ -90,16 +90,16 @@ def test_a_run_that_never_ends_proves_nothing_about_the_mean() -> None:
 @pytest.mark.parametrize("margin", [(0.9, 1.1), (-math.inf, 1.1), (0.9, math.inf)])
 def test_a_margin_is_tested_on_its_finite_bounds_only(margin: tuple[float, float]) -> None:
     estimate, share = estimates.Estimate(1.0, 0.01), estimates.Proportion(1000, 1000)
-    inside, outside = estimates.tested(estimate, estimates.Interval(*margin))
+    inside, outside = estimates.margin_p_values(estimate, estimates.Interval(*margin))
     assert inside < 1e-6 and outside > 0.9
     far = estimates.Estimate(1.0, 0.01, math.inf).scaled(2.0 if margin[1] < math.inf else 0.1)
-    assert estimates.tested(far, estimates.Interval(*margin))[1] < 1e-6
-    assert estimates.tested(share, estimates.Interval(0.95, math.inf))[0] < 1e-6
+    assert estimates.margin_p_values(far, estimates.Interval(*margin))[1] < 1e-6
+    assert estimates.margin_p_values(share, estimates.Interval(0.95, math.inf))[0] < 1e-6
 
 
 def test_both_finite_bounds_agree_with_equivalence() -> None:
     estimate = estimates.Estimate(1.04, 0.02, 20)
-    assert estimates.tested(estimate, estimates.Interval(0.9, 1.1)) == (
+    assert estimates.margin_p_values(estimate, estimates.Interval(0.9, 1.1)) == (
         estimate.p_within(0.9, 1.1),
         estimate.p_outside(0.9, 1.1),
     )

@@ -13,13 +13,13 @@ import pytest
 
 from testbed.analysis.queries import membership, notes
 from testbed.analysis.summaries import headline
-from testbed.analysis.summaries.headline import SUBJECTS, Compared, Mean, Way
+from testbed.analysis.summaries.headline import SUBJECTS, Alternative, Compared, Mean
 from testbed.cli import main
 from testbed.records import run_directory
 from testbed.records.tables import CELL, RunTables
 from testbed.reports import plots
 
-SLIDES = Path(__file__).parents[4] / "docs" / "slides.md"
+SLIDES = Path(__file__).parents[5] / "docs" / "slides.md"
 QUESTIONS = re.findall(r"^\| (.+\?) \| `testbed (simulate .+)` \|$", SLIDES.read_text(), re.M)
 
 KILLED_NS = 20e9
@@ -121,9 +121,9 @@ def test_the_first_line_answers_the_question(place, tmp_path, capfd, monkeypatch
     assert re.fullmatch(expected, said["headline"]), (expected, said["headline"])
 
 
-def way(name: str, share: float, time: float, cost: float) -> Way:
+def way(name: str, share: float, time: float, cost: float) -> Alternative:
     means = (Mean(value, value, value, 10) for value in (time, cost))
-    return Way(name, {"nodes": 8, "faults": ""}, share, *means)
+    return Alternative(name, {"nodes": 8, "faults": ""}, share, *means)
 
 
 def test_a_protocol_is_no_choice_if_another_is_as_good_in_everything() -> None:

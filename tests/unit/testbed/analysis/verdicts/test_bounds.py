@@ -9,18 +9,18 @@ import pytest
 from testbed import experiment
 from testbed.analysis.stats.estimates import Proportion
 from testbed.analysis.summaries import wording
-from testbed.analysis.verdicts import bounds as expected
+from testbed.analysis.verdicts import bounds
 from testbed.errors import UsageError
 from testbed.experiment import expectations
 from testbed.experiment.expectations import Bound
 from tests import synthetic
 
 
-def verdicts(repeats: int, **bounds: object) -> dict[str, object]:
+def verdicts(repeats: int, **expected: object) -> dict[str, object]:
     tables = synthetic.latency((16,), repeats, protocols={"push": synthetic.push})
-    found = expectations.read("mine.toml", bounds)
+    found = expectations.read("mine.toml", expected)
     tables.manifest["experiment"] = {"cells": [], "expect": [asdict(bound) for bound in found]}
-    return {row.part.split()[0]: row for row in expected.judge(tables)}
+    return {row.part.split()[0]: row for row in bounds.judge(tables)}
 
 
 def test_a_bound_needs_as_many_runs_as_its_share_says() -> None:
@@ -50,7 +50,7 @@ def test_a_metric_that_the_runs_do_not_have_is_not_a_broken_bound() -> None:
 
 @pytest.mark.parametrize(("kept", "total"), [((58, 58), 59), ((0, 0), None), ((95, 100), None)])
 def test_the_runs_that_would_decide(kept: tuple[int, int], total: int | None) -> None:
-    assert expected.runs_needed(Proportion(*kept), 0.95) == total
+    assert bounds.runs_needed(Proportion(*kept), 0.95) == total
 
 
 def test_the_last_line_counts_the_bounds() -> None:

@@ -6,28 +6,28 @@ import json
 
 import numpy as np
 
-from testbed.analysis.verdicts.model_samples import PER_NODE, Engines, arm, conditions
+from testbed.analysis.verdicts.model_samples import PER_NODE, ModelSampler, arm, conditions
 
 
 def test_the_same_conditions_are_drawn_once() -> None:
-    engines = Engines()
+    engines = ModelSampler()
     assert engines.rounds(5, nodes=8) is engines.rounds(5, nodes=8)
     assert len(engines.drawn) == 1
 
 
 def test_a_sample_does_not_depend_on_what_was_drawn_before() -> None:
-    first, second = Engines(3), Engines(3)
+    first, second = ModelSampler(3), ModelSampler(3)
     second.rounds(5, nodes=16)
     assert np.array_equal(first.rounds(5, nodes=8).infected, second.rounds(5, nodes=8).infected)
 
 
 def test_another_seed_draws_other_runs() -> None:
-    one, other = (Engines(seed).rounds(50, nodes=64).rounds_to_all for seed in (1, 2))
+    one, other = (ModelSampler(seed).rounds(50, nodes=64).rounds_to_all for seed in (1, 2))
     assert not np.array_equal(one, other)
 
 
 def test_what_was_drawn_can_be_written_down_and_drawn_again() -> None:
-    engines = Engines(9, factor=2)
+    engines = ModelSampler(9, factor=2)
     engines.star(3, group=8, c2=2.0)
     engines.rumor(3, nodes=8)
     engines.free(3, nodes=8)
@@ -39,7 +39,7 @@ def test_what_was_drawn_can_be_written_down_and_drawn_again() -> None:
 
 
 def test_targets_may_repeat_unless_said_otherwise() -> None:
-    engines = Engines()
+    engines = ModelSampler()
     engines.rounds(2, nodes=8)
     engines.rounds(2, nodes=8, replacement=False)
     assert [row["conditions"]["replacement"] for row in engines.drawn] == [True, False]

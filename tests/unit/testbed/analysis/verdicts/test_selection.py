@@ -8,7 +8,7 @@ from typing import Any
 import pandas as pd
 import pytest
 
-from testbed.analysis.verdicts.selection import dissemination, saturated, told_apart
+from testbed.analysis.verdicts.selection import dissemination, distinguishing_conditions, saturated
 from testbed.records.tables import RunTables
 from testbed.reports.plots import _style
 from tests import synthetic
@@ -127,5 +127,5 @@ def test_an_arm_matches_one_that_lacks_its_options_not_one_that_differs(tables: 
 def test_what_tells_conditions_apart_is_worded() -> None:
     one = {"fan_out": 2, "timing": "free", "options": {"k": 2, "c": 1.0}}
     other = {"fan_out": 1, "timing": "sync", "options": {"k": 3, "c": 1.0}}
-    assert told_apart(one, [one, other]) == "b = 2, free, k = 2"
-    assert told_apart(one, [one]) == ""
+    assert distinguishing_conditions(one, [one, other]) == "b = 2, free, k = 2"
+    assert distinguishing_conditions(one, [one]) == ""

@@ -57,7 +57,7 @@ def test_the_verdict_is_about_the_users_code(
     tables = run_directory.load(path)
     (sentence,) = user_protocols.compared([tables])
     assert said in sentence
-    found = claims.settle(claims.on_experiment("push_latency", tables))
+    found = claims.decide_claims(claims.on_experiment("push_latency", tables))
     rows = [row for row in found if row.runs and not row.check]
     assert [(row.claim, row.own, wording.word(row)) for row in rows] == [("C1", name, word)]
     summary = wording.sum_up(rows)

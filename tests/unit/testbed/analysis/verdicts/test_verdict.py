@@ -10,7 +10,7 @@ import pytest
 from testbed.analysis.stats.estimates import Estimate, Interval, Proportion
 from testbed.analysis.summaries import wording
 from testbed.analysis.verdicts import verdict
-from testbed.analysis.verdicts.verdict import Finding, settle
+from testbed.analysis.verdicts.verdict import Finding, decide
 
 
 def finding(**given: object) -> Finding:
@@ -28,7 +28,7 @@ def finding(**given: object) -> Finding:
 
 
 def one(**given: object) -> verdict.Verdict:
-    return settle([finding(**given)], {"C1": 1})[0]
+    return decide([finding(**given)], {"C1": 1})[0]
 
 
 def test_a_small_p_supports() -> None:
@@ -84,19 +84,19 @@ def test_a_failed_check_is_inconclusive_and_never_refuted() -> None:
 
 def test_checks_are_no_part_of_the_family() -> None:
     claims = [finding(p_support=0.04), finding(check=True, part="check", p_support=0.04)]
-    assert [v.verdict for v in settle(claims, {"C1": 1})] == ["supported", "supported"]
+    assert [v.verdict for v in decide(claims, {"C1": 1})] == ["supported", "supported"]
 
 
 def test_the_family_is_what_is_registered_not_what_was_run() -> None:
-    assert settle([finding(p_support=0.02)], {"C1": 1})[0].verdict == "supported"
-    assert settle([finding(p_support=0.02)], {"C1": 1, "C2": 2})[0].verdict == "inconclusive"
+    assert decide([finding(p_support=0.02)], {"C1": 1})[0].verdict == "supported"
+    assert decide([finding(p_support=0.02)], {"C1": 1, "C2": 2})[0].verdict == "inconclusive"
 
 
 def test_claims_of_another_family_leave_the_level_alone() -> None:
     families = {"C1": "one", "C2": "another"}
-    assert settle([finding(p_support=0.02)], {"C1": 1, "C2": 9}, families)[0].level == 0.9
+    assert decide([finding(p_support=0.02)], {"C1": 1, "C2": 9}, families)[0].level == 0.9
     both = [finding(p_support=0.04), finding(claim="C2", p_support=0.04)]
-    held = settle(both, {"C1": 1, "C2": 2}, families)
+    held = decide(both, {"C1": 1, "C2": 2}, families)
     assert [v.verdict for v in held] == ["supported", "inconclusive"]
 
 
@@ -117,12 +117,12 @@ def test_what_follows_from_a_model_is_verified_and_arithmetic_supported(
 
 def test_further_conditions_enlarge_the_family() -> None:
     both = [finding(p_support=0.03), finding(p_support=0.04, conditions={"fan_out": 4})]
-    assert [v.verdict for v in settle(both, {"C1": 1})] == ["inconclusive", "inconclusive"]
+    assert [v.verdict for v in decide(both, {"C1": 1})] == ["inconclusive", "inconclusive"]
 
 
 def test_the_interval_is_at_the_level_that_was_tested() -> None:
     estimate = Estimate(1.0, 0.05)
-    found = settle([finding(measured=estimate)], {"C1": 1, "C2": 4})[0]
+    found = decide([finding(measured=estimate)], {"C1": 1, "C2": 4})[0]
     assert found.level == pytest.approx(1 - 2 * 0.05 / 5)
     assert (found.low, found.high) == pytest.approx(estimate.interval(found.level))
 
@@ -154,25 +154,25 @@ def test_a_row_has_every_field_of_the_contract() -> None:
 
 def test_the_p_of_an_early_look_is_compared_with_the_same_bound() -> None:
     """At a fifth of the error rate, 0.02 is not enough, and the verdict shows it as 0.1."""
-    (row,) = settle([finding(p_support=0.02)], {"C1": 1}, alphas={"": 0.01})
+    (row,) = decide([finding(p_support=0.02)], {"C1": 1}, alphas={"": 0.01})
     assert row.verdict == "inconclusive" and row.p == pytest.approx(0.1)
-    (row,) = settle([finding(p_support=0.009)], {"C1": 1}, alphas={"": 0.01})
+    (row,) = decide([finding(p_support=0.009)], {"C1": 1}, alphas={"": 0.01})
     assert row.verdict == "supported" and row.p == pytest.approx(0.045)
 
 
 def test_the_summary_counts_the_parts_that_were_judged() -> None:
     found = [finding(), finding(part="constant"), finding(part="growth", skipped="too long")]
-    rows = settle(found, {"C1": 4})
+    rows = decide(found, {"C1": 4})
     assert wording.sum_up(rows) == "C1 holds, with 2 of 4 parts judged."
     assert wording.missing(rows) == "C1 (2 of 4)"
-    whole = settle(found[:2], {"C1": 2})
+    whole = decide(found[:2], {"C1": 2})
     assert wording.sum_up(whole) == "C1 holds." and not wording.missing(whole)
 
 
 def test_families_share_the_error_rate_of_refutation_and_not_of_support() -> None:
     close = {"p_support": 0.02, "p_refute": 1.0}, {"p_support": 1.0, "p_refute": 0.02}
     for among, words in ((1, ["supported", "refuted"]), (8, ["supported", "inconclusive"])):
-        rows = [settle([finding(**each)], {"C1": 1}, among=among)[0] for each in close]
+        rows = [decide([finding(**each)], {"C1": 1}, among=among)[0] for each in close]
         assert [row.verdict for row in rows] == words
 
 

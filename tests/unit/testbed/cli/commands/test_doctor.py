@@ -14,7 +14,7 @@ from testbed.emulator import lab
 from testbed.emulator.hosts import self_test
 from testbed.emulator.kernel.nft import NftError
 from testbed.emulator.lab.init_process import complete_environment
-from testbed.emulator.shaping.backend import asked, ports
+from testbed.emulator.shaping.backend import nondefault_fields, ports
 from testbed.errors import TestbedError
 from testbed.runner.validation import _plans
 
@@ -102,7 +102,7 @@ def needs(variant: str) -> set[str]:
     # One size of each network tells what all of them ask.
     networks = {repr((c.topology, c.parameters, c.loss_ratio)): c for c in cells}.values()
     wanted = [port.impairment for cell in networks for port in ports(cell.graph())]
-    impaired = {name for impairment in wanted for name in asked(impairment)}
+    impaired = {name for impairment in wanted for name in nondefault_fields(impairment)}
     found = {
         "loss": "loss_ratio" in impaired,
         "delay": bool(impaired - {"loss_ratio"}),

@@ -10,13 +10,13 @@ import pytest
 
 SEND = """
 import pathlib, socket, subprocess, sys
-from testbed.emulator.counters import pcap as capture
+from testbed.emulator.counters import pcap
 
 class Router:
     name = "r0"
     popen = staticmethod(subprocess.Popen)
 
-with capture.captured(Router, pathlib.Path(sys.argv[1])) as complaints:
+with pcap.captured(Router, pathlib.Path(sys.argv[1])) as complaints:
     udp = socket.socket(socket.AF_INET, socket.SOCK_DGRAM)
     udp.bind(("127.0.0.1", 7000))
     for size in range(20):

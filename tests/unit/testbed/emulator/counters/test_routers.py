@@ -21,7 +21,7 @@ from testbed.emulator.counters.routers import (
 from tests.unit.testbed.emulator.shaping.fakes import graph_of
 from topologies.parts.elements import PERFECT
 
-RECORDED = Path(__file__).parents[3] / "recorded" / "nftables"
+RECORDED = Path(__file__).parents[4] / "recorded" / "nftables"
 """Listed by libnftables 1.0.6 after 30 datagrams of three types."""
 
 

@@ -12,13 +12,13 @@ from typing import Any, cast
 import pytest
 
 from testbed.emulator.hosts import _kernel_counts
-from testbed.emulator.hosts.fault_injector import Player
+from testbed.emulator.hosts.fault_injector import FaultInjector
 from testbed.emulator.hosts.session import Session
 from testbed.experiment.faults import Fault
 from testbed.experiment.faults.kinds import KINDS, Kind
-from testbed.experiment.faults.sampling import Drawing
+from testbed.experiment.faults.sampling import FaultSampler
 from testbed.experiment.faults.weather import Row
-from testbed.records.fidelity.unplanned_loss import Reckoning
+from testbed.records.fidelity.unplanned_loss import UnplannedLoss
 from topologies import two_subnets
 from topologies.graph import Graph
 
@@ -41,7 +41,7 @@ class FakeSession(Recorder):
         super().__init__(self.said)
         self.graph = graph
         self.multicast = None
-        self.reckoning = Reckoning(graph)
+        self.reckoning = UnplannedLoss(graph)
         self.ready: set[int] = set()
         self.fleet = Recorder([])
 
@@ -49,9 +49,9 @@ class FakeSession(Recorder):
 def ended(fault: Fault) -> list[str]:
     """What is asked of the session when the fault has been played and all is undone."""
     graph = two_subnets.build(hosts=2)
-    timeline = Drawing([fault], graph, 0.1, 10).draw(1)
+    timeline = FaultSampler([fault], graph, 0.1, 10).draw(1)
     session = FakeSession(graph)
-    player = Player(cast(Session, session), [fault], timeline, 0.1)
+    player = FaultInjector(cast(Session, session), [fault], timeline, 0.1)
     player.begin()
     session.said.clear()
     player.end()
@@ -67,9 +67,9 @@ def ended(fault: Fault) -> list[str]:
 )
 def test_what_weather_holds_back_is_gone_before_the_next_runs(fault: Fault, waits: bool) -> None:
     said = ended(fault)
-    assert ("quieten" in said) == waits
+    assert ("wait_until_idle" in said) == waits
     if waits:
-        assert said.index("impair") < said.index("quieten")
+        assert said.index("impair") < said.index("wait_until_idle")
 
 
 @pytest.mark.parametrize(
@@ -83,10 +83,10 @@ def test_a_step_that_is_done_too_late_is_named(
     fault = Fault("weather", at_s=0.0, profile=rows)
     graph = two_subnets.build(hosts=2)
     session = FakeSession(graph)
-    timeline = Drawing([fault], graph, 0.4, 10).draw(1)
+    timeline = FaultSampler([fault], graph, 0.4, 10).draw(1)
     now_ns = 5_000_000_000
     monkeypatch.setattr(time, "monotonic_ns", lambda: now_ns)
-    player = Player(cast(Session, session), [fault], timeline, 0.4)
+    player = FaultInjector(cast(Session, session), [fault], timeline, 0.4)
     player.begin()
     player.start_ns = now_ns + 100_000_000
     assert session.said == ["impair"] and not player.late
@@ -102,12 +102,12 @@ def test_a_step_for_a_program_may_be_late_by_a_tenth_of_the_time_between_multica
     """20 ms are nothing to a host that is dead for 12 s, whatever the program's period is."""
     fault = Fault("weather", at_s=1.0, profile=(Row(0.0, "h1", (("loss_ratio", 0.5),)),))
     graph = two_subnets.build(hosts=2)
-    timeline = Drawing([fault], graph, 0.2, 10).draw(1)
+    timeline = FaultSampler([fault], graph, 0.2, 10).draw(1)
     late = {}
     for late_s in (0.02, 0.11):
         now_ns = 5_000_000_000
         monkeypatch.setattr(time, "monotonic_ns", lambda now=now_ns: now)
-        player = Player(cast(Session, FakeSession(graph)), [fault], timeline, 0.2, 1.0)
+        player = FaultInjector(cast(Session, FakeSession(graph)), [fault], timeline, 0.2, 1.0)
         player.begin()
         player.start_ns = now_ns
         later_ns = now_ns + round((1 + late_s) * 1e9)
@@ -129,7 +129,7 @@ def test_a_full_socket_is_excused_while_its_agent_is_stopped_and_no_longer(
     monkeypatch.setattr(_kernel_counts, "overflows", lambda netns: overflows)
     now_ns = 0
     monkeypatch.setattr(time, "monotonic_ns", lambda: now_ns)
-    player = Player(session, [fault], Drawing([fault], graph, 0.4, 10).draw(1), 0.4)
+    player = FaultInjector(session, [fault], FaultSampler([fault], graph, 0.4, 10).draw(1), 0.4)
     player.begin()
     player.start_ns = 1
     excused = []
@@ -173,8 +173,8 @@ def test_a_link_goes_down_while_shaping_looks_after_it_alone() -> None:
         said.append("after")
 
     session.shaping = SimpleNamespace(going_down=going_down)
-    timeline = Drawing([fault], graph, 0.1, 10).draw(1)
-    Player(session, [fault], timeline, 0.1).begin()
+    timeline = FaultSampler([fault], graph, 0.1, 10).draw(1)
+    FaultInjector(session, [fault], timeline, 0.1).begin()
     assert said == [
         "withhold",
         *("before [('r1', 'p0'), ('r1', 'p0 in')]", "h1 down", "h1 down", "after"),

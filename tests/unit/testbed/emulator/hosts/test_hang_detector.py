@@ -11,7 +11,7 @@ from typing import Any
 
 import pytest
 
-from testbed.emulator.hosts._hang_detector import EXIT, SILENT_S, STILL_S, Watch
+from testbed.emulator.hosts._hang_detector import EXIT, SILENT_S, STILL_S, HangDetector
 
 
 @pytest.fixture
@@ -32,7 +32,7 @@ def stop(process: subprocess.Popen[bytes]) -> None:
 
 def test_an_agent_is_ended_when_it_has_been_stopped_for_long(process: Any) -> None:
     overflows = iter([5, 12])
-    watch = Watch(lambda node: next(overflows))
+    watch = HangDetector(lambda node: next(overflows))
     assert watch.look(zygote(process), 0.0) == []
     stop(process)
     assert watch.look(zygote(process), 10.0) == []  # it may go on at once
@@ -45,7 +45,7 @@ def test_an_agent_is_ended_when_it_has_been_stopped_for_long(process: Any) -> No
 def test_an_agent_that_goes_on_in_time_or_that_a_fault_has_stopped_is_left_alone(
     process: Any,
 ) -> None:
-    watch = Watch(lambda node: 0)
+    watch = HangDetector(lambda node: 0)
     stop(process)
     assert watch.look(zygote(process), 10.0) == []
     process.send_signal(signal.SIGCONT)
@@ -57,7 +57,7 @@ def test_an_agent_that_goes_on_in_time_or_that_a_fault_has_stopped_is_left_alone
 
 
 def test_an_agent_that_owes_an_answer_for_long_is_ended_in_whatever_state(process: Any) -> None:
-    watch = Watch(lambda node: 0)
+    watch = HangDetector(lambda node: 0)
     watch.ask([3], [7, 8], 100.0)
     watch.answered(3, 7, 110.0)
     assert watch.look(zygote(process), 109.0 + SILENT_S) == []
@@ -66,7 +66,7 @@ def test_an_agent_that_owes_an_answer_for_long_is_ended_in_whatever_state(proces
 
 
 def test_a_death_spoils_the_runs_whose_end_the_agent_has_not_confirmed() -> None:
-    watch = Watch(lambda node: 0)
+    watch = HangDetector(lambda node: 0)
     watch.ask([1, 2], [7, 8], 0.0)
     watch.answered(1, 7, 0.1)
     watch.ask([1], [EXIT], 0.2)

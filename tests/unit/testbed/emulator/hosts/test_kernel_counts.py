@@ -6,13 +6,19 @@ import socket
 from pathlib import Path
 
 from testbed.emulator.counters.routers import Offered
-from testbed.emulator.hosts._kernel_counts import Device, Namespace, host_terms, parse_devices, room
-from testbed.emulator.shaping import Shaped
-from testbed.records.fidelity.packet_counts import HostTerms, Loss
+from testbed.emulator.hosts._kernel_counts import (
+    Device,
+    Namespace,
+    host_counts,
+    parse_devices,
+    socket_capacity,
+)
+from testbed.emulator.shaping import ShapingCounts
+from testbed.records.fidelity.packet_counts import HostCounts, Loss
 from tests.unit.testbed.emulator.shaping.fakes import graph_of
 from topologies.parts.elements import PERFECT
 
-RECORDED = Path(__file__).parents[3] / "recorded" / "proc"
+RECORDED = Path(__file__).parents[4] / "recorded" / "proc"
 
 
 def test_devices_are_read_by_name() -> None:
@@ -45,8 +51,8 @@ def test_a_hosts_terms_come_from_both_ends_of_its_link() -> None:
     )
     router = Namespace({}, {"p0": Device(0, 32, 0, 64)})
     host = graph_of(PERFECT).hosts[0]
-    shaped = Shaped(70, 29, 20, stranded=9, stranded_udp=8)
-    assert host_terms(host, own, router, Offered(90, 9), shaped) == HostTerms(
+    shaped = ShapingCounts(70, 29, 20, stranded=9, stranded_udp=8)
+    assert host_counts(host, own, router, Offered(90, 9), shaped) == HostCounts(
         sent=50,
         looped=3,
         read=60,
@@ -68,7 +74,7 @@ def test_a_host_that_is_not_shaped_loses_nothing() -> None:
     own = Namespace({"Udp": zero, "Ip": ip}, {"lo": quiet, "h1-eth0": quiet})
     router = Namespace({}, {"p0": quiet})
     host = graph_of(PERFECT).hosts[0]
-    assert host_terms(host, own, router, Offered(0, 0), None) == HostTerms()
+    assert host_counts(host, own, router, Offered(0, 0), None) == HostCounts()
 
 
 def test_a_socket_that_nobody_reads_holds_no_more_than_its_room_and_not_much_less() -> None:
@@ -79,12 +85,12 @@ def test_a_socket_that_nobody_reads_holds_no_more_than_its_room_and_not_much_les
     ):
         reader.bind(("127.0.0.1", 0))
         reader.setblocking(False)
-        for _ in range(2 * room()):
+        for _ in range(2 * socket_capacity()):
             writer.sendto(b"", reader.getsockname())
         held = 0
         while readable(reader):
             held += 1
-    assert room() / 2 < held <= room()
+    assert socket_capacity() / 2 < held <= socket_capacity()
 
 
 def readable(udp: socket.socket) -> bool:

@@ -6,7 +6,7 @@ from collections.abc import Iterable
 
 import pytest
 
-from testbed.emulator.hosts._quiescence import Rest
+from testbed.emulator.hosts._quiescence import QuiescenceWait
 
 Look = tuple[int, int]
 """Packets that links hold, and datagrams so far."""
@@ -14,7 +14,7 @@ Look = tuple[int, int]
 
 def waited(looks: Iterable[Look]) -> tuple[int, str]:
     """Seconds until a wait of a patience of 5 s ends, with a look a second, and its complaint."""
-    rest = Rest(5.0)
+    rest = QuiescenceWait(5.0)
     for now_s, (held, datagrams) in enumerate(looks):
         if not rest.awaited(now_s, held, (datagrams,)):
             return now_s, rest.complaint
@@ -52,6 +52,6 @@ def test_packets_that_come_again_renew_no_patience() -> None:
 
 
 def test_a_network_that_is_as_it_was_at_its_last_rest_is_not_awaited() -> None:
-    assert not Rest(5.0, before=(7, 7)).awaited(0.0, 0, (7, 7))
-    assert Rest(5.0, before=(7, 7)).awaited(0.0, 0, (8, 7))
-    assert Rest(5.0, before=(7, 7)).awaited(0.0, 1, (7, 7))
+    assert not QuiescenceWait(5.0, before=(7, 7)).awaited(0.0, 0, (7, 7))
+    assert QuiescenceWait(5.0, before=(7, 7)).awaited(0.0, 0, (8, 7))
+    assert QuiescenceWait(5.0, before=(7, 7)).awaited(0.0, 1, (7, 7))

@@ -104,7 +104,7 @@ class Answering:
 
 
 def test_a_list_that_ends_with_an_error_is_not_taken_for_whole() -> None:
-    channel = netlink.Channel.__new__(netlink.Channel)
+    channel = netlink.NetlinkSocket.__new__(netlink.NetlinkSocket)
     channel.where, channel._sequence, channel._socket = "h1", 0, Answering()
     with pytest.raises(NetlinkError, match="too many"):
         channel.fetch(18, b"", "list the links")

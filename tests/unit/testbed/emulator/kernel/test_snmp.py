@@ -9,7 +9,7 @@ import pytest
 from testbed.emulator.kernel import snmp
 from testbed.errors import TestbedError
 
-RECORDED = Path(__file__).parents[3] / "recorded" / "proc"
+RECORDED = Path(__file__).parents[4] / "recorded" / "proc"
 
 
 def test_snmp_is_read_by_protocol_and_name() -> None:

@@ -7,7 +7,7 @@ from pathlib import Path
 import numpy as np
 import pytest
 
-from agents.runtime.shared_trace import DTYPE, Journal
+from agents.runtime.shared_trace import DTYPE, SharedTrace
 from agents.trace import Event
 from testbed.emulator.programs._deliveries import Multicast, Runs
 
@@ -27,7 +27,7 @@ class Told:
 
     def __init__(self, path: Path, **settings: bool) -> None:
         self._path = path / "runs.journal"
-        self._journal = Journal(self._path)
+        self._journal = SharedTrace(self._path)
         self.runs = Runs(self._journal, 3, lambda report: None, **settings)
         (self.multicast,) = self.runs.begin(ORDER, 0)
         self.runs.tell(self.multicast, 10)

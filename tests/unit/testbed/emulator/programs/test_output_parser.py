@@ -4,9 +4,15 @@ from __future__ import annotations
 
 import pytest
 
-from testbed.emulator.programs._output_parser import LONGEST, Ear, Lines, Said, printable
+from testbed.emulator.programs._output_parser import (
+    LONGEST,
+    Lines,
+    OutputParser,
+    ProgramEvent,
+    printable,
+)
 
-DELIVERED = [Said("delivered", "m1")]
+DELIVERED = [ProgramEvent("delivered", "m1")]
 
 
 @pytest.mark.parametrize(
@@ -39,8 +45,8 @@ def test_the_last_line_needs_no_newline() -> None:
 @pytest.mark.parametrize(
     ("line", "said"),
     [
-        ('{"joined": "h3"}', [Said("joined", "h3")]),
-        ('{"ready": true}', [Said("ready", "True")]),
+        ('{"joined": "h3"}', [ProgramEvent("joined", "h3")]),
+        ('{"ready": true}', [ProgramEvent("ready", "True")]),
         ('{"deliver"', []),
         ("[1]", []),
         ("got m1 of h2", DELIVERED),
@@ -49,12 +55,12 @@ def test_the_last_line_needs_no_newline() -> None:
         ("nothing", []),
     ],
 )
-def test_a_line_means_what_json_or_a_pattern_says(line: str, said: list[Said]) -> None:
-    assert list(Ear({"delivered": r"got (?P<id>\S+)"}).understand(line)) == said
+def test_a_line_means_what_json_or_a_pattern_says(line: str, said: list[ProgramEvent]) -> None:
+    assert list(OutputParser({"delivered": r"got (?P<id>\S+)"}).understand(line)) == said
 
 
 def test_without_patterns_json_is_understood() -> None:
-    assert list(Ear({}).understand('{"deliver": "m1"}')) == DELIVERED
+    assert list(OutputParser({}).understand('{"deliver": "m1"}')) == DELIVERED
 
 
 def test_last_words_are_printable_and_short() -> None:

@@ -9,7 +9,7 @@ from select import select
 
 import pytest
 
-from testbed.emulator.programs._output_parser import Said
+from testbed.emulator.programs._output_parser import ProgramEvent
 from testbed.emulator.programs._polling import Answers, Get
 
 LONG = "x" * 300_000
@@ -58,7 +58,7 @@ def test_a_program_that_does_not_listen_yet_has_no_answer(port: int) -> None:
 
 
 def test_only_what_the_answer_before_lacked_is_news() -> None:
-    one, two = Said("joined", "h1"), Said("joined", "h2")
+    one, two = ProgramEvent("joined", "h1"), ProgramEvent("joined", "h2")
     answers = Answers()
     assert answers.none
     assert [answers.news(said) for said in ([one, one], [one, two], [two], [one, two])] == [

@@ -5,7 +5,7 @@ from __future__ import annotations
 import dataclasses
 from collections.abc import Iterable, Sequence
 
-from testbed.emulator.shaping.backend import Backend, Nodes, Port, Shaped
+from testbed.emulator.shaping.backend import Backend, Nodes, Port, ShapingCounts
 from topologies.graph import Graph
 from topologies.parts.elements import PERFECT, Impairment, Router
 from topologies.parts.layout import lay_out
@@ -28,7 +28,7 @@ class Fake(Backend):
         self.__class__ = type("Named", (Fake,), {"name": name, "can": frozenset(can)})
         self._problem, self._refuses, self._distortion = problem, refuses, distortion
         self.holds: dict[int, dict[str, Impairment]] = {}
-        self.shaped: dict[int, dict[str, Shaped]] = {}
+        self.shaped: dict[int, dict[str, ShapingCounts]] = {}
         self.overflows: dict[str, int] = {}
 
     def probe(self, netns: int) -> str | None:
@@ -55,7 +55,7 @@ class Fake(Backend):
     def read_back(self, netns: int) -> dict[str, Impairment]:
         return self.holds[netns]
 
-    def counted(self, netns: int) -> dict[str, Shaped]:
+    def counted(self, netns: int) -> dict[str, ShapingCounts]:
         return self.shaped[netns]
 
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import dataclasses
 
-from testbed.emulator.shaping.backend import Backend, asked, by_router, ports
+from testbed.emulator.shaping.backend import Backend, by_router, nondefault_fields, ports
 from tests.unit.testbed.emulator.shaping.fakes import graph_of
 from topologies.graph import Graph
 from topologies.parts.elements import PERFECT, Impairment
@@ -37,8 +37,11 @@ def test_a_perfect_graph_has_no_port_to_shape() -> None:
 
 
 def test_only_what_is_not_the_default_is_asked_for() -> None:
-    assert asked(Impairment(loss_ratio=0.5, rate_mbit=10)) == {"loss_ratio": 0.5, "rate_mbit": 10}
-    assert asked(PERFECT) == {}
+    assert nondefault_fields(Impairment(loss_ratio=0.5, rate_mbit=10)) == {
+        "loss_ratio": 0.5,
+        "rate_mbit": 10,
+    }
+    assert nondefault_fields(PERFECT) == {}
 
 
 def test_ports_are_grouped_by_router_in_their_order() -> None:

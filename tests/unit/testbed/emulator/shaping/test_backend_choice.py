@@ -20,7 +20,7 @@ LOSS = Impairment(loss_ratio=0.1)
 
 @pytest.fixture(autouse=True)
 def _no_namespaces(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(namespaces, "new_network", lambda: os.open(os.devnull, os.O_RDONLY))
+    monkeypatch.setattr(namespaces, "new_netns", lambda: os.open(os.devnull, os.O_RDONLY))
 
 
 def use(monkeypatch: pytest.MonkeyPatch, *backends: Backend) -> None:
@@ -51,7 +51,7 @@ def test_what_many_ports_may_become_is_asked_once(monkeypatch: pytest.MonkeyPatc
     monkeypatch.setattr(backend, "refusal", asked.append)
     later = tuple(Impairment(loss_ratio=each / 10) for each in range(1, 10))
     ports = [Port("r0", f"p{n}", f"h{n}", True, Impairment(), later=later) for n in range(5)]
-    assert backend_choice.unable(backend, ports) is None
+    assert backend_choice.unsupported_field(backend, ports) is None
     assert [each for each in asked if each in later] == [*later]
 
 
@@ -82,7 +82,7 @@ def test_a_kernel_that_cannot_be_tried_is_a_reason(monkeypatch: pytest.MonkeyPat
     def forbid() -> int:
         raise OSError(errno.EPERM, os.strerror(errno.EPERM))
 
-    monkeypatch.setattr(namespaces, "new_network", forbid)
+    monkeypatch.setattr(namespaces, "new_netns", forbid)
     use(monkeypatch, Fake("first"))
     with pytest.raises(ShapingError, match="Operation not permitted; run as root or inside a lab"):
         backend_choice.choose(graph_of(LOSS))

@@ -14,7 +14,7 @@ from typing import Any
 import pytest
 
 from testbed.emulator.shaping import netem
-from testbed.emulator.shaping.backend import Port, Shaped
+from testbed.emulator.shaping.backend import Port, ShapingCounts
 from testbed.emulator.shaping.netem import CERTAIN, Netem, encoded_ratio, parse, replaced
 from testbed.emulator.shaping.shaper import compare
 from testbed.errors import ShapingError
@@ -43,7 +43,7 @@ def test_a_recorded_queue_is_read() -> None:
     assert qdisc is not None
     assert qdisc.device_index == 3
     assert qdisc.impairment.loss_ratio == pytest.approx(0.3, abs=Netem.resolution)
-    assert qdisc.shaped == Shaped(passed=69, dropped=31, dropped_udp=None)
+    assert qdisc.shaped == ShapingCounts(passed=69, dropped=31, dropped_udp=None)
 
 
 def test_queues_of_other_kinds_are_passed_over() -> None:

@@ -9,7 +9,7 @@ from typing import Any
 
 import pytest
 
-from testbed.emulator.shaping.backend import Port, Shaped
+from testbed.emulator.shaping.backend import Port, ShapingCounts
 from testbed.emulator.shaping.nftables import (
     MODULUS,
     PLACES,
@@ -21,7 +21,7 @@ from testbed.emulator.shaping.nftables import (
 )
 from topologies.parts.elements import Impairment
 
-RECORDED = Path(__file__).parents[3] / "recorded" / "nftables" / "loss.json"
+RECORDED = Path(__file__).parents[4] / "recorded" / "nftables" / "loss.json"
 """`list table bridge testbed_loss` of libnftables 1.0.6: p0 loses 0.3 and p1 everything."""
 
 
@@ -53,7 +53,10 @@ def test_the_ratios_of_a_listing_are_read_back() -> None:
 
 
 def test_the_counts_of_a_listing_are_read() -> None:
-    assert parse_counts(recorded(), PLACES[0]) == {"p0": Shaped(16, 4, 4), "p1": Shaped(0, 10, 10)}
+    assert parse_counts(recorded(), PLACES[0]) == {
+        "p0": ShapingCounts(16, 4, 4),
+        "p1": ShapingCounts(0, 10, 10),
+    }
 
 
 @pytest.mark.parametrize("number", [8, 11, 12])

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import pytest
 
-from testbed.emulator.shaping.backend import Shaped, ports
-from testbed.emulator.shaping.shaper import MOST_LINKS, Shaping
+from testbed.emulator.shaping.backend import ShapingCounts, ports
+from testbed.emulator.shaping.shaper import MOST_LINKS, Shaper
 from testbed.errors import ShapingError
 from tests.unit.testbed.emulator.shaping.fakes import Fake, FakeNet, graph_of
 from topologies.graph import Graph
@@ -16,8 +16,8 @@ R0, R1, R2 = 0, 1, 2  # the descriptors that FakeNet gives
 GRAPH = graph_of(Impairment(loss_ratio=0.3), across=Impairment(loss_ratio=0.1))
 
 
-def shaping(backend: Fake, graph: Graph = GRAPH) -> Shaping:
-    return Shaping(FakeNet(graph), backend, list(ports(graph)))
+def shaping(backend: Fake, graph: Graph = GRAPH) -> Shaper:
+    return Shaper(FakeNet(graph), backend, list(ports(graph)))
 
 
 def test_each_port_is_shaped_in_its_router() -> None:
@@ -41,7 +41,7 @@ def test_what_was_dropped_before_it_was_forgiven_is_no_complaint() -> None:
     fresh.overflows = {"r1": 7, "r2": 0}
     (complaint,) = applied.complaints()
     assert complaint.startswith("r1: the kernel dropped 7 packets that fake had no time for; use")
-    applied.forgive()
+    applied.discard_losses()
     assert applied.complaints() == []
     fresh.overflows = {"r1": 9, "r2": 0}
     assert [each.split(";")[0] for each in applied.complaints()] == [
@@ -84,9 +84,9 @@ def test_a_port_that_nobody_asked_for_is_an_error() -> None:
 
 
 COUNTED = {
-    R0: {"d-r1": Shaped(90, 10, 10), "d-r2": Shaped(95, 5, 5)},
-    R1: {"p0": Shaped(70, 30, 30), "up": Shaped(80, 20, 20)},
-    R2: {"up": Shaped(0, 0, 0)},
+    R0: {"d-r1": ShapingCounts(90, 10, 10), "d-r2": ShapingCounts(95, 5, 5)},
+    R1: {"p0": ShapingCounts(70, 30, 30), "up": ShapingCounts(80, 20, 20)},
+    R2: {"up": ShapingCounts(0, 0, 0)},
 }
 
 
@@ -112,28 +112,28 @@ def test_ports_that_were_changed_count_for_no_ratio() -> None:
 def test_only_independent_losses_are_tested(field: str) -> None:
     backend = Fake("fake")
     applied = shaping(backend, graph_of(Impairment(loss_ratio=0.3, **parse(field))))
-    backend.shaped = {R1: {"p0": Shaped(70, 30, 30)}}
+    backend.shaped = {R1: {"p0": ShapingCounts(70, 30, 30)}}
     assert applied.by_ratio() == {0.3: (30, 100)}
     assert applied.by_ratio(independent=True) == {}
 
 
 def test_without_a_backend_there_is_nothing_to_count() -> None:
-    applied = Shaping(FakeNet(GRAPH), None, [])
+    applied = Shaper(FakeNet(GRAPH), None, [])
     applied.apply()
     assert (applied.backend, applied.counted(), applied.by_ratio()) == ("none", {}, {})
 
 
 def test_a_wait_is_as_long_as_in_the_worst_weather() -> None:
     later = {("r1", "p0"): (Impairment(delay_ms=100, jitter_ms=25),)}
-    applied = Shaping(FakeNet(GRAPH), Fake("fake"), list(ports(GRAPH, later)))
+    applied = Shaper(FakeNet(GRAPH), Fake("fake"), list(ports(GRAPH, later)))
     assert applied.longest_s == pytest.approx(0.2 * MOST_LINKS)
 
 
 def test_ports_that_lost_packets_uncounted_are_left_out_of_the_achieved_loss() -> None:
     backend = Fake("fake")
     backend.shaped = {
-        R0: {"d-r1": Shaped(90, 10, 10), "d-r2": Shaped(50, 9, 9, emptied=40)},
-        R1: {"p0": Shaped(70, 30, 30), "up": Shaped(0, 0, 0)},
-        R2: {"up": Shaped(0, 0, 0)},
+        R0: {"d-r1": ShapingCounts(90, 10, 10), "d-r2": ShapingCounts(50, 9, 9, emptied=40)},
+        R1: {"p0": ShapingCounts(70, 30, 30), "up": ShapingCounts(0, 0, 0)},
+        R2: {"up": ShapingCounts(0, 0, 0)},
     }
     assert shaping(backend).by_ratio() == {0.3: (30, 100), 0.1: (10, 100)}

@@ -13,7 +13,7 @@ from testbed.errors import UsageError
 from testbed.experiment import faults
 from testbed.experiment.faults import KINDS, Fault
 
-RECORDED = Path(__file__).parents[3] / "recorded"
+RECORDED = Path(__file__).parents[4] / "recorded"
 
 GOOD: dict[str, dict[str, Any]] = {
     "kill": {"at_round": 0, "nodes": 0.5, "for_rounds": 3},

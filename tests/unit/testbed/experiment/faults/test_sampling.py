@@ -15,18 +15,18 @@ import pytest
 
 from testbed.errors import Notice, UsageError
 from testbed.experiment import faults
-from testbed.experiment.faults.sampling import Drawing, check
+from testbed.experiment.faults.sampling import FaultSampler, check
 from testbed.experiment.faults.timeline import Playback, State, Step, Timeline
 from topologies import two_subnets
 
-RECORDED = Path(__file__).parents[3] / "recorded"
+RECORDED = Path(__file__).parents[4] / "recorded"
 GRAPH = two_subnets.build(hosts=8)
 ROUND_S = 0.5
 
 
 def drawn(*tables: dict[str, Any], seed: int = 1, source: int | None = None) -> Timeline:
     parsed = faults.parse("mine", list(tables))
-    return Drawing(parsed, GRAPH, ROUND_S, horizon_rounds=20).draw(seed, source)
+    return FaultSampler(parsed, GRAPH, ROUND_S, horizon_rounds=20).draw(seed, source)
 
 
 KILL = {"kind": "kill", "at_round": 0, "nodes": 0.5}

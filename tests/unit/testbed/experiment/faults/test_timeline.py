@@ -7,7 +7,7 @@ from typing import Any
 import pytest
 
 from testbed.experiment import faults
-from testbed.experiment.faults.sampling import Drawing
+from testbed.experiment.faults.sampling import FaultSampler
 from testbed.experiment.faults.timeline import Playback, State
 from topologies import two_subnets
 
@@ -19,7 +19,7 @@ class Course:
 
     def __init__(self, *tables: dict[str, Any]) -> None:
         parsed = faults.parse("mine", list(tables))
-        self.timeline = Drawing(parsed, GRAPH, 1.0, horizon_rounds=20).draw(1)
+        self.timeline = FaultSampler(parsed, GRAPH, 1.0, horizon_rounds=20).draw(1)
         self._steps = list(self.timeline.steps)
         self.state = State(8, self.timeline)
 

@@ -10,12 +10,12 @@ from agents import registry
 from testbed import experiment
 from testbed.errors import UsageError
 from testbed.experiment.faults import Fault
-from testbed.experiment.faults.sampling import Drawing
+from testbed.experiment.faults.sampling import FaultSampler
 from testbed.experiment.faults.weather import Row
 from testbed.progress import Progress
 from testbed.runner import simulation
 from testbed.simulator.events.engine import Simulation
-from testbed.simulator.events.fault_injector import VirtualPlayer
+from testbed.simulator.events.fault_injector import SimulatedFaultInjector
 from testbed.simulator.events.unicast_paths import Network
 from topologies import two_subnets
 
@@ -27,7 +27,7 @@ def infected(rows: tuple[Row, ...]) -> tuple[int, int]:
     """Nodes reached, and when, in ms, with push on two hosts under this weather."""
     network = Network(two_subnets.build(hosts=2))
     fault = Fault("weather", at_s=0.0, profile=rows)
-    timeline = Drawing([fault], network.graph, ROUND_S, HORIZON_S / ROUND_S).draw(1)
+    timeline = FaultSampler([fault], network.graph, ROUND_S, HORIZON_S / ROUND_S).draw(1)
     simulation = Simulation(
         network,
         registry.load("push"),
@@ -35,7 +35,7 @@ def infected(rows: tuple[Row, ...]) -> tuple[int, int]:
         seed=1,
         round_s=ROUND_S,
     )
-    VirtualPlayer(simulation, [fault], timeline, seed=1, source=0).play(HORIZON_S * 10**9)
+    SimulatedFaultInjector(simulation, [fault], timeline, seed=1, source=0).play(HORIZON_S * 10**9)
     return simulation.infected, simulation.now_ns // 10**6
 
 

@@ -11,7 +11,7 @@ import pytest
 from testbed.errors import Notice, UsageError
 from testbed.experiment import faults
 from testbed.experiment.faults import weather
-from testbed.experiment.faults.sampling import Drawing, check
+from testbed.experiment.faults.sampling import FaultSampler, check
 from testbed.experiment.faults.weather import Row, Weather, load, needs, places, ports
 from topologies import two_subnets
 from topologies.parts.impairments import PERFECT, Impairment
@@ -197,7 +197,7 @@ def test_a_trace_that_is_too_long_is_refused(
 def test_rows_behind_the_horizon_are_no_steps() -> None:
     rows = tuple(Row(time, "core", (("delay_ms", 1.0),)) for time in range(100))
     fault = faults.Fault("weather", at_s=1, profile=rows)
-    steps = Drawing([fault], GRAPH, 0.5, 20).draw(1).steps
+    steps = FaultSampler([fault], GRAPH, 0.5, 20).draw(1).steps
     assert [step.at_s for step in steps] == [*range(1, 10)]
 
 
@@ -271,7 +271,7 @@ def test_a_fault_of_weather_is_played_row_by_row(tmp_path: Path) -> None:
     trace(tmp_path, CSV)
     table = {"kind": "weather", "at_round": 2, "profile": "day.csv"}
     (fault,) = faults.parse("x", [table], tmp_path)
-    timeline = Drawing([fault], GRAPH, 0.5, 20).draw(1)
+    timeline = FaultSampler([fault], GRAPH, 0.5, 20).draw(1)
     assert [(step.at_s, step.do, step.nodes) for step in timeline.steps] == [
         *((1.0, "weather", (0,)), (3.5, "weather", (1,)), (5.0, "weather", (2,)))
     ]

@@ -36,5 +36,5 @@ def test_what_cannot_be_told_is_refused_with_the_remedy(data: bytes, message: st
 
 def test_a_tilde_is_the_home_folder(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
     monkeypatch.setenv("HOME", str(tmp_path))
-    assert text.place("~/day.csv") == tmp_path / "day.csv"
-    assert text.place("~nobody-of-that-name/day.csv") == Path("~nobody-of-that-name/day.csv")
+    assert text.user_path("~/day.csv") == tmp_path / "day.csv"
+    assert text.user_path("~nobody-of-that-name/day.csv") == Path("~nobody-of-that-name/day.csv")

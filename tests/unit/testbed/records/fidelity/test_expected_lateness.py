@@ -7,7 +7,7 @@ from errno import EAGAIN, ENETUNREACH
 import pandas as pd
 
 from testbed.records.fidelity import health
-from testbed.records.fidelity.expected_lateness import Window, unexcused
+from testbed.records.fidelity.expected_lateness import Window, without_expected_lateness
 
 MS = 1_000_000
 START = 5_000 * MS
@@ -26,7 +26,9 @@ def runs(*numbers: int) -> pd.DataFrame:
 def test_what_fell_due_while_the_node_was_held_up_is_excused() -> None:
     late = events((1, 3, "tick", 900, 400), (1, 3, "receive", 900, 300), (1, 3, "tick", 905, 1))
     window = Window(3, START + 450 * MS, START + 902 * MS)
-    assert unexcused(late, runs(1), {1: [window]}, {})["time_ns"].tolist() == [905 * MS]
+    assert without_expected_lateness(late, runs(1), {1: [window]}, {})["time_ns"].tolist() == [
+        905 * MS
+    ]
 
 
 def test_lateness_elsewhere_and_at_other_times_is_judged() -> None:
@@ -38,7 +40,7 @@ def test_lateness_elsewhere_and_at_other_times_is_judged() -> None:
         (1, 3, "send", 700, 0),  # nothing that is gated
     )
     window = Window(3, START + 450 * MS, START + 902 * MS)
-    assert len(unexcused(late, runs(1, 2), {1: [window]}, {})) == 5
+    assert len(without_expected_lateness(late, runs(1, 2), {1: [window]}, {})) == 5
 
 
 def test_a_run_with_a_held_node_is_voided_by_real_lateness_only() -> None:
@@ -48,7 +50,7 @@ def test_a_run_with_a_held_node_is_voided_by_real_lateness_only() -> None:
     start = [(1, node, "start", 0.0, 0.0) for node in range(4)]
 
     def voided(*rows: tuple[int, int, str, float, float]) -> bool:
-        judged = unexcused(events(*rows), runs(1), window, {})
+        judged = without_expected_lateness(events(*rows), runs(1), window, {})
         return bool(health.void_runs(runs(1), judged)["voided"].iloc[0])
 
     assert not voided(*start, *good, *held)
@@ -59,5 +61,5 @@ def test_sends_are_excused_where_a_fault_took_the_way_out_and_nowhere_else() -> 
     sends = [(1, 3, ENETUNREACH), (1, 3, EAGAIN), (1, 4, ENETUNREACH), (2, 3, ENETUNREACH)]
     refused = pd.DataFrame(sends, columns=["run", "host", "value"])
     refused = refused.assign(event="drop", time_ns=900 * MS)
-    kept = unexcused(refused, runs(1, 2), {}, {1: frozenset({3})})
+    kept = without_expected_lateness(refused, runs(1, 2), {}, {1: frozenset({3})})
     assert [*kept[["run", "host", "value"]].itertuples(index=False, name=None)] == sends[1:]

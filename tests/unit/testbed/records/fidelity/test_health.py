@@ -144,7 +144,9 @@ def test_sends_that_the_sender_s_kernel_refused_void_their_run_alone() -> None:
     ticks = events((1, "tick", 1e6), (2, "tick", 1e6))
     judged = health.void_runs(runs(1, 2), pd.concat([ticks, refused.assign(host=5)]))
     assert judged["reasons"].tolist() == ["3 sends refused, mostly at node 5 (EAGAIN)", ""]
-    assert not health.spoilt(health.summarize(judged, [], {}), judged), "it is no lateness"
+    assert not health.void_only_for_lateness(health.summarize(judged, [], {}), judged), (
+        "it is no lateness"
+    )
 
 
 def test_a_step_that_came_late_spoils_its_runs_as_all_lateness_does() -> None:
@@ -153,7 +155,7 @@ def test_a_step_that_came_late_spoils_its_runs_as_all_lateness_does() -> None:
     assert health.late("packets", 0.04999, 0.5) == "", "below a tenth of the round"
     given = runs(1).assign(reasons=reason, causes=void_reasons.of(reason))
     judged = health.void_runs(given, events((1, "tick", 1e9)))
-    assert health.spoilt(health.summarize(judged, [], {}), judged)
+    assert health.void_only_for_lateness(health.summarize(judged, [], {}), judged)
 
 
 LATE = "rounds 218 ms late at p99, limit 120 ms; receipts 265 ms late at p99, limit 120 ms"
@@ -176,7 +178,7 @@ def test_only_lateness_alone_spoils_runs(
     table["voided"] = table["run"] < voided
     table["reasons"] = [LATE if each else "" for each in table["voided"]]
     table["causes"] = [known if each else "" for each in table["voided"]]
-    assert health.spoilt(health.summarize(table, unexplained, {}), table) is spoilt
+    assert health.void_only_for_lateness(health.summarize(table, unexplained, {}), table) is spoilt
 
 
 @pytest.mark.parametrize(("kind", "again"), [("dissemination", False), ("saturated", True)])
@@ -185,7 +187,7 @@ def test_one_late_run_in_twenty_spoils_a_cell_that_is_counted_as_a_whole(
 ) -> None:
     late = pd.Series([void_reasons.LATE, *[""] * 19])
     table = runs(*range(20)).assign(kind=kind, causes=late, voided=late != "")
-    assert health.late_alone(table) is again
+    assert health.cell_void_for_lateness(table) is again
 
 
 @pytest.mark.parametrize(("kind", "late"), [("dissemination", 0.002), ("saturated", 0.2)])
@@ -200,7 +202,7 @@ def test_the_lateness_of_a_cell_is_that_of_the_runs_that_may_not_be_void(
 
 def test_late_rounds_and_receipts_are_lateness() -> None:
     judged = health.void_runs(runs(1), events((1, "tick", 1e9), (1, "receive", 1e9)))
-    assert health.spoilt(health.summarize(judged, [], {}), judged)
+    assert health.void_only_for_lateness(health.summarize(judged, [], {}), judged)
 
 
 def test_what_started_before_a_busy_moment_is_disturbed_however_long_it_took() -> None:

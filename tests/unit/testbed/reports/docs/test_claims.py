@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from testbed.analysis import claims
-from testbed.analysis.verdicts.model_samples import Engines
+from testbed.analysis.verdicts.model_samples import ModelSampler
 from testbed.reports.docs import claims as claims_page
 from testbed.reports.docs import lecture
 
@@ -49,8 +49,8 @@ def test_verdicts_are_taken_from_a_run_and_kept_without_one(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(claims_page, "PAGE", tmp_path / "claims.md")
-    judged = claims.judge(["C4"], [], None, Engines(factor=0.1)) + claims.judge(
-        ["C17"], [], {"rumor": "mine"}, Engines()
+    judged = claims.judge(["C4"], [], None, ModelSampler(factor=0.1)) + claims.judge(
+        ["C17"], [], {"rumor": "mine"}, ModelSampler()
     )
     rows = [row.row() for row in judged]
     (tmp_path / "run").mkdir()
@@ -69,7 +69,7 @@ def test_a_claim_judged_twice_is_taken_from_the_last_validation(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(claims_page, "PAGE", tmp_path / "claims.md")
-    judged = claims.judge(["C4", "C17"], [], None, Engines(factor=0.1))
+    judged = claims.judge(["C4", "C17"], [], None, ModelSampler(factor=0.1))
     for run, rows in (("old", judged), ("new", [row for row in judged if row.claim == "C17"])):
         (tmp_path / run).mkdir()
         document = {"verdicts": [row.row() for row in rows]}

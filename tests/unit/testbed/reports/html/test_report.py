@@ -24,7 +24,7 @@ from testbed.reports.html import charts, epidemics, gif, network_layout
 from tests.chromium import opened
 from topologies import catalog
 
-STORED = Path(__file__).parents[3] / "data" / "format2"
+STORED = Path(__file__).parents[4] / "data" / "format2"
 SIMULATED = "latency/20261217T211842.221491Z-7"
 EVIL = "</script><script>alert(1)</script><img src=x onerror=alert(2)>{{ 7 * 7 }}\u202e\"'&amp;"
 VOID = {"br", "img", "input", "meta", "link"}
@@ -66,7 +66,7 @@ class Page(HTMLParser):
 def stored(tmp_path: Path) -> Path:
     """A copy of the stored runs, each with a plot, so that none has to be drawn."""
     folder = shutil.copytree(STORED, tmp_path / "results")
-    for manifest in run_directory.whole_runs(folder):
+    for manifest in run_directory.complete_runs(folder):
         (manifest.parent / "plots").mkdir()
         Image.new("RGB", (4, 3)).save(manifest.parent / "plots" / "dissemination_time.png")
     return folder
@@ -74,7 +74,7 @@ def stored(tmp_path: Path) -> Path:
 
 def test_every_stored_run_makes_a_page_that_needs_nothing_else(stored: Path) -> None:
     shutil.rmtree(stored / SIMULATED / "plots")  # these are drawn for the page
-    for manifest in run_directory.whole_runs(stored):
+    for manifest in run_directory.complete_runs(stored):
         text = html.write(manifest.parent).read_text()
         page = Page(text)
         assert page.elements["img"]

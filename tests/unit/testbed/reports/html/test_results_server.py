@@ -16,7 +16,7 @@ import pytest
 from testbed import experiment
 from testbed.progress import Progress
 from testbed.records import run_directory
-from testbed.reports.html.results_server import LOOPBACK, Home
+from testbed.reports.html.results_server import LOOPBACK, ResultsServer
 from testbed.runner import simulation
 from tests.chromium import opened
 from tests.unit.testbed.reports.html.test_report import EVIL, STORED, Page
@@ -26,16 +26,16 @@ OTHER = "latency/20261217T211919.312544Z-7"
 
 
 @pytest.fixture
-def home(tmp_path: Path) -> Iterator[Home]:
+def home(tmp_path: Path) -> Iterator[ResultsServer]:
     """The page of a copy of the stored runs."""
     folder = shutil.copytree(STORED, tmp_path / "results")
-    with Home(folder) as server:
+    with ResultsServer(folder) as server:
         threading.Thread(target=server.serve_forever, args=[0.01], daemon=True).start()
         yield server
         server.shutdown()
 
 
-def get(home: Home, address: str, host: str = "") -> tuple[int, str]:
+def get(home: ResultsServer, address: str, host: str = "") -> tuple[int, str]:
     connection = HTTPConnection(LOOPBACK, home.server_port, timeout=60)
     connection.request("GET", address, headers={"Host": host} if host else {})
     answer = connection.getresponse()
@@ -44,8 +44,8 @@ def get(home: Home, address: str, host: str = "") -> tuple[int, str]:
     return answer.status, text
 
 
-def test_the_list_has_all_runs_with_their_answers(home: Home) -> None:
-    whole = len(run_directory.whole_runs(home.folder)) + len([*home.folder.glob("sweeps/*")])
+def test_the_list_has_all_runs_with_their_answers(home: ResultsServer) -> None:
+    whole = len(run_directory.complete_runs(home.folder)) + len([*home.folder.glob("sweeps/*")])
     page = Page(get(home, "/")[1])
     assert page.text.count("…") == whole  # they are from a version that kept no answers
     news = json.loads(get(home, "/news")[1])
@@ -57,14 +57,14 @@ def test_the_list_has_all_runs_with_their_answers(home: Home) -> None:
     assert news["headlines"][RUN] in get(home, "/")[1]
 
 
-def test_a_run_and_a_comparison_open_from_the_list(home: Home) -> None:
+def test_a_run_and_a_comparison_open_from_the_list(home: ResultsServer) -> None:
     assert "<h1>Push reached all 16 hosts" in get(home, f"/run/{RUN}")[1]
     status, text = get(home, f"/compare?run={RUN}&run={OTHER}")
     assert status == 200, text
     assert "<h1>B may be faster than A" in text or "<h1>A may be faster than B" in text
 
 
-def test_nobody_else_can_read_and_nothing_else_can_be_read(home: Home) -> None:
+def test_nobody_else_can_read_and_nothing_else_can_be_read(home: ResultsServer) -> None:
     assert home.server_address[0] == "127.0.0.1"
     assert get(home, "/", host=f"example.org:{home.server_port}")[0] == 403
     (home.folder.parent / "secret" / "run").mkdir(parents=True)
@@ -79,7 +79,7 @@ def test_nobody_else_can_read_and_nothing_else_can_be_read(home: Home) -> None:
         assert get(home, address)[0] == 404, address
 
 
-def test_text_of_users_stays_text(home: Home) -> None:
+def test_text_of_users_stays_text(home: ResultsServer) -> None:
     run_directory.keep_headline(home.folder / RUN, EVIL)
     (home.folder / RUN).rename(home.folder / "latency" / "<img src=x onerror=alert(1)>")
     page = Page(get(home, "/")[1])
@@ -88,7 +88,7 @@ def test_text_of_users_stays_text(home: Home) -> None:
     assert get(home, f"/run/latency/{quote('<img src=x onerror=alert(1)>')}")[0] == 200
 
 
-def test_the_page_shows_how_far_a_run_has_got(home: Home) -> None:
+def test_the_page_shows_how_far_a_run_has_got(home: ResultsServer) -> None:
     class Asking(Progress):
         """Asks the page whenever a new size begins."""
 
@@ -107,7 +107,7 @@ def test_the_page_shows_how_far_a_run_has_got(home: Home) -> None:
 
 
 @pytest.mark.browser
-def test_the_list_is_filtered_and_two_ticked_runs_are_compared(home: Home) -> None:
+def test_the_list_is_filtered_and_two_ticked_runs_are_compared(home: ResultsServer) -> None:
     for run in home.runs():
         run_directory.keep_headline(home.folder / run.path, f"The answer of {run.path}")
     home.listed.clear()

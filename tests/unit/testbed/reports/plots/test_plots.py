@@ -11,7 +11,6 @@ import pandas as pd
 import pytest
 from matplotlib.figure import Figure
 from matplotlib.text import Text
-from tests.unit.testbed.claims import test_naks as naks
 
 from testbed import experiment
 from testbed.analysis.summaries import headline
@@ -24,6 +23,7 @@ from testbed.reports.plots import _lines, _style, choice, fan_out
 from testbed.runner import simulation
 from testbed.simulator.oracles.reference import draw
 from tests import synthetic
+from tests.unit.testbed.analysis.claims import test_naks as naks
 
 SMALL: dict[str, tuple[str, ...]] = {
     "buffer_policies": ("protocol.buffered_push.packet_limit=10,3", "messages=25", "repeats=2"),
@@ -126,7 +126,7 @@ def words_of(figure: Figure) -> str:
 
 
 def figures_of(name: str, tables: list[RunTables]) -> list[Figure]:
-    with _style.applied():
+    with _style.style_context():
         found = plots.load(name).draw(tables)
     return list(found.values()) if isinstance(found, dict) else [found]
 
@@ -227,7 +227,7 @@ def test_numbers_at_points_do_not_touch_each_other() -> None:
     rows = pd.DataFrame({"messages_per_node": many, "fan_out": many, "residue": 0.0})
     rows = rows.assign(residue_low=0.0, residue_high=0.0)
     rows = rows.assign(predicted_messages_per_node=many, predicted_residue=0.0)
-    fan_out._draw_arm(axes, rows, "", _style.nth_look(0), below=False)
+    fan_out._draw_arm(axes, rows, "", _style.nth_style(0), below=False)
     axes.figure.draw_without_rendering()
     boxes = [text.get_window_extent() for text in axes.texts]
     assert len(boxes) > 10
@@ -237,7 +237,7 @@ def test_numbers_at_points_do_not_touch_each_other() -> None:
 def test_where_many_protocols_are_alike_some_stay_without_a_name() -> None:
     one = headline.Mean(4.0, 3.9, 4.1, 20)
     row = {"protocol": "push", "nodes": 16, "faults": ""}
-    ways = [headline.Way(f"push {n}", row, 1.0, one, one) for n in range(30)]
+    ways = [headline.Alternative(f"push {n}", row, 1.0, one, one) for n in range(30)]
     found = headline.Compared(
         ways, headline.SUBJECTS["residue"], "rounds_to_all", "rounds", "", 0, one, 16
     )
@@ -254,7 +254,7 @@ def test_lines_are_named_where_they_end_and_the_seventh_is_grey() -> None:
     ]
     _, axes = _style.canvas()
     axes.set_ylim(0, 2)
-    assert _lines.draw(axes, lines, _style.looks(arms)) == "Grey: push_pull, pbcast."
+    assert _lines.draw(axes, lines, _style.variant_styles(arms)) == "Grey: push_pull, pbcast."
     names = {text.get_text(): text.get_position()[1] for text in axes.texts}
     assert list(names) == ["pull", "srm", "rmtp", "tree", "centralized", "mine"]
     heights = list(names.values())
@@ -282,20 +282,22 @@ def test_an_unknown_plot_names_the_near_ones(tables: list[RunTables], tmp_path: 
 
 
 def test_protocols_differ_in_more_than_colour() -> None:
-    looks = [_style.look(p, ["mine", "other"]) for p in ("push", "topology_aware", "mine")]
+    looks = [
+        _style.protocol_style(p, ["mine", "other"]) for p in ("push", "topology_aware", "mine")
+    ]
     assert len({look.marker for look in looks}) == 3
     assert len({look.line for look in looks}) == 3
 
 
 def test_every_protocol_of_a_comparison_has_a_look_of_its_own() -> None:
     ours = ["push", "pull", "push_pull", "centralized", "tree", "srm", "rmtp", "pbcast", "mine"]
-    looks = [_style.look(protocol, ours) for protocol in ours]
+    looks = [_style.protocol_style(protocol, ours) for protocol in ours]
     assert len({look.marker for look in looks}) == len({look.colour for look in looks}) == 9
 
 
 def test_a_stranger_beside_all_known_protocols_differs_from_those_in_colour() -> None:
     arms = [(protocol, "") for protocol in (*_style._KNOWN, "serf", "mine")]
-    looks = _style.looks(arms)
+    looks = _style.variant_styles(arms)
     bright = [looks[arm] for arm in _lines.coloured(arms)]
     assert {("serf", ""), ("mine", "")} < {*_lines.coloured(arms)}
     assert len({look.colour for look in bright}) == len(bright)

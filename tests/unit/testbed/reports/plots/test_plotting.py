@@ -13,9 +13,9 @@ from testbed.reports.plots import _style
 
 
 def test_texts_at_one_place_are_moved_apart_evenly_and_others_stay() -> None:
-    assert _style.apart([0.0, 0.1, 0.9], 0.2) == pytest.approx([-0.05, 0.15, 0.9])
-    assert _style.apart([0.3, 0.3, 0.3], 0.1) == pytest.approx([0.2, 0.3, 0.4])
-    assert _style.apart([], 0.1) == []
+    assert _style.spread_labels([0.0, 0.1, 0.9], 0.2) == pytest.approx([-0.05, 0.15, 0.9])
+    assert _style.spread_labels([0.3, 0.3, 0.3], 0.1) == pytest.approx([0.2, 0.3, 0.4])
+    assert _style.spread_labels([], 0.1) == []
 
 
 def test_a_plot_that_finds_no_room_leaves_the_one_before(tmp_path: Path) -> None:
@@ -33,7 +33,7 @@ def test_a_plot_that_finds_no_room_leaves_the_one_before(tmp_path: Path) -> None
 
 @pytest.mark.parametrize("scale", ["linear", "log"])
 def test_a_legend_with_headroom_hides_no_point(scale: str) -> None:
-    with _style.applied():
+    with _style.style_context():
         figure, axes = _style.canvas()
         axes.set_yscale(scale)
         lines = [axes.plot([1, 2], [high, 9], label=f"line {high}")[0] for high in (3, 5, 7, 9)]

@@ -49,7 +49,7 @@ def test_variants_of_a_protocol_are_lines_of_their_own(shown: RunTables) -> None
         (variant, nodes) for variant in ("adaptive", "fixed") for nodes in (8, 16, 32)
     ]
     assert srm.groupby("variant")["source_heard_control_exponent"].nunique().to_list() == [1, 1]
-    looks = _style.looks([("push", ""), ("srm", "adaptive"), ("srm", "fixed")])
+    looks = _style.variant_styles([("push", ""), ("srm", "adaptive"), ("srm", "fixed")])
     assert len({(look.marker, look.line) for look in looks.values()}) == 3
     assert looks["srm", "adaptive"].colour == looks["srm", "fixed"].colour
 

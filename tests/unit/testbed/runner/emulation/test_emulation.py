@@ -10,7 +10,7 @@ import pandas as pd
 import pytest
 
 from testbed import experiment
-from testbed.emulator.hosts.fault_injector import Player
+from testbed.emulator.hosts.fault_injector import FaultInjector
 from testbed.emulator.hosts.session import Session
 from testbed.experiment import Cell
 from testbed.experiment.batches import Batch
@@ -55,7 +55,7 @@ def test_a_step_that_came_late_voids_every_run_of_its_batch(late: str) -> None:
     player: Any = SimpleNamespace(windows=[], unplugged={3}, late=late, played=[])
     mine = emulation()
     faulty = cast(Cell, SimpleNamespace(faults=["a kill"]))
-    workloads(mine)._note_faults(faulty, batch, cast(Player, player))
+    workloads(mine)._note_faults(faulty, batch, cast(FaultInjector, player))
     assert [each.reasons for each in batch.replicates] == [[late] if late else []] * 2
     assert mine.unplugged == {1: {3}, 2: {3}}
 
@@ -94,9 +94,9 @@ class Played:
         session: Any = SimpleNamespace(
             trace=None,
             program=self.cell if self.cell.protocol == "serf" else None,
-            reckon=lambda: None,
+            mark_losses=lambda: None,
             worked_s=lambda: 0.0,
-            forgive=self._forgive,
+            discard_losses=self._discard_losses,
             lossless=lambda: self._lossless,
         )
         retries = mine._retries(session, 0)
@@ -106,7 +106,7 @@ class Played:
     def seeds(self) -> list[int]:
         return sorted(each.order.seed for each in self.emulation.replicates)
 
-    def _forgive(self) -> None:
+    def _discard_losses(self) -> None:
         self.forgiven += 1
 
     def _spread(self, cell: Cell, batch: Batch, round_s: float) -> None:

@@ -17,7 +17,7 @@ from testbed.runner.emulation.load_control import (
     SHORTEST_S,
     SLOWER,
     START,
-    Pace,
+    LoadController,
 )
 
 ON_TIME, JUST, LATE = 0.01, 0.06, MAX_LATE_SHARE
@@ -30,7 +30,7 @@ def cell(*settings):
 
 
 def test_a_machine_that_is_on_time_is_asked_for_more_up_to_what_the_experiment_allows():
-    pace = Pace()
+    pace = LoadController()
     asked = []
     for _ in range(4):
         asked.append(pace.set(cell()).run.datagrams_per_s)
@@ -39,7 +39,7 @@ def test_a_machine_that_is_on_time_is_asked_for_more_up_to_what_the_experiment_a
 
 
 def test_a_cell_that_was_late_is_asked_for_less_than_it_was():
-    pace = Pace()
+    pace = LoadController()
     for _ in range(2):
         pace.learn(ON_TIME, SHORTEST_S)
     asked = pace.set(cell()).run.datagrams_per_s
@@ -50,7 +50,7 @@ def test_a_cell_that_was_late_is_asked_for_less_than_it_was():
 
 
 def test_late_runs_make_it_slower_and_runs_that_are_just_in_time_keep_the_load():
-    pace = Pace()
+    pace = LoadController()
     pace.learn(JUST, SHORTEST_S)
     assert pace.datagrams_per_s == START
     pace.learn(LATE, SHORTEST_S)
@@ -58,7 +58,7 @@ def test_late_runs_make_it_slower_and_runs_that_are_just_in_time_keep_the_load()
 
 
 def test_rounds_become_longer_when_late_and_go_back_to_the_shortest():
-    pace = Pace()
+    pace = LoadController()
     assert pace.round_of(cell()) == SHORTEST_S
     pace.learn(LATE, SHORTEST_S)
     assert pace.round_of(cell()) == pytest.approx(1.25 * SHORTEST_S)
@@ -67,20 +67,20 @@ def test_rounds_become_longer_when_late_and_go_back_to_the_shortest():
 
 
 def test_a_round_that_an_experiment_names_is_kept():
-    pace = Pace()
+    pace = LoadController()
     pace.learn(LATE, SHORTEST_S)
     assert pace.round_of(cell("run.round_s=0.3")) == 0.3
 
 
 def test_a_round_is_long_enough_for_all_nodes_to_send():
-    pace = Pace()
+    pace = LoadController()
     paced = pace.set(cell("nodes=1024"))
     assert pace.round_of(paced) == pytest.approx(CALM * 1024 * 2 / START)
 
 
 def test_pauses_of_a_busy_machine_cost_a_cell_one_repetition_however_long_they_are():
     pause_s = 0.09  # as beside a build at the lowest priority, whatever agents send
-    pace = Pace()
+    pace = LoadController()
     rounds = []
     while not rounds or pause_s / rounds[-1] >= MAX_LATE_SHARE:
         rounds.append(pace.round_of(pace.set(cell())))
@@ -90,14 +90,14 @@ def test_pauses_of_a_busy_machine_cost_a_cell_one_repetition_however_long_they_a
 
 
 def test_datagrams_that_wait_while_timers_are_on_time_make_it_slower_and_rounds_no_longer():
-    pace = Pace()
+    pace = LoadController()
     pace.learn(3 * LATE, SHORTEST_S, timers=ON_TIME)
     assert pace.datagrams_per_s < START
     assert pace.round_of(cell()) == SHORTEST_S
 
 
 def test_a_machine_in_use_gets_more_processes_for_the_next_network():
-    pace = Pace()
+    pace = LoadController()
     pace.learn(ON_TIME, SHORTEST_S)
     assert pace.crews_per_core == 1
     pace.learn(JUST, SHORTEST_S)
@@ -106,14 +106,14 @@ def test_a_machine_in_use_gets_more_processes_for_the_next_network():
 
 
 def test_no_lateness_leads_to_rounds_that_nobody_waits_for():
-    pace = Pace()
+    pace = LoadController()
     for _ in range(10):
         pace.learn(5.0, pace.round_of(cell()))
     assert pace.round_s == LONGEST_S
 
 
 def after_six_late_cells(late_share, *settings):
-    pace = Pace()
+    pace = LoadController()
     for _ in range(6):
         pace.learn(late_share, pace.round_of(pace.set(cell(*settings))), timers=ON_TIME)
     return pace
@@ -138,7 +138,7 @@ def saturated(nodes):
 @pytest.mark.parametrize("nodes", [16, 256, 1024])
 @pytest.mark.parametrize("rate", [6000, 10_000, 14_500])
 def test_a_saturated_cell_sends_as_many_datagrams_as_the_pace_allows(nodes, rate):
-    pace = Pace()
+    pace = LoadController()
     pace.datagrams_per_s = rate
     paced = pace.set(saturated(nodes))
     round_s = pace.round_of(paced)
@@ -147,7 +147,7 @@ def test_a_saturated_cell_sends_as_many_datagrams_as_the_pace_allows(nodes, rate
 
 
 def test_too_much_for_disseminations_is_no_limit_for_saturated_cells():
-    pace = Pace()
+    pace = LoadController()
     pace.set(cell())
     pace.learn(LATE, SHORTEST_S)
     for _ in range(2):
@@ -157,7 +157,7 @@ def test_too_much_for_disseminations_is_no_limit_for_saturated_cells():
 
 
 def test_runs_that_were_nearly_late_make_rounds_longer_but_not_without_end():
-    pace = Pace()
+    pace = LoadController()
     pace.learn(0.04, SHORTEST_S)
     assert pace.round_of(cell()) == pytest.approx(2 * SHORTEST_S)
     for _ in range(9):
@@ -171,7 +171,7 @@ def test_runs_that_were_nearly_late_make_rounds_longer_but_not_without_end():
 def test_runs_on_time_make_it_no_faster_than_the_processors_allow(used, then):
     runs = pd.DataFrame({"start_ns": [0] * 100, "stop_ns": 5 * 10**9})
     for given in (cell(), saturated(16)):
-        pace = Pace()
+        pace = LoadController()
         paced = pace.set(given)
         sending_s = 5 if given.run.kind == "saturated" else 100 * spacing_s(paced)
         pace.learn(ON_TIME, SHORTEST_S)
@@ -180,12 +180,12 @@ def test_runs_on_time_make_it_no_faster_than_the_processors_allow(used, then):
 
 
 def test_a_long_run_that_leaves_the_processors_idle_keeps_the_pace():
-    pace = Pace()
+    pace = LoadController()
     pace.leave_room(pace.set(cell()), pd.DataFrame({"start_ns": [0], "stop_ns": 10**10}), 1.0)
     assert pace.datagrams_per_s == START
 
 
 def test_a_cell_with_a_load_of_its_own_says_nothing_about_the_pace():
-    pace = Pace()
+    pace = LoadController()
     pace.leave_room(pace.set(cell("run.concurrent=1")), pd.DataFrame({"run": [1]}), 9.0)
     assert pace.datagrams_per_s == START

@@ -22,7 +22,7 @@ def test_a_slash_after_the_address_of_the_scheduler_does_not_matter(
     monkeypatch.setattr(dask_cluster, "_dask", lambda _: SimpleNamespace(Client=client))
     with (
         pytest.raises(dask_cluster.ClusterError, match="no scheduler answers"),
-        dask_cluster.joined("tcp://127.0.0.1:8786/", None, simulated=True),
+        dask_cluster.connect_workers("tcp://127.0.0.1:8786/", None, simulated=True),
     ):
         pass
     assert asked == ["tcp://127.0.0.1:8786"]

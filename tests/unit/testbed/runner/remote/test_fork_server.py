@@ -19,8 +19,8 @@ from testbed.runner.remote import fork_server, job
 
 WORKER = """
 import pathlib, sys
-from testbed.runner.remote import fork_server as starter
-starter.run(pathlib.Path(sys.argv[1]))
+from testbed.runner.remote import fork_server
+fork_server.run(pathlib.Path(sys.argv[1]))
 """
 
 
@@ -85,7 +85,7 @@ def test_one_starter_serves_job_after_job_whatever_becomes_of_them(tmp_path):
 
 def test_a_starter_is_replaced_if_the_code_has_changed(tmp_path, monkeypatch):
     first = parent(tmp_path)
-    monkeypatch.setattr(provenance, "code", partial(str, "another"))
+    monkeypatch.setattr(provenance, "code_hash", partial(str, "another"))
     assert parent(tmp_path) != first
     assert not os.path.exists(f"/proc/{first}")
 

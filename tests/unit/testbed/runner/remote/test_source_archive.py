@@ -12,14 +12,14 @@ from testbed import commit
 from testbed.records import provenance
 from testbed.runner.remote import source_archive
 
-ROOT = Path(__file__).parents[4]
+ROOT = Path(__file__).parents[5]
 
 SAY = """
 import sys
-from testbed.records import provenance as metadata
-from testbed.runner.remote import source_archive as bundle
-print(metadata.__file__, metadata.code())
-open("bundle.tar.gz", "wb").write(bundle.pack())
+from testbed.records import provenance
+from testbed.runner.remote import source_archive
+print(provenance.__file__, provenance.code_hash())
+open("bundle.tar.gz", "wb").write(source_archive.pack())
 """
 
 
@@ -36,7 +36,7 @@ def test_a_wheel_sends_what_a_clone_sends(tmp_path: Path) -> None:
     )
     file, code = said.stdout.split()
     assert Path(file).is_relative_to(tmp_path)
-    assert code == provenance.code()
+    assert code == provenance.code_hash()
     sent = contents((tmp_path / "bundle.tar.gz").read_bytes())
     assert sent == contents(source_archive.pack())
     assert {*commit.SET_UP, "testbed/experiment/shipped/latency.toml"} <= set(sent)

@@ -49,7 +49,7 @@ def test_whole_trials_are_neither_done_again_nor_counted_twice(
     monkeypatch.setattr(
         provenance, "_run", lambda _: ""
     )  # asks other programs, which take their time
-    monkeypatch.setattr(provenance, "code", lambda *_: "this")
+    monkeypatch.setattr(provenance, "code_hash", lambda *_: "this")
     monkeypatch.setattr(sweep, "Workers", Here)
     simulated: list[int] = []
     simulate = sweep._simulated
@@ -74,11 +74,11 @@ def test_whole_trials_are_neither_done_again_nor_counted_twice(
         shutil.rmtree(folder)
         state.rename(folder)
         place = plan.folder(folder)
-        wholes.append(len(run_directory.whole_runs(place)))
+        wholes.append(len(run_directory.complete_runs(place)))
         simulated.clear()
         assert swept() == undisturbed
         assert len(simulated) == 2 - wholes[-1]
-        assert len(run_directory.whole_runs(place)) == 2
+        assert len(run_directory.complete_runs(place)) == 2
         assert not list(place.glob(f"*/{PARTIAL}*"))
     assert {*wholes} == {0, 1, 2}, "killed before, between and after"
     assert wholes == sorted(wholes)

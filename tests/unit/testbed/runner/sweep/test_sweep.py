@@ -87,7 +87,7 @@ def test_what_is_whole_is_not_done_again(tmp_path: Path) -> None:
     assert second.resumed == 3
     assert kept < {row["run_dir"] for row in second.rows}
     assert without_places(second) == without_places(first)
-    assert len(run_directory.whole_runs(second.folder)) == 4
+    assert len(run_directory.complete_runs(second.folder)) == 4
     assert not list(second.folder.glob(f"**/{PARTIAL}*"))
 
 
@@ -113,11 +113,11 @@ def test_runs_of_other_code_or_format_are_not_mixed(tmp_path: Path) -> None:
 def test_code_is_another_when_a_file_of_it_has_changed(tmp_path: Path) -> None:
     mine = tmp_path / "mine.py"
     mine.write_text("a = 1")
-    codes = [provenance.code(), provenance.code([str(mine)])]
+    codes = [provenance.code_hash(), provenance.code_hash([str(mine)])]
     mine.write_text("a = 2")
-    codes.append(provenance.code([str(mine)]))
+    codes.append(provenance.code_hash([str(mine)]))
     assert len(set(codes)) == 3
-    assert codes[0] == provenance.code()
+    assert codes[0] == provenance.code_hash()
 
 
 @pytest.mark.parametrize(
@@ -188,7 +188,7 @@ def test_trials_that_disturb_each_other_are_done_again_by_fewer_workers(
     found = swept(tmp_path, emulated_as(monkeypatch, LATE), workers=2)
     assert 1 <= len(found.notes) <= 2, "the two that ran at once, or one and then the next alone"
     assert "(100% of the runs of a cell late): continuing with 1" in found.notes[0]
-    assert len(run_directory.whole_runs(found.folder)) == 4
+    assert len(run_directory.complete_runs(found.folder)) == 4
     assert [row["trial"] for row in found.rows] == [0, 1, 2, 3]
 
 
@@ -206,7 +206,7 @@ def test_a_late_trial_that_a_kill_has_left_is_done_again(
         left = [sweep._emulated(trial, place) for trial in plan.trials[:2]]
     found = swept(tmp_path, emulated_as(monkeypatch, "h3 died"), workers=2)
     assert found.resumed == 0
-    whole = [manifest.parent for manifest in run_directory.whole_runs(found.folder)]
+    whole = [manifest.parent for manifest in run_directory.complete_runs(found.folder)]
     assert len(whole) == 4 and not set(left) & set(whole)
 
 
@@ -227,7 +227,7 @@ def test_a_trial_that_its_protocol_voided_is_not_laid_to_the_others(
 
 
 def test_a_simulated_trial_is_never_late(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(health, "spoilt", lambda *_: True)
+    monkeypatch.setattr(health, "void_only_for_lateness", lambda *_: True)
     assert swept(tmp_path, workers=2).notes == []
 
 

@@ -6,7 +6,7 @@ import os
 import time
 from pathlib import Path
 
-from testbed.runner.validation._idle_work import Ahead
+from testbed.runner.validation._idle_work import IdleWork
 
 
 def fail() -> None:
@@ -23,7 +23,7 @@ def test_finished_tasks_are_answered_and_others_are_left(tmp_path: Path) -> None
         (tmp_path / "begun").touch()
         time.sleep(600)
 
-    with Ahead() as ahead:
+    with IdleWork() as ahead:
         tasks = {"C1.a": lambda: [1], "fails": fail, "yields": yields}
         ahead.begin({**tasks, "waits": wait, "never": lambda: 2})
         while not (tmp_path / "begun").exists():

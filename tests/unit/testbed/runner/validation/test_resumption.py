@@ -23,7 +23,7 @@ from testbed.records.schema_checks import RunError
 from testbed.reports.outcome import Outcome
 from testbed.runner import emulation
 from testbed.runner.validation import _plans, _resumption
-from testbed.runner.validation.entry import Work, validate
+from testbed.runner.validation.entry import PlanExecutor, validate
 from tests.crashes import states
 
 SETTINGS = ("nodes=8,16", "repeats=2", "rounds=2")
@@ -206,9 +206,9 @@ def test_wherever_a_validation_is_killed_it_redoes_what_was_under_way_and_no_mor
     names = [step.name for step in plan.steps]
     folder = tmp_path / "results"
 
-    def carried_out(ledger: _resumption.Ledger, folder: Path) -> dict[str, Path]:
+    def carried_out(ledger: _resumption.ResumeLog, folder: Path) -> dict[str, Path]:
         with ledger:
-            Work(plan, ledger, folder, Progress()).carry_out(plan.steps)
+            PlanExecutor(plan, ledger, folder, Progress()).carry_out(plan.steps)
             ledger.finish()
         return ledger.whole
 
@@ -262,10 +262,10 @@ def _lines(state: Path) -> list[str]:
 def test_a_changed_file_is_other_code(tmp_path: Path) -> None:
     mine = tmp_path / "mine.py"
     mine.write_text("one")
-    before = provenance.code([mine])
-    assert provenance.code([mine]) == before
+    before = provenance.code_hash([mine])
+    assert provenance.code_hash([mine]) == before
     mine.write_text("two")
-    assert provenance.code([mine]) != before
+    assert provenance.code_hash([mine]) != before
 
 
 def test_the_ledger_is_lines_of_json(interrupted: Path) -> None:
@@ -279,7 +279,7 @@ def test_a_resumed_validation_says_what_an_earlier_version_ran_twice(
     tmp_path: Path, ran: list[str], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     with monkeypatch.context() as patch:
-        patch.setattr(claims, "settle", _interrupt)
+        patch.setattr(claims, "decide_claims", _interrupt)
         with pytest.raises(KeyboardInterrupt):
             judged(tmp_path, seed=5)
     (ledger,) = tmp_path.glob("validation/unfinished*")

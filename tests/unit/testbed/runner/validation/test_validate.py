@@ -10,7 +10,7 @@ import pytest
 
 from testbed import experiment
 from testbed.analysis import claims
-from testbed.analysis.verdicts.model_samples import Engines
+from testbed.analysis.verdicts.model_samples import ModelSampler
 from testbed.analysis.verdicts.verdict import INCONCLUSIVE, NOT_RUN, SUPPORTED, VERIFIED
 from testbed.errors import UsageError
 from testbed.progress import Progress
@@ -59,7 +59,7 @@ def test_the_same_seed_gives_the_same_numbers(tmp_path: Path) -> None:
 def test_claims_judged_in_processes_of_their_own_find_what_they_find_in_one(
     tmp_path: Path,
 ) -> None:
-    rows = claims.judge(["C4", "C13", "C16"], [], None, Engines(3), left_out=["ack_implosion"])
+    rows = claims.judge(["C4", "C13", "C16"], [], None, ModelSampler(3), left_out=["ack_implosion"])
     apart = {(row.claim, row.part): row for row in judged(tmp_path).verdicts}
     together = {(row.claim, row.part): row for row in rows if row.evidence != "emulated"}
     assert together and together == {key: apart[key] for key in together}

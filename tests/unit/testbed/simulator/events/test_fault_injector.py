@@ -7,9 +7,9 @@ import pytest
 from agents.api import Action, Actions, NodeId, Send
 from testbed.experiment.faults import Fault
 from testbed.experiment.faults.kinds import KINDS, Kind
-from testbed.experiment.faults.sampling import Drawing
+from testbed.experiment.faults.sampling import FaultSampler
 from testbed.simulator.events.engine import Simulation
-from testbed.simulator.events.fault_injector import VirtualPlayer
+from testbed.simulator.events.fault_injector import SimulatedFaultInjector
 from testbed.simulator.events.unicast_paths import Network
 from tests.scripted import Word, play
 from topologies import star
@@ -28,8 +28,8 @@ def heard(fault: Fault, said: Action) -> list[set[NodeId]]:
     simulation = Simulation(
         network, play(script, groups=True), {}, seed=1, timing="sync", round_s=1.0, sources=[]
     )
-    timeline = Drawing([fault], network.graph, 1.0, ROUNDS).draw(1)
-    VirtualPlayer(simulation, [fault], timeline, seed=1, source=0).begin()
+    timeline = FaultSampler([fault], network.graph, 1.0, ROUNDS).draw(1)
+    SimulatedFaultInjector(simulation, [fault], timeline, seed=1, source=0).begin()
     simulation.advance(round((ROUNDS + 0.5) * 1e9))
     found: list[set[NodeId]] = [set() for _ in range(ROUNDS)]
     for node in simulation.nodes:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from agents.trace import Event
 from agents.wire import HEADER_BYTES
-from testbed.simulator.events.trace_recorder import DELIVER, NOTHING, Recorder, What
+from testbed.simulator.events.trace_recorder import DELIVER, NOTHING, EventFields, Recorder
 from tests.scripted import Word
 
 
@@ -13,7 +13,7 @@ def test_a_record_holds_what_happened_and_what_it_was_about() -> None:
     word = Word(3, 4, hop=5, round=6, body=b"1234")
     recorder.flat.extend((10, 1, int(Event.send), 2, 0, word))
     recorder.flat.extend((20, 2, int(Event.tick), -1, 7, NOTHING))
-    about = What(origin=3, sequence=4, hop=6, parent=1)
+    about = EventFields(origin=3, sequence=4, hop=6, parent=1)
     recorder.flat.extend((30, 2, int(Event.deliver), -1, 8, about))
     records, hosts = recorder.finish()
     names = ["run", "time_ns", "event", "peer", "type", "origin", "sequence"]
@@ -46,6 +46,6 @@ def test_a_run_without_events_has_no_records() -> None:
 
 def test_a_protocol_may_give_whole_numbers_as_floats():
     kept = Recorder()
-    kept.flat.extend((5, 0, DELIVER, -1, 1, What(origin=0, hop=4 / 2)))
+    kept.flat.extend((5, 0, DELIVER, -1, 1, EventFields(origin=0, hop=4 / 2)))
     records, _ = kept.finish()
     assert records["hop"].tolist() == [2]

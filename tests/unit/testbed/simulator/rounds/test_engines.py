@@ -25,19 +25,19 @@ from testbed.analysis.theory.push_chain import push_chain
 from testbed.analysis.theory.push_pull_chain import push_pull_chain
 from testbed.errors import UsageError
 from testbed.simulator.rounds import compiled, counts, uniform
-from testbed.simulator.rounds.curves import Outcome, join
-from testbed.simulator.rounds.parameters import Mixing
+from testbed.simulator.rounds.curves import InfectionCurves, join
+from testbed.simulator.rounds.parameters import EpidemicParameters
 
 FAMILY = 1e-3
 
 
-def spread_compiled(mixing: Mixing, runs: int = 1, seed: int = 0) -> Outcome:
+def spread_compiled(mixing: EpidemicParameters, runs: int = 1, seed: int = 0) -> InfectionCurves:
     """The compiled loop, which `uniform.spread` takes for large groups only."""
     seeds = np.random.SeedSequence(seed).spawn(runs)
     return join(mixing.alive, [compiled.spread(mixing, each) for each in seeds])
 
 
-ENGINES: dict[str, Callable[..., Outcome]] = {
+ENGINES: dict[str, Callable[..., InfectionCurves]] = {
     "uniform": uniform.spread,
     "compiled": spread_compiled,
     "counts": counts.spread,
@@ -68,7 +68,9 @@ def test_one_round_is_a_step_of_the_exact_chain(engine: str, protocol: str) -> N
     for setting in SETTINGS:
         chain = chain_of(24, protocol, setting)
         for sources in (1, 9, 15):
-            mixing = Mixing(nodes=24, protocol=protocol, sources=sources, max_rounds=1, **setting)
+            mixing = EpidemicParameters(
+                nodes=24, protocol=protocol, sources=sources, max_rounds=1, **setting
+            )
             infected = ENGINES[engine](mixing, 1000, seed=1).infected[:, 1]
             seen = np.bincount(infected, minlength=chain.alive + 1)
             p_values.append(g_test(seen, chain.kernel[sources]))
@@ -83,7 +85,9 @@ def test_times_to_all_and_to_half_have_their_exact_distributions(
     p_values = []
     for setting in SETTINGS:
         chain = chain_of(24, protocol, setting)
-        outcome = ENGINES[engine](Mixing(nodes=24, protocol=protocol, **setting), 1000, seed=2)
+        outcome = ENGINES[engine](
+            EpidemicParameters(nodes=24, protocol=protocol, **setting), 1000, seed=2
+        )
         for times, exact in (
             (outcome.rounds_to_all, chain.rounds_to_all()),
             (outcome.rounds_to_half, chain.rounds_to_half()),
@@ -103,7 +107,7 @@ def test_the_engines_agree_at_a_size_that_no_chain_reaches(protocol: str) -> Non
         {"crashed": 1000},
     ]
     for setting in settings:
-        mixing = Mixing(nodes=5000, protocol=protocol, **setting)
+        mixing = EpidemicParameters(nodes=5000, protocol=protocol, **setting)
         nodes = uniform.spread(mixing, 150, seed=3)
         sampled = counts.spread(mixing, 150, seed=4)
         for one, other in (
@@ -117,7 +121,7 @@ def test_the_engines_agree_at_a_size_that_no_chain_reaches(protocol: str) -> Non
 
 @pytest.mark.parametrize("own_rounds", [1, 3])
 def test_the_engines_agree_when_nodes_fall_silent(own_rounds: int) -> None:
-    mixing = Mixing(nodes=300, fan_out=2, own_rounds=own_rounds, loss_ratio=0.1)
+    mixing = EpidemicParameters(nodes=300, fan_out=2, own_rounds=own_rounds, loss_ratio=0.1)
     nodes = uniform.spread(mixing, 1000, seed=5)
     sampled = counts.spread(mixing, 1000, seed=6)
     assert nodes.residue.max() > 0.0
@@ -127,7 +131,9 @@ def test_the_engines_agree_when_nodes_fall_silent(own_rounds: int) -> None:
 
 @pytest.mark.parametrize("engine", list(ENGINES))
 def test_infect_and_die_goes_extinct_as_a_branching_process(engine: str) -> None:
-    mixing = Mixing(nodes=8000, fan_out=4, loss_ratio=0.5, own_rounds=1, replacement=True)
+    mixing = EpidemicParameters(
+        nodes=8000, fan_out=4, loss_ratio=0.5, own_rounds=1, replacement=True
+    )
     outcome = ENGINES[engine](mixing, 400, seed=7)
     died = int((outcome.infected[:, -1] < 800).sum())
     assert binomtest(died, 400, infect_and_die_extinction(4, 0.5)).pvalue > FAMILY
@@ -138,7 +144,7 @@ def test_infect_and_die_goes_extinct_as_a_branching_process(engine: str) -> None
 
 @pytest.mark.parametrize("engine", list(ENGINES))
 def test_crashes_end_it_as_a_branching_process(engine: str) -> None:
-    mixing = Mixing(nodes=8000, fan_out=2, crash_ratio=0.2)
+    mixing = EpidemicParameters(nodes=8000, fan_out=2, crash_ratio=0.2)
     outcome = ENGINES[engine](mixing, 400, seed=8)
     died = int((outcome.infected[:, -1] < 800).sum())
     assert binomtest(died, 400, crash_extinction(2, 0.2)).pvalue > FAMILY
@@ -147,7 +153,7 @@ def test_crashes_end_it_as_a_branching_process(engine: str) -> None:
 def test_every_ipv4_address_is_infected_as_the_mean_field_says() -> None:
     nodes = 2**32
     for protocol in CHAINS:
-        mixing = Mixing(nodes=nodes, protocol=protocol, fan_out=2, sources=10**6)
+        mixing = EpidemicParameters(nodes=nodes, protocol=protocol, fan_out=2, sources=10**6)
         infected = counts.spread(mixing, 2, seed=9).infected
         expected = mean_field(protocol, nodes, 8, 2, sources=10**6)
         # A million sources leave fluctuations of about 1 in 1000.
@@ -156,23 +162,25 @@ def test_every_ipv4_address_is_infected_as_the_mean_field_says() -> None:
 
 
 def test_sends_are_those_of_the_nodes_that_gossip() -> None:
-    push = uniform.spread(Mixing(nodes=50, fan_out=3), 20, seed=10)
+    push = uniform.spread(EpidemicParameters(nodes=50, fan_out=3), 20, seed=10)
     going = push.infected[:, :-1] < 50
     assert (np.diff(push.sends) == np.where(going, 3 * push.infected[:, :-1], 0)).all()
-    pull = counts.spread(Mixing(nodes=50, fan_out=2, protocol="pull", crashed=10), 20, seed=10)
+    pull = counts.spread(
+        EpidemicParameters(nodes=50, fan_out=2, protocol="pull", crashed=10), 20, seed=10
+    )
     going = pull.infected[:, :-1] < 40
     assert (np.diff(pull.sends) == np.where(going, 80, 0)).all()
 
 
 def test_a_node_gossips_exactly_its_own_rounds() -> None:
     for engine in ENGINES.values():
-        outcome = engine(Mixing(nodes=1000, own_rounds=4, loss_ratio=1.0), 3, seed=11)
+        outcome = engine(EpidemicParameters(nodes=1000, own_rounds=4, loss_ratio=1.0), 3, seed=11)
         assert outcome.total_sends.tolist() == [4, 4, 4]
         assert outcome.rounds_to_all.tolist() == [np.inf] * 3
 
 
 def test_the_same_seed_gives_the_same_runs_bit_for_bit() -> None:
-    mixing = Mixing(nodes=1000, fan_out=2, loss_ratio=0.3)
+    mixing = EpidemicParameters(nodes=1000, fan_out=2, loss_ratio=0.3)
     for engine in ENGINES.values():
         one, same, other = engine(mixing, 30, 12), engine(mixing, 30, 12), engine(mixing, 30, 13)
         assert (one.infected == same.infected).all()
@@ -181,7 +189,7 @@ def test_the_same_seed_gives_the_same_runs_bit_for_bit() -> None:
 
 
 def test_more_runs_repeat_the_fewer_of_the_counts_engine() -> None:
-    mixing = Mixing(nodes=1000)
+    mixing = EpidemicParameters(nodes=1000)
     few, more = counts.spread(mixing, 3, seed=1), counts.spread(mixing, 9, seed=1)
     assert (few.rounds_to_all == more.rounds_to_all[:3]).all()
 
@@ -192,7 +200,9 @@ def test_the_compiled_loop_draws_the_same_on_any_number_of_cores(
 ) -> None:
     monkeypatch.setattr(compiled, "SHARE", 1 << 12)
     seed = np.random.SeedSequence(1)
-    mixing = Mixing(nodes=50_001, protocol=protocol, fan_out=2, loss_ratio=0.3, crash_ratio=0.1)
+    mixing = EpidemicParameters(
+        nodes=50_001, protocol=protocol, fan_out=2, loss_ratio=0.3, crash_ratio=0.1
+    )
     alone = compiled.spread(mixing, seed, keep_nodes=True)
     for cores in (2, 5):
         with ThreadPoolExecutor(cores) as threads:
@@ -203,7 +213,7 @@ def test_the_compiled_loop_draws_the_same_on_any_number_of_cores(
 
 def test_a_large_group_is_drawn_by_the_compiled_loop(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(uniform, "COMPILED_FROM", 600_000)
-    mixing = Mixing(nodes=300_000, fan_out=2)
+    mixing = EpidemicParameters(nodes=300_000, fan_out=2)
     by_the_loop = spread_compiled(mixing, 2, seed=3)
     assert (uniform.spread(mixing, 2, seed=3).sends == by_the_loop.sends).all()
     assert uniform.spread(mixing, 1, seed=3).total_sends != by_the_loop.total_sends[0]
@@ -213,14 +223,14 @@ def test_a_small_group_needs_no_compiler_and_a_large_one_no_cache() -> None:
     """Numba refuses to cache when it can write neither beside the module nor anywhere else."""
     code = (
         "import sys, numpy as np;"
-        "from testbed.simulator.rounds.parameters import Mixing;"
+        "from testbed.simulator.rounds.parameters import EpidemicParameters;"
         "from testbed.simulator.rounds import uniform;"
-        "uniform.spread(Mixing(nodes=10_000));"
+        "uniform.spread(EpidemicParameters(nodes=10_000));"
         "assert 'numba' not in sys.modules;"
         "from numba.core import caching;"
         "caching.CacheImpl._locator_classes = [];"
         "from testbed.simulator.rounds import compiled;"
-        "found = compiled.spread(Mixing(nodes=50), np.random.SeedSequence(1));"
+        "found = compiled.spread(EpidemicParameters(nodes=50), np.random.SeedSequence(1));"
         "assert found.infected[0, -1] == 50"
     )
     done = subprocess.run([sys.executable, "-c", code], capture_output=True, text=True)
@@ -235,7 +245,7 @@ def test_every_nodes_round_of_infection_adds_up_to_the_curve(
         monkeypatch.setattr(uniform, "COMPILED_FROM", 0)
         monkeypatch.setattr(uniform, "_BLOCK", 100)
     outcome = uniform.spread(
-        Mixing(nodes=200, crashed=20, protocol="push_pull"), 5, seed=14, keep_nodes=True
+        EpidemicParameters(nodes=200, crashed=20, protocol="push_pull"), 5, seed=14, keep_nodes=True
     )
     assert outcome.infected_round is not None
     for run in range(5):
@@ -247,7 +257,7 @@ def test_every_nodes_round_of_infection_adds_up_to_the_curve(
 
 
 def test_a_group_in_many_blocks_still_gives_every_run() -> None:
-    outcome = uniform.spread(Mixing(nodes=100_000, fan_out=4), 5, seed=15)
+    outcome = uniform.spread(EpidemicParameters(nodes=100_000, fan_out=4), 5, seed=15)
     assert outcome.runs == 5
     assert len({tuple(curve) for curve in outcome.infected}) == 5
     assert (outcome.infected[:, -1] == 100_000).all()
@@ -270,9 +280,9 @@ def test_a_group_in_many_blocks_still_gives_every_run() -> None:
 )
 def test_a_setting_outside_its_domain_is_refused(setting: dict[str, Any], message: str) -> None:
     with pytest.raises(UsageError, match=message):
-        Mixing(**setting)
+        EpidemicParameters(**setting)
 
 
 def test_a_group_larger_than_the_memory_is_refused_with_the_size_that_fits() -> None:
     with pytest.raises(UsageError, match=r"nodes = 1099511627776 .*up to \d+ nodes fit.*counts"):
-        uniform.spread(Mixing(nodes=2**40))
+        uniform.spread(EpidemicParameters(nodes=2**40))

@@ -7,7 +7,7 @@ import numpy as np
 from agents import registry
 from agents.protocols.push_pull import PushPullCall, PushPullItem
 from testbed.simulator.events.engine import Simulation
-from testbed.simulator.events.trace_recorder import SEND, What
+from testbed.simulator.events.trace_recorder import SEND, EventFields
 from testbed.simulator.events.unicast_paths import Network
 from testbed.simulator.rounds.median import spread
 from topologies.graph import Graph, Router
@@ -25,7 +25,7 @@ def transmissions(seed: int) -> int:
     assert run.infected == NODES and not run.failures
     told = (PushPullCall.TYPE, PushPullItem.TYPE)
     return sum(
-        row[2] == SEND and not isinstance(row[5], What) and row[5].TYPE in told
+        row[2] == SEND and not isinstance(row[5], EventFields) and row[5].TYPE in told
         for row in run.recorder.rows()
     )
 

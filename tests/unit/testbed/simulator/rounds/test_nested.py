@@ -14,8 +14,8 @@ import pytest
 from testbed.analysis.stats.estimates import g_test, same_distribution
 from testbed.errors import UsageError
 from testbed.simulator.rounds import nested, uniform
-from testbed.simulator.rounds.nested import Nested, two_subnets
-from testbed.simulator.rounds.parameters import Mixing
+from testbed.simulator.rounds.nested import NestedParameters, two_subnets
+from testbed.simulator.rounds.parameters import EpidemicParameters
 
 
 def choices(levels: tuple[tuple[int, ...], ...], aware: bool) -> np.ndarray:
@@ -55,7 +55,7 @@ LEVELS = [
 def test_targets_follow_the_rule_of_every_level(
     levels: tuple[tuple[int, ...], ...], aware: bool
 ) -> None:
-    setting = Nested(levels=levels, aware=aware)
+    setting = NestedParameters(levels=levels, aware=aware)
     table = choices(levels, aware)
     assert table.sum(axis=1) == pytest.approx(np.ones(setting.nodes))
     starts, sizes = nested._groups(setting)
@@ -100,7 +100,7 @@ def exact_rounds(
 def test_time_to_all_has_its_exact_distribution(
     levels: tuple[tuple[int, ...], ...], loss_ratio: float
 ) -> None:
-    outcome, _ = nested.spread(Nested(levels=levels, loss_ratio=loss_ratio), 3000, seed=1)
+    outcome, _ = nested.spread(NestedParameters(levels=levels, loss_ratio=loss_ratio), 3000, seed=1)
     exact = exact_rounds(levels, True, loss_ratio, 15)
     cells = np.append(np.diff(exact, prepend=0.0), 1.0 - exact[-1])
     seen = np.bincount(np.minimum(outcome.rounds_to_all, 16).astype(int), minlength=17)
@@ -108,8 +108,10 @@ def test_time_to_all_has_its_exact_distribution(
 
 
 def test_uniform_targets_over_groups_are_the_uniform_engine() -> None:
-    one, _ = nested.spread(Nested(levels=((20, 30),), aware=False, fan_out=2), 800, seed=2)
-    other = uniform.spread(Mixing(nodes=50, fan_out=2, replacement=True), 800, seed=3)
+    one, _ = nested.spread(
+        NestedParameters(levels=((20, 30),), aware=False, fan_out=2), 800, seed=2
+    )
+    other = uniform.spread(EpidemicParameters(nodes=50, fan_out=2, replacement=True), 800, seed=3)
     assert same_distribution(one.rounds_to_all, other.rounds_to_all) > 1e-3
 
 
@@ -117,7 +119,9 @@ def test_uniform_targets_over_groups_are_the_uniform_engine() -> None:
 def test_saturated_subnets_send_their_fan_out_across_in_each_round(
     subnets: int, fan_out: int
 ) -> None:
-    setting = Nested(levels=((16,) * subnets,), fan_out=fan_out, saturated=True, max_rounds=500)
+    setting = NestedParameters(
+        levels=((16,) * subnets,), fan_out=fan_out, saturated=True, max_rounds=500
+    )
     _, crossings = nested.spread(setting, 4, seed=4)
     per_round = crossings[:, 1:, 0]
     sd = np.sqrt(subnets * fan_out * (1 - 1 / 16) / per_round.size)
@@ -125,25 +129,25 @@ def test_saturated_subnets_send_their_fan_out_across_in_each_round(
 
 
 def test_sites_of_subnets_let_out_one_message_a_group_at_every_level() -> None:
-    setting = Nested(levels=((8,) * 8, (32, 32)), saturated=True, max_rounds=1000)
+    setting = NestedParameters(levels=((8,) * 8, (32, 32)), saturated=True, max_rounds=1000)
     _, crossings = nested.spread(setting, 2, seed=5)
     assert crossings[:, 1:].mean(axis=(0, 1)) == pytest.approx([8, 2], rel=0.06)
 
 
 def test_crossings_are_counted_before_loss() -> None:
-    lossy = Nested(levels=two_subnets(20), loss_ratio=1.0, saturated=True, max_rounds=400)
+    lossy = NestedParameters(levels=two_subnets(20), loss_ratio=1.0, saturated=True, max_rounds=400)
     _, crossings = nested.spread(lossy, 2, seed=6)
     assert crossings.sum() / 800 == pytest.approx(2.0, rel=0.15)
 
 
 def test_crashed_nodes_are_never_infected_and_the_rest_are() -> None:
-    outcome, _ = nested.spread(Nested(levels=((20, 20),), crashed=12), 30, seed=7)
+    outcome, _ = nested.spread(NestedParameters(levels=((20, 20),), crashed=12), 30, seed=7)
     assert outcome.alive == 28
     assert (outcome.infected[:, -1] == 28).all()
 
 
 def test_the_same_seed_gives_the_same_runs_bit_for_bit() -> None:
-    setting = Nested(levels=two_subnets(41), fan_out=2)
+    setting = NestedParameters(levels=two_subnets(41), fan_out=2)
     one, crossed = nested.spread(setting, 10, 8)
     same, crossed_too = nested.spread(setting, 10, 8)
     assert (one.infected == same.infected).all()
@@ -164,4 +168,4 @@ def test_the_same_seed_gives_the_same_runs_bit_for_bit() -> None:
 )
 def test_a_setting_outside_its_domain_is_refused(setting: dict[str, Any], message: str) -> None:
     with pytest.raises(UsageError, match=message):
-        Nested(**setting)
+        NestedParameters(**setting)

@@ -25,7 +25,7 @@ from testbed.analysis.theory.rumor import (
 )
 from testbed.errors import UsageError
 from testbed.simulator.rounds import rumor
-from testbed.simulator.rounds.rumor import Rumor
+from testbed.simulator.rounds.rumor import RumorParameters
 
 FAMILY = 1e-3
 
@@ -33,7 +33,7 @@ Node = tuple[str, int]  # ("s" | "hot" | "removed" | "dead", counter)
 
 
 def tries(
-    callers: list[int], taken: dict[int, int], setting: Rumor, attempt: int
+    callers: list[int], taken: dict[int, int], setting: RumorParameters, attempt: int
 ) -> Iterator[tuple[list[tuple[int, int]], float]]:
     """Every outcome of the callers' looking for partners, with its probability."""
     nodes = setting.nodes
@@ -63,7 +63,9 @@ def tries(
                 yield calls + more, share * next_share
 
 
-def cycle(state: tuple[Node, ...], setting: Rumor) -> Iterator[tuple[tuple[Node, ...], int, float]]:
+def cycle(
+    state: tuple[Node, ...], setting: RumorParameters
+) -> Iterator[tuple[tuple[Node, ...], int, float]]:
     """Every (next state, updates sent, probability)."""
     kinds = [kind for kind, _ in state]
     callers = [
@@ -117,7 +119,7 @@ def cycle(state: tuple[Node, ...], setting: Rumor) -> Iterator[tuple[tuple[Node,
                 yield tuple(after), len(flows), toss_weight
 
 
-def enumerate_runs(setting: Rumor) -> dict[tuple[int, int, int], float]:
+def enumerate_runs(setting: RumorParameters) -> dict[tuple[int, int, int], float]:
     """Probabilities of (never reached, updates up to 12, cycles up to 12)."""
     dead = setting.crashed
     start = [("hot", 0)] + [("s", 0)] * (setting.nodes - 1 - dead) + [("dead", 0)] * dead
@@ -175,7 +177,7 @@ SETTINGS: list[dict[str, Any]] = [
 def test_residue_updates_and_cycles_have_their_exact_joint_distribution(
     setting: dict[str, Any],
 ) -> None:
-    made = Rumor(**setting)
+    made = RumorParameters(**setting)
     exact = enumerate_runs(made)
     runs = 3000
     outcome = rumor.spread(made, runs, seed=1)
@@ -195,7 +197,9 @@ def test_residue_updates_and_cycles_have_their_exact_joint_distribution(
 @pytest.mark.parametrize("row", [row for row in PUBLISHED if row.table < 3], ids=str)
 def test_push_on_1000_sites_gives_the_published_tables(row: Row) -> None:
     blind = row.table == 2
-    outcome = rumor.spread(Rumor(nodes=SITES, k=row.k, feedback=not blind, coin=blind), 600, seed=2)
+    outcome = rumor.spread(
+        RumorParameters(nodes=SITES, k=row.k, feedback=not blind, coin=blind), 600, seed=2
+    )
     # Published to two digits, and of table 2 the paper's own averages are that uncertain.
     assert outcome.residue.mean() == pytest.approx(row.residue, rel=0.15)
     assert outcome.traffic.mean() == pytest.approx(row.traffic, abs=0.08)
@@ -207,7 +211,7 @@ def test_push_on_1000_sites_gives_the_published_tables(row: Row) -> None:
 
 @pytest.mark.parametrize("row", [row for row in PUBLISHED if row.table == 3][:2], ids=str)
 def test_pull_on_1000_sites_gives_the_published_table(row: Row) -> None:
-    outcome = rumor.spread(Rumor(nodes=SITES, k=row.k, protocol="pull"), 600, seed=2)
+    outcome = rumor.spread(RumorParameters(nodes=SITES, k=row.k, protocol="pull"), 600, seed=2)
     # At k = 2 the standard error of 600 runs is 5%.
     assert outcome.residue.mean() == pytest.approx(row.residue, rel=0.2)
     assert outcome.traffic.mean() == pytest.approx(row.traffic, abs=0.02)
@@ -218,15 +222,15 @@ def test_pull_on_1000_sites_gives_the_published_table(row: Row) -> None:
 @pytest.mark.parametrize("k", [1, 2])
 def test_coin_comes_near_the_differential_equations(k: int) -> None:
     # Cycles are not continuous time: the residue is up to a fifth below that of the equations.
-    feedback = rumor.spread(Rumor(nodes=1000, k=k, coin=True), 300, seed=3).residue.mean()
+    feedback = rumor.spread(RumorParameters(nodes=1000, k=k, coin=True), 300, seed=3).residue.mean()
     assert 0.8 * feedback_coin_residue(k) < feedback < feedback_coin_residue(k)
-    blind = rumor.spread(Rumor(nodes=1000, k=k, coin=True, feedback=False), 300, seed=4)
+    blind = rumor.spread(RumorParameters(nodes=1000, k=k, coin=True, feedback=False), 300, seed=4)
     assert blind.residue.mean() == pytest.approx(blind_coin_residue(k), rel=0.06)
 
 
 @pytest.mark.parametrize("setting", [{"k": 2}, {"k": 1, "coin": True}, {"k": 2, "feedback": False}])
 def test_any_push_leaves_e_to_the_minus_traffic(setting: dict[str, Any]) -> None:
-    outcome = rumor.spread(Rumor(nodes=1000, **setting), 300, seed=5)
+    outcome = rumor.spread(RumorParameters(nodes=1000, **setting), 300, seed=5)
     assert outcome.residue.mean() == pytest.approx(
         residue_of_traffic(outcome.traffic.mean()), rel=0.04
     )
@@ -234,29 +238,32 @@ def test_any_push_leaves_e_to_the_minus_traffic(setting: dict[str, Any]) -> None
 
 def test_a_connection_limit_makes_push_better_within_its_bound_and_pull_worse() -> None:
     free, limited = (
-        rumor.spread(Rumor(nodes=1000, k=2, limit=limit), 200, seed=6) for limit in (None, 1)
+        rumor.spread(RumorParameters(nodes=1000, k=2, limit=limit), 200, seed=6)
+        for limit in (None, 1)
     )
     m = limited.traffic.mean()
     assert residue_of_limited_traffic(m) < limited.residue.mean() < residue_of_traffic(m)
     assert limited.residue.mean() < free.residue.mean()
     pull, limited_pull = (
-        rumor.spread(Rumor(nodes=1000, k=2, limit=limit, protocol="pull"), 100, seed=7)
+        rumor.spread(RumorParameters(nodes=1000, k=2, limit=limit, protocol="pull"), 100, seed=7)
         for limit in (None, 1)
     )
     assert limited_pull.residue.mean() > 5 * pull.residue.mean()
 
 
 def test_the_published_delay_counts_a_node_once_for_each_that_reaches_it() -> None:
-    push = rumor.spread(Rumor(nodes=1000, k=2), 200, seed=8)
+    push = rumor.spread(RumorParameters(nodes=1000, k=2), 200, seed=8)
     assert push.t_ave_published.mean() == pytest.approx(12.1, abs=0.06)
     assert push.t_ave.mean() == pytest.approx(9.96, abs=0.06)
-    pull = rumor.spread(Rumor(nodes=1000, k=2, protocol="pull"), 50, seed=9)
+    pull = rumor.spread(RumorParameters(nodes=1000, k=2, protocol="pull"), 50, seed=9)
     reached = 1000 * (1 - pull.residue)
     assert pull.t_ave_published * reached == pytest.approx(pull.t_ave * (reached - 1))
 
 
 def test_a_rumour_that_reaches_nobody_has_no_delay() -> None:
-    outcome = rumor.spread(Rumor(nodes=5, feedback=False, loss_ratio=1.0, k=3), 4, seed=10)
+    outcome = rumor.spread(
+        RumorParameters(nodes=5, feedback=False, loss_ratio=1.0, k=3), 4, seed=10
+    )
     assert np.isnan(outcome.t_ave).all()
     assert outcome.t_last.tolist() == [0.0] * 4
     assert outcome.residue.tolist() == [0.8] * 4
@@ -264,7 +271,7 @@ def test_a_rumour_that_reaches_nobody_has_no_delay() -> None:
 
 
 def test_the_same_seed_gives_the_same_runs_bit_for_bit() -> None:
-    setting = Rumor(nodes=300, k=2, protocol="push_pull", limit=1, hunts=1)
+    setting = RumorParameters(nodes=300, k=2, protocol="push_pull", limit=1, hunts=1)
     one, same = rumor.spread(setting, 20, 11), rumor.spread(setting, 20, 11)
     assert (one.traffic == same.traffic).all()
     assert (one.t_ave == same.t_ave).all()
@@ -285,4 +292,4 @@ def test_the_same_seed_gives_the_same_runs_bit_for_bit() -> None:
 )
 def test_a_setting_outside_its_domain_is_refused(setting: dict[str, Any], message: str) -> None:
     with pytest.raises(UsageError, match=message):
-        Rumor(**setting)
+        RumorParameters(**setting)

@@ -14,7 +14,7 @@ from testbed.simulator.sandbox import watchdog
 from testbed.simulator.sandbox.schedule import Schedule
 from testbed.teaching.checker import diagnosis, promises, target_choice
 from testbed.teaching.checker.counterexample import smallest
-from testbed.teaching.checker.task import Question, Task
+from testbed.teaching.checker.task import Requirements, Task
 from testbed.teaching.grading import assignment
 
 SOLUTIONS = tomllib.loads(Path(__file__).with_name("solutions.toml").read_text(encoding="utf-8"))
@@ -59,7 +59,7 @@ def test_a_model_answer_has_no_findings(tmp_path: Path, name: str) -> None:
     chosen = assignment.load(name)
     file = tmp_path / f"{name}.py"
     file.write_text(assignment.answer(chosen))
-    assert diagnosis.examined(Task(registry.load(str(file)), chosen.question)).findings == []
+    assert diagnosis.diagnose(Task(registry.load(str(file)), chosen.question)).findings == []
 
 
 @pytest.mark.usefixtures("impatient")
@@ -87,7 +87,7 @@ def test_the_smallest_run_ends_where_the_mistake_shows(tmp_path: Path) -> None:
 
 @pytest.mark.parametrize("name", registry.names())
 def test_no_shipped_protocol_has_a_mistake_of_any_gossip(name: str) -> None:
-    assert [*target_choice.test(Task(registry.load(name), Question()))] == []
+    assert [*target_choice.test(Task(registry.load(name), Requirements()))] == []
 
 
 def test_a_strange_message_that_names_the_next_multicast_of_a_node_is_no_fault(
@@ -99,7 +99,7 @@ def test_a_strange_message_that_names_the_next_multicast_of_a_node_is_no_fault(
     often = tuple((number / 5, 0) for number in range(9))
     for seed in range(10):
         schedule = Schedule(seed=seed, nodes=3, multicasts=often)
-        assert promises.hostile_wrong(plugin, schedule) == []
+        assert promises.broken_under_fuzzing(plugin, schedule) == []
 
 
 # The command

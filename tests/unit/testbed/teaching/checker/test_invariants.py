@@ -5,18 +5,18 @@ from __future__ import annotations
 import pytest
 
 from agents.api import MessageId
-from testbed.simulator.sandbox.driver import Happening
+from testbed.simulator.sandbox.driver import HistoryEntry
 from testbed.teaching.checker.invariants import violations
 
 
-def history(text: str) -> list[Happening]:
+def history(text: str) -> list[HistoryEntry]:
     """`1:deliver:2`: node 1 delivers multicast 2 of node 0; `1.1:` is its second life."""
-    found = [Happening(0.0, node, 0, "start") for node in range(2)]
+    found = [HistoryEntry(0.0, node, 0, "start") for node in range(2)]
     for word in text.split():
         who, kind, *number = word.split(":")
         node, _, life = who.partition(".")
         id = MessageId(0, int(number[0])) if number else None
-        found.append(Happening(1.0, int(node), int(life or 0), kind, id))
+        found.append(HistoryEntry(1.0, int(node), int(life or 0), kind, id))
     return found
 
 

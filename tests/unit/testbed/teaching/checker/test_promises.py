@@ -18,7 +18,7 @@ from agents.protocols.tree import Tree
 from agents.registry import Plugin
 from agents.seeds import derive
 from testbed import cli
-from testbed.simulator.sandbox.driver import World
+from testbed.simulator.sandbox.driver import Sandbox
 from testbed.simulator.sandbox.schedule import Schedule, draw
 from testbed.teaching.checker import promises, purity, report
 from testbed.teaching.checker.invariants import violations
@@ -168,7 +168,7 @@ def test_delivery_is_promised_where_losses_end_before_the_tries_do(
 
     def missed(lossy_s: float) -> bool:
         schedule = Schedule(nodes=6, loss_ratio=1.0, calm_s=lossy_s)
-        played = World(plugin, promises.options(plugin, schedule, values), schedule)
+        played = Sandbox(plugin, promises.options(plugin, schedule, values), schedule)
         played.advance(lossy_s + promises.SETTLE_S)
         return bool(violations(played.history, fifo=True, reliable=True))
 
@@ -183,7 +183,7 @@ def test_values_stored_come_back_and_nothing_else_does() -> None:
         on_stored=lambda self, key, value: heard.append((key, value)),
     )
     schedule = Schedule(multicasts=())
-    world = World(plugin, promises.options(plugin, schedule, {}), schedule)
+    world = Sandbox(plugin, promises.options(plugin, schedule, {}), schedule)
     world._crash(2)
     world._start(2)
     assert heard == [("k", b"v")]
@@ -249,8 +249,8 @@ def test_the_command_is_content_with_a_shipped_protocol(
         ("import random", "line 1: imports random"),
         ("from random import choice", "line 1: imports random.choice"),
         (
-            "from agents.runtime.udp_driver import Runner",
-            "line 1: imports agents.runtime.udp_driver.Runner",
+            "from agents.runtime.udp_driver import UdpDriver",
+            "line 1: imports agents.runtime.udp_driver.UdpDriver",
         ),
         ("from . import other", "line 1: imports .other"),
         ("x = 1\nprint(x)", "line 2: calls print"),

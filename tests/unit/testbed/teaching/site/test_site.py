@@ -35,7 +35,7 @@ from testbed.teaching.site import (
     write,
 )
 
-ROOT = Path(__file__).parents[4]
+ROOT = Path(__file__).parents[5]
 WHISPER = skeletons.WHISPER.read_text("utf-8")
 
 
@@ -209,7 +209,8 @@ def test_the_archive_has_all_that_the_browser_needs(site: Path, tmp_path: Path) 
     code = (
         f"import sys; sys.modules.update(dict.fromkeys({pyodide_bundle.MISSING}));"
         f"sys.path.insert(0, {str(tmp_path / 'project')!r});"
-        f"from testbed.teaching.site import run_button as answers; print(answers.answer({json.dumps(question)!r}))"
+        f"from testbed.teaching.site import run_button; "
+        f"print(run_button.answer({json.dumps(question)!r}))"
     )
     run = [sys.executable, "-I", "-S", "-c", code]  # without the libraries of this environment
     done = subprocess.run(run, capture_output=True, text=True)

@@ -15,7 +15,7 @@ import pytest
 pytestmark = pytest.mark.network
 
 ROOT = Path(__file__).parents[2]
-CODE = "from testbed.emulator.lab import parent_watch as ancestors; print(len(ancestors.watched()))"
+CODE = "from testbed.emulator.lab import parent_watch; print(len(parent_watch.watched()))"
 WAIT = '"$@"; exit $?'
 
 
@@ -74,12 +74,12 @@ SESSION = """
 import os, signal, subprocess, sys
 command = '''
 import os, sys
-from testbed.emulator.lab import parent_watch as ancestors
+from testbed.emulator.lab import parent_watch
 print("up", flush=True)
 sys.stdin.readline()
 try:
-    print(len(ancestors.watched()))
-except ancestors.OrphanError:
+    print(len(parent_watch.watched()))
+except parent_watch.OrphanError:
     print("orphan")
 '''
 above = subprocess.Popen(
@@ -125,8 +125,9 @@ def test_who_was_killed_before_the_command_looked_has_left_it_an_orphan(
 
 
 def test_a_command_that_starts_as_an_orphan_ends_at_once() -> None:
-    code = "import sys; from testbed import __main__ as m\nfrom testbed.emulator.lab import parent_watch as ancestors\n"
-    code += "ancestors._orphaned = lambda pid, parent: True\nsys.exit(m.main())"
+    code = "import sys; from testbed import __main__ as m\n"
+    code += "from testbed.emulator.lab import parent_watch\n"
+    code += "parent_watch._orphaned = lambda pid, parent: True\nsys.exit(m.main())"
     done = subprocess.run([sys.executable, "-c", code], cwd=ROOT, capture_output=True, text=True)
     assert done.returncode == 129
     assert done.stderr.count("\n") == 1 and "nohup" in done.stderr
@@ -136,10 +137,10 @@ def test_what_was_held_is_watched_though_it_has_ended(named: Path) -> None:
     """Between the start of a command and that of its lab."""
     code = """
 import os, select, signal
-from testbed.emulator.lab import parent_watch as ancestors
-ancestors.hold()
+from testbed.emulator.lab import parent_watch
+parent_watch.watch_ancestors()
 os.kill(os.getppid(), signal.SIGKILL)
-(descriptor,) = ancestors.held()
+(descriptor,) = parent_watch.held()
 select.select([descriptor], [], [], 10)
 print(select.select([descriptor], [], [], 0)[0] == [descriptor])
 """

@@ -229,12 +229,12 @@ def test_a_signal_while_the_lab_is_made_reaches_the_payload() -> None:
     code = """
 import os, signal, sys, time
 from testbed.emulator import lab
-from testbed.emulator.lab import init_process as world
+from testbed.emulator.lab import init_process
 
 def interrupted():
     os.kill(0, signal.SIGINT)
 
-world._loopback_up = interrupted
+init_process._loopback_up = interrupted
 sys.exit(lab.run(lambda: time.sleep(60) or 0))
 """
     process = subprocess.Popen([sys.executable, "-c", code], cwd=ROOT, start_new_session=True)

@@ -1,0 +1,45 @@
+"""The real network: Linux namespaces, driven by Mininet's classes.
+
+`lab/` makes private namespaces for a command, and `network/` builds routers, hosts and links in
+them. `shaping/` adds loss and delay, and `counters/` counts packets at the routers. `hosts/` runs
+an agent on every host and injects faults, and `programs/` does the same for other programs.
+`shell/` is Mininet's command line, and `topology_files` reads users' topologies. `kernel/` has the
+system calls below all of them.
+"""
+
+from typing import TYPE_CHECKING
+
+from agents._imports import lazy_exports
+
+__all__ = [
+    "Bridge",
+    "CPULimitedHost",
+    "Host",
+    "Intf",
+    "Link",
+    "Network",
+    "Node",
+    "OSPFRouter",
+    "Router",
+    "TCIntf",
+    "TCLink",
+    "Topo",
+]
+
+if TYPE_CHECKING:
+    from testbed.emulator.network import (
+        Bridge,
+        CPULimitedHost,
+        Host,
+        Intf,
+        Link,
+        Network,
+        Node,
+        OSPFRouter,
+        Router,
+        TCIntf,
+        TCLink,
+        Topo,
+    )
+else:
+    __getattr__ = lazy_exports(__name__, __all__, "network")
