@@ -50,7 +50,7 @@ def plan(
 def write(parts: Checkpoints, folder: Path) -> Path:
     """Makes the run directory of a run that is complete, below `folder`. Returns its path.
 
-    Raises `KeptElsewhere` if the directory had to be written elsewhere, see `run_directory.keep`.
+    Raises `KeptElsewhere` if the directory had to be written elsewhere, see `write_run`.
     """
     manifest = unfinished.manifest(parts)
     health = unfinished.health(parts, parts.table("runs"))

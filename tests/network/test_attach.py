@@ -29,9 +29,9 @@ from testbed.emulator.kernel import namespaces
 from testbed.emulator.lab import attach
 
 def main():
-    networks = {name: namespaces.new_network() for name in ("h1", "h2")}
+    networks = {name: namespaces.new_netns() for name in ("h1", "h2")}
     for name, network in networks.items():
-        with namespaces.entered(network):
+        with namespaces.in_netns(network):
             subprocess.run(["ip", "link", "add", f"{name}-eth0", "type", "veth"], check=True)
     if "bare" not in sys.argv:
         attach.register(networks, {"h1": "10.0.0.1", "h2": "10.0.0.2", "r0": None})

@@ -13,9 +13,9 @@ import pytest
 from testbed import experiment
 from testbed.analysis import metrics
 from testbed.analysis.verdicts import user_protocols
-from testbed.emulator import programs
 from testbed.emulator.hosts.session import SessionError
 from testbed.emulator.kernel import namespaces
+from testbed.experiment.programs import catalog
 from testbed.progress import Progress
 from testbed.records import run_directory
 from testbed.records.tables import RunTables
@@ -310,7 +310,7 @@ def test_inn_and_our_news_server_feed_each_other(tmp_path, monkeypatch, inn) -> 
     monkeypatch.setenv("PATH", str(inn), prepend=":")
     folder = inn.parents[3]
     (folder / "mixed.py").write_text(MIXED)
-    shipped = Path(programs.__file__).parent
+    shipped = catalog.FOLDER
     text = (shipped / "inn.toml").read_text()
     heard = r"""delivered = '(?:\+ \S+ <|"deliver": ")(?P<id>\w+)'"""
     text = re.sub("^delivered = .*$", lambda _: heard, text, flags=re.MULTILINE)

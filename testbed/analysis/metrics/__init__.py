@@ -13,9 +13,9 @@ A file may also be one metric of its own name, with `UNIT`, `OF` ("run" or "batc
 `@metric(..., traced=True)` marks a metric that counts sends, receipts or hops. Nobody writes these
 down for programs, so it is missing for their runs.
 
-`@metric(..., needs=streams.some)` names a condition on the tables. Where it is false, the metric is
-missing for all runs, and is not computed. Most metrics apply to one kind of run only, and computing
-all of them would take most of the time after a small run.
+`@metric(..., needs=streams.has_streams)` names a condition on the tables. Where it is false, the
+metric is missing for all runs, and is not computed. Most metrics apply to one kind of run only, and
+computing all of them would take most of the time after a small run.
 
 A metric returns a series, indexed by run, or with a row for each row of `batches`. It is NaN where
 the metric does not apply, and infinite for something that never happened.

@@ -276,7 +276,7 @@ def test_a_command_loads_only_the_libraries_that_it_needs(
     code = (
         "import sys\n"
         "def command(*arguments):\n"
-        "    from testbed.cli import exits, main\n"
+        "    from testbed.cli import commands, main\n"
         "    commands.simulate.in_lab = lambda work, *_, **kept: work()\n"
         "    main(arguments)\n"
         f"{call}\n"
@@ -315,7 +315,7 @@ def shown():
         raise KeyboardInterrupt
     yield Watching()
 
-progress.shown = shown
+progress.progress_bar = shown
 sys.modules[f"testbed.cli.commands.{sys.argv[1]}"].in_lab = lambda work, *_, **kept: work()
 main(sys.argv[1:])
 """
