@@ -141,7 +141,7 @@ def test_a_dead_link_asked_of_a_script_is_dead() -> None:
 
 
 def test_a_script_under_sudo_leaves_no_files_of_root_behind(tmp_path: Path) -> None:
-    for package in ("topologies", "testbed"):
+    for package in ("agents", "topologies", "testbed"):
         shutil.copytree(ROOT / package, tmp_path / package, ignore=_no_bytecode)
     (tmp_path / ".venv").symlink_to(ROOT / ".venv")
     command = [SYSTEM_PYTHON, str(tmp_path / "topologies/star.py"), "--hosts", "4", "-c", "nodes"]
