@@ -15,6 +15,7 @@ from testbed.records import provenance, run_directory
 from testbed.records.atomic_files import PARTIAL
 from testbed.runner import sweep
 from testbed.runner._process_pool import Answer
+from testbed.runner.sweep import entry
 from testbed.runner.sweep.plan import Trial
 from tests.crashes import states
 
@@ -50,15 +51,15 @@ def test_whole_trials_are_neither_done_again_nor_counted_twice(
         provenance, "_run", lambda _: ""
     )  # asks other programs, which take their time
     monkeypatch.setattr(provenance, "code_hash", lambda *_: "this")
-    monkeypatch.setattr(sweep, "Workers", Here)
+    monkeypatch.setattr(entry, "Workers", Here)
     simulated: list[int] = []
-    simulate = sweep._simulated
+    simulate = entry._simulated
 
     def counted(trial: Trial, place: Path) -> Path:
         simulated.append(trial.index)
         return simulate(trial, place)
 
-    monkeypatch.setattr(sweep, "_simulated", counted)
+    monkeypatch.setattr(entry, "_simulated", counted)
     settings = ("nodes=4", "protocol=push")
     plan = sweep.prepare("latency", ("fan_out=1,2",), simulated=True, settings=settings, repeats=1)
     folder = tmp_path / "results"

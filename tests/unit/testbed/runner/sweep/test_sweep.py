@@ -21,7 +21,7 @@ from testbed.records.atomic_files import PARTIAL, ResultsError
 from testbed.records.fidelity import health
 from testbed.runner import simulation, sweep
 from testbed.runner._process_pool import Answer
-from testbed.runner.sweep import Sweep
+from testbed.runner.sweep import Sweep, entry
 from testbed.runner.sweep import plan as plans
 from testbed.runner.sweep.plan import Plan, Trial
 
@@ -146,7 +146,7 @@ def test_a_trial_that_fails_ends_the_sweep_with_its_error(
     def fail(trial: Trial, place: Path) -> Path:
         raise TestbedError("the disk is full")
 
-    monkeypatch.setattr(sweep, "_simulated", fail)
+    monkeypatch.setattr(entry, "_simulated", fail)
     with pytest.raises(TestbedError, match="the disk is full"):
         swept(tmp_path, workers=2)
 
@@ -154,7 +154,7 @@ def test_a_trial_that_fails_ends_the_sweep_with_its_error(
 def test_a_trial_that_is_killed_is_said_to_be(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(sweep, "_simulated", lambda *_: os.kill(os.getpid(), signal.SIGKILL))
+    monkeypatch.setattr(entry, "_simulated", lambda *_: os.kill(os.getpid(), signal.SIGKILL))
     with pytest.raises(TestbedError, match=r"^trial \d \(fan_out = \d, .*SIGKILL; is memory short"):
         swept(tmp_path)
 
@@ -163,7 +163,7 @@ def emulated_as(monkeypatch: pytest.MonkeyPatch, reason: str) -> Plan:
     """A plan of trials "on hosts", each voided for that reason."""
 
     def emulated(trial: Trial, place: Path) -> Path:
-        path = sweep._simulated(trial, place)
+        path = entry._simulated(trial, place)
         void = {
             "voided": True,
             "reasons": reason,
@@ -175,7 +175,7 @@ def emulated_as(monkeypatch: pytest.MonkeyPatch, reason: str) -> Plan:
         (path / "health.json").write_text(json.dumps(state))
         return path
 
-    monkeypatch.setattr(sweep, "_emulated", emulated)
+    monkeypatch.setattr(entry, "_emulated", emulated)
     return planned(simulated=False)
 
 
@@ -203,7 +203,7 @@ def test_a_late_trial_that_a_kill_has_left_is_done_again(
 ) -> None:
     plan = emulated_as(monkeypatch, LATE)
     with plans.opened(plan, tmp_path) as place:
-        left = [sweep._emulated(trial, place) for trial in plan.trials[:2]]
+        left = [entry._emulated(trial, place) for trial in plan.trials[:2]]
     found = swept(tmp_path, emulated_as(monkeypatch, "h3 died"), workers=2)
     assert found.resumed == 0
     whole = [manifest.parent for manifest in run_directory.complete_runs(found.folder)]
@@ -244,7 +244,7 @@ def test_another_folder_is_no_remedy_for_a_sweep_that_has_whole_trials(
     def refused(*_: object) -> None:
         raise ResultsError("full", ", or elsewhere")
 
-    monkeypatch.setattr(sweep, step, refused)
+    monkeypatch.setattr(entry, step, refused)
     with pytest.raises(ResultsError, match=f"^{words}$"):
         swept(tmp_path, planned("fan_out=1"))
 
