@@ -171,6 +171,7 @@ def _pool(law: str, cell: Mapping[str, Any]) -> NDArray[np.int64]:
 
 def _pairs(made: pd.DataFrame, pools: NDArray[np.int64]) -> dict[str, target_laws.Fit]:
     """The contacts within the pool of their sender, compared in pairs."""
+    made = made.sort_values("time_ns", kind="stable")
     first, size = pools[made["host"].to_numpy()].T
     peer = made["peer"].to_numpy(np.int64)
     inside = (peer >= first) & (peer < first + size) & (size > 2)
@@ -180,17 +181,15 @@ def _pairs(made: pd.DataFrame, pools: NDArray[np.int64]) -> dict[str, target_law
     host, run, nth, k, within = (made[name].to_numpy(np.int64) for name in names)
     distance = (peer - host) % size
     others = (size - 1).astype(float)
-    # Two nodes cannot both choose each of the nodes that one of them could: not itself.
-    common = others**2 / (size - 2)
     by_number, by_round = _key(run, first, nth), _key(run, first, k, within)
     # Contacts of one round that must differ cannot meet again.
     free = made["replacement"].to_numpy(dtype=bool) | (within == 0)
     return {
         "repeats": target_laws.equal_pairs(_key(run, host)[free], peer[free], others[free]),
         "other runs": target_laws.equal_pairs(_key(host, nth), peer, others),
-        "other nodes": target_laws.equal_pairs(by_number, peer, common),
+        "other nodes": target_laws.equal_pairs(by_number, peer, others, host),
         "other nodes, distances": target_laws.equal_pairs(by_number, distance, others),
-        "other nodes, by round": target_laws.equal_pairs(by_round, peer, common),
+        "other nodes, by round": target_laws.equal_pairs(by_round, peer, others, host),
         "other nodes, distances by round": target_laws.equal_pairs(by_round, distance, others),
     }
 

@@ -101,19 +101,29 @@ def fits(
     }
 
 
-def equal_pairs(groups: Ints, values: Ints, choices: Floats) -> Fit:
+def equal_pairs(groups: Ints, values: Ints, choices: Floats, own: Ints | None = None) -> Fit:
     """How many pairs of draws of the same group have equal values.
 
     `choices[i]` is the number of values, all equally likely, that draw i could have; it is the same
     within a group. Draws of several groups are independent, and so are any two draws of a group.
     Then the pairs are uncorrelated, which gives the variance. Several equal draws make many equal
     pairs at once, so the count is compared with a Poisson distribution of that mean and variance.
+
+    `own[i]` is the value that draw i cannot have, because no node chooses itself; it differs within
+    a group. The draws must then be in the order of time. A pair is left out if its earlier draw
+    chose the node of the later one. The share of these pairs cannot be computed from the size of
+    the group: in an epidemic, a node draws because it was chosen.
     """
-    _, first, sizes = np.unique(groups, return_index=True, return_counts=True)
+    _, first, group, sizes = np.unique(
+        groups, return_index=True, return_inverse=True, return_counts=True
+    )
     alike = np.unique(groups * (values.max(initial=0) + 1) + values, return_counts=True)[1]
-    equal, pairs = (float((n * (n - 1.0)).sum() / 2) for n in (alike, sizes))
-    chance = 1 / choices[first]
-    each = sizes * (sizes - 1.0) / 2 * chance
+    equal = float((alike * (alike - 1.0)).sum() / 2)
+    possible = sizes * (sizes - 1.0) / 2
+    if own is not None:
+        possible -= np.bincount(group[_draws_later(group, values, own)], minlength=len(sizes))
+    pairs, chance = possible.sum(), 1 / choices[first]
+    each = possible * chance
     expected, variance = float(each.sum()), float((each * (1 - chance)).sum())
     if variance <= 0:
         return Fit(0.0, 1, int(pairs))
@@ -122,6 +132,17 @@ def equal_pairs(groups: Ints, values: Ints, choices: Floats) -> Fit:
     fewer = scipy.special.gammaincc(equal * scale + 1, expected * scale)
     p = float(np.clip(2 * min(more, fewer), 1e-300, 1.0))
     return Fit(float(scipy.special.chdtri(1, p)), 1, int(pairs))
+
+
+def _draws_later(groups: Ints, values: Ints, own: Ints) -> NDArray[np.bool_]:
+    """For each draw, whether the node that it chose makes a later draw of the same group."""
+    base = groups * (max(values.max(initial=0), own.max(initial=0)) + 1)
+    order = np.argsort(base + own)
+    place = np.searchsorted((base + own)[order], base + values)
+    other = order[place.clip(max=len(order) - 1)]
+    chosen = (groups[other] == groups) & (own[other] == values)
+    later: NDArray[np.bool_] = chosen & (other > np.arange(len(order)))
+    return later
 
 
 def _fit(drawn: Ints, expected: Floats) -> Fit:

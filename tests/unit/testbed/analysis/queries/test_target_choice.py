@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Collection, Iterator
 from random import Random
 from typing import Any
 
@@ -40,12 +40,16 @@ def events(draw: Draw, answers: bool) -> Iterator[dict[str, Any]]:
 
 
 def p_values(draw: Draw, answers: bool = False) -> pd.Series[float]:
+    return fitted(pd.DataFrame(events(draw, answers)), NODES)
+
+
+def fitted(table: pd.DataFrame, nodes: int) -> pd.Series[float]:
     columns = {"cell": 0, "protocol": "mine", "kind": "dissemination", "voided": False}
     options = {"fan_out": FAN_OUT, "replacement": True, "retention": "forever", "faults": ""}
-    runs = pd.DataFrame({"run": range(1, RUNS + 1), **columns, **options})
-    table = pd.DataFrame(events(draw, answers)).assign(sequence=1)
+    runs = pd.DataFrame({"run": table["run"].unique(), **columns, **options})
+    table = table.assign(sequence=1)
     table["event"] = table["event"].astype("category")
-    cell = {"index": 0, "topology": "two_subnets", "nodes": NODES, "parameters": {}}
+    cell = {"index": 0, "topology": "two_subnets", "nodes": nodes, "parameters": {}}
     none = pd.DataFrame()
     tables = RunTables({"experiment": {"cells": [cell]}}, {}, runs, table, *[none] * 4)
     return fits_of(tables, "mine", "uniform").set_index("table")["p"]
@@ -96,3 +100,32 @@ def every_other_round(rng: Random, run: int, me: int, k: int) -> list[int]:
 )
 def test_wrong_contacts_do_not(table: str, wrong: Draw) -> None:
     assert p_values(wrong)[table] < 1e-6
+
+
+def epidemics(runs: int, sharing: Collection[int] = ()) -> pd.DataFrame:
+    """Push among 8 nodes in free timing, so a node draws only after another one has chosen it.
+    The `sharing` nodes have random sources with the same seed."""
+    rng, rows = Random(1), []
+    for run in range(runs):
+        phases = sorted((rng.randrange(1000), me) for me in range(8))
+        sources = {me: Random(run) for me in sharing}
+        infected, k = {rng.randrange(8)}, 0
+        while len(infected) < 8:
+            for phase, me in phases:
+                rows.append((run, me, 1000 * k + phase, "tick", -1))
+                for _ in range(FAN_OUT if me in infected else 0):
+                    target = sources.get(me, rng).choice([n for n in range(8) if n != me])
+                    rows.append((run, me, 1000 * k + phase, "send", target))
+                    infected.add(target)
+            k += 1
+    table = pd.DataFrame(rows, columns=["run", "host", "time_ns", "event", "peer"])
+    return table.assign(type=7, origin=0)
+
+
+def test_nodes_that_draw_because_they_were_chosen_share_no_source() -> None:
+    assert fitted(epidemics(6000), 8).min() > 1e-3
+
+
+@pytest.mark.parametrize(("runs", "sharing"), [(10, range(8)), (300, (2, 3))])
+def test_nodes_of_an_epidemic_that_share_a_source_are_noticed(runs, sharing) -> None:
+    assert fitted(epidemics(runs, sharing), 8)["other nodes"] < 1e-6
