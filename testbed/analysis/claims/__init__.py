@@ -1,7 +1,7 @@
 """The claims that the testbed judges. Each file is a claim.
 
 A claim file has `CLAIM`, a `testbed.analysis.verdicts.claim.Claim` with everything that is
-registered before the first run, and `predict(conditions)`, which returns the expected value of each
+fixed before each validation, and `predict(conditions)`, which returns the expected value of each
 part. `judge(tables, stand_in)` returns findings on runs, and `model(engines)` returns findings on
 samples of the simulation engines. A file has one of them or both. `judge` of this package turns the
 findings of several claims into verdicts.

@@ -1,5 +1,4 @@
-"""The data that a claim file registers before the first run: the claim, its parts and their
-margins."""
+"""The data that a claim file fixes before a validation: the claim, its parts and their margins."""
 
 from __future__ import annotations
 

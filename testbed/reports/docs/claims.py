@@ -26,8 +26,9 @@ PAGE = Path(__file__).parents[3] / "docs" / "claims.md"
 
 HEAD = """# Claims
 
-`make docs` writes this page from the files in `testbed/analysis/claims/`, which were registered
-before the first run. The last section has the verdicts of the newest validations.
+`make docs` writes this page from the files in `testbed/analysis/claims/`. Their rules are fixed
+before each validation; some have changed between validations. The last section has the verdicts of
+the newest validations.
 
 The *lecture* is a set of slides on epidemic multicast, from a university course on distributed
 systems. Some sentences are not from the lecture; then the source names the paper or book.
