@@ -41,6 +41,7 @@ if TYPE_CHECKING:
     help="Judge NEW (a name, ./file.py or ./file.toml) by the claims about OLD; repeatable.",
 )
 @click.option("--hosts", is_flag=True, help="Stop if hosts cannot be emulated here.")
+@click.option("--simulate", is_flag=True, help="Judge by simulations, and emulate no hosts.")
 @cluster_options
 @set_option
 @seed_option()
@@ -54,6 +55,7 @@ def validate(
     resume: bool,
     replace: tuple[str, ...],
     hosts: bool,
+    simulate: bool,
     cluster: str | None,
     remote: str | None,
     settings: tuple[str, ...],
@@ -69,7 +71,8 @@ def validate(
     --quick takes some 3 minutes, the default half an hour, and --full hours. --full also judges
     claims without a number, such as `twins`, which compares runs on hosts with simulated ones.
 
-    Where hosts cannot be emulated, simulations judge the claims, as far as they can.
+    With --simulate, and where hosts cannot be emulated, simulations judge the claims, as far as
+    they can.
 
     Exits with 0 if all claims are supported, 3 if one is refuted, and 4 if one is inconclusive and
     none refuted. Some constants are expected to be refuted, so the exit status is usually 3 without
@@ -77,6 +80,9 @@ def validate(
     """
     from testbed.experiment import plugin_index
 
+    if simulate and (hosts or cluster or remote):
+        other = "--hosts" if hosts else "--cluster" if cluster else "--remote"
+        raise UsageError(f"--simulate judges without hosts, on this machine; leave out {other}")
     names = plugin_index.check_claims(claims, checks=variant == "full")
     stand_ins = dict(map(_pair, replace))
     check_results(results)
@@ -108,6 +114,8 @@ def validate(
         present(outcome, as_json, junit)
         return exit_code(outcome.verdicts, registered=registered)
 
+    if simulate:
+        return judge(on_hosts=False)
     if cluster or remote:
         from testbed.runner.remote import dask_cluster
 

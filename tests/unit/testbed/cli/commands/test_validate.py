@@ -1,7 +1,8 @@
-"""`testbed validate` where hosts cannot be emulated."""
+"""`testbed validate` without hosts."""
 
 from __future__ import annotations
 
+import json
 from pathlib import Path
 
 import pytest
@@ -37,3 +38,18 @@ def test_simulations_judge_and_one_line_names_the_remedy(
 def test_hosts_can_be_insisted_on(tmp_path: Path, capfd: pytest.CaptureFixture[str]) -> None:
     assert cli.main(["validate", "C18", "--quick", "--hosts", "--results", str(tmp_path)]) == 2
     assert capfd.readouterr().err == f"testbed: {REFUSED}\n"
+
+
+def test_simulations_can_be_asked_for_where_hosts_could_run(tmp_path, capfd, monkeypatch) -> None:
+    monkeypatch.setattr(doctor, "obstacle", lambda: None)
+    at = ["--results", str(tmp_path)]
+    assert cli.main(["validate", "C18", "--quick", "--simulate", "--seed", "1", *at]) == 0
+    assert "no hosts can be emulated" not in capfd.readouterr().err
+    (written,) = tmp_path.glob("validation/2*/verdicts.json")
+    assert {row["evidence"] for row in json.loads(written.read_text())["verdicts"]} == {"simulated"}
+
+
+@pytest.mark.parametrize("other", [["--hosts"], ["--cluster", "2"], ["--remote", "lab"]])
+def test_simulations_exclude_options_for_hosts(other, tmp_path, capfd) -> None:
+    assert cli.main(["validate", "C18", "--simulate", *other, "--results", str(tmp_path)]) == 2
+    assert capfd.readouterr().err.endswith(f"leave out {other[0]}\n")
