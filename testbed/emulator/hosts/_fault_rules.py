@@ -185,8 +185,9 @@ class FaultRules:
             text += [
                 self._addresses(f"side_{name}", sorted(side)),
                 f"add set bridge {TABLE} ports_{name} {{ type ifname; {_elements(ports)} }}",
-                f"add rule bridge {TABLE} out meta protocol @on_{place} oifname @ports_{name} "
-                f"ip saddr @hosts_{place} ip saddr != @side_{name} goto cut",
+                # After a look-up of the protocol in a set, nftables 1.1 must be told that it is IP.
+                f"add rule bridge {TABLE} out meta protocol @on_{place} meta protocol ip "
+                f"oifname @ports_{name} ip saddr @hosts_{place} ip saddr != @side_{name} goto cut",
             ]
         return text
 
