@@ -1,6 +1,6 @@
-"""Gives a wheel what only a clone has: the commit, and the files by which `testbed remote setup`
-sets up other machines. The packages beside `testbed` go into it, because other projects have
-packages of the same names. All else is in pyproject.toml.
+"""Gives a wheel and an sdist what only a clone has: the commit, and the files by which `testbed
+remote setup` sets up other machines. In a wheel, the packages beside `testbed` go into it, because
+other projects have packages of the same names. All else is in pyproject.toml.
 """
 
 import runpy
@@ -9,6 +9,9 @@ from pathlib import Path
 
 from setuptools import setup
 from setuptools.command.build_py import build_py
+from setuptools.command.sdist import sdist
+
+found = runpy.run_path("testbed/commit.py")
 
 
 class BuildWithClone(build_py):
@@ -17,7 +20,6 @@ class BuildWithClone(build_py):
     def run(self) -> None:
         super().run()
         if not self.editable_mode:
-            found = runpy.run_path("testbed/commit.py")
             package = Path(self.build_lib, "testbed")
             (package / found["RECORD"]).write_text(found["record"]())
             (package / "clone").mkdir(exist_ok=True)
@@ -30,4 +32,14 @@ class BuildWithClone(build_py):
             Path(self.build_lib, "gossip-testbed.pth").write_text("testbed/clone\n")
 
 
-setup(cmdclass={"build_py": BuildWithClone})
+class SdistWithClone(sdist):
+    """Packs the source with all that `BuildWithClone` reads."""
+
+    def make_release_tree(self, base_dir: str, files: list[str]) -> None:
+        super().make_release_tree(base_dir, sorted({*files, *found["SET_UP"]}))
+        record = Path(base_dir, "testbed", found["RECORD"])
+        record.unlink(missing_ok=True)  # it may be a hard link to the file of the clone
+        record.write_text(found["record"]())
+
+
+setup(cmdclass={"build_py": BuildWithClone, "sdist": SdistWithClone})

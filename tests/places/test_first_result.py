@@ -95,3 +95,14 @@ def test_a_container_without_privileges(clone: Path) -> None:
     judged = containers.run(["make", "validate"], clone, clone, online=True)
     assert judged.returncode == 0, f"{judged.stdout}\n{judged.stderr}"
     assert "verified (model)" in judged.stdout
+
+
+def test_a_wheel_that_was_built_of_the_sdist(tmp_path: Path, clone: Path) -> None:
+    uv, place, empty = Path(sys.prefix, "bin", "uv"), tmp_path / "venv", tmp_path / "empty"
+    done(uv, "build", "--system-certs", "--python", sys.executable, folder=clone)
+    (wheel,) = clone.glob("dist/*.whl")
+    done(sys.executable, "-m", "venv", "--without-pip", place, folder=tmp_path)
+    done(uv, "pip", "install", "--system-certs", "--python", place, wheel, folder=tmp_path)
+    shutil.rmtree(clone)
+    empty.mkdir()
+    assert "C1 form" in done(place / "bin" / "testbed", "validate", "C1", "--quick", folder=empty)

@@ -102,3 +102,22 @@ def test_a_wheel_carries_the_commit_that_it_was_built_from(clone: Path, tmp_path
     built = (tmp_path / "lib" / "testbed" / "commit.txt").read_text().strip()
     assert built == f"{git(clone, 'rev-parse', 'HEAD')} modified"  # pyproject.toml is
     assert (tmp_path / "lib" / "testbed" / "clone" / "setup.sh").exists()
+
+
+def test_an_sdist_has_the_commit_and_all_that_its_wheel_is_built_of(tmp_path: Path) -> None:
+    source = tmp_path / "source"
+    for name in ("testbed", *commit.BESIDE):
+        shutil.copytree(ROOT / name, source / name, ignore=shutil.ignore_patterns("__pycache__"))
+    for name in commit.SET_UP:
+        shutil.copy(ROOT / name, source)
+    git(source, "init", "-q")
+    git(source, "add", "-A")
+    git(source, "commit", "-qm", "first")
+    # As `uv build` does, it builds the wheel of the sdist.
+    uv = [Path(sys.prefix, "bin", "uv"), "build", "--python", sys.executable]
+    subprocess.run([*uv, "--no-build-isolation", "--offline", "-q"], cwd=source, check=True)
+    with zipfile.ZipFile(next(source.glob("dist/*.whl"))) as wheel:
+        recorded = wheel.read("testbed/commit.txt").decode()
+        assert {f"testbed/clone/{name}" for name in commit.SET_UP} <= set(wheel.namelist())
+    assert recorded == f"{git(source, 'rev-parse', 'HEAD')} clean\n"
+    assert commit.modified(source) is False
