@@ -2,6 +2,8 @@
 
 uv needs seconds for that, and pip needs minutes. So pip only fetches uv, and installs the libraries
 itself where uv does not run. uv does not read pip's configuration; this file passes it on.
+Only the settings that say how to fetch libraries count. Others, such as `user` or `target`, would
+install them outside `.venv`.
 
 setup.sh runs this file alone, so it imports nothing of the testbed.
 """
@@ -9,6 +11,7 @@ setup.sh runs this file alone, so it imports nothing of the testbed.
 from __future__ import annotations
 
 import ast
+import math
 import os
 import re
 import subprocess
@@ -40,11 +43,30 @@ SWITCHES = {"no-cache-dir": "--no-cache", "no-index": "--no-index"}
 VARIABLES = {
     "cert": "SSL_CERT_FILE",
     "client-cert": "SSL_CLIENT_CERT",
-    "default-timeout": "UV_HTTP_TIMEOUT",
     "proxy": "ALL_PROXY",
+    "retries": "UV_HTTP_RETRIES",
     "timeout": "UV_HTTP_TIMEOUT",
 }
 """The environment variables by which uv is told other settings of pip."""
+
+FETCHING = {
+    *VALUES,
+    *SWITCHES,
+    *VARIABLES,
+    *("cache-dir", "keyring-provider", "no-input", "no-proxy-env"),
+    *("resume-retries", "use-deprecated", "use-feature"),
+}
+"""The settings of pip that count."""
+
+WITHOUT_EFFECT = {
+    *("break-system-packages", "config-file", "disable-pip-version-check", "no-color"),
+    *("no-python-version-warning", "no-warn-script-location", "prefer-binary", "progress-bar"),
+    *("quiet", "require-virtualenv", "root-user-action", "verbose"),
+}
+"""Settings that would change nothing here. The user is told of all others that are left out."""
+
+ALIASES = {"default-timeout": "timeout", "pypi-url": "index-url"}
+YES = ("1", "on", "t", "true", "y", "yes")
 
 
 def main(locks: list[str]) -> int:
@@ -52,8 +74,12 @@ def main(locks: list[str]) -> int:
     pinned = requirements(locks)
     if find_spec("pip") is None:
         _unpack_pip()
-    if _has_uv() or (_by_pip([pinned["uv"]]) and _has_uv()):
-        options, variables = for_uv(_settings())
+    settings = _settings()
+    if left_out := sorted(settings.keys() - FETCHING - WITHOUT_EFFECT):
+        _say(f"these settings of pip are not used for .venv: {', '.join(left_out)}")
+    for_pip = _for_pip(settings)
+    if _has_uv() or (_by_pip([pinned["uv"]], for_pip) and _has_uv()):
+        options, variables = for_uv(settings)
         uv = [UV, "pip", "install", *options]
         if _installs([*uv, *_each("-r", locks)], variables) and _installs([*uv, *CLONE], variables):
             return 0
@@ -61,14 +87,14 @@ def main(locks: list[str]) -> int:
     else:
         _say("uv does not run here; using pip, which takes some minutes")
     pinned.pop("uv", None)
-    done = _by_pip(pinned.values()) and _installs([*PIP, "install", *UNAIDED, *CLONE])
-    return 0 if done else 1
+    clone = [*PIP, "install", *UNAIDED, *CLONE]
+    return 0 if _by_pip(pinned.values(), for_pip) and _installs(clone, for_pip) else 1
 
 
 UNAIDED = ("--no-deps", "--no-build-isolation")
 """Both programs install what the lock files name, and nothing else."""
 
-CLONE = ("--no-index", "--editable", ".")
+CLONE = ("--editable", ".")
 """The command `testbed`, which runs the code of this clone."""
 
 
@@ -88,24 +114,49 @@ def for_uv(settings: Mapping[str, str]) -> tuple[list[str], dict[str, str]]:
         if name == "find-links":  # pip ignores a missing folder, but uv stops
             values = [value for value in values if "://" in value or os.path.exists(value)]
         options += _each(option, values)
-    options += [option for name, option in SWITCHES.items() if name in settings]
+    if settings.get("no-index", "").lower() in YES:
+        options.append(SWITCHES["no-index"])
+    if "no-cache-dir" in settings:  # for pip, even "false" switches the cache off
+        options.append(SWITCHES["no-cache-dir"])
+    elif "cache-dir" in settings:
+        options += ["--cache-dir", os.path.expanduser(f"{settings['cache-dir']}/uv")]
+    if settings.get("keyring-provider") == "subprocess":
+        options += ["--keyring-provider", "subprocess"]
     requests = os.environ.get("REQUESTS_CA_BUNDLE") or os.environ.get("CURL_CA_BUNDLE")
     variables = {"SSL_CERT_FILE": requests} if requests else {}
-    return options, variables | {
-        variable: settings[name] for name, variable in VARIABLES.items() if name in settings
+    for name in VARIABLES.keys() & settings.keys():
+        variables[VARIABLES[name]] = os.path.expanduser(settings[name])
+    if "timeout" in settings:  # uv takes whole seconds only
+        variables[VARIABLES["timeout"]] = str(math.ceil(float(settings["timeout"])))
+    return options, variables
+
+
+def _for_pip(settings: Mapping[str, str]) -> dict[str, str]:
+    """The environment variables by which pip gets the settings that count, and reads no file."""
+    return {"PIP_CONFIG_FILE": os.devnull, "PIP_DISABLE_PIP_VERSION_CHECK": "1"} | {
+        f"PIP_{name.upper().replace('-', '_')}": settings[name]
+        for name in FETCHING & settings.keys()
     }
 
 
 def _settings() -> dict[str, str]:
     """pip's configuration, from its files and from the environment."""
-    listed = subprocess.run([*PIP, "config", "list"], stdout=subprocess.PIPE, text=True, check=True)
-    found = {}
-    for section in ("global.", "install.", ":env:."):  # the later ones replace the earlier ones
-        for line in listed.stdout.splitlines():
-            name, _, value = line.partition("=")
-            if name.startswith(section):
-                found[name.removeprefix(section)] = str(ast.literal_eval(value))
-    return found
+    # `pip config` obeys the settings too: with these, it would list only one file, or nothing.
+    all_files = dict.fromkeys(("PIP_GLOBAL", "PIP_QUIET", "PIP_SITE", "PIP_USER"), "0")
+    listed = subprocess.check_output(
+        [*PIP, "config", "list"], env=os.environ | all_files, text=True
+    )
+    given = [  # later settings replace earlier ones, unless they are empty
+        (name, str(ast.literal_eval(value)))
+        for section in ("global", "install")
+        for name, value in re.findall(rf"^{section}\.([^=]+)=(.*)", listed, re.M)
+    ]
+    given += [
+        (name.removeprefix("PIP_").lower().replace("_", "-"), value)
+        for name, value in os.environ.items()
+        if name.startswith("PIP_")
+    ]
+    return {ALIASES.get(name, name): value for name, value in given if value}
 
 
 def _unpack_pip() -> None:
@@ -127,21 +178,22 @@ def _has_uv() -> bool:
         return False
 
 
-def _by_pip(pinned: Iterable[str]) -> bool:
+def _by_pip(pinned: Iterable[str], variables: Mapping[str, str]) -> bool:
     lock = PLACE / "pip.lock"
     lock.write_text("\n".join(pinned) + "\n")
-    return _installs([*PIP, "install", "--require-hashes", *UNAIDED, "-r", str(lock)])
+    return _installs([*PIP, "install", "--require-hashes", *UNAIDED, "-r", str(lock)], variables)
 
 
-def _installs(command: list[str], variables: Mapping[str, str] | None = None) -> bool:
+def _installs(command: list[str], variables: Mapping[str, str]) -> bool:
     """Whether the command succeeded. `UNFINISHED` remains if it was interrupted while it changed
     libraries, but not if it could not fetch them."""
     libraries = Path(sysconfig.get_path("purelib"))
     was_unfinished, before = UNFINISHED.exists(), libraries.stat().st_mtime_ns
     UNFINISHED.touch()
+    others = {name: value for name, value in os.environ.items() if not name.startswith("PIP_")}
     done = False
     try:
-        done = subprocess.run(command, env={**os.environ, **(variables or {})}).returncode == 0
+        done = subprocess.run(command, env={**others, **variables}).returncode == 0
     finally:
         if not was_unfinished and (done or libraries.stat().st_mtime_ns == before):
             UNFINISHED.unlink()

@@ -103,6 +103,26 @@ def test_pip_installs_where_uv_cannot_be_had(environment: Environment) -> None:
     assert "uv does not run here; using pip" in done.stderr
 
 
+@pytest.mark.parametrize("with_uv", [True, False])
+def test_settings_that_would_install_elsewhere_are_left_out_and_named(
+    environment: Environment, with_uv: bool
+) -> None:
+    """`user` and `quiet` also change what `pip config list` prints."""
+    if with_uv:
+        environment.add_uv()
+    file, elsewhere = environment.folder / "pip.conf", environment.folder / "elsewhere"
+    file.write_text(
+        f"[global]\nquiet = 1\ntimeout = 7.5\nfind-links = {environment.wheels}\n"
+        f"[install]\ntarget = {elsewhere}\ndry-run = true\nrequire-hashes = true\n"
+    )
+    done = environment.install(PIP_CONFIG_FILE=str(file), PIP_USER="1", PIP_FIND_LINKS="")
+    assert done.returncode == 0, done.stderr
+    assert environment.holds("tiny")
+    assert not elsewhere.exists()
+    assert "not used for .venv: dry-run, require-hashes, target, user\n" in done.stderr
+    assert "uv failed" not in done.stderr, done.stderr
+
+
 def test_a_library_with_another_hash_is_refused_and_changes_nothing(
     environment: Environment,
 ) -> None:
@@ -136,6 +156,15 @@ def test_a_constraint_of_the_user_counts(environment: Environment) -> None:
         ({"no-cache-dir": "true"}, ["--no-cache"], {}),
         ({"cert": "/a.pem"}, [], {"SSL_CERT_FILE": "/a.pem"}),
         ({"proxy": "http://p:1"}, [], {"ALL_PROXY": "http://p:1"}),
+        ({"no-index": "Yes"}, ["--no-index"], {}),
+        ({"no-index": "false"}, [], {}),
+        ({"no-cache-dir": "false", "cache-dir": "/big"}, ["--no-cache"], {}),
+        ({"cache-dir": "~/big"}, ["--cache-dir", "/me/big/uv"], {}),
+        ({"keyring-provider": "subprocess"}, ["--keyring-provider", "subprocess"], {}),
+        ({"keyring-provider": "auto"}, [], {}),
+        ({"cert": "~/a.pem"}, [], {"SSL_CERT_FILE": "/me/a.pem"}),
+        ({"timeout": "7.5"}, [], {"UV_HTTP_TIMEOUT": "8"}),
+        ({"retries": "9"}, [], {"UV_HTTP_RETRIES": "9"}),
         ({"quiet": "1"}, [], {}),
     ],
 )
