@@ -21,6 +21,41 @@ fail() {
     exit 1
 }
 
+# Shows that a step goes on, with the newest line of its log: each second in a terminal, and else
+# twice a minute. It ends by itself when this script is gone.
+show_progress() {
+    seconds=0
+    while sleep 1 2>/dev/null && kill -0 $$ 2>/dev/null; do
+        seconds=$((seconds + 1))
+        [ -t 2 ] || [ $((seconds % 30)) -eq 0 ] || continue
+        newest=$(tail -n 1 "$log" | tr -cd '[:print:]' | cut -c 1-60)
+        if [ -t 2 ]; then
+            printf '\r\033[K  %s s  %s' "$seconds" "$newest" >&2
+        else
+            say "  $seconds s  $newest"
+        fi
+    done
+    rm -f "$log"
+}
+
+# step TEXT COMMAND...: shows the command's output only if it fails, and else only what it said
+# with "setup:" in front.
+step() {
+    say "$1"
+    shift
+    log=$(mktemp)
+    show_progress >/dev/null 9<&- &
+    progress=$!
+    status=0
+    "$@" >"$log" 2>&1 || status=$?
+    kill "$progress" 2>/dev/null || :
+    wait "$progress" 2>/dev/null || :
+    ! [ -t 2 ] || printf '\r\033[K' >&2
+    if [ "$status" -eq 0 ]; then sed -n '/^setup: /p' "$log"; else cat "$log"; fi >&2
+    rm -f "$log"
+    return "$status"
+}
+
 # For each Debian package: a command that it contains, and what the package is for.
 packages() {
     echo "nftables nft counts and drops packets in the routers' kernels"
@@ -108,6 +143,15 @@ apt_get() {
         apt-get -q -o DPkg::Lock::Timeout=300 -o Dpkg::Use-Pty=0 "$@"
 }
 
+# The package lists are only updated if the packages can't be fetched with those that are here.
+# A failed update may not matter, for example if one of several mirrors is broken.
+apt_install() {
+    apt_get install -y --no-install-recommends --download-only "$@" ||
+        apt_get update -o Acquire::Languages=none -o APT::Get::List-Cleanup=false ||
+        say "apt-get update failed; trying with the old package lists"
+    apt_get install -y --no-install-recommends "$@"
+}
+
 # Without these packages, simulations still work.
 install_packages() {
     name_packages "$1"
@@ -116,21 +160,15 @@ install_packages() {
         say "no apt-get here; install the programs of these Debian packages: $names"
         return
     elif [ "$(id -u)" -ne 0 ]; then
-        if ! command -v sudo >/dev/null; then
+        # sudo asks for the password now, before the line of progress would hide its question.
+        if ! command -v sudo >/dev/null || ! sudo env true; then
             say "packages missing: $names; as root: apt-get update && $command"
             return
         fi
         as_root=sudo
     fi
-    say "installing them: $as_root $command"
-    # The package lists are only updated if the packages can't be fetched with those that are here.
-    # A failed update may not matter, for example if one of several mirrors is broken.
     # shellcheck disable=SC2086
-    apt_get install -y --no-install-recommends --download-only $names >/dev/null 2>&1 ||
-        apt_get update -o Acquire::Languages=none -o APT::Get::List-Cleanup=false >&2 ||
-        say "apt-get update failed; trying with the old package lists"
-    # shellcheck disable=SC2086
-    apt_get install -y --no-install-recommends $names >&2 ||
+    step "installing them: ${as_root:+$as_root }$command" apt_install $names ||
         say "packages missing: $names; as root: apt-get update && $command"
 }
 
@@ -159,32 +197,36 @@ compile() {
     PYTHONDONTWRITEBYTECODE='' .venv/bin/python -c "import $1"
 }
 
+compile_libraries() {
+    compile "scipy.stats, numba.typed, matplotlib.backends.backend_svg" &
+    others=$!
+    compile "testbed.cli, testbed.runner.validation.entry, testbed.reports.plots._style, pyarrow.parquet" || return
+    # Otherwise each of the processes that run tests would compile these, all at the same time.
+    [ -z "$all" ] || compile "pytest, xdist.plugin, hypothesis.strategies, statsmodels.stats.multitest, distributed, paramiko" || return
+    wait "$others"
+}
+
 make_environment() {
     if [ -e .venv ] && ! [ -w .venv ]; then
         fail ".venv: belongs to $(stat -c %U .venv); remove it first: sudo rm -rf '$root/.venv'"
     fi
     rm -rf .venv-old
     if is_sound; then
-        say "bringing .venv up to date"
+        doing="bringing .venv up to date"
     else
         ! [ -e .venv ] || mv .venv .venv-old
         rm -rf .venv-old
         can_make_venv || fail "$python cannot make .venv; install the Debian package python$("$python" -c "$version")-venv"
-        say "making .venv with $python; about 240 MB of libraries to fetch"
+        doing="making .venv with $python; about 240 MB of libraries to fetch"
         "$python" -m venv --without-pip .venv
         : >.venv/.unfinished
     fi
     # shellcheck disable=SC2086
-    if ! .venv/bin/python testbed/_install_venv.py $locks >&2; then
+    if ! step "$doing" .venv/bin/python testbed/_install_venv.py $locks; then
         [ -e .venv/.unfinished ] || fail "some libraries could not be fetched; .venv is unchanged; try again"
         fail "the libraries could not be installed, see above; try again"
     fi
-    say "compiling the libraries"
-    compile "scipy.stats, numba.typed, matplotlib.backends.backend_svg" &
-    compile "testbed.cli, testbed.runner.validation.entry, testbed.reports.plots._style, pyarrow.parquet"
-    # Otherwise each of the processes that run tests would compile these, all at the same time.
-    [ -z "$all" ] || compile "pytest, xdist.plugin, hypothesis.strategies, statsmodels.stats.multitest, distributed, paramiko"
-    wait
+    step "compiling the libraries" compile_libraries || fail "a library cannot be imported, see above"
     printf '%s\n' "$place" "$inputs" "$locks" >.venv/.setup
     rm -f .venv/.unfinished
     say "ready; to use the command testbed: . .venv/bin/activate"

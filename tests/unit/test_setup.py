@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import pty
 import re
 import shutil
 import subprocess
@@ -10,6 +11,7 @@ import tomllib
 from pathlib import Path
 
 import pytest
+from packaging.version import Version
 
 ROOT = Path(__file__).parents[2]
 
@@ -31,6 +33,9 @@ case "$1 $2" in
     ;;
 testbed/_install_venv.py*)
     log "$@"
+    echo "Resolved 34 packages"
+    echo "${NOTE:-+ numpy}" >&2
+    sleep "${TAKES_S:-0}"
     case "${FAIL:-}" in fetching) exit 1 ;; installing) >.venv/.unfinished; exit 1 ;; esac
     ;;
 esac
@@ -38,7 +43,7 @@ esac
 LOGS = '#!/bin/sh\necho "$(basename "$0") $*" >>"$LOG"\n'
 NEEDED = (
     *("basename", "cat", "chmod", "cp", "cut", "dirname", "env", "flock", "id", "mkdir", "mv"),
-    *("rm", "sed", "sh", "sha256sum", "sort", "stat", "tr", "uname"),
+    *("mktemp", "rm", "sed", "sh", "sha256sum", "sleep", "sort", "stat", "tail", "tr", "uname"),
 )
 LOCKS = ("requirements.lock", "requirements-dev.lock")
 MAIN = f"testbed/_install_venv.py {LOCKS[0]}"
@@ -77,12 +82,15 @@ class Clone:
         for name in names:
             (self.bin / name).unlink()
 
-    def setup(self, *more: str, **environment: str) -> subprocess.CompletedProcess[str]:
+    def setup(
+        self, *more: str, stderr: int = subprocess.PIPE, **environment: str
+    ) -> subprocess.CompletedProcess[str]:
         self.log.write_text("")
         variables = {"PATH": str(self.bin), "LOG": str(self.log), "PYTHON": "python3"}
         command = [str(self.bin / "sh"), str(self.folder / "setup.sh"), *more]
+        variables |= {"TMPDIR": str(self.folder), **environment}
         return subprocess.run(
-            command, env={**variables, **environment}, capture_output=True, text=True, cwd="/"
+            command, env=variables, stdout=subprocess.PIPE, stderr=stderr, text=True, cwd="/"
         )
 
     def done(self) -> list[str]:
@@ -213,8 +221,44 @@ def test_package_lists_are_updated_only_if_packages_cannot_be_fetched(user: Clon
     user.program("sudo", LOGS + 'case "$*" in *download-only*) exit 100 ;; esac\n')
     (user.folder / ".venv" / ".setup").unlink()
     user.setup()
-    calls = [line for line in user.done() if line.startswith("sudo")]
+    calls = [line for line in user.done() if "apt-get" in line]
     assert ["update" in line for line in calls] == [False, True, False]
+
+
+def test_each_step_is_one_line_and_leaves_no_log(user: Clone) -> None:
+    user.program("sudo", '#!/bin/sh\nexec "$@"\n')
+    user.program("true", "#!/bin/sh\n")
+    user.program("apt-get", "#!/bin/sh\necho Unpacking nftables; echo debconf >&2\n")
+    done = user.setup()
+    assert done.stdout == ""
+    begun = [line.split()[1] for line in done.stderr.splitlines()]
+    assert begun == ["missing", "nftables:", "installing", "making", "compiling", "ready;"]
+    assert not list(user.folder.glob("tmp.*"))
+
+
+def test_a_step_that_fails_shows_its_whole_log(clone: Clone) -> None:
+    assert "Resolved 34 packages\n+ numpy\n" in clone.setup(FAIL="installing").stderr
+
+
+def test_a_note_of_a_step_is_shown_without_the_log(clone: Clone) -> None:
+    said = clone.setup(NOTE="setup: using pip").stderr
+    assert "setup: using pip\n" in said
+    assert "Resolved" not in said
+
+
+def test_a_terminal_shows_the_seconds_and_the_newest_line_of_a_step(clone: Clone) -> None:
+    screen, terminal = pty.openpty()
+    assert clone.setup(stderr=terminal, TAKES_S="2").returncode == 0
+    shown = os.read(screen, 4096).decode()
+    os.close(screen)
+    os.close(terminal)
+    assert "\r\033[K  1 s  + numpy\r\033[K" in shown
+
+
+def test_a_refusal_of_sudo_names_the_command_to_ask_for(user: Clone) -> None:
+    user.program("sudo", LOGS + "exit 1\n")
+    assert "as root: apt-get update && apt-get install" in user.setup().stderr
+    assert user.done() == ["sudo env true", VENV, MAIN]
 
 
 def test_packages_can_be_named_without_installing_them(clone: Clone) -> None:
@@ -322,6 +366,13 @@ def test_every_dependency_is_locked() -> None:
     wanted = [*project["dependencies"], *project["optional-dependencies"]["dev"]]
     names = {re.split(r"[<>=\[ ]", requirement)[0] for requirement in wanted}
     assert names <= set(locked())
+
+
+def test_the_oldest_uv_that_is_allowed_knows_system_certs() -> None:
+    """uv's changelog has the option under 0.11.0."""
+    group = tomllib.loads((ROOT / "pyproject.toml").read_text())["dependency-groups"]["setup"]
+    (oldest,) = [each.removeprefix("uv>=") for each in group if each.startswith("uv")]
+    assert Version("0.11") <= Version(oldest) <= Version(locked()["uv"].split()[0])
 
 
 @pytest.mark.parametrize("name", LOCKS)
