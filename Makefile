@@ -2,7 +2,7 @@
 
 bin := .venv/bin
 
-.PHONY: validate test docs setup setup-all lock clean
+.PHONY: validate test site docs setup setup-all lock clean
 
 validate: setup
 	$(bin)/testbed validate --quick --registered
@@ -18,6 +18,13 @@ test: setup-all
 	$(bin)/ruff format --check .
 	$(bin)/pytest -q -n auto -m "not quiet"
 	$(bin)/pytest -q -m quiet tests/network
+
+# Writes the lecture as a web page; `make site SITE=folder` chooses another folder.
+SITE = public
+PYODIDE = node_modules/pyodide
+site: setup
+	@$(bin)/python -m testbed.teaching.site._fetch_pyodide "$(PYODIDE)"
+	$(bin)/testbed site "$(SITE)" --pyodide "$(PYODIDE)"
 
 # Writes the generated pages of docs/ anew; `make docs RUN="results/validation/..."` takes the verdicts of those runs.
 docs: setup-all

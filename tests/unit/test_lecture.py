@@ -27,7 +27,7 @@ def steps(page: str) -> Iterator[tuple[str, list[str]]]:
     """The commands of the page, each with the lines that it shows as printed."""
     command, printed = "", []
     for line in re.findall(r"^ {4,}(\S.*)$", re.sub(r"```.*?```", "", page, flags=re.DOTALL), re.M):
-        if line.startswith("testbed "):
+        if line.startswith(("testbed ", "make ")):
             if command:
                 yield command, printed
             command, printed = line, []
@@ -67,7 +67,7 @@ def test_the_lecture_can_be_followed_word_by_word(
     for command, lines in followed:
         if command.startswith("testbed run"):  # tests/network/test_lecture.py
             continue
-        if command.startswith("testbed site"):  # it needs Pyodide, see tests/unit/testbed/site
+        if command == "make site":  # it needs Pyodide, see tests/unit/testbed/site
             continue
         assert main(shlex.split(command)[1:]) == 0, command
         printed = capfd.readouterr().out.splitlines()

@@ -15,6 +15,8 @@ from pathlib import Path
 from testbed.errors import UsageError
 
 VERSION = "0.29.5"
+SHA512 = "TkYrUv9m8QmfImADKRmpwZulL48E0uUaBSO+dvRQKyAJc0qh9gu7jn8btyHPh3NZm1r2IH2YrJhIr7Q2B9urAw=="
+"""The checksum of that version's npm package, as `npm view pyodide@VERSION` gives it."""
 PYODIDE = (
     *("pyodide.js", "pyodide.asm.js", "pyodide.asm.wasm", "pyodide-lock.json"),
     "python_stdlib.zip",
@@ -57,7 +59,8 @@ def check(pyodide: Path) -> None:
     if found != VERSION:
         raise UsageError(
             f"Pyodide in {pyodide}: {found}, wanted {VERSION}; run `npm install --no-save "
-            f"pyodide@{VERSION}` here, or name its folder with --pyodide"
+            f"pyodide@{VERSION}` here, or name its folder with --pyodide; in a clone, `make site` "
+            "gets it and writes the page"
         )
 
 
