@@ -1,13 +1,13 @@
 # -*- mode: ruby -*-
-# A Debian 12 machine, set up like any other by setup.sh. docs/machines.md has each step.
+# A Debian machine, set up like any other by setup.sh. docs/machines.md has each step.
 #
 #   vagrant up                                             also goes on after it was broken off
 #   vagrant ssh -c 'cd /vagrant && make validate'          results/ has the results afterwards
 #   vagrant provision                                      copies files that you have changed here
-#
-# The box is not pinned: its point releases are fixes, old ones are withdrawn, and every result
-# records its kernel and tool versions.
+#   vagrant up --provider docker                           a container in place of a virtual machine
 
+require_relative "vagrant/box"
+require_relative "vagrant/container_key"
 require_relative "vagrant/transfer"
 
 CPUS = Integer(ENV.fetch("TESTBED_CPUS", "2"))
@@ -20,33 +20,48 @@ class CopyProject < Vagrant.plugin("2", :provisioner)
   end
 end
 
-class CopyProjectPlugin < Vagrant.plugin("2")
+class TestbedPlugin < Vagrant.plugin("2")
   name "gossip-testbed"
   provisioner(:copy_project) { CopyProject }
+  action_hook(:box) { |hook| hook.before(Vagrant::Action::Builtin::HandleBox, Box::Provide) }
 end
 
 Vagrant.configure("2") do |config|
-  # bento/debian-12 is there for Intel and ARM, but not for libvirt. Debian's own is for Intel only.
-  config.vm.box = ENV.fetch("TESTBED_BOX", "bento/debian-12")
-  config.vm.provider :libvirt do |_, override|
-    override.vm.box = ENV.fetch("TESTBED_BOX", "debian/bookworm64")
-  end
+  config.vm.box = Box.name_for(nil)
+  config.vm.box_check_update = false # it would ask the registry at every start
   config.vm.hostname = "gossip-testbed"
   config.vm.synced_folder ".", "/vagrant", disabled: true
 
   %i[libvirt virtualbox vmware_desktop parallels].each do |provider|
-    config.vm.provider provider do |machine|
+    config.vm.provider provider do |machine, override|
       machine.cpus = CPUS
       machine.memory = MEMORY_MB
+      override.vm.box = Box.name_for(provider)
     end
+  end
+
+  # Last, so that Vagrant chooses it by itself only where it can start no virtual machine.
+  config.vm.provider :docker do |container, override|
+    override.vm.box = nil
+    override.ssh.private_key_path = ContainerKey::PATH
+    container.build_dir = File.join(__dir__, "vagrant")
+    container.build_args = ["--build-arg", "KEY=#{ContainerKey.public_key}"]
+    container.has_ssh = true
+    container.create_args = ["--privileged"] # every run makes namespaces of its own, and mounts in them
+    container.create_args << "--cpuset-cpus=0-#{CPUS - 1}" if ENV["TESTBED_CPUS"]
+    container.create_args << "--memory=#{MEMORY_MB}m" if ENV["TESTBED_MEMORY_MB"]
   end
 
   # Always: Vagrant takes a machine for provisioned before its first step has ended. As the plain
   # user, so that .venv and results belong to it; the box lets it use sudo.
   config.vm.provision "project", type: :copy_project, run: "always"
   config.vm.provision "setup", type: "shell", run: "always", privileged: false, inline: <<~SHELL
-    command -v make >/dev/null || { sudo apt-get update -q && sudo apt-get install -q -y make; }
-    sh /vagrant/setup.sh
+    if ! command -v make >/dev/null; then
+      echo "setup: installing make"
+      apt="sudo DEBIAN_FRONTEND=noninteractive apt-get -o DPkg::Lock::Timeout=300"
+      log=$($apt update 2>&1; $apt install -y make 2>&1) || { echo "$log"; exit 1; }
+    fi
+    sh /vagrant/setup.sh 2>&1 # Vagrant shows stderr in red
   SHELL
 
   config.trigger.after :ssh_run do |trigger|

@@ -52,7 +52,10 @@ STARTS_THINGS = {
     *("socket", "subprocess", "threading"),
 }
 HOME = re.compile(r"(?<![\w.~$}{-])/(home|root|work|Users|mnt|opt|srv)/")
-DOWNLOAD = re.compile(r"https?://[^\s\"')]*(pypi|pythonhosted|debian\.org|ubuntu\.com|/simple)")
+DOWNLOAD = re.compile(
+    r"https?://(?!cloud\.debian\.org/images/)"  # `vagrant up` fetches Debian's image there
+    r"[^\s\"')]*(pypi|pythonhosted|debian\.org|ubuntu\.com|/simple)"
+)
 
 
 LACKING = {"copy_file_range", "memfd_create", "pidfd_open", "setns", "unshare"}

@@ -1,18 +1,24 @@
 """A virtual machine without an emulating processor: Debians in folders, and QEMU in a lab.
 
 Nothing of it is installed on this machine, and nothing of it is left there. A folder has the
-computer of a user with Vagrant and libvirt, which is entered in a lab. Another folder becomes the
-disk of a box. Its packages and libraries are set up at the speed of this machine, as the emulated
-one is 20 to 50 times slower.
+computer of a user with Vagrant and libvirt, which is entered in a lab. Another folder becomes a
+cloud image, which is served on the lab's loopback. The emulated machine is 20 to 50 times slower
+than this one.
 """
 
 from __future__ import annotations
 
+import functools
 import os
 import platform
 import shutil
 import subprocess
+import sys
+import threading
 import time
+from collections.abc import Iterator
+from contextlib import contextmanager
+from http.server import SimpleHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
 
 import pytest
@@ -21,24 +27,23 @@ from testbed.emulator.kernel import namespaces as ns
 from tests import packages
 
 HERE = Path(__file__).parent
-COMPUTER = (
+ROOT = HERE.parents[1]
+LIBVIRT = (
     "dnsmasq-base",  # gives the machine its address
-    "git",
     "libvirt-daemon-system",
     "qemu-system-x86",
     "qemu-utils",
     "vagrant-libvirt",
 )
-BOX = (
-    "ca-certificates",
-    "linux-image-cloud-amd64",
-    "make",
-    "openssh-server",
-    "sudo",
-    "systemd-sysv",
-    "udev",
+PODMAN = ("crun", "iproute2", "iptables", "netavark", "podman", "podman-docker", "vagrant")
+CLOUD_IMAGE = (
+    *("apt-utils", "ca-certificates", "cloud-guest-utils", "cloud-init"),
+    *("cloud-initramfs-growroot", "e2fsprogs", "grub-pc-bin", "libnss-myhostname"),
+    *("libpam-systemd", "linux-image-amd64", "netplan.io", "openssh-server", "sudo"),
+    *("systemd-resolved", "systemd-sysv", "udev", "zstd"),
 )
-BOXES = ".vagrant.d/boxes/debian-VAGRANTSLASH-bookworm64/0/libvirt"
+"""Those packages of Debian's image that take part in its start."""
+MIRROR = f'sh {HERE / "mirror.sh"} "$1" {ROOT} {sys.executable}'
 PROJECT = "/gossip-testbed"
 QEMU = """
 user = "root"
@@ -50,6 +55,30 @@ cgroup_controllers = []
 remember_owner = 0
 """
 """libvirt's precautions for machines of strangers need devices and daemons that a lab lacks."""
+
+CONTAINERS = """
+[containers]
+cgroups = "disabled"
+[engine]
+cgroup_manager = "cgroupfs"
+events_logger = "none"
+[network]
+network_backend = "netavark"
+"""
+"""The computer has no control groups of its own, and no systemd."""
+OWN_ROOT = """
+mount --bind . . && cd "$PWD"
+mount -t proc proc proc
+mount -t sysfs sysfs sys
+for folder in dev/shm run sys/fs/cgroup; do mount -t tmpfs tmpfs $folder; done
+pivot_root . mnt
+umount --lazy /mnt
+ip link set lo up
+echo ready
+exec cat
+"""
+"""Makes the current folder the root, until the input ends. Below a mere chroot, the kernel would
+refuse the user namespaces of a run."""
 
 
 def debian(
@@ -77,69 +106,56 @@ def debian(
         return subprocess.Popen(command, stdout=log, stderr=log)
 
 
-def made(folder: Path, project: Path) -> Path:
-    """A computer with a clone of the project, and with the box that its Vagrantfile asks for."""
-    computer, box, key = folder / "computer", folder / "box", folder / "key"
-    clone = folder / "gossip-testbed"
-    subprocess.run(["git", "clone", "-q", project, clone], check=True)
-    subprocess.run(["ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-f", key], check=True)
-    last = f'sh {HERE / "box.sh"} "$1" {clone} {key}.pub'
-    with debian(computer, COMPUTER) as one, debian(box, BOX, last) as other:
+def made(folder: Path, programs: tuple[str, ...], guest: tuple[str, ...]) -> tuple[Path, Path]:
+    """A computer with these programs and a clone of the project, and a Debian 13 for its machine
+    with the packages `guest`."""
+    computer, machine = folder / "computer", folder / "guest"
+    # systemd-resolved has replaced the file that names this machine's name servers.
+    last = f'cp --remove-destination /etc/resolv.conf "$1/etc" && {MIRROR}'
+    with debian(computer, ("git", *programs)) as one, debian(machine, guest, last, "trixie") as two:
         pass
     if one.returncode:
         said = Path(f"{computer}.log").read_text().splitlines()
         pytest.skip(f"Debian's packages cannot be had: {said[-1]}")
-    assert other.returncode == 0, Path(f"{box}.log").read_text()
-    shutil.move(clone, f"{computer}{PROJECT}")
-    (computer / "etc/libvirt/qemu.conf").write_text(QEMU)
-    (computer / "etc/libvirt/libvirtd.conf").write_text('auth_unix_rw = "none"\n')
-    add_box(computer, box, key)
-    return computer
+    assert two.returncode == 0, Path(f"{machine}.log").read_text()
+    subprocess.run(["git", "clone", "-q", ROOT, f"{computer}{PROJECT}"], check=True)
+    return computer, machine
 
 
-def add_box(computer: Path, box: Path, key: Path) -> None:
-    """As `vagrant box add` does, but with less copying. The folder `box` becomes its disk."""
-    place = computer / BOXES
-    place.mkdir(parents=True)
-    for file in (box / "vmlinuz", box / "initrd.img", key):
-        shutil.copy(file, place)
-    shutil.copy(HERE / "box.Vagrantfile", place / "Vagrantfile")
-    (place / "metadata.json").write_text('{"provider":"libvirt","format":"qcow2","virtual_size":8}')
-    mkfs = packages.need("mkfs.ext4", "e2fsprogs")
-    subprocess.run([mkfs, "-q", "-d", box, place / "disk.raw", "8G"], check=True)
-    shutil.rmtree(box)
-    # libvirt copies the image of a box, so this one only refers to the disk.
-    image = ["qemu-img", "create", "-q", "-f", "qcow2", "-F", "raw", "-b", f"/{BOXES}/disk.raw"]
-    subprocess.run(["chroot", computer, *image, f"/{BOXES}/box.img"], check=True)
+def cloud_image(guest: Path, site: Path) -> None:
+    """Makes the folder `site` as Debian's folder of cloud images, with the guest as its image."""
+    for command, package in {"sfdisk": "fdisk", "qemu-img": "qemu-utils"}.items():
+        packages.need(command, package)
+    subprocess.run(["sh", HERE / "cloud_image.sh", guest, site], check=True)
+
+
+def served(site: Path) -> str:
+    """The address on loopback at which a folder is served from now on."""
+    handler = functools.partial(SimpleHTTPRequestHandler, directory=site)
+    server = ThreadingHTTPServer(("127.0.0.1", 0), handler)
+    threading.Thread(target=server.serve_forever, daemon=True).start()
+    return f"http://127.0.0.1:{server.server_port}"
 
 
 class Computer:
-    """A computer that `made` has made, in a lab. What it runs ends with the lab."""
+    """A computer that `made` has made. `enter` is the command that runs another one in it."""
 
-    def __init__(self, root: Path) -> None:
-        self.root = root
+    def __init__(self, root: Path, enter: list[str], **variables: str) -> None:
         self.project = Path(f"{root}{PROJECT}")
-        for name in ("dev", "proc", "run", "sys"):
-            ns.mount(f"/{name}", f"{root}/{name}", "", ns.MS_BIND | ns.MS_REC)
-        self._log = open(root / "var/log/libvirtd.log", "wb")
-        subprocess.Popen(self._command("libvirtd"), stdout=self._log, stderr=self._log)
-        deadline = time.monotonic() + 120
-        while not Path("/run/libvirt/libvirt-sock").exists():
-            assert time.monotonic() < deadline, Path(self._log.name).read_text()
-            time.sleep(0.1)
+        variables |= {"HOME": "/root", "LANG": "C.UTF-8", "PATH": "/usr/sbin:/usr/bin"}
+        variables["VAGRANT_CHECKPOINT_DISABLE"] = "1"
+        given = [f"{name}={value}" for name, value in variables.items()]
+        self._enter = [*enter, "env", "-i", "-C", PROJECT, *given]
 
-    def _command(self, *words: str) -> list[str]:
-        own = ("HOME=/", "LANG=C.UTF-8", "PATH=/usr/sbin:/usr/bin:/sbin:/bin")
-        vagrant = ("VAGRANT_CHECKPOINT_DISABLE=1", "VAGRANT_BOX_UPDATE_CHECK_DISABLE=1")
-        memory = "TESTBED_MEMORY_MB=2048"
-        inside = ("chroot", str(self.root), "env", "-i", "-C", PROJECT)
-        return [*inside, *own, *vagrant, memory, *words]
+    def command(self, *words: str) -> list[str]:
+        """The command that runs these words on the computer, in the folder of the project."""
+        return [*self._enter, *words]
 
     def vagrant(self, *arguments: str) -> str:
         """What a command of Vagrant prints, which must succeed."""
         began = time.monotonic()
         done = subprocess.run(
-            self._command("vagrant", *arguments),
+            self.command("vagrant", *arguments),
             stdin=subprocess.DEVNULL,
             stdout=subprocess.PIPE,
             stderr=subprocess.STDOUT,
@@ -148,3 +164,48 @@ class Computer:
         print(f"vagrant {' '.join(arguments)}: {time.monotonic() - began:.0f} s\n{done.stdout}")
         assert done.returncode == 0
         return done.stdout
+
+    def there(self, command: str) -> str:
+        """What a command prints in the machine, in the folder of the project."""
+        return self.vagrant("ssh", "-c", f"cd /vagrant && {command}")
+
+
+def with_libvirt(root: Path, **variables: str) -> Computer:
+    """Starts libvirt on a computer. Call it in a lab: what it runs ends with the lab."""
+    for name in ("dev", "proc", "run", "sys"):
+        ns.mount(f"/{name}", f"{root}/{name}", "", ns.MS_BIND | ns.MS_REC)
+    (root / "etc/libvirt/qemu.conf").write_text(QEMU)
+    (root / "etc/libvirt/libvirtd.conf").write_text('auth_unix_rw = "none"\n')
+    file = "emulated.Vagrantfile"
+    computer = Computer(root, ["chroot", str(root)], VAGRANT_VAGRANTFILE=file, **variables)
+    shutil.copy(HERE / file, computer.project)
+    log = open(root / "var/log/libvirtd.log", "wb")
+    subprocess.Popen(computer.command("libvirtd"), stdout=log, stderr=log)
+    deadline = time.monotonic() + 120
+    while not Path("/run/libvirt/libvirt-sock").exists():
+        assert time.monotonic() < deadline, Path(log.name).read_text()
+        time.sleep(0.1)
+    return computer
+
+
+@contextmanager
+def with_podman(root: Path, guest: Path) -> Iterator[Computer]:
+    """A computer on which podman answers to `docker`, with `guest` as the image debian:13.
+
+    It has namespaces of its own, but is no lab: podman makes devices, which a lab may not.
+    """
+    (root / "etc/containers/containers.conf").write_text(CONTAINERS)
+    (root / "etc/containers/nodocker").touch()
+    private = ["unshare", "--mount", "--net", "--pid", "--kill-child", "sh", "-ec", OWN_ROOT]
+    pipes = {"stdin": subprocess.PIPE, "stdout": subprocess.PIPE}
+    with subprocess.Popen(private, cwd=root, **pipes) as holder:
+        assert holder.stdout.readline()
+        spaces = f"/proc/{holder.pid}/ns"
+        enter = [f"--mount={spaces}/mnt", f"--net={spaces}/net", f"--pid={spaces}/pid_for_children"]
+        # A build in a container of its own would need control groups.
+        computer = Computer(root, ["nsenter", *enter], BUILDAH_ISOLATION="chroot")
+        pack = ["tar", "-cC", guest, "."]
+        with subprocess.Popen(pack, stdout=subprocess.PIPE) as tar:
+            load = computer.command("docker", "import", "-", "docker.io/library/debian:13")
+            subprocess.run(load, stdin=tar.stdout, check=True)
+        yield computer

@@ -1,9 +1,14 @@
-"""`vagrant up` in earnest: the life of a virtual machine, and what a user does in it."""
+"""`vagrant up` in earnest: the life of a virtual machine or a container, and what a user does.
+
+Vagrant's home is empty at first, and no address but loopback can be reached.
+"""
 
 from __future__ import annotations
 
 import platform
+import re
 import shutil
+from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
@@ -12,35 +17,52 @@ from testbed.emulator import lab
 from testbed.records import run_directory
 from tests.vm import emulated
 
-pytestmark = pytest.mark.vm
+pytestmark = [pytest.mark.vm, pytest.mark.timeout(5400)]
 
-ROOT = Path(__file__).parents[2]
 RUN = "testbed run latency --protocol push --set nodes=4 --set round_s=4 --repeats 1"
 
 
-@pytest.mark.timeout(3600)
-def test_the_life_of_a_virtual_machine(tmp_path: Path) -> None:
-    computer = emulated.made(tmp_path, ROOT)
-    try:
-        lab.call(lambda: life(emulated.Computer(computer)))
-    finally:
-        shutil.rmtree(computer)  # gigabytes
+@pytest.fixture
+def folder(tmp_path: Path) -> Iterator[Path]:
+    yield tmp_path
+    shutil.rmtree(tmp_path)  # gigabytes
 
 
-def life(computer: emulated.Computer) -> None:
-    def there(command: str) -> str:
-        return computer.vagrant("ssh", "-c", f"cd /vagrant && {command}")
+def test_the_life_of_a_virtual_machine(folder: Path) -> None:
+    root, guest = emulated.made(folder, emulated.LIBVIRT, emulated.CLOUD_IMAGE)
+    emulated.cloud_image(guest, folder / "site")
 
-    computer.vagrant("up")
-    there(".venv/bin/testbed doctor")
+    def in_a_lab() -> None:
+        image = emulated.served(folder / "site")
+        small = {"TESTBED_CPUS": "1", "TESTBED_MEMORY_MB": "2048"}
+        computer = emulated.with_libvirt(root, TESTBED_IMAGE=image, **small)
+        assert "Its checksum is right" in computer.vagrant("up")
+        assert "20G" in computer.there("df -h /"), "the image of 3 GB has grown"
+        assert life(computer) != platform.release()
+
+    lab.call(in_a_lab)
+
+
+def test_the_life_of_a_container(folder: Path) -> None:
+    root, guest = emulated.made(folder, emulated.PODMAN, ("apt-utils",))
+    with emulated.with_podman(root, guest) as computer:
+        computer.vagrant("up", "--provider", "docker")
+        assert "no installed boxes" in computer.vagrant("box", "list")
+        assert life(computer) == platform.release()
+
+
+def life(computer: emulated.Computer) -> str:
+    """Uses a machine that is up, and destroys it. Returns the kernel of its run."""
+    there = computer.there
+    assert re.search(r"yes +faults", there(".venv/bin/testbed doctor")), "with nftables 1.1"
     there(f".venv/bin/{RUN}")
     (run,) = computer.project.glob("results/latency/2*")
     tables = run_directory.load(run)
-    assert tables.manifest["kernel"] != platform.release()
     assert set(tables.deliveries["host"]) == {0, 1, 2, 3}, "the source delivers, too"
     shutil.rmtree(run / "plots")
     there(f"rm -r results/latency/{run.name}/plots; .venv/bin/testbed plot results/latency/latest")
     assert list(run.glob("plots/*.png"))
+    there("sudo apt-get install -y --no-install-recommends iputils-ping mininet")
     pinged = there('printf "pingall\\nexit\\n" | sudo python3 topologies/two_subnets.py --hosts 4')
     assert "0% dropped (12/12 received)" in pinged
 
@@ -49,3 +71,4 @@ def life(computer: emulated.Computer) -> None:
     there(f"ls results/latency/{run.name}")
     computer.vagrant("destroy", "-f")
     assert "not created" in computer.vagrant("status")
+    return tables.manifest["kernel"]

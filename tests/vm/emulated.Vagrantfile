@@ -1,8 +1,9 @@
-# What a box says of itself: here, that its machine is emulated, and therefore slow.
+# The project's Vagrantfile, on a computer that can only emulate a machine, and therefore slowly.
+load File.join(Dir.pwd, "Vagrantfile")
+
 Vagrant.configure("2") do |config|
-  config.ssh.private_key_path = File.join(__dir__, "key")
   config.ssh.connect_timeout = 600
-  config.vm.boot_timeout = 900
+  config.vm.boot_timeout = 1800
   config.vm.graceful_halt_timeout = 600
   config.vm.provider :libvirt do |libvirt|
     libvirt.driver = "qemu"
@@ -11,8 +12,6 @@ Vagrant.configure("2") do |config|
     # segmentation fault. A real processor reads only what it is asked for.
     libvirt.cpu_mode = "custom"
     libvirt.cpu_model = "Westmere"
-    libvirt.kernel = File.join(__dir__, "vmlinuz")
-    libvirt.initrd = File.join(__dir__, "initrd.img")
-    libvirt.cmd_line = "root=/dev/vda rw console=ttyS0 net.ifnames=0 quiet"
+    libvirt.serial type: "file", source: { path: "/var/log/console.log" }
   end
 end
