@@ -103,6 +103,6 @@ DATABASES = (
     (
         "clearinghouse does not remember deletions",
         "clearinghouse",
-        wrapped(clearinghouse, "Terms", _none),
+        wrapped(clearinghouse, "CertificateLifetimes", _none),
     ),
 )

@@ -37,8 +37,8 @@ TURNED: dict[type[ast.AST], type[ast.AST]] = {
     ast.Or: ast.And,
 }
 INSIDE = {
-    "push": ("rumours",),
-    "topology_aware": ("rumours",),
+    "push": ("rumor_set",),
+    "topology_aware": ("rumor_set",),
     "tree": ("tree_messages", "tree_acks", "tree_naks"),
 }
 """The parts that hold most of a protocol, or its messages. A copy has them in its own file."""

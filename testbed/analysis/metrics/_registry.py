@@ -17,6 +17,8 @@ from testbed.errors import UsageError, suggest_names, warn_plugin_failed
 from testbed.records.tables import RunTables, cached_frame
 
 _PACKAGE = sys.modules[__package__]
+_EXPORTED = ("load", "names", "per_batch", "per_run")
+"""The package gets these names only after the metrics are read, so no metric may take them."""
 
 
 def names() -> list[str]:
@@ -78,7 +80,7 @@ def _joined(tables: RunTables, frame: pd.DataFrame, of: str) -> pd.DataFrame:
 
 def _read(file: str) -> None:
     """Adds the metrics of a file of this folder: its functions, or the file itself."""
-    if file in vars(_PACKAGE):
+    if file in vars(_PACKAGE) or file in _EXPORTED:
         raise NameError(f"{__package__} has another {file}; rename the file")
     module = importlib.import_module(f"{__package__}.{file}")
     if hasattr(module, "compute"):
@@ -87,7 +89,7 @@ def _read(file: str) -> None:
         _METRICS[file] = cast(Metric, module)
     for name, each in vars(module).items():
         if isinstance(each, Metric):
-            if vars(_PACKAGE).setdefault(name, each) is not each:
+            if name in _EXPORTED or vars(_PACKAGE).setdefault(name, each) is not each:
                 raise NameError(f"{__package__} has another {name}; rename the metric")
             sys.modules[each.__name__] = _METRICS[name] = each
 

@@ -27,7 +27,7 @@ def words(call: Callable[[], object], protocol: object) -> str:
 def test_an_error_names_its_line_in_the_file_of_the_protocol() -> None:
     line = Broken.divide.__code__.co_firstlineno + 1
     said = words(Broken().divide, Broken())
-    assert said == f"ZeroDivisionError: division by zero (test_blame.py, line {line})"
+    assert said == f"ZeroDivisionError: division by zero (test_error_location.py, line {line})"
 
 
 def test_an_error_from_elsewhere_has_no_line() -> None:

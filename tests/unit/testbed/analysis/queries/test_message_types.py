@@ -29,7 +29,9 @@ def copied(name: str, folder: Path) -> str:
     files = [*(f"parts/{part}.py" for part in INSIDE.get(name, ())), f"protocols/{name}.py"]
     code = "\n".join((AGENTS / file).read_text() for file in files)
     code = re.sub(
-        r"from __future__ .*|from agents\.parts\.tree_\w+ import (\([^)]*\)|.*)", "", code
+        r"from __future__ .*|from agents\.parts\.tree_(messages|acks|naks) import (\([^)]*\)|.*)",
+        "",
+        code,
     )
     code = re.sub(r"TYPE = (0x..)", lambda found: f"TYPE = {int(found[1], 16) + 0x70}", code)
     path = folder / f"copy_of_{name}.py"

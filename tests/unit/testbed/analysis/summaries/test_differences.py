@@ -70,6 +70,6 @@ def test_a_time_that_never_came_is_named_and_not_compared() -> None:
 )
 def test_a_verdict_follows_from_the_interval(first, second, word) -> None:
     estimate = differences._difference(np.array(first, float), np.array(second, float))
-    (step,) = differences.stats.holm([estimate.p_outside(0, 0)], 1)
+    (step,) = differences.estimates.holm([estimate.p_outside(0, 0)], 1)
     interval = estimate.interval(1 - step.alpha)
     assert differences._word(interval, float(np.mean(first)), step.rejected) == word
