@@ -35,7 +35,7 @@ from typing import Any
 
 from agents.api import Protocol
 from agents.options import OptionError, describe, make
-from testbed.errors import PluginWarning, UsageError
+from testbed.errors import Notice, PluginWarning, UsageError
 from testbed.experiment import experiment_file, faults, plugin_index
 from testbed.experiment.cells import Cell, Experiment, build_graph
 from testbed.experiment.experiment_file import DEFAULT, Document, as_list
@@ -94,6 +94,8 @@ def load(
             raise UsageError(f"{name}: [run] repeats: 0 for every protocol and size; raise one")
         _check_names(cells)
         _check_topologies(tables.names("topology"))
+        if network:
+            _warn_of_unused(cells, tables.names("topology"))
     except (OptionError, GraphError) as error:
         raise UsageError(f"{name}: {error}{_decimal(tables, settings, error)}") from error
     return Experiment(
@@ -137,6 +139,44 @@ def _check_topologies(names: Sequence[str]) -> None:
         stem = Path(name).stem if catalog.is_file(name) else name
         if (other := sources.setdefault(stem, name)) != name:
             raise GraphError(f"topologies {other} and {name} are both called {stem}; rename a file")
+
+
+_OF_LINKS = (
+    *("link_loss_ratio", "access_delay_ms", "core_delay_ms"),
+    *("access", "access_up", "core", "core_up", "links"),
+)
+"""The parameters that impair links. Each has no effect at 0 or ""."""
+
+
+def _warn_of_unused(cells: Sequence[Cell], topologies: Sequence[str]) -> None:
+    """Warns of each impairment that changes the network of no cell."""
+    for name, key in itertools.product(topologies, _OF_LINKS):
+        asking = [
+            cell
+            for cell in sorted(cells, key=lambda cell: cell.nodes)
+            if cell.topology == Path(name).stem and cell.parameters.get(key)
+        ]
+        # A Topo of Mininet lacks `core_up`, and its `core` is the name of a router.
+        if not asking or (key != "links" and "core_up" not in asking[0].parameters):
+            continue
+        if not any(_has_effect(name, cell, key) for cell in asking):
+            warnings.warn(
+                f"warning: {key} = {asking[0].parameters[key]!r}: changes no link of "
+                f"{asking[0].topology}, so the results are without it; the links set these fields "
+                "in another way, or have no loss to shape; leave it out, or change single links "
+                'by links = "r1 delay_ms=20"',
+                Notice,
+                stacklevel=2,
+            )
+
+
+def _has_effect(topology: str, cell: Cell, key: str) -> bool:
+    parameters = {**cell.parameters, key: type(cell.parameters[key])()}
+    try:
+        other = build_graph(topology, cell.nodes, cell.loss_ratio, (*sorted(parameters.items()),))
+    except GraphError:  # another parameter depends on this one
+        return True
+    return other != cell.graph()
 
 
 def installed(loaded: Experiment) -> Experiment:

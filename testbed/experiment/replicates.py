@@ -70,8 +70,8 @@ COMMON = ("fan_out", "replacement", "retention")
 
 def cell_columns(cell: Cell, subnets: int | None = None) -> dict[str, Any]:
     """The parameters of a cell, as columns. Options that a protocol does not have are missing. All
-    options other than `COMMON` share one column, as JSON sorted by name. `subnets` are counted in
-    the cell's network if None.
+    options other than `COMMON` share one column, as JSON sorted by name, and so do the topology's
+    parameters. `subnets` are counted in the cell's network if None.
     """
     own = {name: value for name, value in cell.options.items() if name not in COMMON}
     return {
@@ -82,6 +82,7 @@ def cell_columns(cell: Cell, subnets: int | None = None) -> dict[str, Any]:
         "timing": cell.timing or None,
         **{name: cell.options.get(name) for name in COMMON},
         "options": json.dumps(own, sort_keys=True),
+        "parameters": json.dumps(dict(cell.parameters), sort_keys=True),
         "subnets": len(cell.graph().subnets) if subnets is None else subnets,
         "kind": cell.run.kind,
         "sources": cell.run.sources,

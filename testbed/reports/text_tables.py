@@ -16,7 +16,7 @@ from rich.table import Table
 from rich.text import Text
 
 from testbed.analysis.summaries import differences, headline, wording
-from testbed.analysis.summaries.cell_summary import names
+from testbed.analysis.summaries.cell_summary import names, names_in_trials
 from testbed.analysis.summaries.differences import Comparison, Group
 from testbed.errors import UsageError
 
@@ -116,6 +116,9 @@ def loss(row: Mapping[str, Any]) -> str:
 def of_trials(rows: Sequence[Mapping[str, Any]], keys: Sequence[str]) -> list[Column]:
     """The columns of a sweep: the swept keys, and the mean values."""
     # A trial may have several cells. The table shows the conditions in which they differ.
+    rows = [
+        {**row, "protocol": name} for row, name in zip(rows, names_in_trials(rows), strict=True)
+    ]
     more = [name for name in ("protocol", "nodes", "loss_ratio") if name not in keys]
     heads = [*keys, *(name for name in more if len({row[name] for row in rows}) > 1)]
     told = [

@@ -33,7 +33,7 @@ __all__ = [
 @dataclass(frozen=True, slots=True)
 class Router:
     """`level` 0 is the core, whose `parent` (the router above) is None. `link` impairs the link to
-    the parent, both ways. None means: like other links."""
+    the parent, both ways. In the fields that `link` does not set, the link is like the others."""
 
     name: str
     level: int

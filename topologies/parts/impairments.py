@@ -264,3 +264,17 @@ def _made(values: dict[str, Any]) -> Impairment:
 
 
 _FORM_OF_LOSS = ("burst_packets", "bad_loss_ratio", "good_loss_ratio")
+
+
+def overlay(common: Impairment, own: Impairment | None) -> Impairment:
+    """The impairment of all links, with the fields that one link sets for itself.
+
+    A field at its default is not set. A link's own loss keeps its own form, because a dead link
+    cannot have bursts. The constant `PERFECT` sets all fields.
+    """
+    if own is None or own is PERFECT:
+        return own or common
+    named = {name for name in FIELDS if getattr(own, name) != getattr(PERFECT, name)}
+    if own.loss_ratio:
+        named.update(_FORM_OF_LOSS)
+    return replace(common, **{name: getattr(own, name) for name in named})

@@ -18,6 +18,7 @@ from topologies.parts.elements import (
     Subnet,
     mac_of,
 )
+from topologies.parts.impairments import overlay
 
 
 class Parts(NamedTuple):
@@ -92,5 +93,5 @@ def lay_out(
     for router in routers:
         if router.parent is not None:
             ends = router.parent, router.name, pairs[router.name][0], pairs[router.name][1]
-            links.append(Link(*ends, down=router.link or across, up=router.link or up))
+            links.append(Link(*ends, overlay(across, router.link), overlay(up, router.link)))
     return Parts(tuple(routers), tuple(subnets), tuple(hosts), tuple(links))

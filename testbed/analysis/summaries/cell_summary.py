@@ -6,6 +6,7 @@ from __future__ import annotations
 import json
 import math
 from collections.abc import Iterable, Mapping, Sequence
+from itertools import groupby
 from typing import Any
 
 import numpy as np
@@ -14,6 +15,7 @@ import pandas as pd
 from testbed.analysis import metrics
 from testbed.analysis.queries import networks
 from testbed.analysis.stats import estimates
+from testbed.analysis.verdicts.conditions import worded_parameters
 from testbed.analysis.verdicts.selection import distinguishing_conditions
 from testbed.records.tables import CELL, RunTables
 
@@ -45,6 +47,7 @@ def rows(tables: RunTables) -> list[dict[str, Any]]:
             "cell": int(str(cell)),
             **parameters,
             "options": json.loads(parameters["options"]),
+            "parameters": dict(cells.get(cell, {}).get("parameters", {})),
             "runs": len(runs),
             "voided": int(runs["voided"].sum()),
         }
@@ -101,14 +104,28 @@ def names(rows: Sequence[Mapping[str, Any]]) -> list[str]:
     Size and loss are left out, because they have columns of their own.
     """
     found = []
+    by_protocol: dict[str, list[dict[str, Any]]] = {}
     for row in rows:
-        alike = [_conditions(other) for other in rows if other["protocol"] == row["protocol"]]
+        by_protocol.setdefault(row["protocol"], []).append(_conditions(row))
+    for row in rows:
+        alike = by_protocol[row["protocol"]]
         faults = _unlike(row["faults"], [other["faults"] for other in alike])
         told = distinguishing_conditions({**_conditions(row), "faults": faults}, alike)
         # Without this, a reader would take hosts that stop early for a protocol that fails.
         if row.get("retention") == STOPS and STOPS not in told:
             told = ", ".join(filter(None, [told, STOPS]))
         found.append(f"{row['protocol']} ({told})" if told else str(row["protocol"]))
+    return found
+
+
+def names_in_trials(rows: Sequence[Mapping[str, Any]]) -> list[str]:
+    """The protocol of each row of a sweep, and how the row differs from others of its trial."""
+    found: list[str] = []
+    for _, group in groupby(rows, key=lambda row: row.get("trial")):
+        cells = list(group)
+        alike = len({(row["protocol"], row["nodes"], row["loss_ratio"]) for row in cells})
+        several = "trial" in cells[0] and alike < len(cells)
+        found += names(cells) if several else [str(row["protocol"]) for row in cells]
     return found
 
 
@@ -127,4 +144,5 @@ def _unlike(faults: str, others: Sequence[str]) -> str:
 
 
 def _conditions(row: Mapping[str, Any]) -> dict[str, Any]:
-    return {name: row[name] for name in CELL if name not in ("protocol", "nodes", "loss_ratio")}
+    stated = {name: row[name] for name in CELL if name not in ("protocol", "nodes", "loss_ratio")}
+    return {**stated, "parameters": worded_parameters(row.get("parameters", {}))}

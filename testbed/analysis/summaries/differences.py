@@ -164,7 +164,8 @@ def _cells(group: Group) -> dict[int, Cell]:
         if group.protocol in ("", row["protocol"]):
             stated = {name: row[name] for name in CELL if name != "options"}
             stated |= json.loads(row["options"])
-            stated |= {**parameters.get(row["cell"], {}), **further.get(row["cell"], {})}
+            stated |= conditions.qualified(parameters.get(row["cell"], {}), stated)
+            stated |= further.get(row["cell"], {})
             known = {name: value for name, value in stated.items() if not _missing(value)}
             found[int(row["cell"])] = {"evidence": tables.evidence, **known}
     return found

@@ -16,7 +16,7 @@ from typing import Any
 
 from testbed.analysis.stats import estimates
 from testbed.analysis.summaries import wording
-from testbed.analysis.summaries.cell_summary import names
+from testbed.analysis.summaries.cell_summary import names, names_in_trials
 from testbed.analysis.verdicts.verdict import BOUND, Verdict
 
 Row = Mapping[str, Any]
@@ -237,8 +237,8 @@ def _points(rows: Sequence[Row], swept: Sequence[str]) -> list[str]:
     keys = [key for key in swept if key not in ("protocol", "nodes", "loss_ratio")]
     told = [", ".join(f"{key.split('.')[-1]} = {row.get(key)}" for key in keys) for row in rows]
     return [
-        f"{row['protocol']}{f' ({each})' if each else ''}"
-        for row, each in zip(rows, told, strict=True)
+        f"{name}{f' ({each})' if each else ''}"
+        for name, each in zip(names_in_trials(rows), told, strict=True)
     ]
 
 

@@ -8,7 +8,7 @@ not be clear.
 from __future__ import annotations
 
 import hashlib
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from typing import Any
 
 from testbed.records.tables import RunTables
@@ -28,11 +28,19 @@ digest."""
 
 def parameters(tables: RunTables) -> dict[int, dict[str, Any]]:
     """The topology's parameters, by cell; empty if the manifest has no cells."""
+    return {cell["index"]: worded_parameters(cell["parameters"]) for cell in _cells(tables)}
+
+
+def worded_parameters(values: Mapping[str, Any]) -> dict[str, Any]:
+    """The parameters of one topology, as names of cells show them."""
+    return _worded(pair for pair in values.items() if pair != LATER)
+
+
+def qualified(parameters: Mapping[str, Any], taken: Collection[str]) -> dict[str, Any]:
+    """Renames the parameters whose names other conditions have `taken`. The `fan_out` of a
+    hierarchy is not that of the protocol."""
     return {
-        cell["index"]: _worded(
-            (name, value) for name, value in cell["parameters"].items() if (name, value) != LATER
-        )
-        for cell in _cells(tables)
+        f"topology.{name}" if name in taken else name: value for name, value in parameters.items()
     }
 
 

@@ -9,7 +9,7 @@ from __future__ import annotations
 
 import json
 import math
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from functools import wraps
 from typing import Any
@@ -252,8 +252,10 @@ def distinguishing_conditions(
     A parameter that another topology does not have is left out, because the topologies' names
     already differ.
     """
-    own = _flat(mine)
-    others = [{**(mine.get("parameters") or {}), **_flat(each)} for each in all_of_them]
+    # `subnets` is both a condition and a parameter, with one meaning.
+    taken = {*SHORT, *mine, *(mine.get("options") or ())} - {"subnets"}
+    own, parameters = _flat(mine, taken), _flat({"parameters": mine.get("parameters")}, taken)
+    others = [{**parameters, **_flat(each, taken)} for each in all_of_them]
     return ", ".join(
         str(value) if isinstance(value, str) else f"{SHORT.get(key, key)} = {value}"
         for key, value in own.items()
@@ -266,10 +268,10 @@ SHORT = {"fan_out": "b", "loss_ratio": "loss"}
 """The lecture's names for these options."""
 
 
-def _flat(conditions: Mapping[str, Any]) -> dict[str, Any]:
-    stated = {key: value for key, value in conditions.items() if key not in NESTED}
-    for nest in NESTED:
-        stated |= conditions.get(nest) or {}
+def _flat(nested: Mapping[str, Any], taken: Collection[str]) -> dict[str, Any]:
+    stated = {key: value for key, value in nested.items() if key not in NESTED}
+    stated |= nested.get("options") or {}
+    stated |= conditions.qualified(nested.get("parameters") or {}, taken)
     return {key: value for key, value in stated.items() if not _missing(value)}
 
 

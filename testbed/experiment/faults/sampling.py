@@ -151,7 +151,7 @@ class FaultSampler:
     ) -> tuple[int, ...]:
         """The nodes of a selector, in order. Nodes in `taken` are not drawn."""
         if selector is None:
-            return ALL
+            return ALL if fault.within is None else tuple(self._below(fault, fault.within))
         if (places := after_source(selector)) is not None:
             return () if source is None else ((source + places) % self.graph.nodes,)
         everyone = range(self.graph.nodes)
@@ -208,6 +208,11 @@ def _above(graph: Graph, node: int) -> Iterator[str]:
         yield router.name
 
 
+def _is_drawn(selector: Selector | None) -> bool:
+    """Whether a selector takes its nodes from those `within` a subnet or router."""
+    return selector in (None, "all") or isinstance(selector, int | float)
+
+
 def check(
     faults: Sequence[Fault],
     graph: Graph,
@@ -247,6 +252,13 @@ def check(
     drawing = FaultSampler(faults, graph, round_s, horizon_rounds)
     happening = {step.fault for step in drawing.draw(0, source=0).steps}
     for place, fault in enumerate(faults):
+        if fault.within is not None and not any(map(_is_drawn, fault.sets or [fault.nodes])):
+            warnings.warn(
+                f"warning: fault {fault}: within has no effect on nodes that are named; leave it "
+                'out, or give a fraction, a number of nodes or "all"',
+                Notice,
+                stacklevel=2,
+            )
         if place not in happening and (
             not fault.by_chance or drawing.begin_s(fault) >= drawing.horizon_s
         ):

@@ -218,7 +218,7 @@ def test_a_single_link_can_differ_from_the_others() -> None:
     routers = [Router("r0", 0, None), Router("r1", 1, "r0", lossy), Router("r2", 1, "r0")]
     graph = Graph.grow("x", routers, [("r1", 2), ("r2", 3)], across=Impairment(delay_ms=5))
     assert [(link.up, link.down) for link in graph.links] == [
-        (lossy, lossy),
+        (Impairment(loss_ratio=0.2, delay_ms=5),) * 2,
         (Impairment(delay_ms=5), Impairment(delay_ms=5)),
     ]
 

@@ -1,0 +1,189 @@
+"""Each parameter of a topology, a link or a fault takes effect, or is refused or named as left out.
+
+The tests walk the catalogs, so a new parameter fails here until it has a value to try.
+"""
+
+import json
+import warnings
+from dataclasses import fields, replace
+
+import pandas as pd
+import pytest
+
+from testbed import experiment
+from testbed.analysis.summaries import cell_summary
+from testbed.cli import main
+from testbed.errors import Notice, UsageError
+from testbed.experiment import faults
+from testbed.experiment.faults import sampling
+from testbed.experiment.faults.kinds import KINDS, WHEN
+from topologies import catalog
+from topologies.graph import PERFECT, Graph, Impairment, Router, topology
+
+OWN_DELAYS = """
+from topologies.graph import Impairment, Router, topology
+
+@topology
+def build():
+    edges = [Router(f"r{n}", 1, "r0", Impairment(delay_ms=10 * n)) for n in (1, 2)]
+    return [Router("r0", 0, None), *edges], edges
+"""
+TRIED = {
+    "hosts": 64,
+    "hosts_per_subnet": 8,
+    "loss_ratio": 0.2,
+    "loss": "per_link",
+    "link_loss_ratio": 0.3,
+    "access_delay_ms": 3,
+    "core_delay_ms": 3,
+    "lan": "switched",
+    "links": "r1 delay_ms=7",
+    "subnets": 3,
+    "depth": 3,
+    "fan_out": 3,
+    "neighbours": 20,
+    **dict.fromkeys(("access", "access_up", "core", "core_up"), "duplicate_ratio=0.1"),
+}
+FIELDS = {
+    "loss_ratio": 0.3,
+    "burst_packets": 8,
+    "bad_loss_ratio": 0.9,
+    "good_loss_ratio": 0.01,
+    "delay_ms": 9,
+    "jitter_ms": 2,
+    "jitter_distribution": "normal",
+    "jitter_correlation": 0.5,
+    "reorder_ratio": 0.1,
+    "duplicate_ratio": 0.1,
+    "corrupt_ratio": 0.1,
+    "rate_mbit": 10,
+    "queue_packets": 5,
+}
+COMPANY = "loss_ratio=0.2,burst_packets=4,delay_ms=5,jitter_ms=1"
+"""Fields without which others are refused."""
+
+
+@pytest.mark.parametrize("name", catalog.names())
+def test_each_parameter_of_a_topology_changes_the_network(name):
+    for parameter in catalog.arguments(name):
+        base = {"loss_ratio": 0.1} | ({} if parameter.name == "hosts_per_subnet" else {"hosts": 40})
+        changed = base | {parameter.name: TRIED[parameter.name]}
+        assert catalog.build(name, **changed) != catalog.build(name, **base), parameter.name
+
+
+@pytest.mark.parametrize("field", [field.name for field in fields(Impairment)])
+@pytest.mark.parametrize("key", ["access", "access_up", "core", "core_up", "links"])
+def test_each_field_reaches_a_link_that_sets_another_one(key, field):
+    own = Impairment(rate_mbit=1) if field == "delay_ms" else Impairment(delay_ms=30)
+
+    @topology
+    def build():
+        edge = Router("r1", 1, "r0", own)
+        return [Router("r0", 0, None), edge], [edge]
+
+    graph = build(**{key: f"{'r1 ' * (key == 'links')}{COMPANY},{field}={FIELDS[field]}"})
+    way = graph.hosts[0].send if key.startswith("access") else graph.links[0].up
+    assert getattr(way, field) == FIELDS[field]
+
+
+def test_a_link_keeps_the_fields_that_it_sets():
+    common = Impairment(loss_ratio=0.1, burst_packets=4, delay_ms=5)
+    own = [Impairment(delay_ms=30), Impairment(loss_ratio=1), PERFECT]
+    routers = [Router("r0", 0, None), *(Router(f"e{n}", 1, "r0", own[n]) for n in range(3))]
+    graph = Graph.grow("x", routers, [(edge.name, 1) for edge in routers[1:]], across=common)
+    dead = Impairment(loss_ratio=1, delay_ms=5)
+    assert [link.up for link in graph.links] == [replace(common, delay_ms=30), dead, PERFECT]
+
+
+@pytest.mark.parametrize(
+    "settings",
+    [
+        ["topology=./own.py", "core_delay_ms=50"],
+        ["core=delay_ms=20", "core_delay_ms=50"],
+        ["access=burst_packets=5"],
+        ["links=r1"],
+    ],
+)
+def test_an_impairment_that_changes_no_link_is_named(settings, tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    (tmp_path / "own.py").write_text(OWN_DELAYS)
+    with pytest.warns(Notice, match=f"{settings[-1].partition('=')[0]} = .*changes no link"):
+        experiment.load("latency", settings=["nodes=8", "loss_ratio=0", *settings])
+
+
+@pytest.mark.filterwarnings("error")
+def test_bursts_that_only_some_cells_have_are_no_warning():
+    settings = ["nodes=8", "loss_ratio=0,0.2", "access=burst_packets=5"]
+    cells = experiment.load("latency", settings=settings, protocols=["push"]).cells
+    assert [cell.graph().hosts[0].receive.burst_packets for cell in cells] == [None, 5]
+
+
+OF_FAULTS = {
+    "at_s": (1.0, 2.0),
+    "at_round": (1.0, 2.0),
+    "at_infected": (0.2, 0.4),
+    "between_rounds": ([1, 2], [3, 4]),
+    "each_round": (0.2, 0.4),
+    "for_s": (2.0, 3.0),
+    "for_rounds": (2.0, 3.0),
+    "nodes": (2, 3),
+    "sets": ([2], [3]),
+    "within": ("s1", "s2"),
+    "source": ("excluded", "included"),
+    "router": ("r1", "r2"),
+    "share": (0.3, 0.6),
+    "period_s": (0.5, 1.0),
+    "leave_ratio": (0.5, 0.9),
+    "away_rounds": (1.0, 2.0),
+}
+AMOUNTS = {"seconds": 1.0, "bit": 1, "loss_ratio": 0.5}
+"""The drivers read these, and the router of a loss, from the fault. No timeline shows them."""
+
+
+def drawn(table):
+    """The timeline of a fault; None if it is refused, or if a warning says what is left out."""
+    graph = catalog.build("two_subnets")
+    with warnings.catch_warnings():
+        warnings.simplefilter("error", Notice)
+        try:
+            made = faults.parse("test", [table])
+            run = {"round_s": 1.0, "horizon_rounds": 20}
+            sampling.check(made, graph, kind="dissemination", concurrent=1, **run)
+        except (UsageError, Notice):
+            return None
+    return sampling.FaultSampler(made, graph, **run).draw(1, source=0)
+
+
+@pytest.mark.parametrize("kind", [kind for kind in KINDS if "profile" not in KINDS[kind].fields])
+def test_each_field_of_a_fault_changes_its_timeline(kind):
+    record = KINDS[kind]
+    needed = {name: AMOUNTS.get(name) or OF_FAULTS[name][0] for name in record.needs}
+    unseen = {*AMOUNTS, *(() if record.of_links else ["router"])}
+    for name in (name for name in record.fields if name not in unseen):
+        base = {"kind": kind, **needed, **({} if name in WHEN else {"at_s": 1.0})}
+        places = [{}]
+        if "nodes" in record.fields and name != "router":
+            places = [{"nodes": 2}]
+        if name == "within":
+            key = "sets" if "sets" in record.fields else "nodes"
+            named = ("all", [0, 7], "s1", "source")
+            places += [{}, *({key: [each] if key == "sets" else each} for each in named)]
+        for number, place in enumerate(places):
+            one, other = (drawn(base | place | {name: value}) for value in OF_FAULTS[name])
+            assert (one is None and number > 0) or one != other, (name, place)
+
+
+def test_cells_that_differ_in_the_topology_have_names_of_their_own(tmp_path, capfd):
+    asked = ["latency", "--protocol", "push", "--repeats", "2", "--results", str(tmp_path)]
+    asked += ["--set", "nodes=9", "--set", "topology=hierarchy", "--set", "topology.fan_out=2,3"]
+    assert main(["simulate", *asked, "--set", "protocol.fan_out=1,2", "--no-plots", "--json"]) == 0
+    found = json.loads(capfd.readouterr().out)
+    assert cell_summary.names(found["summary"]) == [
+        f"push (b = {b}, topology.fan_out = {below})" for b in (1, 2) for below in (2, 3)
+    ]
+    runs = pd.read_parquet(f"{found['run_dir']}/runs.parquet").drop_duplicates("cell")
+    assert [json.loads(text)["fan_out"] for text in runs["parameters"]] == [2, 3, 2, 3]
+    trial = [{**row, "trial": 0} for row in found["summary"][:2]]
+    assert cell_summary.names_in_trials(trial) == [
+        f"push (topology.fan_out = {below})" for below in (2, 3)
+    ]
