@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import sys
 from collections.abc import Iterable, Sequence
+from contextlib import suppress
 from dataclasses import dataclass, is_dataclass
 from importlib import import_module
 from pathlib import Path
@@ -37,6 +38,8 @@ class Plugin:
 
 
 _loaded: dict[str, Plugin] = {}
+_texts: dict[str, bytes] = {}
+"""The text of each user's file in `_loaded`, from before it was run."""
 
 
 def names() -> list[str]:
@@ -49,12 +52,23 @@ def names() -> list[str]:
 def load(name: str) -> Plugin:
     """Loads a protocol by its name or by the path of its file.
 
-    Raises `OptionError` if there is no such protocol, or if its file fails or breaks the rules
-    above.
+    A file is read once, until `forget_edited`. Raises `OptionError` if there is no such protocol,
+    or if its file fails or breaks the rules above.
     """
     if name not in _loaded:  # an agent calls this for every run, and looking at the disk is slow
         _loaded[name] = _find(name)
     return _loaded[name]
+
+
+def forget_edited() -> None:
+    """Makes `load` read a user's file again if it has changed, or if its name now means another."""
+    for name, text in list(_texts.items()):
+        with suppress(OSError, RuntimeError):
+            path = Path(name).expanduser().resolve()
+            if name in _loaded and _loaded[name].path == path and path.read_bytes() == text:
+                continue
+        _loaded.pop(name, None)
+        del _texts[name]
 
 
 def _find(name: str) -> Plugin:
@@ -62,6 +76,7 @@ def _find(name: str) -> Plugin:
         try:
             path = Path(name).expanduser().resolve()
             what = "" if path.is_file() else "is not a file" if path.exists() else "no such file"
+            _texts[name] = b"" if what else path.read_bytes()
         except (OSError, RuntimeError) as error:  # a folder may not be read, or there is no home
             what = str(error)
         if what:

@@ -10,3 +10,6 @@ if TYPE_CHECKING:
 
 find_file: Callable[[str], Callable[..., Graph]] | None = None
 """Returns the `build` of a user's file. Importing `testbed` sets it."""
+
+reading = 0
+"""Rises when users' files must be read again. Caches of these files have it in their keys."""

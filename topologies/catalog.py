@@ -54,6 +54,17 @@ def is_file(name: str) -> bool:
     return name.endswith(".py") or "/" in name
 
 
+def forget_files() -> None:
+    """Has users' files read again. A file may import modules or read data, so its own text does not
+    tell whether its network has changed."""
+    _hooks.reading += 1
+
+
+def reading(name: str) -> int:
+    """A number that changes when the topology must be built again, see `forget_files`."""
+    return _hooks.reading if is_file(name) else 0
+
+
 def own_size(name: str, parameters: Mapping[str, Any]) -> int | None:
     """The number of hosts of a topology that cannot have any other; None if it can."""
     make = builder(name)

@@ -50,7 +50,7 @@ class FileTopology:
 def find(name: str) -> FileTopology:
     """Reads the file of that path. Raises GraphError."""
     path = _path(name)
-    return _read(path, path.stat().st_mtime_ns)
+    return _read(path, path.stat().st_mtime_ns, catalog.reading(str(path)))
 
 
 def _path(name: str) -> Path:
@@ -73,7 +73,7 @@ def script(name: str) -> Path | None:
 
 
 @lru_cache
-def _read(path: Path, _changed_ns: int) -> FileTopology:
+def _read(path: Path, _changed_ns: int, _reading: int) -> FileTopology:
     def examine() -> tuple[tuple[Parameter, ...], bool]:
         build = _builder(path)
         return describe(build), hasattr(build, "fixed")
@@ -109,6 +109,7 @@ def _run(path: Path, name: str) -> dict[str, Any]:
     module.__file__ = str(path)
     sys.modules[name], sys.argv = module, [str(path)]  # dataclasses look their module up by name
     sys.path.insert(0, str(path.parent))
+    sys.dont_write_bytecode = True  # bytecode hides an edit of the same size within one second
     try:
         exec(compile(path.read_bytes(), str(path), "exec"), module.__dict__)
     except _Started as network:

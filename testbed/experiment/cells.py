@@ -62,9 +62,19 @@ class Experiment:
         return asdict(self)
 
 
-@lru_cache(maxsize=64)
 def build_graph(
     topology: str, nodes: int, loss_ratio: float, parameters: tuple[tuple[str, Any], ...]
 ) -> Graph:
     """Builds a topology; equal arguments share one object."""
+    return _built(topology, catalog.reading(topology), nodes, loss_ratio, parameters)
+
+
+@lru_cache(maxsize=64)
+def _built(
+    topology: str,
+    _reading: int,
+    nodes: int,
+    loss_ratio: float,
+    parameters: tuple[tuple[str, Any], ...],
+) -> Graph:
     return catalog.build(topology, hosts=nodes, loss_ratio=loss_ratio, **dict(parameters))

@@ -61,6 +61,7 @@ def load(
     stand_ins: Mapping[str, str] = MappingProxyType({}),
     repeats: int | None = None,
     network: bool = True,
+    reread: bool = True,
 ) -> Experiment:
     """Loads an experiment by its name, or from the path of a TOML file.
 
@@ -68,8 +69,11 @@ def load(
     files. If all of them are programs, the first protocol of the grid stays beside them, for
     comparison. Then `stand_ins` replaces single protocols by others, which keep the options that
     both have. Without `network`, no network is made or checked. That is for engines without a
-    network, and for sizes that no network can have. Raises `UsageError`.
+    network, and for sizes that no network can have. Without `reread`, users' protocols,
+    programs and topologies are as the last call found them. Raises `UsageError`.
     """
+    if reread:
+        forget_files()
     try:
         tables = experiment_file.read(name, variant)
     except (OptionError, GraphError) as error:
@@ -107,6 +111,12 @@ def load(
         cells,
         tables.expect,
     )
+
+
+def forget_files() -> None:
+    """Has users' protocols, programs and topologies read again, because they may be edited."""
+    programs.forget_edited()
+    catalog.forget_files()
 
 
 def _decimal(tables: Document, settings: Sequence[str], error: Exception) -> str:

@@ -9,6 +9,7 @@ import platform
 import shlex
 import subprocess
 import sys
+import warnings
 from collections.abc import Hashable, Iterable, Iterator
 from functools import cache, lru_cache
 from importlib import metadata
@@ -17,6 +18,7 @@ from typing import Any
 
 from testbed import commit
 from testbed.commit import REPOSITORY
+from testbed.errors import Notice
 from testbed.records import lab_boundary
 
 SYSCTLS = (
@@ -46,6 +48,7 @@ def describe(protocols: Iterable[str] = ()) -> dict[str, Any]:
     return {
         "code": hashed,
         **_origin(hashed),
+        **_stale(),
         "command": shlex.join(["testbed", *sys.argv[1:]]),
         "kernel": platform.release(),
         "python": platform.python_version(),
@@ -60,6 +63,31 @@ def describe(protocols: Iterable[str] = ()) -> dict[str, Any]:
             "root": _caller() == 0,
         },
     }
+
+
+_imported: dict[str, Hashable] = {}
+"""The state of the file of each of our modules, when a run first found the module imported."""
+
+
+def _stale() -> dict[str, list[str]]:
+    """Warns of our own modules whose files have changed since, and names them for the manifest.
+    Python keeps running their old code."""
+    names = []
+    for name, module in list(sys.modules.items()):
+        ours = name.partition(".")[0] in ("testbed", "agents", "topologies")
+        if ours and (file := getattr(module, "__file__", None)) and name == module.__name__:
+            state = _state(file)
+            if _imported.setdefault(file, state) != state:
+                names.append(name)
+    if not names:
+        return {}
+    warnings.warn(
+        f"warning: {', '.join(names)}: edited after Python imported it, so this run uses the old "
+        "code; start Python again",
+        Notice,
+        stacklevel=2,
+    )
+    return {"stale": sorted(names)}
 
 
 @cache
@@ -77,6 +105,13 @@ def code_hash(more: Iterable[str | Path] = ()) -> str:
     digest = _own_digest(own, (*map(_state, own),)).copy()
     _add(digest, sorted(set(map(Path, more))))
     return digest.hexdigest()[:16]
+
+
+def files_hash(files: Iterable[str | Path]) -> str:
+    """A hash of these files alone."""
+    digest = hashlib.sha256()
+    _add(digest, files)
+    return digest.hexdigest()
 
 
 @lru_cache(maxsize=1)

@@ -34,6 +34,8 @@ def plan(
     `evidence` says whether the runs are emulated or simulated, and `engine` by which engine.
     `asked` are options that change what the run directory has.
     """
+    catalog.forget_edited()  # the hash is that of the files, so the runs must use them as they are
+    sources = {cell.protocol_source for cell in experiment.cells}
     return {
         "format": run_directory.FORMAT,
         "evidence": evidence,
@@ -42,7 +44,7 @@ def plan(
         "seed": seed,
         **message_types(experiment),
         "programs": _programs(experiment),
-        **provenance.describe(_file(cell.protocol_source) for cell in experiment.cells),
+        **provenance.describe(file for source in sources for file in catalog.files(source)),
         unfinished.ASKED: [name for name, value in asked.items() if value],
     }
 
@@ -71,12 +73,6 @@ def write(parts: Checkpoints, folder: Path) -> Path:
             raise
     unfinished.remove(parts)
     return final
-
-
-def _file(source: str) -> str:
-    """The file behind a protocol: for a command, the node's own."""
-    program = catalog.find(source)
-    return source if program is None else str(program.path)
 
 
 def _programs(experiment: Experiment) -> dict[str, Any]:

@@ -86,6 +86,26 @@ def load(name: str) -> Plugin:
     raise OptionError(f"protocol {name!r}: not found; {hint}")
 
 
+def forget_edited() -> None:
+    """Makes `find` and `load` read the files of users again."""
+    registry.forget_edited()
+    _read.cache_clear()
+
+
+def files(name: str) -> list[str]:
+    """The files with the code of a protocol or program: its own, and those that its commands name
+    by a whole path."""
+    program = find(name)
+    if program is None:
+        return [name]
+    words = (*program.start, *program.multicast, *program.beside, *program.questions)
+    paths = (word.replace("{here}", str(program.path.parent)) for word in words)
+    return [
+        str(program.path),
+        *(each for each in paths if each[:1] == "/" and os.path.isfile(each)),
+    ]
+
+
 def known() -> list[str]:
     """Returns the names of all protocols and shipped programs."""
     return [*registry.names(), *names()]

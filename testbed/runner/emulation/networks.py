@@ -17,6 +17,7 @@ import pandas as pd
 from agents.seeds import derive
 from testbed.emulator.counters.pcap import captured
 from testbed.emulator.hosts.session import Session, SessionError
+from testbed.errors import UsageError
 from testbed.experiment import Cell, Experiment, void_reasons
 from testbed.experiment.batches import batches
 from testbed.experiment.faults.weather import needs
@@ -24,7 +25,7 @@ from testbed.experiment.orders import SessionReport
 from testbed.experiment.programs import catalog as programs
 from testbed.experiment.void_reasons import VoidReason
 from testbed.progress import Progress
-from testbed.records import collector
+from testbed.records import collector, provenance
 from testbed.records.checkpoints import Checkpoints
 from testbed.records.fidelity import health
 from testbed.records.fidelity.expected_lateness import without_expected_lateness
@@ -72,6 +73,8 @@ class Emulation(EmulationTables):
         self.pace = pace or LoadController()
         self._since = Pressure.now()
         """The pressure on the machine when the runs began that are not in the parts yet."""
+        sources = {cell.protocol_source for cell in experiment.cells}
+        self._code = {source: provenance.files_hash(programs.files(source)) for source in sources}
 
     def run(self) -> None:
         done = set(self.parts.joined("cells"))
@@ -82,11 +85,21 @@ class Emulation(EmulationTables):
             left = [cell for cell in cells if cell.index not in done]
             self.progress.advance(sum(expected_s(cell) for cell in cells if cell.index in done))
             if left:
+                self._check_unedited(left)
                 self._since = Pressure.now()
                 self._begin_network()
                 self._boot(boot if left == cells else next(more), left)
                 done = set(self.parts.joined("cells"))
                 self._write([cell for cell in left if cell.index not in done])
+
+    def _check_unedited(self, cells: Sequence[Cell]) -> None:
+        """Raises `UsageError` if new hosts would read other code than the manifest describes."""
+        for source in {cell.protocol_source for cell in cells}:
+            if provenance.files_hash(programs.files(source)) != self._code[source]:
+                raise UsageError(
+                    f"{source}: edited during the experiment, so two versions would run; "
+                    "run it again, or undo the edit"
+                )
 
     def _keep(self, session: Session, boot: int, cell: Cell) -> None:
         """Adds the runs of a cell to the parts while its network goes on. If the network is never

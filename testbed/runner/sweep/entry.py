@@ -26,6 +26,7 @@ from testbed import experiment
 from testbed.analysis.summaries import cell_summary, headline
 from testbed.errors import TestbedError, UsageError
 from testbed.experiment import Cell, experiment_file
+from testbed.experiment.loader import forget_files
 from testbed.experiment.replicates import derive_seed
 from testbed.progress import Progress
 from testbed.records import atomic_files, run_directory, schema_checks
@@ -92,6 +93,7 @@ def prepare(
     `over` are axes in the form of `testbed.runner.sweep.space`. With `number`, this many random
     points are drawn.
     """
+    forget_files()  # once for all trials
     tables = experiment_file.read(name, variant)
     if protocols:
         tables.grid["protocol"] = list(protocols)
@@ -106,6 +108,7 @@ def prepare(
                 settings=[*settings, *space.settings(point)],
                 protocols=protocols,
                 repeats=repeats,
+                reread=False,
             ),
         )
         for point in points

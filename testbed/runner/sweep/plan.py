@@ -22,6 +22,7 @@ from typing import Any
 
 from testbed.errors import UsageError
 from testbed.experiment import Experiment
+from testbed.experiment.programs import catalog
 from testbed.experiment.replicates import derive_seed
 from testbed.records import atomic_files, provenance, run_directory, schema_checks
 from testbed.records.schema_checks import RunError
@@ -108,8 +109,10 @@ def make(loaded: Sequence[tuple[Point, Experiment]], *, seed: int, evidence: str
     code = cache(
         provenance.code_hash
     )  # this reads many files, and few trials have files of their own
+    files = cache(catalog.files)
     sources = [
-        frozenset(cell.protocol_source for cell in experiment.cells) for _, experiment in loaded
+        frozenset(file for cell in experiment.cells for file in files(cell.protocol_source))
+        for _, experiment in loaded
     ]
     trials = [
         Trial(index, derive_seed(seed, "trial", canonical(point)), point, experiment, code(own))
