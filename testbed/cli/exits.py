@@ -59,18 +59,42 @@ def _left_in(runs: Path, since_s: float) -> str:
     return f"the run itself is complete: testbed plot {latest}"
 
 
-def present(outcome: Outcome, as_json: bool, junit: Path | None = None) -> int:
-    """Prints the result, and writes the verdicts into the file `junit`. Returns the exit status:
-    see `status_of` and, for the bounds that the experiment expects, `exit_code`."""
+def present(
+    outcome: Outcome, as_json: bool, junit: Path | None = None, *, registered: bool | None = None
+) -> int:
+    """Prints the result, and writes the verdicts into the file `junit`. Returns the exit status.
+
+    An experiment's bounds decide it, see `exit_code`, and cells without a result, see `status_of`.
+    A validation gives `registered`, and then all its verdicts decide it.
+    """
     if as_json:
         print_json(outcome.document())
     else:
         outcome.show()
+    validates = registered is not None
+    deciding = outcome.verdicts if validates else outcome.bounds
+    # If there are bounds, a protocol that only runs for comparison does not count.
+    judged = {row.conditions.get("protocol") for row in outcome.bounds}
+    cells = [row for row in outcome.summary if not judged or row["protocol"] in judged]
+    void = not validates and status_of(cells)
+    status = void or exit_code(deciding, registered=bool(registered))
     if junit is not None:
+        from testbed.analysis.verdicts.verdict import BOUND
         from testbed.reports import junit as report
 
-        report.write(junit, outcome)
-    return status_of(outcome.summary) or exit_code(outcome.bounds, registered=False)
+        statuses = [
+            exit_code([row], registered=bool(registered))
+            if validates or row.claim == BOUND
+            else None
+            for row in outcome.verdicts
+        ]
+        error = ""
+        if void:
+            error = "; ".join(["all runs of a cell are void", *outcome.health["reasons"]])
+        elif status and all(row.verdict == "not run" for row in deciding):
+            error = "no claim was run"
+        report.write(junit, outcome, statuses, error)
+    return status
 
 
 def exit_code(verdicts: Sequence[Any], *, registered: bool) -> int:

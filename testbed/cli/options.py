@@ -75,8 +75,20 @@ resume_option = click.option(
 plots_option = click.option(
     "--no-plots", is_flag=True, help="Draw no plots; `testbed plot` draws them later."
 )
+
+
+def _begin_report(context: click.Context, _: click.Parameter, path: Path | None) -> Path | None:
+    if path is not None and not context.resilient_parsing:  # the shell's completion writes nothing
+        from testbed.reports import junit
+
+        junit.begin(path)
+    return path
+
+
 junit_option = click.option(
     "--junit",
+    callback=_begin_report,
+    is_eager=True,
     type=UserPathType(path_type=Path),
     metavar="FILE",
     help="Write the verdicts into this file, as CI systems read them (JUnit XML).",

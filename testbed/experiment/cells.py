@@ -56,6 +56,8 @@ class Experiment:
     variant: str
     cells: tuple[Cell, ...]
     expect: tuple[Bound, ...] = ()
+    baseline: str = ""
+    """The protocol that runs only for comparison with the user's programs. No bound judges it."""
 
     def manifest(self) -> dict[str, Any]:
         """Every parameter with its defaults filled in, as plain values."""

@@ -79,8 +79,9 @@ def load(
     except (OptionError, GraphError) as error:
         raise UsageError(f"{name}: {error}") from error
     try:
-        if protocols:
-            _use_protocols(tables, _compared(protocols, tables.names("protocol")[0]))
+        compared = [*_compared(protocols, tables.names("protocol")[0])] if protocols else []
+        if compared:
+            _use_protocols(tables, compared)
         for setting in settings:
             key, equals, value = setting.partition("=")
             if not equals or not key.strip():
@@ -88,6 +89,7 @@ def load(
             tables.assign(key.strip(), experiment_file.from_text(value.strip()))
         if repeats is not None:
             tables.assign("run.repeats", repeats)
+        beside = len(compared) > len(protocols) and tables.names("protocol") == compared
         tables.pair_lists()
         _keep_sizes(tables, settings)
         for old, new in stand_ins.items():
@@ -110,6 +112,7 @@ def load(
         variant,
         cells,
         tables.expect,
+        programs.load(tables.names("protocol")[0]).name if beside else "",
     )
 
 

@@ -1,50 +1,103 @@
 """Writes verdicts as a JUnit report, which CI systems show beside those of other tests.
 
-Each verdict is a test. It passes if the claim or bound holds, and fails if it is refuted. An open
-verdict is an error, because the runs could not decide it.
+Each verdict is a test. The report has a failure or an error if and only if the command's exit
+status is not 0. An open verdict is an error, because the runs could not decide it. A verdict that
+does not hold, but has no part in the exit status, is skipped.
 """
 
 from __future__ import annotations
 
+import time
+from collections.abc import Sequence
 from pathlib import Path
+from typing import TYPE_CHECKING, NamedTuple
 from xml.etree import ElementTree
 
-from testbed.analysis.summaries import wording
-from testbed.analysis.verdicts.verdict import INCONCLUSIVE, NOT_RUN, REFUTED, Verdict
 from testbed.records import atomic_files
-from testbed.reports.outcome import Outcome
 
-WORDS = {REFUTED: "failure", INCONCLUSIVE: "error", NOT_RUN: "skipped"}
+if TYPE_CHECKING:
+    from testbed.reports.outcome import Outcome
+
+WORDS = {"refuted": "failure", "inconclusive": "error", "not run": "skipped"}
 """The elements of JUnit for verdicts that do not hold."""
 
+_PASSED = "system-out"
+_BY_STATUS = {0: _PASSED, 3: "failure", 4: "error"}
+_begun_s: dict[Path, float] = {}
 
-def write(path: Path, outcome: Outcome) -> None:
-    rows = outcome.verdicts
-    counts = {word: sum(row.verdict == name for row in rows) for name, word in WORDS.items()}
+
+class _Case(NamedTuple):
+    name: str
+    element: str
+    message: str
+    details: str = ""
+
+
+def begin(path: Path) -> None:
+    """Writes a report with one error, which stays if the command fails before it has verdicts.
+    Otherwise CI would show the report of an earlier command."""
+    _begun_s[path] = time.monotonic()
+    why = "the command ended before it had verdicts; its output says why"
+    _write(path, "testbed", [_Case("the command", "error", why)])
+
+
+def write(
+    path: Path, outcome: Outcome, statuses: Sequence[int | None] = (), error: str = ""
+) -> None:
+    """Writes the report of a command.
+
+    `statuses` has the exit status that each verdict gives by itself, or None if the verdict does
+    not count. Without them, all verdicts should hold. `error` is a further reason for failing.
+    """
+    # These load numpy, which `begin` must not wait for.
+    from testbed.analysis.summaries import wording
+    from testbed.analysis.verdicts.verdict import NOT_RUN, REFUTED
+
+    rows, cases = outcome.verdicts, []
+    for place, row in enumerate(rows):
+        element, reasons = WORDS.get(row.verdict, _PASSED), "; ".join(row.reasons)
+        if statuses and row.verdict != NOT_RUN:
+            if (status := statuses[place]) is not None:
+                element = _BY_STATUS[status]
+            elif element != _PASSED:
+                element = "skipped"
+                reasons = f"{row.verdict}, but no bound of the experiment: {reasons}"
+        if element == "failure" and row.verdict != REFUTED:
+            reasons = f"{row.verdict}, but registered as {row.expected}"
+        said = f"predicted {wording.number(row.predicted)}, measured {wording.measured(row)}"
+        cases.append(_Case(wording.name(row, rows), element, reasons, said))
+    if error:
+        cases.append(_Case("the runs", "error", error))
+    _write(path, outcome.experiment, cases)
+
+
+def _write(path: Path, name: str, cases: Sequence[_Case]) -> None:
+    elements = [case.element for case in cases]
     suite = ElementTree.Element(
         "testsuite",
-        name=outcome.experiment,
-        tests=str(len(rows)),
-        failures=str(counts["failure"]),
-        errors=str(counts["error"]),
-        skipped=str(counts["skipped"]),
+        name=name,
+        tests=str(len(cases)),
+        failures=str(elements.count("failure")),
+        errors=str(elements.count("error")),
+        skipped=str(elements.count("skipped")),
     )
-    for row in rows:
-        _add(suite, row, wording.name(row, rows), outcome.experiment)
+    times = {}
+    if path in _begun_s:
+        # All verdicts come from the same runs. GitLab adds up the times of the cases.
+        seconds = time.monotonic() - _begun_s[path]
+        suite.set("time", f"{seconds:.3f}")
+        times = {"time": f"{seconds / max(len(cases), 1):.3f}"}
+    for case in cases:
+        test = ElementTree.SubElement(suite, "testcase", times, classname=name, name=case.name)
+        found = ElementTree.SubElement(test, case.element)
+        if case.element != _PASSED:
+            found.set("message", case.message)
+        found.text = "\n".join(filter(None, [case.message, case.details]))  # GitLab shows only this
     ElementTree.indent(suite)
     text = ElementTree.tostring(suite, encoding="unicode", xml_declaration=True)
-    path.parent.mkdir(parents=True, exist_ok=True)
+    with atomic_files.catch_write_errors(path):
+        atomic_files.make(path.parent)
     atomic_files.write_atomically(path, _printable(text) + "\n")
-
-
-def _add(suite: ElementTree.Element, row: Verdict, name: str, experiment: str) -> None:
-    case = ElementTree.SubElement(suite, "testcase", classname=experiment, name=name)
-    said = f"predicted {wording.number(row.predicted)}, measured {wording.measured(row)}"
-    if row.verdict in WORDS:
-        found = ElementTree.SubElement(case, WORDS[row.verdict], message="; ".join(row.reasons))
-        found.text = said
-    else:
-        ElementTree.SubElement(case, "system-out").text = said
 
 
 def _printable(text: str) -> str:

@@ -8,6 +8,7 @@ its own, with the error rate `ALPHA`.
 from __future__ import annotations
 
 import math
+from dataclasses import replace
 
 from testbed.analysis import metrics
 from testbed.analysis.stats.estimates import Interval, Proportion
@@ -21,16 +22,24 @@ MOST_RUNS = 100_000
 
 
 def judge(tables: RunTables) -> list[Verdict]:
-    """A verdict for each bound in each cell; none if the experiment expects nothing."""
-    stored = tables.manifest.get("experiment", {}).get("expect", ())
-    bounds = [Bound(**fields) for fields in stored]
+    """A verdict for each bound in each cell; none if the experiment expects nothing.
+
+    The experiment's baseline is not judged. If nothing else ran, the bounds stay open.
+    """
+    experiment = tables.manifest.get("experiment", {})
+    bounds = [Bound(**fields) for fields in experiment.get("expect", ())]
     if not bounds:
         return []
     runs = arm_rows(metrics.per_run(tables), tables, 0)
-    cells = [arm for protocol in runs["protocol"].unique() for arm in arms([runs], protocol)]
+    baseline = experiment.get("baseline")
+    judged = [protocol for protocol in runs["protocol"].unique() if protocol != baseline]
+    cells = [arm for protocol in judged or [baseline] for arm in arms([runs], protocol)]
     found = [
         _finding(bound, arm, nodes) for bound in bounds for arm in cells for nodes in arm.sizes
     ]
+    if not judged:
+        why = f"only {baseline} ran, for comparison; `testbed run` judges your program"
+        found = [replace(finding, measured=None, blocks=(why,), doubts=()) for finding in found]
     return [verdict for finding in found for verdict in decide([finding], {})]
 
 

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 import click
 
 from testbed.cli.commands import doctor
-from testbed.cli.exits import INTERRUPTED, exit_code, in_lab, present, say
+from testbed.cli.exits import INTERRUPTED, in_lab, present, say
 from testbed.cli.options import (
     as_json,
     check_results,
@@ -111,8 +111,7 @@ def validate(
             cells = getattr(stop, "__notes__", ["no experiment was finished"])
             what = kept if stop.args else cells[0]
             return say(f"interrupted; {what}", INTERRUPTED)
-        present(outcome, as_json, junit)
-        return exit_code(outcome.verdicts, registered=registered)
+        return present(outcome, as_json, junit, registered=registered)
 
     if simulate:
         return judge(on_hosts=False)

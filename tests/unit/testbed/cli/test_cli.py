@@ -18,7 +18,7 @@ from testbed.analysis import claims
 from testbed.cli import exits, main
 from testbed.cli.commands import simulate
 from testbed.cli.commands.list import KINDS
-from testbed.cli.commands.validate import exit_code
+from testbed.cli.exits import exit_code
 from testbed.emulator import lab
 from testbed.errors import LabError, UsageError
 from testbed.experiment import plugin_index
