@@ -22,9 +22,8 @@ if TYPE_CHECKING:
 @click.option(
     "--assignment",
     "name",
-    default="push",
-    show_default=True,
-    help="The assignment: a name of `testbed assignment`, or ./mine.toml.",
+    help="A name of `testbed assignment`, or ./mine.toml. By default the assignment that most "
+    "solutions name, or else push.",
 )
 @click.option(
     "--output",
@@ -41,18 +40,17 @@ if TYPE_CHECKING:
     help="Also run the N best solutions on emulated hosts, 20 s each.",
 )
 @as_json
-def grade(folder: Path, name: str, output: Path, hosts: int, as_json: bool) -> int:
+def grade(folder: Path, name: str | None, output: Path, hosts: int, as_json: bool) -> int:
     """Grades the solutions of a class, and says what is wrong with each.
 
     FOLDER has a .py file, or a folder with one, for each student. The same command continues after
     an interruption, and grades only new and changed solutions.
     """
-    from testbed.teaching.grading import assignment, grade_class
+    from testbed.teaching.grading import grade_class
 
-    chosen = assignment.load(name)
-    grade_class.solutions(folder)
+    chosen = grade_class.assignment_of(folder, name)
     if hosts and "notices" in chosen.points:
-        raise UsageError(f"--hosts: {name} spreads no multicasts; leave --hosts out")
+        raise UsageError(f"--hosts: {name or chosen.name} spreads no multicasts; leave --hosts out")
 
     def work() -> int:
         from testbed import progress
@@ -63,6 +61,7 @@ def grade(folder: Path, name: str, output: Path, hosts: int, as_json: bool) -> i
             print_json(grade_class.document(grades))
         else:
             _show(grades, sum(chosen.points.values()))
+            click.echo(f"assignment: {chosen.name}")
             click.echo(f"feedback: {output}")
         return 0
 

@@ -85,13 +85,20 @@ def load(name: str) -> Assignment:
 def question(file: str, name: str | None = None) -> Requirements:
     """What an assignment asks of a file. Without a name, it is the shipped assignment that the file
     names in its line `ASSIGNMENT = ...`. If there is none, the question is a general one."""
-    if name is None:
-        with suppress(OSError, SyntaxError, ValueError):
-            for node in ast.parse(Path(file).expanduser().read_bytes()).body:
-                match node:
-                    case ast.Assign([ast.Name("ASSIGNMENT")], ast.Constant(str(named))):
-                        name = named if named in names() else None
+    name = named_in(Path(file)) if name is None else name
     return load(name).question if name else Requirements()
+
+
+def named_in(file: Path) -> str | None:
+    """The shipped assignment that a file names in its line `ASSIGNMENT = ...`, if there is one."""
+    name = None
+    # Python's parser raises the last two for code that is nested too deeply.
+    with suppress(OSError, SyntaxError, ValueError, RecursionError, MemoryError):
+        for node in ast.parse(file.expanduser().read_bytes()).body:
+            match node:
+                case ast.Assign([ast.Name("ASSIGNMENT")], ast.Constant(str(named))):
+                    name = named if named in names() else None
+    return name
 
 
 def skeleton(assignment: Assignment) -> str:

@@ -1,8 +1,8 @@
 """Grades all solutions in a folder, several at once, and continues where it was interrupted.
 
 A solution is a file, or a folder with one Python file, as course systems export them. The result
-of each one is kept in the output folder under a digest of the solution, the assignment and the
-code, so the same command grades only what is new or changed.
+of each one is kept in the output folder under a digest of the solution, its path, the assignment
+and the code, so the same command grades only what is new or changed.
 """
 
 from __future__ import annotations
@@ -14,18 +14,20 @@ import json
 import os
 import subprocess
 import sys
+import warnings
 from collections.abc import Sequence
 from concurrent.futures import ThreadPoolExecutor, as_completed
 from dataclasses import asdict, replace
 from pathlib import Path
+from statistics import multimode
 from typing import Any
 
-from testbed.errors import UsageError
+from testbed.errors import Notice, UsageError
 from testbed.experiment.files import spreadsheet
 from testbed.progress import Progress
 from testbed.records import atomic_files, provenance
 from testbed.teaching.grading import feedback_page, grade_one
-from testbed.teaching.grading.assignment import Assignment
+from testbed.teaching.grading.assignment import Assignment, load, named_in, names
 from testbed.teaching.grading.grade import Grade
 
 EACH_S = 2.0
@@ -49,6 +51,35 @@ def solutions(folder: Path) -> dict[str, Path]:
     if not found:
         raise UsageError(f"{folder}: no solutions in it; each is a .py file, or a folder with one")
     return found
+
+
+def assignment_of(folder: Path, name: str | None = None) -> Assignment:
+    """The assignment of that name; without one, the one that most solutions name, or else `push`.
+
+    One assignment holds for the whole class, so that no student can choose an easier one. Warns of
+    files that name another one. Raises `UsageError`.
+    """
+    files = {file: path for file, path in solutions(folder).items() if path.suffix == ".py"}
+    named = {file: each for file, path in files.items() if (each := named_in(path))}
+    if name is None:
+        most = multimode(named.values()) or ["push"]
+        if len(most) > 1:
+            raise UsageError(
+                f"{folder}: as many files name the assignments {' and '.join(sorted(most))}; "
+                "choose one with --assignment"
+            )
+        name = most[0]
+    chosen = load(name)
+    others = [file for file, each in named.items() if each != name]
+    if others and name in names():
+        more = f" (and {len(others) - 1} more)" if len(others) > 1 else ""
+        warnings.warn(
+            f"warning: {others[0]}{more}: names the assignment {named[others[0]]}, but is graded "
+            f"as {name}; choose another one with --assignment",
+            Notice,
+            stacklevel=2,
+        )
+    return chosen
 
 
 def grade(
@@ -113,7 +144,9 @@ def _graded(path: Path, assignment: Assignment, kept: Path, code: str) -> Any:
     if path.suffix != ".py":
         return _refused("is no Python file; its name must end with .py")
     question = json.dumps(asdict(assignment.question))
-    key = hashlib.sha256(b"\0".join([source, question.encode(), code.encode()])).hexdigest()
+    # Findings name the file, so equal files of two students must not share a result.
+    parts = [source, os.fsencode(path.absolute()), question.encode(), code.encode()]
+    key = hashlib.sha256(b"\0".join(parts)).hexdigest()
     file = kept / f"{key[:32]}.json"
     if file.is_file():
         return json.loads(file.read_text(encoding="utf-8"))

@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from benchmarks import grading
-from testbed.errors import UsageError
+from testbed.errors import Notice, UsageError
 from testbed.progress import Progress
 from testbed.teaching.grading import assignment, grade_class
 
@@ -59,6 +59,31 @@ def test_each_file_gets_a_row_with_its_cause(tmp_path: Path, monkeypatch) -> Non
     # The second time, nothing runs again.
     monkeypatch.setattr(grade_class, "_asked", lambda *_: pytest.fail("graded again"))
     assert {e.file: e for e in grade_class.grade(folder, PUSH, output, Progress())} == grades
+
+
+def test_no_page_names_the_file_of_another_student(tmp_path: Path) -> None:
+    folder, output = tmp_path / "class", tmp_path / "out"
+    folder.mkdir()
+    for student in ("student_a", "student_b"):  # one by one, so that the first result is kept
+        (folder / f"{student}.py").write_text("raise SystemExit")
+        grade_class.grade(folder, PUSH, output, Progress())
+    page = (output / "student_b.html").read_text(encoding="utf-8")
+    assert "student_b.py, line 1" in page and "student_a" not in page
+
+
+def test_the_assignment_is_the_one_that_most_files_name(tmp_path: Path) -> None:
+    (tmp_path / "broken.py").write_text("def")
+    assert grade_class.assignment_of(tmp_path).name == "push"
+    (tmp_path / "a.py").write_text('ASSIGNMENT = "repair"')
+    assert grade_class.assignment_of(tmp_path).name == "repair"
+    with pytest.warns(Notice, match="names the assignment repair, but is graded as pull"):
+        assert grade_class.assignment_of(tmp_path, "pull").name == "pull"
+    (tmp_path / "b.py").write_text('ASSIGNMENT = "rumor"')
+    with pytest.raises(UsageError, match="repair and rumor; choose one with --assignment"):
+        grade_class.assignment_of(tmp_path)
+    (tmp_path / "c.py").write_text('ASSIGNMENT = "rumor"')
+    with pytest.warns(Notice, match="names the assignment repair, but is graded as rumor"):
+        assert grade_class.assignment_of(tmp_path).name == "rumor"
 
 
 def test_ctrl_c_loses_no_grade(tmp_path: Path) -> None:
