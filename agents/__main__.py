@@ -119,6 +119,7 @@ def play(given: argparse.Namespace) -> None:
             # A restarted node leaves out multicasts that are due at the moment of its start.
             warm_up_s=given.round if lives else 0.0,
             again=lives,
+            checked=False,
         )
     )
     runner.loop(runner.trace)

@@ -158,7 +158,8 @@ class Broadcast:
 
 @dataclass(frozen=True, slots=True)
 class Deliver:
-    """Hands a multicast to the application. A protocol delivers each id at most once."""
+    """Hands a multicast to the application. A protocol delivers each id at most once, and only
+    after its payload has arrived in the body of a message, see `agents.receipts`."""
 
     id: MessageId
     hop: int | None = None
@@ -238,6 +239,9 @@ class Protocol:
     GROUPS: ClassVar[bool] = False
     """Whether the protocol sends to groups or broadcasts. The driver sets up multicast only then,
     and refuses such sends of other protocols."""
+    ENCODES: ClassVar[bool] = False
+    """Whether the protocol compresses, encrypts or splits its payloads. The driver then cannot find
+    the source's bytes, and asks only that a message with `DATA` has arrived before a delivery."""
 
     def __init__(self, view: View, options: Any, rng: Random) -> None:
         self.view = view

@@ -29,6 +29,18 @@ def payload(texts: str, size: int, index: int, source: NodeId) -> bytes:
     return each[index % len(each)].strip().replace("{node}", str(source)).encode()
 
 
+def fixed_parts(texts: str, size: int) -> frozenset[bytes]:
+    """Bytes of which each `payload` has one, whatever its source: for a text, the longest part
+    without `{node}`.
+
+    `fixed_parts("put a={node}; delete a", 64) = {b"put a=", b"delete a"}`.
+    """
+    if not texts:
+        return frozenset({bytes(size)})
+    parts = (text.strip().encode().split(b"{node}") for text in texts.split(";"))
+    return frozenset(max(each, key=len) for each in parts)
+
+
 def due_by(time_ns: int, interval_s: float, messages: int, warm_up_s: float = 0.0) -> int:
     """The number of a source's multicasts that are due by a time: `due_by(10**9, 0.4, 9) = 3`.
 

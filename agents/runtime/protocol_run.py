@@ -29,6 +29,7 @@ from agents.api import (
     View,
 )
 from agents.options import OptionError, make
+from agents.receipts import Receipts
 from agents.registry import Plugin
 from agents.runtime import error_location
 from agents.runtime.watchdog import Hung, Watchdog
@@ -88,7 +89,8 @@ class RunSpec(NamedTuple):
     the others `interval_s` apart. With "all", every node holds one multicast from the start.
     `settle` asks for a report when no more multicasts are missing. `again` is the number of
     restarts of the node in this run. `payloads` are texts to multicast instead of zeros, see
-    `agents.streams.payload`.
+    `agents.streams.payload`. `checked` is false if the node does not know what the other nodes
+    multicast, so that its deliveries cannot be checked.
     """
 
     run: int
@@ -106,6 +108,7 @@ class RunSpec(NamedTuple):
     settle: bool = False
     again: int = 0
     payloads: str = ""
+    checked: bool = True
 
     @classmethod
     def of(cls, command: Mapping[str, Any]) -> RunSpec:
@@ -151,6 +154,9 @@ class ProtocolRun:
         self.settled: set[MessageId] = set()
         """The multicasts that were delivered or declared lost."""
         self.delivered: set[MessageId] = set()
+        sent = spec.messages * len(spec.sources) if spec.checked and spec.sources != "all" else 0
+        parts = streams.fixed_parts(spec.payloads, spec.payload_bytes)
+        self.receipts = Receipts(plugin.protocol, me, parts, sent)
         self.zero_ns = spec.at_ns
         """The time at which the protocol's clock was at 0."""
         self.waiting: dict[str | int, int] = {}
@@ -224,6 +230,8 @@ class ProtocolRun:
             message.TYPE,
             0,
         )
+        if self.receipts.searching:
+            self.receipts.receive(message)
         now = self._seconds(now_ns)
         self._call(now_ns, packet, self.protocol.on_message, message, packet.sender, now)
 
@@ -257,7 +265,9 @@ class ProtocolRun:
     def _open(self, at_ns: int) -> Actions:
         now = self._seconds(at_ns)
         if self.spec.again:
-            for key, value in self.outlet.stored(self.id).items():
+            stored = self.outlet.stored(self.id).items()
+            self.receipts.restore(stored)
+            for key, value in stored:
                 self.protocol.on_stored(key, value)
             return self.protocol.on_start(now)
         actions = [*self.protocol.on_start(now)]
@@ -381,6 +391,8 @@ class ProtocolRun:
         id, hop = action.id, action.hop
         if id in self.delivered:
             raise ProtocolError(f"{id} is delivered twice")
+        if unfounded := self.receipts.deliver(id):
+            raise ProtocolError(unfounded)
         self.delivered.add(id)
         if hop is None and cause is not None and cause.message.id == id:
             hop = cause.message.hop + 1

@@ -46,7 +46,7 @@ def _play(cell: Cell) -> None:
     except Exception as error:  # its constructor fails
         failures = [f"{type(error).__name__}: {error}"]
     else:
-        failures = [at.text for at in world.history if at.kind == "error"]
+        failures = [at.text for at in world.history if at.kind in ("error", "deliver") and at.text]
     if failures:
         warnings.warn(
             f"{cell.protocol} fails: {failures[0]}; `testbed check` shows the shortest way to it",

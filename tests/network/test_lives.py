@@ -57,7 +57,7 @@ class Keeper(Protocol):
     def multicast(self, payload, now):
         self.sent += 1
         id = MessageId(self.view.me, self.sent)
-        return [Store("sent", b"%d" % self.sent), Deliver(id), Send("all", Kept(*id))]
+        return [Store("sent", b"%d" % self.sent), Deliver(id), Send("all", Kept(*id, body=payload))]
 
     def on_message(self, message, sender, now):
         return [Deliver(message.id)]

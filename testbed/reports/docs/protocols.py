@@ -34,9 +34,9 @@ HEAD = """# Protocols
 of a datagram is its message type, and routers count packets by it. *Data* messages carry a payload,
 *control* messages do not.
 
-Every protocol promises that no node delivers a multicast twice, or one that was never sent. Some
-protocols promise more. `testbed check` tests these promises. If an option breaks a promise, the
-text of the protocol says so.
+Every protocol promises that no node delivers a multicast twice, or one that was never sent, or one
+whose payload it has not received. Some protocols promise more. `testbed check` tests these
+promises. If an option breaks a promise, the text of the protocol says so.
 
 A message type can declare how its receivers are drawn (`DRAWN`): *uniform* from all other nodes, or
 *nested* as `topology_aware` does. `testbed check` and the claims test whether protocols keep to

@@ -45,6 +45,7 @@ from agents.api import (
     Store,
 )
 from agents.options import make
+from agents.receipts import Receipts
 from agents.registry import Plugin
 from agents.runtime import error_location, protocol_run
 from agents.runtime.protocol_run import EVERYBODYS, ProtocolError
@@ -155,6 +156,7 @@ class Simulation:
         self._interval_s = interval_s
         self._warm_up_s = warm_up_s
         self._payload = partial(streams.payload, payloads, payload_bytes)
+        self._fixed_parts = streams.fixed_parts(payloads, payload_bytes)
         self._started = False
         self._now = 0.0
         self._serials = count()
@@ -312,6 +314,8 @@ class Simulation:
         kind = DUPLICATE if again else RECEIVE
         self._write((self.now_ns, to, kind, sender, 0, message))
         try:
+            if node.receipts.searching:
+                node.receipts.receive(message)
             actions = node.protocol.on_message(message, sender, self._now)
             if actions:
                 self._act(node, actions, sender, message)
@@ -369,6 +373,8 @@ class Simulation:
         id, hop = action.id, action.hop
         if id in node.delivered:
             raise ProtocolError(f"{id} is delivered twice")
+        if unfounded := node.receipts.deliver(id):
+            raise ProtocolError(unfounded)
         if hop is None and cause is not None and cause.id == id:
             hop = cause.hop + 1
         parent = -1 if hop is None else sender  # -1, too, where no message was the cause
@@ -531,6 +537,7 @@ class Simulation:
             Timing(timing, round_s, derive(self._seed, me, "phase" + name) if drawn else UNUSED),
         )
         node.life = life
+        node.receipts = Receipts(self._plugin.protocol, me, self._fixed_parts, self._expected)
         if self.network.slow and node.timing.stands_still(node.protocol):
             node.protocol = cast(Protocol, SynchronousWrapper(node.protocol, node.timing))
         return node
@@ -542,7 +549,9 @@ class Simulation:
         protocol, now = node.protocol, self._now
         try:
             if node.life:
-                for key, value in self._kept.get(node.me, {}).items():
+                stored = self._kept.get(node.me, {}).items()
+                node.receipts.restore(stored)
+                for key, value in stored:
                     protocol.on_stored(key, value)
             actions = [*protocol.on_start(now)]
             if not node.life and self._everybody:

@@ -7,6 +7,7 @@ from dataclasses import replace
 from typing import Any
 
 from agents.api import Action, Actions, Message, MessageId, NodeId, Protocol, SetTimer
+from agents.receipts import Receipts
 from agents.timing import Timing
 
 Wake = tuple[int, int, "SimulatedNode", "str | int | None"]
@@ -30,11 +31,15 @@ class SimulatedNode:
         "over",
         "protocol",
         "reached",
+        "receipts",
         "row",
         "settled",
         "timers",
         "timing",
     )
+
+    receipts: Receipts
+    """The engine sets it when the node starts."""
 
     def __init__(self, me: NodeId, row: int, protocol: Protocol, timing: Timing) -> None:
         self.me = me

@@ -33,6 +33,7 @@ from agents.api import (
     SetTimer,
     Store,
 )
+from agents.receipts import Receipts
 from agents.registry import Plugin
 from agents.runtime import error_location
 from agents.seeds import derive
@@ -57,10 +58,14 @@ class HistoryEntry(NamedTuple):
     """multicast, deliver, lost, state, crash, start or error."""
     id: MessageId | None = None
     text: str = ""
+    """An error or a state; for `deliver`, why it is no true delivery, see `agents.receipts`."""
 
 
 class Incarnation:
     """A node from a start to its next crash."""
+
+    receipts: Receipts
+    """The sandbox sets it when the node starts."""
 
     def __init__(self, protocol: Protocol, timing: Timing, life: int) -> None:
         self.protocol = protocol
@@ -128,6 +133,8 @@ class Sandbox:
         """A message arrives at a node. It may be a strange one."""
         here = self.nodes[node]
         if here is not None and here.listening:
+            if here.receipts.searching:
+                here.receipts.receive(message)
             self._call(node, here.protocol.on_message, message, sender, self._clock(node))
 
     # The life of a node
@@ -142,8 +149,11 @@ class Sandbox:
         )
         timing = Timing("free", ROUND_S, derive(seed, me, "phase", life))
         here = self.nodes[me] = Incarnation(protocol, timing, life)
+        payloads, multicasts = self.schedule.payloads, len(self.schedule.multicasts)
+        here.receipts = Receipts(self.plugin.protocol, me, payloads, multicasts)
         self._tell(me, "start")
         if life:
+            here.receipts.restore(self.stored[me].items())
             for key, value in self.stored[me].items():
                 protocol.on_stored(key, value)
         self._call(me, protocol.on_start, self._clock(me))
@@ -211,8 +221,10 @@ class Sandbox:
             for to in self._views[me].groups[0]:
                 if to != me:
                     self._transmit(me, to, action.message)
-        elif isinstance(action, Deliver | Lost):
-            self._tell(me, "deliver" if isinstance(action, Deliver) else "lost", action.id)
+        elif isinstance(action, Deliver):
+            self._tell(me, "deliver", action.id, here.receipts.deliver(action.id))
+        elif isinstance(action, Lost):
+            self._tell(me, "lost", action.id)
         elif isinstance(action, CancelTimer):
             here.timers.pop(action.name, None)
         elif isinstance(action, Store):

@@ -16,7 +16,7 @@ from agents.runtime.watchdog import Hung
 from testbed.simulator.sandbox.driver import ROUND_S, Sandbox
 from testbed.simulator.sandbox.schedule import Crash, Schedule
 from testbed.simulator.sandbox.watchdog import time_limit
-from testbed.teaching.checker import failure_detection, repairs
+from testbed.teaching.checker import failure_detection, invariants, repairs
 from testbed.teaching.checker.findings import Event, Example, Finding
 from testbed.teaching.checker.task import Task, play, sent
 
@@ -185,7 +185,9 @@ def _first_copies(world: Sandbox) -> Seen | None:
 
 
 def _empty(world: Sandbox) -> Seen | None:
-    """A copy lacks the text."""
+    """A node delivers without the text, or a copy lacks it."""
+    if first := next(invariants.unfounded(world.history), None):
+        return Seen(first.time_s, first.node)
     text = world.schedule.payloads[0]
     for at_s, (node, action) in zip(world.times_s, world.actions, strict=True):
         if isinstance(action, Send) and action.message.DATA and text not in action.message.body:

@@ -18,7 +18,7 @@ def violations(
 ) -> list[str]:
     """All violations, one line each. Order, delivery and agreement are checked if they are
     promised."""
-    found = [*_errors(history), *_repeated(history), *_created(history)]
+    found = [*_errors(history), *_repeated(history), *_created(history), *_unfounded(history)]
     if fifo:
         found += _out_of_order(history)
     if reliable:
@@ -51,6 +51,23 @@ def _created(history: Sequence[HistoryEntry]) -> Iterator[str]:
             made.add(at.id)
         elif at.kind == "deliver" and at.id not in made:
             yield f"{_who(at)} delivered {_id(at)}, which nobody had sent"
+
+
+def _unfounded(history: Sequence[HistoryEntry]) -> Iterator[str]:
+    return (f"{_who(at)} {at.text}" for at in unfounded(history))
+
+
+def unfounded(history: Sequence[HistoryEntry]) -> Iterator[HistoryEntry]:
+    """The deliveries of nodes that had not received the payload. A repeated delivery, or one of a
+    multicast that nobody sent, is another mistake."""
+    made = {at.id for at in history if at.kind == "multicast"}
+    done = set()
+    for at in history:
+        if at.kind == "deliver":
+            key = at.node, at.life, at.id
+            if at.text and at.id in made and key not in done:
+                yield at
+            done.add(key)
 
 
 def _out_of_order(history: Sequence[HistoryEntry]) -> Iterator[str]:

@@ -14,7 +14,7 @@ from agents.api import MessageId, NodeId, Send
 from testbed.simulator.sandbox.driver import ROUND_S, Sandbox
 from testbed.simulator.sandbox.schedule import Schedule
 from testbed.teaching.checker.findings import Finding
-from testbed.teaching.checker.task import Task, errors, play, repeated
+from testbed.teaching.checker.task import Task, errors, play, repeated, unreceived
 
 KINDS = ("unasked", "unanswered", "newest", "once", "unrepaired", "needless", "flood")
 """The findings, see `diagnosis.CRITERIA`."""
@@ -51,6 +51,7 @@ def test(task: Task, schedule: Schedule = STREAMS) -> Iterator[Finding]:
         yield from crash
         return
     yield from repeated(world)
+    yield from unreceived(world)
     asked = questions(world)
     copies = sum(isinstance(a, Send) and a.message.DATA for _, a in world.actions)
     answers = copies - len(schedule.multicasts) * (schedule.nodes - 1)

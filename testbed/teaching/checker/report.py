@@ -129,7 +129,7 @@ def show(report: Report) -> None:
 
 
 def _show_schedules(report: Report) -> None:
-    promises = ", ".join(["no duplicates", "no invented multicasts", *report.promises])
+    promises = ", ".join(["no duplicates", "no invented multicasts", "payloads", *report.promises])
     failure = report.failure
     if failure is None:
         click.echo(

@@ -15,7 +15,7 @@ from agents.api import NodeId, Send
 from testbed.simulator.sandbox.driver import ROUND_S, Sandbox
 from testbed.simulator.sandbox.schedule import Crash, Schedule
 from testbed.teaching.checker.findings import Finding
-from testbed.teaching.checker.task import Sent, Task, errors, play, repeated, sent
+from testbed.teaching.checker.task import Sent, Task, errors, play, repeated, sent, unreceived
 
 CROWD = 12
 MANY = Schedule(nodes=CROWD, subnets=3, multicasts=tuple((n / 20, n) for n in range(CROWD)))
@@ -43,6 +43,7 @@ def test(task: Task) -> Iterator[Finding]:
         yield from crash
         return
     yield from repeated(world)
+    yield from (empty := unreceived(world))
     mine = sent(world)
     if task.like is None:
         yield from _of_any(mine)
@@ -58,7 +59,8 @@ def test(task: Task) -> Iterator[Finding]:
             )
         yield from _known(world, model)
         yield from _together(world, model)
-        yield from _bodies(world)
+        if not empty:
+            yield from _bodies(world)
     else:
         yield Finding("silent", "never sends anything to another host")
     yield from _restarted(task)

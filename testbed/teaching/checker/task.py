@@ -12,7 +12,7 @@ from agents.api import NodeId, Send
 from agents.registry import Plugin
 from testbed.simulator.sandbox.driver import ROUND_S, Sandbox
 from testbed.simulator.sandbox.schedule import Schedule
-from testbed.teaching.checker import promises
+from testbed.teaching.checker import invariants, promises
 from testbed.teaching.checker.findings import Finding
 
 
@@ -74,6 +74,12 @@ def repeated(world: Sandbox) -> list[Finding]:
         text = f"delivers a multicast again when another copy arrives ({again} times)"
         return [Finding("duplicates", text)]
     return []
+
+
+def unreceived(world: Sandbox) -> list[Finding]:
+    """The first delivery of a multicast whose payload had not arrived, if there was one."""
+    first = next(invariants.unfounded(world.history), None)
+    return [Finding("payload", first.text)] if first else []
 
 
 def sent(world: Sandbox) -> list[Sent]:

@@ -76,7 +76,7 @@ def test_a_stream_ends_when_every_node_has_delivered_or_lost_all_of_it() -> None
     def script(me: NodeId, call: str, now: float) -> Actions:
         if call != "round":
             return ()
-        id = MessageId(9, round(now))
+        id = MessageId(me, round(now))  # its own, which needs no payload
         return [Lost(id) if me == 2 and now == 1 else Deliver(id)] if now < 2 + me else ()
 
     simulation = make(script, sources=[1], messages=3)
@@ -252,7 +252,7 @@ def test_what_cannot_befall_a_node_says_so(what: str) -> None:
 
 
 def test_a_stream_does_not_wait_for_a_node_that_is_not_coming_back() -> None:
-    script = chatter({(me, "round"): [Deliver(MessageId(9, 1))] for me in range(3)})
+    script = chatter({(me, "round"): [Deliver(MessageId(me, 1))] for me in range(3)})
     simulation = make(script, sources=[0])
     simulation.at(SECOND // 2, lambda: simulation.crash(3, returns=False))
     simulation.advance(9 * SECOND, until_settled=True)
