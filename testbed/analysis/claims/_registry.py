@@ -111,8 +111,10 @@ def on_runs(
     if missing and len(missing) == len(claim.experiments):
         return [] if hasattr(module, "model") else claim.skipped(because=because)
     own = [t for t in tables if _experiment(t) in claim.experiments] or tables
-    if program := next((new for new in (stand_in or {}).values() if new in programs(own)), ""):
-        return _judge_programs(own, program, claim.id)
+    program = next((new for new in (stand_in or {}).values() if new in programs(own)), "")
+    if program and not claim.about_programs:
+        unfit = f"it has no rule for these runs of the program {program}"
+        return _judge_programs(own, program, claim.id) or claim.skipped(because=unfit)
     try:
         with np.errstate(invalid="ignore"):  # a run that never finishes has infinite times
             found: list[verdict.Finding] = module.judge(own, stand_in or {})

@@ -80,6 +80,7 @@ CLAIM = Claim(
         "Cassandra is sure after 18 s of silence, times the mean gap between fresh heartbeats",
     ),
     family="membership",
+    shown_only=("serf",),
     experiments=("membership",),
 )
 

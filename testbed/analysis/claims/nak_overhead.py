@@ -141,6 +141,7 @@ CLAIM = Claim(
         "RMTP: N-1 status messages in each period; the sender only gets those of its top level",
     ),
     family="tree-based multicast",
+    shown_only=("centralized",),
     experiments=("nak_implosion", "nak_provoked", "rmtp_status", "ack_implosion", "tree_repairs"),
 )
 

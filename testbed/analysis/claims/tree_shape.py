@@ -89,6 +89,7 @@ CLAIM = Claim(
         "in a full tree, each child of the root has 1/K of the other nodes in its subtree",
     ),
     family="tree-based multicast",
+    shown_only=("push",),
     experiments=("interior_node_dies",),
 )
 

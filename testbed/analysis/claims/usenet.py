@@ -60,6 +60,7 @@ CLAIM = Claim(
     expect=("with two servers CHECK saves nothing: nobody else could have brought the article",),
     family="usenet",
     experiments=("news", "news_check"),
+    about_programs=True,
 )
 
 
@@ -68,10 +69,10 @@ def predict(conditions: Mapping[str, Any]) -> dict[str, float]:
 
 
 def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Finding]:
-    asking, blind = (stand_in.get(name, name) for name in (ASKING, BLIND))
+    inn, asking, blind = (stand_in.get(name, name) for name in (INN, ASKING, BLIND))
     found = [
         finding
-        for name in (INN, asking)
+        for name in (inn, asking)
         for finding in proportions.findings(
             *(CLAIM, COMPLETE, [arm for arm in proportions.arms(tables, name) if len(arm.healthy)]),
             _whole,

@@ -95,6 +95,10 @@ class Claim:
     protocols: Mapping[str, tuple[str, ...]] = field(default_factory=dict)
     """The protocols whose runs it needs, by experiment. Of an experiment that is not named here, it
     needs all."""
+    shown_only: tuple[str, ...] = ()
+    """Protocols that run only for comparison in its plots. No verdict depends on them."""
+    about_programs: bool = False
+    """Whether its nodes are programs, so that its own rules also judge another program."""
 
     @property
     def tests(self) -> int:

@@ -111,7 +111,10 @@ def validate(
             cells = getattr(stop, "__notes__", ["no experiment was finished"])
             what = kept if stop.args else cells[0]
             return say(f"interrupted; {what}", INTERRUPTED)
-        return present(outcome, as_json, junit, registered=registered)
+        status = present(outcome, as_json, junit, registered=registered)
+        if not outcome.verdicts:
+            return say("no claim got a verdict; try again without --set and --replace", 4)
+        return status
 
     if simulate:
         return judge(on_hosts=False)

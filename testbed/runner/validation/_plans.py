@@ -184,6 +184,7 @@ def make(
                 raise
             warnings.warn(f"{error}; {name} is left out", PluginWarning, stacklevel=2)
             absent.add(name)
+    _check_used(stand_ins, steps, wanted)
     return Plan(
         claims=tuple(claims),
         variant=variant,
@@ -194,6 +195,29 @@ def make(
         request=_resumption.request_of(claims, variant, settings, stand_ins)
         | ({} if hosts else {"simulated": True}),
     )
+
+
+def _check_used(
+    stand_ins: Mapping[str, str], steps: Sequence[Step], wanted: Sequence[Claim]
+) -> None:
+    """Raises `UsageError` for a replacement that is in no run, or whose runs no claim judges."""
+    running: dict[str, set[str]] = {}
+    for step in steps:
+        for cell in step.experiment.cells:
+            running.setdefault(cell.protocol, set()).add(step.experiment.name)
+    for old, new in stand_ins.items():
+        experiments = running.get(programs.load(new).name)
+        if not experiments:
+            raise UsageError(
+                f"--replace {old}={new}: no run would use it, because this validation runs "
+                f"{', '.join(sorted(running)) or 'nothing'}; choose a claim and settings with {old}"
+            )
+        users = [claim for claim in wanted if not experiments.isdisjoint(claim.experiments)]
+        if all(old in claim.shown_only for claim in users):
+            raise UsageError(
+                f"--replace {old}={new}: no verdict would be about it, because {old} runs only for "
+                f"comparison in {', '.join(claim.id for claim in users)}; choose another claim"
+            )
 
 
 def _looks(wanted: Sequence[Claim], variant: str) -> dict[str, tuple[float, ...]]:

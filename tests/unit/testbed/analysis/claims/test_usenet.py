@@ -34,3 +34,23 @@ def test_an_article_that_a_server_lacks_spoils_the_run():
     rows = claims.judge(["usenet"], [dataclasses.replace(whole, deliveries=lost)])
     (row,) = [row for row in rows if row.part == "every server"]
     assert row.verdict == "refuted"
+
+
+def with_my_server():
+    made = synthetic.news((4,), repeats=80)
+    runs = made.runs.replace({"protocol": {"nntp": "mine"}})
+    return dataclasses.replace(
+        made, runs=runs, manifest={**made.manifest, "programs": {"mine": {}}}
+    )
+
+
+def test_a_program_in_place_of_the_small_server_is_judged():
+    rows = claims.judge(["usenet"], [with_my_server()], {"nntp": "mine"})
+    assert [(row.conditions["protocol"], row.verdict) for row in rows] == [
+        ("mine", "supported")
+    ] * 2
+
+
+def test_a_claim_without_a_rule_for_programs_says_so():
+    (row,) = claims.judge(["C3"], [with_my_server()], {"push": "mine"})
+    assert row.verdict == "not run" and "the program mine" in row.reasons[0]

@@ -8,6 +8,7 @@ from pathlib import Path
 import pytest
 
 from testbed import cli
+from testbed.analysis import claims
 from testbed.cli.commands import doctor
 from testbed.emulator import lab
 from testbed.errors import LabRefused
@@ -53,3 +54,15 @@ def test_simulations_can_be_asked_for_where_hosts_could_run(tmp_path, capfd, mon
 def test_simulations_exclude_options_for_hosts(other, tmp_path, capfd) -> None:
     assert cli.main(["validate", "C18", "--simulate", *other, "--results", str(tmp_path)]) == 2
     assert capfd.readouterr().err.endswith(f"leave out {other[0]}\n")
+
+
+@pytest.mark.parametrize("more", [[], ["--registered"]])
+def test_a_validation_without_a_verdict_is_no_success(
+    more: list[str],
+    tmp_path: Path,
+    monkeypatch: pytest.MonkeyPatch,
+    capfd: pytest.CaptureFixture[str],
+) -> None:
+    monkeypatch.setattr(claims.load("C18"), "model", lambda engines: [])
+    assert cli.main(["validate", "C18", "--quick", "--results", str(tmp_path), *more]) == 4
+    assert "no claim got a verdict" in capfd.readouterr().err

@@ -13,6 +13,7 @@ from testbed.analysis import claims
 from testbed.analysis.verdicts.model_samples import ModelSampler
 from testbed.analysis.verdicts.verdict import INCONCLUSIVE, NOT_RUN, SUPPORTED, VERIFIED
 from testbed.errors import UsageError
+from testbed.experiment import experiment_file
 from testbed.progress import Progress
 from testbed.records import run_directory
 from testbed.reports.outcome import Outcome
@@ -191,3 +192,36 @@ def test_a_claim_of_full_validations_is_judged_if_it_is_named() -> None:
     assert [step.name for step in plan.steps] == ["dead_replica"]
     with pytest.raises(UsageError, match="refdbms: only a longer validation runs it"):
         _plans.make(["refdbms"], "quick", (), {"refdbms": "bayou"})
+
+
+@pytest.mark.parametrize(
+    ("claim", "settings", "old", "why"),
+    [
+        ("C1", ("protocol=pull",), "push", "no run would use it"),
+        ("overlays", (), "lpbcast", "lpbcast runs only for comparison in overlays"),
+    ],
+)
+def test_a_replacement_that_would_not_be_judged_is_refused(
+    claim: str, settings: tuple[str, ...], old: str, why: str
+) -> None:
+    with pytest.raises(UsageError, match=f"--replace {old}=rumor: .*{why}"):
+        _plans.make([claim], "default", settings, {old: "rumor"})
+
+
+@pytest.mark.parametrize("name", [n for n in claims.names() if hasattr(claims.load(n), "judge")])
+def test_a_claim_judges_the_replacement_of_each_protocol_that_is_not_shown_only(name: str) -> None:
+    claim, asked = claims.load(name).CLAIM, set()
+
+    class StandIns(dict[str, str]):
+        def get(self, old, default=None):
+            asked.add(old)
+            return default
+
+    claims.load(name).judge([], StandIns())
+    running = {
+        protocol
+        for each in claim.experiments
+        for protocol in claim.protocols.get(each)
+        or experiment_file.read(each, "full").names("protocol")
+    }
+    assert running - asked == {*claim.shown_only}
