@@ -2,6 +2,9 @@
 
 HyParView floods its overlay, and Plumtree finds a tree in it. In the runs that judge both, 10% to
 90% of the nodes die before the first multicast.
+
+Without loss, a repaired overlay needs no gossip. So Plumtree's grafts and GossipSub's gossip are
+judged in other runs, each at a loss that its tree or its mesh alone cannot make up for.
 """
 
 from __future__ import annotations
@@ -9,6 +12,7 @@ from __future__ import annotations
 import math
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace
+from functools import partial
 from typing import Any
 
 import pandas as pd
@@ -24,14 +28,19 @@ from testbed.records.tables import RunTables
 Measure = Callable[[pd.DataFrame], "pd.Series[float]"]
 
 REPAIR, TREE, ARRIVES = "repair", "one copy", "tree: repair"
-FLOOD, PLUMTREE = "hyparview", "plumtree"
+GRAFTS, GOSSIP = "loss: grafts", "loss: gossip"
+FLOOD, PLUMTREE, GOSSIPSUB = "hyparview", "plumtree", "gossipsub"
+
+UNDER_LOSS = {GRAFTS: (PLUMTREE, 0.1), GOSSIP: (GOSSIPSUB, 0.5)}
+"""The protocol and the loss ratio of each part under loss."""
 
 CLAIM = Claim(
     id="overlays",
     title="an overlay of a few neighbours repairs itself, and gossip finds a tree in it",
     statement=(
         "When up to nine of ten nodes die at once, HyParView soon brings multicasts to all others "
-        "again. Over the same overlay, Plumtree brings each node a single copy."
+        "again. Over the same overlay, Plumtree brings each node a single copy. Gossip "
+        "makes up for lost packets: for 10% in Plumtree, and for 50% in GossipSub."
     ),
     source="Leitao, Pereira & Rodrigues, DSN 2007 (HyParView) and SRDS 2007 (Plumtree)",
     assumptions=(
@@ -56,6 +65,16 @@ CLAIM = Claim(
             margin=Interval(rules.COMPLETE, math.inf),
             reason="the same share as for the repair, with Plumtree",
         ),
+        GRAFTS: Part(
+            margin=Interval(rules.COMPLETE, math.inf),
+            reason="share of all deliveries of Plumtree at 10% loss, with the 95% of C1. A tree "
+            "without grafts gives at most 90%",
+        ),
+        GOSSIP: Part(
+            margin=Interval(rules.COMPLETE, math.inf),
+            reason="share of all deliveries of GossipSub at 50% loss, with the same 95%. A mesh "
+            "without gossip gives 94% in simulations",
+        ),
     },
     refuted_if="the interval of the mean over the runs lies outside its margin",
     evidence=("emulated", "simulated"),
@@ -63,7 +82,8 @@ CLAIM = Claim(
     "multicast) pairs delivered; copies of payloads that arrive, over those delivered",
     expect=("the more nodes die, the longer the repair takes: most spare nodes are dead, too",),
     family="overlays",
-    experiments=("most_nodes_die",),
+    experiments=("most_nodes_die", "lossy_overlays"),
+    shown_only=("lpbcast", "push"),
 )
 
 
@@ -97,9 +117,31 @@ def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Find
                         notes=(_each(mine, measure),),
                     )
                 )
-    missing = [part for part in CLAIM.parts if part not in {finding.part for finding in found}]
+    missing = [part for part in (REPAIR, TREE, ARRIVES) if all(f.part != part for f in found)]
     because = "no runs in which a share of the nodes dies before the first multicast"
-    return [*found, *CLAIM.not_run(*missing, because=because)]
+    found += CLAIM.not_run(*missing, because=because)
+    for part, (protocol, loss) in UNDER_LOSS.items():
+        found += _under_loss(part, proportions.arms(tables, stand_in.get(protocol, protocol)), loss)
+    return found
+
+
+def _under_loss(part: str, arms: Sequence[Arm], loss: float) -> list[Finding]:
+    """The share of the deliveries in streams with this loss ratio and no faults."""
+    found = []
+    for arm in arms:
+        if (
+            arm.conditions["loss_ratio"] != loss
+            or arm.faults
+            or arm.rows["kind"].iloc[0] != "stream"
+        ):
+            continue
+        finding = partial(CLAIM.finding, part, arm, predicted=1.0, blocks=arm.blocks())
+        if len(arm.healthy) < 2:
+            found.append(finding())
+            continue
+        unit = f"share of the nodes that get a multicast at {loss:.0%} loss"
+        found.append(finding(measured=estimates.mean(arm.healthy["delivery_ratio"]), unit=unit))
+    return found or CLAIM.not_run(part, because=f"no streams with {loss:.0%} loss and no faults")
 
 
 def deaths(arm: Arm) -> float | None:

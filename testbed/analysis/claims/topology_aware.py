@@ -7,6 +7,10 @@ would become 2.5 times as large from 16 to 1,024 nodes. One packet at the core t
 so a narrower margin for large sizes would take most of the time and would not reject any further
 growth law.
 
+While the multicast spreads, only infected nodes send it, so fewer datagrams cross. The saturated
+load is a bound for these rounds. They are judged apart, because saturated rounds have no first
+copies, and miss whatever a node sends in answer to one.
+
 Time: the multicast spreads through one subnet, waits until a datagram crosses the core, and then
 spreads through the other subnet. So the time T grows like log N, but with a larger factor than with
 uniform choice. The ratio of the two factors tends to 1.5 in `free` timing (3/b against 2/b per ln
@@ -32,6 +36,7 @@ from testbed.records.tables import RunTables
 PROTOCOL, UNIFORM = "topology_aware", "push"
 TOPOLOGY = "two_subnets"
 LOAD, TIME, SLOWDOWN = "load: constant", "time: form", "time: constant"
+SPREADING = "load: while spreading"
 
 EACH_SIZE = Interval(0.8, 1.2)
 """The load of every single size, over 2b."""
@@ -52,8 +57,8 @@ CLAIM = Claim(
     source='lecture, "Topology-Aware Gossip": router load = O(1), dissemination time = O(log(N))',
     assumptions=(
         "two equal subnets joined by one core router",
-        "load: every node spreads the multicast (saturated rounds); the load is for a round, not "
-        "for a whole dissemination",
+        "load: for a round, not for a whole dissemination; the constant is for rounds in which "
+        "every node spreads the multicast (saturated rounds)",
         "time: nodes gossip for ever (retention forever)",
     ),
     parts={
@@ -64,6 +69,12 @@ CLAIM = Claim(
             "at every size; the verdicts show the packets. If the load grew like log N, it would "
             "double from 16 to 256 nodes",
             plot="core_load",
+        ),
+        SPREADING: Part(
+            margin=Interval(-math.inf, EACH_SIZE.high),
+            reason="datagrams a round between the subnets until the last node is infected, over "
+            "2b, at every size; the verdicts show the datagrams at the size with the most. The "
+            "bound is that of saturated rounds",
         ),
         TIME: Part(
             margin=Interval(-math.inf, rules.EXPONENT_SUPPORTS),
@@ -81,10 +92,12 @@ CLAIM = Claim(
         target_check.CHECK: target_check.part(topology_aware=target_check.NESTED),
     },
     refuted_if="load: the interval of packets a round lies outside 5% of 2b for all sizes "
-    "together, or outside 20% at some size; time, form: as for C1; time, constant: the interval "
+    "together, or outside 20% at some size; load, while spreading: it lies over 1.2 times 2b at "
+    "some size; time, form: as for C1; time, constant: the interval "
     "of the slowdown lies outside 10% of the reference's value",
     evidence=("emulated", "simulated"),
-    estimator="load: as for C11, for all sizes together; time: as for C1; slowdown: mean time "
+    estimator="load: as for C11, for all sizes together; while spreading: mean over the runs of a "
+    "size, from the senders' traces; time: as for C1; slowdown: mean time "
     "over that of uniform choice, geometric mean over the sizes",
     expect=(
         "load: 2b packets a round for two subnets and m b for m subnets, at any size and timing",
@@ -104,12 +117,13 @@ def predict(conditions: Mapping[str, Any]) -> dict[str, float]:
     sizes = conditions["sizes"]
     load = core_packets(int(conditions["fan_out"]))
     if conditions["timing"] != "free":  # the reference draws no other
-        return {LOAD: load, TIME: math.nan, SLOWDOWN: math.nan}
+        return {LOAD: load, SPREADING: math.nan, TIME: math.nan, SLOWDOWN: math.nan}
     aware = {n: _reference_time(n, conditions, True) for n in sizes}
     larger = [n for n in sizes if n >= SLOWDOWN_FROM]
     ratios = [_ratio(aware[n], _reference_time(n, conditions, False)) for n in larger]
     return {
         LOAD: load,
+        SPREADING: math.nan,  # it has a bound, not a prediction
         TIME: estimates.exponent(sizes, list(aware.values())).value,
         SLOWDOWN: rules.pooled_ratio(ratios).value if ratios else math.nan,
     }
@@ -131,10 +145,10 @@ def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Find
         findings += CLAIM.not_run(LOAD, because=missing)
     for arm in spread:
         pair = next((b for b in baselines if b.matches(arm)), None)
-        findings += [assess_time(arm), assess_slowdown(arm, pair)]
+        findings += [assess_spreading(arm), assess_time(arm), assess_slowdown(arm, pair)]
     if not spread:
         missing = "no run of topology_aware on two_subnets that spreads for ever"
-        findings += CLAIM.not_run(TIME, SLOWDOWN, because=missing)
+        findings += CLAIM.not_run(SPREADING, TIME, SLOWDOWN, because=missing)
     return findings
 
 
@@ -176,6 +190,30 @@ def assess_load(arm: Arm) -> Finding:
     )
 
 
+def assess_spreading(arm: Arm) -> Finding:
+    """While a multicast spreads, no size loads the core more than saturated rounds may."""
+    column = "core_crossings_per_round"
+    rates = {n: _finite(arm, n, column) if column in arm.rows else [] for n in arm.sizes}
+    blocks = arm.blocks()
+    if any(len(each) < 2 for each in rates.values()):
+        blocks = blocks or ("too few runs with traces reached every node",)
+    if blocks:
+        return CLAIM.finding(SPREADING, arm, blocks=blocks)
+    margin = _around(CLAIM.parts[SPREADING].margin, core_packets(int(arm.conditions["fan_out"])))
+    loads = {n: estimates.mean(each) for n, each in rates.items()}
+    most = max(loads, key=lambda n: loads[n].value)
+    return CLAIM.finding(
+        SPREADING,
+        arm,
+        measured=loads[most],
+        unit=f"core packets per round until all are infected, N={most}",
+        margin=margin,
+        p_support=max(load.p_within(*margin) for load in loads.values()),
+        p_refute=min(1.0, len(loads) * min(load.p_outside(*margin) for load in loads.values())),
+        notes=(", ".join(f"N={n}: {load.value:.2f}" for n, load in loads.items()),),
+    )
+
+
 def assess_time(arm: Arm) -> Finding:
     """The dissemination time grows like log N, by the rule of C1."""
     predicted = predict({**arm.conditions, "sizes": arm.sizes})[TIME]
@@ -211,8 +249,8 @@ def assess_slowdown(arm: Arm, baseline: Arm | None) -> Finding:
     )
 
 
-def _finite(arm: Arm, nodes: int) -> list[float]:
-    return [t for t in arm.values("rounds_to_all", nodes) if math.isfinite(t)]
+def _finite(arm: Arm, nodes: int, column: str = "rounds_to_all") -> list[float]:
+    return [value for value in arm.values(column, nodes) if math.isfinite(value)]
 
 
 def _ratio(above: Estimate, below: Estimate) -> Estimate:

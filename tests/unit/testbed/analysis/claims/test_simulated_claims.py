@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
+import re
 from pathlib import Path
 
 import pytest
 
+from agents import registry
 from testbed import experiment
 from testbed.analysis import claims
 from testbed.analysis.verdicts.verdict import Finding
@@ -67,6 +69,25 @@ def test_a_claim_measures_what_its_experiment_shows(asked: tuple[str, ...], tmp_
 def test_flooding_in_place_of_a_tree_is_noticed(tmp_path: Path) -> None:
     asked = "most_nodes_die", "nodes=32", "repeats=2", "protocol=hyparview", "faults.0.nodes=0.25"
     assert judged(asked, tmp_path, plumtree="hyparview")["one copy"] > 2.5
+
+
+@pytest.mark.parametrize(
+    ("protocol", "part", "loss", "right", "wrong"),
+    [
+        ("plumtree", "loss: grafts", 0.1, "Send(node, PlumtreeGraft(*id, 0, self.round)), ", ""),
+        ("gossipsub", "loss: gossip", 0.5, "if names:", "if False:"),
+    ],
+)
+def test_an_overlay_without_its_repairs_misses_the_margin_under_loss(
+    protocol: str, part: str, loss: float, right: str, wrong: str, tmp_path: Path
+) -> None:
+    source = registry.load(protocol).path.read_text(encoding="utf-8")
+    file = tmp_path / "mute.py"
+    file.write_text(re.sub(r"    TYPE = .*\n", "", source.replace(right, wrong)))
+    asked = "lossy_overlays", f"loss_ratio={loss}", "repeats=5"
+    whole = judged((*asked, f"protocol={protocol}"), tmp_path)
+    mute = judged((*asked, f"protocol={file}"), tmp_path, **{protocol: "mute"})
+    assert whole[part] > claims.load("overlays").CLAIM.parts[part].margin.low > mute[part]
 
 
 def judged(asked: tuple[str, ...], folder: Path, **stand_in: str) -> dict[str, float]:

@@ -4,12 +4,18 @@ from __future__ import annotations
 
 import math
 from collections.abc import Callable
+from pathlib import Path
 
 import pytest
 
+from agents import registry
+from testbed import experiment
 from testbed.analysis import claims
 from testbed.analysis.verdicts.verdict import Verdict
+from testbed.progress import Progress
+from testbed.records import run_directory
 from testbed.records.tables import RunTables
+from testbed.runner import simulation
 from tests import synthetic
 
 SIZES = (8, 16, 32, 64, 128)
@@ -32,6 +38,7 @@ def true(spread: RunTables) -> dict[str, Verdict]:
 def test_topology_aware_choice_is_supported(true: dict[str, Verdict]) -> None:
     assert {part: v.verdict for part, v in true.items()} == {
         "load: constant": "supported",
+        "load: while spreading": "supported",
         "time: form": "supported",
         "time: constant": "supported",
     }
@@ -123,3 +130,19 @@ def test_the_whole_family_is_judged_together(spread: RunTables) -> None:
         ("C12", "load: constant")
     ]
     assert alone.level >= together.level
+
+
+def test_a_report_of_each_first_copy_to_one_node_is_refuted(tmp_path: Path) -> None:
+    """Saturated rounds have no first copies, so they cannot show this load."""
+    source = registry.load("topology_aware").path.read_text(encoding="utf-8")
+    reports = "[*(new := self.rumours.hear(message)), *[Send(0, message)] * len(new)]"
+    file = tmp_path / "reports.py"
+    file.write_text(
+        source.replace("    TYPE = 0x11\n", "")
+        .replace("Protocol, View", "Protocol, Send, View")
+        .replace("self.rumours.hear(message)", reports)
+    )
+    loaded = experiment.load("latency", protocols=[str(file)], settings=["nodes=128"], repeats=10)
+    path = simulation.simulate(loaded, seed=1, folder=tmp_path, progress=Progress())
+    rows = claims.judge(["C12"], [run_directory.load(path)], {"topology_aware": "reports"})
+    assert {row.part: row.verdict for row in rows}["load: while spreading"] == "refuted"

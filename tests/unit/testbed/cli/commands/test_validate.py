@@ -63,6 +63,6 @@ def test_a_validation_without_a_verdict_is_no_success(
     monkeypatch: pytest.MonkeyPatch,
     capfd: pytest.CaptureFixture[str],
 ) -> None:
-    monkeypatch.setattr(claims.load("C18"), "model", lambda engines: [])
-    assert cli.main(["validate", "C18", "--quick", "--results", str(tmp_path), *more]) == 4
+    monkeypatch.setattr(claims.load("C4"), "model", lambda engines: [])
+    assert cli.main(["validate", "C4", "--quick", "--results", str(tmp_path), *more]) == 4
     assert "no claim got a verdict" in capfd.readouterr().err

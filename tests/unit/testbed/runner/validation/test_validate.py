@@ -73,7 +73,8 @@ def test_what_only_a_longer_validation_runs_is_no_failure_of_a_short_one() -> No
     loads = synthetic.core_load()
     rows = claims.judge(["C12"], [loads], left_out=["latency"])
     found = {row.part: row.verdict for row in rows}
-    assert found == {"load: constant": SUPPORTED, "time: form": NOT_RUN, "time: constant": NOT_RUN}
+    longer = ("load: while spreading", "time: form", "time: constant")
+    assert found == {"load: constant": SUPPORTED, **dict.fromkeys(longer, NOT_RUN)}
 
 
 def test_a_claim_sees_the_runs_of_its_own_experiments_alone() -> None:
