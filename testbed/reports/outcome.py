@@ -8,15 +8,15 @@ from pathlib import Path
 from typing import Any
 
 from rich.box import SIMPLE_HEAD
-from rich.console import Console
 from rich.table import Table
-from rich.text import Text
 
 from testbed.analysis.summaries import headline, wording
 from testbed.analysis.verdicts.verdict import BOUND, NOT_RUN, Verdict
-from testbed.reports import text_tables
+from testbed.reports import _validation_screen, text_tables
+from testbed.reports.terminal import Terminal
+from testbed.reports.text_tables import Column
 
-STYLE = {"supported": "green", "refuted": "red", "inconclusive": "yellow", "not run": "dim"}
+STYLE = {"holds": "green", "kept": "green", "refuted": "red", "broken": "red", "open": "yellow"}
 BOUNDS = "expected by the experiment"
 HOSTS, MODEL = "claims, on hosts", "claims, in simulation"
 """The titles of the tables of verdicts, one for each kind of evidence. Hosts come first, because
@@ -36,13 +36,15 @@ class Outcome:
     plots: dict[str, Path] = field(default_factory=dict)
     """The file of each plot, by the plot's name."""
     brief: bool = False
-    """Whether `show` leaves out the table of cells."""
+    """Whether it is a validation, for which `show` leaves out the table of cells."""
     tables: dict[str, list[list[str]]] = field(default_factory=dict)
     """Further tables of single claims, by title: a head and rows."""
     notes: tuple[str, ...] = ()
     """Remarks on the whole result."""
     engine: str = ""
     """The engine of simulated runs; empty for runs on hosts."""
+    details: bool = False
+    """Whether `show` prints all parts of the claims of a validation."""
 
     @property
     def headline(self) -> str:
@@ -71,33 +73,42 @@ class Outcome:
         }
 
     def show(self) -> None:
-        """Prints the answer, the tables, and the reasons below them."""
-        console = Console()
-        console.print(Text(self.headline, style="bold"))
-        if not self.brief:
-            self._show_summary(console)
-        if self.verdicts:
+        """Prints the answer, the tables, and the reasons below them. A validation has a line for
+        each claim in place of the tables, unless `details` are asked for."""
+        console = Terminal()
+        console.say(self.headline, style="bold")
+        one_screen = self.brief and not self.details
+        if one_screen:
+            for line in _validation_screen.lines(self.verdicts, explain_not_run=not self.notes):
+                console.say(line.text, style=line.style, indent=line.indent)
+        else:
+            if not self.brief:
+                self._show_summary(console)
             self._show_verdicts(console)
-        for title, (head, *rows) in self.tables.items():
-            table = Table(*head, box=SIMPLE_HEAD, padding=(0, 1, 0, 0), title=title)
-            for row in rows:
-                table.add_row(*row)
-            console.print(table)
-        for reason in self.health["reasons"]:
-            console.print(Text.assemble(("not healthy: ", "yellow"), reason))
-        if parts := wording.missing(self.verdicts) if self.brief else "":
-            console.print(Text(f"only some parts were judged: {parts}"))
+        if not one_screen or len({row.claim for row in self.verdicts}) <= wording.NAMED:
+            for title, (head, *rows) in self.tables.items():
+                table = Table(*head, box=SIMPLE_HEAD, padding=(0, 1, 0, 0), title=title)
+                for row in rows:
+                    table.add_row(*row)
+                console.print(table)
+        reasons = self.health["reasons"]
+        for reason in reasons[: 1 if one_screen else None]:
+            console.say(f"not healthy: {reason}", style="yellow")
+        if one_screen and len(reasons) > 1:
+            console.say(f"not healthy: {len(reasons) - 1} more, in health.json", style="yellow")
+        if self.brief and self.details and (parts := wording.missing(self.verdicts)):
+            console.say(f"only some parts were judged: {parts}")
         for note in self.notes:
-            console.print(Text(note))
-        # A path stays in one piece, so that it can be copied.
+            console.say(note)
+        if one_screen:  # the command goes on with the path of the page
+            return
         if self.plots:
-            folder = next(iter(self.plots.values())).parent
-            console.print(Text(f"plots:   {folder}"), soft_wrap=True)
-        console.print(Text(f"results: {self.run_dir}"), soft_wrap=True)
-        if self.brief:  # the tables of a validation are longer than a screen
-            console.print(Text(self.headline, style="bold"))
+            console.unbroken(f"plots:   {next(iter(self.plots.values())).parent}")
+        console.unbroken(f"results: {self.run_dir}")
+        if self.brief:  # the tables are longer than a screen
+            console.say(self.headline, style="bold")
 
-    def _show_verdicts(self, console: Console) -> None:
+    def _show_verdicts(self, console: Terminal) -> None:
         # The user asked for the verdicts of a validation, and for those on bounds. Those of an
         # experiment stand there if its runs decide the claim, or if more runs would.
         asked = self.verdicts if self.brief else wording.judgeable(self.verdicts)
@@ -109,25 +120,25 @@ class Outcome:
         in_simulation = [row for row in run if row.evidence != "emulated" and row not in bounds]
         for title, rows in ((BOUNDS, bounds), (HOSTS, on_hosts), (MODEL, in_simulation)):
             if rows:
-                console.print(_verdicts(title, rows))
+                console.print(_verdicts(title, rows, console.width))
         reasons: dict[str, dict[str, str]] = {}
         for row in asked:
             for reason in row.reasons:
                 reasons.setdefault(reason, {})[wording.name(row, asked)] = row.claim
         for reason, names in reasons.items():
-            console.print(Text(f"{', '.join(_briefly(names))}: {reason}"))
+            console.say(f"{', '.join(_briefly(names))}: {reason}")
 
-    def _show_summary(self, console: Console) -> None:
+    def _show_summary(self, console: Terminal) -> None:
         rows = text_tables.answering(self.summary)
         columns, shared = text_tables.common(text_tables.of_cells(rows), console.width)
         if shared:
-            console.print(Text(f"\nof all: {shared}"))
+            console.say(f"\nof all: {shared}")
         console.print(text_tables.table(columns, console.width))
         if note := text_tables.explained(columns):
-            console.print(Text(note))
+            console.say(note)
         if len(rows) < len(self.summary):
             more = len(self.summary) - len(rows)
-            console.print(f"{more} more rows are in the page that `testbed report` makes")
+            console.say(f"{more} more rows are in the page that `testbed report` makes")
 
 
 def _each_check_once(rows: Sequence[Verdict]) -> list[Verdict]:
@@ -140,20 +151,16 @@ def _each_check_once(rows: Sequence[Verdict]) -> list[Verdict]:
     return list(found.values())
 
 
-def _verdicts(title: str, rows: Sequence[Verdict]) -> Table:
-    """A line for each part of a claim. Only names are folded, between words."""
-    table = Table(box=SIMPLE_HEAD, padding=(0, 1, 0, 0))
-    table.add_column(title)
-    for name in ("predicted", "measured", "verdict"):
-        table.add_column(name, no_wrap=True)
-    for row in rows:
-        table.add_row(
-            Text(wording.name(row, rows)),
-            wording.number(row.predicted),
-            wording.measured(row),
-            Text(wording.word(row), style=STYLE.get(row.verdict, "cyan")),
-        )
-    return table
+def _verdicts(title: str, rows: Sequence[Verdict], width: int) -> Table:
+    """A line for each part of a claim. Texts are folded between words."""
+    columns = [
+        Column(title, [wording.name(row, rows) for row in rows], folds=True),
+        Column("predicted", [wording.number(row.predicted) for row in rows]),
+        Column("measured", [wording.measured(row) for row in rows], folds=True),
+        Column("holds if", [wording.rule(row) for row in rows], folds=True),
+        Column("verdict", [wording.word(row) for row in rows]),
+    ]
+    return text_tables.table(columns, width, STYLE)
 
 
 def _briefly(rows: Mapping[str, str]) -> list[str]:

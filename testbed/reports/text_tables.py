@@ -206,9 +206,9 @@ def common(columns: Sequence[Column], width: float = math.inf) -> tuple[list[Col
     return left, ", ".join(said)
 
 
-def table(columns: Sequence[Column], width: int) -> Table:
+def table(columns: Sequence[Column], width: int, styles: Mapping[str, str] | None = None) -> Table:
     """The table for a terminal of that width. The first column is aligned to the left, the others
-    to the right."""
+    to the right. `styles` has colours for the words of the last column."""
     least = [column.least for column in columns]
     pad = 1 if sum(least) + 2 * len(least) + 1 <= width else 0
     widths = fitted(columns, width - (1 + pad) * len(least) - 1)
@@ -217,7 +217,8 @@ def table(columns: Sequence[Column], width: int) -> Table:
         side: Any = "right" if place else "left"
         drawn.add_column(Text(column.head), justify=side, width=room, overflow="fold")
     for cells in zip(*(column.cells for column in columns), strict=True):
-        drawn.add_row(*map(Text, cells))
+        last = Text(cells[-1], style=(styles or {}).get(cells[-1], ""))
+        drawn.add_row(*map(Text, cells[:-1]), last)
     return drawn
 
 

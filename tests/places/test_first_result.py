@@ -94,7 +94,7 @@ def test_a_new_debian(suite: str, tmp_path: Path, clone: Path) -> None:
 def test_a_container_without_privileges(clone: Path) -> None:
     judged = containers.run(["make", "validate"], clone, clone, online=True)
     assert judged.returncode == 0, f"{judged.stdout}\n{judged.stderr}"
-    assert "verified (model)" in judged.stdout
+    assert "hold in simulation" in judged.stdout
 
 
 def test_a_wheel_that_was_built_of_the_sdist(tmp_path: Path, clone: Path) -> None:
@@ -105,4 +105,4 @@ def test_a_wheel_that_was_built_of_the_sdist(tmp_path: Path, clone: Path) -> Non
     done(uv, "pip", "install", "--system-certs", "--python", place, wheel, folder=tmp_path)
     shutil.rmtree(clone)
     empty.mkdir()
-    assert "C1 form" in done(place / "bin" / "testbed", "validate", "C1", "--quick", folder=empty)
+    assert "C1 holds" in done(place / "bin" / "testbed", "validate", "C1", "--quick", folder=empty)

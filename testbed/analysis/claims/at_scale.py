@@ -45,6 +45,7 @@ CLAIM = Claim(
     ),
     parts={
         LOAD: Part(
+            summary="gossip scales: the busiest host's load grows only like N^{value:.2f}",
             says="the load of the busiest host grew like N^{}",
             margin=Interval(-math.inf, rules.EXPONENT_REFUTES),
             reason="exponent in N of the busiest node's load. A load that grows like log N has "

@@ -41,6 +41,7 @@ CLAIM = Claim(
     assumptions=("c = b = 2, no loss, no failures",),
     parts={
         WHOLE: Part(
+            summary="c ln n rounds of gossip reached every host in {value:.1%} of the runs",
             says="{:.0%} of the runs reached every host",
             margin=Interval(rules.COMPLETE, math.inf),
             reason="as for C1, 95% of the runs must reach every node. The reference leaves out a "

@@ -83,6 +83,7 @@ CLAIM = Claim(
             "show this bound at the family's level",
         ),
         STOPPING: Part(
+            summary="an epidemic seldom dies out: {value:.0%} do if each host gossips only once",
             says="{:.1%} of the epidemics died out",
             margin=Interval(0.0587, 0.1161),
             reason="share of runs that die out. Theory says 0.0874 for very large groups, and "
@@ -103,6 +104,7 @@ CLAIM = Claim(
             source=HARRIS,
         ),
         STOPPING_HOSTS: Part(
+            summary="an epidemic seldom dies out: {value:.0%} do if each host gossips only once",
             margin=Interval(0.055, 0.13),
             reason="share of runs that die out. Theory says 0.092 at 64 nodes and 0.087 for very "
             "large groups, for any timing. With b = 3 it would be 0.24, and without loss 0; both "

@@ -49,6 +49,7 @@ CLAIM = Claim(
     ),
     parts={
         FORM: Part(
+            summary="reaching the first half of the hosts takes O(log N) rounds",
             margin=Interval(-math.inf, rules.EXPONENT_SUPPORTS),
             reason="exponent of the rounds in N, with the margin of C1. The exact exponents over "
             "16..256 nodes are 0.26",

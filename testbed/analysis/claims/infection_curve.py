@@ -45,6 +45,7 @@ CLAIM = Claim(
     ),
     parts={
         RISE: Part(
+            summary="the number of infected hosts follows the logistic curve",
             says="from 10% to 50% of the hosts took {} times as long as on the logistic curve",
             margin=Interval(0.9, 1.1),
             reason="periods from 10% to 50% of the nodes, over ln 9 / b. Synchronous rounds, "

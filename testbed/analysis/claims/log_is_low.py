@@ -44,6 +44,7 @@ CLAIM = Claim(
             "19.93 and 29.90 are within 0.5%",
         ),
         ADDRESSES: Part(
+            summary="log N is low: {value:.0f} rounds reach all 2^32 IPv4 addresses",
             margin=Interval(*push_rounds_bounds(IPV4)),
             reason="mean number of rounds. These are the proven bounds for 2^32 nodes",
         ),

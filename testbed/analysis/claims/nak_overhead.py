@@ -67,6 +67,7 @@ CLAIM = Claim(
             plot="ack_implosion",
         ),
         FORM: Part(
+            summary="SRM's NAKs for one lost multicast grow like N^{value:.2f}: O(N)",
             says="SRM's requests for a lost multicast grew like N^{}",
             margin=Interval(0.9, 1.1),
             reason="exponent of the requests in the group's size G. If C2 grew like sqrt G, it "

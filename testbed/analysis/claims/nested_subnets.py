@@ -37,6 +37,7 @@ CLAIM = Claim(
     assumptions=("groups of equal size", "every node spreads (saturated rounds)"),
     parts={
         LOAD: Part(
+            summary="nested subnets: O(1) packets a round for each branch of the core",
             says="each branch of the core router carried up to {} b packets a round",
             margin=Interval(0.9, 1.1),
             reason="packets a round at the core over m b, at every size, where m is the number "

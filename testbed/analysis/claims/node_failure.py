@@ -69,6 +69,7 @@ CLAIM = Claim(
             plot="half_the_nodes_die",
         ),
         RELIABILITY: Part(
+            summary="half the hosts dead: {value:.1f} times the rounds, the lecture says 2",
             margin=Interval(1.5, 2.5),
             reason="factor by which the number of rounds grows. As for C5, the nearest whole "
             "number must be 2. Theory says 1.8 in synchronous rounds and 1.9 in free timing, and "

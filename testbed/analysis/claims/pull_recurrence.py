@@ -51,6 +51,7 @@ CLAIM = Claim(
     ),
     parts={
         RECURRENCE: Part(
+            summary="a round of pull shrinks the uninfected share from p to p^(k+1)",
             says="in a round, the share p not infected became p^({} (k + 1))",
             margin=Interval(0.93, 1.07),
             reason="measured exponent over k + 1, for k = 1 in runs and for k = 2 and 3 in the "

@@ -62,6 +62,7 @@ CLAIM = Claim(
             "chain, from 16 nodes on. `form` judges how that grows",
         ),
         FASTER: Part(
+            summary="for the second half, pull needs {value:.2f} times the rounds of push",
             says="the second half took {} times as long by pull as by push",
             margin=Interval(-math.inf, 1.0),
             reason="rounds of pull's second half, over those of push. Theory says 0.60 at 16 "

@@ -50,7 +50,9 @@ CLAIM = Claim(
     ),
     parts={
         FORM: Part(
-            says="the time until all hosts had the multicast grew like N^{}",
+            summary="push needs O(log N) rounds",
+            by_size=rules.ROUNDS_BY_SIZE,
+            says=rules.SAYS_LOG_GROWTH,
             margin=Interval(-math.inf, rules.EXPONENT_SUPPORTS),
             reason="exponent of the time T in N. log N has the exponent 0.24 over 8..1024 "
             "nodes, sqrt N has 0.5. Above 0.5 the claim is refuted; between 0.4 and 0.5 it is "

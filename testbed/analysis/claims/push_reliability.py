@@ -43,6 +43,7 @@ CLAIM = Claim(
     ),
     parts={
         FORM: Part(
+            summary="the number of hosts left out falls by a constant factor in each round",
             says="in a round, the logarithm of the hosts still missing fell by {} b",
             margin=Interval(0.75, 1.25),
             reason="fall of ln(missing nodes) in a round, over b, between n^(1/2) missing nodes "

@@ -59,6 +59,7 @@ CLAIM = Claim(
             reason="-ln s over (k+1)(1-s). The next value of k would change it by 25% or more",
         ),
         CYCLES: Part(
+            summary="rumor mongering misses a few hosts: {value:.2f} times as many as in theory",
             says="the share of missed nodes was {} times that of theory",
             margin=Interval(0.9, 1.1),
             reason="s over the recurrence for cycles (0.175, 0.050 and 0.016). The equations for "

@@ -63,6 +63,8 @@ CLAIM = Claim(
     ),
     parts={
         LOAD: Part(
+            summary="topology-aware choice: O(1), theory {predicted:g}",
+            by_size=rules.CORE_BY_SIZE,
             says="the core router carried {} packets a round, whatever the size",
             margin=Interval(0.95, 1.05),
             reason="packets a round at the core over 2b, for all sizes together, and within 20% "
@@ -77,6 +79,9 @@ CLAIM = Claim(
             "bound is that of saturated rounds",
         ),
         TIME: Part(
+            summary="topology-aware gossip needs O(log N)",
+            by_size=rules.ROUNDS_BY_SIZE,
+            says=rules.SAYS_LOG_GROWTH,
             margin=Interval(-math.inf, rules.EXPONENT_SUPPORTS),
             reason="exponent of the time in N, with the margin of C1. The reference gives 0.34 "
             "over 8..256 nodes",
@@ -187,6 +192,7 @@ def assess_load(arm: Arm) -> Finding:
         p_support=max(load.p_within(*within) for load, within in tests),
         p_refute=min(1.0, len(tests) * min(load.p_outside(*within) for load, within in tests)),
         notes=(", ".join(f"N={n}: {load.value:.2f}" for n, load in loads.items()),),
+        details=rules.by_size(loads),
     )
 
 

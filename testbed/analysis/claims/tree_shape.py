@@ -60,6 +60,7 @@ CLAIM = Claim(
             reason="number of nodes with more than K children. There may be none",
         ),
         CUT: Part(
+            summary="in a tree, one failed host cuts off its whole subtree",
             margin=Interval(0.99, 1.01),
             reason="nodes that are cut off if a child of the root of a full tree fails, over "
             "(N-1)/K",
@@ -73,6 +74,7 @@ CLAIM = Claim(
             reason="receivers beyond K of any node in any run. There may be none",
         ),
         CUT_RUNS: Part(
+            summary="in a tree, one failed host cuts off its whole subtree",
             margin=Interval(-math.inf, 0.5),
             reason="nodes that are cut off but not below the dead node, or below it but not cut "
             "off, in the run with the most. There may be none",

@@ -39,6 +39,8 @@ CLAIM = Claim(
     ),
     parts={
         FORM: Part(
+            summary="uniform choice: O(N)",
+            by_size=rules.CORE_BY_SIZE,
             says="the load of the core router grew like N^{}",
             margin=Interval(0.9, 1.1),
             reason="exponent of the packets a round in N. The nearest slower law, N / log N, has "
@@ -112,6 +114,7 @@ def assess(arm: Arm) -> list[Finding]:
             measured=measured,
             unit=unit,
             notes=(each,),
+            details=rules.by_size(loads),
         )
         for part, measured, unit in (
             (FORM, exponent, "exponent of packets per round in N"),

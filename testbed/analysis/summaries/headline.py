@@ -176,7 +176,7 @@ def of(
     already judged, the second way less the first one, by metric and size.
     """
     if not rows:
-        return wording.sum_up(verdicts) if verdicts else "No run can be judged."
+        return wording.count_up(verdicts) if verdicts else "No run can be judged."
     bounds = [row for row in verdicts if row.claim == BOUND]
     found = compared(rows, swept)
     said = "no run can be judged" if found is None else _answer(found, gaps or {})
@@ -322,7 +322,7 @@ def _contrast(found: Compared, one: Alternative, other: Alternative, gap: Mean) 
     if gap.value < 0:
         soon, late, gap = other, one, Mean(-gap.value, -gap.high, -gap.low, gap.runs)
     if gap.low > 0:
-        sooner = f"{_number(gap.value)} {found.unit} sooner than {late.name}{_interval(gap)}"
+        sooner = f"{_number(gap.value)} {found.unit}{_interval(gap)} sooner than {late.name}"
         return f"{_did(found, soon)} {sooner}{_times(found, soon, late)}"
     times = f"{_number(soon.time.value)} and {_number(late.time.value)} {found.unit}"
     cost = _times(found, soon, late)
@@ -386,7 +386,7 @@ def _more(gap: Mean, one: Alternative) -> str:
 
 def _interval(mean: Mean) -> str:
     low, high = _number(max(mean.low, 0)), _number(mean.high)
-    return "" if math.isnan(mean.low) or low == high else f" [{low}, {high}]"
+    return "" if math.isnan(mean.low) or low == high else f" (95% interval {low} to {high})"
 
 
 def _number(value: float) -> str:

@@ -3,10 +3,12 @@
 from __future__ import annotations
 
 import math
+from collections import Counter
 from collections.abc import Mapping, Sequence
 from typing import Any
 
 from testbed.analysis.stats.estimates import Interval
+from testbed.analysis.verdicts.claim import Part
 from testbed.analysis.verdicts.selection import distinguishing_conditions
 from testbed.analysis.verdicts.verdict import (
     ALPHA,
@@ -23,6 +25,10 @@ SOURCE = {"emulated": "hosts"}
 """A simpler word for a kind of evidence."""
 
 OPEN = "is still open"
+
+HELD = (SUPPORTED, VERIFIED)
+WORDS = {SUPPORTED: "holds", VERIFIED: "holds", INCONCLUSIVE: "open"}
+"""People read one word for each outcome. Files and `--json` have the verdict's own name."""
 
 STANDINGS = {
     "holds": "hold",
@@ -99,7 +105,8 @@ def decisive(rows: Sequence[Verdict], says: Mapping[str, str]) -> Verdict | None
     """The verdict that speaks for a claim: on a part that decides it, if possible one that `says`
     has a sentence for. None if nothing was measured."""
     told = [row for row in rows if not (row.check or math.isnan(row.measured))]
-    told = [row for row in told if row.verdict in (REFUTED, INCONCLUSIVE)] or told
+    for worse in (REFUTED, INCONCLUSIVE):
+        told = [row for row in told if row.verdict == worse] or told
     return next((row for row in told if says.get(row.part)), told[0] if told else None)
 
 
@@ -116,6 +123,60 @@ def fact(row: Verdict, words: str) -> str:
     return f"{said[0].upper()}{said[1:]}."
 
 
+def summary(row: Verdict, registered: Part | None) -> str:
+    """The line for a part that holds, see `Part.summary`; "" if it has none or does not hold."""
+    if registered is None or row.verdict not in HELD:
+        return ""
+    if "{note}" in registered.summary and not row.notes:
+        return ""
+    note = row.notes[0] if row.notes else ""
+    return registered.summary.format(value=row.measured, predicted=row.predicted, note=note)
+
+
+def by_size(row: Verdict) -> dict[str, str]:
+    """The means of the smallest, a middle and the largest size, by the size."""
+    means = {each["nodes"]: each["mean"] for each in row.details if "mean" in each}
+    if not means:
+        return {}
+    fewest, most = min(means), max(means)
+    middle = min(n for n in means if n * n >= fewest * most)  # on a logarithmic axis
+    shown = sorted({fewest, middle, most})
+    return {f"{n:,}": f"{means[n]:,.{0 if means[n] >= 10 else 1}f}" for n in shown}
+
+
+def explain(row: Verdict, registered: Part | None, name: str) -> str:
+    """What a verdict found, in sentences that agree with it. `name` tells its part from others."""
+    if row.verdict not in HELD or registered is None:
+        # `Part.says` is worded for a part that holds, and the reason may be another number.
+        return " ".join([f"{name}. {fact(row, '')}", *map(_sentence, row.reasons)])
+    said = fact(row, registered.says)
+    if registered.by_size and (means := by_size(row)):
+        found = f"{registered.by_size}: {listed([*means.values()])} for {listed([*means])} hosts"
+        return f"{_sentence(found)} {said}"
+    return said
+
+
+def _sentence(text: str) -> str:
+    """The text with a full stop. It may begin with a name, which keeps its first letter."""
+    first = text.partition(" ")[0]
+    return f"{text[0].upper()}{text[1:]}." if first.isalpha() else f"{text}."
+
+
+def rule(row: Verdict) -> str:
+    """The values for which a part holds: `at most 1.4`, `within 25% of 1`, `53.1 to 56.9`."""
+    if row.margin is None:
+        return ""
+    low, high = row.margin
+    if math.isinf(low):
+        return f"at most {number(high)}"
+    if math.isinf(high):
+        return f"at least {number(low)}"
+    middle = (low + high) / 2
+    if low > 0 and isinstance(row.predicted, float) and math.isclose(middle, row.predicted):
+        return f"within {100 * (high / middle - 1):.2g}% of {number(middle)}"
+    return f"{number(low)} to {number(high)}"
+
+
 def _allowed(margin: Interval | None, place: str) -> str:
     """The values for which a part holds; "" if there is only one."""
     if margin is None or math.isclose(*margin, rel_tol=1e-6):
@@ -130,7 +191,7 @@ def word(row: Verdict) -> str:
     """The verdict in a word. A user's protocol keeps a claim or breaks it; only the lecture's can
     refute it."""
     words = {SUPPORTED: "kept", VERIFIED: "kept", REFUTED: "broken"} if row.own else {}
-    return words.get(row.verdict, row.verdict)
+    return (WORDS | words).get(row.verdict, row.verdict)
 
 
 def claim_status(rows: Sequence[Verdict]) -> str:
@@ -205,6 +266,33 @@ def sum_up(rows: Sequence[Verdict]) -> str:
     ]
     said = [_kept(bounds), *said] if bounds else said
     return f"{'; '.join(said)}."
+
+
+def count_up(rows: Sequence[Verdict]) -> str:
+    """The answer of a validation: `Of 23 claims about gossip, 20 hold, none is refuted, and 3 were
+    not run.` A few claims, or a user's protocols, are named as in `sum_up`."""
+    claims = dict.fromkeys(row.claim for row in rows)
+    if len(claims) <= NAMED or any(row.own or row.claim == BOUND for row in rows):
+        return sum_up(rows)
+    mine = [[row for row in rows if row.claim == claim] for claim in claims]
+    counts = Counter(claim_status(each).removesuffix(" in simulation") for each in mine)
+    said = [
+        f"{counts[one]} {several if counts[one] > 1 else one}" if counts[one] else f"none {one}"
+        for one, several in STANDINGS.items()
+        if counts[one] or one == "holds" or (one == "is refuted" and not counts["holds in part"])
+    ]
+    answer = f"Of {len(claims)} claims about gossip, {', '.join(said[:-1])}, and {said[-1]}."
+    simulated = sum(claim_status(each) != "was not run" and not on_hosts(each) for each in mine)
+    if not simulated:
+        return answer
+    if not on_hosts(rows):
+        return f"{answer} No hosts were emulated."
+    return f"{answer} {simulated} {'were' if simulated > 1 else 'was'} judged only in simulation."
+
+
+def on_hosts(rows: Sequence[Verdict]) -> list[Verdict]:
+    """The verdicts from runs on hosts."""
+    return [row for row in rows if row.evidence == "emulated" and row.verdict != NOT_RUN]
 
 
 def of_own(rows: Sequence[Verdict]) -> str:

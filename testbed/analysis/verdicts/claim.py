@@ -56,6 +56,11 @@ class Part:
     The first part that has one speaks for the claim."""
     choices: Mapping[str, Choice] = field(default_factory=dict)
     """For `target_check`: how the nodes of each protocol are assumed to choose."""
+    summary: str = ""
+    """The claim's line on the screen of a validation, if this part holds: at most 73 characters, or
+    45 with `by_size`. It may use {value}, {predicted} and {note}. Without one, the title stands."""
+    by_size: str = ""
+    """The quantity in the finding's `details`, if they have a mean for each size."""
 
 
 @dataclass(frozen=True)

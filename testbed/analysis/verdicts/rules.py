@@ -41,6 +41,15 @@ doublings log N and sqrt N look alike."""
 
 _FASTER = f"T grows faster than sqrt N: its exponent is above {EXPONENT_REFUTES:g}"
 
+ROUNDS_BY_SIZE = "rounds until all hosts have the multicast"
+CORE_BY_SIZE = "packets a round through the core router"
+"""For `Part.by_size`. Parts with the same heading share a table."""
+SAYS_LOG_GROWTH = (
+    "at such sizes, log N has a slope of about 0.3 in a log-log plot and sqrt N has 0.5; the time "
+    "has {}"
+)
+"""For `Part.says`. A bare "N^0.28" would read like a refutation of O(log N)."""
+
 
 @dataclass(frozen=True)
 class LogGrowth:
@@ -56,6 +65,8 @@ class LogGrowth:
     doubts: tuple[str, ...]
     refutation: str
     notes: tuple[str, ...]
+    details: tuple[Mapping[str, Any], ...] = ()
+    """The mean time of each size, see `by_size`."""
 
     def report(self, predicted: float) -> dict[str, Any]:
         """The fields of a finding: the exponent or, if there is none, the share of the runs that
@@ -79,7 +90,13 @@ class LogGrowth:
             "doubts": self.doubts,
             "refutation": self.refutation,
             "notes": self.notes,
+            "details": self.details,
         }
+
+
+def by_size(means: Mapping[int, estimates.Estimate]) -> tuple[Mapping[str, Any], ...]:
+    """The `details` of a finding on growth: the mean at each size, see `Part.by_size`."""
+    return tuple({"nodes": int(n), "mean": float(mean.value)} for n, mean in means.items())
 
 
 def log_growth(arm: Arm, column: str = "rounds_to_all") -> LogGrowth:
@@ -101,6 +118,7 @@ def log_growth(arm: Arm, column: str = "rounds_to_all") -> LogGrowth:
             f"sizes {arm.sizes}: needs {LEAST_SIZES} or more, the largest {LEAST_SPAN} times the "
             "smallest"
         )
+    means: dict[int, estimates.Estimate] = {}
     if blocks or any(len(t) < 2 for t in finished.values()):
         measured, doubts = None, ["too few runs reached every node to fit their times"]
         p_exponent = (1.0, 1.0)
@@ -121,6 +139,7 @@ def log_growth(arm: Arm, column: str = "rounds_to_all") -> LogGrowth:
         doubts=tuple(doubts),
         refutation=f"T is infinite: only {notes[0]}" if incomplete else _FASTER,
         notes=tuple(notes),
+        details=by_size(means),
     )
 
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import dataclasses
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -20,7 +21,7 @@ from testbed.cli.options import (
     set_option,
     variant_option,
 )
-from testbed.errors import UsageError
+from testbed.errors import TestbedError, UsageError
 
 if TYPE_CHECKING:
     from testbed.runner.remote.dask_cluster import ClusterWorkers
@@ -42,6 +43,7 @@ if TYPE_CHECKING:
 )
 @click.option("--hosts", is_flag=True, help="Stop if hosts cannot be emulated here.")
 @click.option("--simulate", is_flag=True, help="Judge by simulations, and emulate no hosts.")
+@click.option("--details", is_flag=True, help="Print all parts of the claims, each with its rule.")
 @cluster_options
 @set_option
 @seed_option()
@@ -63,8 +65,11 @@ def validate(
     results: Path,
     as_json: bool,
     junit: Path | None,
+    details: bool = False,
 ) -> int:
-    """Runs experiments and judges claims by them. Prints a table of verdicts, and draws plots.
+    """Judges the lecture's claims by experiments.
+
+    Prints a line for each claim, and writes a page with plots and intervals.
 
     CLAIM is a number or a name of `testbed list claims`; C1 to C23 by default.
 
@@ -111,9 +116,11 @@ def validate(
             cells = getattr(stop, "__notes__", ["no experiment was finished"])
             what = kept if stop.args else cells[0]
             return say(f"interrupted; {what}", INTERRUPTED)
+        outcome = dataclasses.replace(outcome, details=details)
         status = present(outcome, as_json, junit, registered=registered)
         if not outcome.verdicts:
             return say("no claim got a verdict; try again without --set and --replace", 4)
+        _write_page(outcome.run_dir, quiet=as_json)
         return status
 
     if simulate:
@@ -127,6 +134,21 @@ def validate(
         say(f"no hosts can be emulated here, so simulations judge the claims: {obstacle}", 0)
         return judge(on_hosts=False)
     return in_lab(judge, kept="the same command with --resume continues")
+
+
+def _write_page(run_dir: Path, *, quiet: bool) -> None:
+    """Comes after the verdicts are shown: they are the result, even if there is no page."""
+    from testbed.reports import html
+
+    if not quiet:
+        click.echo("\nPlots, intervals and epidemics to play:")
+    try:
+        page = html.write(run_dir)
+    except (TestbedError, OSError) as error:
+        say(f"no page was written, `testbed report {run_dir}` tries again: {error}", 0)
+        return
+    if not quiet:
+        click.echo(f"  {page}")
 
 
 def _pair(text: str) -> tuple[str, str]:

@@ -18,7 +18,8 @@ from typing import Any, TypeVar
 
 from testbed.analysis import claims
 from testbed.analysis.summaries import cell_summary, headline, wording
-from testbed.analysis.verdicts.verdict import Verdict
+from testbed.analysis.verdicts.claim import Part as RegisteredPart
+from testbed.analysis.verdicts.verdict import BOUND, NOT_RUN, Verdict
 from testbed.records import run_directory, schema_checks
 from testbed.records.schema_checks import RunError
 from testbed.records.tables import RunTables
@@ -101,6 +102,8 @@ class Claim:
     """A sentence with the number that the claim is about."""
     strip: Strip | None = None
     """The chart of that number."""
+    unjudged: list[str] = field(default_factory=list)
+    """The parts that `standing` says nothing about."""
 
     def __post_init__(self) -> None:
         _fill(self, fact=" ".join(self.facts), facts=[self.fact] if self.fact else [])
@@ -318,22 +321,35 @@ def _claims(verdicts: Sequence[Verdict]) -> list[Claim]:
     for claim in dict.fromkeys(row.claim for row in verdicts):
         rows = [row for row in verdicts if row.claim == claim]
         registered = known.get(claim)
-        says = {name: part.says for name, part in registered.parts.items()} if registered else {}
+        parts = registered.parts if registered else {}
+        says = {name: part.says for name, part in parts.items()}
         title = registered.title if registered else rows[0].statement
         if rows[0].own:
             title = f"your {rows[0].own}, judged by: {title}"
+        if claim == BOUND and len({row.part for row in rows}) > 1:
+            title = "the bounds that the experiment expects"
         speaks = wording.decisive(rows, says)
         found.append(
             Claim(
                 id=claim,
                 title=title,
                 standing=wording.claim_status(rows),
-                fact=wording.fact(speaks, says.get(speaks.part, "")) if speaks else "",
+                fact=wording.explain(speaks, parts.get(speaks.part), wording.part(speaks, rows))
+                if speaks
+                else "",
+                unjudged=_unjudged(rows, parts),
                 strip=charts.strip(speaks) if speaks else None,
                 parts=[Part(row, wording.part(row, rows), charts.strip(row)) for row in rows],
             )
         )
     return found
+
+
+def _unjudged(rows: Sequence[Verdict], parts: Mapping[str, RegisteredPart]) -> list[str]:
+    """The parts of a claim that have no verdict, if some others have one."""
+    judged = {row.part for row in rows if row.verdict != NOT_RUN}
+    left = [name for name, part in parts.items() if not part.check and name not in judged]
+    return left if judged else []
 
 
 def _runs(tables: RunTables, rows: Sequence[Mapping[str, Any]]) -> Runs:

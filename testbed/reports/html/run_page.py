@@ -54,6 +54,8 @@ def text(run_dir: Path) -> str:
         titles=titles,
         number=wording.number,
         measured=wording.measured,
+        word=wording.word,
+        rule=wording.rule,
         curve=charts.curve,
         ticks=charts.ticks,
         width=network_layout.WIDTH,

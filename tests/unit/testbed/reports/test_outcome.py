@@ -26,7 +26,7 @@ def verdict(**values: object) -> Verdict:
 
 def shown(verdicts: list[Verdict], capsys: pytest.CaptureFixture[str]) -> str:
     health = {"ok": True, "reasons": []}
-    Outcome(Path("results"), "validation", 1, health, [], verdicts, brief=True).show()
+    Outcome(Path("results"), "validation", 1, health, [], verdicts, brief=True, details=True).show()
     return " ".join(capsys.readouterr().out.split())
 
 
@@ -50,7 +50,7 @@ def test_a_check_that_several_claims_have_stands_once(capsys: pytest.CaptureFixt
 
 def test_an_exact_number_has_no_interval(capsys: pytest.CaptureFixture[str]) -> None:
     text = shown(claims.judge(["C4"], [], None, ModelSampler(factor=0.1)), capsys)
-    assert "C4 figures 0.00342 0.00342 supported" in text
+    assert "C4 figures 0.00342 0.00342 at most 0.005 holds" in text
 
 
 def test_a_claim_that_was_not_run_has_a_reason_and_no_numbers(
@@ -73,12 +73,14 @@ def test_a_table_of_80_columns_breaks_no_word_and_has_hosts_first(
         verdict(claim="C15", part="requests: each size", evidence="simulated", verdict=REFUTED),
     ]
     health = {"ok": True, "reasons": []}
-    Outcome(Path("results"), "validation", 1, health, [], rows, brief=True).show()
+    Outcome(Path("results"), "validation", 1, health, [], rows, brief=True, details=True).show()
     lines = capsys.readouterr().out.splitlines()
     assert max(map(len, lines)) <= 80
     words = " ".join(lines).split()
-    assert {"topology_aware:", "crossings", "0.0587..0.116", "[-1.23e-10,", "(model)"} <= {*words}
-    assert words.index("topology_aware:") < words.index("(model)")
+    assert {"topology_aware:", "crossings", "0.0587..0.116", "[-1.23e-10,", "simulation"} <= {
+        *words
+    }
+    assert words.index("topology_aware:") < words.index("simulation")
     assert lines[-1] == "C12 holds; C15 is refuted."
 
 
@@ -121,5 +123,5 @@ def test_an_experiment_shows_the_claims_that_its_runs_can_judge(
     Outcome(Path("results"), "latency", 1, {"ok": True, "reasons": []}, summary, rows).show()
     text = capsys.readouterr().out
     assert "C2 form: some 20 more runs would decide\n" in text
-    assert "C5 form" in text and "C1" not in text and "inconclusive" not in text
-    assert shown(rows, capsys).count("inconclusive") == 2
+    assert "C5 form" in text and "C1" not in text and "open" not in text.split()
+    assert shown(rows, capsys).count("1.1] open") == 2

@@ -24,6 +24,8 @@ QUESTIONS = re.findall(r"^\| (.+\?) \| `testbed (simulate .+)` \|$", SLIDES.read
 
 KILLED_NS = 20e9
 
+INTERVAL = r"\(95% interval \S+ to \S+\)"
+
 
 def rounds(tables: RunTables, **cell: object) -> float:
     """The mean time until a multicast reached its last host, from the deliveries."""
@@ -44,25 +46,26 @@ def push_or_pull(tables: RunTables) -> str:
     assert pull < push
     more = sends(tables, protocol="pull") / sends(tables, protocol="push")
     return (
-        rf"Pull reached all 64 hosts {push - pull:.2g} rounds sooner than push \[.+\], "
+        rf"Pull reached all 64 hosts {push - pull:.2g} rounds {INTERVAL} "
+        "sooner than push, "
         rf"for {more:.2g} times the traffic\."
     )
 
 
 def growth(tables: RunTables) -> str:
     few, many = (rounds(tables, nodes=nodes) for nodes in (8, 128))
-    return rf"Push reached all 128 hosts in {many:.2g} rounds \[.+\]; 8 hosts took {few:.2g}\."
+    return rf"Push reached all 128 hosts in {many:.2g} rounds {INTERVAL}; 8 hosts took {few:.2g}\."
 
 
 def half_dead(tables: RunTables) -> str:
     assert set(tables.runs["survivors"]) == {32}
-    return rf"Push reached all survivors of 64 hosts in {rounds(tables):.2g} rounds \[.+\]\."
+    return rf"Push reached all survivors of 64 hosts in {rounds(tables):.2g} rounds {INTERVAL}\."
 
 
 def loss(tables: RunTables) -> str:
     calm, lossy = (rounds(tables, loss_ratio=loss) for loss in (0.0, 0.3))
-    sooner = rf"Push without loss reached all 64 hosts {lossy - calm:.2g} rounds sooner"
-    return rf"{sooner} than push at 30% loss \[.+\], for .+ times the traffic\."
+    sooner = rf"Push without loss reached all 64 hosts {lossy - calm:.2g} rounds {INTERVAL}"
+    return rf"{sooner} sooner than push at 30% loss, for .+ times the traffic\."
 
 
 def fan_out(tables: RunTables) -> str:
@@ -161,7 +164,7 @@ def test_runs_that_do_not_decide_say_how_many_more_would() -> None:
     assert few.startswith("Pull may be faster than push for 8 hosts (1.2 and 1.3 rounds); some ")
     more = int(re.search(r"some (\d+) more runs of each would decide", few)[1])
     assert "would decide" in said(10 + more // 2)
-    assert said(11 + more).startswith("Pull reached all 8 hosts 0.1 rounds sooner than push")
+    assert re.match(r"Pull reached all 8 hosts 0.1 rounds \(.+\) sooner than push", said(11 + more))
 
 
 def row(name: str, **means: float | None) -> dict:

@@ -35,7 +35,7 @@ DRAW = "for _ in range(2):\n                sends.append(Send(self.rng.choice(ot
             "twice",
             PUSH.replace(DRAW, "sends += [Send(self.rng.choice(others), message)] * 2"),
             "times slower than the lecture's push",
-            "inconclusive",  # the claim assumes that each copy goes to a host of its own choice
+            "open",  # the claim assumes that each copy goes to a host of its own choice
         ),
         (
             "push",

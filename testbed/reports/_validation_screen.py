@@ -1,0 +1,189 @@
+"""A validation on one screen: a line for each claim, in words, with the number that it is about.
+
+The words are the claims' own (`Part.summary`), and the verdicts choose among them. Claims that hold
+on hosts come first, then those that hold in simulation. Claims that are refuted or open come last,
+with the reason and the remedy, because the end of the output stays in sight.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass
+from typing import NamedTuple
+
+from testbed.analysis import claims
+from testbed.analysis.summaries import wording
+from testbed.analysis.verdicts.claim import Claim
+from testbed.analysis.verdicts.verdict import INCONCLUSIVE, NOT_RUN, REFUTED, Verdict
+
+MARGIN = 7
+"""The width of the column of numbers, such as `  C12* `."""
+LABEL = 54
+"""The width of a line before its figures. Three figures fill the rest of 80 columns."""
+REASONS = 2
+"""The most reasons for one claim. The page and `--details` have all."""
+
+
+class Line(NamedTuple):
+    text: str
+    style: str = ""
+    indent: int = MARGIN
+    """For the rest of a line that is too long."""
+
+
+BLANK = Line("")
+
+
+@dataclass(frozen=True)
+class Judged:
+    """The verdicts on one claim, or on one protocol of a user by that claim."""
+
+    claim: Claim
+    rows: Sequence[Verdict]
+
+    @property
+    def failed(self) -> list[Verdict]:
+        """The parts and checks that are refuted, and then those that are open."""
+        return [row for bad in (REFUTED, INCONCLUSIVE) for row in self.rows if row.verdict == bad]
+
+    @property
+    def partly(self) -> bool:
+        part, whole = wording.judged(self.rows)
+        return 0 < part < whole
+
+    def label(self, text: str) -> str:
+        return f"  {self.claim.id}{'*' if self.partly else ''} ".ljust(MARGIN) + text
+
+
+def lines(verdicts: Sequence[Verdict], *, explain_not_run: bool) -> list[Line]:
+    """The lines between the headline and the notes. `explain_not_run` adds the reason for each
+    claim that was not run."""
+    run = [row for row in verdicts if row.verdict != NOT_RUN]
+    judged = [
+        Judged(
+            claims.load(claim).CLAIM, [row for row in run if (row.claim, row.own) == (claim, own)]
+        )
+        for claim, own in dict.fromkeys((row.claim, row.own) for row in run)
+    ]
+    held = [each for each in judged if not each.failed]
+    on_hosts = [each for each in held if wording.on_hosts(each.rows)]
+    simulated = [each for each in held if not wording.on_hosts(each.rows)]
+    not_run = [row for row in verdicts if row.claim not in {each.claim for each in run}]
+    found = [
+        *_held("These hold on emulated hosts, with Linux routers", on_hosts),
+        *_held("These hold in simulation", simulated),
+        *_failed([each for each in judged if each.failed]),
+    ]
+    last = [*_not_run(not_run, explain=explain_not_run)]
+    if any(each.partly for each in judged):
+        last.insert(0, Line("* Only some parts of the claim were judged; --details shows which."))
+    return [*found, BLANK, *last] if last else found
+
+
+def _held(heading: str, held: Sequence[Judged]) -> Iterator[Line]:
+    """Tables of the claims with a figure for each size, then a line for each other claim."""
+    if not held:
+        return
+    tables: dict[tuple[str, ...], list[str]] = {}
+    others = []
+    for each in held:
+        said = _summaries(each)
+        if own := each.rows[0].own:  # a summary names the lecture's protocol
+            others.append(each.label(f"{wording.of_own(each.rows)}: {each.claim.title}"))
+        elif not said:
+            others.append(each.label(each.claim.title))
+        for text, row in said.items():
+            quantity, means = each.claim.parts[row.part].by_size, wording.by_size(row)
+            if quantity and means:
+                line = _columns(each.label(own or text), [*means.values()])
+                tables.setdefault((quantity, *means), []).append(line)
+            elif not own:
+                others.append(each.label(text))
+    yield BLANK
+    yield Line(heading, "bold green")
+    for (quantity, fewest, *sizes), rows in tables.items():
+        yield Line(_columns(f"  {quantity.capitalize()}", [f"{fewest} hosts", *sizes]), "bold")
+        yield from map(Line, rows)
+    if tables and others:
+        yield Line("  Other claims", "bold")
+    yield from map(Line, others)
+
+
+def _summaries(judged: Judged) -> dict[str, Verdict]:
+    """The line of each part that has one, from its first verdict. Under the heading for hosts, no
+    number may come from a simulation."""
+    first: dict[str, Verdict] = {}
+    for row in wording.on_hosts(judged.rows) or judged.rows:
+        if (part := judged.claim.parts.get(row.part)) and wording.summary(row, part):
+            first.setdefault(part.summary, row)
+    return {wording.summary(row, judged.claim.parts[row.part]): row for row in first.values()}
+
+
+def _columns(label: str, figures: Sequence[str]) -> str:
+    first, *others = figures
+    return f"{label:<{LABEL}}{first:>10}{''.join(f'{each:>7}' for each in others)}"
+
+
+def _failed(failed: Sequence[Judged]) -> Iterator[Line]:
+    """The claims that are refuted or open. Claims with the same reasons share them, as when the
+    machine was too busy for all."""
+    if not failed:
+        return
+    alike: dict[tuple[str, ...], list[Judged]] = {}
+    for each in failed:
+        alike.setdefault(_reasons(each), []).append(each)
+    yield BLANK
+    yield Line("These are refuted or open", "bold")
+    for reasons, group in alike.items():
+        for each in group:
+            style = "red" if each.failed[0].verdict == REFUTED else "yellow"
+            yield Line(each.label(f"{_status(each)}: {each.claim.title}"), style)
+        for reason in reasons:
+            yield Line(" " * MARGIN + reason)
+    remedies: dict[str, dict[str, None]] = {}
+    for each in failed:
+        remedies.setdefault(_remedy(each.failed[0]), {})[each.claim.id] = None
+    for remedy, names in remedies.items():
+        yield Line(f"  {', '.join(names)}: {remedy}", indent=2)
+
+
+def _status(judged: Judged) -> str:
+    if judged.rows[0].own:
+        return wording.of_own(judged.rows)
+    status = wording.claim_status(judged.rows)
+    only_checks = all(row.check for row in judged.failed) and status != wording.OPEN
+    return f"{status}, but a check is open" if only_checks else status
+
+
+def _reasons(judged: Judged) -> tuple[str, ...]:
+    found: dict[str, str] = {}
+    for row in judged.failed:
+        where = "on hosts" if row.evidence == "emulated" else "in simulation"
+        number = f"{row.unit}, {where}: {wording.measured(row)}; " if row.low <= row.high else ""
+        for reason in row.reasons:
+            found.setdefault(reason, f"{number}{reason}")
+            number = ""
+    more = len(found) - REASONS
+    return (*[*found.values()][:REASONS], *([f"{more} more: see --details"] if more > 0 else []))
+
+
+def _remedy(row: Verdict) -> str:
+    if row.verdict == REFUTED == row.expected:
+        return "this was expected; docs/claims.md says why."
+    if row.verdict == REFUTED:
+        return "compare the plot on the page with the assumptions in docs/claims.md."
+    if row.voided:
+        return "runs were voided. If they were late, repeat the command on an idle machine."
+    return "mend what is named above, or take more runs: leave out --quick, or add --full."
+
+
+def _not_run(rows: Sequence[Verdict], *, explain: bool) -> Iterator[Line]:
+    names = {
+        claim: f"{claim} ({claims.files([claim])[0].replace('_', ' ')})"
+        for claim in dict.fromkeys(row.claim for row in rows)
+    }
+    if explain:
+        said = (f"{names[row.claim]}: {reason}" for row in rows for reason in row.reasons)
+        yield from map(Line, dict.fromkeys(said))
+    elif names:
+        yield Line(f"Not run: {', '.join(names.values())}.")

@@ -1,0 +1,125 @@
+"""A validation on one screen, and sentences that agree with their verdict."""
+
+from __future__ import annotations
+
+import math
+from dataclasses import replace
+from pathlib import Path
+
+import pytest
+
+from testbed.analysis import claims
+from testbed.analysis.stats.estimates import Interval
+from testbed.analysis.summaries import wording
+from testbed.analysis.verdicts.verdict import BOUND, INCONCLUSIVE, REFUTED, SUPPORTED, Verdict
+from testbed.reports.html import content
+from testbed.reports.outcome import Outcome
+
+MEANS = [{"nodes": n, "mean": mean} for n, mean in ((8, 2.2), (16, 3), (64, 4.5), (256, 5.9))]
+
+
+def verdict(claim: str, part: str, **values: object) -> Verdict:
+    numbers = {"predicted": 2.0, "measured": 1.98, "low": 1.9, "high": 2.1, "margin": [1.5, 2.5]}
+    texts = {"evidence": "emulated", "verdict": SUPPORTED, "expected": SUPPORTED, "unit": "factor"}
+    more = {"details": MEANS, "notes": ["4 of the 4 messages"], "runs": 20}
+    return Verdict.of_row({"claim": claim, "part": part, **numbers, **texts, **more, **values})
+
+
+def everything(**values: object) -> list[Verdict]:
+    found = [claims.load(f"C{number}").CLAIM for number in range(1, 24)]
+    return [verdict(claim.id, part, **values) for claim in found for part in claim.parts]
+
+
+@pytest.fixture
+def screen(capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch):
+    monkeypatch.setenv("COLUMNS", "80")
+
+    def show(rows: list[Verdict], *notes: str) -> str:
+        health = {"ok": True, "reasons": []}
+        Outcome(Path("results"), "validation", 1, health, [], rows, brief=True, notes=notes).show()
+        return capsys.readouterr().out
+
+    return show
+
+
+def test_all_claims_fit_with_a_line_each(screen) -> None:
+    lines = screen(everything()).splitlines()
+    assert lines[0] == "Of 23 claims about gossip, 23 hold, and none is refuted."
+    assert len(lines) <= 40 - 3 and max(map(len, lines)) <= 80  # the page's path takes three
+    assert not [line for line in lines if line.startswith("     ")]
+    assert {f"C{n}" for n in range(1, 24)} <= {line.split()[0] for line in lines if line}
+    (push,) = [line for line in lines if line.startswith("  C1 ")]
+    assert push.split()[-3:] == ["2.2", "4.5", "5.9"]
+
+
+def test_a_simulated_number_never_stands_under_hosts(screen) -> None:
+    simulated = verdict("C5", "same reliability", evidence="simulated", measured=1.7)
+    assert "hosts" not in screen([simulated]) and "lost: 1.7 times" in screen([simulated])
+    assert "1.7" not in screen([simulated, verdict("C5", "form")])
+    text = screen([simulated, verdict("C5", "same reliability", measured=2.2)])
+    assert "lost: 2.2 times" in text and "simulation" not in text
+
+
+@pytest.mark.parametrize(
+    ("word", "status", "remedy"),
+    [(REFUTED, "is refuted", "compare the plot"), (INCONCLUSIVE, "is still open", "add --full")],
+)
+def test_a_claim_that_does_not_hold_says_why_and_what_to_do(screen, word, status, remedy) -> None:
+    text = " ".join(screen([verdict("C1", "form", verdict=word, reasons=["because"])]).split())
+    assert f"C1 {status}: " in text and "1.98 [1.9, 2.1]; because" in text and remedy in text
+    assert "needs O(log N)" not in text
+
+
+def test_an_open_check_is_not_hidden(screen) -> None:
+    check = verdict("C1", "check: time", check=True, verdict=INCONCLUSIVE, reasons=["late"])
+    assert "holds, but a check is open" in screen([verdict("C1", "form"), check])
+
+
+def test_a_busy_machine_is_named_once(screen) -> None:
+    blocked = {"verdict": INCONCLUSIVE, "reasons": ["too late"], "low": None, "voided": 9}
+    text = screen(everything(**blocked))
+    assert text.count("too late") == text.count("idle") == 1
+
+
+def test_a_path_stays_whole(screen) -> None:
+    path = "/" + "long-name/" * 10
+    assert path in screen([verdict("C1", "form")], f"see {path} for more").splitlines()
+
+
+@pytest.mark.parametrize(
+    ("predicted", "margin", "rule"),
+    [
+        (1.0, (-math.inf, 1.4), "at most 1.4"),
+        (1.0, (0.95, math.inf), "at least 0.95"),
+        (1.0, (0.75, 1.25), "within 25% of 1"),
+        (0.979, (0.9, 1.1), "0.9 to 1.1"),
+    ],
+)
+def test_rules_in_words(predicted, margin, rule) -> None:
+    row = replace(verdict("C1", "form"), predicted=predicted, margin=Interval(*margin))
+    assert wording.rule(row) == rule
+
+
+def test_the_page_gives_the_rounds_before_the_exponent() -> None:
+    (claim,) = content._claims([verdict("C1", "form", measured=0.284)])
+    assert "2.2, 4.5 and 5.9 for 8, 64 and 256 hosts" in claim.fact and "N^" not in claim.fact
+
+
+def test_the_page_quotes_the_cell_that_broke_a_bound() -> None:
+    rows = [
+        verdict(BOUND, "rounds at most 5", verdict=word, measured=share, conditions={"nodes": n})
+        for word, share, n in ((INCONCLUSIVE, 1.0, 8), (REFUTED, 0.25, 64))
+    ]
+    (claim,) = content._claims(rows)
+    assert claim.standing == "is refuted" and "64" in claim.fact and "0.25" in claim.fact
+
+
+def test_the_page_names_the_parts_that_were_not_judged() -> None:
+    (claim,) = content._claims([verdict("C12", "time: form"), verdict("C12", "time: constant")])
+    assert claim.unjudged == ["load: constant"]
+
+
+def test_a_refuted_part_does_not_get_the_sentence_of_one_that_holds() -> None:
+    row = verdict("C12", "load: constant", verdict=REFUTED, reasons=["not within 3.8..4.2"])
+    (claim,) = content._claims([row])
+    assert "whatever the size" not in claim.fact and "Not within 3.8..4.2." in claim.fact
