@@ -8,12 +8,15 @@ to standard error.
 
 from __future__ import annotations
 
+import sys
 import warnings
 from collections.abc import Sequence
 from functools import partial
+from itertools import chain
 
 import click
 
+from testbed.cli._help import keep_words_whole
 from testbed.cli.commands.check import check
 from testbed.cli.commands.compare import compare
 from testbed.cli.commands.doctor import doctor
@@ -32,9 +35,43 @@ from testbed.cli.commands.validate import validate
 from testbed.cli.exits import catch_user_errors, say_warning
 from testbed.errors import UsageError, suggest_names
 
+GROUPS = {
+    "Start here": (validate, doctor, setup),
+    "Experiments": (list_, run, simulate, sweep),
+    "Results": (open_, report, plot, compare),
+    "Your own network": (shell, attach),
+    "Teaching": (site, check, assignment, grade),
+    "Machines": (remote,),
+}
+"""All commands, under their headings in `--help`."""
+
+EXAMPLES = {
+    "testbed validate --quick": "judge the lecture's claims",
+    "testbed run latency --set nodes=16": "measure gossip on 16 hosts",
+    "testbed simulate latency --protocol ./mine.py": "try a protocol of your own",
+}
+
 
 class Commands(click.Group):
-    """A group of commands that suggests similar names for a misspelt one."""
+    """A group of commands that lists them by subject, and suggests similar names for a misspelt
+    one."""
+
+    def format_commands(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
+        widest = max(map(len, self.commands))
+        for heading, commands in GROUPS.items():
+            with formatter.section(heading):
+                formatter.write_dl(
+                    [
+                        (f"{each.name:<{widest}}", each.get_short_help_str(sys.maxsize))
+                        for each in commands
+                    ]
+                )
+
+    def format_epilog(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
+        widest = max(map(len, EXAMPLES))
+        with formatter.section("Examples"):
+            for command, purpose in EXAMPLES.items():  # not wrapped, so that they can be copied
+                formatter.write(f"  {command:<{widest}}  # {purpose}\n")
 
     def resolve_command(
         self, ctx: click.Context, args: list[str]
@@ -52,11 +89,9 @@ def cli() -> None:
     """Judges the claims made for epidemic multicast on real networks of emulated routers."""
 
 
-for each in (
-    *(assignment, attach, check, compare, doctor, grade, list_, open_, plot, remote, report),
-    *(run, setup, shell, simulate, site, sweep, validate),
-):
+for each in chain.from_iterable(GROUPS.values()):
     cli.add_command(each)
+keep_words_whole(cli)
 
 
 def main(arguments: Sequence[str] | None = None) -> int:
