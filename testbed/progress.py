@@ -65,7 +65,7 @@ class BarProgress(Progress):
         self._bar.update(self._task, description=text)
 
     def say(self, text: str) -> None:
-        self._bar.console.print(text, markup=False, highlight=False)
+        self._bar.console.print(text, markup=False, emoji=False, highlight=False, soft_wrap=True)
 
 
 class Plain(Progress):
@@ -133,7 +133,7 @@ def bar(console: Console) -> Bar:
     from rich.progress import Progress as Bar
 
     columns = (
-        TextColumn("{task.description}"),
+        TextColumn("{task.description}", markup=False),
         BarColumn(),
         TimeElapsedColumn(),
         TextColumn("left"),

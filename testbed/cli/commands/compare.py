@@ -129,23 +129,21 @@ def _plain(value: Any) -> Any:
 
 
 def show(found: Comparison, output: Path | None) -> None:
-    from rich.console import Console
-    from rich.text import Text
-
     from testbed.analysis.summaries.differences import words
     from testbed.reports import text_tables
+    from testbed.reports.terminal import Terminal
     from testbed.reports.text_tables import Column
 
-    console = Console()
-    console.print(Text(found.headline, style="bold"))
+    console = Terminal()
+    console.say(found.headline, style="bold")
     first, second = found.names
     named = found.names == found.changed.get("protocol")
     if not named:  # names of runs are too long for a column
-        console.print(Text(f"A: {first}\nB: {second}"))
+        console.say(f"A: {first}\nB: {second}")
         first, second = "A", "B"
     for name, (before, after) in found.told.items():
         if not (named and name == "protocol"):
-            console.print(Text(f"{name}: {words(before)} against {words(after)}"))
+            console.say(f"{name}: {words(before)} against {words(after)}")
     rows = found.rows
     columns = [
         Column("metric", [", ".join(filter(None, _of(row))) for row in rows], folds=True),
@@ -158,11 +156,11 @@ def show(found: Comparison, output: Path | None) -> None:
     ]
     console.print(text_tables.table(columns, console.width))
     if found.alone:
-        console.print(f"{found.alone} cells have no counterpart, and are left out.")
+        console.say(f"{found.alone} cells have no counterpart, and are left out.")
     for name in found.never:
-        console.print(f"{name.replace('_', ' ')}: not compared where a run left a host unreached")
+        console.say(f"{name.replace('_', ' ')}: not compared where a run left a host unreached")
     if output is not None:
-        console.print(Text(f"page: {output}"), soft_wrap=True)
+        console.unbroken(f"page: {output}")
 
 
 def _verdict(row: Difference) -> str:

@@ -97,21 +97,23 @@ def document(checks: Sequence[Check]) -> dict[str, Any]:
 def show(checks: Sequence[Check]) -> None:
     """Prints a table. Below it are the missing abilities, what does not work without them, and the
     remedies."""
-    from rich.console import Console
     from rich.table import Table
+    from rich.text import Text
+
+    from testbed.reports.terminal import Terminal
 
     table = Table("", "ability", "for", "found", box=None)
     for check in checks:
-        mark = "[green]yes" if check.ok else "[red]no" if check.needed else "[yellow]no"
+        mark = Text("yes", "green") if check.ok else Text("no", "red" if check.needed else "yellow")
         table.add_row(mark, check.name, check.purpose, check.found if check.ok else "")
-    console = Console(highlight=False)
+    console = Terminal()
     console.print(table)
     for check in checks:
         if not check.ok:
             line = f"{check.name}: {check.found}; {check.remedy}"
             cost = f" (without it you lose {check.cost})" if check.cost else ""
-            console.print(line + cost, markup=False, soft_wrap=True)
-    console.print(f"\n{summary(checks)}", markup=False, soft_wrap=True)
+            console.unbroken(line + cost)
+    console.unbroken(f"\n{summary(checks)}")
 
 
 def summary(checks: Sequence[Check]) -> str:

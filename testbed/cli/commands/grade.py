@@ -106,13 +106,13 @@ def assignment(name: str | None, folder: Path, answer: bool) -> int:
 def _show(grades: Sequence[Grade], most: float) -> None:
     """Prints the table. Only the first line of the feedback fits."""
     from rich.box import SIMPLE_HEAD
-    from rich.console import Console
     from rich.table import Table
-    from rich.text import Text
+
+    from testbed.reports.terminal import Terminal
 
     table = Table("file", "points", "feedback", box=SIMPLE_HEAD, padding=(0, 1, 0, 0))
     for each in grades:
         first = each.feedback[0] if each.feedback else "nothing to mend"
         said = "; ".join(filter(None, [first, each.on_hosts]))
-        table.add_row(Text(each.file), f"{each.points:g} of {most:g}", Text(said))
-    Console().print(table)
+        table.add_row(each.file, f"{each.points:g} of {most:g}", said)
+    Terminal().print(table)

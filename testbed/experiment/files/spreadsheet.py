@@ -13,6 +13,11 @@ import io
 import re
 from collections.abc import Iterator, Sequence
 from itertools import pairwise
+from pathlib import Path
+from typing import TYPE_CHECKING, Any
+
+if TYPE_CHECKING:
+    import pandas as pd
 
 SEPARATORS = ",;\t|"
 _TOLD = re.compile(r'"?sep=(.)"?\r?\n', re.IGNORECASE)
@@ -58,6 +63,19 @@ def parse(text: str, needed: Sequence[str]) -> list[tuple[int, dict[str, str]]]:
 def plain(text: str) -> str:
     """A text that no spreadsheet takes for a formula. Users choose the names of their files."""
     return f"'{text}" if text.startswith(("=", "+", "-", "@", "\t", "\r")) else text
+
+
+def write(table: pd.DataFrame, file: Path) -> None:
+    """Writes a table as CSV, with its texts `plain`. Numbers stay numbers, also negative ones."""
+
+    def safe(value: Any) -> Any:
+        return plain(value) if isinstance(value, str) else value
+
+    texts = table.select_dtypes(exclude=["number", "bool"]).columns
+    copy = table.copy()
+    for name in texts:
+        copy[name] = table[name].astype(object).map(safe)
+    copy.rename(columns=safe).to_csv(file, index=False)
 
 
 def _stripped(cells: Sequence[str]) -> list[str]:

@@ -12,6 +12,7 @@ from types import ModuleType
 from typing import TYPE_CHECKING, NamedTuple
 
 from testbed.errors import UsageError, suggest_names, warn_plugin_failed
+from testbed.experiment.files import spreadsheet
 from testbed.records.tables import RunTables
 
 if TYPE_CHECKING:
@@ -115,6 +116,6 @@ def write(
             drawn[name + ending] = _style.save(figure, folder / f"{name}{ending}", begun)[0]
         written = {"": module.table} if hasattr(module, "table") else {}
         for ending, table in (written | getattr(module, "FURTHER", {})).items():
-            to_csv = partial(table(shown).to_csv, index=False)
+            to_csv = partial(spreadsheet.write, table(shown))
             _style.write_whole(folder / f"{name}{ending}.csv", to_csv)
     return drawn

@@ -8,6 +8,7 @@ line, so that nothing depends on colour alone.
 from __future__ import annotations
 
 import math
+import re
 import textwrap
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from contextlib import AbstractContextManager, nullcontext
@@ -25,7 +26,7 @@ from matplotlib.axis import Axis
 from matplotlib.backends.backend_agg import FigureCanvasAgg
 from matplotlib.figure import Figure
 from matplotlib.lines import Line2D
-from matplotlib.ticker import FuncFormatter, NullLocator
+from matplotlib.ticker import FuncFormatter, LogFormatterSciNotation, NullLocator
 from numpy.typing import ArrayLike
 
 from testbed.analysis import metrics
@@ -63,6 +64,7 @@ STYLE: Any = {
     "ytick.color": INK,
     "grid.color": "#e4e4e4",
     "svg.hashsalt": "testbed",  # the same data gives the same file
+    "text.parse_math": False,  # a protocol may be called `$x$`; formulas are written in Unicode
 }
 
 
@@ -243,17 +245,22 @@ def canvas(
     return figure, (axes[0] if len(axes) == 1 else list(axes))
 
 
+def wrap(text: str, columns: int) -> str:
+    """Breaks lines at spaces only, so that names stay whole."""
+    return textwrap.fill(text, columns, break_long_words=False, break_on_hyphens=False)
+
+
 def title(figure: Figure, claim: str, says: str) -> None:
     """What the plot shows, and the claim that it belongs to."""
     head = says[:1].upper() + says[1:] + f" ({claim})" * bool(claim)
-    head = textwrap.fill(head, int(figure.get_figwidth() * 8.5))
+    head = wrap(head, int(figure.get_figwidth() * 8.5))
     figure.suptitle(head, x=0.012, ha="left", fontsize=TEXT + 2, fontweight="bold", color=INK)
 
 
 def footnote(figure: Figure, text: str) -> None:
     """n, the interval drawn and the conditions, below the axes."""
     columns = int(figure.get_figwidth() * 15.5)
-    figure.supxlabel(textwrap.fill(text, columns), x=0.012, ha="left", fontsize=8.5, color=GREY)
+    figure.supxlabel(wrap(text, columns), x=0.012, ha="left", fontsize=8.5, color=GREY)
 
 
 def legend(
@@ -398,6 +405,9 @@ def save(figure: Figure, path: Path, begun: Begun = nullcontext) -> list[Path]:
     titled = {"Title": figure.get_suptitle().replace("\n", " ")}
     FigureCanvasAgg(figure)  # it keeps its renderer, so texts are measured once for layout and PNG
     with style_context():
+        for axes in figure.axes:
+            _plain_powers(axes.xaxis)
+            _plain_powers(axes.yaxis)
         if engine := figure.get_layout_engine():
             # Once for both files: otherwise each would compute the layout again, and draw
             # everything twice.
@@ -412,6 +422,25 @@ def save(figure: Figure, path: Path, begun: Begun = nullcontext) -> list[Path]:
             write_whole(png, partial(as_png, pil_kwargs={"compress_level": COMPRESSION}))
             write_whole(svg, lambda file: file.write_bytes(text()))
     return [png, svg]
+
+
+class _Powers(LogFormatterSciNotation):
+    """The labels of a logarithmic axis in Unicode, because `STYLE` typesets no formulas."""
+
+    RAISED = str.maketrans("-0123456789.", "⁻⁰¹²³⁴⁵⁶⁷⁸⁹˙")
+
+    def __call__(self, x: float, pos: int | None = None) -> str:
+        text = super().__call__(x, pos).removeprefix(r"$\mathdefault{").removesuffix("}$")
+        text = text.replace(r"\times", "\N{MULTIPLICATION SIGN}")
+        return re.sub(r"\^\{(.*?)\}", lambda power: power[1].translate(self.RAISED), text)
+
+
+def _plain_powers(axis: Axis) -> None:
+    for ticker in (axis.major, axis.minor):
+        if isinstance(ticker.formatter, LogFormatterSciNotation):
+            base = getattr(axis.get_transform(), "base", 10)
+            ticker.formatter = _Powers(base, ticker.formatter.labelOnlyBase)
+            ticker.formatter.set_axis(axis)
 
 
 def _as_svg(figure: Figure) -> bytes:

@@ -85,7 +85,7 @@ def _label(name: str, loads: dict[int, estimates.Estimate]) -> str:
         return f"{name}, counted"
     exponent = estimates.exponent(list(loads), list(loads.values()))
     value, low, high = (round(x, 3) + 0.0 for x in (exponent.value, *exponent.interval(LEVEL)))
-    return f"{name}: grows like $N^{{a}}$, a = {value:.3f} [{low:.3f}, {high:.3f}]"
+    return f"{name}: grows like Nᵃ, a = {value:.3f} [{low:.3f}, {high:.3f}]"
 
 
 def _formula(arm: Arm) -> list[tuple[str, Callable[[float], float]]]:
@@ -94,7 +94,7 @@ def _formula(arm: Arm) -> list[tuple[str, Callable[[float], float]]]:
         return []
     fan_out = int(arm.conditions["fan_out"])
     if arm.protocol == "push":
-        name = f"predicted: $b\\,N^2 / 2(N-1)$ with b = {fan_out}"
+        name = f"predicted: b N² / 2(N-1) with b = {fan_out}"
         if len(arm.sizes) > 1:
             name += f", a = {uniform_exponent(arm.sizes):.3f}"
         return [(name, lambda n: uniform_crossings((n / 2, n / 2), fan_out))]

@@ -7,7 +7,6 @@ which averages the slow and lucky starts away, and the median of the independent
 
 from __future__ import annotations
 
-import textwrap
 from collections.abc import Sequence
 from typing import Any
 
@@ -57,7 +56,7 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
     for panel, arm, curve, name in zip(panels, arms, curves, _style.names(arms), strict=True):
         look = _style.protocol_style(arm.protocol, protocols)
         entries.append(_draw_panel(panel, arm, curve, nodes, end, look))
-        panel.set_title(textwrap.fill(name, 36))
+        panel.set_title(_style.wrap(name, 36))
     # Once for all panels, beside the curve that rises first.
     roomy = int(np.argmin([np.nanmedian(curve) for curve in curves]))
     every_entry = {label: artist for each in entries for label, artist in each.items()}

@@ -9,7 +9,6 @@ rows. One run of the largest group is drawn, and the text above the panels is ab
 from __future__ import annotations
 
 import json
-import textwrap
 from collections.abc import Sequence
 from typing import Any
 
@@ -53,7 +52,7 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
         name = _style.protocol_label(row["way"], row["variant"])
         name += _style.evidence_label(row["evidence"], mine["evidence"])
         _panel(panel, tables[run["place"]], run)
-        panel.set_title(f"{textwrap.fill(name, TITLE_COLUMNS)}\n{_said(row)}")
+        panel.set_title(f"{_style.wrap(name, TITLE_COLUMNS)}\n{_said(row)}")
     limits = [panel.get_xlim() for panel in panels]
     for panel in panels:
         panel.set_xlim(min(low for low, _ in limits), max(high for _, high in limits))

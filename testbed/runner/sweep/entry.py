@@ -26,6 +26,7 @@ from testbed import experiment
 from testbed.analysis.summaries import cell_summary, headline
 from testbed.errors import TestbedError, UsageError
 from testbed.experiment import Cell, experiment_file
+from testbed.experiment.files import spreadsheet
 from testbed.experiment.loader import forget_files
 from testbed.experiment.replicates import derive_seed
 from testbed.progress import Progress
@@ -318,7 +319,7 @@ def _flat(row: dict[str, Any]) -> dict[str, Any]:
 def _write(place: Path, table: pd.DataFrame) -> None:
     writers: dict[str, Callable[[Path], Any]] = {
         TABLE: lambda path: table.to_parquet(path, index=False),
-        "trials.csv": lambda path: table.to_csv(path, index=False),
+        "trials.csv": lambda path: spreadsheet.write(table, path),
     }
     for name, write in writers.items():
         atomic_files.write_atomically_by(place / name, write)

@@ -2,10 +2,8 @@
 
 from __future__ import annotations
 
-from rich.console import Console
-from rich.text import Text
-
 from testbed.reports import text_tables
+from testbed.reports.terminal import Terminal
 from testbed.runner.sweep.entry import TABLE, Sweep
 
 MOST = 40
@@ -14,12 +12,12 @@ MOST = 40
 
 def show(sweep: Sweep, keys: list[str]) -> None:
     """Prints the first rows, and the path of the whole table."""
-    console = Console()
-    console.print(Text(sweep.headline, style="bold"))
+    console = Terminal()
+    console.say(sweep.headline, style="bold")
     rows = sweep.rows[:MOST]
     console.print(text_tables.table(text_tables.of_trials(rows, keys), console.width))
     if len(sweep.rows) > MOST:
-        console.print(f"and {len(sweep.rows) - MOST} rows more")
+        console.say(f"and {len(sweep.rows) - MOST} rows more")
     new = sweep.trials - sweep.resumed
-    console.print(f"trials:  {sweep.trials}, {new} of them new")
-    console.print(f"results: {sweep.folder / TABLE}", soft_wrap=True)
+    console.say(f"trials:  {sweep.trials}, {new} of them new")
+    console.unbroken(f"results: {sweep.folder / TABLE}")
