@@ -92,6 +92,11 @@ class Comparison:
         return shared if "protocol" in self.changed else self.changed
 
     @property
+    def labels(self) -> tuple[str, str]:
+        """Short names: those of two protocols, or A and B for two runs."""
+        return self.names if self.names == self.changed.get("protocol") else ("A", "B")
+
+    @property
     def sentence(self) -> str:
         """The result in a sentence: `b against a: rounds to all higher in 6 of 8 cells, residue
         alike.`"""
@@ -135,7 +140,8 @@ def compare(first: Group, second: Group, wanted: Sequence[str]) -> Comparison:
     never = [name for name in wanted if _never(first, name) or _never(second, name)]
     names = (first.name, second.name)
     result = Comparison(names, changed, rows, alone, tuple(never))
-    return replace(result, headline=_headline((first, second), pairs, rows) or result.sentence)
+    lettered = replace(result, names=(first.protocol or "A", second.protocol or "B"))
+    return replace(result, headline=_headline((first, second), pairs, rows) or lettered.sentence)
 
 
 def _headline(

@@ -136,11 +136,10 @@ def show(found: Comparison, output: Path | None) -> None:
 
     console = Terminal()
     console.say(found.headline, style="bold")
-    first, second = found.names
-    named = found.names == found.changed.get("protocol")
+    first, second = found.labels
+    named = found.labels == found.names
     if not named:  # names of runs are too long for a column
-        console.say(f"A: {first}\nB: {second}")
-        first, second = "A", "B"
+        console.say("A: {}\nB: {}".format(*found.names))
     for name, (before, after) in found.told.items():
         if not (named and name == "protocol"):
             console.say(f"{name}: {words(before)} against {words(after)}")

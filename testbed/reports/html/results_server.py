@@ -16,12 +16,13 @@ from contextlib import suppress
 from datetime import datetime
 from http import HTTPStatus
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+from itertools import chain
 from pathlib import Path
 from typing import Any, NamedTuple
 from urllib.parse import parse_qs, quote, unquote, urlsplit
 
 from testbed.errors import TestbedError, UsageError
-from testbed.records import atomic_files, run_directory, unfinished
+from testbed.records import atomic_files, run_directory, schema_checks, unfinished
 from testbed.reports.html import rendering
 
 LOOPBACK = "127.0.0.1"
@@ -40,6 +41,8 @@ class Entry(NamedTuple):
     """Date and time."""
     headline: str
     """Empty if it is not known yet."""
+    evidence: str = ""
+    """Where it ran. Empty for a validation, which has both kinds, or if it cannot be read."""
 
     @property
     def order(self) -> tuple[str, str]:
@@ -90,7 +93,7 @@ class ResultsServer(ThreadingHTTPServer):
             made = f"{datetime.fromtimestamp(time_s):%Y-%m-%d %H:%M}"
         else:
             return None
-        return Entry(path, made, run_directory.headline(run_dir))
+        return Entry(path, made, run_directory.headline(run_dir), _evidence(run_dir))
 
     def run(self, path: str) -> Path:
         """The run directory of that name in the list. Raises `UsageError` for any other path."""
@@ -166,6 +169,18 @@ class ResultsServer(ThreadingHTTPServer):
                 for path in (first, second)
             )
             return html.comparison(text_tables.compared(one, other))
+
+
+def _evidence(run_dir: Path) -> str:
+    """Where a run took place, or the trials of a sweep."""
+    name = run_directory.MANIFEST
+    for file in chain([run_dir / name], run_dir.glob(f"*/[0-9]*/{name}")):
+        with suppress(TestbedError):
+            manifest = schema_checks.document(file)
+            if "experiment" not in manifest:
+                return ""
+            return "simulated" if manifest.get("evidence") == "simulated" else "on hosts"
+    return ""
 
 
 class Request(BaseHTTPRequestHandler):

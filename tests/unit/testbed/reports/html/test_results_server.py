@@ -47,7 +47,12 @@ def get(home: ResultsServer, address: str, host: str = "") -> tuple[int, str]:
 def test_the_list_has_all_runs_with_their_answers(home: ResultsServer) -> None:
     whole = len(run_directory.complete_runs(home.folder)) + len([*home.folder.glob("sweeps/*")])
     page = Page(get(home, "/")[1])
-    assert page.text.count("…") == whole  # they are from a version that kept no answers
+    # They are from a version that kept no answers, so their names stand there at first.
+    assert sum(run.path in page.text for run in home.runs()) == whole
+    evidence = {run.path: run.evidence for run in home.runs()}
+    assert evidence[RUN] == evidence["sweeps/latency-c359827c1cfc"] == "simulated"
+    assert evidence["latency/20261217T211919.312544Z-7"] == "on hosts"
+    assert "latency, on hosts, 2026" in page.text
     news = json.loads(get(home, "/news")[1])
     assert news["runs"] == whole
     while missing := json.loads(get(home, "/news")[1])["headlines"]:
@@ -62,6 +67,7 @@ def test_a_run_and_a_comparison_open_from_the_list(home: ResultsServer) -> None:
     status, text = get(home, f"/compare?run={RUN}&run={OTHER}")
     assert status == 200, text
     assert "<h1>B may be faster than A" in text or "<h1>A may be faster than B" in text
+    assert text.count(RUN) == text.count(OTHER) == 1  # in the heads, they would widen the table
 
 
 def test_nobody_else_can_read_and_nothing_else_can_be_read(home: ResultsServer) -> None:
