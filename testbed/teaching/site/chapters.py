@@ -6,6 +6,7 @@ marks code and formulas.
 
 from __future__ import annotations
 
+import math
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from statistics import fmean
@@ -13,10 +14,13 @@ from typing import Any
 
 from testbed.analysis.theory import logistic
 from testbed.errors import UsageError, suggest_names
-from testbed.teaching.site.multicast import Multicast
+from testbed.teaching.site.multicast import HORIZON, Multicast
 
 LINKS_MS = (5.0, 20.0)
 """Delays for protocols without rounds, whose multicasts would otherwise arrive at once."""
+
+Results = Sequence[Mapping[str, float]]
+"""A chapter's table: the numbers of each line by the column's name, infinite for "never"."""
 
 
 @dataclass(frozen=True)
@@ -72,8 +76,8 @@ class Chapter:
     controls: Sequence[Control]
     columns: Sequence[str]
     guess: Guess | None = None
-    found: Sequence[str] = ()
-    """What the runs show, in sentences that hold for any number."""
+    found: Sequence[str | Callable[[Results], str]] = ()
+    """What the runs show: texts that hold for any result, and functions that choose a text."""
     steps: Sequence[tuple[str, str]] = ()
     """The derivation: a question and its answer for each step."""
     drawn: Sequence[int] = (0,)
@@ -82,6 +86,17 @@ class Chapter:
     @property
     def defaults(self) -> dict[str, float]:
         return {control.name: control.value for control in self.controls}
+
+    def sentences(self, table: Sequence[Sequence[float | None]]) -> list[str]:
+        """The texts of `found` for this table."""
+        results = [
+            {
+                name: math.inf if value is None else value
+                for name, value in zip(self.columns, row, strict=True)
+            }
+            for row in table
+        ]
+        return [each if isinstance(each, str) else each(results) for each in self.found]
 
 
 def _mean(value: Callable[[Multicast], float | None]) -> Callable[..., float | None]:
@@ -107,8 +122,96 @@ COLUMNS = {
     "missed": Column("left out", _mean(lambda run: 100 * run.missed), "%"),
     "sends": Column("packets a host sends", _mean(lambda run: run.sends / run.asked.nodes)),
     "source": Column("packets of the source", _mean(lambda run: run.source_sends)),
-    "core": Column("packets at the core", _mean(lambda run: len(run.epidemic.core))),
+    "core": Column("packets at the core, in all rounds", _mean(lambda run: len(run.epidemic.core))),
 }
+
+ALIKE = 0.15
+"""Means of a few runs that differ by less than this share are called about equal."""
+
+
+UNFINISHED = "Some run left a host out, so there is no time to compare. Try more packets a round."
+
+
+def _unfinished(results: Results) -> bool:
+    return any(math.isinf(result["all"]) for result in results)
+
+
+def _than(one: float, other: float) -> str:
+    """One time against another, for "takes ... push"."""
+    if math.isclose(one, other, rel_tol=ALIKE):
+        return "about as long as"
+    return "longer than" if one > other else "less time than"
+
+
+def _tree(results: Results) -> str:
+    if results[0]["missed"]:
+        return (
+            "But everybody below a dead host gets nothing: the tree leaves out "
+            f"{results[0]['missed']:.3g}% of the living hosts."
+        )
+    return "While all hosts live, it reaches everybody. Now let the source's first child die."
+
+
+def _gossip_beside_tree(results: Results) -> str:
+    left = "some hosts" if results[1]["missed"] else "nobody"
+    return f"The second line is gossip, which the next chapter explains. It leaves {left} out."
+
+
+def _pull(results: Results) -> str:
+    if _unfinished(results):
+        return UNFINISHED
+    push, pull = results
+    first = _than(pull["half"], push["half"])
+    second = _than(pull["all"] - pull["half"], push["all"] - push["half"])
+    return (
+        f"In these runs, pull takes {first} push for the first half of the hosts, and {second} "
+        "push for the second half. But hosts also ask when there is no news, which costs packets."
+    )
+
+
+def _analysis(results: Results) -> str:
+    if _unfinished(results):
+        return UNFINISHED
+    most, *_, fewest = results
+    return (
+        "Each line has four times as many hosts as the one below it. Sixteen times the hosts take "
+        f"only {most['all'] / fewest['all']:.2g} times the rounds. That is what a logarithm looks "
+        "like."
+    )
+
+
+def _faults(results: Results) -> str:
+    faulty, calm = results
+    if faulty["missed"]:
+        return (
+            f"With these faults, {faulty['missed']:.3g}% of the living hosts never get the "
+            "message. Too few packets reach a living host: try more packets a round."
+        )
+    if _unfinished(results):
+        return UNFINISHED
+    return (
+        f"With these faults, gossip takes {faulty['all'] / calm['all']:.2g} times as many rounds "
+        "as without. It still reaches every living host, and no host has to notice that anything "
+        "is wrong."
+    )
+
+
+def _topology(results: Results) -> str:
+    if _unfinished(results):
+        return UNFINISHED
+    push, aware = results
+    return f"Here, topology-aware gossip takes {_than(aware['all'], push['all'])} push."
+
+
+def _mail(results: Results) -> str:
+    mail, both = (result["missed"] for result in results)
+    if not mail:
+        return "No mail was lost here, so mail alone reaches all servers. Now lose some packets."
+    rest = f"{both:.3g}% still lack it after {HORIZON} rounds" if both else "all get it in the end"
+    return (
+        f"With mail alone, {mail:.3g}% of the servers miss the update. With anti-entropy, {rest}."
+    )
+
 
 INFECTED = "y == (n + 1) / (1 + n * e ** (-β * (n + 1) * t))"
 """The lecture's formula: after t rounds, y of n + 1 hosts have the message."""
@@ -163,10 +266,9 @@ CHAPTERS = (
         columns=("missed", "all", "sends"),
         guess=Guess("What share of the living hosts does the tree leave out, in %?", "missed"),
         found=(
-            "A tree is fast and cheap: no host sends more than two copies. But everybody below a "
-            "dead host gets nothing. Below the source's first child is about half of the group.",
-            "The second line is gossip, which the next chapter explains. It takes longer, and "
-            "leaves nobody out.",
+            "A tree is fast and cheap: no host sends more than two copies.",
+            _tree,
+            _gossip_beside_tree,
         ),
         steps=(
             (
@@ -223,10 +325,7 @@ CHAPTERS = (
         controls=(HOSTS, FAN_OUT),
         columns=("half", "all", "sends"),
         guess=Guess("After how many rounds does pull reach the last host?", "all", arm=1),
-        found=(
-            "Both need about as long for the first half. After that pull is faster, but hosts also "
-            "ask when there is no news, which costs packets.",
-        ),
+        found=(_pull,),
         steps=(
             (
                 "The share p of the hosts lacks the message. When does a host stay without it?",
@@ -254,10 +353,7 @@ CHAPTERS = (
         controls=(FAN_OUT,),
         columns=("all", "formula"),
         guess=Guess("After how many rounds do all of 256 hosts have it?", "all"),
-        found=(
-            "Each line has four times as many hosts as the one below it, and needs only a few "
-            "rounds more. That is what a logarithm looks like.",
-        ),
+        found=(_analysis,),
         steps=(
             (
                 "x hosts lack the message, y have it, and $x + y == n + 1$. How often do two "
@@ -293,10 +389,7 @@ CHAPTERS = (
         controls=(HOSTS, FAN_OUT, replace(LOSS, value=50), DEAD),
         columns=("half", "all", "formula", "missed"),
         guess=Guess("After how many rounds does the last living host have it?", "all"),
-        found=(
-            "If half of the packets are lost, gossip takes about twice as many rounds. It still "
-            "reaches every living host, and no host has to notice that anything is wrong.",
-        ),
+        found=(_faults,),
         steps=(
             (
                 "What does a loss of 50% change in the formula?",
@@ -328,8 +421,9 @@ CHAPTERS = (
         guess=Guess("How many packets of the topology-aware one reach the core?", "core", arm=1),
         found=(
             "Half of push's packets cross the core router, so its load grows like N. "
-            "Topology-aware gossip sends it a few packets, whatever the size, and takes a little "
-            "longer.",
+            "Topology-aware gossip sends it at most about 2b packets in a round, whatever the "
+            "size. The table adds up all rounds, and a larger group needs a few more of them.",
+            _topology,
         ),
         steps=(
             (
@@ -370,10 +464,7 @@ CHAPTERS = (
         controls=(HOSTS, replace(LOSS, value=10)),
         columns=("missed", "all", "sends"),
         guess=Guess("What share of the servers misses the update with mail alone, in %?", "missed"),
-        found=(
-            "Mail alone leaves out about the share of the lost packets. With anti-entropy all "
-            "servers have the update in the end.",
-        ),
+        found=(_mail,),
         steps=(
             (
                 "Who else gossips?",

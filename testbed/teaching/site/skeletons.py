@@ -50,6 +50,8 @@ def every() -> list[Skeleton]:
 
 def _assigned(name: str) -> Skeleton:
     found = assignment.load(name)
-    # The last paragraph has a command to type, and here is a button instead.
-    text = [each for each in found.text.strip().split("\n\n") if not each.startswith("Try it:")]
+    # The text ends with commands to type, each after its introduction. Here is a button instead.
+    paragraphs = found.text.strip().split("\n\n")
+    first = next((n for n, each in enumerate(paragraphs) if each.startswith("    testbed ")), 0)
+    text = [*paragraphs[: first - 1], "Press Run to look for mistakes."] if first else paragraphs
     return Skeleton(f"assignment: {found.title}", assignment.skeleton(found), text)

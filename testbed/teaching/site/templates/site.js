@@ -105,12 +105,13 @@ function show({ html, value, error, wrong, line }) {
   allow();
   spare ??= load();
   if (line && form.contains(code)) mark(line);
-  if (error) {
-    say(form, error, true);
-    return;
-  }
   const section = form.closest("section");
   const answer = section.querySelector(".answer");
+  if (error) {
+    say(form, error, true);
+    answer.innerHTML = "<p>Nothing ran. The message below the Run button says why.</p>"; // the last answer was to another question
+    return;
+  }
   answer.innerHTML = html; // made by the page's own template, which escapes every text
   answer.querySelectorAll(".epidemic").forEach(revive);
   race(answer);

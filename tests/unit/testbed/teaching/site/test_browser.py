@@ -135,6 +135,7 @@ def test_an_endless_loop_can_be_stopped_and_an_error_selects_its_line(page: Page
     selected = "const code = document.activeElement;"
     selected += "return code.value.slice(code.selectionStart, code.selectionEnd);"
     assert page.do(selected) == "class Whisper(Protocol:"
+    assert "Nothing ran" in page.do("return document.querySelector('#own .answer').textContent")
 
 
 @pytest.mark.browser

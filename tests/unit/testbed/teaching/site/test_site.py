@@ -241,3 +241,22 @@ def test_a_page_in_one_file_carries_all_that_is_beside_the_other(
     assert {
         name: gzip.decompress(base64.b64decode(data)) for name, data in carried.items()
     } == beside
+
+
+@pytest.mark.parametrize(
+    ("chapter", "values", "said", "unsaid"),
+    [
+        ("faults", {"loss": 10, "fan_out": 4}, "still reaches every living host", "never get"),
+        ("faults", {"loss": 90, "dead": 70, "fan_out": 1}, "never get", "still reaches"),
+        ("tree", {"child_dies": 1}, "gets nothing", "reaches everybody"),
+        ("tree", {"child_dies": 0}, "reaches everybody", "gets nothing"),
+        ("implementations", {"loss": 0}, "No mail was lost", "miss the update"),
+    ],
+)
+def test_the_result_chooses_the_sentence(chapter, values, said, unsaid) -> None:
+    text = run_button.show(chapters.load(chapter), {"nodes": 16, **values})["html"]
+    assert said in text and unsaid not in text
+
+
+def test_assignments_have_no_command_to_type() -> None:
+    assert not [each.name for each in skeletons.every() if "testbed " in " ".join(each.text)]
