@@ -46,7 +46,7 @@ CLAIM = Claim(
     parts={
         RISE: Part(
             summary="the number of infected hosts follows the logistic curve",
-            says="from 10% to 50% of the hosts took {} times as long as on the logistic curve",
+            says="from 10% to 50% of the hosts took {:.2f} times as long as on the logistic curve",
             margin=Interval(0.9, 1.1),
             reason="periods from 10% to 50% of the nodes, over ln 9 / b. Synchronous rounds, "
             "whose rate is ln(1+b), would take 1.4 to 1.8 times as long",

@@ -62,7 +62,6 @@ CLAIM = Claim(
             plot="half_the_nodes_die",
         ),
         HALVED: Part(
-            says="half of the group dead took {} times as long as half the group at 50% loss",
             margin=Interval(0.9, 1.1),
             reason="mean time over that of N/2 nodes with 50% loss. Theory says 1.01 to 1.02. "
             "The whole group instead of half of it would give 1.16 to 1.2",
@@ -70,6 +69,7 @@ CLAIM = Claim(
         ),
         RELIABILITY: Part(
             summary="half the hosts dead: {value:.1f} times the rounds, the lecture says 2",
+            says="with half of the hosts dead, the same reliability took {} times the rounds",
             margin=Interval(1.5, 2.5),
             reason="factor by which the number of rounds grows. As for C5, the nearest whole "
             "number must be 2. Theory says 1.8 in synchronous rounds and 1.9 in free timing, and "
