@@ -116,7 +116,7 @@ def test_the_page_quotes_the_cell_that_broke_a_bound() -> None:
 
 def test_the_page_names_the_parts_that_were_not_judged() -> None:
     (claim,) = content._claims([verdict("C12", "time: form"), verdict("C12", "time: constant")])
-    assert claim.unjudged == ["load: constant"]
+    assert claim.unjudged == ["load: constant", "load: while spreading"]
 
 
 def test_a_refuted_part_does_not_get_the_sentence_of_one_that_holds() -> None:
