@@ -1,13 +1,13 @@
-"""How often the default validation supports C5, C6 and C7 on hosts if they are true, and how long
+"""How often a validation supports C5, C6 and C7 on hosts if they are true, and how many datagrams
 it takes.
 
 Draws whole validations with the repeats of the shipped experiments. Times, sends and reached nodes
 come from the independent reference; if only the number of reached nodes matters, from the
 synchronous engine. The claims' own `assess` and `judge` get these runs. Holm's procedure is applied
-to the registered family, including the parts that are judged by models. The result is how often
-each part is supported.
+to the registered family, including the parts that are judged by models. If a part stays open, a
+second look follows. The result is how often each part is supported.
 
-    python benchmarks/fault_power.py [--validations 500] [--stretch 1.03] [--markdown]
+    python benchmarks/fault_power.py [--quick] [--validations 500] [--stretch 1.03] [--markdown]
 """
 
 from __future__ import annotations
@@ -16,7 +16,8 @@ import argparse
 import gc
 import sys
 from collections import Counter
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
+from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
@@ -25,34 +26,37 @@ import pandas as pd
 
 sys.path.insert(0, str(Path(__file__).resolve().parent.parent))
 
-from testbed import experiment
 from testbed.analysis import claims
 from testbed.analysis.claims import die_out, node_failure, packet_loss
 from testbed.analysis.stats import estimates
 from testbed.analysis.verdicts import verdict
-from testbed.analysis.verdicts.model_samples import ModelSampler
+from testbed.analysis.verdicts.model_samples import FACTOR, ModelSampler
 from testbed.analysis.verdicts.selection import Arm
 from testbed.experiment import Cell
 from testbed.experiment.faults import describe
+from testbed.runner.validation import _plans
 from testbed.simulator.oracles import reference
 
 POOL = 4000
 SEED = 21
 """Differs from the seed with which the claims draw their own predictions."""
 
-EXPERIMENTS = ("half_the_packets_die", "half_the_nodes_die", "infect_and_die", "early_death")
+FAMILY = packet_loss.CLAIM.family
 
 
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__.split("\n")[0])
+    parser.add_argument("--quick", action="store_const", const="quick", dest="variant")
+    parser.set_defaults(variant="default")
     parser.add_argument("--validations", type=int, default=500)
     parser.add_argument("--stretch", type=float, default=1.0)
     parser.add_argument("--markdown", action="store_true", help="the tables of docs/budget.md")
     arguments = parser.parse_args()
-    cells = {name: experiment.load(name, variant="default").cells for name in EXPERIMENTS}
+    plan = _plans.make(["C5", "C6", "C7"], arguments.variant, (), {})
+    cells = {step.name: step.experiment.cells for step in plan.steps}
     pools = {(name, cell.index): _pool(cell) for name in cells for cell in cells[name]}
     print(shown(_cost(cells, pools), arguments.markdown), end="\n\n")
-    print(shown(_power(cells, pools, arguments), arguments.markdown))
+    print(shown(_power(cells, pools, plan.levels(FAMILY), arguments), arguments.markdown))
 
 
 def _pool(cell: Cell) -> reference.Sample:
@@ -86,19 +90,34 @@ def _cost(cells: dict[str, Any], pools: dict[Any, reference.Sample]) -> pd.DataF
 
 
 def _power(
-    cells: dict[str, Any], pools: dict[Any, reference.Sample], arguments: argparse.Namespace
+    cells: dict[str, Any],
+    pools: dict[Any, reference.Sample],
+    levels: Sequence[float],
+    arguments: argparse.Namespace,
 ) -> pd.DataFrame:
     rng = np.random.default_rng(SEED)
-    registered, families = claims.registered(), claims.families()
-    engines = ModelSampler(SEED)
+    engines = ModelSampler(SEED, FACTOR[arguments.variant])
     modelled = [f for m in (packet_loss, node_failure, die_out) for f in m.model(engines)]
     counts: Counter[str] = Counter()
     gc.freeze()
     for _ in range(arguments.validations):
-        findings = _validation(cells, pools, rng, arguments.stretch)
-        for each in verdict.decide([*findings, *modelled], registered, families):
-            if each.evidence == "emulated":
-                counts[f"{each.claim} {each.part}"] += each.verdict == verdict.SUPPORTED
+        arms: dict[str, list[Arm]] = {}
+        words: dict[str, str] = {}
+        for look, level in enumerate(levels):
+            arms = _more_runs(arms, cells, pools, rng, arguments.stretch)
+            findings = _findings(arms, rng, quick=arguments.variant == "quick")
+            for row in claims.decide_claims([*findings, *modelled], {FAMILY: level}):
+                name = f"{row.claim} {row.part}"
+                still_open = words.get(name, verdict.INCONCLUSIVE) == verdict.INCONCLUSIVE
+                if row.evidence == "emulated" and row.runs and still_open:
+                    words[name] = row.verdict
+            whole = {*words.values()} == {verdict.SUPPORTED}
+            counts["all, at the first look"] += whole and not look
+            if verdict.INCONCLUSIVE not in words.values():
+                break
+        counts["all"] += whole
+        for name, word in words.items():
+            counts[name] += word == verdict.SUPPORTED
     return supported(counts, arguments.validations)
 
 
@@ -112,21 +131,36 @@ def supported(counts: Mapping[str, int], validations: int) -> pd.DataFrame:
     return pd.DataFrame(rows)
 
 
-def _validation(
-    cells: dict[str, Any], pools: dict[Any, reference.Sample], rng: Any, stretch: float
-) -> list[verdict.Finding]:
+def _more_runs(
+    earlier: dict[str, list[Arm]],
+    cells: dict[str, Any],
+    pools: dict[Any, reference.Sample],
+    rng: Any,
+    stretch: float,
+) -> dict[str, list[Arm]]:
+    """The arms of each experiment, after it has run once more."""
     arms = {
         name: [_arm(group, pools, name, rng, stretch) for group in _grouped(cells[name])]
         for name in cells
     }
-    packets, (dead,), stopping, (crashing,) = (arms[name] for name in EXPERIMENTS)
+    for name, before in earlier.items():
+        arms[name] = [
+            replace(new, rows=pd.concat([old.rows, new.rows], ignore_index=True))
+            for old, new in zip(before, arms[name], strict=True)
+        ]
+    return arms
+
+
+def _findings(arms: dict[str, list[Arm]], rng: Any, *, quick: bool) -> list[verdict.Finding]:
+    packets, (dead,) = arms["half_the_packets_die"], arms["half_the_nodes_die"]
     lossy, clean = (
         {arm.conditions["fan_out"]: arm for arm in packets if arm.conditions["loss_ratio"] == loss}
         for loss in (packet_loss.LOSS, 0.0)
     )
     b = dead.conditions["fan_out"]
-    found = packet_loss.assess(packets) + node_failure.assess(dead, lossy[b], clean[b])
-    return found + die_out.assess([*lossy.values(), *stopping, crashing], _first_rounds(rng))
+    found = packet_loss.assess(packets, quick=quick) + node_failure.assess(dead, lossy[b], clean[b])
+    dying = [*lossy.values(), *arms.get("infect_and_die", ()), *arms.get("early_death", ())]
+    return found + die_out.with_missing_parts(die_out.assess(dying, _first_rounds(rng)))
 
 
 def _grouped(cells: Any) -> list[list[Cell]]:

@@ -144,6 +144,7 @@ CLAIM = Claim(
         "source crashes before its first round",
     ),
     family="fault tolerance",
+    looks=(0.3, 0.6, 1.0),
     experiments=("infect_and_die", "early_death", "half_the_packets_die"),
 )
 
@@ -165,7 +166,11 @@ def predict(conditions: Mapping[str, Any]) -> dict[str, float]:
 
 def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Finding]:
     arms = dissemination(tables, stand_in.get(PROTOCOL, PROTOCOL))
-    findings = assess(arms, lambda arm, infected: died_after(tables, arm, infected))
+    return with_missing_parts(assess(arms, lambda arm, infected: died_after(tables, arm, infected)))
+
+
+def with_missing_parts(findings: list[Finding]) -> list[Finding]:
+    """The findings on runs, and one for each part that has no runs."""
     on_hosts = {SELDOM, ESTABLISHED, STOPPING_HOSTS, CRASHING_HOSTS, DECAY_HOSTS}
     missing = on_hosts - {f.part for f in findings}
     because = "no such runs of push"

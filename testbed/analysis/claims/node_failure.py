@@ -90,6 +90,7 @@ CLAIM = Claim(
         "may be missing, 1.94 if n^-2 nodes may be missing; the limit is 2",
     ),
     family="fault tolerance",
+    looks=(0.3, 0.6, 1.0),
     experiments=("half_the_nodes_die", "half_the_packets_die"),
 )
 

@@ -14,6 +14,7 @@ from __future__ import annotations
 
 import math
 from collections.abc import Callable, Mapping, Sequence
+from dataclasses import replace
 from functools import partial
 from typing import Any
 
@@ -107,6 +108,7 @@ CLAIM = Claim(
         "messages: 2 for any timing and fan-out",
     ),
     family="fault tolerance",
+    looks=(0.3, 0.6, 1.0),
     experiments=("half_the_packets_die",),
 )
 
@@ -135,7 +137,12 @@ def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Find
     networks: dict[str, list[Arm]] = {}
     for each in arms:
         networks.setdefault(repr((each.conditions["evidence"], each.parameters)), []).append(each)
-    found = [finding for alike in networks.values() for finding in assess(alike)]
+    quick = all(each.manifest.get("experiment", {}).get("variant") == "quick" for each in tables)
+    found = [
+        finding
+        for alike in networks.values()
+        for finding in _with_achieved_loss(assess(alike, quick=quick), tables, alike)
+    ]
     because = "no runs of push with and without 50% loss that spread for ever"
     return found or CLAIM.not_run(RELIABILITY, because=because)
 
@@ -150,11 +157,12 @@ def model(engines: ModelSampler) -> list[Finding]:
     return assess([lossy, clean, doubled])
 
 
-def assess(arms: Sequence[Arm]) -> list[Finding]:
+def assess(arms: Sequence[Arm], *, quick: bool = False) -> list[Finding]:
     """The findings on arms with and without loss, of one evidence, timing and network.
 
     Times are compared at the smallest fan-out. At b = 4 the last of 64 nodes is reached after
-    little more than two rounds, so whole rounds distort the factor (1.91).
+    little more than two rounds, so whole rounds distort the factor (1.91). The messages of `quick`
+    experiments are not judged: their margin needs three times the datagrams of the other parts.
     """
     clean = {arm.conditions["fan_out"]: arm for arm in arms if not arm.conditions["loss_ratio"]}
     lossy = {arm.conditions["fan_out"]: arm for arm in arms if arm.conditions["loss_ratio"]}
@@ -172,10 +180,41 @@ def assess(arms: Sequence[Arm]) -> list[Finding]:
     if 2 * b in lossy:
         unit = "mean T at 2b and 50% loss over that at b without"
         found.append(_factor(HALVED, unit, (lossy[2 * b], clean[b])))
-    if "sends_to_last_infection" in lossy[b].rows:
+    if quick:
+        found += CLAIM.skipped(MESSAGES, because="its margin needs more runs than --quick makes")
+    elif "sends_to_last_infection" in lossy[b].rows:
         unit = "messages to the last infection, over those without"
         found.append(_factor(MESSAGES, unit, *((lossy[each], clean[each]) for each in both)))
     return found
+
+
+def _with_achieved_loss(
+    findings: Sequence[Finding], tables: Sequence[RunTables], arms: Sequence[Arm]
+) -> list[Finding]:
+    """The findings, with the packets that the kernel dropped in the networks of these arms."""
+    networks = {
+        (int(place), int(boot))
+        for arm in arms
+        if arm.conditions["evidence"] == "emulated" and arm.conditions["loss_ratio"]
+        for place, boot in arm.rows[["directory", "boot"]].drop_duplicates().to_numpy()
+    }
+    counts = [
+        count
+        for place, each in enumerate(tables)
+        for network in each.manifest.get("boots", ())
+        if (place, network["boot"]) in networks
+        and (count := network.get("loss", {}).get(str(LOSS)))
+    ]
+    dropped, offered = (sum(count[name] for count in counts) for name in ("dropped", "offered"))
+    if not offered:
+        return list(findings)
+    note = f"the kernel dropped {dropped / offered:.1%} of {offered:,} packets"
+    return [
+        replace(each, notes=(*each.notes, note), achieved_loss_ratio=dropped / offered)
+        if each.runs
+        else each
+        for each in findings
+    ]
 
 
 def _factor(part: str, unit: str, *pairs: tuple[Arm, Arm]) -> Finding:

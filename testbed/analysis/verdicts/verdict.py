@@ -69,6 +69,9 @@ class Finding:
     own: str = ""
     """The user's protocol that was judged in place of the claim's. Then the claim itself is neither
     supported nor refuted."""
+    achieved_loss_ratio: float | None = None
+    """The share of the packets that the kernel dropped in the runs with loss, if the claim is about
+    loss. None for simulations."""
 
 
 @dataclass(frozen=True)
@@ -109,6 +112,7 @@ class Verdict:
     """How many more runs would decide, if they are like these; 0 if they would not."""
     own: str = ""
     """See `Finding.own`."""
+    achieved_loss_ratio: float | None = None
 
     def row(self) -> dict[str, Any]:
         """The fields as plain values. Numbers that are not finite become None."""
@@ -226,6 +230,7 @@ def _verdict(
         parts=parts,
         more_runs=more,
         own=finding.own,
+        achieved_loss_ratio=finding.achieved_loss_ratio,
     )
 
 

@@ -231,9 +231,11 @@ def check(
             f"faults {faults[0]}: no faults in runs of kind {kind}; choose dissemination or stream"
         )
     if round_s is None:
-        raise UsageError(
-            f'faults {faults[0]}: round_s = "auto" does not fix the length of a round; give one'
-        )
+        if timed := [fault for fault in faults if not _kills_before_start(fault)]:
+            raise UsageError(
+                f'faults {timed[0]}: round_s = "auto" does not fix the length of a round; give one'
+            )
+        round_s = 1.0  # any length gives the same timeline
     for fault in faults:
         if kind == "stream" and fault.at_infected is not None:
             raise UsageError(
@@ -269,3 +271,9 @@ def check(
                 Notice,
                 stacklevel=2,
             )
+
+
+def _kills_before_start(fault: Fault) -> bool:
+    """Whether nodes are dead for the whole run, so that the length of a round does not matter."""
+    lasts = fault.for_s is None and fault.for_rounds is None
+    return fault.kind == "kill" and 0 in (fault.at_s, fault.at_round) and lasts

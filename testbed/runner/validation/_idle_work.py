@@ -48,6 +48,10 @@ class IdleWork:
     def answers(self) -> dict[str, Any]:
         """Ends the work. Returns the results of the finished tasks by their names."""
         self._end()
+        return self.finished()
+
+    def finished(self) -> dict[str, Any]:
+        """The results of the tasks that are finished so far. The work goes on."""
         files = Path(self._folder.name).glob("*.whole")
         return {file.name.removesuffix(".whole"): pickle.loads(file.read_bytes()) for file in files}
 

@@ -45,15 +45,19 @@ class Family:
     """The claims that more runs may decide."""
     samples: list[dict[str, Any]] = field(default_factory=list)
     """The samples of the engines behind the verdicts, for the manifest."""
+    sampled: dict[str, Sampled] = field(default_factory=dict)
+    """The answers of `samples` that are known, by claim. All looks use the same ones."""
 
     def look(self, tables: Sequence[RunTables], plan: Plan, level: float) -> list[str]:
         """Judges the runs so far at this error rate. Returns a sentence for each claim that this
         has decided."""
-        tasks = samples(plan, self.seed, self.claims).values()
-        with background.in_background(lambda: [task() for task in tasks]) as sampled:
+        tasks = samples(plan, self.seed, self.claims)
+        left = [name for name in tasks if name not in self.sampled]
+        with background.in_background(lambda: {name: tasks[name]() for name in left}) as sampled:
             # In this process, because other claims and the plots need much of it again.
             found = _on_runs(self.claims, tables, plan)
-            answers = sampled()
+            self.sampled |= sampled()
+        answers = [self.sampled[name] for name in tasks]
         of_runs = len(found)
         found += [finding for findings, _ in answers for finding in findings]
         self.samples = [row for _, rows in answers for row in rows]
@@ -83,6 +87,8 @@ class Family:
     def _sentence(self, claim: str) -> str:
         rows = [row for row in self.rows.values() if row.claim == claim]
         title = claimed.load(claim).CLAIM.title
+        if lost := [row.achieved_loss_ratio for row in rows if row.achieved_loss_ratio is not None]:
+            title += f" (the kernel dropped {lost[-1]:.1%})"
         if rows[0].own:
             return f"{wording.of_own(rows)}: {title}"
         return f"{claim} {wording.claim_status(rows)}: {title}"

@@ -98,7 +98,7 @@ class Plan:
     def steps_of(self, claims: Sequence[str], look: int) -> list[Step]:
         """The steps of one look at these claims."""
         names = {name for claim in claims for name in claimed.load(claim).CLAIM.experiments}
-        steps = [s for s in self.steps if s.experiment.name in names and not s.simulated]
+        steps = [s for s in self.steps if s.experiment.name in names and not s.thin]
         if self.divided:
             return [step for step in steps if step.look == look]
         return [replace(step, look=look) for step in steps]
@@ -189,7 +189,7 @@ def make(
         claims=tuple(claims),
         variant=variant,
         steps=tuple(steps),
-        looks=looks if hosts else {},
+        looks=looks if hosts or variant != DIVIDED else {},  # simulated runs are not divided
         left_out=tuple(name for name in names if name not in (*run, *instead) or name in absent),
         stand_in={old: programs.load(new).name for old, new in stand_ins.items()},
         request=_resumption.request_of(claims, variant, settings, stand_ins)

@@ -11,6 +11,7 @@ from contextlib import ExitStack
 from dataclasses import dataclass, field, replace
 from functools import partial
 from pathlib import Path
+from typing import Any
 
 from testbed.analysis import claims as claimed
 from testbed.analysis.summaries import cell_summary
@@ -97,8 +98,12 @@ def _validate(
     samples = _judging.samples(plan, ledger.seed, rest)
     with IdleWork() as ahead:
         if hosts:
-            ahead.begin({**samples, **work.simulations()})
-        families = [work.look_at(family) for family in plan.looks]
+            early = [name for family in plan.looks for name in plan.claims_of(family)]
+            first = _judging.samples(plan, ledger.seed, early)
+            ahead.begin({**first, **samples, **work.simulations()})
+        if crew is not None:  # one family alone would leave workers idle
+            work.carry_out(hosts)
+        families = [work.look_at(family, ahead.finished) for family in plan.looks]
         work.carry_out(hosts)
         done = ahead.answers()
     work.simulate(done)
@@ -156,6 +161,7 @@ class PlanExecutor:
     _read: dict[str, RunTables] = field(default_factory=dict)
 
     def carry_out(self, steps: Sequence[Step]) -> None:
+        self.simulate({}, steps)
         left = self.left(steps)
         if self.crew is not None:
             self._hand_out(left, self.crew)
@@ -185,18 +191,21 @@ class PlanExecutor:
         """The steps that are not finished."""
         return [step for step in steps if step.name not in self.ledger.whole]
 
-    def look_at(self, name: str) -> Family:
-        """Runs the experiments of a family look by look, until it is decided."""
+    def look_at(self, name: str, drawn: Callable[[], Mapping[str, Any]] = dict) -> Family:
+        """Runs the experiments of a family look by look, until it is decided. `drawn` returns the
+        samples that were drawn in the meantime, by claim."""
         family = Family(name, self.plan.claims_of(name), self.ledger.seed)
         claims: Sequence[str] = family.claims
         steps: list[Step] = []
         for look, level in enumerate(self.plan.levels(name)):
             more = self.plan.steps_of(claims, look)
             if look:
-                self.progress.expect(sum(step.expected_s for step in self.left(more)))
+                hosts = [step for step in self.left(more) if not step.simulated]
+                self.progress.expect(sum(step.expected_s for step in hosts))
             self.carry_out(more)
             steps += more
             tables = self.tables([step.name for step in steps])
+            family.sampled |= {key: each for key, each in drawn().items() if key in family.claims}
             for verdict in family.look([*tables.values()], self.plan, level):
                 self.progress.say(verdict)
             claims = [claim for claim in claims if claimed.load(claim).CLAIM.id in family.open]
@@ -204,16 +213,17 @@ class PlanExecutor:
                 break
         return family
 
-    def simulations(self) -> dict[str, Callable[[], Path]]:
-        """A task for each simulated experiment that is not finished."""
-        steps = self.left([step for step in self.plan.steps if step.simulated])
-        return {step.name: partial(self._simulate, step) for step in steps}
+    def simulations(self, steps: Sequence[Step] | None = None) -> dict[str, Callable[[], Path]]:
+        """A task for each simulated step that is not finished; by default, of the whole plan."""
+        steps = self.plan.steps if steps is None else steps
+        left = self.left([step for step in steps if step.simulated])
+        return {step.name: partial(self._simulate, step) for step in left}
 
-    def simulate(self, done: Mapping[str, Path]) -> None:
+    def simulate(self, done: Mapping[str, Path], steps: Sequence[Step] | None = None) -> None:
         """Simulates what is not `done` yet, on all processors. Hosts must not run at the same time:
         they would be late."""
-        tasks = self.simulations()
-        expected_s = {step.name: step.expected_s for step in self.plan.steps}
+        tasks = self.simulations(steps)
+        expected_s = {step.name: step.expected_s for step in steps or self.plan.steps}
         left = {name: task for name, task in tasks.items() if name not in done}
         self.progress.expect(sum(expected_s[name] for name in left))
         found = run_parallel(left, lambda name, _: self.progress.advance(expected_s[name]))
@@ -221,9 +231,8 @@ class PlanExecutor:
             self.ledger.add(name, {**done, **found}[name])
 
     def _simulate(self, step: Step) -> Path:
-        seed = replicates.derive_seed(
-            self.ledger.seed, "simulated"
-        )  # other seeds than those of the runs on hosts
+        # Other seeds than those of the runs on hosts.
+        seed = replicates.derive_seed(self._seed(step), "simulated")
         return simulation.simulate(
             step.experiment,
             seed=seed,

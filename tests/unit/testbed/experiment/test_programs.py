@@ -84,5 +84,5 @@ def test_a_program_that_is_missing_is_left_out_of_a_shipped_experiment(monkeypat
 
 
 def test_a_claim_that_only_simulations_judge_cannot_judge_a_program() -> None:
-    with pytest.raises(UsageError, match="C6: judged by simulations alone"):
-        _plans.make(["C6"], "quick", (), {"push": "serf"})
+    with pytest.raises(UsageError, match="C9: judged by simulations alone"):
+        _plans.make(["C9"], "quick", (), {"push": "serf"})

@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
+from dataclasses import replace
+from pathlib import Path
 from random import Random
 from typing import Any
 
@@ -10,12 +12,16 @@ import numpy as np
 import pandas as pd
 import pytest
 
+from testbed import experiment
 from testbed.analysis.claims import die_out, node_failure, packet_loss
 from testbed.analysis.stats.estimates import Proportion
 from testbed.analysis.verdicts import verdict
 from testbed.analysis.verdicts.selection import Arm
 from testbed.analysis.verdicts.verdict import INCONCLUSIVE, REFUTED, SUPPORTED, Finding
 from testbed.experiment.faults import Fault, describe
+from testbed.progress import Progress
+from testbed.records import run_directory
+from testbed.runner.simulation import simulate
 from testbed.simulator.oracles import reference
 
 SIZES = {8: 400, 16: 300, 32: 200, 64: 120, 128: 60}
@@ -82,6 +88,22 @@ def test_runs_that_left_nodes_out_have_no_factor(clean: Arm) -> None:
     broken.rows.loc[0, "rounds_to_all"] = np.inf
     rows = verdicts(packet_loss.assess([clean, broken]))
     assert rows[packet_loss.TIME] == INCONCLUSIVE
+
+
+def test_c5_states_the_loss_that_the_kernel_counted(tmp_path: Path) -> None:
+    settings = ("nodes=8,16", "repeats=10")
+    loaded = experiment.load("half_the_packets_die", variant="quick", settings=settings)
+    tables = run_directory.load(simulate(loaded, seed=1, folder=tmp_path, progress=Progress()))
+    assert {each.achieved_loss_ratio for each in packet_loss.judge([tables], {})} == {None}
+    lossy = tables.runs.loc[tables.runs["loss_ratio"] > 0, "boot"].unique()
+    counts = ({"dropped": 40, "offered": 100}, {"dropped": 152, "offered": 300})
+    boots = [{"boot": boot, "loss": {"0.5": n}} for boot, n in zip(lossy, counts, strict=True)]
+    boots.append({"boot": 99, "loss": {"0.5": counts[0]}})  # a network of other runs
+    emulated = replace(tables, manifest={**tables.manifest, "evidence": "emulated", "boots": boots})
+    found = {each.part: each for each in packet_loss.judge([emulated], {})}
+    assert found[packet_loss.RELIABILITY].achieved_loss_ratio == 0.48
+    assert found[packet_loss.TIME].notes[-1] == "the kernel dropped 48.0% of 400 packets"
+    assert found[packet_loss.MESSAGES].skipped
 
 
 DEAD = {n: SIZES[n] for n in (32, 64, 128)}

@@ -112,7 +112,7 @@ def test_a_slip_is_named_with_its_remedy_in_one_line(table: Any, remedy: str) ->
         ('kind = "partition"\nat_s = 0\nsets = ["all"]', "", "leave some out"),
         ('kind = "kill"\nat_s = 0\nnodes = 1', 'kind = "saturated"', "no faults in runs of kind"),
         (
-            'kind = "kill"\nat_s = 0\nnodes = 1',
+            'kind = "kill"\nat_s = 1\nnodes = 1',
             'round_s = "auto"',
             "does not fix the length of a round",
         ),

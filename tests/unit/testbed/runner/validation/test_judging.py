@@ -4,7 +4,8 @@ from __future__ import annotations
 
 import dataclasses
 
-from testbed.runner.validation import _plans
+from testbed.analysis import claims
+from testbed.runner.validation import _judging, _plans
 from testbed.runner.validation._judging import Family
 from tests import synthetic
 
@@ -25,3 +26,12 @@ def test_a_verdict_stands_once_it_has_fallen() -> None:
     rows = dict(family.rows)
     assert family.look([few], plan, second) == []
     assert family.rows == rows and not family.open
+
+
+def test_the_achieved_loss_stands_beside_the_verdict(monkeypatch) -> None:
+    claim = claims.load("C5").CLAIM
+    found = [claim.finding("mean time", p_support=0.0, runs=10, achieved_loss_ratio=0.4986)]
+    monkeypatch.setattr(_judging, "_on_runs", lambda *_: found)
+    family = Family(claim.family, ["C5"], sampled={"C5": ([], [])})
+    (said,) = family.look([], _plans.make(["C5"], "quick", (), {}), 0.04)
+    assert said.startswith("C5 holds") and said.endswith("(the kernel dropped 49.9%)")

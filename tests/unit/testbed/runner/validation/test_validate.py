@@ -168,6 +168,24 @@ def test_what_chance_left_open_runs_a_second_time(tmp_path: Path, ran: list[str]
     assert "core_load, look 2" in outcome.notes[0]
 
 
+def test_simulations_get_a_second_look_too(tmp_path: Path) -> None:
+    settings = ("nodes=16,24,32,48,64", "rounds=4")
+    outcome = validate(
+        ["C11"],
+        folder=tmp_path,
+        progress=Progress(),
+        variant="quick",
+        settings=settings,
+        seed=1,
+        hosts=False,
+    )
+    first, second = (
+        run_directory.load(path).runs["seed"] for path in tmp_path.glob("core_load/2*")
+    )
+    assert not {*first} & {*second}
+    assert "core_load, look 2, simulated" in outcome.notes[0]
+
+
 def test_runs_that_no_repetition_can_decide_are_not_repeated(
     tmp_path: Path, ran: list[str]
 ) -> None:
@@ -226,3 +244,25 @@ def test_a_claim_judges_the_replacement_of_each_protocol_that_is_not_shown_only(
         or experiment_file.read(each, "full").names("protocol")
     }
     assert running - asked == {*claim.shown_only}
+
+
+def test_a_quick_validation_loses_packets_and_kills_hosts() -> None:
+    plan = _plans.make(["C5", "C6"], "quick", (), {})
+    cells = [cell for step in plan.steps if not step.simulated for cell in step.experiment.cells]
+    assert {cell.loss_ratio for cell in cells} == {0.0, 0.5}
+    assert {fault.kind for cell in cells for fault in cell.faults} == {"kill"}
+
+
+def test_an_open_claim_about_dead_hosts_gets_a_second_look(tmp_path: Path, ran: list[str]) -> None:
+    """20 runs cannot show that 95% reach every survivor."""
+    settings = ("nodes=8,16", "repeats=10")
+    outcome = validate(
+        ["C6"], folder=tmp_path, progress=Progress(), variant="quick", settings=settings, seed=1
+    )
+    assert ran == ["half_the_nodes_die", "half_the_packets_die"] * 2
+    (reach,) = (
+        row
+        for row in outcome.verdicts
+        if row.part == "reach" and row.conditions["timing"] == "free"
+    )
+    assert reach.runs == 40
