@@ -78,6 +78,7 @@ CLAIM = Claim(
             "With high probability means 95%, as for C1. Theory says 0.0007 for three nodes",
         ),
         NEVER: Part(
+            summary="packet loss alone ends no epidemic while hosts go on gossiping",
             margin=Interval(-math.inf, 0.005),
             reason="share of runs that leave out a node. The true value is 0, and 4000 runs can "
             "show this bound at the family's level",

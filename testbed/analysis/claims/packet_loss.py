@@ -72,7 +72,7 @@ CLAIM = Claim(
             plot="half_the_packets_die",
         ),
         RELIABILITY: Part(
-            summary="half the packets lost: {value:.1f} times the rounds, the lecture says 2",
+            summary="{loss} the packets lost: {value:.1f} times the rounds, the lecture says 2",
             says="with half of the packets lost, the same reliability took {} times the rounds",
             margin=Interval(1.5, 2.5),
             reason="factor by which the number of rounds grows. The nearest whole number must be "

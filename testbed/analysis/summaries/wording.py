@@ -130,7 +130,9 @@ def summary(row: Verdict, registered: Part | None) -> str:
     if "{note}" in registered.summary and not row.notes:
         return ""
     note = row.notes[0] if row.notes else ""
-    return registered.summary.format(value=row.measured, predicted=row.predicted, note=note)
+    loss = "half" if row.achieved_loss_ratio is None else f"{row.achieved_loss_ratio:.1%} of"
+    figures = {"value": row.measured, "predicted": row.predicted, "note": note, "loss": loss}
+    return registered.summary.format(**figures)
 
 
 def by_size(row: Verdict) -> dict[str, str]:

@@ -58,7 +58,8 @@ class Part:
     """For `target_check`: how the nodes of each protocol are assumed to choose."""
     summary: str = ""
     """The claim's line on the screen of a validation, if this part holds: at most 73 characters, or
-    45 with `by_size`. It may use {value}, {predicted} and {note}. Without one, the title stands."""
+    45 with `by_size`. It may use {value}, {predicted}, {note} and {loss} ("49.9% of" as achieved on
+    hosts, otherwise "half"). Without one, the title stands."""
     by_size: str = ""
     """The quantity in the finding's `details`, if they have a mean for each size."""
 

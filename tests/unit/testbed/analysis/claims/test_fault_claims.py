@@ -15,6 +15,7 @@ import pytest
 from testbed import experiment
 from testbed.analysis.claims import die_out, node_failure, packet_loss
 from testbed.analysis.stats.estimates import Proportion
+from testbed.analysis.summaries import wording
 from testbed.analysis.verdicts import verdict
 from testbed.analysis.verdicts.selection import Arm
 from testbed.analysis.verdicts.verdict import INCONCLUSIVE, REFUTED, SUPPORTED, Finding
@@ -104,6 +105,9 @@ def test_c5_states_the_loss_that_the_kernel_counted(tmp_path: Path) -> None:
     assert found[packet_loss.RELIABILITY].achieved_loss_ratio == 0.48
     assert found[packet_loss.TIME].notes[-1] == "the kernel dropped 48.0% of 400 packets"
     assert found[packet_loss.MESSAGES].skipped
+    (row,) = verdict.decide([replace(found[packet_loss.RELIABILITY], p_support=0.0)], {})
+    line = wording.summary(row, packet_loss.CLAIM.parts[row.part])
+    assert line.startswith("48.0% of the packets lost: ")
 
 
 DEAD = {n: SIZES[n] for n in (32, 64, 128)}
