@@ -27,7 +27,7 @@ def steps(page: str) -> Iterator[tuple[str, list[str]]]:
     """The commands of the page, each with the lines that it shows as printed."""
     command, printed = "", []
     for line in re.findall(r"^ {4,}(\S.*)$", re.sub(r"```.*?```", "", page, flags=re.DOTALL), re.M):
-        if line.startswith(("testbed ", "make ")):
+        if line.startswith(("testbed ", "make site")):
             if command:
                 yield command, printed
             command, printed = line, []

@@ -122,13 +122,13 @@ def predict(conditions: Mapping[str, Any]) -> dict[str, float]:
     sizes = conditions["sizes"]
     load = core_packets(int(conditions["fan_out"]))
     if conditions["timing"] != "free":  # the reference draws no other
-        return {LOAD: load, SPREADING: math.nan, TIME: math.nan, SLOWDOWN: math.nan}
+        return {LOAD: load, SPREADING: load, TIME: math.nan, SLOWDOWN: math.nan}
     aware = {n: _reference_time(n, conditions, True) for n in sizes}
     larger = [n for n in sizes if n >= SLOWDOWN_FROM]
     ratios = [_ratio(aware[n], _reference_time(n, conditions, False)) for n in larger]
     return {
         LOAD: load,
-        SPREADING: math.nan,  # it has a bound, not a prediction
+        SPREADING: load,  # an upper bound: all nodes send only in a saturated round
         TIME: estimates.exponent(sizes, list(aware.values())).value,
         SLOWDOWN: rules.pooled_ratio(ratios).value if ratios else math.nan,
     }
