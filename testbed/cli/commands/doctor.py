@@ -275,7 +275,7 @@ def _shaping() -> list[Check]:
         found = f"by {' or '.join(able)}"
         if not able:
             found = "; ".join(problems[each] for each in backends)
-        return Check(name, purpose, False, bool(able), found, remedy, cost)
+        return Check(name, purpose, name == BY_LOSS, bool(able), found, remedy, cost)
 
     queue = "sudo modprobe nfnetlink_queue nft_queue (or xt_NFQUEUE, with CONFIG_NFT_COMPAT)"
     netem = MODULE("sch_netem")
@@ -285,7 +285,7 @@ def _shaping() -> list[Check]:
             "loss_ratio above 0",
             [*problems],
             f"{netem}, or use a kernel with CONFIG_NFT_NUMGEN",
-            "experiments with loss",
+            "experiments with loss, and validations on hosts",
         ),
         by(
             BY_DELAY,

@@ -96,7 +96,7 @@ def test_a_node_that_has_all_of_a_stream_reports_it_once(tmp_path: Path) -> None
         id = MessageId(origin, sequence)
         world.protocol.answers["message"] = [Lost(id) if lost else Deliver(id)]
         assert [each["is"] for each in world.reports].count("settled") == (sequence == 3)
-        world.hear(Word(origin, sequence))
+        world.hear(Word(origin, sequence, body=bytes(64)))
     assert [each for each in world.reports if each["is"] == "settled"] == [
         {"is": "settled", "node": 2, "run": 7}
     ]
@@ -131,7 +131,7 @@ def test_what_an_earlier_life_delivered_counts_as_settled(tmp_path: Path) -> Non
     world.before = {MessageId(1, 1)}
     world.until(0)
     world.protocol.answers["message"] = [Deliver(MessageId(1, 2))]
-    world.hear(Word(1, 2))
+    world.hear(Word(1, 2, body=bytes(64)))
     assert [each["is"] for each in world.reports] == ["infected", "settled"]
 
 

@@ -84,7 +84,7 @@ def test_an_overlay_without_its_repairs_misses_the_margin_under_loss(
     source = registry.load(protocol).path.read_text(encoding="utf-8")
     file = tmp_path / "mute.py"
     file.write_text(re.sub(r"    TYPE = .*\n", "", source.replace(right, wrong)))
-    asked = "lossy_overlays", f"loss_ratio={loss}", "repeats=5"
+    asked = "lossy_overlays", f"loss_ratio={loss}"
     whole = judged((*asked, f"protocol={protocol}"), tmp_path)
     mute = judged((*asked, f"protocol={file}"), tmp_path, **{protocol: "mute"})
     assert whole[part] > claims.load("overlays").CLAIM.parts[part].margin.low > mute[part]

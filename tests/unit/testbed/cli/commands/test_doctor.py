@@ -112,13 +112,13 @@ def needs(variant: str) -> set[str]:
     return {name for name, asks in found.items() if asks}
 
 
-def test_a_quick_validation_needs_what_every_run_does_and_a_longer_one_all() -> None:
-    assert needs("quick") == set()
+def test_a_quick_validation_needs_only_loss_and_a_longer_one_all() -> None:
+    assert needs("quick") == {doctor.BY_LOSS}
     assert needs("default") == set(doctor.WHOLE)
 
 
 def test_the_summary_tells_a_quick_validation_from_a_longer_one() -> None:
-    run, loss = check(True, needed=True), replace(check(False, needed=False), name="loss")
+    run, delay = check(True, needed=True), replace(check(False, needed=False), name="delay")
     assert "validate, works" in doctor.summary([run])
-    assert "validate --quick, works" in doctor.summary([run, loss])
-    assert "needs loss too" in doctor.summary([run, loss])
+    assert "validate --quick, works" in doctor.summary([run, delay])
+    assert "needs delay too" in doctor.summary([run, delay])
