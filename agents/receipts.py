@@ -5,7 +5,7 @@ bodies that a node receives, and in the values that it gets back after a restart
 another node's multicast needs a copy of its own, and a repeated message is no further copy. This
 holds for any layout of a body, also for one with several multicasts.
 
-The bytes of a protocol that `ENCODES` its payloads cannot be found. Nor can those of a protocol
+The bytes of a protocol that `ENCODES` its payloads cannot be found. Nor can the bytes of a protocol
 that `AGREES`, which may send a database in place of the writes; its checksums judge its data. Such
 a node must have received a message with `DATA`, or a stored value, before it delivers.
 

@@ -1,7 +1,8 @@
 """Fetches the npm package of Pyodide for `make site`, and checks it against its pinned checksum.
 
 npm fetches it if it is installed, because it knows the user's mirror and certificates. Otherwise
-the package comes straight from npm's registry: Debian's npm would need some 400 other packages.
+the package comes from the registry that the variable `npm_config_registry` names: Debian's npm
+would need some 400 other packages.
 """
 
 from __future__ import annotations
@@ -9,6 +10,7 @@ from __future__ import annotations
 import base64
 import hashlib
 import io
+import os
 import shutil
 import subprocess
 import sys
@@ -22,7 +24,8 @@ from testbed.errors import TestbedError, UsageError
 from testbed.teaching.site import pyodide_bundle
 from testbed.teaching.site.pyodide_bundle import PYODIDE, SHA512, VERSION
 
-ADDRESS = f"https://registry.npmjs.org/pyodide/-/pyodide-{VERSION}.tgz"
+REGISTRY = os.environ.get("npm_config_registry", "").rstrip("/")  # noqa: SIM112 - npm's spelling
+ADDRESS = REGISTRY and f"{REGISTRY}/pyodide/-/pyodide-{VERSION}.tgz"
 TIMEOUT_S = 60
 """How long the registry may be silent."""
 
@@ -34,6 +37,11 @@ def fetch(folder: Path) -> None:
     except UsageError:
         print(f"site: fetching Pyodide {VERSION}", file=sys.stderr)
     source = f"npm pack pyodide@{VERSION}" if shutil.which("npm") else ADDRESS
+    if not source:
+        raise TestbedError(
+            "no command npm here; install it (sudo apt-get install npm), or set "
+            "npm_config_registry to the address of an npm registry"
+        )
     try:
         package = _download() if source == ADDRESS else _by_npm(source)
         if base64.b64encode(hashlib.sha512(package).digest()).decode() != SHA512:

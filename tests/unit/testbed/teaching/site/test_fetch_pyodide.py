@@ -62,6 +62,15 @@ def test_a_wrong_or_missing_package_is_named_and_leaves_nothing(
     assert not (tmp_path / "pyodide").exists()
 
 
+@pytest.mark.usefixtures("package")
+def test_without_npm_and_a_registry_both_are_named(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(_fetch_pyodide, "ADDRESS", "")
+    with pytest.raises(errors.TestbedError, match=r"install npm.*npm_config_registry"):
+        _fetch_pyodide.fetch(tmp_path / "pyodide")
+
+
 @pytest.mark.browser
 def test_make_site_writes_the_page_with_the_real_pyodide(tmp_path: Path) -> None:
     if shutil.which("npm") is None:
