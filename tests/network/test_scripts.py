@@ -205,6 +205,18 @@ def test_a_topo_has_the_arguments_that_its_script_gives(read):
     assert "left out: its main program (mine.py: line 15: IndexError" in read(script)[1]
 
 
+def test_a_value_reaches_the_constructor_of_a_topo(read):
+    script = """
+class Old(Topo):
+    def __init__(self, loss=0):
+        Topo.__init__(self)
+        self.addLink(self.addHost("h1"), self.addSwitch("s1"), loss=loss)
+        self.addLink(self.addHost("h2"), "s1")
+if __name__ == "__main__": Mininet(Old(), link=TCLink).start()
+"""
+    assert "30% loss on 1 link" in read(script, loss=30)[1]
+
+
 def test_arguments_reach_a_topo_as_with_mn(shell, write):
     topos = STAR + "topos = {'small': lambda size: Star(size), 'large': Star}"
     assert "small: 3 hosts" in shell(topos, "3")[1]

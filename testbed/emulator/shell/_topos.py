@@ -42,7 +42,8 @@ def makers(found: Mapping[str, Any]) -> dict[str, Callable[..., Any]]:
 
 def signature(make: Any) -> inspect.Signature:
     """The parameters of a Topo. Old ones have them in `__init__`, new ones in `build`."""
-    of_call = inspect.signature(make)
+    call = partial(make.__init__, None) if inspect.isclass(make) else make
+    of_call = inspect.signature(call)
     named = any(each.kind is each.POSITIONAL_OR_KEYWORD for each in of_call.parameters.values())
     if named or not hasattr(make, "build"):
         return of_call
