@@ -217,6 +217,34 @@ if __name__ == "__main__": Mininet(Old(), link=TCLink).start()
     assert "30% loss on 1 link" in read(script, loss=30)[1]
 
 
+MAIN = """
+if __name__ == "__main__":
+    net = Mininet(Star(3))
+    net.start()
+    net["h1"].cmd("tc qdisc add dev h1-eth0 root netem loss 30%")
+"""
+
+
+@pytest.mark.parametrize(
+    "topo",
+    [
+        STAR + "topos = {'t': lambda k=4: Star(k)}",
+        "class Star(SingleSwitchTopo): pass",
+        "class Star(SingleSwitchTopo):\n def __init__(self, k=2): super().__init__(k)",
+    ],
+    ids=["lambda", "subclass", "constructor"],
+)
+def test_a_value_keeps_the_main_program(read, topo):
+    assert "4 hosts, 1 switch, 30% loss on 1 link" in read(topo + MAIN, k=4)[1]
+
+
+def test_a_value_that_the_main_program_cannot_take_is_named(read):
+    topo = STAR + "topos = {'t': lambda k=1: Star(2 * k)}"
+    graph, said = read(topo + MAIN, k=2)
+    assert graph.nodes == 4 and "left out: its main program" in said
+    assert "left out: topology.k" in read(topo + LAN % "", k=2)[1]
+
+
 def test_arguments_reach_a_topo_as_with_mn(shell, write):
     topos = STAR + "topos = {'small': lambda size: Star(size), 'large': Star}"
     assert "small: 3 hosts" in shell(topos, "3")[1]

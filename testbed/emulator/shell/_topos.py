@@ -6,7 +6,8 @@ import argparse
 import inspect
 import re
 from collections.abc import Callable, Mapping, Sequence
-from functools import partial
+from contextlib import suppress
+from functools import partial, wraps
 from pathlib import Path
 from typing import Any, NamedTuple
 
@@ -48,6 +49,62 @@ def signature(make: Any) -> inspect.Signature:
     if named or not hasattr(make, "build"):
         return of_call
     return inspect.signature(partial(make.build, None))
+
+
+def replace_values(
+    found: Mapping[str, Any], values: Mapping[str, Any], replaced: Callable[[], None]
+) -> None:
+    """Gives the file's Topo these values wherever the script makes it, and then calls `replaced`.
+    It changes Mininet's `Topo` for the rest of the process."""
+    seen = set()
+
+    def new(cls: Any, /, *_args: Any, **_params: Any) -> Any:
+        if cls not in seen:
+            seen.add(cls)
+            for make in makers(found).values():
+                if own := _passed_on(make, cls, values):
+                    _override(cls, own, replaced)
+        return object.__new__(cls)
+
+    Topo.__new__ = new
+
+
+def _passed_on(make: Callable[..., Any], cls: type, values: Mapping[str, Any]) -> dict[str, Any]:
+    """The values by their names in the class: `lambda n=4: Star(n)` may pass `n` as `size`. Empty
+    unless `make` passes all of them to that class unchanged."""
+    marks, given = {name: object() for name in values}, dict[str, Any]()
+
+    def record(made: type, /, *args: Any, **params: Any) -> None:
+        if made is cls:
+            given.update(zip(_positional(cls), args, strict=False), **params)
+        raise TypeError("no Topo can be built from marks")
+
+    new, Topo.__new__ = Topo.__new__, record
+    with suppress(Exception):
+        make(**marks)
+    Topo.__new__ = new
+    names = {own: name for own in given for name in marks if given[own] is marks[name]}
+    return {own: values[names[own]] for own in names} if {*names.values()} == {*values} else {}
+
+
+def _override(cls: Any, values: Mapping[str, Any], replaced: Callable[[], None]) -> None:
+    init, names = cls.__init__, _positional(cls)
+
+    @wraps(init)
+    def with_values(topo: Any, /, *args: Any, **params: Any) -> None:
+        if type(topo) is cls:
+            rest = dict(values)
+            args = (*map(rest.pop, names, args), *args[len(names) :])
+            params |= rest
+            replaced()
+        init(topo, *args, **params)
+
+    cls.__init__ = with_values
+
+
+def _positional(cls: type) -> list[str]:
+    parameters = signature(cls).parameters.values()
+    return [each.name for each in parameters if each.kind < each.VAR_POSITIONAL]
 
 
 def choose(

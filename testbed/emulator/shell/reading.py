@@ -26,7 +26,6 @@ from pathlib import Path
 from types import ModuleType
 from typing import IO, Any, NamedTuple, NoReturn
 
-import mininet.topo
 from mininet.cli import CLI
 
 from testbed.emulator import _script_files, lab, network
@@ -69,6 +68,8 @@ class Request:
     """Parameters of the file's Topo. They replace those that the script gives."""
     owner: str = ""
     """The name of that Topo."""
+    left_out: tuple[str, ...] = ()
+    """What is lost if the Topo is built because the script has not taken the values."""
 
 
 class Reading(NamedTuple):
@@ -186,7 +187,7 @@ class _Run:
         self._ending = threading.RLock()
         self._timer: threading.Timer | None = None
         self._failed: list[str] = []
-        self._unused = bool(request.values)
+        self._unused = [f"topology.{name}" for name, _ in request.values]
 
     def main(self, make: Callable[[], Any] | None) -> NoReturn:
         try:
@@ -202,8 +203,8 @@ class _Run:
         request = self._request
         arguments = shlex.split(request.arguments)
         module = ModuleType("topology_file" if request.which else "__main__")
-        if not request.which:
-            self._replace_values(vars(module))
+        if request.values:
+            _topos.replace_values(vars(module), dict(request.values), self._unused.clear)
         try:
             _script_files.execute(self._path, module, arguments)
         except (Exception, SystemExit) as error:
@@ -223,8 +224,8 @@ class _Run:
         self._build(_topos.choose(vars(module), arguments, request.which, **dict(request.values)))
 
     def _build(self, chosen: _topos.Chosen) -> NoReturn:
-        self._unused = False
-        _left_out.extend(chosen.left_out)
+        self._unused.clear()
+        _left_out.extend((*self._request.left_out, *chosen.left_out))
         if isinstance(chosen.topo, Graph):
             self._end(Reading(chosen.topo, ""))
         # No script will send packets, so the cables need only know their impairments.
@@ -291,22 +292,6 @@ class _Run:
             self._timer = threading.Timer(self._request.wait_s, expired)
             self._timer.start()
 
-    def _replace_values(self, found: dict[str, Any]) -> None:
-        """Gives the file's Topo the values of the request, wherever the script makes it."""
-        run = self
-
-        class Replacing(type):
-            def __call__(cls, *args: Any, **params: Any) -> Any:
-                if cls in _topos.makers(found).values():
-                    bound = _topos.signature(cls).bind_partial(*args, **params)
-                    bound.arguments.update(run._request.values)
-                    args, params, run._unused = bound.args, bound.kwargs, False
-                return super().__call__(*args, **params)
-
-        if self._request.values:
-            for module in (mininet.topo, network):
-                vars(module)["Topo"] = Replacing("Topo", (module.Topo,), {})
-
     def _standing(self) -> Any:
         return next((net for net in scripts.networks[::-1] if getattr(net, "built", False)), None)
 
@@ -317,8 +302,11 @@ class _Run:
             self._end(self._describe(error))
         if error and _is_failure(error):
             _left_out.append(f"what it does after its error ({self._describe(error)})")
-        if self._unused:  # the script has not made the Topo whose parameters were given
-            self._end(replace(self._request, which=self._request.owner))
+        request = self._request
+        if self._unused and not request.which:
+            lost = f"its main program (which does not take {listed(self._unused)})"
+            self._end(replace(request, which=request.owner, left_out=(lost,)))
+        _left_out.extend(self._unused)  # the file starts its network even when it is imported
         _wait_for_commands()
         try:
             net = net or self._standing() or scripts.networks[-1]
