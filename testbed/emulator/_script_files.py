@@ -37,6 +37,31 @@ _PYTHON_2 = re.compile(
 """What Python 3 says about a program for Python 2."""
 
 
+def _reading(method: Any) -> Any:
+    def noted(argv: _Argv, *args: Any) -> Any:
+        argv.is_read |= (method, args) != (list.__getitem__, (0,))  # argv[0] is no argument
+        return method(argv, *args)
+
+    return noted
+
+
+class _Argv(list[str]):
+    """A `sys.argv` that notes its use. The source cannot tell: a main program may not run."""
+
+    is_read = False
+    __getitem__ = _reading(list.__getitem__)
+    __iter__ = _reading(list.__iter__)
+    __len__ = _reading(list.__len__)
+    __contains__ = _reading(list.__contains__)
+    copy = _reading(list.copy)
+    pop = _reading(list.pop)
+
+
+def has_read_arguments() -> bool:
+    """Whether the file that `execute` runs has looked at its arguments so far."""
+    return not isinstance(sys.argv, _Argv) or sys.argv.is_read
+
+
 def execute(path: Path, module: ModuleType, arguments: Sequence[str] = ()) -> dict[str, Any]:
     """Runs the file as this module, and returns its names. Call it only in a lab."""
     source = path.read_bytes()
@@ -44,7 +69,7 @@ def execute(path: Path, module: ModuleType, arguments: Sequence[str] = ()) -> di
         raise UsageError("is UTF-16, which Python cannot run; save it as UTF-8")
     module.__file__ = str(path)
     sys.modules[module.__name__] = module  # dataclasses look their module up by name
-    sys.argv = [str(path), *arguments]
+    sys.argv = _Argv([str(path), *arguments])
     sys.path.insert(0, str(path.resolve().parent))
     sys.dont_write_bytecode = True  # bytecode hides an edit of the same size within one second
     exec(compile(source, str(path), "exec", dont_inherit=True), vars(module))

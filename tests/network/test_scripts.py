@@ -245,6 +245,19 @@ def test_a_value_that_the_main_program_cannot_take_is_named(read):
     assert "left out: topology.k" in read(topo + LAN % "", k=2)[1]
 
 
+def test_arguments_that_a_script_does_not_read_are_named(read):
+    script = STAR + "topos = {'star': Star}" + MAIN
+    assert "left out: the arguments 'star,5'" in read(script, arguments="star,5")[1]
+    parser = "import argparse; argparse.ArgumentParser().parse_known_args()"
+    assert "left out" not in read(parser + script, arguments="star,5")[1]
+
+
+def test_a_chosen_topo_gets_the_arguments_unless_the_file_reads_them(read):
+    script = STAR + MAIN.replace("Star(3)", "Star(int(sys.argv[1]))")
+    assert read(script, which="Star", arguments="5")[0].nodes == 5
+    assert read("seed = sys.argv[1:]" + script, which="Star", arguments="5")[0].nodes == 2
+
+
 def test_arguments_reach_a_topo_as_with_mn(shell, write):
     topos = STAR + "topos = {'small': lambda size: Star(size), 'large': Star}"
     assert "small: 3 hosts" in shell(topos, "3")[1]

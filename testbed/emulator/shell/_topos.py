@@ -14,7 +14,7 @@ from typing import Any, NamedTuple
 from mininet.topo import Topo
 from mininet.util import customClass, splitArgs
 
-from testbed.emulator import network
+from testbed.emulator import _script_files, network
 from testbed.errors import UsageError, suggest_names
 
 
@@ -121,8 +121,9 @@ def choose(
     if not known:
         raise UsageError("makes no network and defines no Topo; add one of them")
     given, rest = _parse(arguments)
-    if re.search(rb"\bargv\b|\bparse_args\b", Path(found["__file__"]).read_bytes()):
-        rest = []  # the file has read them itself
+    source = Path(found["__file__"]).read_bytes()
+    if _script_files.has_read_arguments() and re.search(rb"\bargv\b|\bparse_args\b", source):
+        rest = []  # the file itself has read them, and not just a library
     elif unknown := [word for word in rest if re.match("-+[a-zA-Z]", word)]:
         raise UsageError(f"{unknown[0]}: unknown option; a Topo takes --topo, --link, --mac, --arp")
     words = [word for each in (given.topo, *rest) for word in each.split(",") if word]

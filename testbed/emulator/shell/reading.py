@@ -70,6 +70,8 @@ class Request:
     """The name of that Topo."""
     left_out: tuple[str, ...] = ()
     """What is lost if the Topo is built because the script has not taken the values."""
+    for_script: bool = False
+    """Whether the arguments are known to be the script's, so that a Topo must not get them."""
 
 
 class Reading(NamedTuple):
@@ -187,6 +189,7 @@ class _Run:
         self._ending = threading.RLock()
         self._timer: threading.Timer | None = None
         self._failed: list[str] = []
+        self._topo_has_arguments = False
         self._unused = [f"topology.{name}" for name, _ in request.values]
 
     def main(self, make: Callable[[], Any] | None) -> NoReturn:
@@ -221,7 +224,9 @@ class _Run:
                 self._end(problem)
         if scripts.networks:
             self._finish("at its end")
-        self._build(_topos.choose(vars(module), arguments, request.which, **dict(request.values)))
+        self._topo_has_arguments = not request.for_script
+        of_topo = arguments if self._topo_has_arguments else []
+        self._build(_topos.choose(vars(module), of_topo, request.which, **dict(request.values)))
 
     def _build(self, chosen: _topos.Chosen) -> NoReturn:
         self._unused.clear()
@@ -302,10 +307,15 @@ class _Run:
             self._end(self._describe(error))
         if error and _is_failure(error):
             _left_out.append(f"what it does after its error ({self._describe(error)})")
-        request = self._request
+        request, has_read = self._request, _script_files.has_read_arguments()
+        if request.arguments and not (has_read or self._topo_has_arguments):
+            _left_out.append(
+                f"the arguments {request.arguments!r} (the script has not read them; "
+                "with topology.which, a Topo gets them)"
+            )
         if self._unused and not request.which:
             lost = f"its main program (which does not take {listed(self._unused)})"
-            self._end(replace(request, which=request.owner, left_out=(lost,)))
+            self._end(replace(request, which=request.owner, left_out=(lost,), for_script=has_read))
         _left_out.extend(self._unused)  # the file starts its network even when it is imported
         _wait_for_commands()
         try:
