@@ -107,20 +107,26 @@ def _builder(mesh: Mesh, notes: Sequence[str], file: str = "") -> Callable[..., 
 
 
 def _warn_of_own_values(mesh: Mesh, values: Mapping[str, Any]) -> None:
-    """Names each impairment that reaches only some links, because the others have their own."""
+    """Names each impairment that misses some or all links, because they have their own."""
     keys = inspect.signature(of_links).parameters
     asked = of_links(**{key: values[key] for key in keys if key in values})
     sites = mesh.sites or ()
-    for what, common, ways in (
-        ("links", asked["across_up"], [edge.forward for edge in mesh.edges]),
-        ("subnets", asked["send"], [site.send for site in sites]),
+    edges = [(edge.forward, edge.backward) for edge in mesh.edges]
+    for what, common, pairs in (
+        ("links", (asked["across_up"], asked["across"]), edges),
+        ("subnets", (asked["send"], asked["receive"]), [(s.send, s.receive) for s in sites]),
     ):
         for field, default in asdict(PERFECT).items():
-            if getattr(common, field) != default:
-                own = sum(getattr(way or PERFECT, field) != default for way in ways)
-                if 0 < own < len(ways):
-                    kept = f"{own} of {len(ways)} {what} keep their own {field}"
-                    warnings.warn(f"{mesh.name}: {kept}; `links` changes it", Notice, stacklevel=1)
+            own = {
+                place
+                for direction, wanted in enumerate(common)
+                if getattr(wanted, field) != default
+                for place, ways in enumerate(pairs)
+                if getattr(ways[direction] or PERFECT, field) != default
+            }
+            if own:
+                kept = f"{len(own)} of {len(pairs)} {what} keep their own {field}"
+                warnings.warn(f"{mesh.name}: {kept}; `links` changes it", Notice, stacklevel=1)
 
 
 def _weighted(mesh: Mesh, weights: str) -> list[Site]:

@@ -112,6 +112,13 @@ def test_the_loss_of_an_experiment_is_added_or_named(read):
     assert "2 of 3 links keep their own loss_ratio" in read("gml", SHADOW, link_loss_ratio=1)[1]
 
 
+def test_a_value_that_misses_all_links_or_one_direction_is_named(read):
+    _, notes = read("csv", MATRIX, access="rate_mbit=50,delay_ms=40")
+    assert "3 of 3 subnets keep their own delay_ms" in notes and "rate_mbit" not in notes
+    down = SHADOW.replace('host_bandwidth_up "50 Mbit"', "")
+    assert "1 of 3 subnets keep their own rate_mbit" in read("gml", down, access="rate_mbit=9")[1]
+
+
 def test_near_regions_keep_their_distance(read):
     graph, notes = read("csv", "rtt_ms,a,b\na,20,8\nb,8,20")
     assert between(graph, "a", "b") == (4, 0)
