@@ -8,6 +8,7 @@ The exports of Blackboard and Gradescope follow public programs that read them.
 from __future__ import annotations
 
 import re
+from collections import Counter
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from datetime import datetime
@@ -50,6 +51,17 @@ def _matches(pattern: str, entries: Entries) -> Iterator[re.Match[str]]:
 
 
 def _canvas(entries: Entries, _folder: str) -> Iterator[Label]:
+    """A teacher's `lab_1_100234_push.py` has the same form. But a class has more than one name, and
+    Canvas numbers the files that a student uploads again."""
+    labels = [*_like_canvas(entries)]
+    solutions = [each for each in labels if any(b"Protocol" in f.data for f in entries[each.entry])]
+    copies = Counter((each.name, each.id, each.file) for each in solutions)
+    one_name = len({each.name for each in labels}) == 1 < len(solutions)
+    if not one_name and 2 * sum(n for n in copies.values() if n > 1) <= len(solutions):
+        yield from labels
+
+
+def _like_canvas(entries: Entries) -> Iterator[Label]:
     upload = r"_(?:(\d+)_(.+)|(?:text|link)\.html)"
     for found in _matches(r"(?:(.*?)_)??(LATE_)?(anon_[^_]+|\d+)" + upload, entries):
         name, late, id, number, file = found.groups("")

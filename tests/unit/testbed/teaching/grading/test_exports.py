@@ -161,8 +161,20 @@ def test_the_folder_of_a_class_is_no_student(folder: str, unpack: bool) -> None:
 )
 def test_a_doubt_is_named(other: str, said: str) -> None:
     with pytest.warns(Notice, match=said):
-        graded({"a_1_7_repair.py": RIGHT, other: WRONG})
-    assert [row[1] for row in table("import-into-canvas.csv")[2:]] == ["1"]
+        graded({"a_1_7_repair.py": RIGHT, "b_2_5_repair.py": RIGHT, other: WRONG})
+    assert [row[1] for row in table("import-into-canvas.csv")[2:]] == ["1", "2"]
+
+
+@pytest.mark.parametrize(
+    "files",
+    [
+        ("lab_1_100234_repair.py", "lab_1_100567_repair.py"),
+        ("lab_1_100234_ann.py", "lab_1_100567_bob.py"),
+        ("hw_1_100111_repair.py", "lab_1_100234_repair.py", "lab_1_100567_repair.py"),
+    ],
+)
+def test_numbered_files_are_no_export_of_canvas(files: tuple[str, ...]) -> None:
+    assert len(graded(dict.fromkeys(files, RIGHT), True)) == len(files)
 
 
 def test_a_bad_upload_spoils_only_its_own_row(monkeypatch: pytest.MonkeyPatch) -> None:
