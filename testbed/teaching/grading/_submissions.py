@@ -111,7 +111,7 @@ def read(source: Path) -> Export:
     for entry in sorted(entries.keys() - {label.entry for label in labels}):
         label = Label(entry, re.sub(r"(?i)\.(py|zip)$", "", entry))
         files = [Submission(label, each) for each in entries[entry]]
-        stray = system and not any(each.is_python for each in files)
+        stray = system and not any(each.is_python or each.upload.is_folder for each in files)
         if not stray and not (files[0].is_test and files[0].upload.path.name == entry):
             students[(entry,)] = files
     if not students:

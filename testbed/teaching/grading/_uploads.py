@@ -38,6 +38,7 @@ class Upload(NamedTuple):
     data: bytes = b""
     problem: str = ""
     """Why it could not be read."""
+    is_folder: bool = False
 
 
 def read(source: Path) -> list[Upload]:
@@ -59,7 +60,7 @@ def _folder(folder: Path, place: PurePosixPath, cloned: bool = False) -> Iterato
     cloned = cloned or bool(place.parts and (folder / ".git").exists())
     entries = [entry for entry in folder.iterdir() if not IGNORED.fullmatch(entry.name)]
     if place.parts and not entries:
-        yield Upload(place)
+        yield Upload(place, is_folder=True)
     for entry in entries:
         path = place / os.fsencode(entry.name).decode(errors="replace")
         try:
@@ -95,6 +96,20 @@ def _archive(file: Path | IO[bytes], place: PurePosixPath) -> Iterator[Upload]:
                 yield from _file(path, partial(archive.open, entry))
             elif path.suffix.lower() == ".py":
                 yield from _file(place / path, partial(archive.open, entry))
+        if not place.parts:
+            yield from _empty_folders(archive, wanted)
+
+
+def _empty_folders(archive: ZipFile, files: list[PurePosixPath]) -> list[Upload]:
+    """The folders that have nothing, or only what is ignored."""
+    folders: set[PurePosixPath] = set()
+    for entry in archive.infolist():
+        with suppress(ValueError):  # some programs write an entry for the top folder, "/"
+            path = _path(entry)
+            folders.update(path.parents, [path] if entry.is_dir() else [])
+    folders = {path for path in folders if not any(map(IGNORED.fullmatch, path.parts))}
+    filled = {path.parent for path in (*folders, *files)}
+    return [Upload(path, is_folder=True) for path in folders - filled]
 
 
 def _path(entry: ZipInfo) -> PurePosixPath:

@@ -185,7 +185,7 @@ def _digest(*parts: str | bytes) -> str:
 
 def _copy(solution: Submission, kept: Path) -> Path:
     """Writes a solution to a file that Python can load."""
-    path, data, _ = solution.upload
+    path, data = solution.upload.path, solution.upload.data
     file = kept.resolve() / _digest(solution.file, data) / f"{_short(path.stem)}.py"
     atomic_files.make(file.parent)
     atomic_files.write_atomically_by(file, lambda partial: partial.write_bytes(data))

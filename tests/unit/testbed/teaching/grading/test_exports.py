@@ -203,6 +203,13 @@ def test_a_bad_archive_is_refused(tmp_path: Path, monkeypatch: pytest.MonkeyPatc
     assert [each.name for each in tmp_path.iterdir()] == ["class.zip"]
 
 
+@pytest.mark.parametrize("unpack", [False, True])
+@pytest.mark.parametrize("first", ["a", "repair-a"])
+def test_an_empty_folder_has_a_row(first: str, unpack: bool) -> None:
+    files = {f"{first}/repair.py": RIGHT, f"{first}/out/": b"", "b/": b"", "c/.git/HEAD": b""}
+    assert {each.name: each.points for each in graded(files, unpack)} == {"a": 10, "b": 0, "c": 0}
+
+
 def test_a_link_in_a_clone_is_not_followed() -> None:
     Path("class/repair-b/.git").mkdir(parents=True)
     Path("class/repair-b/repair.py").symlink_to("../repair-a/repair.py")
