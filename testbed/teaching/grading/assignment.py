@@ -107,13 +107,13 @@ def named_in(file: Path) -> str | None:
 
 def skeleton(assignment: Assignment) -> str:
     """The file that students begin with; empty if the assignment has none."""
-    path = FOLDER / f"{assignment.name}.py"
+    path = FOLDER / f"{assignment.model or assignment.name}.py"
     return path.read_text(encoding="utf-8") if path.is_file() else ""
 
 
 def answer(assignment: Assignment) -> str:
     """The skeleton with the methods of the model answer; empty if the assignment has none."""
-    path = ANSWERS / f"{assignment.name}.py"
+    path = ANSWERS / f"{assignment.model or assignment.name}.py"
     return completed(assignment, path.read_text(encoding="utf-8")) if path.is_file() else ""
 
 
@@ -153,6 +153,8 @@ def _check(name: str, table: Mapping[str, Any]) -> None:
             make(registry.load(like).protocol.Options, table.get("options", {}))
         except OptionError as error:
             raise UsageError(f"{name}: [options] {error}") from error
+        if "model" in table:
+            _check_model(name, table["model"], like, table.get("options", {}))
     for criterion, worth in table.get("points", {}).items():
         if criterion not in CRITERIA:
             raise UsageError(
@@ -160,3 +162,18 @@ def _check(name: str, table: Mapping[str, Any]) -> None:
             )
         if type(worth) not in (int, float) or worth < 0:
             raise UsageError(f"{name}: [points] {criterion} = {worth!r}: write a number")
+
+
+def _check_model(name: str, model: str, like: str, options: Mapping[str, Any]) -> None:
+    """No solution can match both a model answer and a protocol that behaves differently."""
+    shipped = toml.loads(text.read(FOLDER / f"{model}.toml"))
+    problem = f"does not fit model = {model!r}; leave model out, or"
+    if like != shipped.get("like"):
+        remedy = f"write like = {shipped['like']!r}" if "like" in shipped else "leave like out"
+        raise UsageError(f"{name}: like = {like!r}: {problem} {remedy}")
+    kind, its_options = registry.load(like).protocol.Options, shipped.get("options", {})
+    own, wanted = make(kind, options), make(kind, its_options)
+    for key in (*options, *its_options):
+        if (value := getattr(own, key)) != (right := getattr(wanted, key)):
+            remedy = f"leave {key} out" if right is None else f"write {key} = {right!r}"
+            raise UsageError(f"{name}: [options] {key} = {value!r}: {problem} {remedy}")

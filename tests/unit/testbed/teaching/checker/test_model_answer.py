@@ -10,6 +10,7 @@ import pytest
 from agents import registry
 from benchmarks import edited_answers
 from testbed import cli
+from testbed.errors import UsageError
 from testbed.progress import Progress
 from testbed.teaching.checker import _differences, _distributions, diagnosis, target_choice
 from testbed.teaching.checker._distributions import Share
@@ -76,6 +77,27 @@ def test_unlucky_draws_of_a_right_solution_cost_nothing(tmp_path: Path) -> None:
     unlucky = task(tmp_path, "pull", source)
     assert [each.kind for each in target_choice.test(unlucky)] == ["subnets"]
     assert not [*diagnosis.findings(unlucky)]
+
+
+@pytest.mark.parametrize(
+    ("model", "like", "options", "remedy"),
+    [
+        ("push", "pull", "", "write like = 'push'"),
+        ("repair", "push", "", "leave like out"),
+        ("push", "push", "fan_out = 3", "write fan_out = 2"),
+        ("rumor", "rumor", "", "write direction = 'push'"),
+    ],
+)
+def test_an_assignment_must_fit_its_model(tmp_path, model, like, options, remedy) -> None:
+    (tmp_path / "own.toml").write_text(f"{model = }\n{like = }\n[options]\n{options}")
+    with pytest.raises(UsageError, match=remedy):
+        assignment.load(str(tmp_path / "own.toml"))
+
+
+def test_the_assignment_of_the_guide_fits_its_model(tmp_path: Path) -> None:
+    page = (Path(__file__).parents[5] / "docs/teaching/course.md").read_text(encoding="utf-8")
+    (tmp_path / "own.toml").write_text(page.partition("```toml")[2].partition("```")[0])
+    assert assignment.load(str(tmp_path / "own.toml")).model == "push"
 
 
 def test_g_is_that_of_scipy() -> None:

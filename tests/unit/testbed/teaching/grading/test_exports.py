@@ -210,6 +210,14 @@ def test_an_empty_folder_has_a_row(first: str, unpack: bool) -> None:
     assert {each.name: each.points for each in graded(files, unpack)} == {"a": 10, "b": 0, "c": 0}
 
 
+def test_the_skeleton_of_the_model_is_not_the_solution() -> None:
+    files = {"a/repair.py": assignment.skeleton(REPAIR).encode(), "a/src/mine.py": RIGHT}
+    Path("class.zip").write_bytes(zipped(files | {"b.py": RIGHT}))
+    own = assignment.Assignment("mp1", "MP 1", model="repair")
+    grades = grade_class.grade(Path("class.zip"), own, Path("out"), Progress())
+    assert [each.passed for each in grades] == [True, True]
+
+
 def test_a_link_in_a_clone_is_not_followed() -> None:
     Path("class/repair-b/.git").mkdir(parents=True)
     Path("class/repair-b/repair.py").symlink_to("../repair-a/repair.py")
