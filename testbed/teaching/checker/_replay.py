@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
+import sys
 from collections import Counter
 from collections.abc import Iterator
 from functools import cache
+from types import ModuleType
 from typing import Any, NamedTuple
 
 from agents.api import Action, Broadcast, Deliver, Note, Protocol, Send
@@ -33,17 +35,19 @@ class Replayer:
 
     def __init__(self, source: str | bytes, file: str, options: Any = None) -> None:
         self.file, self._options = file, options
-        self._code = compile(source, file, "exec")
+        self._code = compile(source, file, "exec")  # with lazy annotations, as in the registry
         messages = self._protocol().MESSAGES
         self.names = [each.__name__ for each in messages]
         """What histories call its messages."""
         self.data = [each.DATA for each in messages]
 
     def _protocol(self) -> type[Protocol]:
-        names: dict[str, Any] = {"__name__": __name__, "__file__": self.file}
-        exec(self._code, names)
-        classes = [each for each in names.values() if isinstance(each, type)]
-        return [c for c in classes if issubclass(c, Protocol) and c.__module__ == __name__][-1]
+        module = ModuleType(name := f"replay:{self.file}")
+        module.__file__ = self.file
+        sys.modules[name] = module  # dataclasses look their module up by name
+        exec(self._code, vars(module))
+        classes = [each for each in vars(module).values() if isinstance(each, type)]
+        return [c for c in classes if issubclass(c, Protocol) and c.__module__ == name][-1]
 
     def replay(self, history: History) -> Iterator[list[Effect]]:
         """The effects of each step. Raises whatever the protocol raises."""

@@ -105,6 +105,17 @@ def test_g_is_that_of_scipy() -> None:
     assert round(_distributions.g_statistic(Share("", 30, 100), Share("", 50, 100)), 2) == 8.40
 
 
+def test_a_solution_may_have_a_dataclass_with_a_class_variable(tmp_path: Path) -> None:
+    state = """from dataclasses import dataclass
+from typing import ClassVar
+@dataclass
+class State:
+    MOST: ClassVar[int] = 3
+    before: State
+ASSIGNMENT ="""
+    assert not [*_differences.test(task(tmp_path, "rumor", edited("rumor", "ASSIGNMENT =", state)))]
+
+
 def test_a_solution_may_rename_its_messages(tmp_path: Path) -> None:
     assert not [*_differences.test(task(tmp_path, "rumor", edited("rumor", "Known", "Stale")))]
 
