@@ -107,6 +107,7 @@ def read(graph: nx.Graph, notes: list[str], *, measured: bool = False) -> Mesh:
     ]
     ways = _ways(arcs, _impairments(mesh, arcs, notes), graph.is_directed(), notes)
     _note_unread(arcs, notes)
+    _note_impaired_nodes(named, notes)
     loops = [a for a, b in ways if a == b]
     if measured or any(ways[name, name].delay_ms for name in loops):
         return _regions.join(mesh, ways, notes, shortest=not measured)
@@ -191,4 +192,20 @@ def _note_unread(arcs: list[_Arc], notes: list[str]) -> None:
         notes.append(
             f"attributes of edges are left out: {', '.join(sorted(unread))}; a link takes "
             "delay_ms, loss_ratio, rate_mbit and the other impairments"
+        )
+
+
+def _note_impaired_nodes(nodes: Mapping[str, Attributes], notes: list[str]) -> None:
+    """Names the impairments of nodes. Their other numbers, such as ids, only describe them."""
+    impairments = {*_attributes.OF_EDGES, "loss", "jitter", "bw", "bandwidth"} - {"rate_mbit"}
+    unread = {
+        key
+        for node in nodes.values()
+        for key, text in node.items()
+        if key in impairments and re.match(r"[0.]*[1-9]", text)
+    }
+    if unread:
+        notes.append(
+            f"attributes of nodes are left out: {', '.join(sorted(unread))}; a node takes "
+            "rate_mbit, and an edge takes all impairments"
         )

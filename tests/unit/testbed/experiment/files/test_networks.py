@@ -136,6 +136,12 @@ def test_each_flaw_of_a_real_backbone_is_named(read):
         assert words in notes
 
 
+def test_the_impairments_of_a_node_are_named(read):
+    more = '"middle" loss_ratio 0.3 delay_ms 5 jitter_ms 0 rate_mbit 9 asn 7'
+    _, notes = read("gml", SHADOW.replace('"middle"', more))
+    assert "attributes of nodes are left out: delay_ms, loss_ratio;" in notes
+
+
 def test_the_defaults_of_graphml_hold(read):
     graph, notes = read("graphml", GRAPHML)
     assert (between(graph, "B", "A"), notes) == ((7, 0), "")
