@@ -251,7 +251,11 @@ def read(name: str, variant: str) -> Document:
     for kind in VARIANTS:
         changed = kind == variant or (kind, variant) == ("default", "full")
         for key, value in _flat(tables.get(kind, {})):
+            if owned := re.fullmatch(r"topology\.(.+)\.(\w+)", key):
+                key = f"topology.{_beside(document, owned[1])}.{owned[2]}"
             home = document._full(key)  # mistakes in the other variants are reported too
+            if home == "grid.topology":
+                value = _beside(document, value)
             if changed:
                 document.assign(home, value)
         document.pair_lists()
@@ -309,14 +313,19 @@ def _head(source: str, path: Path, table: Mapping[str, Any]) -> Document:
 
 def _find_networks(document: Document) -> None:
     """Looks for graphs and tables beside the experiment file first."""
-    paths = {
-        name: str(document.folder / name)
-        for name in document.names("topology")
-        if topologies.is_data(name) and (document.folder / name).is_file()
-    }
-    if paths and document.folder != Path():
-        document.grid["topology"] = [paths.get(name, name) for name in document.names("topology")]
-        document.topology = {paths.get(name, name): own for name, own in document.topology.items()}
+    if "topology" in document.grid:
+        document.grid["topology"] = _beside(document, document.grid["topology"])
+    document.topology = {_beside(document, name): own for name, own in document.topology.items()}
+
+
+def _beside(document: Document, named: Any) -> Any:
+    """A topology or a list of them, with the paths of the data files beside the experiment."""
+    if isinstance(named, list):
+        return [_beside(document, each) for each in named]
+    is_data = isinstance(named, str) and topologies.is_data(named)
+    if is_data and document.folder != Path() and (document.folder / named).is_file():
+        return str(document.folder / named)
+    return named
 
 
 def _known(

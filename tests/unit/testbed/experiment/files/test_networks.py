@@ -179,6 +179,20 @@ def test_a_file_is_found_beside_its_experiment(tmp_path):
     assert [subnet.router for subnet in graph.subnets] == ["B"]
 
 
+@pytest.mark.parametrize(
+    "tables",
+    [
+        '[quick]\ntopology = ["./two.graphml"]\nweights = "A=0"',
+        '[grid]\ntopology = "./two.graphml"\n[quick.topology."./two.graphml"]\nweights = "A=0"',
+    ],
+)
+def test_a_file_of_a_variant_is_found_beside_its_experiment(tmp_path, tables):
+    (tmp_path / "two.graphml").write_text(GRAPHML)
+    (tmp_path / "mine.toml").write_text(tables)
+    graph = experiment.load(str(tmp_path / "mine.toml"), variant="quick").cells[0].graph()
+    assert [subnet.router for subnet in graph.subnets] == ["B"]
+
+
 def test_a_networkx_graph_is_a_topology(tmp_path):
     grid = nx.grid_2d_graph(2, 2)
     nx.set_edge_attributes(grid, 3, "delay_ms")
