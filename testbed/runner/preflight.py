@@ -54,7 +54,8 @@ def allow_encoding(experiment: Experiment) -> Experiment:
     for name in sorted(encoding):
         warnings.warn(
             f"{name} never sends the source's bytes, so its deliveries are not checked and no "
-            "claim can hold; set ENCODES = True if it compresses, encrypts or splits its payloads",
+            "claim or bound can hold; set ENCODES = True if it compresses, encrypts or splits its "
+            "payloads",
             Notice,
             stacklevel=2,
         )

@@ -16,6 +16,7 @@ from testbed.analysis.queries import loads
 from testbed.analysis.stats import estimates
 from testbed.analysis.stats.estimates import Interval, Proportion
 from testbed.analysis.verdicts.selection import Arm, arm_rows, arms
+from testbed.analysis.verdicts.user_protocols import unchecked
 from testbed.analysis.verdicts.verdict import ALPHA, BOUND, Finding, Verdict, decide
 from testbed.experiment.expectations import Bound
 from testbed.records.tables import RunTables
@@ -42,6 +43,10 @@ def judge(tables: RunTables) -> list[Verdict]:
         for bound in bounds
         for arm in cells
         for nodes in arm.sizes
+    ]
+    found = [
+        replace(each, blocks=(*unchecked([tables], each.conditions["protocol"]), *each.blocks))
+        for each in found
     ]
     if not judged:
         why = f"only {baseline} ran, for comparison; `testbed run` judges your program"

@@ -160,6 +160,21 @@ def test_a_push_that_encodes_without_saying_so_runs_but_gets_no_verdict(
     assert reasons and all("never sends" in reason for reason in reasons) == runs
 
 
+def test_a_push_that_damages_its_payload_keeps_no_bound(
+    tmp_path: Path, capfd: pytest.CaptureFixture[str]
+) -> None:
+    push = registry.load("push").path.read_text(encoding="utf-8")
+    file = changed(tmp_path, push, "begin(id, payload), kept", "begin(id, payload[1:]), kept")
+    bounded = tmp_path / "bounded.toml"
+    bounded.write_text(
+        f'[grid]\nprotocol = ["{file}"]\nnodes = [8]\n[protocol.default]\nretention = "forever"\n'
+        "[run]\nrepeats = 60\n[expect]\nresidue = { most = 0 }\n"
+    )
+    status = cli.main(["simulate", str(bounded), f"--results={tmp_path}", "--json", "--no-plots"])
+    (row,) = json.loads(capfd.readouterr().out)["verdicts"]
+    assert status == 4 and "never sends" in row["reasons"][0]
+
+
 def test_a_tree_that_delivers_what_a_heartbeat_names_fails(monkeypatch: pytest.MonkeyPatch) -> None:
     assert simulated("tree", messages=10, loss_ratio=0.2, repair="nak").failures == []
     tree = registry.load("tree").protocol
