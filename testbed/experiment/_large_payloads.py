@@ -1,4 +1,4 @@
-"""Warns of settings with which large messages fare otherwise than a user of TCP expects."""
+"""Warns of settings with which rates and large messages act otherwise than a user expects."""
 
 from __future__ import annotations
 
@@ -18,6 +18,9 @@ def warn(cells: Sequence[Cell]) -> None:
 
 def _surprises(cell: Cell) -> Iterator[tuple[str, str]]:
     run = cell.run
+    if (run.concurrent or 1) > 1 and any(way.rate_mbit for way in cell.graph().impairments()):
+        shared = "runs at the same time share the rates on hosts, but not in the simulator"
+        yield "runs", f"concurrent = {run.concurrent}: {shared}; set concurrent = 1"
     number = packets(wire_bytes(run.payload_bytes))
     if number == 1:
         return
@@ -28,6 +31,3 @@ def _surprises(cell: Cell) -> Iterator[tuple[str, str]]:
         yield "loss", f"{large}: a link that loses {100 * loss:.3g}% of the packets loses {lost}"
     if (limit := min(way.queue_packets or number for way in ways)) < number:
         yield "limit", f"{large}: one message can overflow queue_packets = {limit}; raise the limit"
-    if (run.concurrent or 1) > 1 and any(way.rate_mbit for way in ways):
-        shared = "runs at the same time share the rates on hosts, but not in the simulator"
-        yield "runs", f"concurrent = {run.concurrent}: {shared}; set concurrent = 1"

@@ -213,6 +213,7 @@ class EventSimulation(RunTableBuffer):
                 simulation.advance(min(horizon_ns, simulation.now_ns + linger_ns))
             replicate.faulty = player.faulty
         self._end(replicate, simulation)
+        simulation.drain()
         return simulation
 
     def _stream(self, boot: int, network: Network, cell: Cell) -> None:
@@ -241,6 +242,7 @@ class EventSimulation(RunTableBuffer):
                 simulation.advance(until_ns, until_settled=True)
                 replicate.faulty = frozenset(player.state.failed)
                 simulation.advance(min(until_ns, simulation.now_ns + linger_ns))
+                simulation.drain()
                 after.take(simulation.paths.traffic)
                 last_ns = simulation.now_ns - start_ns
                 self._end(replicate, simulation)

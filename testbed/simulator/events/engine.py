@@ -256,6 +256,12 @@ class Simulation:
                 self.recorder.pack()
         return True
 
+    def drain(self) -> None:
+        """Lets the packets in queues cross their routers, so that they are counted like datagrams
+        that meet no queue. Call it only at the end of a run; no node receives them."""
+        while self._queues.steps:
+            self._queues.step()
+
     def stop(self) -> None:
         """Ends the run at every node that is up. Paused nodes continue first."""
         for node in self.nodes:

@@ -54,6 +54,22 @@ def test_what_would_surprise_is_said_before_the_run(setting: str, words: str) ->
         experiment.load("wide_area", settings=["nodes=100", setting])
 
 
+def test_small_messages_share_rates_too() -> None:
+    with pytest.warns(Notice, match="share the rates on hosts"):
+        experiment.load("latency", settings=["nodes=8", "access=rate_mbit=1", "concurrent=9"])
+
+
+@pytest.mark.parametrize("kind", ["dissemination", "stream"])
+def test_a_rate_that_limits_nothing_leaves_the_load_as_it_is(tmp_path: Path, kind: str) -> None:
+    packets = []
+    for access in ("delay_ms=200", "delay_ms=200,rate_mbit=10000"):
+        settings = ["nodes=16", f"run.kind={kind}", f"access={access}"]
+        loaded = experiment.load("latency", settings=settings, protocols=["push"], repeats=3)
+        path = simulation.simulate(loaded, folder=tmp_path, progress=Progress(), seed=1)
+        packets.append(run_directory.load(path).routers["packets"].sum())
+    assert packets[0] == packets[1] > 0
+
+
 @pytest.mark.parametrize("setting", ["check_ms=5", "payload_bytes=2000"])
 def test_programs_and_models_of_rounds_refuse_them(tmp_path: Path, setting: str) -> None:
     with pytest.raises(UsageError, match=f"program serf: .*{setting.partition('=')[0]}"):
