@@ -76,6 +76,7 @@ CLAIM = Claim(
             reason="in runs without randomness: requests within one delay, over the G-1 "
             "receivers. With random delays and C2 = 2 it would be half of them",
             plot="nak_implosion",
+            experiments=("nak_storm",),
         ),
         RUN_SPREAD: Part(
             margin=Interval(0.9, 1.1),
@@ -83,6 +84,7 @@ CLAIM = Claim(
             "by 20% to 30%, and a validation has 420. Without random delays this would be "
             "1.4 at 6 nodes and 1.8 at 24",
             plot="nak_implosion",
+            experiments=("nak_implosion",),
         ),
         RUN_SUPPRESSION: Part(
             margin=Interval(0.9, 1.1),
@@ -97,12 +99,14 @@ CLAIM = Claim(
             "random delays this would be 0, and with timers from half of the window 0.5. Single "
             "losses scatter by as much as the mean. A timer that is 1 ms late adds 0.05 at 6 "
             "nodes and 0.2 at 24",
+            experiments=("nak_implosion",),
         ),
         RUN_BACKOFF: Part(
             margin=Interval(-math.inf, 0.25),
             reason="requests with backoff over those without, from the second backoff on. By "
             "then the windows are 4 and 8 times as wide, so there are fewer requests",
             plot="nak_backoff",
+            experiments=("nak_backoff",),
         ),
     },
     refuted_if="the interval of the peak, of its fall, or of the total lies outside its margin",

@@ -49,17 +49,20 @@ CLAIM = Claim(
             margin=Interval(0.75, 1.25),
             reason="fall of ln(missing nodes) in a round, over b, between n^(1/2) missing nodes "
             "and 1. With b = 2, one target more or less would make it 1.5 or 0.5",
+            experiments=("latency",),
         ),
         CONSTANT: Part(
             margin=Interval(1.75, 2.25),
             reason="exponent of n for c = 0. The lecture says 2, and beyond this margin 1.5 or "
             "2.5 would be nearer. Rare slow starts make it 2.1 with b = 2 and 32 to 256 nodes",
+            experiments=("latency",),
         ),
         SYNCHRONOUS: Part(
             margin=Interval(0.93, 1.07),
             reason="exponent of n for c = 0 in synchronous rounds, over 1 + b/ln(1+b), which is "
             "2.44 for b = 1. The exponent of continuous time is 0.82 of that",
             source="Frieze & Grimmett, Discrete Appl. Math. 10, 1985, for the rounds that it takes",
+            experiments=("in_step",),
         ),
         target_check.CHECK: target_check.part(push=target_check.UNIFORM),
     },

@@ -71,12 +71,14 @@ CLAIM = Claim(
             "at every size; the verdicts show the packets. If the load grew like log N, it would "
             "double from 16 to 256 nodes",
             plot="core_load",
+            experiments=("core_load",),
         ),
         SPREADING: Part(
             margin=Interval(-math.inf, EACH_SIZE.high),
             reason="datagrams a round between the subnets until the last node is infected, over "
             "2b, at every size; the verdicts show the datagrams at the size with the most. The "
             "bound is that of saturated rounds",
+            experiments=("latency",),
         ),
         TIME: Part(
             summary="topology-aware gossip needs O(log N)",
@@ -86,6 +88,7 @@ CLAIM = Claim(
             reason="exponent of the time in N, with the margin of C1. The reference gives 0.34 "
             "over 8..256 nodes",
             plot="dissemination_time",
+            experiments=("latency",),
         ),
         SLOWDOWN: Part(
             margin=Interval(0.9, 1.1),
@@ -93,6 +96,7 @@ CLAIM = Claim(
             "which is 1.2 over 16..256 nodes; the verdicts show the first ratio. Uniform choice "
             "itself (1.0) would lie outside",
             plot="dissemination_time",
+            experiments=("latency",),
         ),
         target_check.CHECK: target_check.part(topology_aware=target_check.NESTED),
     },

@@ -62,6 +62,9 @@ class Part:
     hosts, otherwise "half"). Without one, the title stands."""
     by_size: str = ""
     """The quantity in the finding's `details`, if they have a mean for each size."""
+    experiments: tuple[str, ...] = ()
+    """The experiments whose runs judge it, if these are not all of the claim's. If the part is
+    open, only they get more runs."""
 
 
 @dataclass(frozen=True)
@@ -110,6 +113,10 @@ class Claim:
     def tests(self) -> int:
         """The number of its parts that count for Holm's procedure."""
         return sum(not part.check for part in self.parts.values())
+
+    def experiments_of(self, part: str) -> tuple[str, ...]:
+        """The experiments whose runs may decide a part. Programs have unregistered parts."""
+        return (part in self.parts and self.parts[part].experiments) or self.experiments
 
     def finding(self, part: str, arm: Arm | None = None, **measured: Any) -> Finding:
         """A finding on one part, with its registered data and the conditions of the arm.

@@ -160,10 +160,13 @@ def decide(
     of = families or {}
     steps: dict[int, tuple[estimates.Step, estimates.Step]] = {}
     for family in dict.fromkeys(of.get(f.claim, "") for f in findings):
-        members = [f for f in findings if of.get(f.claim, "") == family and not f.check]
+        members = [f for f in findings if of.get(f.claim, "") == family]
         parts = {claim: n for claim, n in registered.items() if of.get(claim, "") == family}
-        steps |= _steps(members, parts, (alphas or {}).get(family, ALPHA), among)
-    return [_verdict(f, *steps.get(id(f), _alone(f)), registered.get(f.claim, 0)) for f in findings]
+        alpha = (alphas or {}).get(family, ALPHA)
+        tests = [f for f in members if not f.check]
+        steps |= _steps(tests, parts, alpha, among)
+        steps |= {id(f): _alone(f, ALPHA if tests else alpha) for f in members if f.check}
+    return [_verdict(f, *steps[id(f)], registered.get(f.claim, 0)) for f in findings]
 
 
 def _steps(
@@ -185,11 +188,12 @@ def _holm(p_values: Sequence[float], family: int, alpha: float) -> list[estimate
     return [step._replace(p=min(1.0, step.p * ALPHA / alpha)) for step in steps]
 
 
-def _alone(finding: Finding) -> tuple[estimates.Step, estimates.Step]:
-    """A check has the unadjusted level, because it is not a claim and belongs to no family."""
-    support, refute = finding.p_support, finding.p_refute
+def _alone(finding: Finding, alpha: float) -> tuple[estimates.Step, estimates.Step]:
+    """A check is not a claim, so Holm's procedure leaves it out. It passes at the level `alpha`.
+    That is the look's level if checks are the only evidence, as for `twins`."""
+    support, refute = min(1.0, finding.p_support * (ALPHA / alpha)), finding.p_refute
     return (
-        estimates.Step(ALPHA, support, support <= ALPHA),
+        estimates.Step(alpha, support, support <= ALPHA),
         estimates.Step(ALPHA, refute, refute <= ALPHA),
     )
 

@@ -6,7 +6,7 @@ Families that register looks are judged as soon as their runs are made, the othe
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from functools import partial
 from pathlib import Path
@@ -16,7 +16,7 @@ from testbed.analysis import claims as claimed
 from testbed.analysis import metrics
 from testbed.analysis.summaries import wording
 from testbed.analysis.verdicts.model_samples import FACTOR, ModelSampler
-from testbed.analysis.verdicts.verdict import ALPHA, INCONCLUSIVE, Finding, Verdict
+from testbed.analysis.verdicts.verdict import ALPHA, INCONCLUSIVE, REFUTED, Finding, Verdict
 from testbed.progress import Progress
 from testbed.records import atomic_files
 from testbed.records.tables import RunTables
@@ -36,7 +36,7 @@ RESAMPLED = 4
 
 @dataclass
 class Family:
-    """The verdicts on a family of claims, look by look. A verdict of an earlier look is final."""
+    """The verdicts on a family of claims, look by look."""
 
     name: str
     claims: Sequence[str]
@@ -45,14 +45,18 @@ class Family:
     """The error rate of the last look."""
     rows: dict[str, Verdict] = field(default_factory=dict)
     """The verdict on each part under each set of conditions."""
-    open: set[str] = field(default_factory=set)
-    """The claims that more runs may decide."""
+    rerun: set[str] = field(default_factory=set)
+    """The experiments whose further runs may decide an open part."""
     samples: list[dict[str, Any]] = field(default_factory=list)
     """The samples of the engines behind the verdicts, for the manifest."""
     sampled: dict[str, Sampled] = field(default_factory=dict)
     """The answers of `samples` that are known, by claim."""
     resample: set[str] = field(default_factory=set)
     """The claims that a larger sample of the engines may decide."""
+
+    @property
+    def experiments(self) -> set[str]:
+        return {name for claim in self.claims for name in claimed.load(claim).CLAIM.experiments}
 
     def look(self, tables: Sequence[RunTables], plan: Plan, level: float) -> list[str]:
         """Judges the runs so far at this error rate. Returns a sentence for each claim that this
@@ -73,26 +77,38 @@ class Family:
         found = [*of_runs, *(finding for findings, _ in answers for finding in findings)]
         self.samples += [row for _, rows in answers for row in rows if row not in self.samples]
         undecided = self._undecided() if self.rows else {finding.claim for finding in found}
-        final = {key: row for key, row in self.rows.items() if row.verdict != INCONCLUSIVE}
-        self.level, self.rows, self.open, self.resample = level, {}, set(), set()
         verdicts = claimed.decide_claims(found, {self.name: level}, plan.families)
+        latest = dict(zip(_keys(verdicts), verdicts, strict=True))
+        self.level, self.rerun, self.resample = level, set(), set()
+        self.rows = latest | self._final(latest)
         blocked = {finding.claim for finding in found if finding.blocks}
-        alike: Counter[str] = Counter()  # rows may differ only in a topology's parameters
-        for place, (finding, row) in enumerate(zip(found, verdicts, strict=True)):
-            name = f"{row.claim} {row.part} {row.evidence} {row.conditions}"
-            alike[name] += 1
-            key = f"{name} {alike[name]}"
-            self.rows[key] = row
-            hopeless = row.check and (row.p_refute <= ALPHA or row.claim in blocked)
-            if key in final or row.verdict != INCONCLUSIVE or hopeless:
+        failed = _with_failed_check(self.rows.values())
+        for place, (finding, key) in enumerate(zip(found, latest, strict=True)):
+            row = self.rows[key]
+            hopeless = row.claim in failed or (row.check and row.claim in blocked)
+            if row.verdict != INCONCLUSIVE or hopeless:
                 continue
             # More runs cannot help if there are too few sizes, for example.
             if place < len(of_runs) and (plan.divided or row.voided or not finding.blocks):
-                self.open.add(row.claim)
+                self.rerun.update(claimed.load(row.claim).CLAIM.experiments_of(row.part))
             elif place >= len(of_runs) and not finding.blocks:
                 self.resample.add(row.claim)
-        self.rows |= final
         return [self._sentence(claim) for claim in sorted(undecided - self._undecided())]
+
+    def _final(self, latest: Mapping[str, Verdict]) -> dict[str, Verdict]:
+        """The rows of earlier looks that the `latest` ones do not replace.
+
+        A verdict is final, but a check counts at whichever look it fails. Its claim keeps the rows
+        of that look, and all earlier refutations.
+        """
+        before, now = _with_failed_check(self.rows.values()), _with_failed_check(latest.values())
+        return {
+            key: row
+            for key, row in self.rows.items()
+            if row.claim in before
+            or row.verdict == REFUTED
+            or (row.verdict != INCONCLUSIVE and row.claim not in now)
+        }
 
     def _undecided(self) -> set[str]:
         return {
@@ -107,6 +123,19 @@ class Family:
         if rows[0].own:
             return f"{wording.of_own(rows)}: {title}"
         return f"{claim} {wording.claim_status(rows)}: {title}"
+
+
+def _keys(rows: Iterable[Verdict]) -> Iterator[str]:
+    """A name for each row, which is the same at every look."""
+    alike: Counter[str] = Counter()  # rows may differ only in a topology's parameters
+    for row in rows:
+        name = f"{row.claim} {row.part} {row.evidence} {row.conditions}"
+        alike[name] += 1
+        yield f"{name} {alike[name]}"
+
+
+def _with_failed_check(rows: Iterable[Verdict]) -> set[str]:
+    return {row.claim for row in rows if row.check and row.p_refute <= ALPHA}
 
 
 def _on_runs(claims: Sequence[str], tables: Sequence[RunTables], plan: Plan) -> list[Finding]:

@@ -4,13 +4,13 @@ before anything starts.
 A family of claims may register several looks at its data. A full validation then splits the runs
 of its experiments into as many steps, and stops as soon as every claim of the family has a verdict.
 The shorter validations look twice at every family: after all runs of its experiments and, if a
-claim is still open then, after as many runs more.
+part is still open then, after as many runs more of that part's experiments.
 """
 
 from __future__ import annotations
 
 import warnings
-from collections.abc import Mapping, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import Any
 
@@ -115,10 +115,9 @@ class Plan:
     def claims_of(self, family: str) -> list[str]:
         return [name for name in self.claims if claimed.load(name).CLAIM.family == family]
 
-    def steps_of(self, claims: Sequence[str], look: int) -> list[Step]:
-        """The steps of one look at these claims."""
-        names = {name for claim in claims for name in claimed.load(claim).CLAIM.experiments}
-        steps = [s for s in self.steps if s.experiment.name in names and not s.thin]
+    def steps_of(self, experiments: Collection[str], look: int) -> list[Step]:
+        """The steps that one look adds to these experiments."""
+        steps = [s for s in self.steps if s.experiment.name in experiments and not s.thin]
         if self.divided:
             return [step for step in steps if step.look == look]
         return [replace(step, look=look) for step in steps]

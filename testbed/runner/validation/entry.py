@@ -239,7 +239,7 @@ class PlanExecutor:
         """Runs the experiments of a family look by look, until it is decided. `drawn` returns the
         samples that were drawn in the meantime, by claim."""
         family = Family(name, self.plan.claims_of(name), self.ledger.seed)
-        steps = self.plan.steps_of(family.claims, 0)
+        steps = self.plan.steps_of(family.experiments, 0)
         self.carry_out(steps)
         family.sampled |= {key: each for key, each in drawn().items() if key in family.claims}
         self._look(family, steps, self.plan.levels(name)[0])
@@ -248,12 +248,12 @@ class PlanExecutor:
 
     def look_again(self, family: Family) -> None:
         """Takes the looks after the first one, while more runs or samples may decide a claim."""
-        own = {name for claim in family.claims for name in claimed.load(claim).CLAIM.experiments}
+        own = family.experiments
         steps = [step for step in self.plan.steps if step.experiment.name in own and not step.look]
         for look, level in enumerate(self.plan.levels(family.name)[1:], 1):
-            if not (family.open or family.resample):
+            if not (family.rerun or family.resample):
                 return
-            more = self.plan.steps_of(sorted(family.open), look)
+            more = self.plan.steps_of(family.rerun, look)
             hosts = [step for step in self.left(more) if not step.simulated]
             self.progress.expect(sum(step.expected_s for step in hosts))
             steps += more

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import dataclasses
 
+import pytest
+
 from testbed.analysis import claims
 from testbed.runner.validation import _judging, _plans
 from testbed.runner.validation._judging import Family
@@ -18,14 +20,14 @@ def test_a_verdict_stands_once_it_has_fallen() -> None:
     few = synthetic.core_load(rounds=100)
     few = dataclasses.replace(few, batches=few.batches[::10])  # ten rounds of each size
     assert family.look([few], plan, first) == []
-    assert family.open == {"C11"}
+    assert family.rerun == {"core_load"}
     assert family.look([few, more], plan, second) == [
         "C11 holds: uniform choice loads the core router O(N)"
     ]
-    assert not family.open
+    assert not family.rerun
     rows = dict(family.rows)
     assert family.look([few], plan, second) == []
-    assert family.rows == rows and not family.open
+    assert family.rows == rows and not family.rerun
 
 
 def test_the_achieved_loss_stands_beside_the_verdict(monkeypatch) -> None:
@@ -43,14 +45,46 @@ def test_an_open_part_of_a_model_gets_a_larger_sample() -> None:
     vague = claim.finding("rounds: IPv4", p_support=0.5, runs=60)
     family = Family(claim.family, ["C4"], sampled={"C4": ([vague], [])})
     family.look([], plan, first)
-    assert (family.open, family.resample) == (set(), {"C4"})
+    assert (family.rerun, family.resample) == (set(), {"C4"})
     family.look([], plan, second)
     assert [(row.runs, row.verdict) for row in family.rows.values()] == [(240, "verified (model)")]
 
 
 def test_a_check_gets_a_second_look_if_it_is_open_but_not_if_it_failed() -> None:
     plan, claim = _plans.make(["C1"], "quick", (), {}), claims.load("C1").CLAIM
-    for p_refute, wanted in ((1.0, {"C1"}), (0.0, set())):
+    for p_refute, wanted in ((1.0, {"latency"}), (0.0, set())):
         family = Family(claim.family, ["C1"])
         family.decide([claim.finding("check: time", p_refute=p_refute)] * 2, plan, 0.04)
-        assert (family.open, len(family.rows)) == (wanted, 2)
+        assert (family.rerun, len(family.rows)) == (wanted, 2)
+
+
+def test_only_the_experiments_of_an_open_part_run_again() -> None:
+    plan, claim = _plans.make(["C7"], "quick", (), {}), claims.load("C7").CLAIM
+    family = Family(claim.family, ["C7"])
+    found = [claim.finding("loss alone", p_support=0.0), claim.finding("crashes: hosts")]
+    family.decide(found, plan, 0.04)
+    assert family.rerun == {"early_death"}
+
+
+@pytest.mark.parametrize("looks", [("fails", "passes"), ("passes", "fails")], ids=", then ".join)
+def test_a_check_counts_at_whichever_look_it_fails(looks: tuple[str, str]) -> None:
+    plan, claim = _plans.make(["C1"], "quick", (), {}), claims.load("C1").CLAIM
+    found = {
+        "passes": [claim.finding(part, p_support=0.0) for part in ("form", "check: time")],
+        "fails": [
+            claim.finding("form", p_support=0.0, doubts=("check: time is not passed",)),
+            claim.finding("check: time", p_refute=0.0),
+        ],
+    }
+    family = Family(claim.family, ["C1"])
+    for look, level in zip(looks, plan.levels(claim.family), strict=True):
+        family.decide(found[look], plan, level)
+        assert not family.rerun
+    assert [row.verdict for row in family.rows.values()] == ["inconclusive"] * 2
+
+
+def test_checks_that_are_the_only_evidence_share_the_error_rate_among_looks() -> None:
+    claim = claims.load("twins").CLAIM
+    found = [claim.finding(next(iter(claim.parts)), p_support=0.03)]
+    rows = [claims.decide_claims(found, {claim.family: level})[0] for level in (0.04, 0.01)]
+    assert [row.verdict for row in rows] == ["supported", "inconclusive"]
