@@ -19,7 +19,7 @@ from testbed.analysis.stats.estimates import Interval, Proportion
 from testbed.analysis.verdicts import rules, target_check
 from testbed.analysis.verdicts.claim import Claim, Part
 from testbed.analysis.verdicts.model_samples import ModelSampler, conditions
-from testbed.analysis.verdicts.selection import Arm, dissemination
+from testbed.analysis.verdicts.selection import Arm, with_uniform_loss
 from testbed.analysis.verdicts.verdict import Finding
 from testbed.records.tables import RunTables
 
@@ -70,7 +70,7 @@ def predict(conditions: Mapping[str, Any]) -> dict[str, float]:
 def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Finding]:
     found = [
         assess(arm)
-        for arm in dissemination(tables, stand_in.get(PROTOCOL, PROTOCOL))
+        for arm in with_uniform_loss(tables, stand_in.get(PROTOCOL, PROTOCOL))
         if arm.conditions["retention"] == "rounds"
         and not (arm.conditions["loss_ratio"] or arm.conditions["faults"])
     ]

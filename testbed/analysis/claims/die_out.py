@@ -24,7 +24,7 @@ from testbed.analysis.theory.branching import crash_extinction, infect_and_die_e
 from testbed.analysis.verdicts import target_check
 from testbed.analysis.verdicts.claim import Claim, Part
 from testbed.analysis.verdicts.model_samples import ModelSampler, conditions
-from testbed.analysis.verdicts.selection import Arm, dissemination
+from testbed.analysis.verdicts.selection import Arm, with_uniform_loss
 from testbed.analysis.verdicts.verdict import Finding
 from testbed.experiment.faults import Fault
 from testbed.records.tables import RunTables
@@ -76,12 +76,14 @@ CLAIM = Claim(
             margin=Interval(-math.inf, 0.05),
             reason="share that dies out among the runs whose source reached three nodes or more. "
             "With high probability means 95%, as for C1. Theory says 0.0007 for three nodes",
+            experiments=("infect_and_die",),
         ),
         NEVER: Part(
             summary="packet loss alone ends no epidemic while hosts go on gossiping",
             margin=Interval(-math.inf, 0.005),
             reason="share of runs that leave out a node. The true value is 0, and 4000 runs can "
             "show this bound at the family's level",
+            experiments=("half_the_packets_die",),
         ),
         STOPPING: Part(
             summary="an epidemic seldom dies out: {value:.0%} do if each host gossips only once",
@@ -112,6 +114,7 @@ CLAIM = Claim(
             "lie outside",
             plot="early_death",
             source=HARRIS,
+            experiments=("infect_and_die",),
         ),
         CRASHING_HOSTS: Part(
             margin=Interval(0.07, 0.155),
@@ -119,6 +122,7 @@ CLAIM = Claim(
             "would be 0, and with crashes only at the start of a round 0.21; both lie outside",
             plot="early_death",
             source=HARRIS,
+            experiments=("early_death",),
         ),
         DECAY_HOSTS: Part(
             margin=Interval(0.5, 1.5),
@@ -126,6 +130,7 @@ CLAIM = Claim(
             "probability did not fall with m, this would be 0",
             plot="early_death",
             source=HARRIS,
+            experiments=("infect_and_die",),
         ),
         target_check.CHECK: target_check.part(push=target_check.UNIFORM),
     },
@@ -166,7 +171,7 @@ def predict(conditions: Mapping[str, Any]) -> dict[str, float]:
 
 
 def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Finding]:
-    arms = dissemination(tables, stand_in.get(PROTOCOL, PROTOCOL))
+    arms = with_uniform_loss(tables, stand_in.get(PROTOCOL, PROTOCOL))
     return with_missing_parts(assess(arms, lambda arm, infected: died_after(tables, arm, infected)))
 
 

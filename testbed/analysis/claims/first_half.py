@@ -137,10 +137,12 @@ def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Find
 def assess(form: str, arm: Arm) -> list[Finding]:
     """The findings on one form of gossip: push, pull or push_pull."""
     predicted = predict({"protocol": form, "sizes": arm.sizes})
-    grown = rules.log_growth(arm, HALF).report(predicted[FORM])
+    grown = rules.log_growth(arm, HALF)
     times = {n: arm.values(HALF, n) for n in arm.sizes}
     found = [
-        CLAIM.finding(FORM, arm, **grown | {"unit": "exponent of the rounds to half in N"}),
+        CLAIM.finding(
+            FORM, arm, **grown.report(predicted[FORM], "exponent of the rounds to half in N")
+        ),
         _exactly(EXACT, form, arm),
         _fastest(arm, predicted[FASTEST]),
     ]

@@ -25,7 +25,7 @@ from testbed.analysis.stats.estimates import Estimate, Interval
 from testbed.analysis.verdicts import infection_curves, rules, target_check
 from testbed.analysis.verdicts.claim import Claim, Part
 from testbed.analysis.verdicts.model_samples import ModelSampler
-from testbed.analysis.verdicts.selection import Arm, dissemination
+from testbed.analysis.verdicts.selection import Arm, with_uniform_loss
 from testbed.analysis.verdicts.verdict import Finding
 from testbed.records.tables import RunTables
 
@@ -127,7 +127,7 @@ def predict(conditions: Mapping[str, Any]) -> dict[str, float]:
 def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Finding]:
     arms = [
         arm
-        for arm in dissemination(tables, stand_in.get(PROTOCOL, PROTOCOL))
+        for arm in with_uniform_loss(tables, stand_in.get(PROTOCOL, PROTOCOL))
         if arm.conditions["retention"] == "forever"
         and arm.conditions["timing"] == "free"
         and arm.conditions["replacement"]
@@ -143,7 +143,7 @@ def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Find
         for alike in networks.values()
         for finding in _with_achieved_loss(assess(alike, quick=quick), tables, alike)
     ]
-    because = "no runs of push with and without 50% loss that spread for ever"
+    because = "no runs of push that spread for ever, with and without 50% loss on every path"
     return found or CLAIM.not_run(RELIABILITY, because=because)
 
 

@@ -101,9 +101,9 @@ def assess_enough(arm: Arm) -> Finding:
     rows = arm.rows
     sent = rows["most_sends"].where(np.isfinite(rows["rounds_to_all"]), math.inf)
     grown = rules.log_growth(replace(arm, rows=rows.assign(most_sends=sent)), "most_sends")
-    report = grown.report(predict({**arm.conditions, "sizes": arm.sizes})[ENOUGH])
+    predicted = predict({**arm.conditions, "sizes": arm.sizes})[ENOUGH]
     unit = "exponent of the most messages of a host in N"
-    return CLAIM.finding(ENOUGH, arm, **report | ({"unit": unit} if grown.exponent else {}))
+    return CLAIM.finding(ENOUGH, arm, **grown.report(predicted, unit))
 
 
 def assess(part: str, arm: Arm, c: float) -> Finding:

@@ -24,7 +24,7 @@ from testbed.analysis.theory.rumor import feedback_coin_residue, push_coin_resid
 from testbed.analysis.verdicts import rules, target_check
 from testbed.analysis.verdicts.claim import Choice, Claim, Part
 from testbed.analysis.verdicts.model_samples import ModelSampler, conditions
-from testbed.analysis.verdicts.selection import Arm, dissemination
+from testbed.analysis.verdicts.selection import Arm, with_uniform_loss
 from testbed.analysis.verdicts.verdict import Finding
 from testbed.records.tables import RunTables
 from testbed.simulator.rounds.rumor import RumorOutcome
@@ -115,7 +115,7 @@ def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Find
     """Judges the parts for free timing, from runs on hosts of push with feedback and coin."""
     parts = (FREE_FORM, FREE_CONSTANT, FREE_TRAFFIC)
     arms = {}
-    for arm in dissemination(tables, stand_in.get(PROTOCOL, PROTOCOL)):
+    for arm in with_uniform_loss(tables, stand_in.get(PROTOCOL, PROTOCOL)):
         if (k := int(arm.options.get("k_counter", 0))) in PATIENCE and _is_of_the_claim(arm):
             arms[k] = arm
     if set(arms) != set(PATIENCE):

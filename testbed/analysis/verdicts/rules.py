@@ -69,13 +69,13 @@ class LogGrowth:
     details: tuple[Mapping[str, Any], ...] = ()
     """The mean time of each size, see `by_size`."""
 
-    def report(self, predicted: float) -> dict[str, Any]:
-        """The fields of a finding: the exponent or, if there is none, the share of the runs that
-        reached every node."""
+    def report(self, predicted: float, unit: str = "exponent of T in N") -> dict[str, Any]:
+        """The fields of a finding: the exponent with its `unit` or, if there is none, the share of
+        the runs that reached every node."""
         shown: dict[str, Any] = {
             "predicted": predicted,
             "measured": self.exponent,
-            "unit": "exponent of T in N",
+            "unit": unit,
         }
         if self.exponent is None and self.complete.trials:
             shown = {

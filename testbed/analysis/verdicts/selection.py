@@ -162,15 +162,19 @@ def _runs(tables: RunTables) -> pd.DataFrame:
     return arm_rows(metrics.per_run(tables).merge(curves(tables), how="left", on="run"), tables, 0)
 
 
+def with_uniform_loss(tables: Sequence[RunTables], protocol: str) -> list[Arm]:
+    """Arms of `dissemination` in which every path loses `loss_ratio`, as the models assume."""
+    return [arm for arm in dissemination(tables, protocol) if not link_loss(tables, arm.rows)]
+
+
 def undisturbed(tables: Sequence[RunTables], protocol: str, timing: str) -> list[Arm]:
     """Arms of `dissemination` without losses and faults, in which nodes never stop."""
     return [
         arm
-        for arm in dissemination(tables, protocol)
+        for arm in with_uniform_loss(tables, protocol)
         if arm.conditions["timing"] == timing
         and arm.conditions["retention"] in ("forever", None)  # pull has no such option
         and not (arm.conditions["loss_ratio"] or arm.conditions["faults"])
-        and not link_loss(tables, arm.rows)
     ]
 
 

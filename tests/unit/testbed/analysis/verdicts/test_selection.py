@@ -9,6 +9,7 @@ import pandas as pd
 import pytest
 
 import testbed
+from testbed.analysis import claims
 from testbed.analysis.verdicts.selection import (
     dissemination,
     distinguishing_conditions,
@@ -142,3 +143,16 @@ def test_runs_over_lossy_links_are_not_undisturbed(tmp_path) -> None:
     result = testbed.simulate("latency", protocols="push", link_loss_ratio=[0, 0.6], **small)
     (arm,) = undisturbed([result.tables], "push", "free")
     assert not arm.parameters.get("link_loss_ratio")
+
+
+def test_half_of_the_packets_lost_on_each_link_is_not_half_of_the_packets_lost(tmp_path) -> None:
+    small = {"nodes": 8, "repeats": 10, "seed": 1, "plots": False, "results": tmp_path}
+    result = testbed.simulate("half_the_packets_die", loss="per_link", **small)
+    assert not any(row.runs for row in claims.judge(["C5", "C7"], [result.tables]))
+
+
+def test_a_single_size_has_no_exponent(tmp_path) -> None:
+    small = {"nodes": 8, "repeats": 10, "seed": 1, "plots": False, "results": tmp_path}
+    rows = claims.judge(["C8"], [testbed.simulate("in_step", **small).tables])
+    units = {row.unit for row in rows if row.part == "form"}
+    assert units == {"share of runs that reach every node"}
