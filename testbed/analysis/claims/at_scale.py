@@ -49,7 +49,7 @@ CLAIM = Claim(
             says="the load of the busiest host grew like N^{}",
             margin=Interval(-math.inf, rules.EXPONENT_REFUTES),
             reason="exponent in N of the busiest node's load. A load that grows like log N has "
-            "the exponent 0.4 over 8 to 64 nodes",
+            "the exponent 0.36 over 8 to 64 nodes",
         ),
         ARRIVES: Part(
             margin=Interval(0.99, math.inf),
@@ -75,7 +75,13 @@ CLAIM = Claim(
 
 
 def predict(conditions: Mapping[str, Any]) -> dict[str, float]:
-    return {LOAD: 0.4, ARRIVES: 1.0, CENTRAL: 1.0}
+    """The exponents of ln(N-1) and of N-1 over `sizes`; by default, over those of `at_scale`."""
+    sizes = conditions.get("sizes", (8, 16, 32, 64))
+    gossip, central = (
+        estimates.exponent(sizes, [Estimate(max(load, 1.0), 1e-9) for load in loads]).value
+        for loads in ([math.log(n - 1) for n in sizes], [n - 1.0 for n in sizes])
+    )
+    return {LOAD: gossip, ARRIVES: 1.0, CENTRAL: central}
 
 
 def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Finding]:
@@ -119,7 +125,7 @@ def assess_load(part: str, arm: Arm, rows: Sequence[Mapping[str, Any]] = ()) -> 
     return CLAIM.finding(
         part,
         arm,
-        predicted=predict({})[part],
+        predicted=predict({"sizes": arm.sizes})[part],
         measured=_growth(arm),
         unit="exponent in N of the datagrams of the busiest node for a multicast",
         notes=(each,),

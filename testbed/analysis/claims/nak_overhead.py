@@ -14,9 +14,10 @@ from __future__ import annotations
 
 import math
 from collections.abc import Mapping, Sequence
-from dataclasses import replace
+from dataclasses import asdict, replace
 from typing import Any
 
+from agents.parts.srm_timers import SrmOptions
 from testbed.analysis import metrics
 from testbed.analysis.queries import rmtp_statuses, srm_losses
 from testbed.analysis.stats import estimates
@@ -28,6 +29,7 @@ from testbed.analysis.verdicts.model_samples import ModelSampler
 from testbed.analysis.verdicts.selection import Arm
 from testbed.analysis.verdicts.verdict import Finding
 from testbed.records.tables import RunTables
+from testbed.simulator.oracles.srm_recovery import Timers, mean_messages
 
 FORM, CONSTANT, PROVOKED = "requests: form", "requests: constant", "control"
 SIZED, RMTP = "requests: each size", "RMTP"
@@ -65,6 +67,7 @@ CLAIM = Claim(
             "acknowledgements give 1.05 over 8 to 64 nodes, and inner nodes also confirm their "
             "own copies; sqrt N would give 0.5",
             plot="ack_implosion",
+            experiments=("ack_implosion",),
         ),
         FORM: Part(
             summary="SRM's NAKs for one lost multicast grow like N^{value:.2f}: O(N)",
@@ -84,22 +87,27 @@ CLAIM = Claim(
             "requests grew like sqrt G and agreed at the middle one of 6, 12 and 24 nodes, they "
             "would be 26% off at the smallest size and 29% at the largest",
             plot="nak_implosion",
+            experiments=("nak_implosion",),
         ),
         PROVOKED: Part(
             margin=Interval(0.75, 1.25),
             reason="share of the multicasts that some node requests, over 1 - (1-p)^(N-1), at "
             "each size. That is 0.52, 0.79 and 0.96 at 8, 16 and 32 nodes; a constant share "
             "would be 36% off at the smallest size and 26% at the largest",
+            experiments=("nak_provoked",),
         ),
         HEARD: Part(
             margin=Interval(0.9, 1.1),
             reason="members that receive a request or a repair, over the (1-p)(N-1) members that "
             "a multicast reaches, at each size. A unicast would reach one",
+            experiments=("nak_provoked",),
         ),
         SPOKEN: Part(
             margin=Interval(0.75, 1.25),
-            reason="requests and repairs sent for a multicast, over the formulas for both, at each "
-            "size. If every member that has the packet repaired it at once, this would be 2 to 4",
+            reason="requests and repairs for a multicast, over those of an independent reference, "
+            "at each size. If every member that has the packet repaired it at once, this would "
+            "be 2 to 4",
+            experiments=("nak_provoked",),
         ),
         SOURCE: Part(
             margin=Interval(0.9, 1.1),
@@ -107,12 +115,14 @@ CLAIM = Claim(
             "get: from each node of its own subnet, and one from each other subnet. Without "
             "designated receivers this would be 1.7 to 4",
             plot="rmtp_status",
+            experiments=("rmtp_status",),
         ),
         REPAIRS: Part(
             margin=Interval(0.95, math.inf),
             reason="share of the repairs that come from the nearest designated receiver; a few "
             "come from the source first, which multicasts what several subnets miss. Without "
             "designated receivers it would be 0.2 to 0.5",
+            experiments=("rmtp_status",),
         ),
         ARRIVES: Part(
             margin=Interval(0.99, math.inf),
@@ -125,6 +135,7 @@ CLAIM = Claim(
             reason="exponent in N of the status messages in the whole network. N-1 messages give "
             "1.05 over 8 to 64 nodes; sqrt N would give 0.5",
             plot="rmtp_status",
+            experiments=("rmtp_status",),
         ),
     },
     refuted_if="the interval of the exponent or of the ratio lies outside its margin",
@@ -231,15 +242,24 @@ def assess_heard(arm: Arm) -> Finding:
 
 
 def assess_spoken(arm: Arm) -> Finding:
-    """The requests and repairs for a multicast, over what the windows of their timers allow."""
+    """The requests and repairs for a multicast, over those of the independent reference."""
     loss_ratio = float(arm.conditions["loss_ratio"])
-    windows = float(arm.options["c2"]), float(arm.options["d2"])
+    if loss_ratio == 1:
+        return CLAIM.finding(SPOKEN, arm, blocks=("every packet is lost; lower loss_ratio",))
     formula = {
-        n: (1 - loss_ratio) * (n - 1) * srm_star.messages(n, loss_ratio, *windows)
+        n: (1 - loss_ratio) * (n - 1) * mean_messages(n, loss_ratio, _timers(arm.options, n))
         for n in arm.sizes
     }
-    unit = "requests and repairs that arrive over those that the timers allow"
+    unit = "requests and repairs that arrive, over the reference"
     return _each_size(SPOKEN, arm, "heard", formula, unit)
+
+
+def _timers(options: Mapping[str, Any], nodes: int) -> Timers:
+    options = {**asdict(SrmOptions()), **options}  # a replacement may have fewer
+    timers = Timers(*(float(options[name]) for name in Timers._fields))
+    if options["log_repair"]:
+        return timers._replace(d1=math.log10(nodes), d2=math.log10(nodes))
+    return timers
 
 
 def assess_source(arm: Arm) -> Finding:

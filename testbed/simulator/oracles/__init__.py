@@ -1,5 +1,5 @@
 """References that share no code with the protocols or the event simulator.
 
-`reference` draws epidemics with unsynchronised rounds, and `srm_star` the requests for one lost
-packet in SRM.
+`reference` draws epidemics with unsynchronised rounds, `srm_star` the requests for one lost packet
+in SRM, and `srm_recovery` its requests and repairs if these are lost, too.
 """

@@ -12,7 +12,7 @@ from pathlib import Path
 import pytest
 
 from testbed.analysis import claims
-from testbed.analysis.verdicts.verdict import INCONCLUSIVE, NOT_RUN, VERIFIED, Verdict
+from testbed.analysis.verdicts.verdict import INCONCLUSIVE, NOT_RUN, VERIFIED, Finding, Verdict
 from testbed.experiment import Experiment, plugin_index
 from testbed.progress import Progress
 from testbed.records import run_directory
@@ -69,6 +69,19 @@ def holds(row: Verdict) -> bool:
     return row.verdict in (VERIFIED, NOT_RUN)
 
 
+def assert_parts_name_their_experiments(name: str, tables: dict, found: list[Finding]) -> None:
+    """A second look repeats only these experiments, so a part must have all its runs from them."""
+    module = claims.load(name)
+    parts = module.CLAIM.parts
+    for experiments in {part.experiments for part in parts.values()} - {()}:
+        alone = module.judge([tables[each] for each in experiments], {})
+        few, many = (
+            [(f.part, f.runs) for f in findings if parts[f.part].experiments == experiments]
+            for findings in (alone, [f for f in found if f.claim == name])
+        )
+        assert few == many != []
+
+
 def test_no_family_is_left_out() -> None:
     assert {claim.family for claim in NUMBERED} == {name for each in FAMILIES for name in each}
 
@@ -87,3 +100,6 @@ def test_the_shipped_protocols_meet_their_claims(families: tuple[str, ...], tmp_
     failed = [f"{r.claim} {r.part}: {r.measured:.3g}, {r.reasons}" for r in rows if not holds(r)]
     assert not failed, "\n".join(failed)
     assert {row.claim for row in rows if row.runs} == {*names}
+    by_name = {step.experiment.name: each for step, each in zip(plan.steps, tables, strict=True)}
+    for name in names:
+        assert_parts_name_their_experiments(name, by_name, found)
