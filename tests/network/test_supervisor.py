@@ -11,6 +11,7 @@ import signal
 import subprocess
 import sys
 import termios
+import threading
 import time
 import uuid
 from collections.abc import Callable, Iterator
@@ -26,7 +27,7 @@ DEADLINE_S = 10.0
 # Its payload has a child that is no longer of its group and ignores signals, an interface and a
 # mount; it says "up", and answers each line it reads. SHELL and GRACE are filled in.
 PROGRAM = """
-import os, subprocess, sys
+import os, signal, subprocess, sys
 from testbed.emulator import lab
 
 def answer():
@@ -47,6 +48,9 @@ def main():
     name, directory = os.environ["LAB_TEST"], os.environ["LAB_MOUNT"]
     subprocess.run(["ip", "link", "add", name, "type", "veth"], check=True)
     subprocess.run(["mount", "-t", "tmpfs", "none", directory], check=True)
+    # If a signal comes just before a read, Python runs its handler only when the read returns.
+    signal.signal(signal.SIGALRM, lambda *_: None)
+    signal.setitimer(signal.ITIMER_REAL, 0.1, 0.1)
     greeting = "up"
     while True:
         try:
@@ -92,7 +96,11 @@ class Command:
 
     def hears(self, words: str) -> None:
         assert self.process.stdout
-        assert self.process.stdout.readline() == f"{words}\n"
+        watchdog = threading.Timer(6 * DEADLINE_S, self.process.kill)
+        watchdog.start()
+        line = self.process.stdout.readline()
+        watchdog.cancel()
+        assert line == f"{words}\n"
 
     def pids(self) -> dict[int, str]:
         """The command's processes, those of the lab included, with all numbers they have."""
@@ -207,7 +215,8 @@ def test_a_shell_takes_each_interrupt_of_its_group_once_and_goes_on(
         command.hears("interrupted")
         command.say(word)
         command.hears(f"got {word}")
-        select.select([], [], [], 0.6)  # longer than the grace, and than signals count as one
+        # Longer than the grace, and than a late copy of this signal and the next count as one.
+        select.select([], [], [], 1.2)
     command.process.terminate()
     command.leaves_nothing()
     assert command.process.returncode == 143
