@@ -145,7 +145,7 @@ def validate(
     `replace={"push": Mine}` judges your protocol by the claims about push. `simulate=True` judges
     by simulations, and `False` on hosts; the default is hosts if this machine can emulate them.
     `cluster` is the address of a Dask scheduler, and `remote` names machines that were added with
-    `testbed remote add`. The other arguments are those of `run`. All claims take 25 minutes, or
+    `testbed remote add`. The other arguments are those of `run`. All claims take 20 minutes, or
     3 minutes with `variant="quick"`.
     """
     from testbed import _arguments
