@@ -16,8 +16,8 @@ from testbed.analysis.queries import program_runs
 from testbed.analysis.verdicts import target_check, verdict
 from testbed.analysis.verdicts.claim import Claim
 from testbed.analysis.verdicts.model_samples import ModelSampler
+from testbed.analysis.verdicts.user_protocols import failures, unchecked
 from testbed.analysis.verdicts.user_protocols import protocols as users
-from testbed.analysis.verdicts.user_protocols import unchecked
 from testbed.errors import UsageError, suggest_names, warn_plugin_failed
 from testbed.records.tables import RunTables
 
@@ -132,7 +132,15 @@ def on_runs(
         # All other checks compare agents and network with a model of the claim's own protocol.
         asked = [each for each in mine if not each.check or each.part == target_check.CHECK]
         named = [replace(each, own=each.conditions["protocol"]) for each in asked]
-        return [replace(each, blocks=(*unchecked(own, each.own), *each.blocks)) for each in named]
+        others = [each for each in tables if _experiment(each) not in claim.experiments]
+        return [
+            replace(
+                each,
+                blocks=(*unchecked(own, each.own), *each.blocks),
+                doubts=(*failures(others, each.own), *each.doubts),
+            )
+            for each in named
+        ]
     if missing:
         found = [f if f.runs else replace(f, blocks=(), skipped=because) for f in found]
     return found

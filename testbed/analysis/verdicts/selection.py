@@ -25,7 +25,7 @@ from testbed.analysis.queries.spread import curves
 from testbed.analysis.stats import estimates
 from testbed.analysis.verdicts import conditions
 from testbed.experiment.faults import Fault
-from testbed.records.fidelity.health import MAX_VOIDED_SHARE
+from testbed.records.fidelity.health import MAX_VOIDED_SHARE, first_reasons
 from testbed.records.tables import RunTables, cached_frame
 
 CONDITIONS = (
@@ -124,7 +124,7 @@ class Arm:
 def _example(cell: pd.DataFrame) -> str:
     """The first reason for which a row was voided, if there is one."""
     reasons = [text for text in cell.get("reasons", ()) if text]
-    return f", e.g. {reasons[0]}" if reasons else ", more than 5% allows no verdict"
+    return f", e.g. {first_reasons(reasons[0])}" if reasons else ", more than 5% allows no verdict"
 
 
 Select = Callable[[Sequence[RunTables], str], list[Arm]]

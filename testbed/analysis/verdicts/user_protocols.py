@@ -11,6 +11,8 @@ from testbed.analysis.queries import program_runs
 from testbed.analysis.stats import estimates
 from testbed.analysis.verdicts import rules
 from testbed.analysis.verdicts.selection import Arm, dissemination
+from testbed.experiment.void_reasons import FAILED
+from testbed.records.fidelity.health import MAX_VOIDED_SHARE
 from testbed.records.tables import RunTables
 
 USUAL = {"fan_out": 2, "replacement": True, "retention": "forever"}
@@ -38,6 +40,18 @@ def unchecked(tables: Sequence[RunTables], protocol: str) -> tuple[str, ...]:
     if all(cell.get("checked", True) for cell in cells if cell["protocol"] == protocol):
         return ()
     return (f"{protocol} never sends the source's bytes; set ENCODES = True if it encodes them",)
+
+
+def failures(tables: Sequence[RunTables], protocol: str) -> tuple[str, ...]:
+    """A reason against support, if errors of the protocol void one of these experiments. Other
+    experiments may hide its error: in a saturated run, no node has to deliver."""
+    for each in tables:
+        causes = each.runs[each.runs["protocol"] == protocol].get("causes", ())
+        failed = sum(FAILED in cause for cause in causes)
+        if failed > MAX_VOIDED_SHARE * len(causes):
+            where = f"{failed} of {len(causes)} runs of {each.manifest['experiment']['name']}"
+            return (f"{protocol} fails in {where}; `testbed check` looks for its error",)
+    return ()
 
 
 def like_push(arm: Arm) -> Arm:

@@ -236,7 +236,7 @@ def summarize(
             remedy = void_reasons.remedy(worst.get("causes", ""), program=program)
             reasons.append(
                 f"{first['protocol']}, {first['nodes']} nodes, loss {first['loss_ratio']}: "
-                f"{share:.0%} of {len(cell)} runs voided, e.g. {_briefly(why)}; "
+                f"{share:.0%} of {len(cell)} runs voided, e.g. {first_reasons(why)}; "
                 f"the remedy is {remedy}"
             )
     return {
@@ -250,7 +250,7 @@ def summarize(
     }
 
 
-def _briefly(reasons: str) -> str:
+def first_reasons(reasons: str) -> str:
     """The first reasons. A mistake in a protocol fails a thousand agents with the same words."""
     parts = reasons.split("; ")
     more = len(parts) - REASONS

@@ -160,6 +160,19 @@ def test_a_push_that_encodes_without_saying_so_runs_but_gets_no_verdict(
     assert reasons and all("never sends" in reason for reason in reasons) == runs
 
 
+def test_a_push_without_payloads_is_not_supported_by_saturated_runs_either(
+    tmp_path: Path, capfd: pytest.CaptureFixture[str]
+) -> None:
+    push = registry.load("push").path.read_text(encoding="utf-8")
+    file = changed(tmp_path, push, "begin(id, payload), kept", "begin(id, b''), kept")
+    asked = ["C1", "C11", "--simulate", f"--replace=push={file}", "--seed=1", "--json"]
+    small = ["--set=nodes=8,12,16,24,32", "--set=repeats=2", "--set=rounds=100"]
+    assert cli.main(["validate", *asked, *small, f"--results={tmp_path}"]) == 4
+    rows = json.loads(capfd.readouterr().out)["verdicts"]
+    assert {row["verdict"] for row in rows if row["claim"] == "C11"} == {"inconclusive"}
+    assert max(text.count(UNRECEIVED) for row in rows for text in row["reasons"]) <= 2
+
+
 def test_a_push_that_damages_its_payload_keeps_no_bound(
     tmp_path: Path, capfd: pytest.CaptureFixture[str]
 ) -> None:
