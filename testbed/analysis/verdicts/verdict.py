@@ -245,7 +245,7 @@ def _more_runs(finding: Finding, level: float) -> int:
     if finding.measured is None or finding.margin is None or not finding.runs:
         return 0
     low, high = finding.measured.interval(level)
-    value = finding.measured.value
+    value = float(finding.measured.value)  # NumPy would warn of an infinite time
     bound = min(finding.margin, key=lambda bound: abs(value - bound))
     room = abs(value - bound)
     if (
