@@ -44,7 +44,10 @@ chooses its targets. The same runs notice nothing about a copy without a mistake
 `buffered_push`, so it takes the place of push, and `lpbcast` that of HyParView.
 
 A claim notices a mutant if a part of it is refuted, or cannot be judged for another reason than too
-few runs. `python -m tests.mutants.trials` judges mutants that are new or changed.
+few runs. The experiments have the seed 1, and their shipped settings unless they are listed below.
+Only the copy runs, and only once, so parts that compare it with another protocol are left out,
+and so is the second look.
+`python -m tests.mutants.trials` judges mutants whose code or experiments are new or changed.
 
 | claim | mutants | noticed | by these parts |
 |---|---|---|---|
@@ -54,24 +57,18 @@ EACH = """
 |---|---|---|---|
 """
 SETTINGS = """
-These protocols are judged with other settings than the shipped ones, so a validation may notice
-more or fewer of their mutants. All others are judged by their experiments as shipped.
+These mutants are judged in smaller runs, so a validation may notice more or fewer of them:
 
-| protocol | experiment | settings |
-|---|---|---|
 """
 
 
 def settings() -> str:
     """The trials that differ from the shipped experiments."""
-    used = [(name, each) for name, trial in trials.TRIALS.items() for each in trial.experiments]
-    used += [(" that ".join(mutant), each) for mutant, each in trials.SMALLER.items()]
-    rows = [
-        f"| {protocol} | {name} | {' '.join([*given, *([f'repeats={runs}'] if runs else [])])} |\n"
-        for protocol, (name, given, runs) in used
-        if given or runs
-    ]
-    return SETTINGS + "".join(rows)
+    return SETTINGS + "".join(
+        f"- {mutant}: `{name}` with `{' '.join(given)}`\n"
+        for mutant, experiments in trials.SMALLER.items()
+        for name, given in experiments.items()
+    )
 
 
 def judged() -> str:

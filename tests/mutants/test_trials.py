@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from dataclasses import replace
 from pathlib import Path
 
 import pytest
@@ -30,11 +29,7 @@ def test_a_mutant_is_noticed_or_there_is_a_reason_why_not(key: str) -> None:
     assert missed <= mutant.outside.keys(), f"{mutant.protocol}: {mutant.says}"
 
 
-def test_the_kept_result_can_be_had_again(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    says = "a node draws its targets once, and keeps them"
-    mutant = next(each for each in trials.mutants("push") if each.says == says)
-    small = trials.Trial(("C11",), (trials.LOAD,))
-    monkeypatch.setitem(trials.TRIALS, "push", small)
-    assert trials.judged(mutant, tmp_path) == {"C11": JUDGED[mutant.key]["C11"]}
-    right = replace(mutant, code=next(trials.mutants("push")).code, says="")
-    assert trials.judged(right, tmp_path) == {"C11": []}
+def test_the_kept_result_can_be_had_again(tmp_path: Path) -> None:
+    right, wrong, *_ = trials.mutants("centralized")
+    assert trials.judged(right, tmp_path) == {"C13": []}
+    assert trials.judged(wrong, tmp_path) == JUDGED[wrong.key] != {"C13": []}

@@ -2,26 +2,30 @@
 
 python -m tests.mutants.trials [PROTOCOL ...]
 
-This takes a while, so the result is kept in `trials.json`, and the page of mutants shows it. Only
-mutants that are new or changed are judged again. A copy without a mistake is judged as well, and
-nothing may be noticed about it.
+This takes a while, so the result is kept in `trials.json`, and the page of mutants shows it. A
+mutant is judged again only if its code or its experiments have changed. A copy without a mistake is
+judged as well, and nothing may be noticed about it.
 """
 
 from __future__ import annotations
 
 import hashlib
 import json
+import multiprocessing
 import re
 import sys
 import tempfile
+import tomllib
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
+from functools import cache
 from pathlib import Path
 
 from agents.registry import FOLDER
 from testbed import experiment
 from testbed.analysis import claims
 from testbed.analysis.verdicts.verdict import NOT_RUN, REFUTED, SUPPORTED, VERIFIED, Verdict
+from testbed.experiment import experiment_file
 from testbed.progress import Progress
 from testbed.records import run_directory
 from testbed.records.tables import RunTables
@@ -34,66 +38,63 @@ EDITED = {"push": 3, "pull": 3, "push_pull": 3, "topology_aware": 2, "srm": 2}
 """The number of random edits of each protocol."""
 FEW = ("more runs would", "more repeats", "raise the repeats", "not run", "is not passed")
 """Words of reasons that speak of too few runs, or of another part."""
-Experiment = tuple[str, tuple[str, ...], int | None]
-"""Its name, settings, and number of runs."""
 
-
-@dataclass(frozen=True)
-class Trial:
-    """What judges the copies of one protocol."""
-
-    claims: tuple[str, ...]
-    experiments: tuple[Experiment, ...]
-    role: str = ""
-    """The protocol whose place it takes, if no claim is about this one."""
-
-
-LATENCY: Experiment = ("latency", ("nodes=8,16,32,64,128",), 12)
-LOAD: Experiment = ("core_load", ("nodes=16,32,64,128,256", "rounds=40", "concurrent=4"), None)
-IN_STEP: Experiment = ("in_step", ("nodes=8,16,32,64,128",), 12)
-AT_ONCE: Experiment = ("several_at_once", (), 10)
-DEATHS: Experiment = ("most_nodes_die", (), None)
-LOSSY: Experiment = ("lossy_overlays", (), None)
-HALF_DIE: Experiment = ("most_nodes_die", ("nodes=64", "faults.0.nodes=0.5"), 10)
-TRIALS: dict[str, Trial] = {
-    "push": Trial(("C1", "C3", "C8", "C11"), (LATENCY, LOAD, IN_STEP)),
-    "topology_aware": Trial(("C12",), (LATENCY, LOAD)),
-    "pull": Trial(("C8", "C9", "C10"), (IN_STEP,)),
-    "push_pull": Trial(("C8", "C19"), (IN_STEP, AT_ONCE)),
-    "rumor": Trial(("C17",), (("rumor_residue", ("nodes=64",), 100),)),
-    "centralized": Trial(("C13",), (("ack_implosion", (), None),)),
-    "tree": Trial(
-        ("C14", "C15"),
-        (("interior_node_dies", (), None), ("ack_implosion", (), None), ("tree_repairs", (), None)),
-    ),
-    "srm": Trial(("C15",), (("nak_provoked", (), 2),)),
-    "rmtp": Trial(("C15",), (("rmtp_status", ("nodes=8,16,64",), 10),)),
-    "bayou": Trial(("bayou",), (("meeting_room", (), 20),)),
-    "refdbms": Trial(("refdbms",), (("dead_replica", ("nodes=8",), 10),)),
-    "clearinghouse": Trial(
-        ("clearinghouse",),
-        (
-            ("missed_updates", ("nodes=32",), 40),
-            ("deleted_item", ("nodes=16",), 20),
-            ("long_distance_link", (), 3),
-        ),
-    ),
-    "state_gossip": Trial(("state_gossip",), (("flipped_bit", (), 10),)),
-    "swim": Trial(("membership",), (("membership", (), None),)),
-    "cassandra": Trial(("membership",), (("membership", ("nodes=8,16",), 10),)),
-    "hyparview": Trial(("overlays",), (DEATHS,)),
-    "plumtree": Trial(("overlays",), (DEATHS, LOSSY)),
-    "flood_gossip": Trial(("radio",), (("radio_flood", ("nodes=100",), 40),)),
-    "pbbf": Trial(("radio",), (("radio_sleep", ("q=0.25,0.75",), None),)),
-    "pbcast": Trial(("pbcast",), (("pbcast_histogram", (), None),)),
-    "buffered_push": Trial(("C1",), (LATENCY,), role="push"),
-    "gossipsub": Trial(("overlays",), (LOSSY,)),
-    "lpbcast": Trial(("overlays",), (HALF_DIE,), role="hyparview"),
+TRIALS: dict[str, tuple[str, ...]] = {
+    "push": ("C1", "C3", "C8", "C11"),
+    "topology_aware": ("C12",),
+    "pull": ("C8", "C9", "C10"),
+    "push_pull": ("C8", "C19"),
+    "rumor": ("C17",),
+    "centralized": ("C13",),
+    "tree": ("C14", "C15"),
+    "srm": ("C15",),
+    "rmtp": ("C15",),
+    "bayou": ("bayou",),
+    "refdbms": ("refdbms",),
+    "clearinghouse": ("clearinghouse",),
+    "state_gossip": ("state_gossip",),
+    "swim": ("membership",),
+    "cassandra": ("membership",),
+    "hyparview": ("overlays",),
+    "plumtree": ("overlays",),
+    "flood_gossip": ("radio",),
+    "pbbf": ("radio",),
+    "pbcast": ("pbcast",),
+    "buffered_push": ("C1",),
+    "gossipsub": ("overlays",),
+    "lpbcast": ("overlays",),
 }
-SMALLER: dict[tuple[str, str], Experiment] = {
-    ("swim", "pings everybody in each round"): ("membership", ("nodes=16,32", "concurrent=1"), 2),
+"""The claims that judge the copies of each protocol."""
+ROLES = {"buffered_push": "push", "lpbcast": "hyparview"}
+"""No claim is about these protocols, so each takes the place of another."""
+SMALLER: dict[str, dict[str, tuple[str, ...]]] = {
+    "rumor": {"rumor_residue": ("nodes=64", "repeats=100")},
+    "clearinghouse": {
+        "missed_updates": ("nodes=32", "repeats=40"),
+        "deleted_item": ("nodes=16", "repeats=20"),
+        "long_distance_link": ("repeats=3",),
+    },
+    "cassandra": {"membership": ("nodes=8,16", "repeats=10")},
+    "buffered_push": {"latency": ("nodes=8,16,32,64,128", "repeats=12")},
+    "lpbcast": {"most_nodes_die": ("nodes=64", "faults.0.nodes=0.5", "repeats=10")},
+    "swim that pings everybody in each round": {
+        "membership": ("nodes=16,32", "concurrent=1", "repeats=2")
+    },
 }
-"""Mutants that send so much that their protocol's trial would take minutes."""
+"""Settings that make the trial of a protocol or of one mutant shorter, by experiment."""
+
+
+@cache
+def experiments(protocol: str) -> dict[str, str]:
+    """The experiments that judge the copies of a protocol, each with its settings as a text."""
+    found = {}
+    for claim in TRIALS[protocol]:
+        for name in claims.load(claim).CLAIM.experiments:
+            file = tomllib.loads((experiment_file.FOLDER / f"{name}.toml").read_text("utf-8"))
+            if ROLES.get(protocol, protocol) in file["grid"]["protocol"]:
+                used = file.keys() - {"experiment", "quick", "full"}
+                found[name] = json.dumps({key: file[key] for key in used}, sort_keys=True)
+    return found
 
 
 @dataclass(frozen=True)
@@ -108,9 +109,15 @@ class Mutant:
     """By claim, why the mistake does not make its statement wrong."""
 
     @property
+    def smaller(self) -> dict[str, tuple[str, ...]]:
+        return SMALLER.get(f"{self.protocol} that {self.says}", SMALLER.get(self.protocol, {}))
+
+    @property
     def key(self) -> str:
-        """Changes with the code, but not with the rest of the project."""
-        text = f"{self.protocol}\n{self.says}\n{self.code}"
+        """Changes with the code and the experiments, but not with the rest of the project."""
+        text = (
+            f"{self.protocol}\n{self.says}\n{self.code}{experiments(self.protocol)}{self.smaller}"
+        )
         return hashlib.sha256(text.encode()).hexdigest()[:12]
 
 
@@ -142,13 +149,13 @@ def judged(mutant: Mutant, folder: Path) -> dict[str, list[str]]:
     code = re.sub(r" +DRAWN = .*\n", "", code)  # nobody has to declare a law
     path = folder / f"{mutant.protocol}_{mutant.key}.py"
     path.write_text(code, encoding="utf-8")
-    trial = TRIALS[mutant.protocol]
-    if smaller := SMALLER.get((mutant.protocol, mutant.says)):
-        trial = replace(trial, experiments=(smaller,))
-    role = trial.role or mutant.protocol
-    tables = [_tables(each, {role: str(path)}, folder) for each in trial.experiments]
-    found: dict[str, list[str]] = {claim: [] for claim in trial.claims}
-    for row in claims.judge(trial.claims, tables, {role: path.stem}):
+    role, names = ROLES.get(mutant.protocol, mutant.protocol), TRIALS[mutant.protocol]
+    tables = [
+        _tables(name, mutant.smaller.get(name, ()), role, path)
+        for name in experiments(mutant.protocol)
+    ]
+    found: dict[str, list[str]] = {claim: [] for claim in names}
+    for row in claims.judge(names, tables, {role: path.stem}):
         if _mine(row, path.stem) and _notices(row) and row.part not in found[row.claim]:
             found[row.claim].append(row.part)
     return found
@@ -167,20 +174,13 @@ def _notices(row: Verdict) -> bool:
     return row.verdict == REFUTED or bool(found)
 
 
-def _tables(each: Experiment, stand_ins: dict[str, str], folder: Path) -> RunTables:
-    name, settings, repeats = each
-    loaded = experiment.load(
-        name,
-        variant="default",
-        settings=settings,
-        stand_ins=stand_ins,
-        repeats=repeats,
-    )
-    (protocol,) = stand_ins.values()
-    cells = [cell for cell in loaded.cells if cell.protocol_source == protocol]
-    loaded = replace(loaded, cells=tuple(cells))
+def _tables(name: str, settings: Sequence[str], role: str, copy: Path) -> RunTables:
+    """The runs of an experiment in which a copy takes the place of the protocol `role`."""
+    loaded = experiment.load(name, settings=settings, stand_ins={role: str(copy)})
+    cells = tuple(cell for cell in loaded.cells if cell.protocol_source == str(copy))
+    loaded = replace(loaded, cells=cells)
     return run_directory.load(
-        simulation.simulate(loaded, seed=1, folder=folder, progress=Progress())
+        simulation.simulate(loaded, seed=1, folder=copy.parent, progress=Progress())
     )
 
 
@@ -194,14 +194,17 @@ def main(protocols: Sequence[str]) -> None:
     before = kept() if KEPT.exists() else {}
     wanted = {each.key for each in all_mutants()}
     found = {key: parts for key, parts in before.items() if key in wanted}
+    left = [each for name in protocols or TRIALS for each in mutants(name) if each.key not in found]
+    with multiprocessing.Pool(maxtasksperchild=1) as pool:
+        for mutant, parts in pool.imap_unordered(_try, left):
+            found[mutant.key] = parts
+            print(f"{mutant.protocol}, {mutant.says or 'right'}: {parts}", flush=True)
+            KEPT.write_text(json.dumps(found, indent=1, sort_keys=True) + "\n", encoding="utf-8")
+
+
+def _try(mutant: Mutant) -> tuple[Mutant, dict[str, list[str]]]:
     with tempfile.TemporaryDirectory() as folder:
-        for name in protocols or TRIALS:
-            for mutant in mutants(name):
-                if mutant.key not in found:
-                    found[mutant.key] = judged(mutant, Path(folder))
-                    print(f"{name}, {mutant.says or 'right'}: {found[mutant.key]}", flush=True)
-                    text = json.dumps(found, indent=1, sort_keys=True)
-                    KEPT.write_text(text + "\n", encoding="utf-8")
+        return mutant, judged(mutant, Path(folder))
 
 
 if __name__ == "__main__":
