@@ -14,6 +14,7 @@ from testbed.experiment.settings import RunSettings
 from topologies import catalog
 from topologies.formats import manifest_json
 from topologies.graph import Graph
+from topologies.parts import _rule_version
 
 
 @dataclass(frozen=True, slots=True)
@@ -40,6 +41,8 @@ class Cell:
     """The text of the file that `run.overlay` names."""
     checked: bool = True
     """Whether a delivery needs its payload, see `agents.receipts`. If not, no claim can hold."""
+    impairment_rule: int = _rule_version.LATEST
+    """For the manifest: the version of the rule by which impairments of one link combine."""
 
     def graph(self) -> Graph:
         """The network of this cell; equal cells share one object."""

@@ -65,6 +65,7 @@ _CELL = {
     "nodes": WHOLE,
     "loss_ratio": NUMBER,
     "timing": TEXT,
+    "impairment_rule?": WHOLE,
     "run": {"kind": TEXT, "messages": WHOLE, "interval_s": NUMBER},
     "faults": [{"kind": TEXT, "at_s": OPTIONAL, "for_s": OPTIONAL}],
 }

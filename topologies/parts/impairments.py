@@ -14,6 +14,7 @@ from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass, fields, replace
 from typing import Any, Literal, TypedDict, get_args
 
+from topologies.parts import _rule_version
 from topologies.parts.errors import GraphError, suggest_names
 
 Distribution = Literal["uniform", "normal", "pareto"]
@@ -249,7 +250,8 @@ def of_links(
     near_hosts = {"delay_ms": access_delay_ms}
     routers = {"delay_ms": core_delay_ms, "loss_ratio": per_link or link_loss_ratio}
     down, up = parse(access), parse(access) | parse(access_up)
-    if loss == "end_to_end" and loss_ratio and down.get("loss_ratio"):
+    adds = loss == "end_to_end" and _rule_version.current() >= 2
+    if adds and loss_ratio and down.get("loss_ratio"):
         down = _with_more_loss(down, loss_ratio)
     return {
         "receive": _made(near_hosts | {"loss_ratio": loss_ratio} | down),

@@ -11,7 +11,7 @@ import hashlib
 import json
 import math
 from collections.abc import Collection, Iterator, Mapping, Sequence
-from dataclasses import dataclass, field, fields
+from dataclasses import dataclass, field, fields, replace
 from functools import cached_property
 from typing import Any
 from weakref import WeakKeyDictionary
@@ -24,7 +24,8 @@ from testbed.analysis.queries import networks
 from testbed.experiment.faults import KINDS, Fault
 from testbed.experiment.settings import RunSettings
 from testbed.records.tables import RunTables
-from topologies.graph import PERFECT, Graph, Impairment, sizes
+from topologies.graph import PERFECT, Graph, GraphError, Impairment, sizes
+from topologies.parts import _rule_version
 
 EFFORT = ("repeats", "rounds", "datagrams_per_s", "agents", "max_horizon_rounds")
 """Settings of `[run]` that say how much is measured, and by which processes. All other settings are
@@ -61,6 +62,7 @@ class Conditions:
     evidence: str = "emulated"
     engine: str = ""
     """The model of rounds that drew the runs; empty if the protocol's code ran."""
+    impairment_rule: int = _rule_version.LATEST
 
     def __eq__(self, other: object) -> bool:
         return isinstance(other, Conditions) and not differences([self, other])
@@ -94,6 +96,8 @@ class Conditions:
         for name, value in {**networks.UNIMPAIRED, **self.parameters}.items():
             found[f"topology.{name}" if name in taken or name in self.options else name] = value
         found["network"] = self.network
+        if self._has_outdated_links:
+            found["impairment_rule"] = self.impairment_rule
         found["faults"] = ", ".join(fault.kind for fault in self.faults)
         found |= _fault_fields(self.faults)
         found |= {name: value for name, value in run.items() if name not in EFFORT}
@@ -136,8 +140,18 @@ class Conditions:
     @cached_property
     def graph(self) -> Graph:
         """The network. A large one takes seconds to build, and the other properties avoid that."""
-        names = ("network", "topology", "parameters", "nodes", "loss_ratio")
+        names = ("network", "topology", "parameters", "nodes", "loss_ratio", "impairment_rule")
         return networks.graph({name: getattr(self, name) for name in names})
+
+    @property
+    def _has_outdated_links(self) -> bool:
+        """Whether the same settings give another network today, or none."""
+        if self.impairment_rule == _rule_version.LATEST or self.network or self._plain_links:
+            return False
+        try:
+            return self.graph != replace(self, impairment_rule=_rule_version.LATEST).graph
+        except GraphError:
+            return True
 
     @cached_property
     def _plain_links(self) -> bool:
@@ -289,6 +303,7 @@ def from_cell(cell: Mapping[str, Any], evidence: str = "emulated", engine: str =
         "faults": stored_faults.of_cell(cell),
         "evidence": evidence,
         "engine": engine if engine in _WITHOUT_NETWORK else "",
+        "impairment_rule": networks.impairment_rule(cell),
     }
     return Conditions(**given)
 

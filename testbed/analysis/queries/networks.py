@@ -11,6 +11,7 @@ from typing import Any
 from topologies import catalog
 from topologies.formats import manifest_json
 from topologies.graph import Graph, Impairment
+from topologies.parts import _rule_version
 
 UNIMPAIRED = {
     "loss": "end_to_end",
@@ -25,9 +26,16 @@ def graph(cell: Mapping[str, Any]) -> Graph:
     if network := cell.get("network"):
         return manifest_json.from_text(network)
     own: Mapping[str, Any] = cell["parameters"]
-    return catalog.build(
-        cell["topology"], hosts=cell["nodes"], loss_ratio=cell["loss_ratio"], **own
-    )
+    with _rule_version.using(impairment_rule(cell)):
+        return catalog.build(
+            cell["topology"], hosts=cell["nodes"], loss_ratio=cell["loss_ratio"], **own
+        )
+
+
+def impairment_rule(cell: Mapping[str, Any]) -> int:
+    """The rule under which a cell ran. Version 2 is as old as the setting `max_horizon_rounds`,
+    and older than the manifest's field for the version."""
+    return int(cell.get("impairment_rule", 2 if "max_horizon_rounds" in cell.get("run", ()) else 1))
 
 
 def path_loss(cell: Mapping[str, Any]) -> tuple[float, float] | None:

@@ -1,0 +1,45 @@
+"""A stored run keeps the network on which it ran, also if its settings give another one today."""
+
+from __future__ import annotations
+
+from typing import Any
+
+import pytest
+
+from testbed import experiment
+from testbed.analysis.queries import networks
+from testbed.analysis.queries.cell_conditions import from_cell
+
+
+def stored(*settings: str, first_rule: bool = False) -> dict[str, Any]:
+    loaded = experiment.load("latency", settings=["nodes=4", "loss_ratio=0.5", *settings])
+    cell: dict[str, Any] = loaded.manifest()["cells"][0]
+    if first_rule:
+        del cell["impairment_rule"], cell["run"]["max_horizon_rounds"]
+    return cell
+
+
+@pytest.mark.parametrize(
+    ("settings", "loss"),
+    [
+        (["access=loss_ratio=0.1"], (0.19, 0.19)),
+        (["access=loss_ratio=0.1", "loss=per_link", "core=loss_ratio=0"], (0.19, 0.19)),
+        (["links=h1 loss_ratio=0.1"], (0.1, 0.55)),
+    ],
+)
+def test_under_the_first_rule_a_later_loss_replaces_loss_ratio(
+    settings: list[str], loss: tuple[float, float]
+) -> None:
+    cell = stored(*settings, first_rule=True)
+    assert networks.path_loss(cell) == pytest.approx(loss)
+    assert from_cell(cell).path_loss == pytest.approx(loss)
+
+
+def test_today_both_losses_act() -> None:
+    assert from_cell(stored("access=loss_ratio=0.1")).uniform_loss == pytest.approx(1 - 0.81 * 0.5)
+
+
+@pytest.mark.parametrize(("access", "pooled"), [("loss_ratio=0.1", False), ("delay_ms=5", True)])
+def test_old_and_new_runs_are_pooled_only_on_the_same_network(access: str, pooled: bool) -> None:
+    old, new = (from_cell(stored(f"access={access}", first_rule=first)) for first in (True, False))
+    assert (old == new) == pooled
