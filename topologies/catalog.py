@@ -57,8 +57,9 @@ def is_file(name: str) -> bool:
 
 def is_data(name: str) -> bool:
     """Whether a name is the path of a graph or a table, and not of a program."""
-    refused = (".xlsx", ".xls", ".ods", ".json", ".yaml", ".gz", ".xz")
-    return name.lower().endswith((".graphml", ".xml", ".gml", ".csv", ".tsv", *refused))
+    refused = (".xlsx", ".xls", ".ods", ".yaml", ".zip", ".bz2")
+    read = (".graphml", ".xml", ".gml", ".json", ".csv", ".tsv", ".gz", ".xz")
+    return name.lower().endswith((*read, *refused))
 
 
 def is_networkx(value: object) -> bool:

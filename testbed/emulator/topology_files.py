@@ -70,6 +70,10 @@ def script(name: str) -> Path | None:
         tree = ast.parse(path.read_bytes())
     except (SyntaxError, ValueError):  # running it says where
         return path
+    except (RecursionError, MemoryError):
+        raise GraphError(
+            f"{path.name}: is nested too deep for Python; split its longest line"
+        ) from None
     imports = (node for node in ast.walk(tree) if isinstance(node, ast.ImportFrom))
     names = {f"{node.module}.{each.name}" for node in imports for each in node.names}
     return None if "topologies.graph.topology" in names else path

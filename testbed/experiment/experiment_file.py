@@ -9,8 +9,10 @@ from __future__ import annotations
 
 import os
 import re
+import shlex
 import warnings
 from collections.abc import Iterable, Mapping, Sequence
+from contextlib import suppress
 from dataclasses import dataclass, field
 from math import log
 from pathlib import Path
@@ -23,6 +25,7 @@ from testbed.experiment.expectations import Bound
 from testbed.experiment.faults import Fault
 from testbed.experiment.files import text, toml
 from testbed.experiment.programs import catalog
+from testbed.experiment.programs.description import MAELSTROM
 from testbed.experiment.settings import WORDS, Grid, RunSettings, check_type
 from topologies import catalog as topologies
 from topologies.parts.parameters import Parameter
@@ -76,6 +79,8 @@ class Document:
     expect: tuple[Bound, ...] = ()
     chosen: set[str] = field(default_factory=set)
     """The last parts of the keys that the user has changed."""
+    _own_protocols: set[str] = field(default_factory=set)
+    """The names of the protocols that the grid has or had."""
 
     def is_default(self, name: str) -> bool:
         """Whether a value is that of a shipped experiment, and not the user's."""
@@ -111,6 +116,21 @@ class Document:
                 options.pop(option, None)
         owners.setdefault(name or DEFAULT, {})[option] = value
 
+    def _choose(self, key: str, value: Any) -> None:
+        """Assigns a value that the user typed."""
+        self.chosen.add(key.rpartition(".")[2])
+        if re.fullmatch(r"faults\.\d+\.profile", key):
+            paths = [str(self._path("profile", str(each)).absolute()) for each in as_list(value)]
+            value = paths if isinstance(value, list) else paths[0]
+        self.assign(key, value)
+
+    def _path(self, key: str, name: str) -> Path:
+        """A typed path starts in the current folder, and a path in the file beside that file.
+        The other folder is tried second."""
+        here = text.user_path(name)
+        places = (here, self.folder / here) if key in self.chosen else (self.folder / here, here)
+        return next(filter(os.path.isfile, places), places[0])
+
     def kind(self, key: str) -> type:
         """The type of a key's value. Raises `UsageError` for an unknown key."""
         table, _, rest = self._full(key).partition(".")
@@ -135,16 +155,24 @@ class Document:
         the sizes do not move them to others."""
         for key, value in self.run.items():
             if isinstance(value, dict) and not isinstance(value, BySize):
-                for owner in value:
-                    known = (DEFAULT, PROGRAM, *catalog.known())
-                    if owner not in (*known, *self.names("protocol")):
-                        raise UsageError(
-                            f"{self.source}: [run] {key}: unknown protocol {owner};"
-                            f" {suggest_names(owner, known)}"
-                        )
-                self.run[key] = {owner: self._pair(key, value[owner]) for owner in value}
+                self.run[key] = {
+                    self._owner(key, name): self._pair(key, value[name]) for name in value
+                }
             else:
                 self.run[key] = self._pair(key, value)
+
+    def _owner(self, key: str, name: str) -> str:
+        """Checks a key of a table in [run]. A user's protocol may stand there by name or path."""
+        known = (DEFAULT, PROGRAM, *catalog.known())
+        if name in known:
+            return name
+        own = {source: catalog.load(source).name for source in self.names("protocol")}
+        self._own_protocols |= {*own.values()}
+        owner = own.get(name) or own.get(_beside(self, name), name)
+        if owner not in self._own_protocols:
+            hint = suggest_names(name, {*known, *own.values()})
+            raise UsageError(f"{self.source}: [run] {key}: unknown protocol {name}; {hint}")
+        return owner
 
     def _pair(self, key: str, value: Any) -> Any:
         if not isinstance(value, list):
@@ -179,6 +207,10 @@ class Document:
             keys += [f"faults.{place}.{name}" for name in (record.fields if record else ())]
         if key in keys:
             return key
+        if owned := re.fullmatch(r"(protocol|topology)\.(.+)\.(\w+)", key):
+            beside = f"{owned[1]}.{_beside(self, owned[2])}.{owned[3]}"
+            if beside in keys:
+                return beside
         short = [known for known in keys if known.count(".") == 1]
         homes = [known for known in short if known.partition(".")[2] == key]
         if len(homes) == 1:
@@ -275,16 +307,14 @@ def read(name: str, variant: str) -> Document:
     document.folder = path.parent
     document.protocol = _owners(tables.get("protocol", {}))
     document.topology = _owners(tables.get("topology", {}))
-    _find_networks(document)
+    _find_files(document)
     _check_owners(document)
     document.pair_lists()
     for kind in VARIANTS:
         changed = kind == variant or (kind, variant) == ("default", "full")
         for key, value in _flat(tables.get(kind, {})):
-            if owned := re.fullmatch(r"topology\.(.+)\.(\w+)", key):
-                key = f"topology.{_beside(document, owned[1])}.{owned[2]}"
             home = document._full(key)  # mistakes in the other variants are reported too
-            if home == "grid.topology":
+            if home in ("grid.topology", "grid.protocol"):
                 value = _beside(document, value)
             if changed:
                 document.assign(home, value)
@@ -341,21 +371,38 @@ def _head(source: str, path: Path, table: Mapping[str, Any]) -> Document:
     return Document(source, name, table.get("description", ""), claims, variants, simulated)
 
 
-def _find_networks(document: Document) -> None:
-    """Looks for graphs and tables beside the experiment file first."""
-    if "topology" in document.grid:
-        document.grid["topology"] = _beside(document, document.grid["topology"])
-    document.topology = {_beside(document, name): own for name, own in document.topology.items()}
+def _find_files(document: Document) -> None:
+    """Looks for protocols, programs and topologies beside the experiment file first."""
+    for kind in ("protocol", "topology"):
+        if kind in document.grid:
+            document.grid[kind] = _beside(document, document.grid[kind])
+        owners = getattr(document, kind).items()
+        setattr(document, kind, {_beside(document, name): own for name, own in owners})
 
 
 def _beside(document: Document, named: Any) -> Any:
-    """A topology or a list of them, with the paths of the data files beside the experiment."""
+    """A name or a list of them, with the paths of the files beside the experiment."""
     if isinstance(named, list):
         return [_beside(document, each) for each in named]
-    is_data = isinstance(named, str) and topologies.is_data(named)
-    if is_data and document.folder != Path() and (document.folder / named).is_file():
-        return str(document.folder / named)
-    return named
+    if not isinstance(named, str):
+        return named
+    if named.startswith(prefix := f"{MAELSTROM}:"):
+        with suppress(ValueError):  # reading the command reports an open quotation
+            words = shlex.split(named.removeprefix(prefix))
+            if (paths := [_file_beside(document, word) for word in words]) != words:
+                return prefix + shlex.join(paths)
+    is_file = topologies.is_file(named) or named.lower().endswith(".toml")
+    return _file_beside(document, named) if is_file else named
+
+
+def _file_beside(document: Document, name: str) -> str:
+    path = document.folder / name
+    if not os.path.isfile(path) or (os.path.isfile(name) and path.samefile(name)):
+        return name
+    if os.path.isfile(name):
+        note = f"{document.source}: {name} means {path}, not the file in the current folder"
+        warnings.warn(note, Notice, stacklevel=1)
+    return str(path)
 
 
 def _known(

@@ -16,15 +16,14 @@ from pathlib import Path
 from types import MappingProxyType
 from typing import Any
 
-from agents import _edge_list
 from agents.api import Protocol
 from agents.options import OptionError, describe, make
 from testbed.errors import Notice, PluginWarning, UsageError
-from testbed.experiment import _large_payloads, experiment_file, faults, plugin_index
+from testbed.experiment import _defaults, _large_payloads, experiment_file, faults, plugin_index
 from testbed.experiment.cells import Cell, Experiment, build_graph
 from testbed.experiment.experiment_file import DEFAULT, Document, as_list
 from testbed.experiment.faults import Fault, sampling
-from testbed.experiment.files import text
+from testbed.experiment.files import _overlays, text
 from testbed.experiment.programs import catalog as programs
 from testbed.experiment.programs.description import Program, check_commands
 from testbed.experiment.settings import MOST_PAYLOAD, Grid, RunSettings, check_type, make_settings
@@ -76,8 +75,7 @@ def load(
             # A script's arguments are one text, also `5` and `star,5`.
             is_text = name_of_key == "arguments" and tables.kind(key.strip()) is str
             plain = is_text and not value.startswith(("[", '"'))
-            tables.assign(key.strip(), value if plain else experiment_file.from_text(value))
-            tables.chosen.add(name_of_key)
+            tables._choose(key.strip(), value if plain else experiment_file.from_text(value))
         if repeats is not None:
             tables.assign("run.repeats", repeats)
         asked = {key: value for key, value in tables.run.items() if value != shipped.get(key)}
@@ -143,7 +141,7 @@ def _check_topologies(names: Sequence[str]) -> None:
     """Refuses two topologies of one name, for the same reason."""
     sources: dict[str, str] = {}
     for name in names:
-        stem = Path(name).stem if catalog.is_file(name) else name
+        stem = _short_name(name)
         if (other := sources.setdefault(stem, name)) != name:
             raise GraphError(f"topologies {other} and {name} are both called {stem}; rename a file")
 
@@ -174,7 +172,7 @@ def _warn_of_unused(cells: Sequence[Cell], topologies: Sequence[str]) -> None:
         asking = [
             cell
             for cell in sorted(cells, key=lambda cell: cell.nodes)
-            if cell.topology == Path(name).stem and cell.parameters.get(key)
+            if cell.topology == _short_name(name) and cell.parameters.get(key)
         ]
         # A Topo of Mininet lacks `core_up`, and its `core` is the name of a router.
         if not asking or (key != "links" and "core_up" not in asking[0].parameters):
@@ -239,36 +237,13 @@ def _keep_sizes(tables: Document, settings: Sequence[str]) -> None:
     """Drops the sizes of the experiment if `settings` chose topologies with sizes of their own."""
     chosen = {setting.partition("=")[0].strip().removeprefix("grid.") for setting in settings}
     replaced = "topology" in chosen and "nodes" not in chosen
-    if replaced and all(map(_has_own_size, tables.names("topology"))):
+    if replaced and all(map(_defaults.has_own_size, tables.names("topology"))):
         tables.grid.pop("nodes", None)
 
 
-def _has_own_size(topology: str) -> bool:
-    return getattr(catalog.builder(topology), "fixed", False)
-
-
-def _lowered(tables: Document, grid: Grid, options: dict[str, Any]) -> dict[str, Any]:
-    """The options, with our own defaults lowered if a user's network has too few hosts for them."""
-    if not _has_own_size(grid.topology):
-        return options
-    lowered, others = dict(options), grid.nodes - 1
-    for info in experiment_file.describe_owner("protocol", grid.protocol):
-        value = options.get(info.name, info.default)
-        ours = info.name not in options or tables.is_default(info.name)
-        if (
-            info.name in ("fan_out", "neighbours")
-            and ours
-            and type(value) is int
-            and value > others
-        ):
-            lowered[info.name] = others
-            _warn_of_lowering(info.name, value, others, grid)
-    return lowered
-
-
-def _warn_of_lowering(key: str, old: int, new: int, grid: Grid) -> None:
-    because = f"{Path(grid.topology).stem} has {grid.nodes} hosts"
-    warnings.warn(f"{key} is lowered from {old} to {new}, because {because}", Notice, stacklevel=1)
+def _short_name(topology: str) -> str:
+    """`./nets/geant.gml.gz` is geant."""
+    return text._unpacked_name(topology).stem
 
 
 def _use_protocols(tables: Document, protocols: Sequence[str]) -> None:
@@ -316,23 +291,23 @@ def _cells(tables: Document, network: bool) -> Iterator[Cell]:
     fault_sets = tables.fault_sets()
     index = itertools.count()
     for point in itertools.product(*(axes[axis] for axis in order)):
+        protocol, topology = point[:2]
         within = (
-            _product(own["protocol", point[0]]),
-            _product(own["topology", point[1]]),
+            _product(own["protocol", protocol]),
+            _product(own["topology", topology]),
             fault_sets,
-            axes["nodes"],
         )
         made = []
-        for options, parameters, chosen, nodes in itertools.product(*within):
-            if "nodes" not in tables.grid:
-                nodes = catalog.own_size(point[1], parameters) or nodes
-            grid = make_settings(Grid, {**dict(zip(order, point, strict=True)), "nodes": nodes})
-            fitting = _lowered(tables, grid, options)
-            if fitting != options and (fitting, parameters, chosen) in made:
-                continue
-            made.append((fitting, parameters, chosen))
-            if not experiment_file.left_out(tables, grid.protocol, grid.nodes):
-                yield _cell(tables, next(index), grid, fitting, parameters, chosen, network)
+        for options, given, chosen in itertools.product(*within):
+            parameters = _defaults.parameters(tables, topology, given)
+            for nodes in _defaults.sizes(tables, protocol, options, topology, parameters, network):
+                grid = make_settings(Grid, {**dict(zip(order, point, strict=True)), "nodes": nodes})
+                if experiment_file.left_out(tables, protocol, nodes):
+                    continue
+                fitting = _defaults.options(tables, grid, options)
+                if fitting == options or (fitting, parameters, chosen, nodes) not in made:
+                    made.append((fitting, parameters, chosen, nodes))
+                    yield _cell(tables, next(index), grid, fitting, parameters, chosen, network)
 
 
 def _check_number(
@@ -406,8 +381,8 @@ def _cell(
     }
     settings = make_settings(RunSettings, run)
     too_many = settings.sources.isdecimal() and int(settings.sources) > grid.nodes
-    if too_many and tables.is_default("sources") and _has_own_size(grid.topology):
-        _warn_of_lowering("sources", int(settings.sources), grid.nodes, grid)
+    if too_many and tables.is_default("sources"):
+        _defaults.warn_of_lowering("sources", int(settings.sources), grid.nodes, grid)
         settings = replace(settings, sources=str(grid.nodes))
     if program is not None:
         settings = _of_program(program, settings, faults)
@@ -418,7 +393,7 @@ def _cell(
         protocol=plugin.name,
         protocol_source=grid.protocol if shipped else source,
         options=asdict(made),
-        topology=Path(name).stem if own else name,
+        topology=_short_name(name),
         parameters=filled,
         nodes=grid.nodes,
         loss_ratio=grid.loss_ratio,
@@ -428,7 +403,9 @@ def _cell(
         network=manifest_json.to_text(build_graph(name, *sized, tuple(filled.items())))
         if own
         else "",
-        overlay=_overlay(tables.folder, settings.overlay, grid.nodes) if settings.overlay else "",
+        overlay=_overlay(tables._path("overlay", settings.overlay), grid.nodes)
+        if settings.overlay
+        else "",
     )
     cell.run.check(cell.nodes)
     if cell.overlay and not plugin.protocol.OVERLAY:
@@ -462,22 +439,15 @@ def _cell(
     return cell
 
 
-def _overlay(folder: Path, name: str, nodes: int) -> str:
+def _overlay(path: Path, nodes: int) -> str:
     """The text of an edge list, checked. Raises `OptionError`."""
-    path = folder / text.user_path(name)
-    try:
-        edges = text.read(path)
-        neighbours = _edge_list.parse(edges, nodes)
-    except OSError as error:
-        raise OptionError(f"overlay {path}: {error.strerror}; name an edge list") from None
-    except ValueError as error:
-        raise OptionError(f"overlay {path}: {error}") from None
-    if () in neighbours:
+    overlay = _overlays.read(path)
+    if overlay.nodes != nodes:
         raise OptionError(
-            f"overlay {path}: node {neighbours.index(())} of {nodes} has no edge; give it one, or "
-            "set nodes to the size of the overlay"
+            f"overlay {path}: its edges join {overlay.nodes} nodes, but nodes = {nodes}; give each "
+            f"node an edge, or set nodes = {overlay.nodes}"
         )
-    return edges
+    return overlay.edges
 
 
 def _of_program(program: Program, run: RunSettings, faults: Sequence[Fault]) -> RunSettings:

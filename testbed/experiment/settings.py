@@ -112,7 +112,7 @@ class RunSettings:
     )
     overlay: str = option(
         "",
-        help="file with the edges of the overlay, two node numbers a line, for gossipsub, "
+        help="file with the edges of the overlay, two nodes a line, for gossipsub, "
         "hyparview and plumtree; without it, each run draws a new overlay",
     )
     agents: str = option(

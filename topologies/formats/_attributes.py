@@ -20,19 +20,40 @@ from topologies.parts.impairments import FIELDS, field_value
 Attributes = Mapping[str, Any]
 """By their names in lower case."""
 
-MS = {"ns": 1e-6, "us": 1e-3, "\u03bcs": 1e-3, "ms": 1.0, "s": 1e3, "sec": 1e3}
-_PREFIXES = {"": 1, "k": 1e3, "m": 1e6, "g": 1e9, "t": 1e12, "ki": 2**10, "mi": 2**20, "gi": 2**30}
-_MBIT = {
+_SECONDS = {"ns": "nano", "us": "micro", "ms": "milli", "s": ""}
+MS = {"\u03bcs": 1e-3} | {
+    unit: 1000.0**power
+    for power, (short, prefix) in enumerate(_SECONDS.items(), -2)
+    for unit in (short, f"{short}ec", f"{short}ecs", f"{prefix}second", f"{prefix}seconds")
+}
+_LONG_MS = {
+    **dict.fromkeys(("m", "min", "mins", "minute", "minutes"), 60e3),
+    **dict.fromkeys(("h", "hr", "hrs", "hour", "hours"), 3600e3),
+}
+"""Not in `MS`, because `min` in a heading is the minimum."""
+_PREFIXES = {"": 1} | {
+    prefix: base**power
+    for power, name in enumerate(("kilo", "mega", "giga", "tera"), 1)
+    for base, prefixes in ((1000, (name, name[0])), (1024, (f"{name[:2]}bi", f"{name[0]}i")))
+    for prefix in prefixes
+}
+MBIT = {
     prefix + unit: factor / 1e6
     for prefix, factor in _PREFIXES.items()
     for unit in ("bit", "bits", "bit/s", "bps")
 }
 _AMOUNT = re.compile(r"([-+]?(?:\d+\.?\d*|\.\d+)(?:e[-+]?\d+)?)\s*(\D*)")
 
-_ALIASES = {"latency_ms": "delay_ms", "packet_loss": "loss_ratio"}
+_ALIASES = {"latency_ms": "delay_ms", "packet_loss": "loss_ratio", "packetloss": "loss_ratio"}
 _DELAYS = ("latency", "delay")
 OF_EDGES = frozenset((*FIELDS, *_ALIASES, *_DELAYS))
 """The attributes that `impairment` reads."""
+OF_DELAYS = ("delay_ms", "latency_ms", *_DELAYS)
+LENGTHS = ("length_km", "dist")
+"""TopoHub calls the length in km `dist`."""
+DEGREES = ("longitude", "lon", "latitude", "lat")
+OF_RATES = re.compile(r"rate_mbit|(host_bandwidth_|bandwidth_?)(up|down)")
+"""The attributes of nodes that set the rates of their hosts."""
 
 _RESERVED = re.compile(r"[hs]\d+|up")
 """Hosts, subnets and the link to a router's parent have these names."""
@@ -80,7 +101,7 @@ def impairment(edge: Attributes) -> dict[str, Any]:
         if key in edge and "delay_ms" not in found:
             # A bare number means seconds to Shadow, microseconds to Mininet, and ms to most people.
             remedy = 'give a time with its unit, such as "10 ms", or call the attribute delay_ms'
-            found["delay_ms"] = amount(key, edge[key], MS, remedy)
+            found["delay_ms"] = amount(key, edge[key], MS | _LONG_MS, remedy)
     return found
 
 
@@ -93,7 +114,7 @@ def coordinates(node: Attributes) -> tuple[float, float] | None:
 
 
 def _degrees(name: str, value: Any, most: int) -> float:
-    remedy = f"give degrees from -{most} to {most}"
+    remedy = f"give degrees from -{most} to {most}, or call places on a plane x and y"
     if (degrees := amount(name, value, {"": 1, "°": 1}, remedy, -most)) > most:
         raise GraphError(f"{name} = {value!r}: {remedy}")
     return degrees
@@ -147,7 +168,9 @@ def _rate(node: Attributes, direction: str) -> Impairment | None:
     for key in (f"host_bandwidth_{direction}", f"bandwidth_{direction}"):
         if key in node:
             remedy = 'give a rate with its unit, such as "50 Mbit"'
-            return Impairment(rate_mbit=amount(key, node[key], _MBIT, remedy))
+            return Impairment(rate_mbit=amount(key, node[key], MBIT, remedy))
+    if (key := f"bandwidth{direction}") in node:  # Shadow 1 counts KiB a second
+        return Impairment(rate_mbit=number(key, node[key]) * 8 * MBIT["kibit"])
     if "rate_mbit" in node:
         return Impairment(rate_mbit=number("rate_mbit", node["rate_mbit"]))
     return None

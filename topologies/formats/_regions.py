@@ -15,11 +15,9 @@ from statistics import median
 
 import networkx as nx
 
+from topologies.formats import _limits
 from topologies.formats._attributes import some
-from topologies.graph import PERFECT, Edge, GraphError, Impairment, Mesh
-
-MOST_REGIONS = 200
-"""So many regions have 19,900 links."""
+from topologies.graph import PERFECT, Edge, Impairment, Mesh
 
 WITHIN_MS = 0.5
 """One way between two hosts of a region, if the file has this delay for no region."""
@@ -32,7 +30,7 @@ def join(mesh: Mesh, ways: Ways, notes: list[str], *, shortest: bool) -> Mesh:
     """Gives the mesh its links, and its sites their delays. With `shortest`, a faster path through
     other regions replaces an entry of `ways`, as it does in Shadow."""
     names = [router.name for router in mesh.routers]
-    check_number(len(names))
+    _limits.check_regions(len(names))
     paths = _between(names, ways, notes, shortest)
     inner = _within(names, ways, notes)
     # A path to another region has a host's link at each end, so it cannot be better than those.
@@ -68,11 +66,6 @@ def join(mesh: Mesh, ways: Ways, notes: list[str], *, shortest: bool) -> Mesh:
     ]
     edges = [Edge(a, b, rest(a, b), rest(b, a)) for a, b in combinations(names, 2)]
     return replace(mesh, edges=edges, sites=sites, routing="direct")
-
-
-def check_number(regions: int) -> None:
-    if regions > MOST_REGIONS:
-        raise GraphError(f"{regions} regions, and each pair is a link; give at most {MOST_REGIONS}")
 
 
 def _between(names: list[str], ways: Ways, notes: list[str], shortest: bool) -> Ways:

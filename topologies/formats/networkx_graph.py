@@ -17,18 +17,17 @@ from xml.etree import ElementTree
 
 import networkx as nx
 
-from topologies.formats import _attributes, _geography, _regions
-from topologies.formats._attributes import Attributes, some, within
+from topologies.formats import _attributes, _geography, _limits, _plane, _regions
+from topologies.formats._attributes import DEGREES, LENGTHS, Attributes, some, within
 from topologies.graph import MOST_ROUTERS, Edge, GraphError, Impairment, Mesh, Router
 
-MOST_EDGES = _regions.MOST_REGIONS**2
+MOST_EDGES = _limits.MOST_EDGES
 
-_LENGTHS = ("length_km", "dist")
-"""TopoHub calls the length in km `dist`."""
 _DESCRIPTIVE = ("id", "key", "label", "description", "linklabel", "linknote", "linktype")
 _GML_PARTS = re.compile(r'"[^"]*"|#.*|(\bgraph\s*\[)|(?<![\w.])(\d+)(?=[eE][-+]?\d)')
 
 _Arc = tuple[str, str, Attributes]
+_Places = Mapping[Any, tuple[float, float]]
 
 
 def parse_gml(text: str) -> nx.Graph:
@@ -36,11 +35,13 @@ def parse_gml(text: str) -> nx.Graph:
         # The Zoo does not declare its parallel edges, and networkx would read 1e-3 as 1.
         return part[0] + (" multigraph 1 " if part[1] else ".0" if part[2] else "")
 
+    _limits.check_text("GML", text)
     with _parsing("GML"):
         return nx.parse_gml(_GML_PARTS.sub(mended, text), label=None)
 
 
 def parse_graphml(text: str) -> nx.Graph:
+    _limits.check_text("GraphML", text)
     with _parsing("GraphML"):
         root = ElementTree.fromstring(text.strip())
         # networkx would let parallel edges with the same id replace each other.
@@ -85,12 +86,22 @@ def _texts(graph: nx.Graph, kind: str, own: Mapping[Any, Any]) -> dict[str, str]
 
 def read(graph: nx.Graph, notes: list[str], *, measured: bool = False) -> Mesh:
     """With `measured`, the nodes are regions, and an edge holds even if a detour is faster."""
-    if not 1 <= len(graph) <= MOST_ROUTERS:
-        raise GraphError(f"has {len(graph):,} nodes; give 1 to {MOST_ROUTERS:,}")
-    if len(graph.edges) > MOST_EDGES:
-        raise GraphError(f"has {len(graph.edges):,} edges; give at most {MOST_EDGES:,}")
+    if not graph:
+        raise GraphError(f"has 0 nodes; give 1 to {MOST_ROUTERS:,}")
+    _limits.check_graph(len(graph), len(graph.edges))
     nodes = {key: _texts(graph, "node", node) for key, node in graph.nodes(data=True)}
-    routers = _connected(graph, _attributes.routers(nodes, notes), notes)
+    links = [(a, b, _texts(graph, "edge", edge)) for a, b, edge in graph.edges(data=True)]
+    if measured:
+        _note_zeros(graph, notes)
+    elif any("bandwidthup" in node or "bandwidthdown" in node for node in nodes.values()):
+        # Shadow 1 has latencies in ms, and takes no detours in a complete graph.
+        for _, _, edge in links:
+            if edge.get("latency", "")[-1:].isdigit():
+                edge["latency"] += " ms"
+        direct = str(graph.graph.get("preferdirectpaths")).lower() in ("true", "yes", "1")
+        measured = nx.number_of_selfloops(graph) > 0 and (direct or _is_complete(graph))
+    plane = _plane.places(nodes, links, notes)
+    routers = _connected(graph, _routers(nodes, plane, notes), notes)
     named = {router.name: nodes[key] for key, router in routers.items()}
     if foreign := [
         name
@@ -101,11 +112,12 @@ def read(graph: nx.Graph, notes: list[str], *, measured: bool = False) -> Mesh:
     sites, hosts = _attributes.sites(named)
     mesh = Mesh([*routers.values()], (), sites, hosts=hosts)
     arcs: list[_Arc] = [
-        (routers[a].name, routers[b].name, _texts(graph, "edge", edge))
-        for a, b, edge in graph.edges(data=True)
-        if a in routers
+        (routers[a].name, routers[b].name, edge) for a, b, edge in links if a in routers
     ]
-    ways = _ways(arcs, _impairments(mesh, arcs, notes), graph.is_directed(), notes)
+    degrees = {
+        router.name: router.position for router in mesh.routers if router.position and not plane
+    }
+    ways = _ways(arcs, _impairments(degrees, arcs, notes), graph.is_directed(), notes)
     _note_unread(arcs, notes)
     _note_impaired_nodes(named, notes)
     loops = [a for a, b in ways if a == b]
@@ -115,6 +127,25 @@ def read(graph: nx.Graph, notes: list[str], *, measured: bool = False) -> Mesh:
         notes.append(f"self-loops without a delay are left out: {some(loops)}")
     edges = [Edge(a, b, ways[a, b], ways[b, a]) for a, b in sorted(ways) if a < b]
     return replace(mesh, edges=edges)
+
+
+def _is_complete(graph: nx.Graph) -> bool:
+    return all(len({node, *nx.all_neighbors(graph, node)}) == len(graph) for node in graph)
+
+
+def _note_zeros(graph: nx.Graph, notes: list[str]) -> None:
+    if zeros := [f"{a} to {b}" for a, b, ms in graph.edges.data("delay_ms") if a != b and ms == 0]:
+        notes.append(f"0 is taken as no delay, not as a missing time: {some(zeros)}")
+
+
+def _routers(
+    nodes: Mapping[Any, Attributes], plane: _Places, notes: list[str]
+) -> dict[Any, Router]:
+    if not plane:
+        return _attributes.routers(nodes, notes)
+    unplaced = {key: {**node, **dict.fromkeys(DEGREES)} for key, node in nodes.items()}
+    routers = _attributes.routers(unplaced, notes)
+    return {key: replace(router, position=plane.get(key)) for key, router in routers.items()}
 
 
 def _connected(graph: nx.Graph, routers: dict[Any, Router], notes: list[str]) -> dict[Any, Router]:
@@ -128,9 +159,8 @@ def _connected(graph: nx.Graph, routers: dict[Any, Router], notes: list[str]) ->
     return {key: router for key, router in routers.items() if key in largest}
 
 
-def _impairments(mesh: Mesh, arcs: list[_Arc], notes: list[str]) -> list[Impairment]:
+def _impairments(known: _Places, arcs: list[_Arc], notes: list[str]) -> list[Impairment]:
     """Of each arc. Its delay is its own, or that of its length, or that of its ends' distance."""
-    known = {router.name: router.position for router in mesh.routers if router.position}
     joined = nx.from_edgelist(arc[:2] for arc in arcs)
     points = _geography.locate(joined, known) if len(known) > 1 else {}
     found, located, unknown, by_km = [], set(), [], False
@@ -138,7 +168,7 @@ def _impairments(mesh: Mesh, arcs: list[_Arc], notes: list[str]) -> list[Impairm
         with within(f"edge {a}-{b}"):
             fields = _attributes.impairment(edge)
             if "delay_ms" not in fields and a != b:
-                km = next((_attributes.number(k, edge[k]) for k in _LENGTHS if k in edge), None)
+                km = next((_attributes.number(k, edge[k]) for k in LENGTHS if k in edge), None)
                 if km is None and points:
                     km = _geography.distance_km(points[a], points[b])
                     located |= {a, b}
@@ -181,7 +211,7 @@ def _ways(
 
 def _note_unread(arcs: list[_Arc], notes: list[str]) -> None:
     """Names the numbers of edges that have no effect, such as `weight` or the Zoo's speeds."""
-    known = {*_attributes.OF_EDGES, *_LENGTHS, *_DESCRIPTIVE}
+    known = {*_attributes.OF_EDGES, *LENGTHS, *_DESCRIPTIVE}
     unread = {
         key
         for _, _, edge in arcs
@@ -197,12 +227,16 @@ def _note_unread(arcs: list[_Arc], notes: list[str]) -> None:
 
 def _note_impaired_nodes(nodes: Mapping[str, Attributes], notes: list[str]) -> None:
     """Names the impairments of nodes. Their other numbers, such as ids, only describe them."""
-    impairments = {*_attributes.OF_EDGES, "loss", "jitter", "bw", "bandwidth"} - {"rate_mbit"}
+    impairment = "|".join(
+        (*_attributes.OF_EDGES, "loss|jitter|bw|bandwidth|capacity|uplink|downlink")
+    )
     unread = {
         key
         for node in nodes.values()
         for key, text in node.items()
-        if key in impairments and re.match(r"[0.]*[1-9]", text)
+        if re.search(impairment, key)
+        and not _attributes.OF_RATES.fullmatch(key)
+        and re.match(r"[0.]*[1-9]", text)
     }
     if unread:
         notes.append(

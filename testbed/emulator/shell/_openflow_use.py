@@ -32,7 +32,8 @@ def _uses(path: Path, folder: Path, seen: set[Path]) -> Iterator[str]:
         return
     is_python = path.suffix == ".py" or not seen
     seen.add(path)
-    with suppress(OSError, SyntaxError, ValueError):  # running the script reports these
+    # Running the script reports these errors.
+    with suppress(OSError, SyntaxError, ValueError, RecursionError, MemoryError):
         if is_python:
             yield from _in_python(ast.parse(path.read_bytes()), folder, seen)
         else:

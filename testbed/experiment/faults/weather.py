@@ -17,6 +17,7 @@ from __future__ import annotations
 
 import csv
 import math
+import re
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from functools import lru_cache
@@ -38,6 +39,9 @@ MOST_ROWS = 100_000
 """A day with one row a second, or three hours with ten. They take four seconds to read and check,
 and 90 MB."""
 
+_ROW = {".csv": r'\n"?(\w)', ".toml": r"(t)ime_s *="}
+"""Finds the rows of a file as it is usually written."""
+
 CLASSES = ("access", "access_up", "access_down", "core", "core_up", "core_down")
 
 
@@ -57,11 +61,14 @@ class Row:
 
 def load(where: str, path: Path) -> tuple[Row, ...]:
     """The rows of a file in the order of time. Raises `UsageError`, which names the row."""
-    kind = path.suffix.lower()
+    kind = text._unpacked_name(path).suffix.lower()
     if kind not in _READERS:
         raise UsageError(f"{where}: profile {path}: give a .csv or a .toml file")
     try:
-        tables = _READERS[kind](text.read(path))
+        source = text.read(path)
+        _check_number(len(re.findall(_ROW[kind], source.lstrip())))  # parsing takes far longer
+        tables = _READERS[kind](source)
+        _check_number(len(tables))
     except (OSError, csv.Error) as error:
         reason = error.strerror if isinstance(error, OSError) else error
         raise UsageError(f"{where}: profile {path}: {reason}; is it the file you mean?") from error
@@ -69,13 +76,16 @@ def load(where: str, path: Path) -> tuple[Row, ...]:
         raise UsageError(f"{where}: profile {path}: {error}") from error
     if not tables:
         raise UsageError(f"{where}: profile {path}: has no rows; see docs/guides/faults.md")
-    if len(tables) > MOST_ROWS:
-        raise UsageError(
-            f"{where}: profile {path}: {len(tables):,} rows; at most {MOST_ROWS:,} are "
-            "possible; leave out those after the end of a run"
-        )
     rows = [_row(f"{where}: {path.name}, row {number}", each) for number, each in tables]
     return tuple(sorted(rows, key=lambda row: row.time_s))
+
+
+def _check_number(rows: int) -> None:
+    if rows > MOST_ROWS:
+        raise ValueError(
+            f"{rows:,} rows; at most {MOST_ROWS:,} are possible; leave out those after the end of "
+            "a run"
+        )
 
 
 def _from_toml(source: str) -> list[tuple[int, Any]]:

@@ -1,4 +1,4 @@
-"""Topologies from data: GraphML, GML, a CSV of round trips, or a networkx graph.
+"""Topologies from data: GraphML, GML, JSON, a CSV of links or round trips, or a networkx graph.
 
 They have the parameters of all topologies. Each assumption about the data is a `Notice`.
 """
@@ -19,7 +19,7 @@ from typing import Annotated, Any
 from testbed.errors import Notice, suggest_names
 from testbed.experiment.files import spreadsheet, text
 from topologies import catalog
-from topologies.formats import networkx_graph, round_trips
+from topologies.formats import _node_link, networkx_graph, round_trips
 from topologies.graph import (
     PERFECT,
     Domain,
@@ -49,21 +49,26 @@ def find(name: str) -> Callable[..., Graph]:
 @lru_cache(maxsize=16)
 def _read(path: Path, _changed_ns: int, _reading: int) -> Callable[..., Graph]:
     notes: list[str] = []
+    plain = text._unpacked_name(path)
     try:
-        match path.suffix.lower():
+        match plain.suffix.lower():
             case ".csv" | ".tsv":
-                mesh = round_trips.read(spreadsheet.cells(text.read(path)), notes)
+                mesh = round_trips.read(spreadsheet._rows(text.read(path)), notes)
             case ".gml":
                 mesh = networkx_graph.read(networkx_graph.parse_gml(text.read(path)), notes)
             case ".graphml" | ".xml":
                 mesh = networkx_graph.read(networkx_graph.parse_graphml(text.read(path)), notes)
+            case ".json":
+                mesh = networkx_graph.read(_node_link.parse(text.read(path)), notes)
             case other:
-                raise GraphError(f"{other} is not read; save it as plain GraphML, GML or CSV")
+                raise GraphError(
+                    f"{other or path.name} is not read; save it as .graphml, .gml, .json or .csv"
+                )
     except OSError as error:
         raise GraphError(f"{path.name}: {error.strerror}; make the file readable") from None
     except (ValueError, csv.Error) as error:
         raise GraphError(f"{path.name}: {error}") from None
-    return _builder(replace(mesh, name=path.stem), notes, path.name)
+    return _builder(replace(mesh, name=plain.stem), notes, path.name)
 
 
 def of_networkx(graph: Any) -> Callable[..., Graph]:

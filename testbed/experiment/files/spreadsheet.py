@@ -11,8 +11,8 @@ from __future__ import annotations
 import csv
 import io
 import re
-from collections.abc import Iterator, Sequence
-from itertools import pairwise
+from collections.abc import Iterable, Iterator, Sequence
+from itertools import chain, islice, pairwise
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
@@ -23,7 +23,17 @@ SEPARATORS = ",;\t|"
 _TOLD = re.compile(r'"?sep=(.)"?\r?\n', re.IGNORECASE)
 """A first line by which Excel names the separator."""
 _NUMBER = re.compile(r"[-+]?[\d.,]+(?:e[-+]?\d+)?", re.IGNORECASE)
-_THOUSANDS = re.compile(r"[-+]?[1-9]\d{0,2}(?:,\d{3})+(?:\.\d*)?")
+_UNIT = r"(?: ?%| ?[mun\u00b5\u03bc]?s| ?km| ?[kmg]b[a-z/]+)?"
+_GROUPED = r"[1-9]\d{0,2}(?:[.,]\d{3}){1,2}"
+_THOUSANDS = re.compile(rf"[-+]?{_GROUPED}{_UNIT}", re.IGNORECASE)
+_MARKED = re.compile(
+    rf"[-+]?(?:\d*[.,]\d+(?:e[-+]?\d+)?|{_GROUPED}(?:[.,]\d\d?)?){_UNIT}", re.IGNORECASE
+)
+"""A number with a point or a comma, but no date such as 1.5.2024."""
+_MOST_COLUMNS = 16_384
+"""As in Excel."""
+_SAMPLE_ROWS, _SAMPLE_LETTERS = 50, 2000
+"""The corner of a table that shows its form."""
 
 Row = tuple[int, list[str]]
 """The number of a row, from 1 below the header, and its values."""
@@ -52,31 +62,41 @@ def parse(text: str, needed: Sequence[str]) -> list[tuple[int, dict[str, str]]]:
     header = [_name(cell) for cell in next(filter(any, read), [])]
     rows = [(number, cells) for number, cells in enumerate(read, 1) if any(cells)]
     _check(header, rows)
-    _point(rows, separator)
     return [
         # A row may end before the header does.
         (number, {name: each for name, each in zip(header, cells, strict=False) if each and name})
-        for number, cells in rows
+        for number, cells in _with_points(rows, separator)
     ]
 
 
 def cells(text: str) -> list[Row]:
     """The non-empty rows of a table of numbers whose header is not known, with the numbers of their
     lines. The separator is the one that yields the most numbers. Raises like `parse`."""
-    told = _TOLD.match(text)
-    lines = io.StringIO("\n" + text[told.end() :] if told else text, newline="").readlines()
+    return [*_rows(text)]
 
-    def numbers(separator: str) -> int:
-        parts = (part for line in lines[:50] if separator in line for part in line.split(separator))
-        return sum(bool(_NUMBER.fullmatch(part.strip(' "\r\nms'))) for part in parts)
+
+def _rows(text: str) -> Iterator[Row]:
+    """The rows of `cells` one by one, so that a reader can stop at its limit."""
+    told = _TOLD.match(text)
+    lines = io.StringIO("\n" + text[told.end() :] if told else text, newline="")
+    sample = [line[:_SAMPLE_LETTERS] for line in islice(lines, _SAMPLE_ROWS)]
+    lines.seek(0)
+
+    def fit(separator: str) -> tuple[int, int]:
+        split = [line.split(separator) for line in sample if separator in line]
+        numbers = (_NUMBER.fullmatch(part.strip(' "\r\nms%')) for part in chain(*split))
+        return sum(map(bool, numbers)), len(split)
 
     # The comma is tried last, because it also cuts a number out of `a;b;20,5`.
-    separator = told[1] if told else max(reversed(SEPARATORS), key=numbers)
+    separator = told[1] if told else max(reversed(SEPARATORS), key=fit)
     read = csv.reader(lines, delimiter=separator, skipinitialspace=True)
-    rows = [(read.line_num, row) for row in map(_stripped, read) if any(row)]
-    _point(rows, separator)
-    margin = min((next(at for at, cell in enumerate(row) if cell) for _, row in rows), default=0)
-    return [(line, row[margin:]) for line, row in rows]
+    rows = _with_points(
+        ((read.line_num, row) for row in map(_stripped, read) if any(row)), separator
+    )
+    head = [*islice(rows, _SAMPLE_ROWS)]
+    margin = min((next(at for at, cell in enumerate(row) if cell) for _, row in head), default=0)
+    for line, row in chain(head, rows):
+        yield line, row if any(row[:margin]) else row[margin:]
 
 
 def plain(text: str) -> str:
@@ -98,6 +118,8 @@ def write(table: pd.DataFrame, file: Path) -> None:
 
 
 def _stripped(cells: Sequence[str]) -> list[str]:
+    if len(cells) > _MOST_COLUMNS:
+        raise ValueError(f"a row has {len(cells):,} values; give at most {_MOST_COLUMNS:,}")
     return [cell.strip() for cell in cells]
 
 
@@ -129,29 +151,33 @@ def _check(header: Sequence[str], rows: Sequence[Row]) -> None:
                 )
 
 
-def _point(rows: Sequence[Row], separator: str) -> None:
-    """Replaces decimal commas by points. Raises `ValueError` if a comma could mean something
-    else."""
-    with_comma = [*_numbers(rows, ",")]
-    if not with_comma:
-        return
-    number, cell = with_comma[0]
-    # A spreadsheet separates by semicolons if decimals have commas.
-    if separator != ";" and all(_THOUSANDS.fullmatch(each) for _, each in with_comma):
-        raise ValueError(
-            f"row {number}: {cell!r}: the comma could separate thousands or decimals; write none"
-        )
-    for other, pointed in _numbers(rows, "."):
-        raise ValueError(
-            f"row {number} has {cell!r}, row {other} has {pointed!r}; write all decimals with a "
-            "point, and thousands without a mark"
-        )
-    for _, cells in rows:
-        cells[:] = [cell.replace(",", ".") if _NUMBER.fullmatch(cell) else cell for cell in cells]
-
-
-def _numbers(rows: Sequence[Row], mark: str) -> Iterator[tuple[int, str]]:
+def _with_points(rows: Iterable[Row], separator: str) -> Iterator[Row]:
+    """Replaces decimal commas by points. Raises `ValueError` if a mark could mean something else,
+    which may show only after the last row."""
+    first: dict[str, tuple[int, str]] = {}
+    # A spreadsheet separates by semicolons if decimals have commas, and thousands points.
+    doubtful, word, other = (".", "point", "comma") if separator == ";" else (",", "comma", "point")
+    surely_decimal = False
     for number, cells in rows:
-        for cell in cells:
-            if mark in cell and _NUMBER.fullmatch(cell):
-                yield number, cell
+        for at, cell in enumerate(cells):
+            if ("," in cell or "." in cell) and _MARKED.fullmatch(cell):
+                for mark in ",.":
+                    if mark in cell:
+                        first.setdefault(mark, (number, cell))
+                if len(first) > 1:
+                    examples = (
+                        f"row {row} has {value!r}" for _, (row, value) in sorted(first.items())
+                    )
+                    raise ValueError(
+                        f"{', '.join(dict.fromkeys(examples))}; write all decimals with a point, "
+                        "and thousands without a mark"
+                    )
+                surely_decimal = surely_decimal or not _THOUSANDS.fullmatch(cell)
+                cells[at] = cell.replace(",", ".")
+        yield number, cells
+    if doubtful in first and not surely_decimal:
+        number, cell = first[doubtful]
+        raise ValueError(
+            f"row {number}: {cell!r}: the {word} could separate thousands or decimals; write "
+            f"thousands without a mark, and decimals with a {other}"
+        )

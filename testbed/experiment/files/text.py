@@ -2,11 +2,15 @@
 
 Notepad and spreadsheets write such a mark, and some Windows programs write UTF-16. A file in the
 code page of one language has no mark. It is refused, because a guess could be wrong.
+Files may be packed by gzip or xz.
 """
 
 from __future__ import annotations
 
 import codecs
+import gzip
+import io
+import zlib
 from pathlib import Path
 
 _MARKS = {
@@ -16,10 +20,10 @@ _MARKS = {
     codecs.BOM_UTF16_LE: "UTF-16",
     codecs.BOM_UTF16_BE: "UTF-16",
 }
-
+_GZIP, _XZ = b"\x1f\x8b", b"\xfd7zXZ\0"
 
 MOST_BYTES = 20_000_000
-"""The largest file. 100,000 rows of ten numbers have half as many bytes."""
+"""The largest file, packed or unpacked. 100,000 rows of ten numbers have half as many bytes."""
 
 
 def user_path(name: str | Path) -> Path:
@@ -34,11 +38,31 @@ def read(path: Path) -> str:
     """The text of a file, without its mark. Raises `OSError`, or `ValueError` if it is not text."""
     with path.open("rb") as file:
         data = file.read(MOST_BYTES + 1)
+    if len(data) <= MOST_BYTES and data.startswith((_GZIP, _XZ)):
+        data = _unpack(data)
     if len(data) > MOST_BYTES:
         raise ValueError(
             f"is over {MOST_BYTES // 1_000_000} MB long; leave out what a run does not need"
         )
     return decode(data)
+
+
+def _unpacked_name(name: str | Path) -> Path:
+    """`net.gml.gz` is `net.gml`."""
+    path = Path(name)
+    return path.with_suffix("") if path.suffix.lower() in (".gz", ".xz") else path
+
+
+def _unpack(data: bytes) -> bytes:
+    """Stops one byte past the limit."""
+    import lzma  # a Python that was built without it can still read plain files
+
+    opener = gzip.open if data.startswith(_GZIP) else lzma.open
+    try:
+        with opener(io.BytesIO(data), "rb") as file:
+            return file.read(MOST_BYTES + 1)
+    except (OSError, EOFError, zlib.error, lzma.LZMAError) as error:
+        raise ValueError(f"cannot be unpacked: {error}; download or pack it again") from None
 
 
 def decode(data: bytes) -> str:

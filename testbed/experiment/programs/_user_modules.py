@@ -54,7 +54,8 @@ def _text(path: Path) -> bytes:
 def _imports(path: Path, package: str) -> Iterator[str]:
     """The names in a file that may be modules of the user, each after its packages."""
     names: list[str] = []
-    with suppress(SyntaxError, ValueError, ImportError):  # running the file reports these
+    # Running the file reports these errors.
+    with suppress(SyntaxError, ValueError, ImportError, RecursionError, MemoryError):
         for node in ast.walk(ast.parse(_text(path))):
             if isinstance(node, ast.Import):
                 names += (each.name for each in node.names)

@@ -1,5 +1,8 @@
 """Graphs and tables as topologies: the delays from host to host, and what users are told."""
 
+import gzip
+import json
+import lzma
 import warnings
 from itertools import pairwise
 
@@ -37,7 +40,7 @@ GRAPHML = """<graphml xmlns="http://graphml.graphdrawing.org/xmlns">
 def read(tmp_path):
     def read(suffix, content, **parameters):
         path = tmp_path / f"net.{suffix}"
-        path.write_text(content)
+        path.write_bytes(content if isinstance(content, bytes) else content.encode())
         catalog.forget_files()
         with warnings.catch_warnings(record=True, action="always") as notes:
             graph = catalog.build(str(path), **parameters)
@@ -161,9 +164,18 @@ def test_the_defaults_of_graphml_hold(read):
         ("gml", ZOO.replace("51.5074", "515"), "node London: latitude"),
         ("gml", "\n".join(nx.generate_gml(nx.empty_graph(2001))), "1 to 2,000"),
         ("graphml", GRAPHML.replace('target="B"', 'target="C"'), "'C' is declared 0 times"),
+        ("csv", "from;to;rtt_ms\na;b;1.200\nb;c;40", "'1.200': the point could separate"),
+        ("csv", "from,to,delay_ms,loss\na,b,5,1", "line 2: loss = '1': .* ratio or a percentage"),
+        ("csv", "from,to,bandwidth\na,b,100", "bandwidth = '100': give a rate with its unit"),
+        ("csv", "from,to,rtt_day,rtt_night\na,b,5,1", "2 columns of times"),
+        ("csv", "destination,a,b\na,1,10\nb,90,1", "could mean the rows or the columns"),
+        ("json", '{"nodes": [{"id": 1}], "links": [{"source": 1, "target": 2}]}', "target = '2'"),
+        ("json", "[]", "node_link_data"),
+        ("json", "[" * 100_000, "not valid JSON"),
+        ("gml.gz", gzip.compress(ZOO.encode(), mtime=0)[:-9], "cannot be unpacked"),
         ("xlsx", "", "save it as"),
     ],
-    ids=lambda value: value[:20],
+    ids=lambda value: str(value)[:20],
 )
 def test_a_wrong_file_is_refused_by_name(read, suffix, content, message):
     with pytest.raises(GraphError, match=rf"^net\.{suffix}: .*{message}"):
@@ -202,3 +214,107 @@ def test_a_networkx_graph_is_a_topology(tmp_path):
     assert result.runs["residue"].tolist() == [0.75, 0.75]
     with pytest.raises(UsageError, match="two graphs are called graph"):
         testbed.simulate("latency", topology=[grid, nx.path_graph(2)], **asked)
+
+
+LINKS = "source,target,delay_ms,loss_ratio,rate_mbit\na,b,10.5,0.3,1000\nb,c,20,0,\n"
+
+
+def test_a_list_of_links_is_a_network_of_routers(read):
+    graph, _ = read("csv", LINKS)
+    assert sorted(link.name for link in graph.links) == ["a-b", "b-c"]
+    assert between(graph, "c", "a") == (30.5, 0.3)
+    assert graph.link("a", "b").up.rate_mbit == 1000
+    both, _ = read("csv", LINKS + "b,a,1,0,")
+    assert [between(both, "a", "b"), between(both, "b", "a")] == [(10.5, 0.3), (1, 0)]
+    assert len(read("csv", "source,target\na,b\nb,c")[0].links) == 2
+
+
+@pytest.mark.parametrize(
+    "saved",
+    [
+        LINKS.replace(",", ";").replace(".", ","),
+        "From;To;Latency;Loss;Bandwidth\na;b;10,5 ms;30,0%;1 Gbps\nb;c;20 ms;0;",
+        "node1,node2,Delay (us),Loss (%),Capacity (Gbit/s)\na,b,10500,30,1\nb,c,20000,,",
+        ",src_router,dst_router,km,packet_loss,bw\n0,a,b,2100,0.3,1000\n1,b,c,4000,0,",
+    ],
+)
+def test_links_are_read_as_people_save_them(read, saved):
+    assert read("csv", saved)[0] == read("csv", LINKS)[0]
+
+
+@pytest.mark.parametrize(
+    ("table", "delay_ms", "note"),
+    [
+        ("from,to,avg_ms,rtt_stddev_ms\na,b,120,3", 60, "left out: rtt_stddev_ms"),
+        ("src,dst,min,avg\na,b,1,20\na,b,1,900\na,b,1,22", 11, "get the median: a to b"),
+        ("to \\ from (one way ms),a,b\na,1,10\nb,90,1", 90, "rows are the receivers"),
+        ("to \u2192 from \u2193 (one way ms),a,b\na,1,10\nb,90,1", 10, ""),
+        ("rtt_ms,a,b,Grand Total\na,2,40,21\nb,40,2,21\nAverage,21,21,21", 20, "margins"),
+        ("from;to;date;rtt_ms\na;b;01.05.2024;20,5", 10.25, "left out: date"),
+    ],
+)
+def test_the_time_between_two_regions(read, table, delay_ms, note):
+    graph, notes = read("csv", table)
+    assert (len(graph.routers), between(graph, "a", "b")) == (2, (delay_ms, 0))
+    assert note in notes
+
+
+def test_latencies_of_all_pairs_are_round_trips(read):
+    graph, notes = read("csv", "from,to,latency_ms\na,b,10\nb,c,10\na,c,90")
+    assert between(graph, "a", "c") == (45, 0) and "round trips" in notes
+
+
+@pytest.mark.parametrize(("suffix", "pack"), [("gz", gzip.compress), ("xz", lzma.compress)])
+def test_a_packed_file_is_the_same_network(read, suffix, pack):
+    assert read(f"gml.{suffix}", pack(SHADOW.encode()))[0] == read("gml", SHADOW)[0]
+
+
+@pytest.mark.parametrize("edges", ["edges", "links"])
+def test_node_link_json_is_the_same_network(read, edges):
+    data = nx.node_link_data(nx.parse_gml(SHADOW.replace("1e-2", "0.01")), edges=edges)
+    assert read("json", json.dumps(data))[0] == read("gml", SHADOW)[0]
+
+
+def test_plane_coordinates_only_serve_the_map(read):
+    plane = """graph [ node [ id 0 lon 100 lat 400 ] node [ id 1 lon 500 lat 400 ]
+    node [ id 2 lon 500 lat 200 ] edge [ source 0 target 1 dist 400 ]
+    edge [ source 1 target 2 dist 200 ] ]"""
+    graph, notes = read("gml", plane)
+    assert between(graph, "r0", "r2") == (3, 0) and "real km" not in notes
+    assert graph.router("r0").position == (0.2, 0.8)
+    assert "may not be real km" in read("gml", plane.replace("dist 200", "dist 9000"))[1]
+    bare = plane.replace("lon", "x").replace("lat", "y").replace("dist", "id")
+    assert between(read("gml", bare)[0], "r0", "r2") == (0, 0)
+
+
+def test_the_long_units_and_old_names_of_shadow(read):
+    long = SHADOW.replace(" ms", " milliseconds").replace("Mbit", "megabit")
+    assert read("gml", long.replace("Kibit", "kibibits"))[0] == read("gml", SHADOW)[0]
+    old = SHADOW.replace(' ms"', '"').replace("packet_loss", "packetloss")
+    graph, notes = read(
+        "gml", old.replace('host_bandwidth_up "50 Mbit"', "bandwidthup 125 packetloss 0.2")
+    )
+    assert [between(graph, "west", to) for to in ("middle", "east")] == [(30, 0.1), (90, 0)]
+    assert graph.hosts_of(graph.subnets_of("west")[0].name)[0].send.rate_mbit == pytest.approx(
+        1.024
+    )
+    assert "attributes of nodes are left out: packetloss;" in notes
+
+
+@pytest.mark.parametrize(
+    ("suffix", "head", "row", "message"),
+    [
+        ("gml", "graph [", "node [ id {} ]", "2,000 nodes"),
+        ("graphml", "<graphml><graph>", '<node id="{}"/>', "2,000 nodes"),
+        ("csv", "from,to,rtt_ms", "a,b{},20", "400 regions"),
+        ("csv", "from,to,delay_ms", "a,b{},20", "2,000 nodes"),
+    ],
+)
+def test_a_limit_is_found_before_the_broken_end_of_a_file(read, suffix, head, row, message):
+    with pytest.raises(GraphError, match=f"more than {message}"):
+        read(suffix, "\n".join([head, *map(row.format, range(2100)), '"1,5",1.5,<']))
+
+
+def test_unpacking_stops_at_the_limit(read):
+    with pytest.raises(GraphError, match="over 20 MB"):
+        read("gml.gz", gzip.compress(b" " * 1_000_000) * 10_000)

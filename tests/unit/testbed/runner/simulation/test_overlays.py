@@ -82,10 +82,10 @@ def test_a_flood_keeps_to_an_edge_list(tmp_path: Path, protocol: str) -> None:
 @pytest.mark.parametrize(
     ("edges", "protocol", "words"),
     [
-        (TWO_SQUARES + "7 8", "gossipsub", "line 11, '7 8': the nodes are 0..7"),
-        ("0 1 2.5", "gossipsub", "line 1, '0 1 2.5': write the numbers of two nodes"),
-        ("3 3", "gossipsub", "joins a node to itself"),
-        ("0 1", "gossipsub", "node 2 of 8 has no edge"),
+        (TWO_SQUARES + "7 8", "gossipsub", "join 9 nodes, but nodes = 8"),
+        ("0 1 2\n1 2", "gossipsub", "line 2, '1 2': write one edge a line"),
+        ("3 3", "gossipsub", "has no edge between two nodes"),
+        ("0 1", "gossipsub", "join 2 nodes, but nodes = 8"),
         (TWO_SQUARES, "push", "push cannot keep to overlay"),
     ],
 )

@@ -1,0 +1,135 @@
+"""Changes our defaults where they would contradict a value of the user, and says so.
+
+A default is a value of a shipped experiment, or one that the user's own file leaves out.
+"""
+
+from __future__ import annotations
+
+import warnings
+from collections.abc import Mapping, Sequence
+from pathlib import Path
+from typing import Any
+
+from agents.options import OptionError, describe, make
+from testbed.errors import Notice
+from testbed.experiment import experiment_file
+from testbed.experiment.cells import build_graph
+from testbed.experiment.experiment_file import Document, as_list
+from testbed.experiment.files import _overlays
+from testbed.experiment.programs import catalog as programs
+from testbed.experiment.settings import Grid, check_type
+from topologies import catalog
+from topologies.graph import GraphError
+
+_LARGER_SIZES = [2**power for power in range(2, 11)]
+"""Tried if all our sizes are too small. Two cores carry the last one."""
+
+
+def has_own_size(topology: str) -> bool:
+    return getattr(catalog.builder(topology), "fixed", False)
+
+
+def is_ours(tables: Document, key: str, values: Mapping[str, Any]) -> bool:
+    return key not in values or tables.is_default(key)
+
+
+def parameters(tables: Document, topology: str, values: dict[str, Any]) -> dict[str, Any]:
+    """A shipped topology gets as many subnets as `hosts_per_subnet` has numbers."""
+    listed = values.get("hosts_per_subnet")
+    if isinstance(listed, list) and not catalog.is_file(topology):
+        for each in catalog.parameters(topology):
+            if each.name in ("subnets", "leaves") and is_ours(tables, each.name, values):
+                return {**values, each.name: len(listed)}
+    return values
+
+
+def sizes(
+    tables: Document,
+    protocol: str,
+    options: Mapping[str, Any],
+    topology: str,
+    parameters: Mapping[str, Any],
+    network: bool,
+) -> list[Any]:
+    """The numbers of nodes for one point of the grid."""
+    listed = as_list(tables.grid.get("nodes", Grid().nodes))
+    if "nodes" not in tables.grid and (own := catalog.own_size(topology, parameters)):
+        return [own]
+    if "nodes" in tables.grid and not (tables.is_default("nodes") and tables.chosen):
+        return listed
+    if parameters.get("hosts_per_subnet") is not None:
+        return [catalog.build(topology, **parameters).nodes]
+    if of_overlays := _sizes_of_overlays(tables):
+        return of_overlays
+
+    def objection(nodes: int) -> str:
+        sources = str(tables.run.get("sources"))
+        if sources.isdecimal() and int(sources) > nodes:
+            return f"sources = {sources}"
+        try:
+            if network and not catalog.is_file(topology):
+                build_graph(
+                    topology, nodes, 0.0, (*sorted(catalog.fill(topology, parameters).items()),)
+                )
+        except GraphError as error:
+            return str(error)
+        return _objection_of_protocol(protocol, options, nodes)
+
+    if not (reason := objection(min(listed)).partition(";")[0]):
+        return listed
+    larger = [size for size in _LARGER_SIZES if size > max(listed)]
+    least = next((size for size in (*sorted(listed), *larger) if not objection(size)), None)
+    if least is None:  # the size is not the mistake, and making the cell names it
+        return listed
+    fitting = [size for size in listed if size >= least] or [least]
+    _say(f"nodes = {_joined(fitting)} instead of {_joined(listed)}, because of {reason}")
+    return fitting
+
+
+def _sizes_of_overlays(tables: Document) -> list[int]:
+    """The size of the overlays, if they have one. Protocols without an overlay take it too."""
+    named = tables.run.get("overlay")
+    names = named.values() if isinstance(named, dict) else [named]
+    files = (tables._path("overlay", name) for name in names if name and isinstance(name, str))
+    numbers = {_overlays.read(file).nodes for file in files}
+    return [*numbers] if len(numbers) == 1 else []
+
+
+def options(tables: Document, grid: Grid, values: dict[str, Any]) -> dict[str, Any]:
+    """The options, with our own lowered if the network has too few hosts for them."""
+    if not (
+        has_own_size(grid.topology) or _objection_of_protocol(grid.protocol, values, grid.nodes)
+    ):
+        return values
+    lowered, others = dict(values), grid.nodes - 1
+    for info in experiment_file.describe_owner("protocol", grid.protocol):
+        value = values.get(info.name, info.default)
+        is_count = info.name in ("fan_out", "neighbours") and type(value) is int
+        if is_count and value > others and is_ours(tables, info.name, values):
+            lowered[info.name] = others
+            warn_of_lowering(info.name, value, others, grid)
+    return lowered
+
+
+def _objection_of_protocol(protocol: str, values: Mapping[str, Any], nodes: int) -> str:
+    plugin = programs.load(protocol).protocol
+    try:
+        for info in describe(plugin.Options):
+            check_type(info, values.get(info.name, info.default))
+        plugin.check(make(plugin.Options, values), nodes)
+    except OptionError as error:
+        return str(error)
+    return ""
+
+
+def warn_of_lowering(key: str, old: int, new: int, grid: Grid) -> None:
+    because = f"{Path(grid.topology).stem} has {grid.nodes} hosts"
+    _say(f"{key} is lowered from {old} to {new}, because {because}")
+
+
+def _joined(numbers: Sequence[int]) -> str:
+    return ",".join(map(str, numbers))
+
+
+def _say(note: str) -> None:
+    warnings.warn(note, Notice, stacklevel=1)

@@ -1,0 +1,115 @@
+"""The meaning of the headings of a table: ends, times, units and directions."""
+
+from __future__ import annotations
+
+import re
+import unicodedata
+from collections.abc import Sequence
+from functools import lru_cache
+
+from topologies.formats._attributes import MS
+from topologies.graph import GraphError
+
+Row = tuple[int, list[str]]
+"""The number of a line, and its cells."""
+
+FROM = frozenset(("from", "source", "src", "sender", "origin"))
+TO = frozenset(("to", "target", "destination", "dest", "dst", "receiver"))
+OF_PATHS = re.compile(r"(one_?way)|rtt|round_?trip|(?<![a-z])ping")
+"""Times that were measured from host to host."""
+
+_TIME = re.compile(rf"{OF_PATHS.pattern}|latency|delay")
+_NO_TIME = re.compile(r"std|dev|jitter|var|spread|loss|count|(^|_)(sd|se|iqr|err|error|n|id)(_|$)")
+_STATISTICS = ("median|p50", "avg|average|mean", r"(min|max)(imum)?|p\d+")
+"""The most typical one comes first."""
+_EMPTY = ("", "n_a", "na", "nan", "null", "none", "x")
+
+
+@lru_cache(maxsize=4096)  # a list repeats each name many times
+def key(cell: str) -> str:
+    """`RTT (ms)` is rtt_ms."""
+    return "_".join(re.findall(r"[^\W_]+", unicodedata.normalize("NFKC", cell).casefold()))
+
+
+def is_empty(cell: str) -> bool:
+    return not cell[:1].isdigit() and key(cell) in _EMPTY
+
+
+def ends(header: Sequence[str]) -> tuple[int, int] | None:
+    """The columns of the sender and the receiver, such as `from` and `to`, or `node1` and `node2`.
+    None if this is not the header of a list."""
+    split = [name.partition("_")[::2] for name in header]
+    receivers = {rest: at for at, (word, rest) in enumerate(split) if word in TO}
+    senders = {rest: at for at, (word, rest) in enumerate(split) if word in FROM}
+    if common := [rest for rest in senders if rest in receivers]:
+        rest = "" if "" in common else common[0]
+        return senders[rest], receivers[rest]
+    named = [at for at, name in enumerate(header) if name]
+    first_two = " ".join(header[at] for at in named[:2])
+    # Regions of a matrix may have such names too, but no column of times follows them.
+    if re.fullmatch(r"(\w*)[1au] \1[2bv]", first_two) and any(map(_TIME.search, header[2:])):
+        return named[0], named[1]
+    return None
+
+
+def time_column(header: Sequence[str]) -> str | None:
+    """The heading of the typical time: of `min`, `avg` and `rtt_stddev` it is `avg`.
+
+    Raises GraphError if two columns fit equally well.
+    """
+    ranks = [(rank, name) for name in header if (rank := _rank(name)) is not None]
+    best = [name for rank, name in ranks if rank == min(ranks)[0]]
+    if best[1:]:
+        raise GraphError(f"has {len(best)} columns of times, {' and '.join(best[:3])}; keep one")
+    return best[0] if best else None
+
+
+def _rank(heading: str) -> int | None:
+    if not heading or _NO_TIME.search(heading):
+        return None
+    words = [word for word in heading.split("_") if word not in MS]
+    for rank, statistic in enumerate(_STATISTICS, 1):
+        others = [word for word in words if not re.fullmatch(statistic, word)]
+        if others != words and (others in ([], ["time"]) or _TIME.search(heading)):
+            return rank
+    if _TIME.search(heading):
+        return 0
+    return len(_STATISTICS) + 1 if heading in ("ms", "time_ms") else None
+
+
+def time_unit(heading: str, title: str) -> str | None:
+    """The heading counts before the title."""
+    # "Tom's US regions" names no unit.
+    heading, title = (key(re.sub(r"US|['\u2019]s", "", each)) for each in (heading, title))
+    words = [*heading.split("_"), *(word for word in title.split("_") if word not in ("s", "us"))]
+    words = [word for word in words if word != "second"]  # as in "the second day"
+    return "ms" if "ms" in heading.split("_") else next(filter(MS.get, words), None)
+
+
+def one_way_ms(heading: str, title: str, notes: list[str]) -> dict[str, float]:
+    """The milliseconds one way for each unit of a time between regions."""
+    unit = time_unit(heading, title)
+    kind = OF_PATHS.search(f"{key(heading)} {key(title)}")
+    one_way = bool(kind and kind[1])
+    if not (kind and unit):
+        notes.append(
+            f"entries are taken as {'one-way delays' if one_way else 'round trips'} in "
+            f"{unit or 'ms'}; the heading rtt_ms or one_way_ms says what they are"
+        )
+    factors = MS | {"": MS[unit or "ms"]}
+    return {name: ms if one_way else ms / 2 for name, ms in factors.items()}
+
+
+def rows_send(corner: str) -> bool | None:
+    """Whether the rows of a matrix are the senders: they are not in `to \\ from`.
+
+    None if the corner could mean either.
+    """
+    sends = [word in FROM for word in key(corner).split("_") if word in FROM | TO]
+    if not sends:
+        return True
+    axis = re.search(r"(?i)([\u2193]|\brows?\b)|[\u2192]|\bcol(umn)?s?\b", corner)
+    # In "from → to" the arrow is the packet's, and does not point at the columns.
+    if axis and (len(sends) == 1 or axis[0] != "\u2192" or "\u2193" in corner):
+        return sends[0] == bool(axis[1])
+    return None if sends == [False] else sends[0]
