@@ -134,15 +134,23 @@ def of_cells(rows: Sequence[Row], among: Sequence[Row] = ()) -> list[Column]:
 
 
 def compared(one: Group, other: Group, metrics: Sequence[str] = ()) -> Comparison:
-    """Compares two groups of runs in these metrics, or in those of the tables. Raises `UsageError`
-    if nothing can be compared."""
+    """Compares two groups of runs in these metrics, or in those of the tables and the loads of the
+    network. Raises `UsageError` if nothing can be compared."""
     rows = [
         row
         for group in (one, other)
         for row in cell_summary.rows(group.tables)
         if group.protocol in ("", row["protocol"])
     ]
-    found = differences.compare(one, other, metrics or [each.metric for each in _shown(rows)])
+    if not metrics:
+        shown, loads = (
+            [each.metric for each in _shown(rows)],
+            differences.load_metrics((one, other), rows),
+        )
+        if "core_crossings_per_round" in loads:  # the same load, with an interval
+            shown = [name for name in shown if name != figures.LOAD]
+        metrics = [*dict.fromkeys([*shown, *loads])]
+    found = differences.compare(one, other, metrics)
     if not found.rows:
         raise UsageError(
             f"{one.name} and {other.name}: no comparable cells; choose runs with the same number "
@@ -156,6 +164,7 @@ def of_differences(found: Comparison) -> list[Column]:
     rows, (first, second) = found.rows, found.labels
     names = [", ".join(filter(None, (row.label, row.conditions))) for row in rows]
     said = [f"open: {row.more_runs:,} more runs" if row.more_runs else row.verdict for row in rows]
+    said = [word if row.tested else "no test" for word, row in zip(said, rows, strict=True)]
     texts = [difference_texts(row) for row in rows]
     return [
         Column("metric", names, folds=True),
@@ -178,8 +187,8 @@ def difference_texts(row: differences.Difference) -> dict[str, str]:
         "first": figures.number(factor * row.first, 3),
         "second": figures.number(factor * row.second, 3),
         "difference": f"+{gap}" if row.difference > 0 else gap,
-        "interval": f"[{low}, {high}]",
-        "level": f"{figures.part_of(100 * row.level, 100)}%",
+        "interval": f"[{low}, {high}]" if row.tested else "",
+        "level": f"{figures.part_of(100 * row.level, 100)}%" if row.tested else "",
     }
 
 
@@ -187,7 +196,12 @@ def not_compared(found: Comparison) -> list[str]:
     """A line for the cells, and for each metric, that a comparison leaves out."""
     alone = [f"{found.alone} cells have no counterpart, and are left out."] if found.alone else []
     never = "not compared where a run ended before that time"
-    return [*alone, *(f"{wording.metric(name)}: {never}" for name in found.never)]
+    once = "no interval and no test where routers have one count for all runs of a cell"
+    return [
+        *alone,
+        *(f"{wording.metric(name)}: {never}" for name in found.never),
+        *dict.fromkeys(f"{row.label}: {once}" for row in found.rows if not row.tested),
+    ]
 
 
 def of_verdicts(title: str, rows: Sequence[Verdict]) -> list[Column]:

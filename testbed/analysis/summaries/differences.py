@@ -4,10 +4,14 @@ Cells are compared in pairs, one from each group. The two cells of a pair agree 
 except those that differ between the whole groups. The test is Welch's on the means of runs, and
 Holm's procedure keeps the probability of any false difference below 5%. The interval of each
 difference has the level that the procedure gives it, so a reader can see the verdict in it.
+
+On hosts, a router has one count for all runs that go on together. A difference of such single
+counts is shown, but not tested.
 """
 
 from __future__ import annotations
 
+import math
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any
@@ -18,7 +22,7 @@ from testbed.analysis import metrics
 from testbed.analysis.queries import cell_conditions
 from testbed.analysis.stats import estimates
 from testbed.analysis.stats.estimates import Estimate, Interval
-from testbed.analysis.summaries import cell_summary, figures, headline, varied
+from testbed.analysis.summaries import cell_summary, figures, headline, varied, wording
 from testbed.analysis.summaries.figures import Figure, Mean
 from testbed.analysis.summaries.headline import ALIKE
 from testbed.analysis.verdicts.selection import distinguishing_conditions
@@ -72,8 +76,15 @@ class Difference:
         return figures.figure(self.metric)
 
     @property
+    def tested(self) -> bool:
+        """A single count has no interval, and its verdict stays open."""
+        return not math.isnan(self.low)
+
+    @property
     def label(self) -> str:
         """The metric in words."""
+        if self.metric.startswith(("busiest_link", "busiest_router")):  # its head has no unit
+            return wording.metric(self.metric.replace("_packets", ""))
         return self.figure.head
 
 
@@ -134,9 +145,12 @@ def compare(first: Group, second: Group, wanted: Sequence[str]) -> Comparison:
                 values = samples[0][a, name], samples[1][b, name]
                 found.append((a, name, int(one[a]["nodes"]), told, *values))
     differences = [_difference(a, b) for *_, a, b in found]
-    steps = estimates.holm(
-        [estimate.p_outside(0, 0) for estimate in differences], len(found), ALPHA
+    tested = [each.p_outside(0, 0) for each in differences if not math.isnan(each.se)]
+    holm, untested = (
+        iter(estimates.holm(tested, len(tested), ALPHA)),
+        estimates.Step(ALPHA, 1, False),
     )
+    steps = [untested if math.isnan(each.se) else next(holm) for each in differences]
     by_cell = {
         (cell, name): _row(name, nodes, told, a, b, *judged)
         for (cell, name, nodes, told, a, b), judged in zip(
@@ -149,6 +163,29 @@ def compare(first: Group, second: Group, wanted: Sequence[str]) -> Comparison:
     names = (first.name, second.name)
     said = _headline(first, second, dict(pairs), by_cell)
     return Comparison(names, changed, rows, alone, tuple(never), said)
+
+
+def load_metrics(groups: Sequence[Group], rows: Sequence[figures.Row]) -> list[str]:
+    """A metric for the load of the core and one for the busiest link, as far as the `rows` of these
+    groups have them. Without a core, the busiest router stands for it."""
+    cells = [cell for group in groups for cell in cell_conditions.of(group.tables).values()]
+    per_round = not any("delivery_ratio" in row or cell_summary.in_ms(row) for row in rows)
+    per_round &= not figures.has_programs(rows)  # their periods differ
+    units = ["round", "multicast"] if per_round or figures.is_saturated(rows) else ["multicast"]
+    core = ["core_packets_per_message", "added_core_packets"]
+    if "round" in units:
+        # The senders' traces tell runs apart, which the core's counters cannot.
+        traced = all(cell.has_central_core and cell.loses_only_at_receivers for cell in cells)
+        core = [figures.LOAD, *["core_crossings_per_round"] * traced, *core]
+
+    def best(names: Sequence[str]) -> list[str]:
+        """The first of the metrics that the most rows have, if possible with an interval."""
+        counts = {name: [row[name]["n"] for row in rows if name in row] for name in names}
+        ranks = {name: (len(ns), min(ns) >= FEWEST) for name, ns in counts.items() if ns}
+        return [max(ranks, key=ranks.__getitem__)] if ranks else []
+
+    router, link = ([f"busiest_{kind}_packets_per_{u}" for u in units] for kind in figures.BUSIEST)
+    return [*(best(core) or best(router)), *best(link)]
 
 
 def _headline(
@@ -172,7 +209,7 @@ def _headline(
     gaps = {
         (row.metric, row.nodes): Mean(row.difference, row.low, row.high, min(row.runs))
         for (cell, _), row in found.items()
-        if cell == one["cell"]
+        if cell == one["cell"] and row.tested
     }
     return headline.of([one, other], gaps=gaps)
 
@@ -234,7 +271,8 @@ def _samples(group: Group, wanted: Sequence[str]) -> dict[tuple[int, str], estim
         for cell, rows in frame[~frame["voided"].astype(bool)].groupby("cell"):
             for name in names:
                 values = rows[name].dropna().to_numpy(float)
-                if len(values) >= FEWEST and np.isfinite(values).all():
+                runs = rows.loc[rows[name].notna(), "runs"].sum() if of == "batch" else len(values)
+                if max(runs, len(values)) >= FEWEST and np.isfinite(values).all():
                     found[int(str(cell)), name] = values
     return found
 
@@ -249,6 +287,8 @@ def _never(group: Group, name: str) -> bool:
 
 
 def _difference(one: estimates.Floats, other: estimates.Floats) -> Estimate:
+    if min(len(one), len(other)) < FEWEST:
+        return Estimate(float(other.mean() - one.mean()), math.nan)
     return estimates.combine([-1.0, 1.0], [estimates.mean(one), estimates.mean(other)])
 
 

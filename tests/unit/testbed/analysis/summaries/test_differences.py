@@ -101,3 +101,30 @@ def test_table_and_headline_have_the_same_units_and_each_interval_its_level(tmp_
     assert f"{table['A'][place]} and {table['B'][place]} kB a host" in found.headline
     assert min(row.level for row in found.rows) > 0.95 and "95%" not in found.headline
     assert found.changed == {"idontwant": (False, True)}
+
+
+def simulated(folder: Path, **settings: Any) -> RunTables:
+    given = {"nodes": 32, "repeats": 6, "seed": 1, "plots": False, "progress": False}
+    return testbed.simulate("latency", results=folder, **given, **settings).tables
+
+
+def of_protocols(tables: RunTables) -> differences.Comparison:
+    return text_tables.compared(*(Group(name, tables, name) for name in ("push", "topology_aware")))
+
+
+@pytest.mark.parametrize(("topology", "router"), [("two_subnets", "core"), ("ring", "busiest")])
+def test_the_loads_of_core_and_busiest_link_are_compared(tmp_path, topology, router) -> None:
+    *_, core, link = of_protocols(simulated(tmp_path, topology=topology)).rows
+    assert core.label.startswith(router) and link.label == "busiest link per round"
+    assert core.verdict == link.verdict == differences.LOWER
+
+
+def test_one_count_for_all_runs_is_shown_without_a_test(tmp_path: Path) -> None:
+    tables = simulated(tmp_path)
+    together = tables.batches.drop_duplicates("cell").assign(runs=6).reset_index(drop=True)
+    comparison = of_protocols(dataclasses.replace(tables, batches=together))
+    *_, core, link = comparison.rows
+    assert core.verdict == differences.LOWER
+    assert link.first > link.second and link.verdict == differences.OPEN
+    assert text_tables.of_differences(comparison)[-1].cells[-1] == "no test"
+    assert "one count for all runs" in text_tables.not_compared(comparison)[-1]
