@@ -101,6 +101,14 @@ VERDICTS = {
             "reasons?": [TEXT],
             "notes?": [TEXT],
             "details?": [TABLE],
+            "curves?": [
+                {
+                    **dict.fromkeys(("name", "prediction", "x", "y", "log"), TEXT),
+                    "points": [
+                        dict.fromkeys(("x", "mean?", "low?", "high?", "predicted?"), NUMBER)
+                    ],
+                }
+            ],
         }
     ]
 }

@@ -17,9 +17,10 @@ from testbed.analysis.stats import estimates
 from testbed.analysis.stats.estimates import Estimate, Interval
 from testbed.analysis.verdicts import assumptions as assume
 from testbed.analysis.verdicts import rules, selection
+from testbed.analysis.verdicts._curves import curve
 from testbed.analysis.verdicts.claim import Claim, Part
 from testbed.analysis.verdicts.selection import Arm
-from testbed.analysis.verdicts.verdict import Finding, Verdict
+from testbed.analysis.verdicts.verdict import Curve, Finding, Verdict
 from testbed.records.tables import RunTables
 
 LOAD, ARRIVES, CENTRAL = "load", "arrives", "central sender"
@@ -142,6 +143,24 @@ def assess_load(part: str, arm: Arm, rows: Sequence[Mapping[str, Any]] = ()) -> 
         unit="exponent in N of the datagrams of the busiest node for a multicast",
         notes=(each,),
         details=tuple(rows),
+        curves=(_curve(part, arm),),
+    )
+
+
+def _curve(part: str, arm: Arm) -> Curve:
+    """Only the growth is predicted, so the prediction begins at the first mean."""
+
+    def law(nodes: int) -> float:
+        return max(math.log(nodes - 1), 1.0) if part == LOAD else nodes - 1
+
+    means, first = {n: rules.mean_of(arm, "busiest_node", n) for n in arm.sizes}, arm.sizes[0]
+    return curve(
+        "datagrams of the busiest host for a multicast",
+        means,
+        f"growth like {'ln N' if part == LOAD else 'N'} from the first point",
+        lambda n: means[first].value * law(n) / law(first),
+        name=arm.protocol,
+        log="xy",
     )
 
 

@@ -18,6 +18,7 @@ from agents.parts.retention import round_limit
 from testbed.analysis.stats.estimates import Interval, Proportion
 from testbed.analysis.verdicts import assumptions as assume
 from testbed.analysis.verdicts import rules, target_check
+from testbed.analysis.verdicts._curves import curve
 from testbed.analysis.verdicts.claim import Claim, Part
 from testbed.analysis.verdicts.model_samples import ModelSampler, conditions
 from testbed.analysis.verdicts.selection import Arm, dissemination
@@ -102,6 +103,8 @@ def model(engines: ModelSampler) -> list[Finding]:
 
 def assess(arm: Arm) -> Finding:
     reach = arm.healthy["reach"]
+    by_size = (reach == 1).groupby(arm.healthy["nodes"])
+    shares = {n: Proportion(int(whole.sum()), len(whole)) for n, whole in by_size}
     return CLAIM.finding(
         WHOLE,
         arm,
@@ -109,4 +112,5 @@ def assess(arm: Arm) -> Finding:
         measured=Proportion(int((reach == 1).sum()), len(reach)),
         unit="share of runs that reach every node",
         blocks=arm.blocks(),
+        curves=(curve("share of the runs that reach all hosts", shares, "predicted", lambda _: 1),),
     )

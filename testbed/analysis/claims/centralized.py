@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import math
 from collections.abc import Mapping, Sequence
+from dataclasses import replace
 from typing import Any
 
 from testbed.analysis import metrics
@@ -18,6 +19,7 @@ from testbed.analysis.stats import estimates
 from testbed.analysis.stats.estimates import Estimate, Interval
 from testbed.analysis.verdicts import assumptions as assume
 from testbed.analysis.verdicts import rules, selection
+from testbed.analysis.verdicts._curves import curve
 from testbed.analysis.verdicts.claim import Claim, Part
 from testbed.analysis.verdicts.selection import Arm
 from testbed.analysis.verdicts.verdict import Finding
@@ -174,7 +176,10 @@ def assess(arm: Arm) -> list[Finding]:
 def _ratio(arm: Arm, part: str, column: str, words: str) -> Finding:
     means = {n: estimates.mean(arm.values(column, n)) for n in arm.sizes}
     measured = rules.pooled_ratio([mean.scaled(1 / (n - 1)) for n, mean in means.items()])
-    return _held(arm, part, measured, f"{words} a multicast, over N-1", means)
+    finding = _held(arm, part, measured, f"{words} a multicast, over N-1", means)
+    y = "packets at the source for a multicast"
+    packets = curve(y, means, "predicted: N-1", lambda n: n - 1, name=words, log="xy")
+    return replace(finding, curves=(packets,))
 
 
 def _slope(arm: Arm) -> Finding:

@@ -23,10 +23,11 @@ from testbed.analysis.stats.estimates import Estimate, Interval, Proportion
 from testbed.analysis.theory.branching import crash_extinction, infect_and_die_extinction
 from testbed.analysis.verdicts import assumptions as assume
 from testbed.analysis.verdicts import selection, target_check
+from testbed.analysis.verdicts._curves import curve
 from testbed.analysis.verdicts.claim import ALL, Claim, Part
 from testbed.analysis.verdicts.model_samples import ModelSampler, conditions
 from testbed.analysis.verdicts.selection import Arm, dissemination
-from testbed.analysis.verdicts.verdict import Finding
+from testbed.analysis.verdicts.verdict import Curve, Finding
 from testbed.experiment.faults import Fault
 from testbed.records.tables import RunTables
 from testbed.simulator.rounds.curves import InfectionCurves
@@ -50,6 +51,7 @@ SMALL = 0.1
 half."""
 RUNS, DECAY_RUNS = 4000, 8000
 
+_SAYS_STOPPING = "if each host gossips only once, at 50% loss, {:.1%} of the epidemics died out"
 _BRANCHING = (
     assume.setting("replacement", False, text="the targets of a round differ"),
     assume.at_least("nodes", 64),  # so that an epidemic that dies out stays below `SMALL`
@@ -101,6 +103,7 @@ CLAIM = Claim(
         NEVER: Part(
             requires=(assume.LONG_HORIZON,),
             summary="packet loss alone ends no epidemic while hosts go on gossiping",
+            says="if hosts go on gossiping, at 50% loss, {:.1%} of the epidemics died out",
             margin=Interval(-math.inf, 0.005),
             reason="share of runs that leave out a node. The true value is 0, and 4000 runs can "
             "show this bound at the family's level",
@@ -108,7 +111,7 @@ CLAIM = Claim(
         ),
         STOPPING: Part(
             summary="an epidemic seldom dies out: {value:.0%} do if each host gossips only once",
-            says="{:.1%} of the epidemics died out",
+            says=_SAYS_STOPPING,
             margin=Interval(0.0587, 0.1161),
             reason="share of runs that die out. Theory says 0.0874 for very large groups, and "
             "0.004 more for a thousand nodes. 4000 runs can tell 0.014 more or less, half of the "
@@ -129,6 +132,7 @@ CLAIM = Claim(
         ),
         STOPPING_HOSTS: Part(
             summary="an epidemic seldom dies out: {value:.0%} do if each host gossips only once",
+            says=_SAYS_STOPPING,
             margin=Interval(0.055, 0.13),
             reason="share of runs that die out. Theory says 0.092 at 64 nodes and 0.087 for very "
             "large groups, for any timing. With b = 3 it would be 0.24, and without loss 0; both "
@@ -289,6 +293,7 @@ def _decay_on_hosts(arm: Arm, shares: Mapping[int, Proportion]) -> Finding:
         measured=fall,
         unit=unit,
         notes=(", ".join(f"m={m}: {s.successes} of {s.trials}" for m, s in shares.items()),),
+        curves=(_decay_curve(shares, step),),
     )
 
 
@@ -371,6 +376,19 @@ def _decay(engines: ModelSampler) -> Finding:
         unit=f"fall of ln(share that dies out) per node at the start, over ln q0 = {step:.3f}",
         runs=sum(outcome.runs for outcome in outcomes),
         notes=(", ".join(f"m={m}: {s.value:.4f}" for m, s in zip(starts, shares, strict=True)),),
+        curves=(_decay_curve(dict(zip(starts, shares, strict=True)), step),),
+    )
+
+
+def _decay_curve(shares: Mapping[int, Proportion], log_q0: float) -> Curve:
+    return curve(
+        "share of the epidemics that die out",
+        shares,
+        f"predicted: {math.exp(log_q0):.3f}^m",
+        lambda infected: math.exp(log_q0 * infected),
+        name="each host gossips once, b = 3, 50% loss",
+        x="hosts m that are infected at first",
+        log="y",
     )
 
 

@@ -22,6 +22,7 @@ from testbed.analysis.theory.push_chain import push_chain
 from testbed.analysis.theory.push_pull_chain import push_pull_chain
 from testbed.analysis.verdicts import assumptions as assume
 from testbed.analysis.verdicts import rules, target_check
+from testbed.analysis.verdicts._curves import curve
 from testbed.analysis.verdicts.claim import Claim, Part
 from testbed.analysis.verdicts.selection import Arm, dissemination
 from testbed.analysis.verdicts.verdict import Finding
@@ -57,7 +58,7 @@ CLAIM = Claim(
             "16..256 nodes are 0.26",
         ),
         EXACT: Part(
-            says="half of the hosts had the multicast after {} times the rounds of theory",
+            says="half of the hosts had the multicast after {:.2f} times the rounds of theory",
             margin=Interval(0.9, 1.1),
             reason="mean rounds over the exact mean at the same sizes. One round more or less "
             "would change it by at least 12%",
@@ -160,9 +161,14 @@ def assess(form: str, arm: Arm) -> list[Finding]:
 
 def _exactly(part: str, form: str, arm: Arm) -> Finding:
     """The mean number of rounds over that of the exact chain."""
-    means = {f"N={n}": rules.mean_of(arm, HALF, n).scaled(1 / _exact(form, n)) for n in arm.sizes}
+    means = {n: rules.mean_of(arm, HALF, n) for n in arm.sizes}
+    ratios = {f"N={n}": each.scaled(1 / _exact(form, n)) for n, each in means.items()}
     unit = "mean rounds to half, over the exact chain's"
-    return CLAIM.compared(part, [arm], means, predicted=1.0, unit=unit)
+    y = "rounds to half of the hosts"
+    rounds = curve(y, means, "predicted: exact mean", partial(_exact, form), name=arm.protocol)
+    return CLAIM.compared(
+        part, [arm], ratios, predicted=1.0, unit=unit, curves=(rounds,) * (part == EXACT)
+    )
 
 
 def _fastest(arm: Arm, predicted: float) -> Finding:

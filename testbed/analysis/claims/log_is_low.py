@@ -13,6 +13,7 @@ from typing import Any
 from testbed.analysis.stats import estimates
 from testbed.analysis.stats.estimates import Interval
 from testbed.analysis.theory.asymptotics import push_rounds_bounds
+from testbed.analysis.verdicts._curves import curve
 from testbed.analysis.verdicts.claim import Claim, Part
 from testbed.analysis.verdicts.model_samples import ModelSampler, conditions
 from testbed.analysis.verdicts.verdict import Finding
@@ -24,7 +25,7 @@ RUNS = 60
 
 CLAIM = Claim(
     id="C4",
-    title="log N is low: 32 for all IPv4 addresses",
+    title="log N is low: some 55 rounds reach all IPv4 addresses",
     statement=(
         "The logarithm to base 2 is about 10 for a thousand nodes, 20 for a million, 30 for a "
         "billion, 32 for all IPv4 addresses and 128 for all IPv6 addresses. Push with fan-out 1 "
@@ -39,7 +40,8 @@ CLAIM = Claim(
     parts={
         ADDRESSES: Part(
             summary="log N is low: {value:.0f} rounds reach all 2^32 IPv4 addresses",
-            says="all IPv4 addresses had the multicast after {} rounds",
+            says="push with b = 1 needs log2 N = 32 rounds and about ln N = 22 more. All IPv4 "
+            "addresses had the multicast after {} rounds",
             margin=Interval(*push_rounds_bounds(IPV4)),
             reason="mean number of rounds. These are the proven bounds for 2^32 nodes",
         ),
@@ -58,11 +60,21 @@ CLAIM = Claim(
 
 def predict(conditions: Mapping[str, Any]) -> dict[str, float]:
     """The middle of the bounds on the rounds. The finding has the bounds themselves."""
-    return {ADDRESSES: sum(push_rounds_bounds(IPV4)) / 2}
+    return {ADDRESSES: _middle(IPV4)}
+
+
+def _middle(nodes: int) -> float:
+    return sum(push_rounds_bounds(nodes)) / 2
 
 
 def model(engines: ModelSampler, table: Mapping[int, float] = TABLE) -> list[Finding]:
     rounds = engines.rounds(RUNS, nodes=IPV4).rounds_to_all
+    sizes = dict.fromkeys(2**power for power in range(8, 33, 8))
+    means, y = sizes | {IPV4: estimates.mean(rounds)}, "rounds until all hosts have the multicast"
+    curves = (
+        curve(y, means, "predicted: about log2 N + ln N", _middle, name="push, b = 1"),
+        curve(y, sizes, "the lecture's figure: log2 N", math.log2),
+    )
     return [
         CLAIM.modelled(
             ADDRESSES,
@@ -71,6 +83,7 @@ def model(engines: ModelSampler, table: Mapping[int, float] = TABLE) -> list[Fin
             predicted=Interval(*push_rounds_bounds(IPV4)),
             unit="rounds to all of 2^32 nodes",
             runs=len(rounds),
+            curves=curves,
             notes=(
                 f"by arithmetic, the lecture's {FIGURES} are within {_error(table):.2%} of log2 N",
             ),

@@ -26,6 +26,7 @@ from testbed.analysis.stats.estimates import Estimate, Interval
 from testbed.analysis.theory import srm_star
 from testbed.analysis.verdicts import assumptions as assume
 from testbed.analysis.verdicts import rules, selection, srm_arms
+from testbed.analysis.verdicts._curves import curve
 from testbed.analysis.verdicts.claim import Claim, Part
 from testbed.analysis.verdicts.model_samples import ModelSampler
 from testbed.analysis.verdicts.selection import Arm
@@ -385,6 +386,13 @@ def model(engines: ModelSampler) -> list[Finding]:
     stated = {"protocol": "srm", "topology": "star", "c2": C2, "sizes": list(SIZES)}
     predicted = predict(stated)
     ratios = [mean.scaled(1 / srm_star.requests(n, C2)) for n, mean in sent.items()]
+    requests = curve(
+        "SRM's requests for a packet that all lost",
+        sent,
+        "predicted: about 1 + (N-1)/C2",
+        lambda n: srm_star.requests(n, C2),
+        log="xy",
+    )
     return [
         CLAIM.modelled(
             FORM,
@@ -393,6 +401,7 @@ def model(engines: ModelSampler) -> list[Finding]:
             predicted=predicted[FORM],
             unit="exponent of requests in the group's size",
             runs=runs * len(SIZES),
+            curves=(requests,),
         ),
         CLAIM.modelled(
             CONSTANT,

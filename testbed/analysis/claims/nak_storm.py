@@ -22,6 +22,7 @@ from testbed.analysis.stats.estimates import Estimate, Interval
 from testbed.analysis.theory import srm_star
 from testbed.analysis.verdicts import assumptions as assume
 from testbed.analysis.verdicts import rules, srm_arms
+from testbed.analysis.verdicts._curves import curve
 from testbed.analysis.verdicts.claim import Claim, Part
 from testbed.analysis.verdicts.model_samples import ModelSampler
 from testbed.analysis.verdicts.selection import Arm
@@ -59,7 +60,7 @@ CLAIM = Claim(
             reason="requests within one delay with C2 = 0, over the G-1 receivers",
         ),
         SPREAD: Part(
-            says="with random delays there were {} times the requests of theory",
+            says="with random delays there were {:.2f} times the requests of theory",
             margin=Interval(0.95, 1.05),
             reason="requests within one delay, over 1 + (G-1)/C2",
         ),
@@ -282,6 +283,14 @@ def model(engines: ModelSampler) -> list[Finding]:
     cut = estimates.ratio(alone, suppressed).scaled(srm_star.requests(GROUP, C2) / receivers)
     stated = {"protocol": "srm", "topology": "star", "c2": C2, "sizes": [GROUP]}
     words = ", ".join(f"i={i}: {p.value:.1f}" for i, p in peaks.items())
+    by_backoff = curve(
+        f"peak of the requests of {receivers:,} receivers",
+        peaks,
+        "predicted: 1 + (N-1)/(C2 2^i)",
+        dict(zip(BACKOFFS, formula, strict=True)).__getitem__,
+        x="backoffs i",
+        log="y",
+    )
     measured = {
         STORM: (
             estimates.mean(together).scaled(1 / receivers),
@@ -300,6 +309,7 @@ def model(engines: ModelSampler) -> list[Finding]:
             unit=unit,
             runs=engines.runs(RUNS),
             notes=(f"peak of {receivers} receivers: {words}",) if part == BACKOFF else (),
+            curves=(by_backoff,) if part == BACKOFF else (),
         )
         for part, (value, unit) in measured.items()
     ]

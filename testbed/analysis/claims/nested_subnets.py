@@ -17,7 +17,9 @@ from testbed.analysis.queries.cell_conditions import Conditions
 from testbed.analysis.stats.estimates import Interval
 from testbed.analysis.verdicts import assumptions as assume
 from testbed.analysis.verdicts import selection, target_check
+from testbed.analysis.verdicts._curves import curve
 from testbed.analysis.verdicts.claim import Claim, Part
+from testbed.analysis.verdicts.rules import CORE_BY_SIZE
 from testbed.analysis.verdicts.selection import Arm
 from testbed.analysis.verdicts.verdict import Finding
 from testbed.records.tables import RunTables
@@ -99,7 +101,8 @@ def assess(arm: Arm) -> Finding:
         return CLAIM.finding(LOAD, arm, blocks=blocks)
     branches, margin = int(arm.rows["branches"].iloc[0]), CLAIM.parts[LOAD].margin
     expected = branches * int(arm.conditions["fan_out"])
-    loads = {n: uniform_core_load.load(arm, n).scaled(1 / expected) for n in arm.sizes}
+    counted = {n: uniform_core_load.load(arm, n) for n in arm.sizes}
+    loads = {n: load.scaled(1 / expected) for n, load in counted.items()}
     worst = max(loads, key=lambda n: abs(loads[n].value - 1))
     return CLAIM.finding(
         LOAD,
@@ -110,4 +113,5 @@ def assess(arm: Arm) -> Finding:
         p_support=max(load.p_within(*margin) for load in loads.values()),
         p_refute=min(1.0, len(loads) * min(load.p_outside(*margin) for load in loads.values())),
         notes=(", ".join(f"N={n}: {load.value:.2f}" for n, load in loads.items()),),
+        curves=(curve(CORE_BY_SIZE, counted, f"predicted: {branches} b", lambda _: expected),),
     )

@@ -16,13 +16,15 @@ import numpy as np
 import pandas as pd
 import scipy
 
+from testbed.analysis.stats import estimates
 from testbed.analysis.stats.estimates import Estimate, Interval
 from testbed.analysis.verdicts import assumptions as assume
 from testbed.analysis.verdicts import infection_curves, target_check
+from testbed.analysis.verdicts._curves import curve
 from testbed.analysis.verdicts.claim import Claim, Part
 from testbed.analysis.verdicts.model_samples import ModelSampler
 from testbed.analysis.verdicts.selection import Arm, dissemination
-from testbed.analysis.verdicts.verdict import Finding
+from testbed.analysis.verdicts.verdict import Curve, Finding
 from testbed.records.tables import RunTables
 
 RECURRENCE = "recurrence"
@@ -54,7 +56,7 @@ CLAIM = Claim(
     parts={
         RECURRENCE: Part(
             summary="a round of pull shrinks the uninfected share from p to p^(k+1)",
-            says="in a round, the share p not infected became p^({:.2f} (k + 1))",
+            says="in a round, the uninfected share p became p^(x (k + 1)) with x = {:.2f}",
             margin=Interval(0.93, 1.07),
             reason="measured exponent over k + 1, for k = 1 in runs and for k = 2 and 3 in the "
             "model of rounds. An exponent of 2k would be 1.33 and 1.5. Asking one node more would "
@@ -108,6 +110,23 @@ def assess(arm: Arm) -> Finding:
         measured=_exponent(steps).scaled(1 / (k + 1)),
         unit="exponent of p, over k + 1",
         notes=(f"{len(steps)} rounds",),
+        curves=(_recurrence_curve(steps, k),),
+    )
+
+
+def _recurrence_curve(steps: pd.DataFrame, k: int) -> Curve:
+    """The rounds of the largest size, grouped by their uninfected share in steps of 0.1."""
+    nodes = int(steps["nodes"].max())
+    shares = steps.loc[steps["nodes"] == nodes, ["before", "after"]] / nodes
+    groups = [rows for _, rows in shares.groupby(shares["before"].round(1)) if len(rows) > 2]
+    return curve(
+        f"uninfected share of {nodes:,} hosts after a round",
+        {rows["before"].mean(): estimates.mean(rows["after"]) for rows in groups},
+        f"predicted: p^{k + 1}",
+        lambda share: share ** (k + 1),
+        name=f"k = {k}",
+        x="uninfected share p before the round",
+        log="",
     )
 
 

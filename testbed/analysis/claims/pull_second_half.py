@@ -25,10 +25,11 @@ from testbed.analysis.theory.pull_chain import answered, pull_chain
 from testbed.analysis.theory.push_chain import push_chain
 from testbed.analysis.verdicts import assumptions as assume
 from testbed.analysis.verdicts import rules, target_check
+from testbed.analysis.verdicts._curves import curve
 from testbed.analysis.verdicts.claim import Claim, Part
 from testbed.analysis.verdicts.model_samples import ModelSampler, conditions
 from testbed.analysis.verdicts.selection import Arm, dissemination
-from testbed.analysis.verdicts.verdict import Finding
+from testbed.analysis.verdicts.verdict import Curve, Finding
 from testbed.records.tables import RunTables
 
 FORM, RUNS_FORM, FASTER, LOSSY = "form", "runs", "faster than push", "with loss"
@@ -37,6 +38,7 @@ PROTOCOLS = ("pull", "push")
 SIZES = tuple(2**power for power in range(10, 31, 4))
 RUNS, LOSSY_RUNS = 200, 100
 LOSS = 0.5
+_ROUNDS = "rounds from half of the hosts to all"
 FROM = 16
 """The smallest size of runs. With 8 nodes, a single round is half of the time."""
 
@@ -145,8 +147,25 @@ def assess(pull: Arm, push: Arm) -> Finding:
     b, sizes = int(pull.conditions["fan_out"]), sorted({*pull.sizes} & {*push.sizes})
     predicted = math.nan
     if max(sizes, default=0) <= LARGEST:
-        predicted = rules.geometric_mean([_exact(n, b) / _exact(n, b, push=True) for n in sizes])
-    return CLAIM.compared(FASTER, [pull, push], ratios, predicted=predicted, unit=unit)
+        predicted = rules.geometric_mean(
+            [_exact(n, b, push=False) / _exact(n, b, push=True) for n in sizes]
+        )
+    curves = _curve(pull, sizes, push=False), _curve(push, sizes, push=True)
+    return CLAIM.compared(
+        FASTER, [pull, push], ratios, predicted=predicted, unit=unit, curves=curves
+    )
+
+
+def _curve(arm: Arm, sizes: Sequence[int], *, push: bool) -> Curve:
+    return curve(
+        _ROUNDS,
+        {n: _second_half(arm, n) for n in sizes},
+        "predicted: exact mean",
+        lambda n: (
+            _exact(n, int(arm.conditions["fan_out"]), push=push) if n <= LARGEST else math.nan
+        ),
+        name=arm.protocol,
+    )
 
 
 def _second_half(arm: Arm, nodes: int) -> Estimate:
@@ -168,13 +187,18 @@ def _form(engines: ModelSampler) -> Finding:
     return CLAIM.modelled(
         FORM,
         stated,
-        _slope(tails, lambda n: math.log2(math.log(n))),
+        _slope(tails, _log_log),
         predicted=predict(stated)[FORM],
         unit="rounds of the second half per log2 ln N",
         runs=engines.runs(RUNS) * len(SIZES),
         doubts=() if lead > rules.DELTA_AIC else (doubt,),
         notes=(f"log log N beats log N by dAIC {lead:.0f}", _words(tails)),
+        curves=(curve(_ROUNDS, tails, "log2 ln N: predicts the slope", _log_log, name="pull"),),
     )
+
+
+def _log_log(nodes: int) -> float:
+    return math.log2(math.log(nodes))
 
 
 def _lossy(engines: ModelSampler) -> Finding:

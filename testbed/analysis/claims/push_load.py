@@ -22,6 +22,7 @@ from testbed.analysis.claims import push_latency
 from testbed.analysis.stats.estimates import Estimate, Interval
 from testbed.analysis.verdicts import assumptions as assume
 from testbed.analysis.verdicts import rules, target_check
+from testbed.analysis.verdicts._curves import curve
 from testbed.analysis.verdicts.claim import Claim, Part
 from testbed.analysis.verdicts.selection import Arm, dissemination
 from testbed.analysis.verdicts.verdict import Finding
@@ -115,19 +116,22 @@ def assess(part: str, arm: Arm, c: float) -> Finding:
     """The host that sends most, compared with the bound for its time, in all runs of an arm."""
     if outside := CLAIM.outside(part, arm):
         return outside
-    most = {
-        n: float(arm.values(COLUMNS[part], n).max(initial=0.0))
-        / (int(arm.conditions["fan_out"]) * round_limit(c, n))
-        for n in arm.sizes
-    }
-    worst = max(most, key=lambda n: most[n])
-    allowed = int(arm.conditions["fan_out"]) * round_limit(c, worst)
+    sent = {n: float(arm.values(COLUMNS[part], n).max(initial=0.0)) for n in arm.sizes}
+    allowed = {n: int(arm.conditions["fan_out"]) * round_limit(c, n) for n in arm.sizes}
+    worst = max(sent, key=lambda n: sent[n] / allowed[n])
+    busiest = curve(
+        f"most messages of any host {'in the first ln N rounds' if part == WITHIN else 'in all'}",
+        {n: Estimate(most, 0.0) for n, most in sent.items() if most},
+        f"bound: b ceil(c ln n) with c = {c:g}",
+        allowed.__getitem__,
+    )
     return CLAIM.finding(
         part,
         arm,
         predicted=1.0,
-        measured=Estimate(most[worst], 0.0),
+        measured=Estimate(sent[worst] / allowed[worst], 0.0),
         unit=f"most messages of a host over b ceil(c ln n) (the worst size, {worst} nodes)",
         blocks=arm.blocks(),
-        notes=(f"{most[worst] * allowed:g} of the {allowed} messages",),
+        notes=(f"{sent[worst]:g} of the {allowed[worst]} messages",),
+        curves=(busiest,),
     )

@@ -22,6 +22,7 @@ from testbed.analysis.stats import estimates
 from testbed.analysis.stats.estimates import Estimate, Interval, Proportion
 from testbed.analysis.verdicts import assumptions as assume
 from testbed.analysis.verdicts import rules, target_check
+from testbed.analysis.verdicts._curves import curve
 from testbed.analysis.verdicts.claim import Claim, Part
 from testbed.analysis.verdicts.model_samples import ModelSampler, conditions
 from testbed.analysis.verdicts.selection import Arm, dissemination
@@ -32,6 +33,7 @@ FORM, CONSTANT, SENDS = "form", "constant", "transmissions"
 PROTOCOL = "push_pull"
 SIZES = tuple(2**power for power in range(10, 31, 4))
 RUNS = 60
+_FORMULA = "predicted: log3 N + log2 ln N"
 FROM = 16
 """The smallest size. From here on the formula, which leaves out constant terms, is right within
 5%."""
@@ -58,7 +60,7 @@ CLAIM = Claim(
             "pull 1.6",
         ),
         CONSTANT: Part(
-            says="all hosts had the multicast after {} times (log3 N + log2 ln N) rounds",
+            says="all hosts had the multicast after {:.2f} times (log3 N + log2 ln N) rounds",
             margin=Interval(0.9, 1.1),
             reason="mean rounds over log3 N + log2 ln N. The exact mean is 4% larger at 16 nodes "
             "and 2% at 128. Pull alone would take 1.5 times as long",
@@ -111,11 +113,13 @@ def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Find
 
 def assess(arm: Arm, part: str = CONSTANT) -> Finding:
     """The mean time over the formula."""
-    ratios = {
-        f"N={n}": rules.mean_time(arm, n).scaled(1 / formula(n)) for n in arm.sizes if n >= FROM
-    }
+    times = {n: rules.mean_time(arm, n) for n in arm.sizes if n >= FROM}
+    ratios = {f"N={n}": time.scaled(1 / formula(n)) for n, time in times.items()}
     unit = "mean T over log3 N + log2 ln N"
-    return CLAIM.compared(part, [arm], ratios, predicted=1.0, unit=unit)
+    rounds = curve(rules.ROUNDS_BY_SIZE, times, _FORMULA, formula)
+    return CLAIM.compared(
+        part, [arm], ratios, predicted=1.0, unit=unit, curves=(rounds,) * (part == CONSTANT)
+    )
 
 
 def model(engines: ModelSampler) -> list[Finding]:
@@ -142,6 +146,7 @@ def _form(engines: ModelSampler) -> Finding:
         unit="rounds less log2 ln N, per log3 N",
         runs=engines.runs(RUNS) * len(SIZES),
         notes=(words,),
+        curves=(curve(rules.ROUNDS_BY_SIZE, times, _FORMULA, formula),),
     )
 
 

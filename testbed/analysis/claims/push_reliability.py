@@ -19,9 +19,10 @@ from testbed.analysis.stats import estimates
 from testbed.analysis.stats.estimates import Estimate, Interval
 from testbed.analysis.verdicts import assumptions as assume
 from testbed.analysis.verdicts import infection_curves, rules, target_check
+from testbed.analysis.verdicts._curves import curve
 from testbed.analysis.verdicts.claim import Claim, Part
 from testbed.analysis.verdicts.selection import Arm, dissemination
-from testbed.analysis.verdicts.verdict import Finding
+from testbed.analysis.verdicts.verdict import Curve, Finding
 from testbed.records.tables import RunTables
 
 FORM, CONSTANT, SYNCHRONOUS = "form", "constant", "constant: synchronous"
@@ -52,7 +53,7 @@ CLAIM = Claim(
     parts={
         FORM: Part(
             summary="the number of hosts left out falls by a constant factor in each round",
-            says="in a round, the logarithm of the hosts still missing fell by {} b",
+            says="in each round, the hosts still missing fell by the factor e^(-x b) with x = {}",
             margin=Interval(0.75, 1.25),
             reason="fall of ln(missing nodes) in a round, over b, between n^(1/2) missing nodes "
             "and 1. With b = 2, one target more or less would make it 1.5 or 0.5",
@@ -194,4 +195,27 @@ def _mean(part: str, arm: Arm, each: Mapping[int, Estimate], unit: str) -> Findi
         measured=estimates.combine([1 / len(each)] * len(each), list(each.values())),
         unit=unit,
         notes=(", ".join(f"N={n}: {estimate.value:.2f}" for n, estimate in each.items()),),
+        curves=() if part == CONSTANT else (_missing_curve(arm, max(each), part == SYNCHRONOUS),),
+    )
+
+
+def _missing_curve(arm: Arm, nodes: int, synchronous: bool) -> Curve:
+    """The missing nodes round by round, until the formula leaves e^-2 of a node."""
+    fan_out, n = int(arm.conditions["fan_out"]), nodes - 1
+    exponent = _synchronous_exponent(fan_out) if synchronous else 2
+    times = np.arange(0, (exponent * math.log(n) + 2) / fan_out, 1 if synchronous else 1 / fan_out)
+    left = infection_curves.missing(arm.curves(nodes), times + 0.5 * synchronous)
+
+    def formula(time: float) -> float:
+        power = exponent - fan_out * time / math.log(n)
+        return n**power if power <= 1 else math.nan
+
+    return curve(
+        f"hosts of {nodes:,} without the multicast",
+        {t: estimates.mean(each) for t, each in zip(times, left.T, strict=True) if each.any()},
+        f"predicted: n^({exponent:.3g} - cb) after c ln n rounds",
+        formula,
+        name=f"b = {fan_out}",
+        x="synchronous rounds" if synchronous else "rounds",
+        log="y",
     )

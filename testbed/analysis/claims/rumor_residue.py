@@ -13,7 +13,7 @@ without a connection limit.
 from __future__ import annotations
 
 import math
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace
 from typing import Any
 
@@ -23,10 +23,11 @@ from testbed.analysis.theory.demers_1987 import SITES, rows
 from testbed.analysis.theory.rumor import feedback_coin_residue, push_coin_residue
 from testbed.analysis.verdicts import assumptions as assume
 from testbed.analysis.verdicts import rules, selection, target_check
+from testbed.analysis.verdicts._curves import curve
 from testbed.analysis.verdicts.claim import Choice, Claim, Part
 from testbed.analysis.verdicts.model_samples import ModelSampler, conditions
 from testbed.analysis.verdicts.selection import Arm, dissemination
-from testbed.analysis.verdicts.verdict import Finding
+from testbed.analysis.verdicts.verdict import Curve, Finding
 from testbed.records.tables import RunTables
 from testbed.simulator.rounds.rumor import RumorOutcome
 
@@ -68,7 +69,7 @@ CLAIM = Claim(
         ),
         CYCLES: Part(
             summary="rumor mongering misses a few hosts: {value:.2f} times as many as in theory",
-            says="the share of missed nodes was {} times that of theory",
+            says="the share of missed nodes was {:.2f} times that of theory",
             margin=Interval(0.95, 1.05),
             reason="s over the recurrence for cycles (0.175, 0.050 and 0.016). The equations for "
             "single contacts give 0.203, 0.060 and 0.020, which is 16 to 20% more",
@@ -86,6 +87,7 @@ CLAIM = Claim(
             reason="-ln s over (k+1)(1-s). In cycles it would be above 1.05",
         ),
         FREE_CONSTANT: Part(
+            says="the share of missed nodes was {:.2f} times that of theory",
             margin=Interval(0.9, 1.1),
             reason="s over the solution of the equations. In cycles it would be 0.87, 0.82 and "
             "0.81",
@@ -160,6 +162,7 @@ def _assess(arms: Mapping[int, Arm]) -> list[Finding]:
             measured=rules.pooled_ratio(each),
             unit="over its formula, geometric mean over k",
             notes=(words,),
+            curves=(_curve(residue, feedback_coin_residue),) if part == FREE_CONSTANT else (),
             **counts,
         )
         options = {**finding.conditions["options"], "k_counter": PATIENCE}
@@ -214,9 +217,15 @@ def model(engines: ModelSampler) -> list[Finding]:
             unit=unit,
             runs=engines.runs(RUNS) * len(PATIENCE),
             notes=(words,) if part == CYCLES else (),
+            curves=(_curve(residue, limit.__getitem__),) if part == CYCLES else (),
         )
         for part, (ratios, unit, retention) in measured.items()
     ]
+
+
+def _curve(residue: Mapping[int, Estimate], theory: Callable[[int], float]) -> Curve:
+    x = "unnecessary contacts k until a host stops"
+    return curve("share of the hosts that are missed", residue, "predicted", theory, x=x, log="y")
 
 
 def _exponent(residue: Estimate, k: int) -> Estimate:

@@ -12,6 +12,7 @@ from __future__ import annotations
 import math
 from collections import Counter, deque
 from collections.abc import Mapping, Sequence
+from functools import partial
 from random import Random
 from typing import Any, NamedTuple
 
@@ -26,6 +27,7 @@ from testbed.analysis.stats.estimates import Estimate, Interval
 from testbed.analysis.theory import k_ary_tree
 from testbed.analysis.verdicts import assumptions as assume
 from testbed.analysis.verdicts import selection
+from testbed.analysis.verdicts._curves import curve
 from testbed.analysis.verdicts.claim import Claim, Part
 from testbed.analysis.verdicts.model_samples import ModelSampler
 from testbed.analysis.verdicts.selection import Arm
@@ -88,6 +90,7 @@ CLAIM = Claim(
             reason="receivers beyond K of any node in any run. There may be none",
         ),
         CUT_RUNS: Part(
+            says="a failure cut off the subtree and no other host, with {:.0f} exceptions",
             summary="in a tree, one failed host cuts off its whole subtree",
             margin=Interval(-math.inf, 0.5),
             reason="nodes that are cut off but not below the dead node, or below it but not cut "
@@ -152,9 +155,20 @@ def assess(arm: Arm) -> list[Finding]:
 def _asserted(arm: Arm, part: str, excess: pd.Series[float], unit: str, column: str) -> Finding:
     measured = Estimate(float(excess.max()), 0.0)
     sizes = arm.healthy.groupby("nodes")[column].max()
+    worst = {n: Estimate(float(most), 0.0) for n, most in sizes.items()}
+    bound = partial(k_ary_tree.bound, arity=int(arm.options["k"]))
+    below = arm.healthy.groupby("nodes")["below"].max()
+    name = f"repair = {arm.options.get('repair')}"
+    curves = {
+        DEPTH_RUNS: curve("most hops of a copy", worst, "bound: ceil(log_K N)", bound, name=name),
+        CUT_RUNS: curve(
+            "hosts cut off", worst, "predicted: the subtree", lambda n: below[n], name=name
+        ),
+    }
     return CLAIM.finding(
         part,
         arm,
+        curves=(curves[part],) if part in curves else (),
         predicted=0.0,
         measured=measured,
         unit=f"{unit}, the worst run",

@@ -9,7 +9,7 @@ with the exact chain of synchronous rounds.
 from __future__ import annotations
 
 import math
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from typing import Any
 
 from testbed.analysis.stats import estimates
@@ -17,9 +17,10 @@ from testbed.analysis.stats.estimates import Interval
 from testbed.analysis.theory.coupon_collector import mean_sends
 from testbed.analysis.verdicts import assumptions as assume
 from testbed.analysis.verdicts import rules, target_check
+from testbed.analysis.verdicts._curves import curve
 from testbed.analysis.verdicts.claim import Claim, Part
 from testbed.analysis.verdicts.selection import Arm, dissemination
-from testbed.analysis.verdicts.verdict import Finding
+from testbed.analysis.verdicts.verdict import Curve, Finding
 from testbed.records.tables import RunTables
 
 FORM, PERIODS, MESSAGES = "form", "periods", "messages"
@@ -126,7 +127,25 @@ def assess(arm: Arm) -> list[Finding]:
     return [
         CLAIM.finding(FORM, arm, **rules.log_growth(arm).report(predicted[FORM])),
         *(
-            CLAIM.compared(part, [arm], ratios, predicted=predicted[part], unit=unit)
+            CLAIM.compared(
+                part,
+                [arm],
+                ratios,
+                predicted=predicted[part],
+                unit=unit,
+                curves=_curves(arm) if part == PERIODS else (),
+            )
             for part, (unit, ratios) in shown.items()
         ),
     ]
+
+
+def _curves(arm: Arm) -> tuple[Curve, ...]:
+    def expected(timing: str) -> Callable[[int], float]:
+        return lambda n: rules.expected_time(n, {**arm.conditions, "timing": timing}).value
+
+    y, times = rules.ROUNDS_BY_SIZE, {n: rules.mean_time(arm, n) for n in arm.sizes if n <= LARGEST}
+    return (
+        curve(y, times, "predicted", expected("free"), name="unsynchronised"),
+        curve(y, dict.fromkeys(times), "predicted for synchronous rounds", expected("sync")),
+    )

@@ -11,7 +11,7 @@ from testbed.analysis.stats.estimates import Estimate, Interval, Proportion, mar
 from testbed.analysis.verdicts.assumptions import LONG_HORIZON, Assumption
 from testbed.analysis.verdicts.rules import pooled_ratio
 from testbed.analysis.verdicts.selection import Arm
-from testbed.analysis.verdicts.verdict import SUPPORTED, Finding
+from testbed.analysis.verdicts.verdict import SUPPORTED, Curve, Finding
 
 ALL = "all"
 """Stands for the name of a part in a finding on the whole claim."""
@@ -207,6 +207,7 @@ class Claim:
         *,
         predicted: float,
         unit: str,
+        curves: tuple[Curve, ...] = (),
     ) -> Finding:
         """A finding on the geometric mean of ratios of arms, which are named for the notes.
 
@@ -230,7 +231,9 @@ class Claim:
             return self.finding(part, arms[0], blocks=why, **frame)
         words = ", ".join(f"{name}: {ratio.value:.2f}" for name, ratio in ratios.items())
         measured = pooled_ratio(list(ratios.values()))
-        return self.finding(part, arms[0], measured=measured, notes=(words,), **frame)
+        return self.finding(
+            part, arms[0], measured=measured, notes=(words,), curves=curves, **frame
+        )
 
     def modelled(
         self,

@@ -12,7 +12,7 @@ import math
 from collections import Counter
 from collections.abc import Mapping, Sequence
 from dataclasses import asdict, dataclass, field, fields
-from typing import Any
+from typing import Any, TypedDict
 
 from testbed.analysis.stats import estimates
 
@@ -30,6 +30,24 @@ VERIFIED = "verified (model)"
 """The best verdict from simulated evidence: it agrees with the theory from which it was built."""
 MODELLED = ("simulated", "computed")
 """Kinds of evidence that come from a model. Arithmetic does not."""
+
+CURVE_LEVEL = 0.95
+"""Of the intervals in a `Curve`. They are only drawn, so they are not adjusted for the family."""
+
+
+class Curve(TypedDict):
+    """Measured means beside their prediction. Curves with the same axes share a picture."""
+
+    name: str
+    """Tells it from the others in its picture."""
+    prediction: str
+    x: str
+    y: str
+    """These three are labels."""
+    log: str
+    """The logarithmic axes: "", "x", "y" or "xy"."""
+    points: list[dict[str, float]]
+    """Each has `x`, and those of `mean`, `low`, `high` and `predicted` that are finite."""
 
 
 @dataclass(frozen=True)
@@ -78,6 +96,8 @@ class Finding:
     """The assumption that these runs do not meet, if that is why it is `skipped`."""
     from_model: bool = False
     """Whether a model of the protocol gave the numbers, and not its code."""
+    curves: tuple[Curve, ...] = ()
+    """For the claim's pictures on the page."""
 
 
 @dataclass(frozen=True)
@@ -122,6 +142,7 @@ class Verdict:
     assumption: str = ""
     """See `Finding.assumption`."""
     from_model: bool = False
+    curves: tuple[Curve, ...] = ()
 
     def row(self) -> dict[str, Any]:
         """The fields as plain values. Numbers that are not finite become None."""
@@ -250,6 +271,7 @@ def _verdict(
         achieved_loss_ratio=finding.achieved_loss_ratio,
         assumption=finding.assumption,
         from_model=finding.from_model,
+        curves=finding.curves,
     )
 
 

@@ -6,6 +6,7 @@ verdicts are shown without them, and a note says so.
 
 from __future__ import annotations
 
+import math
 import shlex
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
@@ -19,13 +20,13 @@ from typing import Any, TypeVar
 from testbed.analysis import claims
 from testbed.analysis.summaries import cell_summary, figures, headline, varied, wording
 from testbed.analysis.verdicts.claim import Part as RegisteredPart
-from testbed.analysis.verdicts.verdict import BOUND, NOT_RUN, Verdict
+from testbed.analysis.verdicts.verdict import BOUND, INCONCLUSIVE, NOT_RUN, Verdict
 from testbed.records import run_directory, schema_checks
 from testbed.records.schema_checks import RunError
 from testbed.records.tables import RunTables
 from testbed.reports import redraw, text_tables
 from testbed.reports._validation_screen import outside_assumptions
-from testbed.reports.html import charts, epidemics
+from testbed.reports.html import _claim_charts, charts, epidemics
 from testbed.reports.html.charts import Strip
 from testbed.reports.html.epidemic_model import Epidemic
 from testbed.reports.text_tables import Column
@@ -105,6 +106,10 @@ class Claim:
     """The chart of that number."""
     unjudged: list[str] = field(default_factory=list)
     """The parts that `standing` says nothing about."""
+    unjudged_note: str = ""
+    """How many these are, and why, in sentences."""
+    of_system: bool = False
+    """Whether it is about a case study, whose plots have no predictions."""
 
     def __post_init__(self) -> None:
         _fill(self, fact=" ".join(self.facts), facts=[self.fact] if self.fact else [])
@@ -112,6 +117,16 @@ class Claim:
     @property
     def plots(self) -> list[str]:
         return list(dict.fromkeys(part.row.plot for part in self.parts if part.row.plot))
+
+    @property
+    def charts(self) -> list[_claim_charts.Chart]:
+        return _claim_charts.of([part.row for part in self.parts])
+
+    @property
+    def measured(self) -> list[Part]:
+        """The parts that have a number. Checks count only if there is nothing else."""
+        parts = [part for part in self.parts if part.strip]
+        return [part for part in parts if not part.row.check] or parts
 
     @property
     def notes(self) -> dict[str, str]:
@@ -229,7 +244,9 @@ def of(run_dir: Path) -> tuple[Content, list[RunTables]]:
         made=_made(run_dir.name),
         headline=headline.of([] if validated else summaries[0], verdicts),
         validated=validated,
-        claims=_claims(verdicts if validated else wording.judgeable(verdicts)),
+        claims=_claims(
+            verdicts if validated else wording.judgeable(verdicts), manifest.get("left_out") or ()
+        ),
         experiments=[_runs(*each) for each in zip(tables, summaries, strict=True)],
         epidemics=shown,
         left_out=len(found) - len(shown),
@@ -313,37 +330,80 @@ def _tables(run_dir: Path) -> tuple[list[RunTables], list[str]]:
     return found, notes
 
 
-def _claims(verdicts: Sequence[Verdict]) -> list[Claim]:
+def _claims(verdicts: Sequence[Verdict], left_out: Sequence[str] = ()) -> list[Claim]:
     known = {claim.id: claim for claim in (claims.load(name).CLAIM for name in claims.names())}
     found = []
     for claim in dict.fromkeys(row.claim for row in verdicts):
         rows = [row for row in verdicts if row.claim == claim]
         registered = known.get(claim)
         parts = registered.parts if registered else {}
-        says = {name: part.says for name, part in parts.items()}
         title = registered.title if registered else rows[0].statement
         if rows[0].own:
             title = f"your {rows[0].own}, judged by: {title}"
         if claim == BOUND and len({row.part for row in rows}) > 1:
             title = "the bounds that the experiment expects"
-        speaks = wording.decisive(rows, says)
-        said = (
-            [wording.explain(speaks, parts.get(speaks.part), wording.part(speaks, rows))]
-            if speaks
-            else []
-        )
+        speaking = _speaking(rows, parts)
+        facts = [_fact(row, parts.get(row.part), wording.part(row, rows)) for row in speaking]
+        missing = [name for name in left_out if registered and name in registered.experiments]
         found.append(
             Claim(
                 id=claim,
                 title=title,
                 standing=wording.claim_status(rows),
-                fact=" ".join([*said, *outside_assumptions(rows)]),
+                facts=[*facts, *_blocked(rows), *outside_assumptions(rows)],
                 unjudged=_unjudged(rows, parts),
-                strip=charts.strip(speaks) if speaks else None,
+                unjudged_note=_unjudged_note(rows, parts, missing),
+                of_system=bool(registered and registered.system),
+                strip=charts.strip(speaking[0]) if speaking else None,
                 parts=[Part(row, wording.part(row, rows), charts.strip(row)) for row in rows],
             )
         )
     return found
+
+
+def _speaking(rows: Sequence[Verdict], parts: Mapping[str, RegisteredPart]) -> list[Verdict]:
+    """The verdicts that get a sentence: the one that stands against the claim, or else one for
+    each sentence that the claim has, from the strongest evidence."""
+    rows = sorted(rows, key=lambda row: (row.evidence != "emulated", row.from_model))
+    says = {name: part.says for name, part in parts.items()}
+    first = wording.decisive(rows, says)
+    if first is None or first.verdict not in wording.HELD:
+        return [first] if first else []
+    sentences: dict[str, Verdict] = {}
+    for row in rows:
+        if says.get(row.part) and row.verdict in wording.HELD:
+            sentences.setdefault(says[row.part], row)
+    return [*sentences.values()] or [first]
+
+
+def _fact(row: Verdict, part: RegisteredPart | None, name: str) -> str:
+    return f"{_claim_charts.origin(row).capitalize()}: {wording.explain(row, part, name)}"
+
+
+def _blocked(rows: Sequence[Verdict]) -> list[str]:
+    """A sentence on the first open part that has no number."""
+    blocked = (row for row in rows if row.verdict == INCONCLUSIVE and math.isnan(row.measured))
+    return [f"Open: {reason}." for row in blocked if not row.check for reason in row.reasons][:1]
+
+
+def _unjudged_note(
+    rows: Sequence[Verdict], parts: Mapping[str, RegisteredPart], left_out: Sequence[str]
+) -> str:
+    """`left_out` are the claim's experiments that a short validation did not run."""
+    sentences = []
+    if count := len(_unjudged(rows, parts)):
+        whole = sum(not part.check for part in parts.values())
+        sentences.append(
+            f"{count} of its {whole} parts {'were' if count > 1 else 'was'} not judged."
+        )
+    if left_out:
+        names = f"experiment{'s' * (len(left_out) > 1)} {', '.join(left_out)}"
+        return " ".join([*sentences, f"Only a longer validation runs the {names}."])
+    skipped = [row for row in rows if row.verdict == NOT_RUN and not row.assumption]
+    reasons = dict.fromkeys(
+        text.removeprefix("not run: ") for row in skipped for text in row.reasons
+    )
+    return " ".join([*sentences, *(f"{text[:1].upper()}{text[1:]}." for text in reasons)])
 
 
 def _unjudged(rows: Sequence[Verdict], parts: Mapping[str, RegisteredPart]) -> list[str]:

@@ -34,7 +34,7 @@ def text(run_dir: Path) -> str:
     from testbed.analysis import claims
     from testbed.analysis.summaries import wording
     from testbed.reports import plots
-    from testbed.reports.html import charts, content, network_layout, rendering
+    from testbed.reports.html import _claim_charts, charts, content, network_layout, rendering
 
     said, tables = content.of(run_dir)
     with tempfile.TemporaryDirectory() as folder:
@@ -56,6 +56,7 @@ def text(run_dir: Path) -> str:
         measured=wording.measured,
         word=wording.word,
         rule=wording.rule,
+        origin=_claim_charts.origin,
         curve=charts.curve,
         ticks=charts.ticks,
         width=network_layout.WIDTH,

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from dataclasses import replace
 from pathlib import Path
+from statistics import median
 
 import pytest
 
@@ -100,6 +101,11 @@ def test_the_shipped_protocols_meet_their_claims(families: tuple[str, ...], tmp_
     failed = [f"{r.claim} {r.part}: {r.measured:.3g}, {r.reasons}" for r in rows if not holds(r)]
     assert not failed, "\n".join(failed)
     assert {row.claim for row in rows if row.runs} == {*names}
+    assert {row.claim for row in rows if row.runs and (row.plot or row.curves)} == {*names}
+    for curve in (curve for row in rows for curve in row.curves):
+        points = [point for point in curve["points"] if {"mean", "predicted"} <= point.keys()]
+        ratios = [point["mean"] / point["predicted"] for point in points]
+        assert not ratios or 0.5 < median(ratios) < 2, curve  # both are of the same quantity
     by_name = {step.experiment.name: each for step, each in zip(plan.steps, tables, strict=True)}
     for name in names:
         assert_parts_name_their_experiments(name, by_name, found)

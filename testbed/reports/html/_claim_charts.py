@@ -1,0 +1,124 @@
+"""Lays out the curves of a claim's verdicts; a template draws them as inline SVG.
+
+matplotlib would add some seconds to each validation, and its text would be tiny at this size.
+"""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Sequence
+from dataclasses import dataclass
+
+from testbed.analysis.summaries import wording
+from testbed.analysis.verdicts.verdict import Curve, Verdict
+from testbed.reports.html import charts
+
+LEFT, RIGHT, TOP, BOTTOM = 56, 388, 6, 196
+"""The edges of the axes in the picture."""
+PAD = 0.05
+MOST_TICKS = 6
+_RAISED = str.maketrans("-0123456789", "⁻⁰¹²³⁴⁵⁶⁷⁸⁹")
+
+
+@dataclass(frozen=True)
+class Axis:
+    """Maps values from `low` to `high` to places from `start` to `end`."""
+
+    label: str
+    log: bool
+    low: float
+    high: float
+    start: float
+    end: float
+    ticks: dict[float, str]
+
+    def place(self, value: float) -> float:
+        """A value beyond the axis is at its edge."""
+        if self.log and value <= 0:
+            return self.start
+        low, high, at = map(math.log if self.log else float, (self.low, self.high, value))
+        share = PAD + (1 - 2 * PAD) * (at - low) / (high - low) if high > low else 0.5
+        return round(self.start + min(max(share, 0), 1) * (self.end - self.start), 1)
+
+
+@dataclass(frozen=True)
+class Chart:
+    """Curves with the same axes, from one kind of evidence."""
+
+    origin: str
+    x: Axis
+    y: Axis
+    curves: Sequence[Curve]
+
+
+def origin(row: Verdict) -> str:
+    """Where the numbers of a verdict come from."""
+    if row.evidence == "emulated":
+        return "on hosts"
+    return "in a simulated model" if row.from_model else "in simulation"
+
+
+def of(rows: Sequence[Verdict]) -> list[Chart]:
+    """The charts of the verdicts on one claim."""
+    groups: dict[tuple[str, str, str, str], list[tuple[Verdict, Curve]]] = {}
+    for row in rows:
+        for curve in row.curves:
+            key = origin(row), curve["x"], curve["y"], curve["log"]
+            groups.setdefault(key, []).append((row, curve))
+    laid_out = []
+    for (where, x, y, log), group in groups.items():
+        points = [point for _, curve in group for point in curve["points"]]
+        heights = [p[key] for p in points for key in ("mean", "predicted") if key in p]
+        if not any("mean" in point for point in points):
+            continue
+        # Far ends of intervals are cut off, so that they do not squeeze the means.
+        least, most = min(heights) / 2, max(heights) * 2
+        ends = [p[key] for p in points for key in ("low", "high") if key in p]
+        heights += [end for end in ends if least <= end <= most]
+        across = _axis(x, [point["x"] for point in points], "x" in log, LEFT, RIGHT)
+        up = _axis(y, heights, "y" in log, BOTTOM, TOP)
+        laid_out.append(Chart(where, across, up, _named(group)))
+    return laid_out
+
+
+def _named(group: Sequence[tuple[Verdict, Curve]]) -> list[Curve]:
+    """Curves of the same name get the conditions in which their verdicts differ."""
+    curves = []
+    for row, curve in group:
+        alike = [other for other, each in group if each["name"] == curve["name"]]
+        conditions = wording.part(row, alike).removeprefix(row.part)
+        named = curve.copy()
+        named["name"] = f"{curve['name'] or 'measured'}{conditions}"
+        curves.append(named)
+    return curves
+
+
+def _axis(label: str, values: Sequence[float], log: bool, start: float, end: float) -> Axis:
+    """An axis with a value of 0 is linear. A linear axis begins at 0."""
+    different = sorted(set(values))
+    log = log and different[0] > 0
+    low, high = different[0] if log else min(0, different[0]), different[-1] or 1
+    if end == RIGHT and len(different) <= MOST_TICKS + 2 and all(v % 1 == 0 for v in different):
+        low, ticks = different[0], different
+    else:
+        ticks = _log_ticks(low, high) if log else charts.ticks(high, MOST_TICKS)
+    labels = {tick: _tick_label(tick) for tick in ticks}
+    return Axis(label + " (logarithmic)" * log, log, low, high, start, end, labels)
+
+
+def _log_ticks(low: float, high: float) -> list[float]:
+    powers = range(math.floor(math.log10(low)), math.ceil(math.log10(high)) + 1)
+    for digits in (range(1, 10), (1, 2, 5), (1,)):
+        ticks = [float(f"{digit}e{power}") for power in powers for digit in digits]
+        ticks = [tick for tick in ticks if low <= tick <= high] or [low]
+        if len(ticks) <= MOST_TICKS:
+            break
+    return ticks[:: math.ceil(len(ticks) / MOST_TICKS)]
+
+
+def _tick_label(value: float) -> str:
+    for base in (10, 2) if value >= 1e4 or 0 < value < 1e-3 else ():
+        power = round(math.log(value, base))
+        if math.isclose(base**power, value):
+            return f"{base}{str(power).translate(_RAISED)}"
+    return f"{value:,g}"

@@ -1,0 +1,66 @@
+"""Each judged claim has a picture with its prediction, and says where its numbers are from."""
+
+import json
+import math
+import re
+import shutil
+
+import pytest
+
+from testbed.analysis.stats.estimates import Estimate
+from testbed.analysis.verdicts._curves import curve
+from testbed.analysis.verdicts.verdict import Verdict
+from testbed.reports import html
+from testbed.reports.html import _claim_charts, content
+from tests.unit.testbed.reports.html.test_report import EVIL, STORED, Page
+
+MODEL = {"evidence": "simulated", "from_model": True, "verdict": "verified (model)"}
+
+
+def verdict(claim="C7", part="loss alone", **fields):
+    row = {"verdict": "supported", "evidence": "emulated", "measured": 0.0, "predicted": 0.0}
+    return Verdict.of_row({"claim": claim, "part": part, **row, **fields})
+
+
+def through(*means, **labels):
+    by_size = {8 * 2**place: Estimate(mean, 1.0) for place, mean in enumerate(means)}
+    return [curve("rounds", by_size, "predicted: N", float, log="xy", **labels)]
+
+
+def test_a_simulated_number_is_marked_and_follows_that_from_hosts():
+    (claim,) = content._claims([verdict(part="infect and die", measured=0.086, **MODEL), verdict()])
+    hosts, model = claim.facts
+    assert hosts.startswith("On hosts") and "0.0%" in hosts
+    assert model.startswith("In a simulated model") and "8.6%" in model
+
+
+def test_parts_without_a_verdict_are_counted_with_the_runs_that_they_need():
+    (claim,) = content._claims([verdict("C16", "storm", **MODEL)], ["nak_storm", "slow_link"])
+    assert claim.unjudged_note == (
+        "8 of its 9 parts were not judged. Only a longer validation runs the experiment nak_storm."
+    )
+
+
+def test_hosts_and_models_have_charts_of_their_own_and_conditions_name_the_curves():
+    rows = [verdict(curves=through(8, 16), conditions={"fan_out": b}) for b in (2, 3)]
+    hosts, model = _claim_charts.of([*rows, verdict(curves=through(8, 16), **MODEL)])
+    assert [each["name"] for each in hosts.curves] == ["measured (b = 2)", "measured (b = 3)"]
+    assert len(model.curves) == 1
+
+
+@pytest.mark.parametrize("means", [(8,), (0, 3), (1e-9, 1e9), (math.inf, 4), (math.nan, 0.5, 2)])
+def test_every_finite_mean_lies_inside_the_axes_in_its_order(means):
+    (chart,) = _claim_charts.of([verdict(curves=through(*means))])
+    heights = [chart.y.place(mean) for mean in means if math.isfinite(mean)]
+    assert heights == sorted(set(heights), reverse=True)
+    assert all(_claim_charts.TOP < height < _claim_charts.BOTTOM for height in heights)
+
+
+def test_a_stored_claim_has_its_curves_or_else_its_numbers_as_a_picture(tmp_path):
+    (folder,) = shutil.copytree(STORED / "validation", tmp_path / "validation").glob("2*")
+    rows = [verdict("C9", "recurrence", curves=through(8, 17, name=EVIL)), verdict()]
+    (folder / "verdicts.json").write_text(json.dumps({"verdicts": [row.row() for row in rows]}))
+    text = html.write(folder).read_text()
+    curves, strips = re.findall("<figure.*?</figure>", text, re.S)
+    assert "17, predicted 16" in curves and "0, predicted 0" in strips
+    assert Page(text).elements["script"] == 1
