@@ -134,7 +134,7 @@ find_python() {
     for candidate in "$@" "$fetched"/cpython-3.*.*/bin/python3; do
         candidate=$(command -v "$candidate") || continue
         # An activated .venv may be about to be replaced.
-        [ "${candidate#"$root/.venv/"}" = "$candidate" ] || continue
+        [ "${candidate#"$root/.venv/"}" = "$candidate" ] || candidate=$former
         # Without Apple's developer tools, this program only opens a window that offers them.
         [ "$system $candidate" != "Darwin /usr/bin/python3" ] || xcode-select -p >/dev/null 2>&1 || continue
         if "$candidate" -c "$test" >/dev/null 2>&1; then
@@ -155,7 +155,11 @@ fetch_python() {
     doing="fetching Python $fetched_version with uv into .venv-python"
     install="python install --no-bin --install-dir .venv-python $fetched_version"
     if unfit=$(find_python pass); then
-        say "$unfit is Python $("$unfit" -c "$version"), and the libraries need $supported"
+        if "$unfit" -c "$is_supported"; then
+            say "$unfit cannot make .venv without the Debian package python$("$unfit" -c "$version")-venv"
+        else
+            say "$unfit is Python $("$unfit" -c "$version"), and the libraries need $supported"
+        fi
     fi
     if helper=$(find_python "$can_install_uv"); then
         step "$doing" fetch_with_pinned_uv "$helper" || :
@@ -172,7 +176,7 @@ fetch_python() {
         say "install uv (https://docs.astral.sh/uv/getting-started/installation/); then this command fetches a Python:"
     fi
     say "  $uv $install"
-    fail "no $supported found; fetch one as above and try again, or name one: PYTHON=python3.12 make setup"
+    fail "no $supported found that can make .venv; fetch one as above and try again, or name one: PYTHON=python3.12 make setup"
 }
 
 all_locks="requirements.lock requirements-dev.lock"
@@ -229,6 +233,16 @@ apt_install() {
     apt_get install -y --no-install-recommends "$@"
 }
 
+# sudo reports each attempt of a user without rights. So once .venv is ready, only the members of the
+# administrators' groups are asked again.
+may_ask_sudo() {
+    is_ready || return 0
+    for group in $(id -Gn 2>/dev/null); do
+        case $group in sudo | admin | wheel) return 0 ;; esac
+    done
+    return 1
+}
+
 # Without these packages, simulations still work.
 install_packages() {
     name_packages "$1"
@@ -238,7 +252,7 @@ install_packages() {
         return
     elif [ "$(id -u)" -ne 0 ]; then
         # sudo asks for the password now, before the line of progress would hide its question.
-        if ! has sudo || ! sudo env true; then
+        if ! has sudo || ! may_ask_sudo || ! sudo env true; then
             say "packages missing: $names; $remedy"
             return
         fi
@@ -298,7 +312,6 @@ make_environment() {
     else
         ! [ -e .venv ] || mv .venv .venv-old
         rm -rf .venv-old
-        can_make_venv "$python" || fail "$python cannot make .venv; install the Debian package python$("$python" -c "$version")-venv"
         doing="making .venv with $python; about 240 MB of libraries to fetch"
         "$python" -m venv --without-pip .venv
         : >.venv/.unfinished
@@ -346,6 +359,11 @@ if [ "$system" = Darwin ] && [ "$(uname -m)" != arm64 ]; then
     fail "or use the virtual machine: vagrant up"
 fi
 [ -z "${PYTHON:-}" ] || has "$PYTHON" || fail "PYTHON=$PYTHON: no such program; name a Python, or leave PYTHON out"
+[ "$system" != Darwin ] || supported="$supported for Apple silicon"
+if [ -n "${PYTHON:-}" ] && ! "$PYTHON" -c "$is_supported" 2>/dev/null && [ -f .venv/.setup ]; then
+    say "PYTHON=$PYTHON is left out: it is no $supported"
+    PYTHON=
+fi
 python=$(find_python "$is_supported") || python=
 missing=$(missing_packages)
 [ -z "$missing" ] || install_packages "$missing"
@@ -353,6 +371,8 @@ hand_to_caller
 if ! is_ready; then
     lock
     # Debian's Python may have come with a package just now, perhaps without the modules that make .venv.
-    [ -n "$python" ] || python=$(find_python "$is_usable") || fetch_python
+    if [ -z "$python" ] || ! { is_sound || can_make_venv "$python"; }; then
+        python=$(find_python "$is_usable") || fetch_python
+    fi
     is_ready || make_environment
 fi

@@ -385,6 +385,34 @@ def test_a_python_that_was_named_once_stays_in_use(clone: Clone) -> None:
     assert (done.returncode, done.stderr) == (0, "")
 
 
+def test_the_python_of_an_activated_venv_can_be_named(finished: Clone) -> None:
+    done = finished.setup(PYTHON=str(finished.folder / ".venv/bin/python"))
+    assert (done.returncode, done.stderr, finished.done()) == (0, "", [])
+
+
+def test_an_unfit_python_does_not_replace_a_venv(finished: Clone) -> None:
+    finished.program("python3.8", PYTHON.replace("3.12}", "3.8}"))
+    done = finished.setup(PYTHON="python3.8")
+    assert (done.returncode, finished.done()) == (0, [])
+    assert "PYTHON=python3.8 is left out" in done.stderr
+
+
+def test_uv_helps_if_the_package_that_makes_a_venv_cannot_be_installed(user: Clone) -> None:
+    place = ".venv-python/cpython-3.13.1/bin"
+    user.program("uv", f"{LOGS}mkdir -p {place}; cp '{user.bin}/python3' {place}\n")
+    assert user.setup(NO_VENV="1").returncode == 0
+    assert user.done() == [f"uv {FETCH}", VENV, MAIN]
+
+
+@pytest.mark.parametrize(("group", "calls"), [("students", []), ("sudo", ["sudo env true"])])
+def test_only_administrators_meet_sudo_again(user: Clone, group: str, calls: list[str]) -> None:
+    user.program("id", f'#!/bin/sh\n[ "$1" = -u ] && echo 1000 || echo me {group}\n')
+    user.program("sudo", LOGS + "exit 1\n")
+    user.setup()
+    assert "packages missing" in user.setup().stderr
+    assert user.done() == calls
+
+
 def test_a_named_python_that_does_not_exist_is_an_error(clone: Clone) -> None:
     done = clone.setup(PYTHON="pyhton3")
     assert (done.returncode, clone.done()) == (1, [])
