@@ -104,7 +104,8 @@ The [tutorial](../tutorial.md#6-your-own-protocol) has a whole protocol.
 A node may deliver a multicast only after the source's bytes have reached it, in the body of a
 message or in a stored value. Otherwise its run is void; `ENCODES` and `AGREES` loosen this rule.
 If not even the source sends these bytes, as when a protocol gossips only ids, the protocol runs
-and passes `check` with a warning, and gets no verdict.
+and passes `check` with a warning, and gets no verdict. It cannot have large payloads, `check_ms`
+or the fault `drop`.
 Payloads are zeros unless the experiment sets `payloads`, so only `testbed check` notices a protocol
 that sends zeros in their place, and only by that warning.
 

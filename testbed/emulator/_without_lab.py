@@ -89,7 +89,7 @@ def guard_files() -> None:
         if event in _CHANGES or (writes and args[0] != os.devnull and type(args[0]) is not int):
             raise PermissionError(
                 f"{event}({args[0]!r}) could change your files, since this machine has no "
-                'namespaces; move it below `if __name__ == "__main__":`'
+                'namespaces; leave it out, or move it below `if __name__ == "__main__":`'
             )
 
     builtins.open = io.open = discarding

@@ -45,20 +45,27 @@ def preflight_check(cells: Iterable[Cell]) -> None:
 def allow_encoding(experiment: Experiment) -> Experiment:
     """Lets protocols run that gossip only ids, or encode their payloads without `ENCODES`. Their
     deliveries are not checked, and a warning says so. Raises `UsageError` if a protocol never
-    returns from a call."""
-    if any(map(_acts_on_payloads, experiment.cells)):
-        return experiment
+    returns from a call, or a setting needs its payloads."""
     encoding = {cell.protocol for cell in _own(experiment.cells) if _hides_payloads(cell)}
+    for cell in experiment.cells:
+        if cell.protocol in encoding and (setting := _setting_for_payloads(cell)):
+            raise UsageError(
+                f"{cell.protocol} never sends the source's bytes, so {setting} would have no "
+                "effect; leave that out, pass the payload on, or set ENCODES = True"
+            )
     for name in sorted(encoding):
         warnings.warn(payload_probe.warning(name), Notice, stacklevel=2)
     cells = (replace(cell, checked=cell.protocol not in encoding) for cell in experiment.cells)
     return replace(experiment, cells=tuple(cells)) if encoding else experiment
 
 
-def _acts_on_payloads(cell: Cell) -> bool:
-    """Whether a setting would have no effect if the drivers could not recognise payloads."""
-    large = cell.run.payload_bytes > _large_messages.MAX_SMALL
-    return large or cell.run.check_ms > 0 or any(fault.kind == "drop" for fault in cell.faults)
+def _setting_for_payloads(cell: Cell) -> str:
+    """A setting that acts only if the drivers can recognise payloads; "" if there is none."""
+    if cell.run.payload_bytes > _large_messages.MAX_SMALL:
+        return f"payload_bytes = {cell.run.payload_bytes}"
+    if cell.run.check_ms:
+        return f"check_ms = {cell.run.check_ms:g}"
+    return "the fault drop" if any(fault.kind == "drop" for fault in cell.faults) else ""
 
 
 def _hides_payloads(cell: Cell) -> bool:

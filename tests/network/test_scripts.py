@@ -11,6 +11,7 @@ import shutil
 import sys
 from functools import partial
 from pathlib import Path
+from tempfile import NamedTemporaryFile, TemporaryDirectory
 
 import pytest
 from mininet.link import TCLink
@@ -357,6 +358,33 @@ def test_reading_a_script_changes_no_file_but_the_shell_does(write, shell):
     assert data_files() == FILES
     shell(script)
     assert data_files().items() >= {"emptied": "", "new": "42", "appended": "420\n"}.items()
+
+
+def test_a_script_can_log_into_a_tmp_with_a_mount_below_it(write):
+    def read():
+        namespaces.mount("tmpfs", folder, "tmpfs")
+        return catalog.build(write(f"open({log.name!r}, 'a').write('1')\n" + LAN % "")).nodes
+
+    with TemporaryDirectory(dir="/tmp") as folder, NamedTemporaryFile(dir="/tmp") as log:
+        assert (lab.call(read), log.read()) == (2, b"")
+
+
+def test_a_router_whose_class_fails_still_forwards(write):
+    script = """
+from mininet.node import Node
+class Plain(Node):
+    def config(self, **params):
+        super().config(**params)
+        self.cmd("echo 1 > /proc/sys/net/ipv4/ip_forward")
+class Broken(Plain):
+    def config(self, **params): open("r2.conf")
+class Net(Topo):
+    def build(self):
+        self.addLink(self.addHost("h1"), self.addNode("r1", cls=Plain))
+        self.addLink(self.addHost("h2"), self.addNode("r2", cls=Broken))
+        self.addLink("r1", "r2")
+"""
+    assert catalog.build(write(script)).nodes == 2
 
 
 def test_a_file_beside_a_mount_is_not_changed_either(write):

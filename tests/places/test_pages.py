@@ -38,7 +38,9 @@ def debian(request: pytest.FixtureRequest, tmp_path: Path) -> Iterator[Debian]:
 
 def follow(page: str, debian: Debian) -> None:
     sourced = ""
-    for step in pages.steps(page):
+    steps = [*pages.steps(page)]
+    assert any(step.command.startswith("testbed run") for step in steps)
+    for step in steps:
         if step.command.startswith(". "):
             sourced += f"{step.command}\n"
         elif not step.command.startswith(("vagrant ", *OWN_TESTS)):
@@ -87,6 +89,11 @@ net.stop()
 
 def test_make_validate_judges_on_hosts(debian: Debian) -> None:
     assert "hold on N emulated hosts" in debian.output("make validate")
+
+
+@pytest.mark.parametrize("debian", ["debian12"], indirect=True)
+def test_hosts_judge_without_the_bridge_family(debian: Debian) -> None:
+    assert "hold on N emulated hosts" in debian.output("TESTBED_NFT_FAMILY=netdev make validate")
 
 
 @pytest.mark.parametrize("debian", ["debian12"], indirect=True)

@@ -29,7 +29,7 @@ def fields(source: str) -> Iterator[tuple[str, list[str]]]:
 def public_fields(root: Path) -> dict[str, list[str]]:
     found = {}
     for package in ("agents", "testbed", "topologies"):
-        for path in sorted((root / package).rglob("[!_]*.py")):
+        for path in sorted((root / package).rglob("*.py")):
             source = path.read_text(encoding="utf-8")
             if "dataclass" in source or "NamedTuple" in source:
                 file = path.relative_to(root).as_posix()
@@ -41,9 +41,12 @@ def test_released_fields_keep_their_places() -> None:
     lines = (ROOT / "tests/recorded/fields.txt").read_text(encoding="utf-8").splitlines()
     released = {name: own for name, *own in map(str.split, lines)}
     today = public_fields(ROOT)
-    kept = released.keys() & today.keys()  # a class may move to another file
-    assert len(kept) > len(released) / 2
-    moved = {name for name in kept if today[name][: len(released[name])] != released[name]}
+    moved = []
+    for name, order in released.items():
+        suffix = name[name.index(":") :]  # a class may move to another file
+        homes = [name] if name in today else [each for each in today if each.endswith(suffix)]
+        if not any(today[home][: len(order)] == order for home in homes):
+            moved.append(name)
     assert not moved, "put new fields last"
 
 

@@ -5,13 +5,14 @@ memory, so the script and its programs read what they have written. See the kern
 Documentation/filesystems/overlayfs.rst.
 
 Where the kernel refuses an overlay, a write fails instead: for a plain user before Linux 5.11, and
-directly in a folder that has another mount below it.
+directly in a folder that has another mount below it, except /tmp.
 """
 
 from __future__ import annotations
 
 import os
 import re
+import shutil
 import tempfile
 from collections.abc import Collection, Iterator
 from contextlib import suppress
@@ -20,6 +21,9 @@ from pathlib import Path
 from testbed.emulator.kernel import namespaces
 
 _LAYERS = Path("/run/testbed/discarded")
+_TMP = Path("/tmp")
+"""Scripts write their logs there, and WSL mounts /tmp/.X11-unix below it."""
+_MOST_COPIED_BYTES = 1_000_000
 _MS_REMOUNT = 0x20
 _LOCKED = namespaces.MS_NOSUID | namespaces.MS_NODEV | namespaces.MS_NOEXEC
 """A lab must repeat these flags when it remounts. statvfs(3) has them at the same bits."""
@@ -45,6 +49,8 @@ def begin(script: Path) -> None:
     for number, (folder, descriptor) in enumerate(lower.items()):
         _overlay(folder, descriptor, _LAYERS / str(number))
         os.close(descriptor)
+    if any(_TMP in mount.parents for mount in mounts):
+        _rebuild(_TMP, _LAYERS / "tmp")
     with suppress(OSError):  # the old working directory stays read-only
         os.chdir(here)
     if not os.access(tempfile.gettempdir(), os.W_OK):
@@ -117,6 +123,24 @@ def _is_behind_others(folder: Path, layers: Collection[Path]) -> bool:
         if (about := each.stat()).st_uid or about.st_gid:
             break
     return True
+
+
+def _rebuild(folder: Path, copy: Path) -> None:
+    """Covers a folder by a writable one with the same entries. Large files stay read-only."""
+    recursive = namespaces.MS_BIND | namespaces.MS_REC
+    copy.mkdir(parents=True)
+    shutil.copymode(folder, copy)
+    for entry in folder.iterdir():
+        with suppress(OSError):  # of another user, or gone by now
+            place = copy / entry.name
+            if entry.is_symlink() or (
+                entry.is_file() and entry.stat().st_size < _MOST_COPIED_BYTES
+            ):
+                shutil.copy2(entry, place, follow_symlinks=False)
+            else:
+                (place.mkdir if entry.is_dir() else place.touch)()
+                namespaces.mount(str(entry), str(place), "", recursive)
+    namespaces.mount(str(copy), str(folder), "", recursive)
 
 
 def _overlay(folder: Path, lower: int, scratch: Path) -> None:

@@ -5,10 +5,12 @@ The file is imported, so its main program does not run, and neither do the class
 
 from __future__ import annotations
 
+import inspect
 import shlex
 from collections.abc import Callable
 from contextlib import suppress
 from dataclasses import replace
+from functools import partial
 from pathlib import Path
 from types import ModuleType
 from typing import Any, NoReturn
@@ -63,8 +65,7 @@ def read(
         if isinstance(chosen.topo, Graph):
             return chosen.topo, ""
         for *_, options in chosen.topo.links(withInfo=True):
-            if "link" in chosen.options and "cls" not in options:  # as from --link tc,loss=5
-                options.update(chosen.options["link"].keywords | options)
+            _add_options_of_class(options, options.get("cls") or chosen.options.get("link"))
         wiring = mininet_topo.wiring_of(chosen.topo)
     except (Exception, SystemExit) as error:
         raise GraphError(_script_files.describe(error, path)) from None
@@ -77,6 +78,24 @@ def read(
     )
 
 
+def _add_options_of_class(options: dict[str, Any], maker: Any) -> None:
+    """Gives a link the options in `partial(TCLink, loss=5)`, or in Mininet's `custom`."""
+    if isinstance(maker, partial):
+        options.update(maker.keywords | options)
+        return _add_options_of_class(options, maker.func)
+    if inspect.isfunction(maker) and maker.__module__ == "mininet.util":
+        custom = inspect.getclosurevars(maker).nonlocals
+        options.update(custom["params"])
+        return _add_options_of_class(options, custom["cls"])
+    for kind in filter(None, (maker, *map(options.get, ("intf", "cls1", "cls2")))):
+        if not (isinstance(kind, type) and kind.__module__.startswith(("mininet.", "testbed."))):
+            raise GraphError(
+                f"link {options['node1']}-{options['node2']}: without namespaces, the loss and "
+                f"delay of its class {getattr(kind, '__name__', kind)} cannot be read; give them "
+                "to addLink, with the class TCLink"
+            )
+
+
 def _choose(path: Path, arguments: list[str], which: str, values: dict[str, Any]) -> _topos.Chosen:
     found, has_main = _names(path, arguments)
     if not _topos.makers(found):
@@ -86,5 +105,7 @@ def _choose(path: Path, arguments: list[str], which: str, values: dict[str, Any]
         )
     chosen = _topos.choose(found, arguments, which, **values)
     if has_main and not which:
-        chosen.left_out.append("its main program, with the values that it gives to the Topo")
+        chosen.left_out.append(
+            "its main program, with its values for the Topo (set them as topology.NAME)"
+        )
     return chosen

@@ -7,6 +7,7 @@ script neither cleans up nor evaluates half a measurement. Its changes to files 
 
 from __future__ import annotations
 
+import errno
 import inspect
 import os
 import pickle
@@ -193,11 +194,23 @@ def _class_of(maker: Any) -> type:
     return maker if isinstance(maker, type) else object
 
 
+def _is_router_class(kind: type) -> bool:
+    """Whether the class would have switched forwarding on, had it not failed."""
+    methods = (each for base in filter(_is_users, kind.__mro__) for each in vars(base).values())
+    return any(
+        "ip_forward" in str(each.__code__.co_consts) for each in filter(inspect.isfunction, methods)
+    )
+
+
 class _Mininet(scripts.Mininet):
     failed_classes: ClassVar[Collection[str]] = ()
 
     def addHost(self, name: str, cls: Any = None, **params: Any) -> Any:
-        return super().addHost(name, self._working(cls or self.host), **params)
+        maker = cls or self.host
+        node = super().addHost(name, self._working(maker), **params)
+        if self._working(maker) is not maker and _is_router_class(_class_of(maker)):
+            node.cmd("echo 1 > /proc/sys/net/ipv4/ip_forward")
+        return node
 
     def _working(self, maker: Any) -> Any:
         kind = _class_of(maker)
@@ -403,6 +416,8 @@ class _Run:
 
     def _describe(self, error: BaseException) -> str:
         line = _script_files.describe(error, self._path)
+        if isinstance(error, OSError) and error.errno == errno.EROFS:
+            return f"{line}; that folder is read-only while a network is read, so write elsewhere"
         if isinstance(error, SystemExit) and isinstance(error.code, int):
             self._output.seek(0)
             if said := self._output.read().decode(errors="replace").strip().splitlines():

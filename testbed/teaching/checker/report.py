@@ -115,6 +115,7 @@ def document(report: Report) -> dict[str, Any]:
         "findings": [finding.text for finding in report.findings],
         "history": [*report.history],
         "failure": found,
+        "payloads_checked": report.checked,
     }
 
 

@@ -7,8 +7,10 @@ import sys
 from pathlib import Path
 
 import pytest
+from click.testing import CliRunner
 
 from testbed.cli import _sudo
+from testbed.cli.commands.validate import validate
 from testbed.emulator import lab
 from testbed.emulator.lab.refusals import APPARMOR
 
@@ -46,3 +48,8 @@ def test_sudo_is_used_only_if_it_helps(
         assert started[-3:] == ["testbed", "validate", "--sudo"]
         assert "TESTBED_NFT_FAMILY=netdev" in started
         assert "with sudo" in capsys.readouterr().err
+
+
+def test_the_command_restarts_before_it_runs_anything(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(_sudo, "restart_if_apparmor_refuses", lambda: sys.exit(42))
+    assert CliRunner().invoke(validate, ["C11", "--quick", "--sudo"]).exit_code == 42

@@ -74,3 +74,20 @@ def test_other_changes_are_refused(change: str) -> None:
     with pytest.raises(GraphError, match=r"line 11: .*could change your files"):
         build(STAR + change)
     assert Path("data.txt").read_text() == "42"
+
+
+LINKS = """from functools import partial
+from mininet.link import TCLink
+from mininet.util import custom
+class Lossy(TCLink): pass
+""" + STAR.replace('delay="5ms"', "cls=%s")
+
+
+@pytest.mark.parametrize("wrap", ["partial", "custom"])
+def test_the_options_of_a_wrapped_link_class_count(wrap: str) -> None:
+    assert build(LINKS % f"{wrap}(TCLink, loss=50)").path_loss(0, 1) == 0.75
+
+
+def test_a_link_class_that_cannot_run_is_refused() -> None:
+    with pytest.raises(GraphError, match="its class Lossy cannot be read"):
+        build(LINKS % "Lossy")
