@@ -51,14 +51,86 @@ class _Stored:
         with _worded():
             return html.write(self.run_dir, None if file is None else _arguments.path("file", file))
 
+    def _tables(self) -> list[RunTables]:
+        raise NotImplementedError
+
+    def _verdicts(self) -> Sequence[Verdict]:
+        return ()
+
+    @cached_property
+    def plots(self) -> list[str]:
+        """The names of the plots that these runs have data for, the main one first."""
+        from testbed.reports import figures
+
+        with _worded():
+            return figures.names(self._tables(), self._verdicts())
+
+    def plot(
+        self,
+        name: str | None = None,
+        ax: Axes | Iterable[Axes] | None = None,
+        *,
+        beside: Result | Sweep | Iterable[Result | Sweep] = (),
+        x: str | None = None,
+        y: str | Iterable[str] | None = None,
+        hue: str | None = None,
+        col: str | None = None,
+        size: str | None = None,
+    ) -> Figure:
+        """Draws the metrics `y` against the setting `x`, or one of `plots` by its name, and returns
+        the matplotlib figure. Without arguments, it draws the first of `plots`.
+
+        The setting `hue` has a line for each value, and `col` a panel. Roles that are left out are
+        chosen from the runs. `beside` adds the runs of other results. `size` is "column" or "page"
+        for a paper. With `ax`, it draws into these axes in the caller's font sizes, without title
+        and footnote; a plot of several panels needs as many axes. No file is written, and
+        matplotlib's backend and `rcParams` stay as they are.
+        """
+        from testbed import _arguments
+        from testbed.errors import UsageError
+        from testbed.reports import figures, plots, redraw
+
+        with _worded():
+            others = _arguments.several(beside)
+            if not all(isinstance(each, Result | Sweep) for each in others):
+                raise _arguments.wrong("beside", beside, "give a Result, or a list of them")
+            if not isinstance(name, str | None):
+                raise _arguments.wrong("name", name, "give the name of a plot, and axes as ax=")
+            for role, setting in {"x": x, "hue": hue, "col": col}.items():
+                if not isinstance(setting, str | None):
+                    raise _arguments.wrong(role, setting, "give the name of one setting")
+            metrics = () if y is None else tuple(_arguments.several(y))
+            if not all(isinstance(each, str) for each in metrics):
+                raise _arguments.wrong("y", y, "give the name of a metric, or a list of names")
+            if size not in (None, "column", "page") or (size and ax is not None):
+                raise _arguments.wrong("size", size, 'give "column" or "page", and no ax')
+            random = redraw.random_settings([each.run_dir for each in (self, *others)])
+            view = plots.View(x or "", metrics, hue or "", col or "", random)
+            names = view.plots([name] if name else []) or self.plots
+            if not names:
+                raise UsageError("no plot fits these runs; name a metric as y=")
+            if names[0] == "overview":
+                redraw.refuse_validation(self.run_dir)
+            tables = [table for each in (self, *others) for table in each._tables()]
+            return figures.draw(names[0], tables, ax, lambda: self.plots, view, size or "")
+
+    def _picture(self) -> bytes | None:
+        """The main plot as PNG."""
+        from testbed.reports import figures
+
+        drawn = {path.stem: path for path in (self.run_dir / "plots").glob("*.png")}
+        if drawn:
+            return drawn[figures.ranked(drawn, self._tables(), self._verdicts())[0]].read_bytes()
+        return figures.png(self.plot()) if self.plots else None
+
 
 class _Judged(_Stored):
     """What the results of an experiment and of a validation share."""
 
     verdicts: Sequence[Verdict]
 
-    def _tables(self) -> list[RunTables]:
-        raise NotImplementedError
+    def _verdicts(self) -> Sequence[Verdict]:
+        return self.verdicts
 
     @property
     def verdict_table(self) -> pd.DataFrame:
@@ -67,51 +139,6 @@ class _Judged(_Stored):
 
         table = frames.verdicts(self.verdicts)
         return table.assign(reasons=_in_python_terms(table["reasons"]))
-
-    @cached_property
-    def plots(self) -> list[str]:
-        """The names of the plots that these runs have data for, the main one first."""
-        from testbed.reports import figures
-
-        with _worded():
-            return figures.names(self._tables(), self.verdicts)
-
-    def plot(
-        self,
-        name: str | None = None,
-        ax: Axes | Iterable[Axes] | None = None,
-        *,
-        beside: Result | Iterable[Result] = (),
-    ) -> Figure:
-        """Draws one of `plots`, by default the first, and returns the matplotlib figure.
-
-        With `ax`, it draws into these axes, without the title and the footnote; a plot of several
-        panels needs as many axes. `beside` adds the runs of other results. No file is written, and
-        matplotlib's backend and `rcParams` stay as they are.
-        """
-        from testbed import _arguments
-        from testbed.errors import UsageError
-        from testbed.reports import figures
-
-        with _worded():
-            others = _arguments.several(beside)
-            if not all(isinstance(each, Result) for each in others):
-                raise _arguments.wrong("beside", beside, "give a Result, or a list of them")
-            if not isinstance(name, str | None):
-                raise _arguments.wrong("name", name, "give the name of a plot, and axes as ax=")
-            if name is None and not self.plots:
-                raise UsageError("no plot fits these runs; draw one from the DataFrames")
-            tables = [*self._tables(), *(each.tables for each in others)]
-            return figures.draw(name or self.plots[0], tables, ax, fitting=lambda: self.plots)
-
-    def _picture(self) -> bytes | None:
-        """The main plot as PNG."""
-        from testbed.reports import figures
-
-        drawn = {path.stem: path for path in (self.run_dir / "plots").glob("*.png")}
-        if drawn:
-            return drawn[figures.ranked(drawn, self._tables(), self.verdicts)[0]].read_bytes()
-        return figures.png(self.plot()) if self.plots else None
 
 
 @dataclass(frozen=True, repr=False)
@@ -264,6 +291,9 @@ class Sweep(_Stored):
     notes: Sequence[str] = ()
     """Why runs are not healthy, and whether trials are missing."""
 
+    def _tables(self) -> list[RunTables]:
+        return [each.tables for each in self.trials]
+
     def _rows(self) -> Iterator[dict[str, Any]]:
         for trial, (point, result) in enumerate(zip(self.points, self.trials, strict=True)):
             # The cell's own columns win: it has a protocol's name, where the point has its path.
@@ -290,7 +320,9 @@ class Sweep(_Stored):
         from testbed.reports.html import notebook
 
         remarks = _in_python_terms(self.notes)
-        return notebook.sweep(self.headline, [*self._rows()], [*self.points[0]], remarks)
+        return notebook.sweep(
+            self.headline, [*self._rows()], [*self.points[0]], remarks, self._picture()
+        )
 
 
 @dataclass(frozen=True, repr=False)

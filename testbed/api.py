@@ -209,6 +209,7 @@ def sweep(
     cluster: str | None = None,
     remote: str | Iterable[str] = (),
     progress: bool = True,
+    plots: bool = True,
     **keywords: Any,
 ) -> Sweep:
     """Runs an experiment at each combination of the values in `over`, or at `random` many points.
@@ -230,6 +231,7 @@ def sweep(
         with tasks.sweep(
             **given.experiment(experiment, variant, settings, protocols, repeats, keywords),
             over=given.axes(over),
+            plots=flag("plots", plots),
             number=whole("random", random, 1),
             simulated=flag("simulate", simulate),
             workers=whole("workers", workers, 1),

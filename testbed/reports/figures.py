@@ -6,6 +6,7 @@ pyplot is not used, so the program's backend stays as it is.
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Sequence
+from dataclasses import replace
 from functools import partial
 from io import BytesIO
 from typing import Any
@@ -18,7 +19,8 @@ from testbed.analysis.verdicts.verdict import Verdict
 from testbed.errors import UsageError, suggest_names
 from testbed.records.tables import RunTables
 from testbed.reports import plots
-from testbed.reports.plots import _style
+from testbed.reports.plots import _frame, _style
+from testbed.reports.plots._view import OVERVIEW, View
 
 
 def names(tables: Sequence[RunTables], verdicts: Sequence[Verdict]) -> list[str]:
@@ -29,7 +31,7 @@ def names(tables: Sequence[RunTables], verdicts: Sequence[Verdict]) -> list[str]
 def ranked(
     found: Iterable[str], tables: Sequence[RunTables], verdicts: Sequence[Verdict]
 ) -> list[str]:
-    """Sorts names of plots: the experiment's own, then those of its claims, then the others."""
+    """Sorts names of plots: the general one, the experiment's own, those of its claims, others."""
     experiments = [each.manifest["experiment"] for each in tables]
     own = tuple(each["name"] for each in experiments)
     judged = {row.plot for row in verdicts}
@@ -38,6 +40,7 @@ def ranked(
     return sorted(
         found,
         key=lambda name: (
+            name != OVERVIEW,
             name != "choice",
             not name.startswith(own),
             name not in judged,
@@ -48,14 +51,23 @@ def ranked(
 
 
 def draw(
-    name: str, tables: Sequence[RunTables], ax: Any, fitting: Callable[[], Sequence[str]]
+    name: str,
+    tables: Sequence[RunTables],
+    ax: Any,
+    fitting: Callable[[], Sequence[str]],
+    view: View | None = None,
+    size: str = "",
 ) -> Figure:
     """One figure, or the figure of the axes `ax` with the plot in them. `fitting` gives the names
     for a message. Raises `UsageError`."""
     # A plot of several figures adds an ending to its name.
     plot = max((each for each in plots.names() if name.startswith(each)), key=len, default=None)
-    with _style.canvases() as made:
-        found = _figures(tables, [plot]) if plot else {}
+    given = [] if ax is None else [*getattr(ax, "flat", ax)] if isinstance(ax, Iterable) else [ax]
+    if not all(isinstance(each, Axes) for each in given):
+        raise UsageError(f"ax={ax!r:.60}: give axes, as plt.subplots() returns them")
+    view = replace(view or View(), panels=len(given))
+    with _style.canvases() as made, _style.sized(size):
+        found = _figures(tables, [plot], view) if plot else {}
     if name not in found:
         raise UsageError(f"no plot {name!r} for these runs; {suggest_names(name, fitting())}")
     figure = found[name]
@@ -64,9 +76,6 @@ def draw(
         # A notebook shows figures only after pyplot was used, unless they can show themselves.
         vars(figure)["_repr_png_"] = partial(png, figure)
         return figure
-    given = [*getattr(ax, "flat", ax)] if isinstance(ax, Iterable) else [ax]
-    if not all(isinstance(each, Axes) for each in given):
-        raise UsageError(f"ax={ax!r:.60}: give axes, as plt.subplots() returns them")
     if figure not in made:
         raise UsageError(f"plot {name} lays out a figure of its own; leave ax out")
     if len(given) != (panels := len(made[figure])):
@@ -74,13 +83,11 @@ def draw(
             f"ax: plot {name} has {panels} panel{'s' * (panels > 1)}, not {len(given)}; give the "
             f"axes of plt.subplots(1, {panels}), or leave ax out"
         )
-    with _style.canvases({[*made].index(figure): given}):
-        beside = _figures(tables, [str(plot)])[name]
+    with _style.canvases({[*made].index(figure): given}), _style.sized(_style.LENT):
+        beside = _figures(tables, [str(plot)], view)[name]
     for legend in beside.legends:
         labels = [text.get_text() for text in legend.get_texts()]
-        given[-1].legend(
-            legend.legend_handles, labels, loc="upper left", bbox_to_anchor=(1, 1), frameon=False
-        )
+        _frame.legend_above_axes(given[0], [*zip(legend.legend_handles, labels, strict=True)])
     _style.plain_powers(given)
     root = given[0].figure
     while not isinstance(root, Figure):  # a subfigure
@@ -88,12 +95,14 @@ def draw(
     return root
 
 
-def _figures(tables: Sequence[RunTables], chosen: Sequence[str]) -> dict[str, Figure]:
+def _figures(
+    tables: Sequence[RunTables], chosen: Sequence[str], view: View | None = None
+) -> dict[str, Figure]:
     # A validation has many experiments. Each plot shows only those of its own claims.
     several = len({each.manifest["experiment"]["name"] for each in tables}) > 1
     return {
         plot.name + ending: figure
-        for plot in plots.sketches(tables, chosen, claims.experiments() if several else None)
+        for plot in plots.sketches(tables, chosen, claims.experiments() if several else None, view)
         for ending, figure in plot.figures.items()
     }
 

@@ -104,7 +104,10 @@ class Outcome:
         if one_screen:  # the command goes on with the path of the page
             return
         if self.plots:
-            console.unbroken(f"plots:   {next(iter(self.plots.values())).parent}")
+            first, *others = self.plots.values()
+            console.unbroken(f"plots:   {first.parent if self.brief else first}")
+            if others and not self.brief:
+                console.say(f"         beside it: {', '.join(file.name for file in others)}")
         console.unbroken(f"results: {self.run_dir}")
         if self.brief:  # the tables are longer than a screen
             console.say(self.headline, style="bold")

@@ -2,41 +2,86 @@
 
 from __future__ import annotations
 
+import math
 from collections.abc import Sequence
+from dataclasses import replace
 from pathlib import Path
 
 from testbed.analysis import claims
+from testbed.errors import UsageError
 from testbed.records import atomic_files, run_directory, schema_checks, unfinished
 from testbed.records.atomic_files import ResultsError
 from testbed.records.schema_checks import RunError
 from testbed.records.tables import RunTables
 from testbed.reports import plots
+from testbed.reports.plots._view import FORMATS, OVERVIEW, View
 
 
 def redraw(
-    run_dir: Path, chosen: Sequence[str] = (), further: Sequence[Path] = ()
+    run_dir: Path,
+    chosen: Sequence[str] = (),
+    further: Sequence[Path] = (),
+    *,
+    view: View | None = None,
+    formats: Sequence[str] = (),
+    size: str = "",
 ) -> dict[str, Path]:
-    """Draws plots into the folder `plots/` of the run directory. Returns the PNG file of each plot.
+    """Draws plots into the folder `plots/` of a run or sweep. Returns the file of each plot, in the
+    first of the `formats`: by default PNG and SVG. `size` is "column" or "page" for a paper.
 
-    If none is `chosen`, it draws all plots for which there is data. The plots also show the runs of
-    the `further` directories. Raises `UsageError` for an unknown plot or one without data, and
-    `ResultsError` if the disk is full.
+    If none is `chosen` and `view` has no roles, it draws all plots for which there is data. They
+    also show the runs of the `further` directories. Raises `UsageError` for an unknown plot or one
+    without data, and `ResultsError` if the disk is full.
     """
+    from testbed.reports.plots import _style
+
+    view = replace(view or View(), random=random_settings([run_dir, *further]))
+    chosen = view.plots(chosen)
+    if OVERVIEW in chosen:
+        refuse_validation(run_dir)
     own = tables_of(run_dir)
     tables = [*own, *(table for each in further for table in tables_of(each))]
     # A validation has many experiments. Each plot shows only those of its own claims.
-    of = claims.experiments() if len(own) > 1 else None
+    of = claims.experiments() if len(own) > 1 and not _is_sweep(run_dir) else None
     try:
-        with atomic_files.plots_lock(run_dir / "plots"):
-            drawn = plots.draw(tables, run_dir / "plots", chosen, of=of)
+        with atomic_files.plots_lock(run_dir / "plots"), _style.sized(size):
+            drawn = plots.draw(
+                tables, run_dir / "plots", chosen, of=of, view=view, formats=formats or FORMATS
+            )
     except ResultsError as error:
         raise error.keeping("the run itself is complete") from error
     return drawn
 
 
+def _is_sweep(folder: Path) -> bool:
+    return (folder / run_directory.SWEEP).is_file()
+
+
+def refuse_validation(folder: Path) -> None:
+    """Raises `UsageError` for a validation, whose experiments do not fit into one general plot."""
+    if not _is_sweep(folder) and len(judged(folder)) > 1:
+        names = ", ".join(dict.fromkeys(path.parent.name for path in judged(folder)))
+        raise UsageError(f"{folder} is a validation; plot one of its experiments: {names}")
+
+
+def random_settings(folders: Sequence[Path]) -> tuple[str, ...]:
+    """The settings that the sweeps among these folders drew at random."""
+    settings = []
+    for folder in filter(_is_sweep, folders):
+        plan = schema_checks.document(folder / run_directory.SWEEP)
+        points = [trial["point"] for trial in plan["trials"]]
+        # Earlier versions did not record it. A grid has every combination of its values.
+        combinations = math.prod(len({str(each[key]) for each in points}) for key in points[0])
+        if plan.get("random") or combinations > len(points):
+            settings += points[0]
+    return tuple(settings)
+
+
 def tables_of(run_dir: Path) -> list[RunTables]:
-    """The tables of a run directory. For a validation, those of all run directories that it
-    judged."""
+    """The tables of a run directory, of all finished trials of a sweep, or of all run directories
+    that a validation judged."""
+    if _is_sweep(run_dir):
+        return [run_directory.load(path) for _, path in run_directory.trials(run_dir)[1]]
     return [run_directory.load(path) for path in judged(run_dir)]
 
 

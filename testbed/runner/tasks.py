@@ -151,6 +151,7 @@ def sweep(
     workers: int | None,
     cluster: str | None,
     remote: str | None,
+    plots: bool = True,
     **asked: Any,
 ) -> Iterator[Task[Sweep]]:
     """A sweep; `asked` are the arguments of `testbed.runner.sweep.prepare`. Other machines are
@@ -166,7 +167,9 @@ def sweep(
     at_once = workers or (machine.processors() if simulated else 1)
 
     def work(progress: Progress) -> Sweep:
-        return sweeps.run(plan, folder=results, progress=progress, workers=at_once, crew=crew)
+        return sweeps.run(
+            plan, folder=results, progress=progress, workers=at_once, crew=crew, plots=plots
+        )
 
     with _workers(cluster, remote, simulated=simulated) as crew:
         yield Task(plan.name, work, needs_lab=crew is None and not simulated)

@@ -14,6 +14,32 @@ from testbed.cli.options import UserPathType, as_json, names_of, results_option,
 @click.argument("run", shell_complete=runs)
 @click.argument("names", nargs=-1, metavar="[PLOT ...]", shell_complete=names_of("plots"))
 @click.option(
+    "--x", default="", metavar="SETTING", help="The setting on the x axis, as --set names it."
+)
+@click.option(
+    "--y",
+    multiple=True,
+    metavar="METRIC",
+    shell_complete=names_of("metrics"),
+    help="The metric on the y axis; repeatable. [default: time, reach and load]",
+)
+@click.option("--hue", default="", metavar="SETTING", help="A line for each value of this setting.")
+@click.option(
+    "--col", default="", metavar="SETTING", help="A panel for each value of this setting."
+)
+@click.option(
+    "--format",
+    "formats",
+    multiple=True,
+    type=click.Choice(["png", "svg", "pdf"], case_sensitive=False),
+    help="The format of the files; repeatable. [default: png and svg]",
+)
+@click.option(
+    "--size",
+    type=click.Choice(["column", "page"]),
+    help="For a paper: as wide as one column or as the page, with 8 pt text and no title.",
+)
+@click.option(
     "--with",
     "further",
     multiple=True,
@@ -24,20 +50,37 @@ from testbed.cli.options import UserPathType, as_json, names_of, results_option,
 @results_option
 @as_json
 def plot(
-    run: str, names: tuple[str, ...], further: tuple[str, ...], results: Path, as_json: bool
+    run: str,
+    names: tuple[str, ...],
+    further: tuple[str, ...],
+    results: Path,
+    as_json: bool,
+    x: str = "",
+    y: tuple[str, ...] = (),
+    hue: str = "",
+    col: str = "",
+    formats: tuple[str, ...] = (),
+    size: str | None = None,
 ) -> int:
-    """Draws the plots of a run again, from its tables.
+    """Draws any metric against any setting, or all plots of a run.
 
-    RUN is a run directory, the name of an experiment (for its newest run), or `latest` (the newest
-    of all). PLOT is a name of `testbed list plots`; without one, it draws all plots that fit the
-    run.
+    RUN is the folder of a run or a sweep, the name of an experiment (for its newest run), or
+    `latest` (the newest run of all). PLOT is a name of `testbed list plots`.
+
+    With --x, --y, --hue or --col, it draws one plot, and chooses the roles that you leave out.
+    Without these and without a PLOT, it draws all plots that fit the run. The numbers of each plot
+    are written beside it as CSV.
     """
     from testbed.records import run_directory
-    from testbed.reports import redraw
+    from testbed.reports import plots, redraw
 
-    run_dir = run_directory.find(run, results)
-    others = [run_directory.find(each, results) for each in further]
-    files = {name: str(path) for name, path in redraw.redraw(run_dir, names, others).items()}
+    run_dir, *others = (
+        run_directory.sweep(each, results) or run_directory.find(each, results)
+        for each in (run, *further)
+    )
+    view = plots.View(x, tuple(name.strip() for each in y for name in each.split(",")), hue, col)
+    drawn = redraw.redraw(run_dir, names, others, view=view, formats=formats, size=size or "")
+    files = {name: str(path) for name, path in drawn.items()}
     if as_json:
         print_json({"schema": 1, "run_dir": str(run_dir), "plots": files})
     elif files:
@@ -64,8 +107,7 @@ def report(run: str, output: Path | None, results: Path, as_json: bool) -> int:
     The page has the verdicts with their plots, and an epidemic that you can play. It is a single
     file and works offline.
 
-    RUN is named as for `testbed plot`, or is the folder of a sweep. The default is the newest run
-    of all.
+    RUN is named as for `testbed plot`. The default is the newest run of all.
     """
     from testbed.records import run_directory
     from testbed.reports import html

@@ -8,7 +8,7 @@ from typing import Any
 import click
 
 from testbed.cli.exits import INTERRUPTED, in_lab, print_json, say, status_of
-from testbed.cli.options import cluster_options, experiment_options, seed_option
+from testbed.cli.options import cluster_options, experiment_options, plots_option, seed_option
 
 KEPT = "finished trials are kept; the same command continues the sweep"
 
@@ -42,6 +42,7 @@ KEPT = "finished trials are kept; the same command continues the sweep"
     is_flag=True,
     help="Refuse to begin a new sweep. The same command continues a sweep even without it.",
 )
+@plots_option
 @seed_option(default=1)
 @experiment_options
 def sweep(
@@ -55,6 +56,7 @@ def sweep(
     seed: int,
     results: Path,
     as_json: bool,
+    no_plots: bool = False,
     **asked: Any,
 ) -> int:
     """Runs an experiment on a grid or at random points.
@@ -91,6 +93,7 @@ def sweep(
         workers=workers,
         cluster=cluster,
         remote=remote,
+        plots=not no_plots,
         **asked,
     ) as task:
         # A simulation needs no network. It runs in a lab so that all of its processes end with the

@@ -42,11 +42,13 @@ def validation(
     return _html(headline, [_verdicts(verdicts)], remarks, png)
 
 
-def sweep(headline: str, rows: Rows, keys: Sequence[str], remarks: Sequence[str]) -> str:
+def sweep(
+    headline: str, rows: Rows, keys: Sequence[str], remarks: Sequence[str], png: bytes | None = None
+) -> str:
     shown = rows[: text_tables.MOST_ROWS]
     columns = text_tables.of_trials(shown, keys, rows)
     below = [text_tables.explained(columns), _more(shown, rows)]
-    return _html(headline, [(columns, below)], remarks)
+    return _html(headline, [(columns, below)], remarks, png)
 
 
 def comparison(found: Comparison) -> str:

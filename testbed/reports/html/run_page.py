@@ -33,7 +33,7 @@ def text(run_dir: Path) -> str:
     """The page of a run directory or a sweep. Raises `RunError` for one that cannot be read."""
     from testbed.analysis import claims
     from testbed.analysis.summaries import wording
-    from testbed.reports import plots
+    from testbed.reports import plots, redraw
     from testbed.reports.html import _claim_charts, charts, content, network_layout, rendering
 
     said, tables = content.of(run_dir)
@@ -42,9 +42,17 @@ def text(run_dir: Path) -> str:
         if not drawn and tables:
             several = len(said.experiments) > 1
             of = claims.experiments() if several else None
-            drawn = plots.draw(tables, Path(folder), of=of)
+            view = plots.View(random=redraw.random_settings([run_dir]))
+            drawn = plots.draw(tables, Path(folder), of=of, view=view)
         own = [each.name for each in said.experiments]
-        first = sorted(drawn, key=lambda name: (name != "choice", not name.startswith(tuple(own))))
+        first = sorted(
+            drawn,
+            key=lambda name: (
+                name != "overview",
+                name != "choice",
+                not name.startswith(tuple(own)),
+            ),
+        )
         pictures = {name: rendering.picture(drawn[name]) for name in first}
     titles = {name: plots.load(name).TITLE for name in pictures if name in plots.names()}
     return rendering.render(

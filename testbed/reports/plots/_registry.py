@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING, NamedTuple
 from testbed.errors import UsageError, suggest_names, warn_plugin_failed
 from testbed.experiment.files import spreadsheet
 from testbed.records.tables import RunTables
+from testbed.reports.plots._view import FORMATS, OVERVIEW, View
 
 if TYPE_CHECKING:
     from matplotlib.figure import Figure
@@ -44,8 +45,9 @@ def load(name: str) -> ModuleType:
 
 
 def every() -> dict[str, ModuleType]:
-    """All plots by their names."""
-    return {name: importlib.import_module(f"{__package__}.{name}") for name in names()}
+    """All plots by their names, the general one first."""
+    ordered = sorted(names(), key=OVERVIEW.__ne__)
+    return {name: importlib.import_module(f"{__package__}.{name}") for name in ordered}
 
 
 def _may_fit(plot: ModuleType, tables: Sequence[RunTables]) -> bool:
@@ -59,22 +61,29 @@ def draw(
     chosen: Sequence[str] = (),
     *,
     of: Mapping[str, Collection[str]] | None = None,
+    view: View | None = None,
+    formats: Sequence[str] = FORMATS,
 ) -> dict[str, Path]:
-    """Draws plots of the runs into a folder, each as PNG and SVG; returns the PNG of each name.
+    """Draws plots of the runs into a folder; returns the file of each in the first format.
 
     Without names, it draws all plots that the runs have data for. `of` names the experiments of
     each claim. If many were run, a plot shows those of its own claims, or the one of its own name.
     Raises `UsageError` if a plot is named and there is no data for it.
     """
-    return write(sketches(tables, chosen, of), folder)
+    named = (
+        plot._replace(name=view.file_name) if view and plot.name == OVERVIEW else plot
+        for plot in sketches(tables, chosen, of, view)
+    )
+    return write(named, folder, formats=formats)
 
 
 def sketches(
     tables: Sequence[RunTables],
     chosen: Sequence[str] = (),
     of: Mapping[str, Collection[str]] | None = None,
+    view: View | None = None,
 ) -> Iterator[PendingPlot]:
-    """The first half of `draw`, which writes no file."""
+    """The first half of `draw`, which writes no file. `view` is for the general plot."""
     from testbed.reports.plots import _style
 
     modules = {name: load(name) for name in chosen} or every()
@@ -85,9 +94,9 @@ def sketches(
         shown = [t for t in tables if t.manifest["experiment"]["name"] in own] if own else tables
         try:
             found = None
-            if _may_fit(module, shown):
+            if _may_fit(module, shown) and (chosen or getattr(module, "fits", bool)(shown)):
                 with _style.style_context():
-                    found = module.draw(shown)
+                    found = module.draw(shown, view) if name == OVERVIEW else module.draw(shown)
         except Exception as error:
             if chosen:
                 raise
@@ -104,18 +113,30 @@ def sketches(
 
 
 def write(
-    sketched: Iterable[PendingPlot], folder: Path, begun: Begun = nullcontext
+    sketched: Iterable[PendingPlot],
+    folder: Path,
+    begun: Begun = nullcontext,
+    formats: Sequence[str] = FORMATS,
 ) -> dict[str, Path]:
     """The second half of `draw`."""
-    from testbed.reports.plots import _style
+    from testbed.reports.plots import _numbers, _style
 
     drawn = {}
+    size = f"_{_style.paper_size()}" if _style.paper_size() else ""
     for name, module, shown, figures in sketched:
         folder.mkdir(parents=True, exist_ok=True)
         for ending, figure in figures.items():
-            drawn[name + ending] = _style.save(figure, folder / f"{name}{ending}", begun)[0]
-        written = {"": module.table} if hasattr(module, "table") else {}
-        for ending, table in (written | getattr(module, "FURTHER", {})).items():
-            to_csv = partial(spreadsheet.write, table(shown))
-            _style.write_whole(folder / f"{name}{ending}.csv", to_csv)
+            path = folder / f"{name}{ending}{size}"
+            drawn[name + ending] = _style.save(figure, path, begun, formats)[0]
+            if size and (caption := _style.captions.get(figure)):
+                to_text = partial(Path.write_text, data=f"{caption}\n", encoding="utf-8")
+                _style.write_whole(path.with_suffix(".txt"), to_text)
+        if hasattr(module, "table"):
+            numbers = {"": module.table(shown)}
+        else:
+            numbers = {ending: _numbers.of(figure) for ending, figure in figures.items()}
+        numbers |= {key: table(shown) for key, table in getattr(module, "FURTHER", {}).items()}
+        for ending, table in numbers.items():
+            to_csv = partial(spreadsheet.write, table)
+            _style.write_whole(folder / f"{name}{ending}{size}.csv", to_csv)
     return drawn

@@ -17,6 +17,7 @@ from functools import partial
 from io import BytesIO
 from pathlib import Path
 from typing import Any, NamedTuple
+from weakref import WeakKeyDictionary
 
 import matplotlib as mpl
 import numpy as np
@@ -25,8 +26,12 @@ import scipy
 from matplotlib.axes import Axes
 from matplotlib.axis import Axis
 from matplotlib.backends.backend_agg import FigureCanvasAgg
+from matplotlib.colors import to_hex, to_rgb
 from matplotlib.figure import Figure
+from matplotlib.font_manager import FontProperties
 from matplotlib.lines import Line2D
+from matplotlib.path import Path as Outline
+from matplotlib.textpath import TextPath
 from matplotlib.ticker import FuncFormatter, LogFormatterSciNotation, NullLocator
 from numpy.typing import ArrayLike
 
@@ -34,6 +39,7 @@ from testbed.analysis import metrics
 from testbed.analysis.stats import estimates
 from testbed.analysis.stats.estimates import Estimate
 from testbed.analysis.verdicts.selection import Arm, distinguishing_conditions
+from testbed.reports.plots._view import FORMATS, WIDTHS
 
 Begun = Callable[[Callable[[], bytes]], AbstractContextManager[Callable[[], bytes]]]
 """Begins a task, perhaps on another processor, as `testbed.runner.background.in_background`
@@ -56,7 +62,8 @@ smaller."""
 
 STYLE: Any = {
     "font.size": TEXT,
-    "axes.titlesize": TEXT,
+    "axes.titlesize": "medium",
+    "pdf.fonttype": 42,  # embedded TrueType; publishers refuse the default, Type 3
     "axes.spines.top": False,
     "axes.spines.right": False,
     "axes.edgecolor": GREY,
@@ -67,6 +74,17 @@ STYLE: Any = {
     "svg.hashsalt": "testbed",  # the same data gives the same file
     "text.parse_math": False,  # a protocol may be called `$x$`; formulas are written in Unicode
 }
+_PAPER: Any = {
+    "font.size": 8,
+    "lines.linewidth": 1.0,
+    "lines.markersize": 4,
+    "axes.linewidth": 0.6,
+    **{f"{axis}tick.major.width": 0.6 for axis in "xy"},
+}
+"""What differs in a plot for a paper, which is printed at its own size."""
+PRINT_DPI = 400
+LENT = "lent"
+"""The size of a plot in a caller's axes."""
 
 
 class SeriesStyle(NamedTuple):
@@ -89,6 +107,7 @@ _LOOKS = (
     SeriesStyle("#8c6d1f", "*", ":"),
     SeriesStyle("#999999", "h", "-"),
 )
+STYLES = len(_LOOKS)
 _KNOWN = (
     *("push", "topology_aware", "pull", "push_pull", "centralized", "tree", "srm", "rmtp"),
     "pbcast",
@@ -143,6 +162,19 @@ def variant_styles(
 def face(evidence: str, look: SeriesStyle) -> str:
     """The colour that fills a marker. Markers of simulated runs are hollow."""
     return look.colour if evidence == "emulated" else "white"
+
+
+def tint(colour: str, strength: float) -> str:
+    """A colour mixed with white. Unlike a transparent one, it does not darken where marks cross."""
+    red, green, blue = (1 - strength * (1 - part) for part in to_rgb(colour))
+    return to_hex((red, green, blue))
+
+
+def glyph(letter: str) -> Outline:
+    """A letter as a marker."""
+    outline = TextPath((0, 0), letter, prop=FontProperties(family=["DejaVu Sans"]))
+    centre = outline.get_extents().get_points().mean(axis=0)
+    return Outline(outline.vertices - centre, outline.codes)
 
 
 OPTIONS = ("fan_out", "replacement", "retention")
@@ -220,9 +252,38 @@ def left_out(count: int) -> str:
     return f" Not drawn: {count} more group{'s' * (count > 1)} of runs." if count else ""
 
 
+_size: ContextVar[str] = ContextVar("size", default="")
+
+
+@contextmanager
+def sized(size: str) -> Iterator[None]:
+    """Plots in this context have this size: a key of `WIDTHS`, `LENT`, or "" for the screen."""
+    token = _size.set(size)
+    try:
+        yield
+    finally:
+        _size.reset(token)
+
+
+def paper_size() -> str:
+    """A key of `WIDTHS`; "" if the plot is not for a paper."""
+    return _size.get() if paper_width() else ""
+
+
+def paper_width() -> float | None:
+    return WIDTHS.get(_size.get())
+
+
+def text_size() -> float:
+    """The font size in points, inside `style_context`."""
+    return float(mpl.rcParams["font.size"])
+
+
 def style_context() -> AbstractContextManager[None]:
     """The style, for all text that is written inside this context."""
-    return mpl.rc_context(STYLE)
+    if _size.get() == LENT:
+        return mpl.rc_context({"text.parse_math": False})
+    return mpl.rc_context(STYLE | _PAPER if paper_size() else STYLE)
 
 
 _Made = dict[Figure, list[Axes]]
@@ -251,22 +312,41 @@ def canvas(
 ) -> tuple[Figure, Any]:
     """A figure and its axes: a list, row by row, when there are several.
 
-    One row shares its y, if it is `shared`.
+    One row shares its y, if it is `shared`. For a paper, the figure is scaled to the paper's width,
+    and in one column the panels stand below each other.
     """
+    places = [divmod(place, columns) for place in range(rows * columns)]
+    if paper := paper_width():
+        is_stacked = paper_size() == "column"
+        places = [(place, 0) for place in range(len(places))] if is_stacked else places
+        # Text shrinks to two thirds, and title and footnote need no room.
+        width, height = paper, height / 2 * (columns if is_stacked else 1.2)
+    figure, axes = grid_canvas(places, width, height)
+    for other, (_, column) in (
+        zip(axes[1:], places[1:], strict=True) if shared and rows == 1 else ()
+    ):
+        if not other.get_shared_y_axes().get_siblings(other)[1:]:
+            other.sharey(axes[0])
+        if column and other.figure is figure:
+            other.tick_params(which="both", labelleft=False)
+    return figure, (axes[0] if len(axes) == 1 else axes)
+
+
+def grid_canvas(
+    places: Sequence[tuple[int, int]], width: float, height: float
+) -> tuple[Figure, list[Axes]]:
+    """A figure of this size in inches, and axes at each (row, column)."""
     made, lent = _canvases.get(({}, {}))
     with style_context():
         figure = Figure(figsize=(width, height), layout="constrained")
-        axes = figure.subplots(rows, columns, sharey=shared and rows == 1, squeeze=False).ravel()
-    if len(made) in lent:
-        axes[:] = lent[len(made)]
-        for other in axes[1:] if shared and rows == 1 else ():
-            if not other.get_shared_y_axes().get_siblings(other)[1:]:
-                other.sharey(axes[0])
-    made[figure] = list(axes)
-    for one in axes:
-        one.grid(True, which="major", linewidth=0.8)
-        one.set_axisbelow(True)
-    return figure, (axes[0] if len(axes) == 1 else list(axes))
+        rows, columns = (1 + max(each) for each in zip(*places, strict=True))
+        grid = figure.add_gridspec(rows, columns)
+        axes = [figure.add_subplot(grid[place]) for place in places]
+        made[figure] = axes = [*lent.get(len(made), axes)]
+        for one in axes:
+            one.grid(True, which="major", linewidth=text_size() / 15, color=STYLE["grid.color"])
+            one.set_axisbelow(True)
+    return figure, axes
 
 
 def wrap(text: str, columns: int) -> str:
@@ -275,14 +355,23 @@ def wrap(text: str, columns: int) -> str:
 
 
 def title(figure: Figure, claim: str, says: str) -> None:
-    """What the plot shows, and the claim that it belongs to."""
+    """What the plot shows, and the claim that it belongs to. A paper has a caption instead."""
+    if paper_size():
+        return
     head = says[:1].upper() + says[1:] + f" ({claim})" * bool(claim)
     head = wrap(head, int(figure.get_figwidth() * 8.5))
     figure.suptitle(head, x=0.012, ha="left", fontsize=TEXT + 2, fontweight="bold", color=INK)
 
 
+captions: WeakKeyDictionary[Figure, str] = WeakKeyDictionary()
+"""The footnote of each figure, also of one for a paper, which does not show it."""
+
+
 def footnote(figure: Figure, text: str) -> None:
     """n, the interval drawn and the conditions, below the axes."""
+    captions[figure] = text
+    if paper_size():
+        return
     columns = int(figure.get_figwidth() * 15.5)
     figure.supxlabel(wrap(text, columns), x=0.012, ha="left", fontsize=8.5, color=GREY)
 
@@ -429,11 +518,12 @@ def known(value: Any) -> bool:
     return not (value is None or (isinstance(value, float) and math.isnan(value)))
 
 
-def save(figure: Figure, path: Path, begun: Begun = nullcontext) -> list[Path]:
-    """Writes `path` as .png and .svg; returns both. `begun` draws one beside the other."""
-    png, svg = path.with_suffix(".png"), path.with_suffix(".svg")
-    # For readers who cannot see the plot.
-    titled = {"Title": figure.get_suptitle().replace("\n", " ")}
+def save(
+    figure: Figure, path: Path, begun: Begun = nullcontext, formats: Sequence[str] = FORMATS
+) -> list[Path]:
+    """Writes `path` in each format, and returns the files. `begun` draws the last one beside the
+    others."""
+    files = [path.with_suffix(f".{each}") for each in formats]
     FigureCanvasAgg(figure)  # it keeps its renderer, so texts are measured once for layout and PNG
     with style_context():
         plain_powers(figure.axes)
@@ -446,11 +536,11 @@ def save(figure: Figure, path: Path, begun: Begun = nullcontext) -> list[Path]:
         for axes in figure.axes:
             for axis, along in ((axes.xaxis, "x"), (axes.yaxis, "y")):
                 _thin_out(axis, along)
-        with begun(partial(_as_svg, figure)) as text:
-            as_png = partial(figure.savefig, format="png", dpi=DPI, metadata=titled)
-            write_whole(png, partial(as_png, pil_kwargs={"compress_level": COMPRESSION}))
-            write_whole(svg, lambda file: file.write_bytes(text()))
-    return [png, svg]
+        with begun(partial(_rendered, figure, formats[-1])) as last:
+            contents = [*(_rendered(figure, each) for each in formats[:-1]), last()]
+    for file, content in zip(files, contents, strict=True):
+        write_whole(file, partial(Path.write_bytes, data=content))
+    return files
 
 
 class _Powers(LogFormatterSciNotation):
@@ -479,9 +569,20 @@ def _plain_powers(axis: Axis) -> None:
             ticker.formatter.set_axis(axis)
 
 
-def _as_svg(figure: Figure) -> bytes:
+def _rendered(figure: Figure, file_format: str) -> bytes:
+    """Without a date, so that the same data gives the same file."""
+    options: dict[str, Any] = {
+        "png": {
+            "dpi": PRINT_DPI if paper_size() else DPI,
+            # For readers who cannot see the plot.
+            "metadata": {"Title": figure.get_suptitle().replace("\n", " ")},
+            "pil_kwargs": {"compress_level": COMPRESSION},
+        },
+        "svg": {"metadata": {"Date": None}},
+        "pdf": {"metadata": {"CreationDate": None}},
+    }
     file = BytesIO()
-    figure.savefig(file, format="svg", metadata={"Date": None})
+    figure.savefig(file, format=file_format, **options[file_format])
     return file.getvalue()
 
 

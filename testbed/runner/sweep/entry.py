@@ -18,7 +18,7 @@ from collections import deque
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field, replace
 from pathlib import Path
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 import pandas as pd
 
@@ -33,7 +33,7 @@ from testbed.progress import Progress
 from testbed.records import atomic_files, run_directory, schema_checks
 from testbed.records.atomic_files import ResultsError
 from testbed.records.fidelity import health
-from testbed.runner import emulation, simulation
+from testbed.runner import emulation, fast_imports, simulation
 from testbed.runner._process_pool import Answer, Pool, Workers
 from testbed.runner.preflight import allow_encoding
 from testbed.runner.remote.dask_cluster import Cluster, ClusterWorkers
@@ -41,6 +41,9 @@ from testbed.runner.remote.job import Job
 from testbed.runner.sweep import plan as plans
 from testbed.runner.sweep import space
 from testbed.runner.sweep.plan import EMULATED, SIMULATED, Plan, Trial
+
+if TYPE_CHECKING:
+    from testbed.reports.sweep_plot import SweepPlot
 
 TABLE = "trials.parquet"
 
@@ -62,6 +65,8 @@ class Sweep:
     """The result in a sentence."""
     keys: list[str] = field(default_factory=list)
     """The settings that are varied."""
+    plots: dict[str, Path] = field(default_factory=dict)
+    """The file of each plot, by the plot's name."""
 
     def document(self) -> dict[str, Any]:
         """The document that --json prints."""
@@ -77,6 +82,7 @@ class Sweep:
             "resumed": self.resumed,
             "notes": self.notes,
             "rows": self.rows,
+            "plots": {name: str(path) for name, path in self.plots.items()},
         }
 
 
@@ -122,7 +128,7 @@ def prepare(
         for point in points
     ]
     evidence = SIMULATED if simulated else EMULATED
-    return plans.make(loaded, seed=seed, evidence=evidence)
+    return replace(plans.make(loaded, seed=seed, evidence=evidence), random=number is not None)
 
 
 def run(
@@ -132,8 +138,9 @@ def run(
     progress: Progress,
     workers: int = 1,
     crew: ClusterWorkers | None = None,
+    plots: bool = False,
 ) -> Sweep:
-    """Runs the trials that are not finished, and joins all trials.
+    """Runs the trials that are not finished, joins all trials, and draws their `plots`.
 
     With a `crew`, its workers run them instead of this machine, one each.
     Raises `UsageError` if another version of the code began the sweep, and `ResultsError` if the
@@ -150,9 +157,11 @@ def run(
         running = _Running(plan, place, progress, workers, crew)
         try:
             running.do([trial for trial in plan.trials if trial.index not in whole])
-            rows = join(plan, place)
+            plot = _new_plot() if plots else None
+            rows = join(plan, place, plot)
             said = headline.of(rows, swept=[*plan.trials[0].point])
             run_directory.keep_headline(place, said)
+            drawn = plot.write(place) if plot else {}
         except ResultsError as error:
             if not run_directory.complete_runs(place):
                 raise
@@ -169,7 +178,15 @@ def run(
             notes=running.notes,
             headline=said,
             keys=[*plan.trials[0].point],
+            plots=drawn,
         )
+
+
+def _new_plot() -> SweepPlot:
+    fast_imports.import_matplotlib()
+    from testbed.reports.sweep_plot import SweepPlot
+
+    return SweepPlot()
 
 
 class _Running:
@@ -295,10 +312,10 @@ def _emulated(trial: Trial, place: Path) -> Path:
     )
 
 
-def join(plan: Plan, place: Path) -> list[dict[str, Any]]:
+def join(plan: Plan, place: Path, plot: SweepPlot | None = None) -> list[dict[str, Any]]:
     """Writes the table of all finished trials, in the order of the grid. Returns its rows.
 
-    Raises `TestbedError` if a trial of the plan is missing.
+    Each trial is added to `plot`. Raises `TestbedError` if a trial of the plan is missing.
     """
     whole = plans.done(plan, place)
     rows: list[dict[str, Any]] = []
@@ -306,7 +323,10 @@ def join(plan: Plan, place: Path) -> list[dict[str, Any]]:
         if trial.index not in whole:
             raise TestbedError(f"{place}: trial {trial.index} is missing; run the sweep again")
         tables = run_directory.load(whole[trial.index])
-        for cell in cell_summary.rows(tables):
+        cells = cell_summary.rows(tables)
+        if plot:
+            plot.add(tables, cells)
+        for cell in cells:
             rows.append(
                 {
                     "trial": trial.index,

@@ -62,6 +62,8 @@ class Plan:
     trials: tuple[Trial, ...]
     elsewhere: Mapping[str, Any] | None = None
     """Facts of the machines of a cluster, if the trials run there."""
+    random: bool = False
+    """Whether the points were drawn at random."""
 
     def digest(self) -> str:
         """The digest of the request. It does not depend on the code."""
@@ -89,6 +91,7 @@ class Plan:
             "experiment": self.name,
             "seed": self.seed,
             "evidence": self.evidence,
+            "random": self.random,
             "commit": described["commit"],
             "modified": described["modified"],
             "command": described["command"],

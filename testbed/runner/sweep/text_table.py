@@ -23,4 +23,6 @@ def show(sweep: Sweep, keys: list[str]) -> None:
         console.say(f"and {len(sweep.rows) - MOST} rows more")
     new = sweep.trials - sweep.resumed
     console.say(f"trials:  {sweep.trials}, {new} of them new")
+    for file in sweep.plots.values():
+        console.unbroken(f"plots:   {file}")
     console.unbroken(f"results: {sweep.folder / TABLE}")

@@ -157,7 +157,7 @@ def test_runs_of_a_second_directory_are_drawn_with_those_of_the_first(
     drawn: list[tuple[int, Path, object]] = []
 
     def draw(
-        tables: Sequence[RunTables], folder: Path, chosen: Sequence[str], *, of: object
+        tables: Sequence[RunTables], folder: Path, chosen: Sequence[str], *, of: object, **_: object
     ) -> dict[str, Path]:
         drawn.append((len(tables), folder, of))
         return {}

@@ -31,7 +31,7 @@ def test_each_plot_of_a_validation_shows_the_runs_of_its_claims(
 ) -> None:
     asked = []
 
-    def draw(*_: object, of: object) -> dict[str, Path]:
+    def draw(*_: object, of: object, **__: object) -> dict[str, Path]:
         asked.append(of)
         return {}
 

@@ -93,6 +93,7 @@ def simulated(tmp_path_factory: pytest.TempPathFactory) -> dict[str, list[RunTab
     drawn = {
         "network_map": [run_directory.load(mapped)],
         "arrival_times": [run_directory.load(delayed)],
+        "overview": [loaded["fan_out"]],
         "beliefs": [loaded["membership"]],
         "choice": [run_directory.load(choosing)],
         "twins": [hosts, loaded["twins"]],
@@ -185,9 +186,9 @@ def drawn(
     """The figures of each plot, with all texts in their places, by their files."""
     figures, save = [], _style.save
 
-    def kept(figure: Figure, path: Path, begun: _style.Begun) -> list[Path]:
+    def kept(figure: Figure, path: Path, begun: _style.Begun, formats: list[str]) -> list[Path]:
         figures.append(figure)
-        return save(figure, path, begun)
+        return save(figure, path, begun, formats)
 
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr(_style, "save", kept)
@@ -277,7 +278,7 @@ def test_the_same_runs_give_the_same_svg(tables: list[RunTables], tmp_path: Path
 def test_a_plot_without_runs_is_left_out_unless_asked_for(
     tables: list[RunTables], tmp_path: Path
 ) -> None:
-    assert list(plots.draw(tables[1:2], tmp_path)) == ["core_load"]
+    assert list(plots.draw(tables[1:2], tmp_path)) == ["overview", "core_load"]
     with pytest.raises(UsageError, match=r"dissemination_time.*three sizes"):
         plots.draw(tables[1:2], tmp_path, ["dissemination_time"])
 
@@ -346,7 +347,11 @@ def test_a_comparison_of_acknowledgements_is_no_comparison_of_protocols(
     simulated: dict[str, list[RunTables]], tmp_path: Path
 ) -> None:
     drawn = plots.draw(simulated["ack_implosion"], tmp_path)
-    assert {name.partition("_implosion")[0] for name in drawn} == {"ack", "arrival_times"}
+    assert {name.partition("_implosion")[0] for name in drawn} == {
+        "overview",
+        "ack",
+        "arrival_times",
+    }
 
 
 def test_answers_at_the_source_are_those_of_the_theory(

@@ -1,0 +1,111 @@
+"""Fits text around the axes: folds it by its real width, and puts a legend above the panels, where
+it covers no data."""
+
+from __future__ import annotations
+
+import textwrap
+from collections.abc import Sequence
+from functools import cache
+from typing import Any
+
+import matplotlib as mpl
+import numpy as np
+from matplotlib.axes import Axes
+from matplotlib.backends.backend_agg import RendererAgg
+from matplotlib.figure import Figure
+from matplotlib.font_manager import FontProperties
+from matplotlib.legend import Legend
+from matplotlib.textpath import text_to_path
+from matplotlib.transforms import ScaledTranslation
+
+HANDLE, PAD, SPACING = 2.4, 0.5, 1.3
+"""In a legend: the length of a line, its distance from the name, and that of two columns, in font
+sizes."""
+GAP = 0.07
+"""Between title, legend, panels and footnote, in inches."""
+
+Entries = Sequence[tuple[Any, str]]
+
+
+def text_width(text: str) -> float:
+    """The width of the longest line, in font sizes."""
+    return max(sum(map(_letter_width, line)) for line in text.split("\n"))
+
+
+@cache
+def _letter_width(letter: str) -> float:
+    """In matplotlib's own font, which is wider than those that papers use."""
+    font = FontProperties(family=["DejaVu Sans"], size=100)
+    measure = text_to_path.get_text_width_height_descent
+    return float(measure(f"|{letter}|", font, False)[0] - measure("||", font, False)[0]) / 100
+
+
+def fold(text: str, room: float) -> str:
+    """Breaks a text into lines of at most `room` font sizes. A word is broken only if it is too
+    long itself."""
+    if text_width(text) <= room:
+        return text
+    for letters in range(min(len(text), int(2.5 * room)), 4, -1):
+        if text_width(folded := textwrap.fill(text, letters, break_on_hyphens=False)) <= room:
+            return folded
+    return text
+
+
+def legend_above(figure: Figure, panels: Sequence[Axes], entries: Entries) -> None:
+    """Puts a legend between the title and the panels. The figure grows by the height of legend,
+    title and footnote, so the panels keep their size. In a caller's figure, the first axes get
+    the legend."""
+    if panels[0].figure is not figure:
+        if entries:
+            legend_above_axes(panels[0], entries)
+        return
+    width, height = figure.get_size_inches()
+    renderer = RendererAgg(1, 1, figure.dpi)
+
+    def inches(artist: Any) -> float:
+        return float(artist.get_window_extent(renderer).height / figure.dpi + GAP) if artist else 0
+
+    texts = {text.get_text(): text for text in figure.texts}
+    title, footnote = texts.get(figure.get_suptitle()), texts.get(figure.get_supxlabel())
+    legend = _legend(figure, entries, 0.97 * width, loc="upper left") if entries else None
+    head = inches(title) + GAP * bool(title)
+    above, below = head + inches(legend), inches(footnote) + GAP * bool(footnote)
+    total = above + height + below
+    figure.set_figheight(total)
+    for text, place in ((title, 1 - GAP / total), (footnote, GAP / total)):
+        if text:
+            text.set(y=place, in_layout=False)
+    if legend:
+        legend.set_bbox_to_anchor((0.015, 1 - (head + GAP / 2) / total))
+    pad = mpl.rcParams["font.size"] / 72 / 2.5
+    figure.set_layout_engine(
+        "constrained",
+        rect=(0, below / total, 0.99, height / total),
+        wspace=0.04,
+        w_pad=pad,
+        h_pad=pad,
+    )
+
+
+def legend_above_axes(axes: Axes, entries: Entries) -> None:
+    """A legend no wider than the axes, above them and their title."""
+    title = axes.get_title() or axes.get_title("left")
+    lift = (0.4 + 1.6 * len(title.splitlines())) * mpl.rcParams["font.size"] / 72
+    above = axes.transAxes + ScaledTranslation(0, lift, axes.figure.dpi_scale_trans)
+    width = axes.bbox.width / axes.figure.dpi
+    _legend(axes, entries, width, loc="lower left", bbox_to_anchor=(0, 1), bbox_transform=above)
+
+
+def _legend(owner: Axes | Figure, entries: Entries, inches: float, **place: Any) -> Legend:
+    """A legend with as few rows as its width allows."""
+    room = 72 * inches / FontProperties(size=mpl.rcParams["legend.fontsize"]).get_size_in_points()
+    names = [fold(name, room - HANDLE - PAD) for _, name in entries]
+    widths = np.array([text_width(name) + HANDLE + PAD + SPACING for name in names])
+    for rows in range(1, len(names) + 1):
+        columns = -(-len(names) // rows)
+        if sum(map(max, np.array_split(widths, columns))) - SPACING <= room:
+            break
+    spacing: Any = {"handlelength": HANDLE, "handletextpad": PAD, "columnspacing": SPACING}
+    spacing |= {"borderpad": 0, "borderaxespad": 0, "labelspacing": 0.3}
+    handles = [artist for artist, _ in entries]
+    return owner.legend(handles, names, ncols=columns, frameon=False, **spacing, **place)

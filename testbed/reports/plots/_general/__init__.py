@@ -1,0 +1,12 @@
+"""The general plot: any metric against any setting.
+
+`cells` reads the settings and the table's row of each cell. `layout` gives each setting that varies
+a role: the x axis, the lines or the panels. `points` has the numbers, with those of `predictions`.
+`drawing` makes the figure, with the axes of `scales` and the words of `labels`.
+"""
+
+from testbed.reports.plots._general.cells import Cell, cells_of
+from testbed.reports.plots._general.drawing import draw
+from testbed.reports.plots._view import View
+
+__all__ = ["Cell", "View", "cells_of", "draw"]

@@ -1,0 +1,259 @@
+"""Makes the figure of the general plot: its panels, their axes, the legend and the footnote."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
+from functools import cached_property
+from itertools import product
+from typing import Any, NamedTuple
+
+from matplotlib.axes import Axes
+from matplotlib.figure import Figure
+from matplotlib.lines import Line2D
+
+from testbed.analysis import metrics
+from testbed.analysis.summaries import figures
+from testbed.reports.plots import _frame, _numbers, _style
+from testbed.reports.plots._general import labels, layout, marks, points, predictions, scales
+from testbed.reports.plots._general.cells import Cell, comparable, groups, is_numeric, values
+from testbed.reports.plots._general.points import Point
+from testbed.reports.plots._view import View
+
+ACROSS = {"": 4, "page": 4, "column": 1}
+"""The most panels side by side, by the size of the figure."""
+WIDTHS = (7.4, 9.6, 12.0, 13.6)
+"""The width of a figure for the screen, in inches, by its panels side by side."""
+DODGE = 0.25
+"""The distance of two series at one value of x, in font sizes: half a marker."""
+MOST_PREDICTED = 200
+"""A plot of more cells has no predictions, which would take longer than the plot."""
+
+
+class _Panel(NamedTuple):
+    metric: str
+    x: tuple[str, ...]
+    cells: Sequence[Cell]
+
+
+def draw(
+    cells: Sequence[Cell],
+    view: View,
+    *,
+    title: str = "",
+    claim: str = "",
+    note: str = "",
+    predict: predictions.Predict = predictions.of,
+) -> Figure:
+    """The plot of some cells. The default title names the metrics and the setting; `note` is added
+    to the footnote. Raises `UsageError` if the cells lack a name of the view."""
+    cells = comparable(cells)
+    plot = _Plot(cells, layout.of(cells, view), predict)
+    with _style.style_context():
+        return plot.figure(title or labels.title(plot.layout), claim, note)
+
+
+@dataclass
+class _Plot:
+    cells: Sequence[Cell]
+    layout: layout.Layout
+    predict: predictions.Predict
+    has_counts: bool = False
+
+    @property
+    def is_dots(self) -> bool:
+        return self.layout.kind == "dots"
+
+    @cached_property
+    def points(self) -> Mapping[tuple[str, Cell], Point]:
+        predicts = self.layout.kind != "scatter" and len(self.cells) <= MOST_PREDICTED
+        predict = self.predict if predicts else None
+        pairs = product(self.layout.y, self.cells)
+        return {(name, cell): points.of(cell, name, predict) for name, cell in pairs}
+
+    @cached_property
+    def looks(self) -> Mapping[Cell, marks.Look]:
+        by = self.layout.hue or ("protocol",)
+        return marks.looks(self.cells, by, joined=self.layout.kind == "lines")
+
+    @cached_property
+    def series(self) -> list[list[Cell]]:
+        return [*groups(self.cells, self.layout.hue).values()]
+
+    @cached_property
+    def grid(self) -> Mapping[tuple[int, int], _Panel]:
+        """The panels by row and column. Panels side by side share their vertical axis, unless each
+        metric has only one."""
+        x, y = self.layout.x, self.layout.y
+        facets = groups(self.cells, self.layout.col).values()
+        parts = [*product([x] if self.is_dots else [(name,) for name in x], facets)]
+        most = ACROSS[_style.paper_size()]
+        if self.is_dots or len(parts) == 1:
+            rows = [[_Panel(name, *part) for name in y] for part in parts]
+            most = min(most, 3)
+        else:
+            rows = [[_Panel(name, *part) for part in parts] for name in y]
+            most = max(most, 2)
+        folds = math.ceil(len(rows[0]) / most)
+        across = math.ceil(len(rows[0]) / folds)
+        return {
+            (folds * row + place // across, place % across): panel
+            for row, panels in enumerate(rows)
+            for place, panel in enumerate(panels)
+        }
+
+    def figure(self, title: str, claim: str, note: str) -> Figure:
+        rows, columns = (1 + max(places) for places in zip(*self.grid, strict=True))
+        em = _style.text_size() / 72
+        width = _style.paper_width() or WIDTHS[columns - 1]
+        room = self._room(width / em, rows, columns)
+        height = em * rows * (room[1] + 3.6 + 1.6 * bool(self.layout.col))
+        figure, panels = _style.grid_canvas([*self.grid], width, height)
+        for place, axes in zip(self.grid, panels, strict=True):
+            if axes.figure is figure:
+                self._panel(axes, self.grid[place], room)
+                self._drop_repeated_labels(axes, *place)
+            else:
+                self._panel(axes, self.grid[place], axes.bbox.size / axes.figure.dpi / em)
+        every = [*self.points.values()]
+        entries = [
+            (Line2D([], [], **self.looks[first]), labels.group(first, self.layout.hue, self.cells))
+            for first, *_ in self.series
+            if self.layout.hue
+        ]
+        _style.title(figure, claim, title)
+        _style.footnote(figure, self._footnote(note))
+        _frame.legend_above(figure, panels, entries + marks.explanations(every, self.is_dots))
+        varied = [name for name in layout.varied(self.cells) if values(self.cells, name)[1:]]
+        roles = ["protocol", *self.layout.hue, *self.layout.col, *self.layout.x, *varied]
+        _numbers.attach(figure, points.table(every, [*dict.fromkeys(roles)]))
+        return figure
+
+    def _room(self, width: float, rows: int, columns: int) -> tuple[float, float]:
+        """About the width and the height of each panel's axes, in font sizes like `width`."""
+        if not self.is_dots:
+            across = (width - 1) / columns - 4.6
+            return across, min(
+                max(0.62 * across, 11 if _style.paper_size() else 17), 22 - 3 * (rows > 1)
+            )
+        names = self._names(self.layout.x).values()
+        beside = max(map(_frame.text_width, names)) + 3
+        lines = max(name.count("\n") for name in names) + 1
+        together = max(map(len, groups(self.cells, (*self.layout.x, *self.layout.col)).values()))
+        pitch = max(1.25 * lines + 0.6, 0.9 * together + 1)
+        return (width - beside) / columns - 1.5, max(pitch * len(names), 10)
+
+    def _names(self, settings: Sequence[str]) -> dict[tuple[Any, ...], str]:
+        """The labels of an axis of names."""
+        room = 10 if _style.paper_size() == "column" else 17
+        return {
+            key: _frame.fold(labels.group(first, settings, self.cells, len(settings) == 1), room)
+            for key, (first, *_) in groups(self.cells, settings).items()
+        }
+
+    def _panel(self, axes: Axes, panel: _Panel, room: Sequence[float]) -> None:
+        sideways = self.is_dots or not is_numeric(self.cells, panel.x[0])
+        words, unit = labels.metric(panel.metric)
+        every = [self.points[panel.metric, cell] for cell in self.cells]
+        scale = scales.of_metric(every, unit == "%")
+        _set_axis(axes, "x" if sideways else "y", scale, words, unit, room)
+        places = (self._name_axis if sideways else self._number_axis)(axes, panel, room)
+        series, drawn = groups(panel.cells, self.layout.hue or ("protocol",)), []
+        step = 0 if sideways else min(DODGE, 3 * DODGE / len(series))
+        for order, members in enumerate(series.values()):
+            pen = marks.Pen(axes, sideways, step * (order - (len(series) - 1) / 2))
+            first = members[0]
+            placed = [(at, self.points[panel.metric, c]) for c in members for at in places[c]]
+            placed.sort(key=lambda pair: pair[0])
+            is_level = len(placed) > len(members) and placed[0][1].is_exact
+            look = self.looks[first] | ({"markevery": [0, -1]} if is_level else {})
+            name = labels.group(first, self.layout.hue or ("protocol",), self.cells)
+            pen.series([at for at, _ in placed], [point for _, point in placed], look, name)
+            drawn += placed
+        if self.layout.kind != "scatter":
+            self.has_counts |= pen.count_finished(drawn, room, self.looks)
+        if self.layout.col:
+            name = labels.group(panel.cells[0], self.layout.col, self.cells)
+            axes.set_title(_frame.fold(name, room[0]), fontsize="medium")
+
+    def _number_axis(
+        self, axes: Axes, panel: _Panel, room: Sequence[float]
+    ) -> dict[Cell, list[float]]:
+        """Sets up the x axis, and returns the places of each cell. A cell without the setting
+        stands at both ends, which makes a level line."""
+        (name,) = panel.x
+        numbers, (words, unit) = values(self.cells, name), labels.setting(name)
+        scale = scales.of_setting(numbers, unit == "%", self.layout.kind == "scatter")
+        _set_axis(axes, "x", scale, words, unit, room)
+        own = {cell: cell.settings.get(name) for cell in panel.cells}
+        return {cell: [scale.low, scale.high] if at is None else [at] for cell, at in own.items()}
+
+    def _name_axis(
+        self, axes: Axes, panel: _Panel, room: Sequence[float]
+    ) -> dict[Cell, list[float]]:
+        """Sets up a y axis with a row for each name, and returns the place of each cell."""
+        names = self._names(panel.x)
+        axes.set_yticks(range(len(names)), [*names.values()])
+        axes.set_ylim(len(names) - 0.5, -0.5)
+        axes.tick_params(axis="y", length=0)
+        axes.grid(False, axis="y")
+        for row in range(1, len(names), 2):
+            axes.axhspan(row - 0.5, row + 0.5, color="#f5f5f5", lw=0, zorder=0)
+        if len(panel.x) == 1 and panel.x != ("protocol",):
+            axes.set_ylabel(_frame.fold(labels.setting(panel.x[0])[0], room[1] + 2))
+        places = {}
+        for key, members in groups(panel.cells, panel.x).items():
+            ordered = [cell for series in self.series for cell in series if cell in members]
+            for at, cell in enumerate(ordered, 1):
+                places[cell] = [[*names].index(key) - 0.5 + at / (len(ordered) + 1)]
+        return places
+
+    def _drop_repeated_labels(self, axes: Axes, row: int, column: int) -> None:
+        panel = self.grid[row, column]
+        left, below = self.grid.get((row, column - 1)), self.grid.get((row + 1, column))
+        if not (self.is_dots or all(is_numeric(self.cells, name) for name in self.layout.x)):
+            return
+        above = self.grid.get((row - 1, column))
+        if above and above.cells is panel.cells:
+            axes.set_title("")
+        if left and (self.is_dots or left.metric == panel.metric):
+            axes.set_ylabel("")
+            axes.tick_params(labelleft=False)
+        if below and (below.metric == panel.metric if self.is_dots else below.x == panel.x):
+            axes.set_xlabel("")
+
+    def _footnote(self, note: str) -> str:
+        every = self.points.values()
+        runs = [figures.healthy(cell.row) for cell in self.cells]
+        counts = " to ".join(f"{each:,}" for each in sorted({min(runs), max(runs)}))
+        has_bars = any(point.mean.low < point.mean.high for point in every)
+        bars = f", with {_style.LEVEL:.0%} intervals" * has_bars
+        sentences = ["Single runs." if max(runs) == 1 else f"Means of {counts} runs{bars}."]
+        if has_bars and any(
+            point.mean.runs == 1 and metrics.load(point.metric).OF == "batch" for point in every
+        ):
+            sentences.append("A load that was counted once for all runs has no interval.")
+        if self.has_counts:
+            sentences.append("The numbers at arrows count the runs that finished.")
+        if stopped := sum(figures.stopped(cell.row) for cell in self.cells):
+            sentences.append(f"Stopped at the horizon: {stopped:,} of {sum(runs):,} runs.")
+        if name := self.layout.flawless:
+            rows = (cell.row for cell in self.cells if figures.has_result(cell.row))
+            share = figures.figure(name).mean(next(rows)).value
+            sentences.append(f"{labels.metric(name)[0].capitalize()}: {share:.0%} in every run.")
+        if self.layout.kind == "lines" and (None,) in groups(self.cells, self.layout.x):
+            sentences.append(f"Level lines have no setting {self.layout.x[0]}.")
+        sentences += [note, labels.conditions(self.cells, self.layout)]
+        return " ".join(filter(None, sentences))
+
+
+def _set_axis(
+    axes: Axes, name: str, scale: scales.Scale, words: str, unit: str, room: Sequence[float]
+) -> None:
+    axis, length = (axes.xaxis, room[0]) if name == "x" else (axes.yaxis, room[1])
+    scale.apply(axis, name, length)
+    remark = ", ".join(filter(None, [unit, "log scale" * scale.log]))
+    parts = [words, f"({remark})"] if remark else [words]
+    fits = _frame.text_width(" ".join(parts)) <= length - 1
+    axis.set_label_text((" " if fits else "\n").join(_frame.fold(p, length) for p in parts))

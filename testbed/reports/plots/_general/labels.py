@@ -1,0 +1,172 @@
+"""The words of the general plot: settings and metrics with their units, the title and the
+conditions."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import Any
+
+from testbed.analysis import metrics
+from testbed.analysis.queries.cell_conditions import loss_in_words
+from testbed.analysis.summaries import figures
+from testbed.reports.plots import _style
+from testbed.reports.plots._general.cells import COPY, Cell, count, is_number, values
+from testbed.reports.plots._general.layout import Layout, varied
+
+_SETTINGS = {
+    "nodes": "number of hosts",
+    "loss_ratio": "packet loss",
+    "loss": "loss model",
+    "fan_out": "fan-out",
+    "topology.fan_out": "fan-out of the routers",
+    "depth": "depth of the hierarchy",
+    "link_loss_ratio": "loss on each link",
+    "core.loss_ratio": "loss on the core's links",
+    "access.loss_ratio": "loss on the hosts' links",
+    "round_s": "length of a round",
+    "check_ms": "time to check a message",
+    "messages": "multicasts",
+}
+"""Settings whose own name says too little."""
+_UNITS = {
+    "ratio": "%",
+    "ms": "ms",
+    "s": "s",
+    "mbit": "Mbit/s",
+    "bytes": "bytes",
+    "rounds": "rounds",
+    "packets": "packets",
+}
+"""By the last word of a setting's name."""
+_A_ROUND, _A_MULTICAST = "packets a round", "packets a multicast"
+_METRICS = {
+    "rounds_to_all": ("time to reach all hosts", ""),
+    "seconds_to_all": ("time to reach all hosts", ""),
+    "rounds_to_half": ("time to reach half the hosts", ""),
+    "seconds_to_half": ("time to reach half the hosts", ""),
+    "t_last": ("time to the last receiver", ""),
+    "seconds_to_last": ("time to the last receiver", ""),
+    "t_ave": ("mean time to a receiver", ""),
+    "seconds_to_last_notice": ("time to the last failure report", ""),
+    "residue": ("hosts missed", ""),
+    "reach": ("hosts reached", ""),
+    "delivery_ratio": ("multicasts delivered", ""),
+    "noticed": ("failures reported", ""),
+    "outdated": ("outdated replicas", ""),
+    "misled": ("misled replicas", ""),
+    "false_convictions": ("false convictions", "per run"),
+    "traffic": ("traffic", "messages a host"),
+    "sent_bytes": ("traffic", "kB a host and multicast"),
+    "msgs_per_op": ("traffic", "messages an operation"),
+    figures.LOAD: ("core load", _A_ROUND),
+    "core_crossings_per_round": ("load between subnets", "messages a round"),
+    "added_core_packets": ("core load", _A_MULTICAST),
+    "core_packets_per_message": ("core load", _A_MULTICAST),
+    figures.BUSIEST["router"]: ("busiest router", _A_ROUND),
+    figures.BUSIEST["link"]: ("busiest link", _A_ROUND),
+}
+"""The words of a metric, and its unit where that differs from the metric's own."""
+_EVIDENCE = {"emulated": "on hosts", "simulated": "simulated"}
+_SELF_EXPLAINING = ("topology", "retention", "kind")
+_STATED = ("protocol", "topology", "nodes", "fan_out", "retention", "timing")
+"""The settings that the footnote states if all cells share them."""
+
+
+def setting(name: str) -> tuple[str, str]:
+    """The words and the unit of a setting."""
+    stem, _, ending = name.rpartition("_")
+    own_unit = _UNITS.get(ending, "") if stem and not stem.endswith("_per") else ""
+    words = (stem if own_unit else name).replace(".", ": ", 1).replace(".", " ").replace("_", " ")
+    return _SETTINGS.get(name, words), own_unit
+
+
+def unit(name: str) -> str:
+    """The unit of a metric's numbers, as the table has them."""
+    figure = figures.figure(name)
+    own = figure.plural if figure.factor != 1 else metrics.load(name).UNIT
+    return _METRICS.get(name, ("", ""))[1] or own.replace("period", "round")
+
+
+def metric(name: str) -> tuple[str, str]:
+    """The words and the unit of a metric's axis."""
+    plain = name.replace("seconds_to", "time_to").replace("rounds_to", "time_to").replace("_", " ")
+    is_share = unit(name).startswith(("ratio", "share"))
+    return _METRICS.get(name, (plain,))[0], "%" if is_share else unit(name)
+
+
+def number(value: float) -> str:
+    return figures.number(value, 6) if not 0 < abs(value) < 1e-5 else f"{value:.3g}"
+
+
+def value_of(name: str, value: Any, bare: bool = False) -> str:
+    """A setting with its value: `32 hosts`, `packet loss 30%`. If `bare`, only the value."""
+    words, own_unit = setting(name)
+    if name == "protocol":
+        return _style.words(value)
+    if name == "evidence":
+        return _EVIDENCE.get(value, str(value))
+    if name == "nodes":
+        return f"{value:,} hosts"
+    if is_number(value):
+        text = f"{number(100 * value)}%" if own_unit == "%" else f"{number(value)} {own_unit}"
+        return (text if bare else f"{words} {text}").strip()
+    text = ("yes" if value else "no") if isinstance(value, bool) else str(value)
+    text = text.strip("[]").replace(",", ", ").replace(",  ", ", ") or "default"
+    text = "none" if name == "faults" and not value else text
+    return text if bare or name in _SELF_EXPLAINING else f"{words}: {text}"
+
+
+def group(cell: Cell, settings: Sequence[str], among: Sequence[Cell], bare: bool = False) -> str:
+    """The name of a line, a row or a panel. It leaves out an option that does not vary for the
+    cell's protocol."""
+    alike = [each for each in among if each.conditions.protocol == cell.conditions.protocol]
+    parts = [
+        value_of(name, value, bare)
+        for name, value in zip(settings, cell.key(settings), strict=True)
+        if value is not None
+        and not (
+            "protocol" in settings and name in cell.conditions.options and count(alike, [name]) == 1
+        )
+    ]
+    return ", ".join(parts) or ("default" if settings else "")
+
+
+def listed(words: Sequence[str]) -> str:
+    words = [*dict.fromkeys(words)]
+    return " and ".join(filter(None, [", ".join(words[:-1]), words[-1]]))
+
+
+def title(layout: Layout) -> str:
+    measured = listed([metric(name)[0] for name in layout.y])
+    if layout.kind == "dots":
+        return f"{measured} by {setting(layout.x[0])[0]}"
+    return f"{measured} against {listed([setting(name)[0] for name in layout.x])}"
+
+
+def conditions(cells: Sequence[Cell], layout: Layout) -> str:
+    """What all cells share, and the settings that vary without a role."""
+    first, roles = cells[0], (*layout.x, *layout.hue, *layout.col)
+    shared = [
+        value_of(name, first.settings[name])
+        for name in ("evidence", *_STATED, "faults")
+        if count(cells, [name]) == 1 and first.settings.get(name) not in (None, "", "forever")
+    ]
+    shared.append(loss_in_words([cell.conditions for cell in cells]))
+    others = [
+        f"{setting(name)[0]} ({_range(cells, name)})"
+        for name in varied(cells)
+        if name not in (*roles, "network", COPY) and len(values(cells, name)) > 1
+        if "." in name or any(cell.conditions.counts(name) for cell in cells)
+    ]
+    also = f" The points also differ in {listed(others)}." if others else ""
+    return f"Conditions: {'; '.join(shared)}.{also}"
+
+
+def _range(cells: Sequence[Cell], name: str) -> str:
+    different = values(cells, name)
+    if all(map(is_number, different)):
+        ends = (
+            end if end % 1 == 0 else float(f"{end:.3g}") for end in (different[0], different[-1])
+        )
+        return " to ".join(value_of(name, end, bare=True) for end in ends)
+    return " or ".join(value_of(name, each, bare=True) for each in different)

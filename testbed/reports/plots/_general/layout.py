@@ -1,0 +1,247 @@
+"""Gives each setting that varies a role, so that every cell has a point of its own.
+
+The numeric setting with the most values is the x axis. Protocols and their own options make lines,
+and the other settings make panels. A role that the user chose is kept.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Sequence
+from dataclasses import dataclass
+from difflib import get_close_matches
+from typing import Literal
+
+from testbed.analysis import metrics
+from testbed.analysis.summaries import figures
+from testbed.errors import UsageError
+from testbed.reports.plots._general.cells import COPY, Cell, count, is_numeric, values
+from testbed.reports.plots._view import View
+
+MOST_LINES = 36
+"""So many pairs of a marker and a line style exist."""
+MOST_COLUMNS = 12
+"""The most panels of one metric. More would be too small to read on a page."""
+FEW_LINES = 6
+"""Up to so many values of a setting become lines rather than panels, if there is one protocol."""
+_FIRST = ("evidence", "engine", "protocol", "topology", "faults", "kind")
+"""Settings that decide which other settings a cell has."""
+_LAST = ("network", "round_s", "concurrent", "horizon_rounds", COPY)
+"""Settings that mostly follow from others."""
+_ALWAYS_NAMED = ("evidence", "protocol", "topology", "nodes", "loss_ratio")
+"""If one of these varies together with another setting, the lines are named by both."""
+_CORE = (figures.LOAD, "core_crossings_per_round", "added_core_packets")
+"""The load of the core: the router's count, or else the packets that hosts sent across it."""
+
+
+@dataclass(frozen=True)
+class Layout:
+    kind: Literal["lines", "dots", "scatter"]
+    x: tuple[str, ...]
+    """Lines have one. A scatter plot has panels for each, and a dot plot names its rows by all."""
+    y: tuple[str, ...]
+    hue: tuple[str, ...]
+    col: tuple[str, ...]
+    flawless: str = ""
+    """The metric of reach, if it has no panel because it is at its best in every cell."""
+
+
+def varied(cells: Sequence[Cell]) -> list[str]:
+    """The settings in which the cells differ."""
+    names = dict.fromkeys(name for cell in cells for name in cell.settings)
+    ordered = [*_FIRST, *(name for name in names if name not in (*_FIRST, *_LAST)), *_LAST]
+    return [name for name in ordered if count(cells, [name]) > 1]
+
+
+def of(cells: Sequence[Cell], view: View) -> Layout:
+    """Raises `UsageError` for a name that these cells lack, and for too many lines or panels."""
+    x, hue, col = (
+        [_setting(cells, role, name)] if name else []
+        for role, name in (("x", view.x), ("hue", view.hue), ("col", view.col))
+    )
+    _check_count(cells, "hue", hue, MOST_LINES)
+    _check_count(cells, "col", col, MOST_COLUMNS)
+    y, flawless = default_metrics(cells)
+    if view.y or not y:
+        y, flawless = [*dict.fromkeys(_metric(cells, name) for name in view.y or ["residue"])], ""
+    free = _independent(cells, [*x, *hue, *col])
+    random = [name for key in view.random for name in _matches(cells, key)[:1]]
+    kind, *roles = _grid(cells, free, x, hue, col, one_panel=view.panels == 1)
+    if any(is_numeric(cells, name) for name in random) or count(cells, roles[1]) > MOST_LINES:
+        free = [name for name in dict.fromkeys([*random, *free]) if name not in (*x, *hue, *col)]
+        kind, roles = "scatter", [*_scatter(cells, free, x, hue), col]
+    x, hue, col = roles
+    if view.panels:
+        x = x[: view.panels] if kind == "scatter" else x
+        each = count(cells, col) * (len(x) if kind == "scatter" else 1)
+        y = y if view.y else y[: max(1, view.panels // each)]
+    return Layout(kind, tuple(x), tuple(y), tuple(hue), tuple(col), flawless)
+
+
+def _independent(cells: Sequence[Cell], taken: Sequence[str]) -> list[str]:
+    """The further settings that are needed to tell all cells apart. An option that has one value
+    for each protocol is not among them."""
+    needed = [*taken]
+    for name in varied(cells):
+        splits = count(cells, [*needed, name]) > count(cells, needed)
+        if splits or (name in ("evidence", "protocol") and name not in needed):
+            needed.append(name)
+    return needed[len(taken) :]
+
+
+def _grid(
+    cells: Sequence[Cell],
+    free: list[str],
+    x: list[str],
+    hue: list[str],
+    col: list[str],
+    one_panel: bool,
+) -> tuple[Literal["lines", "dots", "scatter"], list[str], list[str], list[str]]:
+    """The kind of plot, and the settings of x, hue and col."""
+    x = x or _best_x(cells, free)
+    has_lines = is_numeric(cells, x[0])
+    free = [name for name in free if name not in x]
+    of_hue = ("evidence", "engine", COPY, *(() if hue else ("protocol",)))
+    hue = [*hue, *sorted((name for name in free if name in of_hue), key="protocol".__ne__)]
+    may_split = not (col or one_panel)
+    for name in (name for name in free if name not in of_hue):
+        if not _is_crossed(cells, name):
+            x, hue = (x, [*hue, name]) if has_lines else ([*x, name], hue)
+        elif not hue and count(cells, [name]) <= FEW_LINES:
+            hue = [name]
+        elif may_split and count(cells, [*col, name]) <= MOST_COLUMNS:
+            col = [*col, name]
+        else:
+            hue = [*hue, name]
+    for name in _ALWAYS_NAMED:
+        if name not in (*x, *hue, *col) and count(cells, [name]) > 1:
+            for role in (hue, col) if has_lines else (hue, col, x):
+                if count(cells, [*role, name]) == count(cells, role):
+                    role.append(name)
+                    break
+    return "lines" if has_lines else "dots", x, hue, col
+
+
+def _is_crossed(cells: Sequence[Cell], setting: str) -> bool:
+    """Whether every protocol ran with every value of a setting."""
+    pairs = count(cells, ["protocol"]) * len(values(cells, setting))
+    return setting == "protocol" or (
+        count(cells, ["protocol", setting]) == pairs and _share(cells, setting) == 1
+    )
+
+
+def _share(cells: Sequence[Cell], setting: str) -> float:
+    """The share of the cells that have a setting."""
+    return sum(cell.settings.get(setting) is not None for cell in cells) / len(cells)
+
+
+def _best_x(cells: Sequence[Cell], free: Sequence[str]) -> list[str]:
+    numeric = [
+        name
+        for name in free
+        if is_numeric(cells, name) and len(values(cells, name)) > 1 and _share(cells, name) > 0.7
+    ]
+    named = [
+        name
+        for name in free
+        if name not in ("evidence", "engine", "protocol", COPY) and _is_crossed(cells, name)
+    ]
+
+    def merit(name: str) -> tuple[int, bool]:
+        # Most experiments come with several sizes, so another setting is the user's question.
+        return len(values(cells, name)), name != "nodes"
+
+    return [max(numeric or named, key=merit, default="protocol")]
+
+
+def _scatter(
+    cells: Sequence[Cell], free: Sequence[str], x: list[str], hue: list[str]
+) -> tuple[list[str], list[str]]:
+    """The settings of x and hue. Settings without a role vary from point to point."""
+    for name in sorted(free, key="protocol".__ne__):
+        if not is_numeric(cells, name) and count(cells, [*hue, name]) <= MOST_LINES:
+            hue = [*hue, name]
+    return x or [name for name in free if name not in hue] or ["protocol"], hue
+
+
+def default_metrics(cells: Sequence[Cell]) -> tuple[list[str], str]:
+    """Time, reach and load, as the headline has them; and `Layout.flawless`."""
+    rows = [cell.row for cell in cells if figures.has_result(cell.row)]
+    chosen = figures.of(rows)
+    if chosen.topic is None:
+        return [], ""
+    reach = chosen.topic.metric
+    shown = [chosen.time and chosen.time.metric, reach, chosen.cost and chosen.cost.metric]
+    if chosen.topic is figures.SINGLE:
+        shown += [name for name in _CORE if all(name in row for row in rows)][:1]
+    elif figures.is_saturated(rows) and any(row["topology"] != "two_subnets" for row in rows):
+        shown += [name for name in figures.BUSIEST.values() if any(name in row for row in rows)]
+    names = [*dict.fromkeys(filter(None, shown))]
+    if len(names) > 1 and all(map(chosen.is_whole, rows)):
+        return [name for name in names if name != reach], reach
+    return names, ""
+
+
+def _matches(cells: Sequence[Cell], name: str) -> list[str]:
+    """The settings that a name may mean. It may be any key of `--set` or `--over`."""
+    known = [*dict.fromkeys(each for cell in cells for each in cell.settings)]
+    if name in known:
+        return [name]
+    table, last = name.partition(".")[0], name.rpartition(".")[2]
+    if fault := re.fullmatch(r"faults\.(\d+)\.\w+", name):
+        place = int(fault[1])
+        kinds = max(([each.kind for each in cell.conditions.faults] for cell in cells), key=len)
+        if place >= len(kinds):
+            return []
+        kind, number = kinds[place], kinds[: place + 1].count(kinds[place])
+        wanted = ["faults"] if last == "kind" else [f"{kind}.{last}", f"{kind}.{number}.{last}"]
+        return [each for each in wanted if each in known]
+    if table in ("grid", "run", "protocol", "topology"):
+        return [f"{table}.{last}"] if f"{table}.{last}" in known else _matches_part(known, last)
+    return _matches_part(known, name)
+
+
+def _matches_part(known: Sequence[str], part: str) -> list[str]:
+    return [part] if part in known else [each for each in known if part in each.split(".")]
+
+
+def _setting(cells: Sequence[Cell], role: str, name: str) -> str:
+    matches = [each for each in _matches(cells, name) if values(cells, each)]
+    differing = [each for each in varied(cells) if len(values(cells, each)) > 1]
+    matches = [each for each in matches if each in differing] or matches
+    if len(matches) == 1:
+        return matches[0]
+    if matches:
+        raise UsageError(f"--{role} {name}: it may mean {' or '.join(matches)}; name one")
+    known = {each for cell in cells for each in cell.settings}
+    problem = f"these runs have no such setting;{_guess(name, [*known])}"
+    if name in metrics.names():
+        problem = "that is a metric, which only --y takes;"
+    raise UsageError(
+        f"--{role} {name}: {problem} the runs vary {', '.join(differing) or 'nothing'}"
+    )
+
+
+def _metric(cells: Sequence[Cell], name: str) -> str:
+    measured = [each for each in metrics.names() if any(each in cell.row for cell in cells)]
+    if name in measured:
+        return name
+    if not measured:
+        raise UsageError("all runs are void, so there is nothing to draw; run the experiment again")
+    raise UsageError(
+        f"--y {name}: these runs have no such metric;{_guess(name, measured)} they have "
+        f"{', '.join(measured)}"
+    )
+
+
+def _guess(name: str, known: Sequence[str]) -> str:
+    close = get_close_matches(name.casefold(), known)
+    return f" did you mean {' or '.join(close)}?" if close else ""
+
+
+def _check_count(cells: Sequence[Cell], role: str, settings: Sequence[str], most: int) -> None:
+    if (number := count(cells, settings)) > most:
+        raise UsageError(
+            f"--{role} {settings[0]}: it has {number} values, and a plot has room for {most}; "
+            f"try --x {settings[0]}"
+        )

@@ -1,0 +1,228 @@
+"""Draws the points of one series into a panel: means, intervals, censored points, predictions.
+
+All sizes follow the font size, so that a plot for a paper has finer marks than one for a screen.
+"""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
+from itertools import pairwise, product
+from typing import Any
+
+import numpy as np
+from matplotlib.axes import Axes
+from matplotlib.colors import to_rgb
+from matplotlib.lines import Line2D
+from matplotlib.path import Path
+from matplotlib.transforms import ScaledTranslation, Transform
+
+from testbed.reports.plots import _style
+from testbed.reports.plots._general.cells import Cell, groups, values
+from testbed.reports.plots._general.points import Point
+
+_ARROW = [(0, 0), (0, 1), (-0.22, 0.7), (0, 1), (0.22, 0.7)]
+_STROKES = [Path.MOVETO, Path.LINETO, Path.MOVETO, Path.LINETO, Path.LINETO]
+EDGE = 0.97
+"""Where a time stands that never came, as a share of the axis."""
+
+Look = dict[str, Any]
+"""The properties of a series' line."""
+
+
+def looks(cells: Sequence[Cell], settings: Sequence[str], joined: bool) -> dict[Cell, Look]:
+    """The look of each cell's series. Any two series differ in marker or line, and so in grey too.
+    Beside runs on hosts, simulated runs have the same look with hollow markers."""
+    size, protocols = _style.text_size(), values(cells, "protocol")
+    series = groups(cells, [name for name in settings if name != "evidence"])
+    palette = [_style.nth_style(place) for place in range(_style.STYLES)]
+    firsts = [*dict.fromkeys(key[:1] for key in series)]
+    unused = [
+        (style.marker, _style.nth_style((place + turn) % 4).line)
+        for turn, (place, style) in product(range(4), enumerate(palette))
+    ]
+    by_protocol = "protocol" in settings[:1] or (firsts == [()] and len(protocols) == 1)
+    is_mixed = len(values(cells, "evidence")) > 1
+    styles = {
+        first: _style.protocol_style(first[0] if first else protocols[0], protocols)
+        if by_protocol
+        else _style.nth_style(place)
+        for place, first in enumerate(firsts)
+    }
+    # The first variant of a protocol has its usual look, so the other variants take that last.
+    unused.sort(key=[style[1:] for style in styles.values()].__contains__)
+    chosen = {}
+    for key, members in series.items():
+        style = styles[key[:1]]
+        marker, line = style[1:] if style[1:] in unused or not unused else unused[0]
+        unused = [pair for pair in unused if pair != (marker, line)]
+        for cell in members:
+            is_hollow = is_mixed and cell.conditions.evidence == "simulated"
+            chosen[cell] = {
+                "color": style.colour,
+                "marker": marker,
+                "ls": line if joined else "none",
+                "ms": size / 2,
+                "mew": size / 12,
+                "lw": size / (14 if is_hollow else 7),
+                "mfc": "white" if is_hollow else style.colour,
+            }
+    return chosen
+
+
+@dataclass(frozen=True)
+class Pen:
+    """Draws into axes whose scales are set."""
+
+    axes: Axes
+    sideways: bool
+    """Whether the metric is on the x axis, as in a dot plot."""
+    dodge: float = 0.0
+    """How far the series is moved to the right, in font sizes, so that it hides no other one."""
+
+    def _moved(self, transform: Transform | None = None) -> Transform:
+        inches = self.dodge * _style.text_size() / 72
+        shift = ScaledTranslation(inches, 0, self.axes.figure.dpi_scale_trans)
+        return (transform or self.axes.transData) + shift
+
+    def series(
+        self, places: Sequence[float], points: Sequence[Point], look: Look, name: str
+    ) -> None:
+        """Only a faint line leads to a censored point, and none to a cell without a value."""
+        exact = [point.value if point.is_exact else math.nan for point in points]
+        self._plot(places, exact, **look, label=name, gid="means", zorder=3)
+        if look["ls"] != "none" and any(point.unfinished for point in points):
+            faint = {"color": look["color"], "ls": ":", "lw": look["lw"] / 2, "alpha": 0.7}
+            for (start, one), (end, other) in pairwise(zip(places, points, strict=True)):
+                if one.unfinished or other.unfinished:
+                    self._plot([start, end], [one.value, other.value], **faint)
+        self._intervals(places, points, look["color"])
+        self._prediction(places, [point.predicted for point in points], look)
+        for place, point in zip(places, points, strict=True):
+            if not point.is_exact:
+                self._inexact(place, point, look)
+
+    def _plot(self, places: Sequence[float], numbers: Sequence[float], **style: Any) -> None:
+        style["transform"] = self._moved(style.get("transform"))
+        self.axes.plot(*((numbers, places) if self.sideways else (places, numbers)), **style)
+
+    def _intervals(self, places: Sequence[float], points: Sequence[Point], colour: str) -> None:
+        ceiling = 1 if points[0].is_share else math.inf
+        bars = [
+            (place, max(p.mean.low, min(0, p.value)), min(p.mean.high, ceiling), p.is_rough)
+            for place, p in zip(places, points, strict=True)
+            if p.is_exact and p.mean.low < p.mean.high
+        ]
+        if bars:
+            at, low, high, rough = np.array(bars, float).T
+            draw = self.axes.hlines if self.sideways else self.axes.vlines
+            draw(
+                at,
+                low,
+                high,
+                colour,
+                lw=_style.text_size() / 10,
+                alpha=1 - 0.6 * rough,
+                transform=self._moved(),
+            )
+
+    def _prediction(self, places: Sequence[float], numbers: Sequence[float], look: Look) -> None:
+        known = np.isfinite([math.nan, *numbers, math.nan])
+        if known.any():
+            joined = look["ls"] != "none"
+            alone = known[1:-1] & ~(joined & (known[:-2] | known[2:]))
+            style = _predicted(look["color"], self.sideways) | {"ls": "-" if joined else "none"}
+            self._plot(places, numbers, **style, markevery=alone.tolist(), gid="predicted")
+
+    def _inexact(self, place: float, point: Point, look: Look) -> None:
+        style = look | {"ls": "none", "zorder": 4, "clip_on": False}
+        axes = self.axes
+        edge = axes.get_yaxis_transform() if self.sideways else axes.get_xaxis_transform()
+        if math.isnan(point.value):
+            self._plot([place], [0], **style | {"marker": "x"}, transform=edge, gid="missing")
+        elif math.isinf(point.value):
+            self._plot([place], [EDGE], **style | _never(), transform=edge, gid="never")
+        else:
+            self._plot([place], [point.value], **style | _arrow(self.sideways))
+            pale = {"mfc": _style.tint(look["mfc"], 0.3)}
+            self._plot([place], [point.value], **style | pale, gid="censored")
+
+    def count_finished(
+        self,
+        placed: Sequence[tuple[float, Point]],
+        room: Sequence[float],
+        looks: Mapping[Cell, Look],
+    ) -> bool:
+        """Writes "59 of 60" at the arrow of each censored point, where that covers no other point
+        or count. `room` is the width and height of the axes in font sizes. Returns whether any
+        count was written."""
+        shown = [(place, point) for place, point in placed if math.isfinite(point.value)]
+        data = [(p.value, place) if self.sideways else (place, p.value) for place, p in shown]
+        to_axes = self.axes.transData - self.axes.transAxes
+        spots = [to_axes.transform(each) * room for each in data]
+        taken = [(x, y, 0.3) for x, y in spots]
+        for (_, point), xy, (x, y) in zip(shown, data, spots, strict=True):
+            if not point.unfinished:
+                continue
+            text = f"{point.mean.runs - point.unfinished} of {point.mean.runs}"
+            half = 0.2 * len(text)
+            inside = float(np.clip(x, half + 0.2, room[0] - half + 1))
+            right, up = (1.6 + half, 0.0) if self.sideways else (inside - x, 1.8)
+            covers = (abs(x + right - a) < half + w and abs(y + up - b) < 0.9 for a, b, w in taken)
+            if x + right + half <= room[0] + 1.01 and not any(covers):
+                taken.append((x + right, y + up, half))
+                size = _style.text_size()
+                style: Any = {
+                    "ha": "center",
+                    "va": "center",
+                    "size": 0.7 * size,
+                    "in_layout": False,
+                    "color": [0.75 * part for part in to_rgb(looks[point.cell]["color"])],
+                }
+                offset = (right * size, up * size)
+                self.axes.annotate(text, xy, offset, textcoords="offset points", **style)
+        return len(taken) > len(spots)
+
+
+def _predicted(colour: str, sideways: bool) -> Look:
+    size = _style.text_size()
+    return {
+        "color": _style.tint(colour, 0.3),
+        "lw": size / 2.6,
+        "solid_capstyle": "round",
+        "marker": "|" if sideways else "_",
+        "ms": 1.2 * size,
+        "mew": size / 3,
+        "zorder": 1.8,
+    }
+
+
+def _arrow(sideways: bool, shift: float = 0.0) -> Look:
+    corners = np.array(_ARROW) - (0, shift)
+    marker = Path(corners[:, ::-1] if sideways else corners, _STROKES)
+    return {"marker": marker, "ms": 2.4 * (1 - shift) * _style.text_size(), "mfc": "none"}
+
+
+def _never() -> Look:
+    return {"marker": _style.glyph("∞"), "ms": _style.text_size(), "mew": _style.text_size() / 30}
+
+
+def explanations(points: Sequence[Point], sideways: bool) -> list[tuple[Line2D, str]]:
+    """The legend's entries for the kinds of marks that these points have, besides means."""
+    kinds = (
+        (
+            "prediction",
+            _predicted(_style.INK, sideways),
+            any(math.isfinite(point.predicted) for point in points),
+        ),
+        (
+            "at least: not all runs finished",
+            _arrow(sideways, shift=0.5),
+            any(point.unfinished and math.isfinite(point.value) for point in points),
+        ),
+        ("no run finished", _never(), any(math.isinf(point.value) for point in points)),
+        ("no value", {"marker": "x"}, any(math.isnan(point.value) for point in points)),
+    )
+    plain: Look = {"color": _style.INK, "ls": "none"}
+    return [(Line2D([], [], **plain | look), name) for name, look, is_drawn in kinds if is_drawn]

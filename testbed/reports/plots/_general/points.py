@@ -1,0 +1,92 @@
+"""The numbers of the plot: for each cell and metric, the mean and interval of the terminal's table.
+
+A time has no mean if a run did not finish. Its point is then censored, and stands at a lower bound:
+a run that was stopped counts with its horizon, and a run whose multicast died out is left out.
+"""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Iterable, Sequence
+from dataclasses import dataclass
+
+import pandas as pd
+
+from testbed.analysis import metrics
+from testbed.analysis.summaries import figures
+from testbed.reports.plots._general import labels, predictions
+from testbed.reports.plots._general.cells import Cell
+
+_OF_ALL_HOSTS = ("rounds_to_half", "rounds_to_all", "seconds_to_half", "seconds_to_all")
+"""Times that count from the start of a run, so that they exceed the horizon of a stopped run."""
+_OF_REACHED_HOSTS = ("t_last", "seconds_to_last", "median_to_last", "longest_to_last")
+"""Times that are finite in a stopped run, but would have grown."""
+
+
+@dataclass(frozen=True)
+class Point:
+    cell: Cell
+    metric: str
+    mean: figures.Mean
+    value: float
+    """Where it is drawn. Infinite without any bound, and NaN if the cell lacks the metric."""
+    unfinished: int
+    """The runs that make it censored."""
+    predicted: float
+
+    @property
+    def is_exact(self) -> bool:
+        return math.isfinite(self.value) and not self.unfinished
+
+    @property
+    def is_share(self) -> bool:
+        return labels.metric(self.metric)[1] == "%"
+
+    @property
+    def is_rough(self) -> bool:
+        """Whether the interval reaches below 0, so that the table writes "~" in its place."""
+        return self.mean.low < 0 < self.value
+
+
+def of(cell: Cell, metric: str, predict: predictions.Predict | None) -> Point:
+    figure = figures.figure(metric)
+    mean = figure.mean(cell.row)
+    value, unfinished = mean.value, 0
+    if math.isinf(value):
+        unfinished = cell.row[metric]["infinite"]
+        value = figure.factor * _lower_bound(cell, metric)
+    elif metric in _OF_REACHED_HOSTS and math.isfinite(value):
+        unfinished = min(figures.stopped(cell.row), mean.runs)
+    predicted = predict(cell, metric) if predict else math.nan
+    return Point(cell, metric, mean, value, unfinished, figure.factor * predicted)
+
+
+def _lower_bound(cell: Cell, metric: str) -> float:
+    row, total = cell.row, cell.finite_sums.get(metric, math.inf)
+    runs: int = row[metric]["n"] - row[metric]["infinite"]
+    if metric in _OF_ALL_HOSTS and row.get("stopped_after_rounds") and row["messages"] == 1:
+        stopped = min(row["stopped_runs"], row[metric]["infinite"])
+        period = row["round_s"] if metrics.load(metric).UNIT == "seconds" else 1
+        total += stopped * row["stopped_after_rounds"] * period
+        runs += stopped
+    return total / runs if runs else math.inf
+
+
+def table(points: Iterable[Point], settings: Sequence[str]) -> pd.DataFrame:
+    """A row for each point. Missing numbers stay missing."""
+    rows = []
+    for point in points:
+        numbers = {
+            "metric": point.metric,
+            "unit": labels.unit(point.metric),
+            "mean": point.mean.value,
+            "low": point.mean.low,
+            "high": point.mean.high,
+            "n": 0 if math.isnan(point.value) else point.mean.runs,
+            "unfinished": point.unfinished,
+            "at_least": point.value if point.unfinished else math.nan,
+            "predicted": point.predicted,
+        }
+        names = [f"protocol.{name}" if name in numbers else name for name in settings]
+        rows.append(dict(zip(names, point.cell.key(settings), strict=True)) | numbers)
+    return pd.DataFrame(rows).replace({"mean": math.inf, "at_least": math.inf}, math.nan)

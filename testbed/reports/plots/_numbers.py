@@ -1,0 +1,73 @@
+"""The numbers of a figure, for the CSV file beside it."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from typing import Any
+from weakref import WeakKeyDictionary
+
+import numpy as np
+import pandas as pd
+from matplotlib.artist import Artist
+from matplotlib.axes import Axes
+from matplotlib.collections import PathCollection
+from matplotlib.container import BarContainer, ErrorbarContainer
+from matplotlib.figure import Figure
+
+_attached: WeakKeyDictionary[Figure, pd.DataFrame] = WeakKeyDictionary()
+
+
+def attach(figure: Figure, table: pd.DataFrame) -> None:
+    _attached[figure] = table
+
+
+def of(figure: Figure) -> pd.DataFrame:
+    """The table that was attached to a figure, or else the points of its lines and bars."""
+    if figure in _attached:
+        return _attached[figure]
+    frames = []
+    for number, axes in enumerate(figure.axes, 1):
+        panel = axes.get_title() or axes.get_title("left") or str(number)
+        for place, (artist, columns) in enumerate(_series(axes), 1):
+            name = str(artist.get_label() or "_child")
+            is_named = not name.startswith(("_child", "_container", "_nolegend"))
+            texts = {"panel": panel, "series": name.lstrip("_") if is_named else str(place)}
+            texts |= {"x_axis": axes.get_xlabel(), "y_axis": axes.get_ylabel()}
+            words = {key: text.replace("\n", " ") for key, text in texts.items()}
+            frames.append(pd.DataFrame(words | columns))
+    frames = [frame for frame in frames if len(frame)]
+    return pd.concat(frames) if frames else pd.DataFrame()
+
+
+def _series(axes: Axes) -> Iterator[tuple[Any, dict[str, Any]]]:
+    contained: set[Artist] = set()
+    for container in axes.containers:
+        contained.update(container.get_children())
+        if isinstance(container, BarContainer):
+            centres = np.array([bar.get_center() for bar in container]).reshape(-1, 2)
+            along = "x" if container.orientation == "horizontal" else "y"
+            yield container, _xy(centres) | {along: container.datavalues}
+        elif isinstance(container, ErrorbarContainer):
+            yield container, _error_bars(container)
+    for line in axes.lines:
+        if line not in contained and line.get_transform() == axes.transData:
+            yield line, _xy(line.get_xydata())
+    for dots in axes.collections:
+        if isinstance(dots, PathCollection):
+            yield dots, _xy(dots.get_offsets())
+
+
+def _error_bars(container: ErrorbarContainer) -> dict[str, Any]:
+    line, _, bars = container.lines
+    columns = _xy(line.get_xydata()) if line else {}
+    for each in bars[-1:]:
+        missing = np.full((2, 2), np.nan)
+        segments = [ends if len(ends) == 2 else missing for ends in each.get_segments()]
+        ends, along = np.reshape(segments, (-1, 2, 2)), int(container.has_yerr)
+        columns.setdefault("yx"[along], ends[:, 0, 1 - along])
+        columns |= {"low": ends[:, 0, along], "high": ends[:, 1, along]}
+    return columns
+
+
+def _xy(points: Any) -> dict[str, Any]:
+    return {"x": np.asarray(points)[:, 0], "y": np.asarray(points)[:, 1]}

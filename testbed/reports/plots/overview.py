@@ -1,0 +1,24 @@
+"""Time, reach and load against the setting that varies, or any metric against any setting."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from matplotlib.figure import Figure
+
+from testbed.records.tables import RunTables
+from testbed.reports.plots import _general
+from testbed.reports.plots._general import layout
+
+TITLE = "time, reach and load against the setting that varies"
+NEEDS = "it needs runs that differ in a setting, or a metric that --y names"
+CLAIMS: tuple[str, ...] = ()
+
+
+def draw(tables: Sequence[RunTables], view: _general.View | None = None) -> Figure | None:
+    return of_cells(_general.cells_of(tables), view or _general.View())
+
+
+def of_cells(cells: Sequence[_general.Cell], view: _general.View) -> Figure | None:
+    fits = view.is_chosen or (len(cells) > 1 and layout.default_metrics(cells)[0])
+    return _general.draw(cells, view) if fits else None

@@ -1,0 +1,35 @@
+"""The general plot of a sweep, from trials that are read one at a time to spare memory."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from pathlib import Path
+
+from testbed.analysis.summaries.figures import Row
+from testbed.errors import warn_plugin_failed
+from testbed.records import atomic_files
+from testbed.records.tables import RunTables
+from testbed.reports import plots, redraw
+from testbed.reports.plots import overview
+from testbed.reports.plots._general import cells
+from testbed.reports.plots._view import OVERVIEW, View
+
+
+class SweepPlot:
+    def __init__(self) -> None:
+        self._cells: list[cells.Cell] = []
+
+    def add(self, trial: RunTables, rows: Sequence[Row]) -> None:
+        self._cells += cells.from_rows(trial, rows)
+
+    def write(self, sweep_dir: Path) -> dict[str, Path]:
+        """Returns the PNG file by the plot's name, unless nothing varies. Raises `ResultsError`."""
+        view = View(random=redraw.random_settings([sweep_dir]))
+        try:
+            figure = overview.of_cells(self._cells, view)
+        except Exception as error:
+            warn_plugin_failed(f"plot {OVERVIEW} is", error, overview.__file__)
+            return {}
+        sketched = [plots.PendingPlot(OVERVIEW, overview, (), {"": figure})] if figure else []
+        with atomic_files.plots_lock(sweep_dir / "plots"):
+            return plots.write(sketched, sweep_dir / "plots")
