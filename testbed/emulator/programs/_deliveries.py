@@ -1,9 +1,8 @@
 """The multicasts of the current runs, and the journal of their deliveries.
 
-The id of a multicast travels inside the program's message. Time 0 of a multicast is the first
-delivery anywhere, which is the source's own. The order to multicast would be too early: it takes
-from 20 ms to a second to reach the program. A Maelstrom node gets the order at once, so for it the
-order is time 0.
+The id of a multicast travels inside the program's message. Time 0 of a multicast is when its
+source gets the order. A command that gives the order takes from 20 ms to a second to reach the
+program, so then time 0 is the end of the command, or the first delivery if that is earlier.
 """
 
 from __future__ import annotations
@@ -53,6 +52,8 @@ class ProgramRun:
     """The ids that nodes have delivered according to an answer, and not by themselves so far."""
     witnessed: bool = False
     """Whether a host's timer has fired since the start."""
+    accepted: dict[str, int] = field(default_factory=dict)
+    """For each multicast, the time by which its source certainly had the order."""
 
 
 EARLY = 10_000
@@ -103,6 +104,11 @@ class Runs:
         run = self.active.get(multicast.run)
         if run is not None:
             run.told[multicast.id] = now_ns
+
+    def accept(self, multicast: Multicast, now_ns: int) -> None:
+        """Records that the order has reached the source."""
+        if run := self.active.get(multicast.run):
+            run.accepted[multicast.id] = now_ns
 
     def rename(self, multicast: Multicast, id: str, now_ns: int) -> None:
         """Records that the system has given an id of its own to a multicast, and that the source
@@ -174,7 +180,7 @@ class Runs:
             self._sent(run, self._known[id], told_ns)
 
     def _sent(self, run: ProgramRun, multicast: Multicast, at_ns: int) -> None:
-        self._write_sent(run, multicast, at_ns, 0)
+        self._write_sent(run, multicast, min(at_ns, run.accepted.get(multicast.id, at_ns)), 0)
 
     def _write_sent(self, run: ProgramRun, multicast: Multicast, at_ns: int, value: int) -> None:
         del run.told[multicast.id]

@@ -386,12 +386,15 @@ class Driver:
         if node.life is None or multicast.run not in self._runs.active:
             return
         values = {**node.values, "id": multicast.id, "payload": "x" * multicast.payload_bytes}
-        self._runs.tell(multicast, monotonic_ns())
+        now_ns = monotonic_ns()
+        self._runs.tell(multicast, now_ns)
         if self.program.multicast:
             words = self.program.filled(self.program.multicast, values)
             self._commands.run(node, words, partial(self._told, node, multicast))
         elif why := node.tell(values):
             self._spoil(node, multicast, why)
+        else:
+            self._runs.accept(multicast, now_ns)
 
     def _told(self, node: HostProgram, multicast: Multicast, result: Result) -> None:
         """Checks whether a command that multicasts has succeeded."""
@@ -408,6 +411,8 @@ class Driver:
                 node.log(f"{command} printed:\n{result.said}")
                 why = f"could not multicast: no line of {command} matches the pattern sent"
                 self._spoil(node, multicast, why)
+        else:
+            self._runs.accept(multicast, monotonic_ns())
 
     def _spoil(self, node: HostProgram, multicast: Multicast, why: str) -> None:
         text = f"{self.program.name} on {node.name} {why}"
