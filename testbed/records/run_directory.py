@@ -37,6 +37,8 @@ MANIFEST = "manifest.json"
 """A run directory is complete if it has this file."""
 HEADLINE = "headline.txt"
 """The answer that the run gave."""
+_WORDING, _WORDING_VERSION = ".headline-version", "2"
+"""Raise the version when stored headlines become wrong, so that they are made anew."""
 SWEEP = "sweep.json"
 """The plan of a sweep, in the folder that has its trials."""
 
@@ -300,6 +302,15 @@ def headline(run_dir: Path) -> str:
 def keep_headline(run_dir: Path, text: str) -> None:
     """Writes the answer beside the tables, so that a list of thousands of runs opens at once."""
     atomic_files.write_atomically(run_dir / HEADLINE, f"{text}\n")
+    atomic_files.write_atomically(run_dir / _WORDING, _WORDING_VERSION)
+
+
+def current_headline(run_dir: Path) -> str:
+    """`headline`, but empty if an earlier version has worded it."""
+    with suppress(OSError, ValueError):
+        if (run_dir / _WORDING).read_text("utf-8") == _WORDING_VERSION:
+            return headline(run_dir)
+    return ""
 
 
 def verdicts(run_dir: Path) -> list[dict[str, Any]]:

@@ -93,7 +93,7 @@ class ResultsServer(ThreadingHTTPServer):
             made = f"{datetime.fromtimestamp(time_s):%Y-%m-%d %H:%M}"
         else:
             return None
-        return Entry(path, made, _kept_headline(run_dir), _evidence(run_dir))
+        return Entry(path, made, run_directory.current_headline(run_dir), _evidence(run_dir))
 
     def run(self, path: str) -> Path:
         """The run directory of that name in the list. Raises `UsageError` for any other path."""
@@ -169,16 +169,6 @@ class ResultsServer(ThreadingHTTPServer):
                 for path in (first, second)
             )
             return html.comparison(text_tables.compared(one, other))
-
-
-def _kept_headline(run_dir: Path) -> str:
-    """The headline in the run directory; empty if it is older than the code that words headlines,
-    because then the run's page may have a better one."""
-    code = Path(__file__).parents[2] / "analysis" / "summaries" / "headline.py"
-    with suppress(OSError):
-        if (run_dir / run_directory.HEADLINE).stat().st_mtime >= code.stat().st_mtime:
-            return run_directory.headline(run_dir)
-    return ""
 
 
 def _evidence(run_dir: Path) -> str:

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import json
-import os
 import shutil
 import threading
 from collections.abc import Iterator
@@ -67,7 +66,7 @@ def test_an_answer_that_an_earlier_version_kept_is_worded_anew(home: ResultsServ
     run_directory.keep_headline(home.folder / RUN, "Push reached everybody.")
     home.listed.clear()
     assert "Push reached everybody." in get(home, "/")[1]
-    os.utime(home.folder / RUN / run_directory.HEADLINE, (0, 0))
+    (home.folder / RUN / ".headline-version").unlink()
     home.listed.clear()
     assert "Push reached everybody." not in get(home, "/")[1]
 
