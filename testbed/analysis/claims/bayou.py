@@ -46,6 +46,7 @@ CLAIM = Claim(
     requires=(
         assume.only_faults("partition"),
         assume.faults_end(30),
+        assume.at_least("linger_rounds", 30),  # writes are committed after all servers have them
         *assume.CLEAN_LINKS,
         assume.NEGLIGIBLE_DELAY,
     ),

@@ -13,6 +13,7 @@ from typing import Any
 import pandas as pd
 
 from testbed.analysis import metrics
+from testbed.analysis.queries.cell_conditions import Conditions
 from testbed.analysis.stats import estimates
 from testbed.analysis.stats.estimates import Interval
 from testbed.analysis.verdicts import assumptions as assume
@@ -48,6 +49,20 @@ _MILD = assume.Assumption(
     lambda cell: next(str(fault) for fault in cell.faults if not _is_mild(fault)),
 )
 
+_ONE_OF_EACH = assume.Assumption(
+    "there is at most one fault of each kind",
+    lambda cell: len({fault.kind for fault in cell.faults}) == len(cell.faults),
+)
+
+
+def _outlasts_death(cell: Conditions) -> bool:
+    """A round is a second here."""
+    length_s = cell.run.sending_s() + min(cell.run.linger_rounds, cell.run.horizon_rounds)
+    kills = (fault for fault in cell.faults if fault.kind == "kill")
+    starts_s = (kill.at_round if kill.at_s is None else kill.at_s for kill in kills)
+    return all(start_s is not None and start_s + 45 <= length_s for start_s in starts_s)
+
+
 CLAIM = Claim(
     id="membership",
     title="a death gets known to all; probes cost a member O(1), digests O(N)",
@@ -67,6 +82,7 @@ CLAIM = Claim(
     ),
     requires=(
         _MILD,
+        _ONE_OF_EACH,
         *assume.CLEAN_LINKS,
         assume.NEGLIGIBLE_DELAY,
         assume.ONE_PACKET,
@@ -74,6 +90,7 @@ CLAIM = Claim(
     ),
     parts={
         KNOWN: Part(
+            requires=(assume.Assumption("a run lasts for 45 s after the death", _outlasts_death),),
             margin=Interval(0.75, math.inf),
             reason="share of the deaths that all members know before the dead member is back. It "
             "should be 1, and 11 to 15 runs can show this bound",

@@ -160,8 +160,8 @@ def _compared(
 ) -> list[Finding]:
     """By how much a mean over all runs is higher in the first arms; `sign` -1: in the others."""
     found = []
-    for mine in proportions.by_evidence(ones):
-        alike = [a for a in others if a.conditions["evidence"] == mine[0].conditions["evidence"]]
+    for mine in proportions.by_conditions(ones):
+        alike = [a for a in others if len(proportions.by_conditions([mine[0], a])) == 1]
         samples = [
             pd.concat([arm.healthy[column] for arm in arms]) for arms in (mine, alike) if arms
         ]

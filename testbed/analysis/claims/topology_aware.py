@@ -47,6 +47,17 @@ SLOWDOWN_FROM = 16
 """The smallest size for the slowdown. In two subnets of four nodes, the two phases cannot be
 distinguished."""
 
+_INDEPENDENT_TARGETS = assume.Assumption(
+    "targets are drawn with replacement, or a subnet has more than 20 (b - 1) hosts",
+    lambda cell: (
+        assume.WITH_REPLACEMENT.holds(cell)
+        or min(cell.subnet_sizes) > 20 * (cell.options.get("fan_out", 2) - 1)
+    ),
+    lambda cell: f"a subnet of {min(cell.subnet_sizes)} hosts",
+)
+"""A target that is drawn again may lie in the other subnet. With n hosts a subnet, that adds about
+(b - 1) / 2n to the load. The limit keeps it within half of the margin."""
+
 CLAIM = Claim(
     id="C12",
     title="topology-aware choice: core load O(1) a round, time O(log N)",
@@ -67,7 +78,7 @@ CLAIM = Claim(
     requires=(assume.TWO_SUBNETS, assume.EQUAL_SUBNETS),
     parts={
         LOAD: Part(
-            requires=assume.KNOWN_CORE_LOAD,
+            requires=(*assume.KNOWN_CORE_LOAD, _INDEPENDENT_TARGETS),
             summary="topology-aware choice: O(1), theory says {predicted:g}",
             by_size=rules.CORE_BY_SIZE,
             says="the core router carried {} packets a round, whatever the size",
@@ -82,6 +93,7 @@ CLAIM = Claim(
             requires=(
                 assume.setting("timing", "free", "sync", "restart", "poisson"),
                 assume.ONE_PACKET,
+                _INDEPENDENT_TARGETS,
                 assume.NO_DUPLICATES,
                 *assume.SPREADS_TO_ALL,
             ),

@@ -232,7 +232,7 @@ EQUAL_DELAYS = Assumption(
 LONG_HORIZON = Assumption(
     "a run has the time to finish",
     lambda cell: cell.run.horizon_rounds >= rounds_needed(cell),
-    lambda cell: f"{_horizon(cell)}, and may need {rounds_needed(cell):.0f}",
+    lambda cell: f"{_horizon(cell)}, and may need {rounds_needed(cell) + 0.5:.0f}",
     if_unfinished=True,
 )
 """Only then does a run that missed a node speak against the protocol."""

@@ -135,8 +135,7 @@ class Claim:
             for arm in arms:
                 cell = next((each for each in arm.cells if not assumption.holds(each)), None)
                 if cell is not None and assumption.if_unfinished:
-                    sizes = {*arm.unfinished["nodes"]}
-                    cells = (each for each in arm.cells if each.nodes in sizes)
+                    cells = arm.unfinished_cells
                     cell = next((each for each in cells if not assumption.holds(each)), None)
                 if cell is not None:
                     (found,) = self.skipped(

@@ -7,16 +7,19 @@ and a note has the count of each. Runs on hosts are counted separately from simu
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping, Sequence
+from dataclasses import fields
 from typing import Any
 
 import pandas as pd
 
 from testbed.analysis import metrics
+from testbed.analysis.queries import networks
 from testbed.analysis.stats.estimates import Proportion
 from testbed.analysis.verdicts import selection
 from testbed.analysis.verdicts.claim import Claim
 from testbed.analysis.verdicts.selection import Arm
 from testbed.analysis.verdicts.verdict import Finding
+from testbed.experiment.settings import RunSettings
 from testbed.records.tables import RunTables
 
 
@@ -51,6 +54,14 @@ def by_evidence(arms: Sequence[Arm]) -> list[list[Arm]]:
     return list(found.values())
 
 
+def by_conditions(arms: Sequence[Arm]) -> list[list[Arm]]:
+    """Groups of arms with the same evidence, timing, links and settings of `[run]`. Within a group
+    are the variants that a claim names together: protocols, options, topologies, faults, losses."""
+    shared = {"timing", "network", *networks.UNIMPAIRED, *(f.name for f in fields(RunSettings))}
+    names = {name for arm in arms for cell in arm.cells for name in cell.settings}
+    return selection.alike(arms, but=names - shared)
+
+
 def findings(
     claim: Claim,
     part: str,
@@ -63,7 +74,7 @@ def findings(
     """The share of the runs in which something happened, compared with the margin of the part."""
     arms, outside = claim.split(arms, part)
     found = []
-    for mine in by_evidence(arms):
+    for mine in by_conditions(arms):
         each = {_named(arm, mine): happened(arm.healthy) for arm in mine}
         total = Proportion(
             sum(int(values.sum()) for values in each.values()), sum(map(len, each.values()))

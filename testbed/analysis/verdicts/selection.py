@@ -101,6 +101,19 @@ class Arm:
         return rows[missed]
 
     @property
+    def unfinished_cells(self) -> list[Conditions]:
+        """The cells of the `unfinished` runs, each with the horizon to which all of these grew."""
+        rows, cells = self.unfinished, []
+        for cell in self.cells:
+            if len(runs := rows[rows["nodes"] == cell.nodes]):
+                horizon = cell.run.horizon_rounds
+                if "run_rounds" in runs and cell.run.longest_rounds > horizon:
+                    watched = (runs["run_rounds"] - cell.run.sending_s() / runs["round_s"]).min()
+                    horizon = min(round(max(horizon, watched)), cell.run.longest_rounds)
+                cells.append(replace(cell, run=replace(cell.run, horizon_rounds=horizon)))
+        return cells
+
+    @property
     def healthy(self) -> pd.DataFrame:
         voided = self.rows["voided"].to_numpy(bool)
         return self.rows[~voided] if voided.any() else self.rows.copy(deep=False)

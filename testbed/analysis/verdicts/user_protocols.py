@@ -73,8 +73,8 @@ def compared(tables: Sequence[RunTables]) -> Iterator[str]:
 def _compared(arm: Arm) -> str:
     times = [time for nodes in arm.sizes for time in arm.values("rounds_to_all", nodes)]
     missed = int(np.isinf(times).sum())
-    if missed and not arm.meets(assume.LONG_HORIZON):
-        return f"{missed} of {len(times)} runs of your {arm.protocol} were cut off at the horizon"
+    if missed and not assume.hold([assume.LONG_HORIZON], arm.unfinished_cells):
+        return f"{missed} of {len(times)} runs of your {arm.protocol} were stopped at the horizon"
     if missed:
         return f"your {arm.protocol} misses a host in {missed} of {len(times)} runs"
 

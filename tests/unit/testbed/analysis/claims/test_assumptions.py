@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import math
 from dataclasses import replace
 from functools import cache
 from pathlib import Path
@@ -44,7 +45,8 @@ ON_LINKS: dict[str, tuple[dict[str, Any], set[str]]] = {
     "queues": ({"access": "delay_ms=1,queue_packets=1"}, BOUNDED),
     "rates": ({"access": "rate_mbit=0.001"}, BOUNDED),
     "duplicates": ({"access": "duplicate_ratio=0.5"}, TIMES | {"usenet"}),
-    "delay": ({"access": "", "access_up": "", "access_delay_ms": 3000.0}, TIMES),
+    # With this delay, a run of 40 rounds may miss a node.
+    "delay": ({"access": "", "access_up": "", "access_delay_ms": 3000.0}, BOUNDED),
 }
 """Departures by the topology's parameters, each with the claims of which a part still applies."""
 
@@ -105,7 +107,7 @@ def test_every_claim_applies_to_its_own_experiments() -> None:
 def test_only_some_claims_apply_if_links_are_impaired(way: str) -> None:
     parameters, expected = ON_LINKS[way]
     found = still_judged(lambda cell: replace(cell, parameters={**cell.parameters, **parameters}))
-    assert found - {"radio"} <= expected  # a radio field has no links between routers
+    assert found - {"radio"} == expected  # a radio field has no links between routers
     assert "radio" not in found or {*parameters} & {"link_loss_ratio", "core", "core_up"}
 
 
@@ -171,6 +173,14 @@ FEW = ("nodes=4,8,16,32,64", "repeats=10", "protocol=push")
         ("C11", "core_load", ("payload_bytes=2000", "nodes=4", "rounds=5"), "one packet"),
         ("C1", "latency", (*FEW, "horizon_rounds=2"), "the time to finish"),
         ("C1", "latency", (*FEW, "retention=infect_and_die"), "never stop"),
+        (
+            "membership",
+            "membership",
+            ("protocol=cassandra", "nodes=8", "messages=22"),
+            "45 s after",
+        ),
+        ("bayou", "meeting_room", ("linger_rounds=0", "nodes=4", "repeats=10"), "linger_rounds"),
+        ("C12", "core_load", ("nodes=4", "rounds=9", "replacement=false", "fan_out=3"), "(b - 1)"),
         ("C7", "early_death", ("loss_ratio=0.5", "repeats=10"), "nothing is lost"),
     ],
 )
@@ -180,6 +190,15 @@ def test_runs_outside_the_assumptions_get_their_name_and_no_verdict(
     rows = verdicts(claim, simulated(tmp_path, name, *settings))
     assert REFUTED not in {row.verdict for row in rows}
     assert any(assumed in row.assumption and row.verdict == NOT_RUN for row in rows)
+
+
+def test_a_horizon_that_has_grown_excuses_no_missed_host() -> None:
+    cell = replace(shipped("latency")[0], loss_ratio=0.9)
+    for rounds, excused in ((40, True), (640, False)):
+        run = {"nodes": cell.nodes, "voided": False, "rounds_to_all": math.inf, "round_s": 0.5}
+        rows = pd.DataFrame([run | {"run_rounds": rounds}])
+        arm = selection.Arm("push", {"evidence": "simulated"}, rows, cells=(cell,))
+        assert bool(claims.load("C1").CLAIM.outside("form", arm)) == excused
 
 
 def test_a_fan_out_that_covers_the_smallest_group_refutes_no_growth(tmp_path: Path) -> None:
