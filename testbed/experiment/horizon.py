@@ -7,10 +7,21 @@ far, or if nodes gossip forever and only loss delays them.
 
 from __future__ import annotations
 
+from collections.abc import Mapping
+from typing import Any
+
 from testbed.experiment.cells import Cell
 from testbed.experiment.faults import Fault
 from testbed.experiment.faults.kinds import GOODBYE_S, lasting, leaving
 from testbed.experiment.faults.timeline import State
+
+_ANTI_ENTROPY = ("pull", "bayou", "refdbms", "state_gossip", "cassandra")
+"""Protocols that ask a peer in every round, and have no rule to stop."""
+
+
+def gossips_forever(protocol: str, options: Mapping[str, Any]) -> bool:
+    """Whether a multicast goes on spreading for as long as one node that is up has it."""
+    return options.get("retention") == "forever" or protocol in _ANTI_ENTROPY
 
 
 class Horizon:
@@ -52,7 +63,7 @@ class Horizon:
 
     def _only_delayed(self, faults: State | None) -> bool:
         cell = self._cell
-        if cell.options.get("retention") != "forever":
+        if not gossips_forever(cell.protocol, cell.options):
             return False
         if faults and cell.run.kind == "stream" and (faults.cuts or faults.down or faults.severed):
             return False  # a stream waits for nodes that are cut off

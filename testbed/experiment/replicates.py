@@ -46,6 +46,8 @@ class Replicate:
     faulty: frozenset[int] = frozenset()
     """Nodes that are dead, stopped or cut off from the source when the run ends."""
     reasons: list[str] = field(default_factory=list)
+    pending: str = ""
+    """In the simulator, `Simulation.pending` at the end of the run."""
 
     def row(self) -> dict[str, Any]:
         cell, order = self.cell, self.order
@@ -60,6 +62,7 @@ class Replicate:
             "stop_ns": self.stop_ns,
             "survivors": cell.nodes - len(self.faulty),
             "faulty": sorted(self.faulty),
+            "pending": self.pending,
             "reasons": "; ".join(self.reasons),
             "causes": void_reasons.joined(map(void_reasons.of, self.reasons)),
         }

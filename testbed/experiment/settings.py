@@ -133,7 +133,7 @@ class RunSettings:
         unit="rounds",
         low=0,
         help="the horizon doubles up to this while the multicast still spreads; "
-        f"{MAX_HORIZON_ROUNDS} if neither this nor horizon_rounds is given",
+        f"if left out, {MAX_HORIZON_ROUNDS}, or 0 (no growth) beside a given horizon_rounds",
     )
 
     @property

@@ -11,7 +11,7 @@ from rich.box import SIMPLE_HEAD
 from rich.table import Table
 
 from testbed.analysis.summaries import headline, wording
-from testbed.analysis.verdicts.verdict import BOUND, NOT_RUN, Verdict
+from testbed.analysis.verdicts.verdict import BOUND, NOT_RUN, REFUTED, Verdict
 from testbed.reports import _validation_screen, text_tables
 from testbed.reports.terminal import Terminal
 
@@ -128,7 +128,8 @@ class Outcome:
                 console.print(text_tables.table(columns, console.width, STYLE))
         reasons: dict[str, dict[str, str]] = {}
         for row in asked:
-            for reason in () if row.assumption else row.reasons:
+            left_out = row.notes if row.claim == BOUND and row.verdict != REFUTED else ()
+            for reason in () if row.assumption else (*row.reasons, *left_out):
                 reasons.setdefault(reason, {})[wording.name(row, asked)] = row.claim
         for reason, names in reasons.items():
             console.say(f"{', '.join(_briefly(names))}: {reason}")

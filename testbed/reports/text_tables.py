@@ -98,6 +98,8 @@ class Column:
     folds: bool = False
     key: bool = False
     """Whether it tells the rows apart, so that each part of a split table has it."""
+    note: str = ""
+    """Explains a sign in its cells."""
 
     @property
     def least(self) -> int:
@@ -118,17 +120,21 @@ class Column:
 
 def answering(rows: Sequence[Mapping[str, Any]]) -> Sequence[Mapping[str, Any]]:
     """The rows to show: if there are many, those that the headline compares."""
-    found = varied.of(rows) if len(rows) > MOST_ROWS else None
-    return found.rows if found else rows
+    if len(rows) <= MOST_ROWS:
+        return rows
+    series = varied.by_loss(rows) or [varied.of(rows)]
+    return [row for cells in series if cells for row in cells.rows] or rows
 
 
 def of_cells(rows: Sequence[Row], among: Sequence[Row] = ()) -> list[Column]:
     """The columns of a summary: the conditions of each cell, and the mean values. If the rows are
     only some, they get the figures of all rows that they are `among`, as in the headline."""
+    others = " and ".join(dict.fromkeys(t for row in rows for t in row.get("other_losses", ())))
+    note = others and f"+ stands for further loss by {others}"
     return [
         Column("protocol", names(rows), folds=True),
         Column("nodes", [str(row["nodes"]) for row in rows], key=True),
-        Column("loss", [loss(row) for row in rows], key=True),
+        Column("loss", [loss(row) for row in rows], key=True, note=note),
         *measured(rows, among),
     ]
 
@@ -218,7 +224,8 @@ def of_verdicts(title: str, rows: Sequence[Verdict]) -> list[Column]:
 def loss(row: Mapping[str, Any]) -> str:
     """The loss between two hosts. If it depends on the hosts, the smallest and the largest one."""
     ends = row.get("path_loss") or [row["loss_ratio"]]
-    return "-".join(dict.fromkeys(f"{round(each, 3):g}" for each in ends))
+    text = "-".join(dict.fromkeys(f"{round(each, 3):g}" for each in ends))
+    return f"{text}+" if row.get("other_losses") else text
 
 
 def of_trials(rows: Sequence[Row], keys: Sequence[str], among: Sequence[Row] = ()) -> list[Column]:
@@ -298,6 +305,10 @@ def _cell(figure: Figure, row: Row) -> str:
         period = row["round_s"] * figure.factor if figure.metric.startswith("seconds") else 1
         word = f"{_MORE}{figures.horizon(row, period)}"
     infinite = row[figure.metric].get("infinite", found.runs)
+    if figure.metric == "rounds_to_agreement" and figures.figure("died_out").mean(row).value == 1:
+        word = "never"
+    if word == "never" and infinite < found.runs:
+        return f"{found.runs - infinite} of {found.runs} runs"
     return word if infinite == found.runs else f"{word} in {infinite}/{found.runs}"
 
 
@@ -350,7 +361,9 @@ def explained(columns: Sequence[Column]) -> str:
     said = [f"{sign} {meanings[sign]}" for sign in used]
     if some := next((cell.partition(" in ")[2] for cell in cells if _SOME.search(cell)), ""):
         said.append(f"{some} stands for {some.replace('/', ' of ')} runs")
-    return "; ".join(said)
+    if some := next((cell for cell in cells if re.fullmatch(r"\d+ of \d+ runs", cell)), ""):
+        said.append(f"{some} got that far, and in the others the multicast died out")
+    return "; ".join([*said, *(column.note for column in columns if column.note)])
 
 
 def common(columns: Sequence[Column], width: float = math.inf) -> tuple[list[Column], str]:

@@ -10,7 +10,7 @@ from collections.abc import Sequence
 from scipy.special import bdtr, bdtrc
 
 from tests.generated import tables
-from tests.generated.recount import OF_RUN, Cell
+from tests.generated.recount import OF_RUN, Cell, Run
 from tests.generated.screen import NUMBER, Screen, Untrue, number, require, shows
 
 HEAD = "expected by the experiment"
@@ -51,23 +51,36 @@ def _check_row(
     if len(mine) > 1:  # a setting that is empty has no words
         mine = [min(mine, key=lambda cell: sum(value != "" for _, value in cell.settings))]
     require(mine, f"{row[HEAD]!r} fits no cell")
-    values = [(run, OF_RUN[metric](run)) for run in mine[0].runs]
-    kept = sum(value is not None and low - 1e-9 <= value <= high + 1e-9 for _, value in values)
-    broke = sum(value is not None for _, value in values) - kept
-    # A run that was stopped before the bound has not broken it, unless it had died out.
-    unit_s = mine[0].runs[0].row.round_s if metric.startswith("rounds") else 1
-    early = [run for run, value in values if value == math.inf and run.seconds < high * unit_s]
-    breaches = range(broke - len(early), broke - sum(map(goes_on, early)) + 1)
-    said = f"{row}: {kept} runs kept it, and {breaches[0]} to {breaches[-1]} broke it"
-    share = number(row["predicted"])
+    values = [(run, value) for run in mine[0].runs if (value := OF_RUN[metric](run)) is not None]
+    results = [_results(run, metric, value, low, high, goes_on) for run, value in values]
+    trials, share = len(results), number(row["predicted"])
+    kept, broke = results.count({True}), results.count({False})
+    # The product may be in doubt about any run that missed a host.
+    final = [
+        each for (run, _), each in zip(values, results, strict=True) if not run.hosts["missed"]
+    ]
+    breaches, keepers = range(final.count({False}), broke + 1), range(final.count({True}), kept + 1)
+    complaint = f"{row}: of {trials} runs, {kept} kept it, and {broke} broke it"
     if row["measured"] not in ("", "not run"):
         measured = re.fullmatch(rf"({NUMBER})(?: \[\S+, \S+\])?", row["measured"])
-        shares = [kept / (kept + each) for each in breaches if kept + each]
-        require(measured and any(shows(measured[1], each, 0.005) for each in shares), said)
+        counts = [trials - each for each in breaches] if row["verdict"] == "refuted" else keepers
+        require(measured and any(shows(measured[1], n / trials, 0.005) for n in counts), complaint)
     if row["verdict"] == "holds":
-        require(kept and bdtrc(kept - 1, kept + breaches[0], share) <= ALPHA, said)
+        require(kept and bdtrc(kept - 1, trials, share) <= ALPHA, complaint)
     elif row["verdict"] == "refuted":
-        require(breaches[-1] and bdtr(kept, kept + breaches[-1], share) <= ALPHA, said)
+        require(broke and bdtr(trials - broke, trials, share) <= ALPHA, complaint)
     else:
         require(row["verdict"] == "open", f"the verdict is not understood: {row}")
-    return frozenset(f"{each} of {kept + each} runs broke it" for each in breaches)
+    return frozenset(f"{each} of {trials} runs broke it" for each in breaches)
+
+
+def _results(
+    run: Run, metric: str, value: float, low: float, high: float, goes_on: tables.GoesOn
+) -> set[bool]:
+    """Whether a run keeps a bound. Both are possible if it was stopped too early to tell."""
+    watched = run.watched_s / (run.row.round_s if metric.startswith("rounds") else 1)
+    early = watched < high and (value == math.inf or (metric.endswith("last") and value <= high))
+    early |= metric == "traffic" and value <= high
+    if early and run.hosts["missed"] and goes_on(run):
+        return {True, False}
+    return {low - 1e-9 <= value <= high + 1e-9}

@@ -40,14 +40,12 @@ def check(case: Case, folder: Path) -> Report:
     reader = _Reader(file, case.seed, output)
     report = Report(output.screen.replace(screen.BAR, " "))
     parts: Sequence[Callable[[], object]] = (
-        *(
-            reader.warnings,
-            reader.hosts,
-            reader.table,
-            reader.headline,
-            reader.status,
-            reader.claims,
-        ),
+        reader.warnings,
+        reader.hosts,
+        reader.table,
+        reader.headline,
+        reader.status,
+        reader.claims,
     )
     for part in parts:
         try:

@@ -399,8 +399,15 @@ def _changed(rng: Random) -> Table:
     tables.setdefault("faults", [])
     _shrink(rng, tables)
     run = tables["run"]
-    change = rng.choice(["network"] * 5 + ["fault"] * 2 + ["size", "check", "timing", "horizon"])
-    if change == "network":
+    changes = ["size", "check", "timing", "horizon", "length", "targets"]
+    change = rng.choice(["network"] * 5 + ["fault"] * 2 + changes)
+    if change == "length":
+        run |= {"linger_rounds": 0} | ({"messages": 2} if run.get("messages", 1) > 2 else {})
+    elif change == "targets":
+        for name in tables["grid"]["protocol"]:
+            if hasattr(registry.load(name).protocol.Options, "replacement"):
+                tables["protocol"].setdefault(name, {}).update(fan_out=3, replacement=False)
+    elif change == "network":
         _impair(rng, tables)
     elif change == "fault":
         _add_fault(rng, tables, rng.choice([name for name in KINDS if name != "flip"]))

@@ -20,10 +20,11 @@ from tests.generated.screen import NUMBER, Untrue, number, require, shows
 
 RANGE = rf"{NUMBER}(?: to {NUMBER})?"
 SHARES = rf"{NUMBER}%(?: to {NUMBER}%)?"
-HOSTS = rf"(?:all {NUMBER} hosts|{RANGE} of {NUMBER} hosts(?: on average)?)"
+COMPLETE = r"\(all in \d+ of \d+ runs\)"
+HOSTS = rf"(?:all {NUMBER} hosts|{RANGE} of {NUMBER} hosts(?: on average(?: {COMPLETE})?)?)"
 AMOUNT = rf"(?:{HOSTS}|{SHARES} of the replicas)"
 NAME = r"[a-z_]+(?: \([^)]*\))?"
-LOSS = rf"(?:at {NUMBER}% |without )(?:added )?loss"
+LOSS = rf"(?:at {NUMBER}% |without )(?:added )?loss(?: per link)?"
 SETTING = rf"(?:{LOSS}|with {NUMBER} hosts|with \w+ = [\w.]+)"
 SETTINGS = rf"(?: {SETTING})*"
 KIND = "(?:protocols|variants)"
@@ -35,7 +36,7 @@ RESULTS = {
     f"left the right data on {AMOUNT}": "outdated",
     "reported each failure to every host that was up": "noticed",
     f"made {SHARES} of the failure reports that were due": "noticed",
-    f"(?:misled no host|kept wrong data from {SHARES} of the replicas)": "misled",
+    f"(?:misled no host|protected {SHARES} of the replicas from wrong data)": "misled",
     f"sent {RANGE} packets a round through the core router(?:s together)?": (
         "core_packets_per_round"
     ),
@@ -60,7 +61,7 @@ MEANS = ("delivery_ratio", "noticed")
 COSTS = {
     "messages? a host": ("traffic", 1),
     "kB a host(?: and multicast)?": ("sent_bytes", 1e-3),
-    "packets? a multicast through the core": ("core_packets_per_message", 1),
+    "packets? a multicast through the core": ("core_packets_per_multicast", 1),
     "messages? an operation": ("msgs_per_op", 1),
     "false alarms? a run": ("false_convictions", 1),
 }
@@ -141,7 +142,7 @@ class Headline:
     def check(self, sentences: Sequence[str]) -> None:
         for place, sentence in enumerate(sentences):
             text = sentence[0].lower() + sentence[1:]
-            if not place and (held := re.match(rf"({SETTING}{SETTINGS}), ", text)):
+            if held := re.match(rf"({SETTING}{SETTINGS}), ", text):
                 self.scope, text = self._with(self.scope, held[1]), text[held.end() :]
             sizes = set(re.findall(rf"({NUMBER}) hosts", text))
             if not place and len(sizes) == 1:  # a size that one result names holds for both
@@ -163,7 +164,7 @@ class Headline:
         require(not self.rest, "the headline leaves out rivals that missed hosts")
         if "_none_sent" in self.said:
             return
-        lost = (run.hosts["dead"] | run.hosts["cut_off"] for c in self.about for run in c.runs)
+        lost = (run.hosts["dead"] | run.hosts["cut_off"] for c in self.about for run in c.sending)
         due = {
             "_hosts_left": any(lost) and self.about[0].kind != "saturated",
             "_not_sent": any(not run.sent for run in runs),
@@ -183,9 +184,12 @@ class Headline:
         for setting in re.findall(SETTING, words):
             if " = " in setting:
                 found = [c for c in found if tables.has(c, setting.removeprefix("with "))]
-            elif setting.endswith("loss"):
+            elif "loss" in setting:
                 loss = number([*_figures(setting), "0"][0]) / 100
                 found = [c for c in found if math.isclose(c.stated["loss_ratio"], loss)]
+                if setting.endswith("per link"):
+                    found = [cell for cell in found if tables.has(cell, "loss per_link")]
+                    continue
                 for cell in found if "added" not in setting else ():
                     same = all(math.isclose(end, loss, abs_tol=1e-9) for end in cell.path_loss)
                     require(same, f"{setting!r}, but {cell} loses {cell.path_loss}")
@@ -228,7 +232,11 @@ class Headline:
             reached = len(run.hosts["reached"])
             return reached + len(run.hosts["missed"]) * (metric == "outdated")
 
+        text, _, complete = text.partition(" (")
         nodes = number(_figures(text)[-1])
+        if complete:
+            runs = [count(run) == nodes for cell in cells for run in cell.runs]
+            require(complete == f"all in {sum(runs)} of {len(runs)} runs)", f"it was {runs}")
         require(all(cell.nodes == nodes for cell in cells), "the size is another one")
         counts = [[count(run) for run in cell.runs if run.sent] for cell in cells]
         _check_range(text.partition(" of ")[0], [*map(fmean, counts)], "the hosts", nodes)
@@ -423,6 +431,23 @@ class Headline:
     def _before_fault(self, *runs: str) -> None:
         self._count(lambda run: run.ended_before_fault, *runs)
 
+    def _between(self) -> None:
+        others = [cell for cell in self.scope if cell not in self.about]
+        topics = (*FAILURES, *MEANS)
+        short = (c.values(topic) and not _is_whole(c, topic) for c in others for topic in topics)
+        require(any(short), "no other cell fell short")
+
+    def _within_fault(self, *runs: str) -> None:
+        self._count(lambda run: bool(run.hosts["dead"] | run.hosts["cut_off"]), *runs)
+
+    def _reports_due(self, count: str, *which: str) -> None:
+        runs = [r for r in self._among(*which) if any(s.until_s == math.inf for s in r.spells)]
+        waiting = sum(any(math.inf in each for each in run.detections("failed")) for run in runs)
+        require(number(count) <= waiting, f"only {waiting} runs lack a report")
+
+    def _silent(self, *runs: str) -> None:
+        self._count(lambda run: not run.cell.is_measured(0), *runs)
+
     def _busiest(self, router: str, link: str, unused: str) -> None:
         (cell,) = self.about
         require(not unused or not any(row.packets for row in cell.loads["link"]), "packets did")
@@ -441,7 +466,7 @@ class Headline:
         rf"(?:, for ({COST}))?": _pair,
         rf"(?:about {NUMBER} )?more runs of each would decide": _more_runs,
         rf"the (\d+) {KIND} ({DID})": _all_missed,
-        rf"of (\d+) {KIND}, only ({NAME}) ({DID})(?: ({TIME}))?": _only,
+        rf"of (\d+) {KIND}, only ({NAME}) always ({DID})(?:, ({TIME}))?": _only,
         rf"of the (\d+) {KIND} that ({DID}), ({RANK}(?:, and {RANK})?)": _ranked,
         rf"(?:of (\d+) {KIND},|all) (\d+)(?: {KIND})? ({DID})((?:; {RANK})*)": _unranked,
         rf"(?:({NAME}) and ({NAME})|the other (\d+)) ({DID})": _others,
@@ -449,7 +474,14 @@ class Headline:
         "no multicast was sent": _none_sent,
         rf"of the ({NUMBER}) hosts, (.+)": _hosts_left,
         rf"spreading took more than ({NUMBER}) rounds? in {RUNS}; "
-        "raise (?:max_)?horizon_rounds to let them go on": _stopped,
+        "horizon_rounds stopped them": _stopped,
+        rf"deliveries were missing ({NUMBER}) rounds? after the stream in {RUNS}; "
+        "horizon_rounds stopped them": _stopped,
+        "some runs between these two fell short": _between,
+        rf"a fault was not over at the end of {RUNS}": _within_fault,
+        rf"failure reports could still come at the end of {RUNS}; "
+        "see linger_rounds and horizon_rounds": _reports_due,
+        rf"no load was measured in {RUNS}: hosts fell silent in the warm-up; .+": _silent,
         rf"no multicast was sent in {RUNS}": _not_sent,
         rf"a fault came too late: {RUNS} ended before it": _before_fault,
         r"the busiest (?:router|switch) was ([^,;]+)(?:, and the busiest link was (.+))?"

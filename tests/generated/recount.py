@@ -70,6 +70,12 @@ class Run:
     def seconds(self) -> float:
         return float(self.row.stop_ns - self.row.start_ns) / 1e9
 
+    @property
+    def watched_s(self) -> float:
+        """From the time of the last multicast to the end."""
+        run = self.cell.run
+        return max(0.0, self.seconds - float((run["messages"] - 1) * run["interval_s"]))
+
     @cached_property
     def sent(self) -> dict[Multicast, float]:
         """When each multicast was sent."""
@@ -458,6 +464,11 @@ class Cell:
         return [run for run in self.all_runs if not run.row.voided]
 
     @property
+    def sending(self) -> list[Run]:
+        """The runs with a multicast, or all runs if there are none."""
+        return [run for run in self.runs if run.sent] or self.runs
+
+    @property
     def settings(self) -> list[tuple[str, Any]]:
         """The names and values of all settings. A name may occur twice."""
         tables = (self.stated, self.stated["options"], self.stated["parameters"], self.run)
@@ -468,11 +479,14 @@ class Cell:
         `label` chooses among routers or links that are equally busy."""
         found: Iterable[float | None]
         if metric in OF_RUN:
-            found = map(OF_RUN[metric], self.runs)
+            found = map(
+                OF_RUN[metric],
+                self.sending if metric.startswith(("hosts", "traffic")) else self.runs,
+            )
         elif metric == "core_packets_per_round":
-            rows = (row for place, row in enumerate(self.batches) if self._is_measured(place))
+            rows = (row for place, row in enumerate(self.batches) if self.is_measured(place))
             found = (row.core_packets / row.rounds / row.runs for row in _at_core(rows))
-        elif metric == "core_packets_per_message":
+        elif metric == "core_packets_per_multicast":
             found = (ratio(row.core_packets, self._sent_in(row)) for row in _at_core(self.batches))
         else:
             kind = metric.removeprefix("busiest_").removesuffix("_packets_per_round")
@@ -488,7 +502,7 @@ class Cell:
         times = (each.time_ns / 1e9 / run.row.round_s for run in self.runs for each in run.sends)
         return float(max(times, default=math.inf))
 
-    def _is_measured(self, place: int) -> bool:
+    def is_measured(self, place: int) -> bool:
         """The rounds of a saturated run after all hosts have fallen silent are not. Each row of
         its batch is a round."""
         if self.kind != "saturated":
@@ -517,10 +531,10 @@ class Cell:
         than a round have no rate, so then the packets count."""
         totals = defaultdict[str, float](float)
         for row in self.loads[kind]:
-            if self.kind == "saturated" and self._is_measured(0):
+            if self.kind == "saturated" and self.is_measured(0):
                 if row.label not in totals:
                     totals[row.label] = sum(filter(None, self._rates(kind, row.label)))
-            elif not self._is_measured(0):
+            elif not self.is_measured(0):
                 totals[row.label] += self.carried(row)
             elif row.rounds:
                 totals[row.label] += self.carried(row) / row.rounds
@@ -533,7 +547,7 @@ class Cell:
             if row.label == label:
                 parts[row.part].append(row)
         for before, part in zip([-1, *sorted(parts)], sorted(parts), strict=False):
-            measured = fmean(map(self._is_measured, range(before + 1, part + 1)))
+            measured = fmean(map(self.is_measured, range(before + 1, part + 1)))
             yield ratio(sum(map(self.carried, parts[part])), parts[part][0].rounds * measured)
 
     @property

@@ -28,7 +28,7 @@ HEADS = {name.replace("_", " "): (name, 1.0) for name in PLAIN.split()} | {
     "median stable ms": ("median_stable_latency", 1e3),
     "max stable ms": ("max_stable_latency", 1e3),
     "kB sent a host": ("sent_bytes", 1e-3),
-    "core packets per multicast": ("core_packets_per_message", 1),
+    "core packets per multicast": ("core_packets_per_multicast", 1),
     "at busiest router": ("busiest_router_packets_per_round", 1),
     "at busiest switch": ("busiest_router_packets_per_round", 1),
     "on busiest link": ("busiest_link_packets_per_round", 1),
@@ -117,7 +117,11 @@ def _check_column(head: str, text: str, cell: Cell, goes_on: GoesOn) -> None:
     if head == "nodes":
         require(text == str(cell.nodes), f"it has {cell.nodes}")
     elif head == "loss":
-        ends = text.split("-")
+        ends = text.removesuffix("+").split("-")
+        ways, kinds = cell.graph.impairments(), {fault["kind"] for fault in cell.faults}
+        lossy = any(way.corrupt_ratio or way.queue_packets for way in ways)
+        lossy |= bool(kinds & {"loss", "drop", "partition", "link_down", "flap"})
+        require(text.endswith("+") == lossy or "weather" in kinds, f"further loss: {lossy}")
         pairs = zip((ends[0], ends[-1]), cell.path_loss, strict=True)
         require(all(shows(end, loss, 5e-4) for end, loss in pairs), f"it has {cell.path_loss}")
     elif head == "runs":
@@ -144,7 +148,7 @@ def _check_column(head: str, text: str, cell: Cell, goes_on: GoesOn) -> None:
 def check_stopped(count: int, rounds: float, runs: Sequence[Run], goes_on: GoesOn) -> None:
     """So many runs were stopped after these rounds or more. All other runs had ended."""
     short = [run for run in runs if run.sent and run.hosts["missed"]]
-    long = [run for run in short if run.seconds / run.row.round_s >= rounds - 1e-6]
+    long = [run for run in short if run.watched_s / run.row.round_s >= rounds - 1e-6]
     require(count <= len(long), f"only {len(long)} runs missed a host after {rounds} rounds")
     if count < len(short):
         going = [run.row.run for run in short if goes_on(run)]
@@ -161,7 +165,7 @@ def _check_mean(text: str, metric: str, factor: float, cell: Cell, label: str = 
     if not found:
         raise Untrue(f"not understood; the mean is {value:.5g}")
     about, mean, half, count = found.groups()
-    if metric in OF_RUN:
+    if metric in OF_RUN and not metric.startswith("hosts"):
         require(int(count or len(cell.runs)) == len(values), f"{len(values)} runs have a value")
     if about:
         right = abs(number(mean) - value) <= 0.05 * value + 1e-9
@@ -175,6 +179,8 @@ def _check_mean(text: str, metric: str, factor: float, cell: Cell, label: str = 
 def _check_unfinished(text: str, metric: str, factor: float, cell: Cell, goes_on: GoesOn) -> None:
     runs = [run for run in cell.runs if OF_RUN[metric](run) == math.inf]
     counts = str(len(runs)), str(len(cell.values(metric)))
+    if some := re.fullmatch(r"(\d+) of (\d+) runs", text):
+        text = f"never in {int(some[2]) - int(some[1])}/{some[2]}"
     found = re.fullmatch(rf"(never|not yet|>{NUMBER})(?: in (\d+)/(\d+))?", text)
     if not found:
         raise Untrue(f"not understood; it did not happen in {len(runs)} runs")

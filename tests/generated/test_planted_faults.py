@@ -53,7 +53,7 @@ FAULTS = {
         "analysis.queries.outcomes._counted",
         "_died_out(tables, rounds) & short",
         "short",
-        "table: .*never.* go on",
+        "table: .*(never|of 3 runs).* go on",
     ),
     "a winner is named without an interval": Fault(
         RIVALS,

@@ -77,7 +77,19 @@ def added_core_packets(tables: RunTables) -> pd.Series[float]:
 
 @metric(unit="packets per multicast", of="batch", needs=streams.has_streams)
 def core_packets_per_message(tables: RunTables) -> pd.Series[float]:
-    """Packets that the core router forwards for each multicast of a stream.
+    """Packets that the core router forwards in a stream, for each multicast that was to be sent.
+
+    The sum of `core_data_per_message` and `core_control_per_message`.
+    """
+    cells = tables.runs.drop_duplicates("cell").set_index("cell")
+    planned = tables.batches["cell"].map(streams.should_send(cells)) * tables.batches["runs"]
+    counted = core_packets_per_multicast.compute(tables).notna()
+    return (tables.batches["core_packets"] / planned).where(counted)
+
+
+@metric(unit="packets per multicast", of="batch", needs=streams.has_streams)
+def core_packets_per_multicast(tables: RunTables) -> pd.Series[float]:
+    """Packets that the core router forwards in a stream, for each multicast that was sent.
 
     They are counted from before the first packet until the network is quiet again.
     Programs are never quiet, so their packets count from the start of the stream to its end.

@@ -41,13 +41,13 @@ def hosts_cut_off(tables: RunTables) -> pd.Series[float]:
 
 @metric(unit="nodes")
 def hosts_paused(tables: RunTables) -> pd.Series[float]:
-    """Those of `hosts_dead` that are only paused."""
+    """Nodes among `hosts_dead` that are only paused."""
     return outcomes.by_run(tables)["paused"]
 
 
 @metric(unit="nodes")
 def hosts_dropping(tables: RunTables) -> pd.Series[float]:
-    """Those of `hosts_dead` that run, but pass no payloads on."""
+    """Nodes among `hosts_dead` that run, but pass no payloads on."""
     return outcomes.by_run(tables)["dropping"]
 
 

@@ -72,17 +72,23 @@ def _played(tables: RunTables) -> Iterator[_Played]:
                 yield _Played(run, cell, timeline, done)
 
 
+def time_s(tables: RunTables, run: int, step: Mapping[str, Any]) -> float:
+    """When a planned step was due in a run; infinite if it waited for infected hosts in vain."""
+    at_s = float(step.get("at_s", 0))
+    if "infected" not in step:
+        return at_s
+    times_ns = np.sort(spread.infections_ns(tables, run))
+    enough = np.arange(1, len(times_ns) + 1) / of_run(tables, "nodes")[run] >= step["infected"]
+    return at_s + float(times_ns[enough][0]) / 1e9 if enough.any() else math.inf
+
+
 def _steps(
     tables: RunTables, run: int, cell: Conditions, timeline: Mapping[str, Any]
 ) -> list[Step]:
-    """The steps in the order of time. Those that wait for infected hosts get their time."""
+    """The steps in the order of time."""
     found = []
     for step in timeline["steps"]:
-        at_s = step["at_s"]
-        if "infected" in step:
-            times_ns = np.sort(spread.infections_ns(tables, run))
-            enough = np.arange(1, len(times_ns) + 1) / cell.nodes >= step["infected"]
-            at_s += times_ns[enough][0] / 1e9 if enough.any() else math.inf
+        at_s = time_s(tables, run, step)
         lifts = cell.faults[step["fault"]].record.lifts
         found.append(Step(at_s, step["do"], tuple(step["nodes"]), step["fault"], lifts=lifts))
     return sorted(found, key=lambda step: step.at_s)

@@ -271,7 +271,13 @@ class Conditions:
             fault
             for fault in self.faults
             if not fault.record.lifts and (fault.record.of_network or "drop" in fault.record.steps)
+            if not _only_delays(fault)
         )
+
+    @property
+    def other_losses(self) -> list[str]:
+        """What may lose packets besides `path_loss`, in words."""
+        return _other_losses([self])
 
     @property
     def loses_packets(self) -> bool:
@@ -363,6 +369,14 @@ def _other_losses(cells: Sequence[Conditions]) -> list[str]:
         *(["any full queue"] if limited else []),
         *([f"the fault {', '.join(kinds)}"] if kinds else []),
     ]
+
+
+def _only_delays(fault: Fault) -> bool:
+    """Whether a fault is a weather that loses no packet. A manifest has its rows as tables."""
+    lossy = ("loss_ratio", "corrupt_ratio", "queue_packets")
+    rows: Sequence[Any] = fault.profile or ()
+    changes = (row["fields"] if isinstance(row, Mapping) else row.fields for row in rows)
+    return bool(rows) and not any(value for row in changes for name, value in row if name in lossy)
 
 
 def _fault_fields(faults: Sequence[Fault]) -> Iterator[tuple[str, Any]]:

@@ -16,7 +16,7 @@ import numpy as np
 import pandas as pd
 
 from agents.parts.membership_notes import FAILED, JOINED, LEFT
-from testbed.analysis.queries import notes, program_runs, streams
+from testbed.analysis.queries import _played_faults, notes, program_runs, streams
 from testbed.analysis.queries.by_run import of_run
 from testbed.analysis.queries.spread import of_correct
 from testbed.records.tables import RunTables, cached_frame
@@ -51,34 +51,34 @@ def away(tables: RunTables) -> list[Away]:
 
     The tables may lack some runs of a timeline.
     """
-    found = []
     sizes = dict(zip(tables.runs["run"], tables.runs["nodes"], strict=True))
-    for timeline in tables.manifest.get("timelines", ()):
-        runs = [run for run in timeline["runs"] if run in sizes]
-        if not runs:
+    return [
+        absence
+        for timeline in tables.manifest.get("timelines", ())
+        for run in timeline["runs"]
+        if run in sizes
+        for absence in _away_in(tables, run, timeline, sizes[run])
+    ]
+
+
+def _away_in(
+    tables: RunTables, run: int, timeline: Mapping[str, Any], nodes: int
+) -> Iterator[Away]:
+    steps = [(float(step["at_ns"]), step) for step in timeline.get("played") or ()]
+    if not steps:  # in virtual time, the planned steps took place until the run ended
+        end_ns = 1e9 * _length_s(tables, run) + 1
+        planned = ((1e9 * _played_faults.time_s(tables, run, s), s) for s in timeline["steps"])
+        steps = sorted((pair for pair in planned if pair[0] <= end_ns), key=lambda pair: pair[0])
+    absent: dict[int, Away] = {}
+    for at_ns, step in steps:
+        if step["do"] not in (*LEAVES, *LEAVES.values()):
             continue
-        since: dict[int, tuple[str, float, frozenset[int] | None]] = {}
-        over = []
-        for step in timeline.get("played") or timeline["steps"]:  # planned ones, in virtual time
-            at_ns = float(step.get("at_ns", 1e9 * step.get("at_s", 0.0)))
-            if step["do"] not in (*LEAVES, *LEAVES.values()):
-                continue
-            for node, apart in _hit(step, timeline.get("sides", {}), sizes[runs[0]]):
-                if step["do"] in LEAVES:
-                    since.setdefault(node, (step["do"], at_ns, apart))
-                elif node in since and step["do"] == LEAVES[since[node][0]]:
-                    how, from_ns, others = since.pop(node)
-                    over.append((node, how, from_ns, at_ns, others))
-        over += [(node, how, at, math.inf, apart) for node, (how, at, apart) in since.items()]
-        for run in runs:
-            # A step that was planned for a time after the end of a run has not taken place.
-            end_ns = math.inf if timeline.get("played") else 1e9 * _length_s(tables, run) + 1
-            found += [
-                Away(run, node, how, from_ns, until_ns if until_ns <= end_ns else math.inf, apart)
-                for node, how, from_ns, until_ns, apart in over
-                if from_ns <= end_ns
-            ]
-    return found
+        for node, apart in _hit(step, timeline.get("sides", {}), nodes):
+            if step["do"] in LEAVES:
+                absent.setdefault(node, Away(run, node, step["do"], at_ns, math.inf, apart))
+            elif node in absent and step["do"] == LEAVES[absent[node].how]:
+                yield absent.pop(node)._replace(until_ns=at_ns)
+    yield from absent.values()
 
 
 def _hit(
@@ -158,6 +158,8 @@ class Detection(NamedTuple):
     """Those that did."""
     seconds: float
     """When the last of them did, after the event; NaN if none did."""
+    waited_s: float = math.nan
+    """The time from the event to the end of the run, if further reports could still come then."""
 
 
 @cached_frame
@@ -200,7 +202,9 @@ def detections(tables: RunTables, name: str) -> pd.DataFrame:
         if due:
             times_ns = [first[host] for host in due if host in first]
             seconds = (max(times_ns, default=math.nan) - start_ns) / 1e9
-            rows.append(Detection(each.run, len(due), len(times_ns), seconds))
+            is_open = len(times_ns) < len(due) and end_ns == math.inf
+            waited_s = _length_s(tables, each.run) - start_ns / 1e9 if is_open else math.nan
+            rows.append(Detection(each.run, len(due), len(times_ns), seconds, waited_s))
     return pd.DataFrame(rows, columns=Detection._fields)
 
 
@@ -240,6 +244,18 @@ def seconds_until_all_say(tables: RunTables, name: str) -> pd.Series[float]:
     seconds = found["seconds"].where(found["said"] == found["due"], math.inf).astype(float)
     means = seconds.groupby(found["run"]).mean()
     return means.reindex(tables.runs["run"]).astype(float).where(reporting)
+
+
+@cached_frame
+def seconds_waited(tables: RunTables, name: str) -> pd.Series[float]:
+    """For the runs that ended while reports could still come: `seconds_until_all_say`, if these
+    reports had come at the end."""
+    if not _reporting(tables, name).any():
+        return pd.Series(dtype=float)
+    events = detections(tables, name).astype({"seconds": float, "waited_s": float})
+    final = events["seconds"].where(events["said"] == events["due"], math.inf)
+    means = events["waited_s"].fillna(final).groupby(events["run"]).mean()
+    return means[means.index.isin(events["run"][events["waited_s"].notna()])]
 
 
 def notices(tables: RunTables) -> pd.DataFrame:
@@ -325,8 +341,7 @@ def beliefs(tables: RunTables, run: int) -> list[Belief]:
 
 
 def _length_s(tables: RunTables, run: int) -> float:
-    runs = tables.runs.set_index("run")
-    return float((runs["stop_ns"] - runs["start_ns"])[run]) / 1e9
+    return float(of_run(tables, "stop_ns")[run] - of_run(tables, "start_ns")[run]) / 1e9
 
 
 def absences(tables: RunTables, run: int) -> list[Belief]:

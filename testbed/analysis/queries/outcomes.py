@@ -21,6 +21,7 @@ from testbed.analysis.queries import (
 )
 from testbed.analysis.queries.by_run import by_row, count_per_run, events_of, of_run, recorded
 from testbed.analysis.queries.cell_conditions import Conditions
+from testbed.experiment.horizon import gossips_forever
 from testbed.records.tables import RunTables, cached_frame
 
 COMPLETE = "complete"
@@ -121,9 +122,34 @@ def measured(tables: RunTables) -> pd.Series[bool]:
     return pd.Series(~(window <= middle), batches.index)
 
 
+@cached_frame
+def watched_rounds(tables: RunTables) -> pd.Series[float]:
+    """For how long each run went on after its last multicast was due."""
+    return (by_run(tables)["rounds"] - _sending_rounds(tables)).clip(lower=0)
+
+
+def ended_before_horizon(tables: RunTables) -> pd.Series[bool]:
+    return _before_horizon(tables, by_run(tables)["rounds"])
+
+
+def _before_horizon(tables: RunTables, rounds: pd.Series[float]) -> pd.Series[bool]:
+    horizons = {i: c.run.horizon_rounds for i, c in cell_conditions.of(tables).items()}
+    return rounds - _sending_rounds(tables) < of_run(tables, "cell").map(horizons) - 1e-6
+
+
+def _sending_rounds(tables: RunTables) -> pd.Series[float]:
+    sending_s = {i: c.run.sending_s() for i, c in cell_conditions.of(tables).items()}
+    return (of_run(tables, "cell").map(sending_s) / of_run(tables, "round_s")).astype(float)
+
+
+def _is_thin(tables: RunTables) -> bool:
+    """Whether the runs have their metrics in place of events."""
+    return "residue" in tables.runs
+
+
 def _counted(tables: RunTables) -> pd.DataFrame:
     nodes, correct = (of_run(tables, name).astype(float) for name in ("nodes", "survivors"))
-    kind, thin = of_run(tables, "kind"), "residue" in tables.runs
+    kind, thin = of_run(tables, "kind"), _is_thin(tables)
     faults = _played_faults.by_run(tables)
     multicasts, reached = _multicasts(tables), spread.reached(tables)
     cut_off = faults["cut_off"]
@@ -160,12 +186,12 @@ def _multicasts(tables: RunTables) -> pd.Series[float]:
     """Only a fault keeps a source from sending its single multicast."""
     (run,) = events_of(tables, "multicast", "run")
     seen = count_per_run(tables, np.append(run, tables.deliveries["run"].to_numpy(int))) > 0
-    single = (seen | (of_run(tables, "faults") == "") | ("residue" in tables.runs)).astype(float)
+    single = (seen | (of_run(tables, "faults") == "") | _is_thin(tables)).astype(float)
     if not streams.has_streams(tables):
         return single
     sent = count_per_run(tables, streams.multicasts(tables)["run"])
     planned = streams.should_send(tables.runs).set_axis(single.index)
-    return single.where(spread.no_stream(tables), planned if "residue" in tables.runs else sent)
+    return single.where(spread.no_stream(tables), planned if _is_thin(tables) else sent)
 
 
 def _length(tables: RunTables) -> pd.Series[float]:
@@ -225,16 +251,22 @@ def _died_out(tables: RunTables, rounds: pd.Series[float]) -> pd.Series[bool]:
     """Whether nothing could spread any more at the end of each run. In doubt it could, because
     "more than 40 rounds" is true also of a multicast that never arrives.
 
-    It has died out if no host that is up has it. Unless hosts gossip forever, it has also died out
-    if the network is silent for longer than the protocol's timers. Hosts that keep asking for it
-    may be unlucky for long, so then only a network without loss and faults tells: no payload has
-    moved during the second half of the run. A fault that may still end leaves all in doubt.
+    It has died out if no host that is up has it, if the missed hosts have declared it lost, or if
+    the simulator had nothing `pending`. It has not if hosts gossip forever, if the simulator had a
+    packet or a timer, or if a fault may still end.
+
+    Otherwise the traces must tell: the network is silent for longer than the protocol's timers.
+    Hosts that keep asking may be unlucky for long, so then only a network without loss and faults
+    tells: no payload has moved during the second half of the run.
     """
     cell, known = of_run(tables, "cell"), cell_conditions.of(tables)
-    forever = cell.map({i: c.options.get("retention") == "forever" for i, c in known.items()})
+    forever = cell.map({i: gossips_forever(c.protocol, c.options) for i, c in known.items()})
     stops = ~forever.astype(bool)
-    if "residue" in tables.runs:  # no events
-        return stops & cell.map({i: bool(c.engine) for i, c in known.items()}).astype(bool)
+    pending = of_run(tables, "pending") if "pending" in tables.runs else pd.Series("", cell.index)
+    if _is_thin(tables):
+        # The model of rumor mongering has no horizon.
+        to_the_end = [i for i, c in known.items() if c.engine and c.protocol == "rumor"]
+        return stops & ((pending == "nothing") | cell.isin(to_the_end))
     events = tables.events
     moved = events["event"].isin(["send", "receive", "duplicate"])
     data = (moved & streams.with_data(tables, events)) | (events["event"] == "deliver")
@@ -252,12 +284,15 @@ def _died_out(tables: RunTables, rounds: pd.Series[float]) -> pd.Series[bool]:
     calm = cell.map({i: not (c.loses_packets or c.faults) for i, c in known.items()}).astype(bool)
     unanswered = idle >= np.maximum(least + timer, np.maximum(_UNANSWERED_ROUNDS, rounds / 2))
     quiet = (silent >= least + timer) | (calm & unanswered)
-    quiet &= ~_played_faults.may_return(tables)
     quiet &= _last(tables, moved).notna() & ~(_backlog.by_run(tables) > 0)
+    quiet = (quiet & (pending != "events")) | (pending == "nothing")
+    quiet &= ~_played_faults.may_return(tables)
     delivered = tables.deliveries
     lost = count_per_run(tables, _played_faults.of_living(tables, delivered)["run"]) == 0
     lost &= count_per_run(tables, delivered["run"]) > 0
     lost &= idle >= least
+    given_up = _last(tables, events["event"] == "lost").notna() & ~spread.no_stream(tables)
+    lost |= given_up & _before_horizon(tables, rounds)
     found: pd.Series[bool] = lost | (stops & quiet & recorded(tables) & ~program_runs.runs(tables))
     return found
 
@@ -271,7 +306,11 @@ def _timer_s(cell: Conditions, *, backs_off: bool) -> float:
     is lost and nobody sends acknowledgements, no timer `backs_off` to its maximum."""
     units = {"s": 1.0, "ms": 1e-3}
     used = {name: value for name, value in cell.options.items() if backs_off or "_max_" not in name}
-    suffixes = ((name.rpartition("_")[2], value) for name, value in used.items())
+    suffixes = (
+        (name.rpartition("_")[2], value)
+        for name, value in used.items()
+        if isinstance(value, int | float)
+    )
     return max((units[unit] * value for unit, value in suffixes if unit in units), default=0.0)
 
 

@@ -12,8 +12,10 @@ from typing import Any
 import numpy as np
 import pandas as pd
 
+from agents.parts.membership_notes import FAILED
 from testbed.analysis import metrics
-from testbed.analysis.queries import loads, networks, outcomes
+from testbed.analysis.queries import cell_conditions, loads, membership, networks, outcomes
+from testbed.analysis.queries.cell_conditions import Conditions
 from testbed.analysis.queries.networks import path_loss
 from testbed.analysis.stats import estimates
 from testbed.analysis.verdicts.conditions import worded_parameters
@@ -56,20 +58,26 @@ def rows(tables: RunTables) -> list[dict[str, Any]]:
             "runs": len(runs),
             "voided": int(runs["voided"].sum()),
         }
+        if isinstance(row["fan_out"], float):
+            # The column has floats if another protocol lacks the option.
+            row["fan_out"] = cells.get(cell, {}).get("options", row).get("fan_out", row["fan_out"])
         if loss := path_loss(cells.get(row["cell"], {})):
             row["path_loss"] = loss
+        conditions = cell_conditions.of(tables)[row["cell"]]
+        if conditions.other_losses:
+            row["other_losses"] = conditions.other_losses
         for kind, labels in busiest.items():
             if row["cell"] in labels:
                 row[f"busiest_{kind}"] = labels[row["cell"]]
         if "busiest_router" in row:
             row |= _routers(cells.get(row["cell"], {}), routers[row["cell"]])
-        for table, of in ((healthy, "run"), (batches, "batch")):
+        for table, of in ((_one_population(healthy), "run"), (batches, "batch")):
             present = [name for name in names[of] if name in table]
             for name, column in zip(present, table[present].to_numpy(float).T, strict=True):
                 if len(values := column[~np.isnan(column)]):
                     counts = {"n": len(values), "infinite": int(np.isinf(values).sum())}
                     row[name] = describe(values) | counts
-        row |= _endings(outcomes.by_run(tables).loc[healthy["run"]])
+        row |= _endings(tables, healthy, conditions)
         if in_ms(row) and "receive_p99_s" in tables.runs:
             late_s = tables.runs["receive_p99_s"][tables.runs["run"].isin(healthy["run"])].mean()
             if late_s > 0:
@@ -78,15 +86,29 @@ def rows(tables: RunTables) -> list[dict[str, Any]]:
     return found
 
 
-def _endings(runs: pd.DataFrame) -> dict[str, Any]:
-    """How many of some runs of `outcomes.by_run` ended in a way that a reader must know of."""
-    stopped = runs["rounds"][runs["ended"] == outcomes.HORIZON]
+def _one_population(runs: pd.DataFrame) -> pd.DataFrame:
+    """If only some runs sent a multicast, hosts and traffic are of these runs, as the times are."""
+    if "multicasts_sent" not in runs or (sent := runs["multicasts_sent"] > 0).nunique() < 2:
+        return runs
+    names = [name for name in outcomes.METRICS.values() if name.startswith("hosts_")]
+    return runs.assign(**{name: runs[name].where(sent) for name in (*names, "traffic")})
+
+
+def _endings(tables: RunTables, healthy: pd.DataFrame, cell: Conditions) -> dict[str, Any]:
+    """How many healthy runs of a cell ended in a way that a reader must know of."""
+    runs = outcomes.by_run(tables).loc[healthy["run"]]
+    stopped = outcomes.watched_rounds(tables)[runs.index[runs["ended"] == outcomes.HORIZON]]
+    waiting = healthy["run"].isin(membership.seconds_waited(tables, FAILED).index)
+    temporary = cell.faults and all(fault.for_s or fault.for_rounds for fault in cell.faults)
     return {
         "stopped_runs": len(stopped),
         # On hosts, a run is stopped some milliseconds after its horizon.
         "stopped_after_rounds": math.floor(stopped.min() + 1e-6) if stopped.notna().any() else None,
         "runs_without_multicast": int((runs["ended"] == outcomes.NO_MULTICAST).sum()),
         "runs_before_fault": int((runs["faults_unplayed"] > 0).sum()),
+        "runs_within_fault": int((runs["dead"] + runs["cut_off"] > 0).sum()) if temporary else 0,
+        "runs_with_reports_due": int((waiting & (healthy.get("noticed", 1) < 1)).sum()),
+        "runs_reaching_all": int((runs["reached"] == cell.nodes).sum()),
     }
 
 

@@ -132,8 +132,13 @@ def compare(first: Group, second: Group, wanted: Sequence[str]) -> Comparison:
     """Compares the `wanted` metrics that both groups have. There are no rows if no cells match."""
     one, other = _cells(first, second)
     changed = _changed([*one.values()], [*other.values()])
+    if not any(_pairs(one, other, changed)):
+        # A network from a file, and a list in `[run]`, have another value at each size.
+        for nodes in sorted({cell["nodes"] for cell in one.values()}):
+            sides = ([c for c in side.values() if c["nodes"] == nodes] for side in (one, other))
+            changed |= _changed(*sides)
     pairs = list(_pairs(one, other, changed))
-    shared = [{k: v for k, v in one[a].items() if k not in changed} for a, _ in pairs]
+    shared = [{k: v for k, v in one[a].items() if k not in (*changed, "network")} for a, _ in pairs]
     samples = _samples(first, wanted), _samples(second, wanted)
     found = []
     for (a, b), mine in zip(pairs, shared, strict=True):
@@ -172,7 +177,7 @@ def load_metrics(groups: Sequence[Group], rows: Sequence[figures.Row]) -> list[s
     per_round = not any("delivery_ratio" in row or cell_summary.in_ms(row) for row in rows)
     per_round &= not figures.has_programs(rows)  # their periods differ
     units = ["round", "multicast"] if per_round or figures.is_saturated(rows) else ["multicast"]
-    core = ["core_packets_per_message", "added_core_packets"]
+    core = ["core_packets_per_multicast", "added_core_packets"]
     if "round" in units:
         # The senders' traces tell runs apart, which the core's counters cannot.
         traced = all(cell.has_central_core and cell.loses_only_at_receivers for cell in cells)

@@ -97,7 +97,7 @@ _FIGURES = {
         Figure("msgs_per_op", "msgs per op", "message{s} an operation"),
         Figure("false_convictions", "false convictions", "false alarm{s} a run"),
         Figure("added_core_packets", "core packets per multicast", _CORE),
-        Figure("core_packets_per_message", "core packets per multicast", _CORE),
+        Figure("core_packets_per_multicast", "core packets per multicast", _CORE),
         Figure("busiest_router_packets_per_round", "at busiest router"),
         Figure("busiest_link_packets_per_round", "on busiest link"),
     )
@@ -148,14 +148,14 @@ MEMBERS = Topic(
     ("false_convictions",),
     took="in a mean of",
 )
-FLIPS = Topic("misled", 0, "misled no host", "kept wrong data from {} of the replicas")
+FLIPS = Topic("misled", 0, "misled no host", "protected {} of the replicas from wrong data")
 REPLICAS = Topic(
     "outdated",
     0,
     _RIGHT,
     _RIGHT.format("{} of the replicas"),
     ("rounds_to_agreement", "rounds_to_all"),
-    ("core_packets_per_message", "traffic"),
+    ("core_packets_per_multicast", "traffic"),
 )
 STREAM = Topic(
     "delivery_ratio",
@@ -163,7 +163,7 @@ STREAM = Topic(
     "delivered each multicast to {}",
     "delivered {} of the multicasts to the average receiver",
     ("t_last", "seconds_to_last"),
-    ("msgs_per_op", "core_packets_per_message", "sent_bytes"),
+    ("msgs_per_op", "core_packets_per_multicast", "sent_bytes"),
     took="in a mean of",
 )
 SINGLE = Topic(
@@ -226,7 +226,7 @@ def of(rows: Sequence[Row]) -> Figures:
     time, cost = first([*times, *topic.times]), first(topic.costs)
     if time and time.metric in _IN_MS and all(map(in_ms, rows)):
         time = first([_IN_MS[time.metric], time.metric])
-    counted = cost and cost.metric in ("traffic", "core_packets_per_message")
+    counted = cost and cost.metric in ("traffic", "core_packets_per_multicast")
     # A count would weigh all messages alike. Beside a time in ms, the table has bytes anyway.
     large = counted and any(map(has_large_messages, rows))
     if large or (topic is SINGLE and all(map(in_ms, rows))):
@@ -289,9 +289,9 @@ def dead(rows: Sequence[Row]) -> str:
 
 
 def stopped(row: Row, among: Sequence[Row] = ()) -> int:
-    """The runs that were stopped at their horizon. Runs about membership always last until then,
-    and a host that was down is not meant to get the multicasts of that time. So they count only
-    `among` rows that are about something else."""
+    """The runs that were stopped at their horizon. In runs about membership, a host that was down
+    is not meant to get the multicasts of that time. So they count only `among` rows that are about
+    something else."""
     of_members = all(MEMBERS.metric in each for each in (row, *among))
     return 0 if of_members else int(row.get("stopped_runs", 0))
 

@@ -18,6 +18,7 @@ from __future__ import annotations
 
 import math
 from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import replace
 from itertools import compress
 
 from testbed.analysis.stats import estimates
@@ -52,44 +53,53 @@ def of(
     if not rows:
         return wording.count_up(verdicts) if verdicts else "No run can be judged."
     bounds = [row for row in verdicts if row.claim == BOUND]
-    cells, said = varied.of(rows, swept), figures.of(rows)
+    cells, shown = varied.of(rows, swept), figures.of(rows)
     if not any(map(healthy, rows)):
         sentences = ["no run can be judged"]
     elif not any(map(figures.has_result, rows)):
         sentences = ["no multicast was sent"]
-    elif cells is None or said.topic is None:
+    elif cells is None or shown.topic is None:
         sentences = [_what_ran(rows), *_unfinished(rows, swept)]
+    elif series := varied.by_loss(rows, swept):
+        brief = replace(shown, cost=None)
+        sentences = [text for each in series for text in _answer(each, brief, {})]
+        sentences += [*_unfinished(rows, swept), *_lateness(cells, shown)]
     else:
-        sentences = [*_answer(cells, said, gaps or {}), *_unfinished(rows, swept)]
-        sentences += [*_lateness(cells, said), *_busiest(cells)]
+        sentences = [*_answer(cells, shown, gaps or {}), *_unfinished(rows, swept)]
+        sentences += [*_lateness(cells, shown), *_busiest(cells)]
     return " ".join([*[wording.sum_up(bounds) for _ in bounds[:1]], *map(_sentence, sentences)])
 
 
-def _answer(cells: Varied, said: Figures, gaps: _Gaps) -> list[str]:
+def _answer(cells: Varied, shown: Figures, gaps: _Gaps) -> list[str]:
+    series = cells.rows
     if cells.setting:
-        cells = _ends(cells, said)
+        cells = _ends(cells, shown)
     rows = cells.rows
-    alike = len({_did(said, [row]) for row in rows}) == 1 and all(_time(said, r) for r in rows)
+    alike = len({_did(shown, [row]) for row in rows}) == 1 and all(_time(shown, r) for r in rows)
     if len(rows) == 1:
-        first, *more = _one(cells, said)
+        first, *more = _one(cells, shown)
     elif len(rows) > 2:
-        first, *more = _many(cells, said)
+        first, *more = _many(cells, shown)
     elif alike and not any(cells.values):
-        first, *more = _rivals(cells, said, gaps)
+        first, *more = _rivals(cells, shown, gaps)
     else:
-        first, *more = _two(cells, said)
+        first, *more = _two(cells, shown)
+    if all(map(shown.is_whole, rows)) and not all(map(shown.is_whole, series)):
+        more.append("some runs between these two fell short")
     size = varied.words("nodes", rows[0])
     has_size = cells.setting == "nodes" or f"{rows[0]['nodes']:,} hosts" in first
     held = " ".join(filter(None, ["" if has_size else size, cells.loss]))
-    return [f"{held}, {first}" if held else first, *more, *_hosts_left(cells, said)]
+    return [f"{held}, {first}" if held else first, *more, *_hosts_left(cells, shown)]
 
 
-def _ends(cells: Varied, said: Figures) -> Varied:
-    """The two rows that stand for a series: the neighbours between which hosts begin or cease to be
-    missed, or else the first and the last one."""
-    whole = [said.is_whole(row) for row in cells.rows]
+def _ends(cells: Varied, shown: Figures) -> Varied:
+    """The two rows that stand for a series: the first and the last one. For an option, they are the
+    neighbours between which hosts begin or cease to be missed, unless the horizon caused that."""
+    whole = [shown.is_whole(row) for row in cells.rows]
     steps = [place for place in range(1, len(whole)) if whole[place] != whole[place - 1]]
-    ends = (steps[0] - 1, steps[0]) if len(steps) == 1 else (0, -1)
+    is_option = cells.setting not in ("nodes", "loss_ratio")
+    has_threshold = is_option and len(steps) == 1 and not any(map(figures.stopped, cells.rows))
+    ends = (steps[0] - 1, steps[0]) if has_threshold else (0, -1)
     rows, values = [cells.rows[end] for end in ends], [cells.values[end] for end in ends]
     return Varied(rows, cells.names[:2], values, cells.setting, cells.loss)
 
@@ -97,52 +107,52 @@ def _ends(cells: Varied, said: Figures) -> Varied:
 # The forms
 
 
-def _one(cells: Varied, said: Figures) -> Iterator[str]:
+def _one(cells: Varied, shown: Figures) -> Iterator[str]:
     (row,) = cells.rows
-    text = f"{cells.names[0]} {_did(said, [row])}"
-    if said.time and said.topic and _time(said, row):
-        time = said.time.mean(row)
+    text = f"{cells.names[0]} {_did(shown, [row])}"
+    if shown.time and shown.topic and _time(shown, row):
+        time = shown.time.mean(row)
         ends = [] if math.isnan(time.low) else [max(time.low, 0), time.high]
         value, *interval = numbers([time.value, *ends])
-        text += f" {said.topic.took} {said.time.say(value)}"
+        text += f" {shown.topic.took} {shown.time.say(value)}"
         if len(set(interval)) > 1:
             text += f" (95% interval {' to '.join(interval)})"
-    yield f"{text}, for {cost}" if (cost := _each(said.cost, [row])) else text
+    yield f"{text}, for {cost}" if (cost := _each(shown.cost, [row])) else text
 
 
-def _two(cells: Varied, said: Figures) -> Iterator[str]:
+def _two(cells: Varied, shown: Figures) -> Iterator[str]:
     """Two results side by side. It says of neither that it is better."""
-    did = [_did(said, [row]) for row in cells.rows]
-    times = [_time(said, row) for row in cells.rows]
+    did = [_did(shown, [row]) for row in cells.rows]
+    times = [_time(shown, row) for row in cells.rows]
     # A result may name its size itself.
     values = [
         "" if value.removeprefix("with ") in text else value
         for value, text in zip(cells.values, did, strict=True)
     ]
     first, second = (list(parts) for parts in zip(cells.names, did, times, values, strict=True))
-    assert said.topic is not None
-    start = said.topic.whole.partition("{}")[0]
-    if said.topic.best is None:  # a load has its unit once
+    assert shown.topic is not None
+    start = shown.topic.whole.partition("{}")[0]
+    if shown.topic.best is None:  # a load has its unit once
         second[1] = " ".join(did[1].split()[:2])
     elif cells.setting and did[0] == did[1] and all(times):
         second[1] = ""
-    elif cells.setting and "{}" in said.topic.whole and all(d.startswith(start) for d in did):
+    elif cells.setting and "{}" in shown.topic.whole and all(d.startswith(start) for d in did):
         # Of "delivered each multicast to", only "to" is said again.
         second[1] = " ".join([*start.split()[1:][-1:], did[1].removeprefix(start)])
     if cells.setting:
         second[0] = ""
     yield ", and ".join(" ".join(filter(None, parts)) for parts in (first, second))
-    if cost := _each(said.cost, cells.rows):
+    if cost := _each(shown.cost, cells.rows):
         yield f"that cost {cost}"
 
 
-def _rivals(cells: Varied, said: Figures, gaps: _Gaps) -> Iterator[str]:
-    """Two that achieved the same, the faster one first."""
-    assert said.time is not None
-    assert said.topic is not None
-    times = [said.time.mean(row) for row in cells.rows]
-    if judged := gaps.get((said.time.metric, cells.rows[0]["nodes"])):
-        gap, differ = judged.times(said.time.factor), judged.low * judged.high > 0
+def _rivals(cells: Varied, shown: Figures, gaps: _Gaps) -> Iterator[str]:
+    """Two rivals with the same result, the faster one first."""
+    assert shown.time is not None
+    assert shown.topic is not None
+    times = [shown.time.mean(row) for row in cells.rows]
+    if judged := gaps.get((shown.time.metric, cells.rows[0]["nodes"])):
+        gap, differ = judged.times(shown.time.factor), judged.low * judged.high > 0
     else:
         gap, differ = times[1].less(times[0]), _least(times, _ALPHA) is not None
     order = slice(None, None, -1 if differ and gap.value < 0 else 1)
@@ -155,8 +165,8 @@ def _rivals(cells: Varied, said: Figures, gaps: _Gaps) -> Iterator[str]:
         verdict = f"{one} and {other} were about equally fast"
     else:
         verdict = f"neither {one} nor {other} was clearly faster"
-    text = f"{verdict}: they {_did(said, rows[:1])} {said.topic.took} {_each(said.time, rows)}"
-    yield f"{text}, for {cost}" if (cost := _each(said.cost, rows)) else text
+    text = f"{verdict}: they {_did(shown, rows[:1])} {shown.topic.took} {_each(shown.time, rows)}"
+    yield f"{text}, for {cost}" if (cost := _each(shown.cost, rows)) else text
     if not differ and not alike:
         half = (gap.high - gap.low) / 2
         more = estimates.extra_runs_to_decide(gap.runs, gap.value, half, margin) if half else 0
@@ -164,26 +174,28 @@ def _rivals(cells: Varied, said: Figures, gaps: _Gaps) -> Iterator[str]:
         yield f"{runs} of each would decide"
 
 
-def _many(cells: Varied, said: Figures) -> Iterator[str]:
-    """Those that missed no host are compared in time and cost."""
-    assert said.topic is not None
+def _many(cells: Varied, shown: Figures) -> Iterator[str]:
+    """The rivals that missed no host are compared in time and cost."""
+    assert shown.topic is not None
     kind = (
         "protocols" if len({r["protocol"] for r in cells.rows}) == len(cells.rows) else "variants"
     )
     named = list(zip(cells.names, cells.rows, strict=True))
-    whole = {name: row for name, row in named if said.is_whole(row)}
+    whole = {name: row for name, row in named if shown.is_whole(row)}
     rest = {name: row for name, row in named if name not in whole}
     rows = list(whole.values())
     if not whole:
-        yield f"the {len(rest)} {kind} {_did(said, cells.rows)}"
+        yield f"the {len(rest)} {kind} {_did(shown, cells.rows)}"
         return
     if len(whole) == 1:
-        did = " ".join(filter(None, [_did(said, rows), _time(said, rows[0])]))
-        yield f"of {len(named)} {kind}, only {next(iter(whole))} {did}"
+        did = ", ".join(filter(None, [_did(shown, rows), _time(shown, rows[0])]))
+        yield f"of {len(named)} {kind}, only {next(iter(whole))} always {did}"
     else:
-        ranked = ((said.time, "fastest", "times"), (said.cost, "cheapest", "costs"))
+        ranked = ((shown.time, "fastest", "times"), (shown.cost, "cheapest", "costs"))
         ranks = [_rank(whole, f, *words) for f, *words in ranked if f and _each(f, rows)]
-        did = _did(said, rows)
+        if len({_did(shown, [row]) for row in rows}) > 1:
+            ranks = []  # a rival that had fewer hosts to reach would win by that
+        did = _did(shown, rows)
         # Without intervals there is no ranking.
         if ranks and all(healthy(row) > 1 for row in rows):
             yield f"of the {len(whole)} {kind} that {did}, {', and '.join(ranks)}"
@@ -192,7 +204,7 @@ def _many(cells: Varied, said: Figures) -> Iterator[str]:
             yield "; ".join([f"{some} {did}", *ranks])
     if rest:
         others = wording.listed([*rest]) if len(rest) < 3 else f"the other {len(rest)}"
-        yield f"{others} {_did(said, [*rest.values()])}"
+        yield f"{others} {_did(shown, [*rest.values()])}"
 
 
 def _rank(rows: Mapping[str, Row], figure: Figure, superlative: str, noun: str) -> str:
@@ -232,28 +244,30 @@ def _what_ran(rows: Sequence[Row]) -> str:
 # The parts of a form
 
 
-def _did(said: Figures, rows: Sequence[Row]) -> str:
+def _did(shown: Figures, rows: Sequence[Row]) -> str:
     """What the rows achieved, and at how many hosts. If they differ, it is a range."""
-    topic, nodes = said.topic, rows[0]["nodes"]
+    topic, nodes = shown.topic, rows[0]["nodes"]
     assert topic is not None
-    whole = all(map(said.is_whole, rows))
+    whole = all(map(shown.is_whole, rows))
     if whole or topic is figures.SINGLE:
         lost = ("dead", "cut_off") if whole else ("dead", "cut_off", "missed")
         counts = [nodes - sum(figures.hosts(state, row) for state in lost) for row in rows]
         hosts = f"{_range([part_of(end(counts), nodes) for end in (min, max)])} of {nodes:,} hosts"
         if any(row.get(f"hosts_{state}", {}).get("sd") for state in lost for row in rows):
             hosts += " on average"
+            if len(rows) == 1 and not whole and (complete := rows[0].get("runs_reaching_all")):
+                hosts += f" (all in {complete:,} of {healthy(rows[0]):,} runs)"
         return topic.whole.format(f"all {nodes:,} hosts" if min(counts) == nodes else hosts)
-    ends = [end(map(said.share, rows)) for end in (min, max)]
+    ends = [end(map(shown.share, rows)) for end in (min, max)]
     if topic.best is None:
         return topic.part.format(_range(numbers(ends)))
     return topic.part.format(_range([f"{part_of(100 * end, 100)}%" for end in ends]))
 
 
-def _time(said: Figures, row: Row) -> str:
+def _time(shown: Figures, row: Row) -> str:
     """How long it took; empty if a host was missed."""
-    time = _each(said.time, [row]) if said.is_whole(row) else ""
-    return f"{said.topic.took} {time}" if said.topic and time else ""
+    time = _each(shown.time, [row]) if shown.is_whole(row) else ""
+    return f"{shown.topic.took} {time}" if shown.topic and time else ""
 
 
 def _each(figure: Figure | None, rows: Sequence[Row]) -> str:
@@ -276,12 +290,12 @@ def _sentence(text: str) -> str:
 # The remarks
 
 
-def _hosts_left(cells: Varied, said: Figures) -> Iterator[str]:
+def _hosts_left(cells: Varied, shown: Figures) -> Iterator[str]:
     """How many hosts were dead or cut off, and then also how many were missed."""
     if not any(figures.hosts(state, row) for state in ("dead", "cut_off") for row in cells.rows):
         return
     states = {figures.dead(cells.rows): "dead", "cut off": "cut_off"}
-    if said.topic is figures.SINGLE:  # for the other topics, the answer has the share that is due
+    if shown.topic is figures.SINGLE:  # for the other topics, the answer has the share that is due
         states = {"missed": "missed", **states}
     for nodes in dict.fromkeys(row["nodes"] for row in cells.rows):
         parts = []
@@ -313,22 +327,36 @@ def _unfinished(rows: Sequence[Row], swept: Sequence[str]) -> Iterator[str]:
 
     if any(stopped := [figures.stopped(row, rows) for row in rows]):
         first = min(compress(rows, stopped), key=lambda row: row["stopped_after_rounds"] or 0)
-        took = f"more than {figures.figure('rounds_to_all').say(figures.horizon(first))}"
-        yield f"spreading took {took} in {among(stopped)}; raise horizon_rounds to let them go on"
+        rounds = figures.figure("rounds_to_all").say(figures.horizon(first))
+        if figures.STREAM.metric in first:
+            text = f"deliveries were missing {rounds} after the stream"
+        else:
+            text = f"spreading took more than {rounds}"
+        yield f"{text} in {among(stopped)}; horizon_rounds stopped them"
     if any(silent := [row.get("runs_without_multicast", 0) for row in rows]):
         yield f"no multicast was sent in {among(silent)}"
     if any(early := [row.get("runs_before_fault", 0) for row in rows]):
         yield f"a fault came too late: {among(early)} ended before it"
+    if any(early := [row.get("runs_within_fault", 0) for row in rows]):
+        yield f"a fault was not over at the end of {among(early)}"
+    if any(early := [row.get("runs_with_reports_due", 0) for row in rows]):
+        keys = "see linger_rounds and horizon_rounds"
+        yield f"failure reports could still come at the end of {among(early)}; {keys}"
+    window = figures.figure("window_rounds")
+    silent = [healthy(row) * (window.mean(row).value == 0) for row in rows]
+    if figures.is_saturated(rows) and any(silent):
+        remedy = "choose a longer retention, or warmup_rounds = 0"
+        yield f"no load was measured in {among(silent)}: hosts fell silent in the warm-up; {remedy}"
     if void := [place for place, row in enumerate(rows) if not healthy(row)]:
         yield f"no run{cell(void[0]) if len(void) == 1 else f' of {len(void)} cells'} can be judged"
 
 
-def _lateness(cells: Varied, said: Figures) -> Iterator[str]:
+def _lateness(cells: Varied, shown: Figures) -> Iterator[str]:
     """Lateness that is small beside a round, so that the runs count, but not small beside times in
     milliseconds."""
-    if said.time and said.time.unit == "ms":
+    if shown.time and shown.time.unit == "ms":
         late_ms, time_ms = max(
-            (1e3 * row.get("receive_p99_s", 0), said.time.mean(row).value) for row in cells.rows
+            (1e3 * row.get("receive_p99_s", 0), shown.time.mean(row).value) for row in cells.rows
         )
         if late_ms >= max(_USUAL_LATE_MS, _LATE_SHARE * time_ms):
             yield f"the times include waits for a processor: {late_ms:,.0f} ms a hop at p99"

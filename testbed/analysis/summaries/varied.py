@@ -1,19 +1,19 @@
 """Which cells a headline is about: those that differ only in the setting that varied.
 
 If several settings varied, the protocol and its options come first, then the loss, then the size.
-The others are held: at the largest size, and at the middle loss, as in the plots.
+The others are held: at the largest size, and at the middle loss. But a few protocols at as many
+losses or more are a question about loss, see `by_loss`.
 """
 
 from __future__ import annotations
 
-import re
 from collections.abc import Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Any
 
 from testbed.analysis.summaries.cell_summary import names, names_in_trials
 from testbed.analysis.summaries.figures import Row, has_result
-from testbed.experiment.faults.kinds import KINDS
+from testbed.analysis.summaries.wording import NAMED
 from testbed.records.tables import CELL
 
 _HELD = ("nodes", "loss_ratio")
@@ -67,6 +67,22 @@ def of(rows: Sequence[Row], swept: Sequence[str] = ()) -> Varied | None:
     return Varied(kept, [name for name, _ in named], values, loss=loss)
 
 
+def by_loss(rows: Sequence[Row], swept: Sequence[str] = ()) -> list[Varied]:
+    """A series over the loss for each protocol, at the largest size; empty unless there are a few
+    protocols, and at least as many losses."""
+    named = [pair for pair in zip(labels(rows, swept), rows, strict=True) if has_result(pair[1])]
+    variants = [*dict.fromkeys(name for name, _ in named)]
+    if not 1 < len(variants) <= NAMED or not (sizes := _shared(named, "nodes")):
+        return []
+    series = []
+    for variant in variants:
+        cells = of([row for name, row in named if (name, row["nodes"]) == (variant, sizes[-1])])
+        if cells is None or cells.setting != "loss_ratio" or len(cells.rows) < len(variants):
+            return []
+        series.append(replace(cells, names=[variant] * len(cells.rows)))
+    return series
+
+
 def labels(rows: Sequence[Row], swept: Sequence[str] = ()) -> list[str]:
     """The protocol of each row, with the options and the swept settings that tell it apart."""
     if not any("trial" in row for row in rows) and not swept:
@@ -86,11 +102,11 @@ def words(key: str, row: Row) -> str:
     if key != "loss_ratio":
         return f"with {key.split('.')[-1]} = {row[key]}"
     ends = row.get("path_loss") or ()
-    faults = [KINDS[word] for word in re.findall(r"\w+", row.get("faults") or "") if word in KINDS]
     # Links and faults may lose packets of their own.
-    own = any(abs(end - row[key]) > 1e-9 for end in ends)
-    own |= any(kind.of_network or "drop" in kind.steps for kind in faults)
+    own = row.get("other_losses") or any(abs(end - row[key]) > 1e-9 for end in ends)
     noun = "added loss" if own else "loss"
+    if row[key] and row.get("parameters", {}).get("loss") == "per_link":
+        noun = "loss per link"
     return f"at {100 * row[key]:.4g}% {noun}" if row[key] else f"without {noun}"
 
 

@@ -307,7 +307,7 @@ def of_own(rows: Sequence[Verdict]) -> str:
     if found == OPEN:
         return f"it is still open whether your {first.own} does what {first.claim} says"
     if found == "was not run":
-        return f"your {first.own} was not run"
+        return f"your {first.own} was not {'judged' if any(r.assumption for r in rows) else 'run'}"
     does = {"holds in part": "does a part of", "is refuted": "does not do"}.get(found, "does")
     return f"your {first.own} {does} what {first.claim} says"
 

@@ -1,8 +1,8 @@
 """Judges runs by the bounds that their experiment expects, see `testbed.experiment.expectations`.
 
 A run keeps a bound or not. The verdict is about the share of the runs that do, with the exact
-interval of a proportion, for each protocol, size and set of conditions. A run without a value does
-neither: it is left out, and a note counts it. Each bound is a question of its own, with the error
+interval of a proportion, for each protocol, size and set of conditions. A run without a value is
+left out, and a note counts it. Each bound is a question of its own, with the error
 rate `ALPHA`. A bound on the load of a router or link is about the mean.
 """
 
@@ -12,12 +12,11 @@ import math
 from collections.abc import Iterable
 from dataclasses import replace
 
-import pandas as pd
-
 from testbed.analysis import metrics
-from testbed.analysis.queries import loads
+from testbed.analysis.queries import loads, outcomes
 from testbed.analysis.stats import estimates
 from testbed.analysis.stats.estimates import Interval, Proportion
+from testbed.analysis.verdicts import _censoring
 from testbed.analysis.verdicts.selection import Arm, arm_rows, arms
 from testbed.analysis.verdicts.user_protocols import unchecked
 from testbed.analysis.verdicts.verdict import ALPHA, BOUND, Finding, Verdict, decide
@@ -42,7 +41,9 @@ def judge(tables: RunTables) -> list[Verdict]:
     judged = [protocol for protocol in runs["protocol"].unique() if protocol != baseline]
     cells = [arm for protocol in judged or [baseline] for arm in arms([runs], protocol)]
     found = [
-        _of_mean(bound, arm, nodes, tables) if bound.of_mean else _finding(bound, arm, nodes)
+        _of_mean(bound, arm, nodes, tables)
+        if bound.of_mean
+        else _finding(bound, arm, nodes, tables)
         for bound in bounds
         for arm in cells
         for nodes in arm.sizes
@@ -57,42 +58,33 @@ def judge(tables: RunTables) -> list[Verdict]:
     return [verdict for finding in found for verdict in decide([finding], {})]
 
 
-def _without_censored(bound: Bound, rows: pd.DataFrame) -> pd.DataFrame:
-    """A run that was stopped before the time of a bound may still have kept it, or broken it. Its
-    value becomes missing."""
-    if not {bound.metric, "censored", "run_rounds"} <= set(rows):
-        return rows
-    in_seconds = metrics.load(bound.metric).UNIT == "seconds"
-    length = rows["run_rounds"] * (rows["round_s"] if in_seconds else 1)
-    early = length < (bound.least if bound.most is None else bound.most)
-    unknown = (rows[bound.metric] == math.inf) & (rows["censored"] > 0) & early
-    return rows.assign(**{bound.metric: rows[bound.metric].mask(unknown)})
-
-
-def _finding(bound: Bound, arm: Arm, nodes: int) -> Finding:
-    rows = _without_censored(bound, arm.rows[arm.rows["nodes"] == nodes])
+def _finding(bound: Bound, arm: Arm, nodes: int, tables: RunTables) -> Finding:
+    rows = arm.rows[arm.rows["nodes"] == nodes]
     cell = Arm(arm.protocol, arm.conditions, rows, arm.options, arm.parameters, arm.faults)
-    values = cell.values(bound.metric, nodes) if bound.metric in rows else ()
-    known = [value for value in values if not math.isnan(value)]
+    healthy, known, trials = cell.healthy, [], 0
+    if bound.metric in rows and len(valued := healthy.dropna(subset=bound.metric)):
+        undecided = _censoring.undecided(bound, valued, tables)
+        known, trials = valued[bound.metric][~undecided].tolist(), len(valued)
     kept = Proportion(sum(map(bound.keeps, known)), len(known))
-    missing = not known
-    lacking = f"{len(values) - len(known)} of {len(values)} runs have no {bound.metric}"
-    left_out = (f"{lacking}, and are left out",) if 0 < len(known) < len(values) else ()
+    lacking = f"{len(healthy) - trials} of {len(healthy)} runs have no {bound.metric}"
+    left_out = (f"{lacking}, and are left out",) if 0 < trials < len(healthy) else ()
     blocks = cell.blocks(least=1)
-    if missing and not blocks:
+    if not trials and not blocks:
         blocks = (f"{arm.protocol} N={nodes}: these runs have no {bound.metric}",)
     # Stopped runs are the slow ones, so they can't be left out. A verdict must hold however they
-    # would have ended.
-    measured = arm.values(bound.metric, nodes) if bound.metric in rows else ()
-    trials = sum(not math.isnan(value) for value in measured)
+    # would have ended, and the share shown is the one that speaks least for it.
     stopped = trials - kept.trials
-    p_support = Proportion(kept.successes, trials).p_above(bound.share)
-    p_refute = Proportion(kept.successes + stopped, trials).p_below(bound.share)
-    remedy = (
-        f"{stopped} of {trials} runs were stopped before the bound; raise horizon_rounds"
-        if stopped
-        else _remedy(kept, bound.share)
-    )
+    fewest, most = (Proportion(kept.successes + more, trials) for more in (0, stopped))
+    p_support, p_refute = fewest.p_above(bound.share), most.p_below(bound.share)
+    measured: Proportion | None = most if p_refute <= ALPHA else fewest
+    if stopped and min(p_support, p_refute) > ALPHA:
+        early = valued["run"][undecided].map(outcomes.ended_before_horizon(tables)).any()
+        remedy = f"raise {'linger_rounds and ' if early else ''}horizon_rounds"
+        blocks += (f"{stopped} of {trials} runs ended too early to tell; {remedy}",)
+        measured = None
+    faults = max((len(each.faults) for each in arm.cells), default=0)
+    if faults and trials and p_refute > ALPHA and (healthy["faults_unplayed"] == faults).all():
+        blocks += ("all runs ended before their first fault; raise linger_rounds",)
     broken = kept.trials - kept.successes
     return Finding(
         claim=BOUND,
@@ -108,15 +100,15 @@ def _finding(bound: Bound, arm: Arm, nodes: int) -> Finding:
             "parameters": arm.parameters,
         },
         predicted=bound.share,
-        measured=None if missing else kept,
+        measured=measured if trials else None,
         unit="share of the runs",
         margin=Interval(bound.share, math.inf),
         p_support=p_support,
         p_refute=p_refute,
         blocks=blocks,
-        doubts=() if min(p_support, p_refute) <= ALPHA else (remedy,),
+        doubts=() if blocks or min(p_support, p_refute) <= ALPHA else (_remedy(kept, bound.share),),
         refutation="; ".join(
-            [f"{broken} of {kept.trials} runs broke it{_span(bound, known)}", *left_out]
+            [f"{broken} of {trials} runs broke it{_span(bound, known)}", *left_out]
         ),
         notes=left_out,
         runs=cell.runs,
@@ -134,7 +126,7 @@ def _of_mean(bound: Bound, arm: Arm, nodes: int, tables: RunTables) -> Finding:
     least = -math.inf if bound.least is None else bound.least
     margin = Interval(least, math.inf if bound.most is None else bound.most)
     missing = replace(
-        _finding(bound, arm, nodes),
+        _finding(bound, arm, nodes, tables),
         statement=f"{bound}, on average",
         predicted=least if bound.most is None else bound.most,
         unit="packets a round",

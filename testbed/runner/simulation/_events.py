@@ -224,6 +224,7 @@ class EventSimulation(RunTableBuffer):
             if complete and linger_ns:
                 simulation.advance(min(horizon.end_ns, simulation.now_ns + linger_ns))
             replicate.faulty = player.faulty
+        replicate.pending = simulation.pending()
         self._end(replicate, simulation)
         simulation.drain(self._counted_s)
         return simulation
@@ -252,6 +253,7 @@ class EventSimulation(RunTableBuffer):
                 until_ns = _follow(simulation, Horizon(cell, round_s), player, start_ns)
                 replicate.faulty = frozenset(player.state.failed)
                 simulation.advance(min(until_ns, simulation.now_ns + linger_ns))
+                replicate.pending = simulation.pending()
                 simulation.drain(self._counted_s)
                 after.take(simulation.paths.traffic)
                 last_ns = simulation.now_ns - start_ns

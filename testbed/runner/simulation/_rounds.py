@@ -191,11 +191,11 @@ def _mixing(cell: Cell) -> EpidemicParameters:
 
 def _uniform(cell: Cell, seed: int) -> Measured:
     with ThreadPoolExecutor(machine.processors()) as cores:
-        return _curves(uniform.spread(_mixing(cell), cell.run.repeats, seed, each=cores.map))
+        return _curves(cell, uniform.spread(_mixing(cell), cell.run.repeats, seed, each=cores.map))
 
 
 def _counts(cell: Cell, seed: int) -> Measured:
-    return _curves(counts.spread(_mixing(cell), cell.run.repeats, seed))
+    return _curves(cell, counts.spread(_mixing(cell), cell.run.repeats, seed))
 
 
 def _nested(cell: Cell, seed: int) -> Measured:
@@ -205,11 +205,13 @@ def _nested(cell: Cell, seed: int) -> Measured:
         loss_ratio=cell.loss_ratio,
         max_rounds=cell.run.longest_rounds,
     )
-    return _curves(nested.spread(setting, cell.run.repeats, seed)[0])
+    return _curves(cell, nested.spread(setting, cell.run.repeats, seed)[0])
 
 
-def _curves(outcome: InfectionCurves) -> Measured:
+def _curves(cell: Cell, outcome: InfectionCurves) -> Measured:
+    sends_at_horizon = np.diff(outcome.sends)[:, cell.run.longest_rounds - 1 :].any(axis=1)
     return {
+        "pending": np.where(sends_at_horizon, "events", "nothing"),
         "rounds_to_half": outcome.rounds_to_half,
         "rounds_to_all": outcome.rounds_to_all,
         "residue": outcome.residue,

@@ -256,6 +256,16 @@ class Simulation:
                 self.recorder.pack()
         return True
 
+    def pending(self) -> str:
+        """What could still make a node act: "events" (a packet or a timer), only its "rounds" or a
+        fault, or "nothing"."""
+        running = [node for node in self.nodes if not node.over]
+        if self._flights or self._arrived or self._queues.steps or any(n.timers for n in running):
+            return "events"
+        handlers = (getattr(node.protocol.on_round, "__func__", None) for node in running)
+        gossips = any(handler is not Protocol.on_round for handler in handlers)
+        return "rounds" if gossips or self._calls else "nothing"
+
     def drain(self, within_s: float = inf) -> None:
         """Lets the packets in queues cross their routers, so that they are counted like datagrams
         that meet no queue. Call it only at the end of a run; no node receives them.

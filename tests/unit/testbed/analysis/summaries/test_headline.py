@@ -73,7 +73,11 @@ def loss(tables: RunTables) -> str:
 def fan_out(tables: RunTables) -> str:
     reached = tables.deliveries.groupby("run").size()
     hosts = tables.runs.groupby("fan_out")["run"].apply(lambda runs: reached[runs].mean())
-    few, most = (rf"{hosts[b]:.1f} of 64 hosts on average with fan_out = {b}" for b in (1, 6))
+    complete = (reached[tables.runs["run"][tables.runs["fan_out"] == 6]] == 64).sum()
+    few = rf"{hosts[1]:.1f} of 64 hosts on average with fan_out = 1"
+    most = (
+        rf"{hosts[6]:.1f} of 64 hosts on average \(all in {complete} of 20 runs\) with fan_out = 6"
+    )
     return rf"Push \(infect_and_die\) reached {few}, and {most}\. .+"
 
 
@@ -272,9 +276,7 @@ def test_all_means_all(tmp_path: Path, fault: str, state: str, count: int) -> No
 
 def test_a_stopped_run_took_more_than_the_horizon(tmp_path: Path) -> None:
     rows = simulated(tmp_path, SMALL.format("loss_ratio = [0, 0.95]", FOR_TEN_ROUNDS))
-    assert "more than 10 rounds in 3 of 3 runs at 95% loss; raise horizon_rounds" in headline.of(
-        rows
-    )
+    assert "more than 10 rounds in 3 of 3 runs at 95% loss; horizon_rounds" in headline.of(rows)
     assert table(rows)["rounds to all"][1] == ">10"
 
 

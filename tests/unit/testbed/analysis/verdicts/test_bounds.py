@@ -70,8 +70,8 @@ def test_a_bound_does_not_hold_by_the_runs_that_finished(tmp_path) -> None:
     )
     result = testbed.simulate(path, seed=1, results=tmp_path, plots=False, progress=False)
     (row,) = bounds.judge(result.tables)
-    assert (row.verdict, row.measured) == ("inconclusive", 1)
-    assert "were stopped before the bound; raise horizon_rounds" in row.reasons[-1]
+    assert row.verdict == "inconclusive" and math.isnan(row.measured)
+    assert "ended too early to tell; raise horizon_rounds" in row.reasons[-1]
 
 
 @pytest.mark.parametrize(("kept", "total"), [((58, 58), 59), ((0, 0), None), ((95, 100), None)])

@@ -1,0 +1,57 @@
+"""Which runs ended too early to keep a bound or to break it.
+
+A share such as `residue` is judged as it is at the horizon, which is the user's deadline. So is the
+cost of a stream. A time, and the cost of a single multicast, could still have grown.
+"""
+
+from __future__ import annotations
+
+import math
+
+import pandas as pd
+
+from agents.parts.membership_notes import FAILED, JOINED, LEFT
+from testbed.analysis import metrics
+from testbed.analysis.queries import membership, outcomes
+from testbed.experiment.expectations import Bound
+from testbed.records.tables import RunTables
+
+_ARRIVALS = (
+    *("t_last", "t_ave", "seconds_to_arrival"),
+    *("seconds_to_last", "median_to_last", "longest_to_last"),
+)
+"""Times over the hosts that were reached so far."""
+_COSTS = ("traffic", "updates", "most_sends", "sent_bytes", "received_bytes")
+_REPORTS = {
+    "seconds_to_conviction": FAILED,
+    "seconds_to_goodbye": LEFT,
+    "seconds_to_return": JOINED,
+}
+_NOTICES = ("noticed", "seconds_to_last_notice")
+
+
+def undecided(bound: Bound, rows: pd.DataFrame, tables: RunTables) -> pd.Series[bool]:
+    """For rows of `metrics.per_run`: whether a longer run could have had either result."""
+    least = _least_value(bound, rows, tables)
+    if bound.most is not None:
+        return least <= bound.most
+    return least < (bound.least or 0)
+
+
+def _least_value(bound: Bound, rows: pd.DataFrame, tables: RunTables) -> pd.Series[float]:
+    """The lower limit of each value that is not final; NaN for the other values."""
+    values, run = rows[bound.metric], rows["run"]
+    if bound.metric in _REPORTS:
+        waited_s = run.map(membership.seconds_waited(tables, _REPORTS[bound.metric]))
+        return waited_s.where(values == math.inf)
+    if bound.metric in _NOTICES:
+        waiting = run.map(membership.seconds_waited(tables, FAILED)).notna() & (rows["noticed"] < 1)
+        return values.where(waiting & run.map(outcomes.ended_before_horizon(tables)))
+    watched = run.map(outcomes.watched_rounds(tables))
+    if metrics.load(bound.metric).UNIT == "seconds":
+        watched = watched * rows["round_s"]
+    single = rows["kind"] != "stream"
+    grows = single & (bound.metric in (*_ARRIVALS, *_COSTS))
+    grows |= (watched <= (bound.most or 0)) & (bound.metric in _ARRIVALS)
+    unfinished = (values == math.inf) & (rows["died_out"] == 0)
+    return values.where(grows & (rows["censored"] > 0)).mask(unfinished, watched)
