@@ -122,7 +122,7 @@ def answering(rows: Sequence[Mapping[str, Any]]) -> Sequence[Mapping[str, Any]]:
     """The rows to show: if there are many, those that the headline compares."""
     if len(rows) <= MOST_ROWS:
         return rows
-    series = varied.by_loss(rows) or [varied.of(rows)]
+    series: Sequence[varied.Varied | None] = varied.by_loss(rows) or [varied.of(rows)]
     return [row for cells in series if cells for row in cells.rows] or rows
 
 
