@@ -24,6 +24,7 @@ nav:
   - tutorial.md
   - Guides:
       - guides/experiments.md
+      - guides/plots.md
       - guides/networks.md
       - guides/faults.md
       - guides/wide-area.md

@@ -39,7 +39,7 @@ _WORDS = (
     (r"--over ([\w.]+):", r'over["\1"]:'),
     (r"--replace (\w+)=(\S+):", r'replace={"\1": "\2"}:'),
     (r"--resume --results (\S+)", r'resume=True, results="\1"'),
-    (r"--(x|y|hue|col) (?!and |takes|names)([\w.]+)", r'\1="\2"'),
+    (r"--(x|y|hue|col) (?!takes|names)([\w.]+)", r'\1="\2"'),
     (r"--(x|y|hue|col)\b", r"\1"),
     (r"--engine (\w+)", r'engine="\1"'),
     (r"--(seed|workers) (\d+)", r"\1=\2"),

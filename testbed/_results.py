@@ -87,7 +87,6 @@ class _Stored:
         matplotlib's backend and `rcParams` stay as they are.
         """
         from testbed import _arguments
-        from testbed.errors import UsageError
         from testbed.reports import figures, plots, redraw
 
         with _worded():
@@ -106,13 +105,12 @@ class _Stored:
                 raise _arguments.wrong("size", size, 'give "column" or "page", and no ax')
             random = redraw.random_settings([each.run_dir for each in (self, *others)])
             view = plots.View(x or "", metrics, hue or "", col or "", random)
-            names = view.plots([name] if name else []) or self.plots
-            if not names:
-                raise UsageError("no plot fits these runs; name a metric as y=")
-            if names[0] == "overview":
-                redraw.refuse_validation(self.run_dir)
             tables = [table for each in (self, *others) for table in each._tables()]
-            return figures.draw(names[0], tables, ax, lambda: self.plots, view, size or "")
+            names = view.plots([name] if name else [])
+            if "overview" in names:
+                redraw.refuse_validation(self.run_dir)
+            names = names or (others and figures.names(tables, self._verdicts())) or self.plots
+            return figures.first(names, tables, ax, lambda: self.plots, view, size or "")
 
     def _picture(self) -> bytes | None:
         """The main plot as PNG."""

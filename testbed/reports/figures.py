@@ -50,6 +50,25 @@ def ranked(
     )
 
 
+def first(
+    candidates: Sequence[str],
+    tables: Sequence[RunTables],
+    ax: Any,
+    fitting: Callable[[], Sequence[str]],
+    view: View,
+    size: str,
+) -> Figure:
+    """`draw` for the first of some plots that fits the axes. Raises the `UsageError` of the first
+    plot if none does."""
+    errors = []
+    for name in candidates:
+        try:
+            return draw(name, tables, ax, fitting, view, size)
+        except UsageError as error:
+            errors.append(error)
+    raise errors[0] if errors else UsageError("no plot fits these runs; name a metric as y=")
+
+
 def draw(
     name: str,
     tables: Sequence[RunTables],

@@ -60,7 +60,7 @@ def legend_above(figure: Figure, panels: Sequence[Axes], entries: Entries) -> No
             legend_above_axes(panels[0], entries)
         return
     width, height = figure.get_size_inches()
-    renderer = RendererAgg(1, 1, figure.dpi)
+    renderer = RendererAgg(1, 1, figure.dpi)  # type: ignore[no-untyped-call]
 
     def inches(artist: Any) -> float:
         return float(artist.get_window_extent(renderer).height / figure.dpi + GAP) if artist else 0

@@ -76,6 +76,7 @@ STYLE: Any = {
 }
 _PAPER: Any = {
     "font.size": 8,
+    "legend.fontsize": 7,
     "lines.linewidth": 1.0,
     "lines.markersize": 4,
     "axes.linewidth": 0.6,

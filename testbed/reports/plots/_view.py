@@ -42,7 +42,7 @@ class View:
             return named
         if special := [name for name in named if name != OVERVIEW]:
             raise UsageError(
-                f"plot {special[0]} has fixed axes; leave it out, or --x, --y, --hue and --col"
+                f"plot {special[0]} has fixed axes; to choose them, leave out its name"
             )
         return [OVERVIEW]
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import Any
@@ -76,11 +77,24 @@ def comparable(cells: Sequence[Cell]) -> list[Cell]:
             for each, number in zip(settings, numbers, strict=True):
                 each.pop(name, None)
                 each[f"{name}.{field}"] = number
+    for name in {name for each in settings for name in each if name.endswith(".nodes")}:
+        _mark_shares(settings, name)
     copies: dict[frozenset[Any], int] = {}
     for each in settings:
         key = frozenset(each.items())
         each[COPY] = copies[key] = copies.get(key, 0) + 1
     return [replace(cell, settings=each) for cell, each in zip(cells, settings, strict=True)]
+
+
+def _mark_shares(settings: Sequence[dict[str, Any]], name: str) -> None:
+    """The `nodes` of a fault are a count or a share, and the two fit on no common axis."""
+    having = [each for each in settings if name in each]
+    shares = [each for each in having if isinstance(each[name], float)]
+    for each in shares:
+        if len(shares) == len(having):
+            each[f"{name}.ratio"] = each.pop(name)
+        else:
+            each[name] = f"{100 * each[name]:g}%"
 
 
 def _varied_fields(cells: Sequence[Cell], parameter: str) -> dict[str, list[Any]]:
@@ -102,7 +116,7 @@ def values(cells: Iterable[Cell], setting: str) -> list[Any]:
 
 
 def is_number(value: Any) -> bool:
-    return isinstance(value, int | float) and not isinstance(value, bool) and np.isfinite(value)
+    return isinstance(value, int | float) and not isinstance(value, bool) and math.isfinite(value)
 
 
 def is_numeric(cells: Iterable[Cell], setting: str) -> bool:

@@ -75,7 +75,11 @@ class _Plot:
     @cached_property
     def looks(self) -> Mapping[Cell, marks.Look]:
         by = self.layout.hue or ("protocol",)
-        return marks.looks(self.cells, by, joined=self.layout.kind == "lines")
+        looks = marks.looks(self.cells, by, joined=self.layout.kind == "lines")
+        for name in self.layout.shade:
+            among = values(self.cells, name)
+            looks = {c: marks.shaded(look, c.settings[name], among) for c, look in looks.items()}
+        return looks
 
     @cached_property
     def series(self) -> list[list[Cell]]:
@@ -115,27 +119,37 @@ class _Plot:
                 self._panel(axes, self.grid[place], room)
                 self._drop_repeated_labels(axes, *place)
             else:
-                self._panel(axes, self.grid[place], axes.bbox.size / axes.figure.dpi / em)
+                lent = [pixels / axes.figure.dpi / em for pixels in axes.bbox.size]
+                self._panel(axes, self.grid[place], lent)
         every = [*self.points.values()]
-        entries = [
-            (Line2D([], [], **self.looks[first]), labels.group(first, self.layout.hue, self.cells))
-            for first, *_ in self.series
-            if self.layout.hue
-        ]
         _style.title(figure, claim, title)
         _style.footnote(figure, self._footnote(note))
-        _frame.legend_above(figure, panels, entries + marks.explanations(every, self.is_dots))
+        _frame.legend_above(figure, panels, self._legend())
         varied = [name for name in layout.varied(self.cells) if values(self.cells, name)[1:]]
         roles = ["protocol", *self.layout.hue, *self.layout.col, *self.layout.x, *varied]
         _numbers.attach(figure, points.table(every, [*dict.fromkeys(roles)]))
         return figure
+
+    def _legend(self) -> _frame.Entries:
+        explanations = marks.explanations([*self.points.values()], self.is_dots)
+        is_single = len(values(self.cells, "protocol")) == 1 and not self.layout.shade
+        hue = self.layout.hue or (("protocol",) if is_single and explanations else ())
+        named = [(self.looks[c], labels.group(c, hue, self.cells)) for c, *_ in self.series if hue]
+        for name in self.layout.shade:
+            named = [(marks.coloured(look, _style.GREY), words) for look, words in named]
+            among, patch = values(self.cells, name), {"lw": _style.text_size() / 3, "mfc": ""}
+            for value in (among[round(step * (len(among) - 1) / 4)] for step in range(5)):
+                words = labels.value_of(name, labels.rounded(value))
+                named.append((marks.shaded(patch, value, among), words))
+        entries = [(Line2D([], [], **look), words) for look, words in named]
+        return entries + explanations
 
     def _room(self, width: float, rows: int, columns: int) -> tuple[float, float]:
         """About the width and the height of each panel's axes, in font sizes like `width`."""
         if not self.is_dots:
             across = (width - 1) / columns - 4.6
             return across, min(
-                max(0.62 * across, 11 if _style.paper_size() else 17), 22 - 3 * (rows > 1)
+                max(0.62 * across, 13 if _style.paper_size() else 17), 22 - 3 * (rows > 1)
             )
         names = self._names(self.layout.x).values()
         beside = max(map(_frame.text_width, names)) + 3
@@ -159,8 +173,9 @@ class _Plot:
         scale = scales.of_metric(every, unit == "%")
         _set_axis(axes, "x" if sideways else "y", scale, words, unit, room)
         places = (self._name_axis if sideways else self._number_axis)(axes, panel, room)
-        series, drawn = groups(panel.cells, self.layout.hue or ("protocol",)), []
-        step = 0 if sideways else min(DODGE, 3 * DODGE / len(series))
+        by = (*(self.layout.hue or ["protocol"]), *self.layout.shade)
+        series, drawn = groups(panel.cells, by), []
+        step = 0 if sideways or self.layout.shade else min(DODGE, 3 * DODGE / len(series))
         for order, members in enumerate(series.values()):
             pen = marks.Pen(axes, sideways, step * (order - (len(series) - 1) / 2))
             first = members[0]
@@ -168,7 +183,7 @@ class _Plot:
             placed.sort(key=lambda pair: pair[0])
             is_level = len(placed) > len(members) and placed[0][1].is_exact
             look = self.looks[first] | ({"markevery": [0, -1]} if is_level else {})
-            name = labels.group(first, self.layout.hue or ("protocol",), self.cells)
+            name = labels.group(first, by, self.cells)
             pen.series([at for at, _ in placed], [point for _, point in placed], look, name)
             drawn += placed
         if self.layout.kind != "scatter":
@@ -230,12 +245,21 @@ class _Plot:
         has_bars = any(point.mean.low < point.mean.high for point in every)
         bars = f", with {_style.LEVEL:.0%} intervals" * has_bars
         sentences = ["Single runs." if max(runs) == 1 else f"Means of {counts} runs{bars}."]
+        if figures.is_saturated([cell.row for cell in self.cells]):
+            sentences = [f"Means over rounds in which every host spreads a multicast{bars}."]
+        elif max(runs) == 1 and has_bars:
+            sentences = [f"Single runs{bars}."]
+        if any(point.is_rough for point in every):
+            sentences.append("Pale bars: the runs are too few for a useful interval.")
+        if partial := [labels.metric(point.metric)[0] for point in every if point.lacks_runs]:
+            sentences.append(f"Not every run has a value for {labels.listed(partial)}.")
         if has_bars and any(
             point.mean.runs == 1 and metrics.load(point.metric).OF == "batch" for point in every
         ):
             sentences.append("A load that was counted once for all runs has no interval.")
-        if self.has_counts:
-            sentences.append("The numbers at arrows count the runs that finished.")
+        if any(point.unfinished and math.isfinite(point.value) for point in every):
+            counted = "; the numbers say how many did" * self.has_counts
+            sentences.append(f"Arrows: not all runs finished{counted}.")
         if stopped := sum(figures.stopped(cell.row) for cell in self.cells):
             sentences.append(f"Stopped at the horizon: {stopped:,} of {sum(runs):,} runs.")
         if name := self.layout.flawless:

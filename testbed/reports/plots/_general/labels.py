@@ -3,6 +3,7 @@ conditions."""
 
 from __future__ import annotations
 
+import re
 from collections.abc import Sequence
 from typing import Any
 
@@ -28,6 +29,15 @@ _SETTINGS = {
     "messages": "multicasts",
 }
 """Settings whose own name says too little."""
+_OF_FAULTS = {
+    "at_s": ("time of the {}", "s"),
+    "at_round": ("round of the {}", ""),
+    "for_s": ("length of the {}", "s"),
+    "for_rounds": ("length of the {}", "rounds"),
+    "nodes": ("hosts hit by {}", ""),
+    "nodes.ratio": ("hosts hit by {}", "%"),
+}
+"""Words and units of the fields of a fault, with a place for its kind."""
 _UNITS = {
     "ratio": "%",
     "ms": "ms",
@@ -67,13 +77,17 @@ _METRICS = {
 }
 """The words of a metric, and its unit where that differs from the metric's own."""
 _EVIDENCE = {"emulated": "on hosts", "simulated": "simulated"}
-_SELF_EXPLAINING = ("topology", "retention", "kind")
+_SELF_EXPLAINING = ("topology", "kind")
 _STATED = ("protocol", "topology", "nodes", "fan_out", "retention", "timing")
 """The settings that the footnote states if all cells share them."""
 
 
 def setting(name: str) -> tuple[str, str]:
     """The words and the unit of a setting."""
+    fault = re.fullmatch(r"(\w+(?:\.\d+)?)\.(.+)", name)
+    if fault and fault[2] in _OF_FAULTS:
+        words, own_unit = _OF_FAULTS[fault[2]]
+        return words.format(fault[1].replace(".", " ")), own_unit
     stem, _, ending = name.rpartition("_")
     own_unit = _UNITS.get(ending, "") if stem and not stem.endswith("_per") else ""
     words = (stem if own_unit else name).replace(".", ": ", 1).replace(".", " ").replace("_", " ")
@@ -96,6 +110,11 @@ def metric(name: str) -> tuple[str, str]:
 
 def number(value: float) -> str:
     return figures.number(value, 6) if not 0 < abs(value) < 1e-5 else f"{value:.3g}"
+
+
+def rounded(value: float) -> float:
+    """A number that was drawn at random, with three digits."""
+    return value if value % 1 == 0 else float(f"{value:.3g}")
 
 
 def value_of(name: str, value: Any, bare: bool = False) -> str:
@@ -145,7 +164,7 @@ def title(layout: Layout) -> str:
 
 def conditions(cells: Sequence[Cell], layout: Layout) -> str:
     """What all cells share, and the settings that vary without a role."""
-    first, roles = cells[0], (*layout.x, *layout.hue, *layout.col)
+    first, roles = cells[0], (*layout.x, *layout.hue, *layout.shade, *layout.col)
     shared = [
         value_of(name, first.settings[name])
         for name in ("evidence", *_STATED, "faults")
@@ -165,8 +184,6 @@ def conditions(cells: Sequence[Cell], layout: Layout) -> str:
 def _range(cells: Sequence[Cell], name: str) -> str:
     different = values(cells, name)
     if all(map(is_number, different)):
-        ends = (
-            end if end % 1 == 0 else float(f"{end:.3g}") for end in (different[0], different[-1])
-        )
+        ends = map(rounded, (different[0], different[-1]))
         return " to ".join(value_of(name, end, bare=True) for end in ends)
     return " or ".join(value_of(name, each, bare=True) for each in different)

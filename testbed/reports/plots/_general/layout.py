@@ -24,13 +24,15 @@ MOST_COLUMNS = 12
 """The most panels of one metric. More would be too small to read on a page."""
 FEW_LINES = 6
 """Up to so many values of a setting become lines rather than panels, if there is one protocol."""
+MOST_COLOURS = 9
+"""More values of a numeric setting get a scale of colours."""
 _FIRST = ("evidence", "engine", "protocol", "topology", "faults", "kind")
 """Settings that decide which other settings a cell has."""
 _LAST = ("network", "round_s", "concurrent", "horizon_rounds", COPY)
 """Settings that mostly follow from others."""
 _ALWAYS_NAMED = ("evidence", "protocol", "topology", "nodes", "loss_ratio")
 """If one of these varies together with another setting, the lines are named by both."""
-_CORE = (figures.LOAD, "core_crossings_per_round", "added_core_packets")
+_CORE = (figures.LOAD, "added_core_packets", "core_crossings_per_round")
 """The load of the core: the router's count, or else the packets that hosts sent across it."""
 
 
@@ -44,6 +46,8 @@ class Layout:
     col: tuple[str, ...]
     flawless: str = ""
     """The metric of reach, if it has no panel because it is at its best in every cell."""
+    shade: tuple[str, ...] = ()
+    """A setting with too many numbers for a legend, which a scale of colours shows."""
 
 
 def varied(cells: Sequence[Cell]) -> list[str]:
@@ -59,7 +63,7 @@ def of(cells: Sequence[Cell], view: View) -> Layout:
         [_setting(cells, role, name)] if name else []
         for role, name in (("x", view.x), ("hue", view.hue), ("col", view.col))
     )
-    _check_count(cells, "hue", hue, MOST_LINES)
+    _check_count(cells, "hue", _unshaded(cells, hue), MOST_LINES)
     _check_count(cells, "col", col, MOST_COLUMNS)
     y, flawless = default_metrics(cells)
     if view.y or not y:
@@ -67,7 +71,10 @@ def of(cells: Sequence[Cell], view: View) -> Layout:
     free = _independent(cells, [*x, *hue, *col])
     random = [name for key in view.random for name in _matches(cells, key)[:1]]
     kind, *roles = _grid(cells, free, x, hue, col, one_panel=view.panels == 1)
-    if any(is_numeric(cells, name) for name in random) or count(cells, roles[1]) > MOST_LINES:
+    if (
+        any(is_numeric(cells, name) for name in random)
+        or count(cells, _unshaded(cells, roles[1])) > MOST_LINES
+    ):
         free = [name for name in dict.fromkeys([*random, *free]) if name not in (*x, *hue, *col)]
         kind, roles = "scatter", [*_scatter(cells, free, x, hue), col]
     x, hue, col = roles
@@ -75,7 +82,20 @@ def of(cells: Sequence[Cell], view: View) -> Layout:
         x = x[: view.panels] if kind == "scatter" else x
         each = count(cells, col) * (len(x) if kind == "scatter" else 1)
         y = y if view.y else y[: max(1, view.panels // each)]
-    return Layout(kind, tuple(x), tuple(y), tuple(hue), tuple(col), flawless)
+    named = _unshaded(cells, hue)
+    shade = tuple(name for name in hue if name not in named)
+    return Layout(kind, tuple(x), tuple(y), tuple(named), tuple(col), flawless, shade)
+
+
+def _unshaded(cells: Sequence[Cell], hue: Sequence[str]) -> list[str]:
+    """The settings of `hue` without `Layout.shade`."""
+    many = [
+        name
+        for name in hue
+        if is_numeric(cells, name) and _share(cells, name) == 1
+        if count(cells, [name]) > MOST_COLOURS
+    ]
+    return [name for name in hue if name not in many[:1]]
 
 
 def _independent(cells: Sequence[Cell], taken: Sequence[str]) -> list[str]:
@@ -159,7 +179,10 @@ def _scatter(
 ) -> tuple[list[str], list[str]]:
     """The settings of x and hue. Settings without a role vary from point to point."""
     for name in sorted(free, key="protocol".__ne__):
-        if not is_numeric(cells, name) and count(cells, [*hue, name]) <= MOST_LINES:
+        if (
+            not is_numeric(cells, name)
+            and count(cells, _unshaded(cells, [*hue, name])) <= MOST_LINES
+        ):
             hue = [*hue, name]
     return x or [name for name in free if name not in hue] or ["protocol"], hue
 
@@ -171,20 +194,32 @@ def default_metrics(cells: Sequence[Cell]) -> tuple[list[str], str]:
     if chosen.topic is None:
         return [], ""
     reach = chosen.topic.metric
-    shown = [chosen.time and chosen.time.metric, reach, chosen.cost and chosen.cost.metric]
+    # A cell in which nothing arrived has no time, and the headline then has none at all.
+    timed = [row for row in rows if any(name in row for name in chosen.topic.times)]
+    time = chosen.time or figures.of(timed).time
+    shown = [each.metric for each in (time, figures.figure(reach), chosen.cost) if each]
     if chosen.topic is figures.SINGLE:
-        shown += [name for name in _CORE if all(name in row for row in rows)][:1]
+        shown += [name for name in _CORE if all(_of_all_runs(row, name) for row in rows)][:1]
     elif figures.is_saturated(rows) and any(row["topology"] != "two_subnets" for row in rows):
         shown += [name for name in figures.BUSIEST.values() if any(name in row for row in rows)]
-    names = [*dict.fromkeys(filter(None, shown))]
+    names = [*dict.fromkeys(shown)]
     if len(names) > 1 and all(map(chosen.is_whole, rows)):
         return [name for name in names if name != reach], reach
     return names, ""
 
 
+def _of_all_runs(row: figures.Row, metric: str) -> bool:
+    """Whether a row has a metric, and not only of the runs that went well."""
+    return metric in row and (
+        metrics.load(metric).OF == "batch" or row[metric]["n"] == figures.healthy(row)
+    )
+
+
 def _matches(cells: Sequence[Cell], name: str) -> list[str]:
     """The settings that a name may mean. It may be any key of `--set` or `--over`."""
     known = [*dict.fromkeys(each for cell in cells for each in cell.settings)]
+    if name == "loss" and len(values(cells, name)) < 2:  # as the terminal's table calls it
+        return ["loss_ratio"]
     if name in known:
         return [name]
     table, last = name.partition(".")[0], name.rpartition(".")[2]
@@ -195,14 +230,14 @@ def _matches(cells: Sequence[Cell], name: str) -> list[str]:
             return []
         kind, number = kinds[place], kinds[: place + 1].count(kinds[place])
         wanted = ["faults"] if last == "kind" else [f"{kind}.{last}", f"{kind}.{number}.{last}"]
-        return [each for each in wanted if each in known]
+        return [match for each in wanted for match in _matches_part(known, each)]
     if table in ("grid", "run", "protocol", "topology"):
         return [f"{table}.{last}"] if f"{table}.{last}" in known else _matches_part(known, last)
     return _matches_part(known, name)
 
 
 def _matches_part(known: Sequence[str], part: str) -> list[str]:
-    return [part] if part in known else [each for each in known if part in each.split(".")]
+    return [part] if part in known else [each for each in known if f".{part}." in f".{each}."]
 
 
 def _setting(cells: Sequence[Cell], role: str, name: str) -> str:

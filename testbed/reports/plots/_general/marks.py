@@ -12,8 +12,9 @@ from itertools import pairwise, product
 from typing import Any
 
 import numpy as np
+from matplotlib import colormaps
 from matplotlib.axes import Axes
-from matplotlib.colors import to_rgb
+from matplotlib.colors import to_hex, to_rgb
 from matplotlib.lines import Line2D
 from matplotlib.path import Path
 from matplotlib.transforms import ScaledTranslation, Transform
@@ -52,23 +53,39 @@ def looks(cells: Sequence[Cell], settings: Sequence[str], joined: bool) -> dict[
     }
     # The first variant of a protocol has its usual look, so the other variants take that last.
     unused.sort(key=[style[1:] for style in styles.values()].__contains__)
+    spare = [style.colour for style in palette if style not in styles.values()]
+    # Variants have their protocol's colour, unless they have nothing in common with other variants.
+    is_crossed = len(series) == len(firsts) * len({key[1:] for key in series})
     chosen = {}
     for key, members in series.items():
-        style = styles[key[:1]]
-        marker, line = style[1:] if style[1:] in unused or not unused else unused[0]
+        colour, marker, line = styles[key[:1]]
+        if unused and (marker, line) not in unused:
+            marker, line = unused[0]
+            colour = spare.pop(0) if spare and not is_crossed else colour
         unused = [pair for pair in unused if pair != (marker, line)]
+        line = line if len(series) > 1 else "-"
         for cell in members:
             is_hollow = is_mixed and cell.conditions.evidence == "simulated"
             chosen[cell] = {
-                "color": style.colour,
+                "color": colour,
                 "marker": marker,
                 "ls": line if joined else "none",
                 "ms": size / 2,
                 "mew": size / 12,
                 "lw": size / (14 if is_hollow else 7),
-                "mfc": "white" if is_hollow else style.colour,
+                "mfc": "white" if is_hollow else colour,
             }
     return chosen
+
+
+def shaded(look: Look, value: float, among: Sequence[float]) -> Look:
+    """A look in the colour of a value's rank: from dark to light, also in grey."""
+    rank = among.index(value) / (len(among) - 1)
+    return coloured(look, to_hex(colormaps["viridis"](0.9 * rank)))  # its end is too light
+
+
+def coloured(look: Look, colour: str) -> Look:
+    return look | {"color": colour, "mfc": "white" if look["mfc"] == "white" else colour}
 
 
 @dataclass(frozen=True)
@@ -217,7 +234,7 @@ def explanations(points: Sequence[Point], sideways: bool) -> list[tuple[Line2D, 
             any(math.isfinite(point.predicted) for point in points),
         ),
         (
-            "at least: not all runs finished",
+            "lower bound",
             _arrow(sideways, shift=0.5),
             any(point.unfinished and math.isfinite(point.value) for point in points),
         ),

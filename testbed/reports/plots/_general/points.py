@@ -39,6 +39,12 @@ class Point:
         return math.isfinite(self.value) and not self.unfinished
 
     @property
+    def lacks_runs(self) -> bool:
+        """Whether the mean is of fewer runs than the cell has, so that the table adds "(n=3)"."""
+        of_runs = metrics.load(self.metric).OF == "run"
+        return of_runs and self.mean.runs < figures.healthy(self.cell.row)
+
+    @property
     def is_share(self) -> bool:
         return labels.metric(self.metric)[1] == "%"
 

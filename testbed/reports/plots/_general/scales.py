@@ -100,6 +100,8 @@ def of_metric(points: Sequence[Point], percent: bool) -> Scale:
     """The scale for all panels of a metric. A linear one starts at 0, except for shares near 100%.
     Rough intervals may leave the axes, because they would flatten all other points."""
     means = [point.value for point in points if math.isfinite(point.value)]
+    if not means and not any(math.isfinite(point.predicted) for point in points):
+        return Scale(0, 1, ticks=[0])
     tight = [point.mean for point in points if point.is_exact and not point.is_rough]
     lows = [*means, *(mean.low for mean in tight if math.isfinite(mean.low))]
     highs = [*means, *(mean.high for mean in tight if math.isfinite(mean.high))]
@@ -116,7 +118,7 @@ def of_metric(points: Sequence[Point], percent: bool) -> Scale:
             return Scale(0, high, percent, True, _power_below(min(positive)), headroom=headroom)
         low = max(min([*lows, *predicted]), min(positive) / 3)
         return Scale(low, high, percent, log=True, headroom=headroom)
-    if percent and 0.5 < min(means, default=0) < 1:
+    if percent and 0.8 < min(means, default=0) < 1:
         return Scale(max(min([*lows, *predicted]), 2 * min(means) - 1), max(high, 1.0), percent)
     return Scale(min([0.0, *lows]), high, percent, headroom=headroom)
 

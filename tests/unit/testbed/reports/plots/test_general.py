@@ -1,0 +1,202 @@
+"""The general plot has every cell, with the numbers of the table, and can be read."""
+
+from __future__ import annotations
+
+import math
+import re
+from collections.abc import Sequence
+from dataclasses import replace
+from itertools import product
+from pathlib import Path
+from random import Random
+from typing import Any
+
+import matplotlib as mpl
+import numpy as np
+import pandas as pd
+import pytest
+from matplotlib.figure import Figure
+
+import testbed
+from testbed.analysis.theory.final_size import infect_and_die_residue
+from testbed.cli import main
+from testbed.errors import UsageError
+from testbed.experiment.faults import Fault
+from testbed.reports.plots import _general, _numbers, _style
+from testbed.reports.plots._general import Cell, View, predictions, scales
+from tests.unit.testbed.reports.plots import legibility
+
+QUIET: dict[str, Any] = {"seed": 1, "progress": False}
+TIME = "rounds_to_all"
+SETTINGS: dict[str, list[Any]] = {
+    "protocol": ["push", "pull", "tree", "$a_protocol_with_a_rather_long_name$"],
+    "topology": ["two_subnets", "hierarchy", "random_geometric"],
+    "nodes": [8, 64, 1000, 1024, 100_000],
+    "loss_ratio": [0.0, 0.001, 0.01, 0.3],
+    "fan_out": [None, 1, 2, 3],
+    "evidence": ["emulated", "simulated"],
+    "replacement": [True, False],
+    "kill.at_s": [0.5 * step for step in range(14)],
+}
+
+
+@pytest.fixture(scope="module")
+def result(tmp_path_factory: pytest.TempPathFactory) -> testbed.Result:
+    """At 99% loss, all runs are stopped."""
+    grid = {"nodes": 8, "loss_ratio": [0, 0.3, 0.99], "horizon_rounds": 20, "repeats": 4}
+    folder = tmp_path_factory.mktemp("general")
+    return testbed.simulate("latency", results=folder, plots=False, **grid, **QUIET)
+
+
+@pytest.fixture(scope="module")
+def cell(result: testbed.Result) -> Cell:
+    return _general.cells_of([result.tables])[0]
+
+
+def drawn(figure: Figure, mark: str = "means") -> list[tuple[float, float]]:
+    lines = [line for axes in figure.axes for line in axes.lines if line.get_gid() == mark]
+    return [(x, y) for line in lines for x, y in line.get_xydata() if math.isfinite(x + y)]
+
+
+def generated_grid(model: Cell, seed: int) -> list[Cell]:
+    """Cells of one to three settings, each with a traffic of its own."""
+    rng = Random(seed)
+    names = rng.sample([*SETTINGS], 1 + seed % 3)
+    lists = [rng.sample(SETTINGS[name], rng.randint(2, len(SETTINGS[name]))) for name in names]
+    cells = []
+    for values in product(*lists):
+        own, mean = dict(zip(names, values, strict=True)), rng.lognormvariate(0, 1.5)
+        traffic = {"mean": mean, "low": 0.9 * mean, "high": 1.1 * mean, "n": 4}
+        named = {name: own[name] for name in ("protocol", "evidence") if name in own}
+        row, settings = {**model.row, "traffic": traffic}, {**model.settings, **own}
+        cells.append(Cell(replace(model.conditions, **named), row, settings, {}, is_users=False))
+    return cells
+
+
+@pytest.mark.parametrize("seed", range(12))
+def test_every_cell_of_a_grid_is_drawn_and_all_text_can_be_read(cell: Cell, seed: int) -> None:
+    cells = generated_grid(cell, seed)
+    with _style.sized("column" if seed % 2 else ""):
+        figure = _general.draw(cells, View(y=("traffic",)))
+    visible = {
+        number
+        for axes in figure.axes
+        for line in axes.lines
+        for point in line.get_xydata()
+        if axes.viewLim.contains(*point)
+        for number in point
+    }
+    assert {each.row["traffic"]["mean"] for each in cells} <= visible
+    assert legibility.faults(figure) == []
+
+
+def test_unreadable_text_is_noticed() -> None:
+    figure = Figure()
+    for x, text in ((0.5, "one"), (0.51, "two"), (0.99, "three")):
+        figure.text(x, 0.5, text)
+    assert legibility.faults(figure) == ["outside: 'three'", "'one' over 'two'"]
+
+
+def test_means_and_intervals_are_those_of_the_table(result: testbed.Result) -> None:
+    figure, table = result.plot(y=TIME), result.cells.dropna(subset=f"{TIME}_mean")
+    assert drawn(figure) == [*zip(table["loss_ratio"], table[f"{TIME}_mean"], strict=True)]
+    bars = [ends[:, 1] for each in figure.axes[0].collections for ends in each.get_segments()]
+    assert np.allclose(bars, table[[f"{TIME}_low", f"{TIME}_high"]].clip(lower=0))
+    assert figure.axes[0].get_xlabel() == "packet loss (%)"
+
+
+def test_stopped_runs_are_a_lower_bound_and_no_mean(result: testbed.Result) -> None:
+    figure = result.plot("overview")
+    assert drawn(figure, "censored") == [(0.99, 20)] * 2
+    rows = _numbers.of(figure).query("unfinished > 0")
+    assert rows["mean"].isna().all() and [*rows["at_least"]] == [20, 20]
+    assert legibility.faults(figure) == []
+
+
+@pytest.mark.parametrize(
+    "change",
+    [
+        {"parameters": {"core": "loss_ratio=0.3"}},
+        {"parameters": {"access_delay_ms": 200}},
+        {"faults": (Fault("kill", at_s=0, nodes=2),)},
+        {"timing": "immediate"},
+        {"protocol": "topology_aware", "parameters": {"hosts_per_subnet": (6, 2)}},
+    ],
+)
+def test_a_prediction_needs_its_assumptions(cell: Cell, change: dict[str, Any]) -> None:
+    assert predictions.of(cell, TIME) > 0
+    changed = replace(cell, conditions=replace(cell.conditions, **change))
+    assert math.isnan(predictions.of(changed, TIME))
+
+
+def test_the_residue_of_infect_and_die_is_exact() -> None:
+    assert infect_and_die_residue(3, 1) == pytest.approx(1 / 6)
+    assert infect_and_die_residue(2, 3, loss_ratio=0.5) == pytest.approx(1 / 16)
+    assert infect_and_die_residue(2000, 2) == pytest.approx(1 - 0.7968, abs=1e-3)
+
+
+@pytest.mark.parametrize(
+    ("values", "log"),
+    [
+        ([8, 16, 32], True),
+        ([1, 2, 3, 4, 5], False),
+        ([0, 0.001, 0.01, 0.1], True),
+        ([4, 99], False),
+    ],
+)
+def test_an_axis_is_logarithmic_if_its_values_are(values: Sequence[float], log: bool) -> None:
+    assert scales.of_setting(values, percent=False, random=False).log is log
+
+
+def test_a_number_inside_an_impairment_is_an_axis(tmp_path: Path) -> None:
+    grid = {"nodes": 4, "repeats": 1, "core": ["loss_ratio=0.1", "loss_ratio=0.2"]}
+    result = testbed.simulate("latency", results=tmp_path, plots=False, **grid, **QUIET)
+    assert {x for x, _ in drawn(result.plot(x="core", y="traffic"))} == {0.1, 0.2}
+
+
+@pytest.mark.parametrize(
+    ("roles", "message"),
+    [
+        ({"x": "los_ratio"}, 'x="los_ratio".*did you mean loss_ratio.*vary protocol, loss_ratio'),
+        ({"y": "noticed"}, "no such metric.*rounds_to_all"),
+        ({"hue": "traffic"}, "is a metric"),
+        ({"name": "core_load", "x": "nodes"}, "fixed axes"),
+    ],
+)
+def test_a_wrong_name_is_refused(result: testbed.Result, roles: Any, message: str) -> None:
+    with pytest.raises(UsageError, match=message):
+        result.plot(**roles)
+
+
+def test_the_callers_axes_keep_their_sizes(result: testbed.Result) -> None:
+    with mpl.rc_context({"font.size": 8}):
+        figure = Figure(figsize=(3.4, 2.5), layout="constrained")
+        axes = figure.subplots()
+        result.plot(x="loss_ratio", ax=axes)
+        assert legibility.faults(figure) == []
+    assert {text.get_fontsize() for text in axes.get_legend().get_texts()} == {8}
+    assert axes.get_position().width > 0.75
+
+
+def test_a_pdf_for_one_column_has_its_fonts_and_its_numbers(result: testbed.Result) -> None:
+    options = ["--y", "traffic", "--format", "pdf", "--size", "column"]
+    assert main(["plot", str(result.run_dir), *options]) == 0
+    file = result.run_dir / "plots" / "traffic_column.pdf"
+    pdf = file.read_bytes()
+    assert re.search(rb"/MediaBox \[ 0 0 239.76 ", pdf)
+    assert b"/FontFile2" in pdf and b"/Type3" not in pdf and b"Bold" not in pdf
+    assert np.allclose(pd.read_csv(file.with_suffix(".csv"))["mean"], result.cells["traffic_mean"])
+    assert "Means of 4 runs" in file.with_suffix(".txt").read_text()
+
+
+@pytest.mark.parametrize(
+    ("over", "random", "line"), [("0..0.4/2", None, "-"), ("0..0.4", 2, "None")]
+)
+def test_a_sweep_draws_its_trials(tmp_path: Path, over: str, random: int | None, line: str) -> None:
+    small = {"nodes": 4, "repeats": 2, "protocols": "push", "results": tmp_path, **QUIET}
+    sweep = testbed.sweep("latency", {"loss_ratio": over}, random=random, simulate=True, **small)
+    losses = sorted(point["loss_ratio"] for point in sweep.points)
+    written = pd.read_csv(sweep.run_dir / "plots" / "overview.csv")
+    assert np.allclose(sorted(set(written["loss_ratio"])), losses)
+    (means,) = sweep.plot(y="traffic").axes[0].lines
+    assert ([*means.get_xdata()], means.get_linestyle()) == (losses, line)
