@@ -1,40 +1,41 @@
 """The pytest plugin of gossip-testbed: tests of your own programs on emulated, lossy networks.
 
 A test that uses `start_network` or `testbed_lab` runs in a lab: a forked process with private
-namespaces. Its function-scoped fixtures are set up and torn down there. Wider fixtures stay
-outside, so tests still share them. When the test ends, the kernel removes all that is left.
+namespaces. pytest runs the whole test there, with the hooks of all plugins, so the outcome is
+decided as it is outside. Only reports and warnings come out. Fixtures of a wider scope than
+`function` stay outside, so tests still share them.
 
 pytest loads this module for every test suite. So it stands outside the package `testbed`, whose
-import takes time and gives the names `agents` and `topologies` a meaning.
+import takes time and gives the names `agents` and `topologies` a meaning. It must also load
+under old versions of pytest and pluggy, which have no stash and no `wrapper=True`.
 """
 
 from __future__ import annotations
 
+import faulthandler
 import pickle
 import sys
-from collections.abc import Callable, Generator, Iterator
-from contextlib import ExitStack
+from collections.abc import Callable, Iterator
+from contextlib import ExitStack, contextmanager
 from functools import cache
-from typing import TYPE_CHECKING, Any, NamedTuple
+from types import SimpleNamespace
+from typing import TYPE_CHECKING, Any
+from warnings import WarningMessage
 
 import pytest
+from _pytest.runner import call_and_report
 
 if TYPE_CHECKING:
     from testbed import Network
-
-_INSIDE = pytest.StashKey[bool]()
-_TRACEBACK = pytest.StashKey[Any]()
-_Report = dict[str, Any]
-"""A report in the form in which xdist, too, sends it to another process."""
 
 
 @pytest.fixture
 def testbed_lab(request: pytest.FixtureRequest) -> None:
     """Runs the test in private namespaces, where a plain user may start a `testbed.Network`."""
-    if not request.node.stash.get(_INSIDE, False):
+    if not isinstance(request.node.ihook, _Recorder):
         pytest.fail(
             "testbed_lab, start_network: the test is not in a lab; name the fixture as an argument "
-            "of a test function or of its fixtures, not in getfixturevalue() or a TestCase",
+            "of a test function or of its fixtures, not in getfixturevalue()",
             pytrace=False,
         )
 
@@ -49,15 +50,6 @@ def start_network(testbed_lab: None) -> Iterator[Callable[..., Network]]:
         yield lambda *args, **kwargs: networks.enter_context(testbed.Network(*args, **kwargs))
 
 
-def _goes_into_lab(item: pytest.Item) -> bool:
-    return (
-        "testbed_lab" in getattr(item, "fixturenames", ())
-        and isinstance(item, pytest.Function)
-        and not hasattr(item.cls, "assertEqual")  # unittest calls its tests itself
-        and _INSIDE not in item.stash
-    )
-
-
 @cache
 def _obstacle() -> str | None:
     if sys.platform != "linux":
@@ -68,110 +60,124 @@ def _obstacle() -> str | None:
     return abilities.obstacle()
 
 
-@pytest.hookimpl(wrapper=True)
-def pytest_runtest_setup(item: pytest.Function) -> Generator[None, None, None]:
-    """Sets up only the fixtures that outlive the test."""
-    if not _goes_into_lab(item):
-        return (yield)
+@pytest.hookimpl(tryfirst=True)
+def pytest_runtest_protocol(item: pytest.Item, nextitem: pytest.Item | None) -> bool | None:
+    """Runs a test in a lab, between the setup and the teardown of its wider fixtures."""
+    wanted = "testbed_lab" in getattr(item, "fixturenames", ())
+    if not wanted or not isinstance(item, pytest.Function) or isinstance(item.ihook, _Recorder):
+        return None
     if obstacle := _obstacle():
         item.add_marker(pytest.mark.skip(reason=f"no hosts can be emulated here: {obstacle}"))
-    names, known = item.fixturenames, item._fixtureinfo.name2fixturedefs
-    scopes = {name: known[name][-1].scope for name in names if name in known}
-    item.fixturenames = [name for name, scope in scopes.items() if scope != "function"]
-    try:
-        yield
-    finally:
-        item.fixturenames = names
-    if factory := item.funcargs.get("tmp_path_factory"):
-        factory.getbasetemp()  # type: ignore[attr-defined]  # else each lab would clear it again
-    return None
-
-
-@pytest.hookimpl(tryfirst=True)
-def pytest_pyfunc_call(pyfuncitem: pytest.Function) -> bool | None:
-    """Runs the test in a lab, and ends as it ended there."""
-    item = pyfuncitem
-    if not _goes_into_lab(item):
         return None
-    from testbed.emulator import lab
-
-    def report(data: _Report) -> pytest.TestReport:
-        found = item.config.hook.pytest_report_from_serializable(config=item.config, data=data)
-        assert isinstance(found, pytest.TestReport)
-        return found
-
-    ending = lab.call(lambda: _run_inside(item))
-    for data in ending.subtests:
-        item.ihook.pytest_runtest_logreport(report=report(data))
-    inner = report(ending.report)
-    item.user_properties[:] = inner.user_properties
-    if ending.skip:
-        (pytest.xfail if ending.skip == "xfail" else pytest.skip)(ending.reason)
-    if inner.failed:
-        item.stash[_TRACEBACK] = inner.longrepr
-        raise ending.error or pytest.fail.Exception(ending.reason)
+    item.ihook.pytest_runtest_logstart(nodeid=item.nodeid, location=item.location)
+    item._initrequest()
+    with _replaced(item, setup=lambda: _set_up_wider_fixtures(item), teardown=lambda: None):
+        setup = call_and_report(item, "setup", log=False)
+    reports = _reports_from_lab(item, setup) if setup.passed else [setup]
+    inner = reports.pop() if reports[-1].when == "teardown" else None
+    for report in reports:
+        item.ihook.pytest_runtest_logreport(report=report)
+    if item.session.shouldfail or item.session.shouldstop:
+        nextitem = None
+    outer = call_and_report(item, "teardown", log=False, nextitem=nextitem)
+    item.ihook.pytest_runtest_logreport(report=_merged(inner, outer) if inner else outer)
+    item.ihook.pytest_runtest_logfinish(nodeid=item.nodeid, location=item.location)
+    item._initrequest()  # lets go of the fixtures' values
     return True
 
 
-@pytest.hookimpl(wrapper=True, trylast=True)
-def pytest_runtest_makereport(item: pytest.Item) -> Generator[None, Any, pytest.TestReport]:
-    """Shows the traceback from the lab."""
-    report: pytest.TestReport = yield
-    if _TRACEBACK in item.stash:
-        report.longrepr = item.stash[_TRACEBACK]
-        del item.stash[_TRACEBACK]
-    return report
+@contextmanager
+def _replaced(item: pytest.Item, **methods: Callable[[], None]) -> Iterator[None]:
+    vars(item).update(methods)
+    try:
+        yield
+    finally:
+        for name in methods:
+            delattr(item, name)
 
 
-class _Ending(NamedTuple):
-    """How a test ended in its lab."""
-
-    report: _Report
-    subtests: list[_Report]
-    error: BaseException | None = None
-    """None if there is none, or if it cannot be pickled."""
-    reason: str = ""
-    skip: str = ""
-    """Which function ended the test, if it was "skip" or "xfail"."""
+def _set_up_wider_fixtures(item: pytest.Function) -> None:
+    definitions = item._fixtureinfo.name2fixturedefs
+    for name in item.fixturenames:
+        if name in definitions and definitions[name][-1].scope != "function":
+            value = item._request.getfixturevalue(name)
+            if name == "tmp_path_factory":
+                value.getbasetemp()  # or each lab would clear the folder again
 
 
-class _Hooks:
-    """The hooks in a lab. Reports of subtests are collected, because only those outside count."""
+def _reports_from_lab(item: pytest.Function, setup: pytest.TestReport) -> list[pytest.TestReport]:
+    from testbed.emulator import lab
 
-    def __init__(self, hooks: Any, reports: list[pytest.TestReport]) -> None:
-        self._hooks, self._reports = hooks, reports
+    hook = item.config.hook
+    # The lab sets its own timers. It would wait for ever for the thread of faulthandler's.
+    faulthandler.cancel_dump_traceback_later()
+    if hasattr(hook, "pytest_timeout_cancel_timer"):
+        hook.pytest_timeout_cancel_timer(item=item)
+    try:
+        reports, warnings = lab.call(lambda: _run_inside(item))
+    except pytest.exit.Exception:
+        raise
+    except Exception as error:
+        reason = f"{type(error).__name__}: {error}"
+        with _replaced(item, runtest=lambda: pytest.fail(reason, pytrace=False)):
+            return [setup, call_and_report(item, "call", log=False)]
+    for warning in warnings:
+        item.ihook.pytest_warning_recorded.call_historic(kwargs=warning)
+    item._report_sections.clear()  # the lab's reports have them
+    return [hook.pytest_report_from_serializable(config=item.config, data=each) for each in reports]
+
+
+def _merged(inner: pytest.TestReport, outer: pytest.TestReport) -> pytest.TestReport:
+    """One report for the teardown in the lab and the teardown of the wider fixtures."""
+    inner.sections += outer.sections
+    inner.duration += outer.duration
+    if outer.failed:
+        both = f"{inner.longreprtext}\n\n{outer.longreprtext}"
+        inner.longrepr, inner.outcome = both if inner.failed else outer.longrepr, "failed"
+    return inner
+
+
+def _run_inside(item: pytest.Function) -> tuple[list[dict[str, Any]], list[dict[str, Any]]]:
+    recorder = _Recorder(item)
+    vars(item.session)["gethookproxy"] = lambda _: recorder
+    # With the parent as the next item, pytest tears down nothing but the test itself.
+    item.session._setupstate.teardown_exact(item.parent)  # type: ignore[arg-type]
+    item._initrequest()
+    item.config.hook.pytest_runtest_protocol(item=item, nextitem=item.parent)
+    return recorder.reports, recorder.warnings
+
+
+class _Recorder:
+    """The hooks in a lab. It keeps reports and warnings for the reporters, which are outside."""
+
+    def __init__(self, item: pytest.Item) -> None:
+        self._hooks, self._config = item.ihook, item.config
+        self.reports: list[dict[str, Any]] = []
+        self.warnings: list[dict[str, Any]] = []
+        self.pytest_runtest_logstart = self.pytest_runtest_logfinish = lambda **_: None
+        self.pytest_warning_recorded = SimpleNamespace(call_historic=self._keep_warning)
 
     def __getattr__(self, name: str) -> Any:
         return getattr(self._hooks, name)
 
     def pytest_runtest_logreport(self, report: pytest.TestReport) -> None:
-        self._reports.append(report)
+        arguments = {"config": self._config, "report": report}
+        self._hooks.pytest_report_teststatus(**arguments)  # fails a test whose subtests failed
+        report.user_properties = [(key, _portable(value)) for key, value in report.user_properties]
+        fields = self._hooks.pytest_report_to_serializable(**arguments)
+        self.reports.append({name: _portable(value) for name, value in fields.items()})
+
+    def _keep_warning(self, kwargs: dict[str, Any]) -> None:
+        warning = kwargs["warning_message"]
+        category = next(each for each in warning.category.__mro__ if _portable(each) is each)
+        copy = WarningMessage(str(warning.message), category, warning.filename, warning.lineno)
+        self.warnings.append({**kwargs, "warning_message": copy})
 
 
-def _run_inside(item: pytest.Function) -> _Ending:
-    item.stash[_INSIDE] = True
-    reports: list[pytest.TestReport] = []
-    hooks = _Hooks(item.ihook, reports)
-    vars(item.session)["gethookproxy"] = lambda _: hooks
-
-    def test() -> None:
-        try:
-            item.setup()
-            item.runtest()
-        finally:
-            item.session._setupstate.teardown_exact(item.parent)  # type: ignore[arg-type]
-
-    call = pytest.CallInfo.from_call(test, "call", (KeyboardInterrupt, pytest.exit.Exception))
-    *subtests, report = (
-        item.config.hook.pytest_report_to_serializable(config=item.config, report=each)
-        for each in (*reports, pytest.TestReport.from_item_and_call(item, call))
-    )
-    if call.excinfo is None:
-        return _Ending(report, subtests)
-    error = call.excinfo.value
-    kinds = {pytest.xfail.Exception: "xfail", pytest.skip.Exception: "skip"}
+def _portable(value: Any) -> Any:
+    """The value, or its text if it cannot leave the lab."""
     try:
-        copy = pickle.loads(pickle.dumps(error))
-    except Exception:  # pickling an unusual exception may fail in any way
-        copy = None
-    return _Ending(report, subtests, copy, str(error), kinds.get(type(error), ""))  # type: ignore[arg-type]
+        pickle.loads(pickle.dumps(value))
+    except Exception:  # pickling an unusual object may fail in any way
+        return str(value)
+    return value

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 import re
+import runpy
 import select
 import subprocess
 import sys
@@ -98,6 +99,83 @@ def test_each_ending_of_a_test_comes_out_of_its_lab_under_xdist(tmp_path: Path) 
     assert (tmp_path / "own.log").read_text().split() == ["down", "down"]
     processes = subprocess.run(["ps", "-eo", "args"], capture_output=True, text=True).stdout
     assert not re.search("^sleep 86399", processes, re.MULTILINE)
+
+
+TWINS = """
+import asyncio, logging, sys, threading, unittest, warnings, pytest
+
+@pytest.fixture
+def bad_setup(): raise KeyError
+@pytest.fixture
+def bad_teardown():
+    yield
+    raise KeyError
+@pytest.fixture(scope="class")
+def bad_wide_teardown():
+    yield
+    raise KeyError
+
+def fail_in_thread():
+    thread = threading.Thread(target=lambda: 1 / 0)
+    thread.start()
+    thread.join()
+
+strict = pytest.mark.filterwarnings("error")
+
+@strict
+def test_thread(): fail_in_thread()
+def test_thread_warns(): fail_in_thread()
+@strict
+def test_unraisable(): type("Bad", (), {"__del__": lambda self: 1 / 0})()
+@strict
+def test_warning(): warnings.warn("old")
+def test_check(check): check.equal(1, 2)
+@pytest.mark.asyncio
+async def test_async_passes(): await asyncio.sleep(0)
+@pytest.mark.asyncio
+async def test_async_fails(): assert await asyncio.sleep(0)
+def test_skip(): pytest.skip("not today")
+@pytest.mark.skip
+def test_skip_mark(): ...
+def test_xfail(request):
+    request.applymarker(pytest.mark.xfail)
+    assert False
+@pytest.mark.xfail(strict=True)
+def test_xpass(): ...
+def test_output(caplog):
+    print("out"), print("err", file=sys.stderr), logging.warning("logged")
+    assert not caplog.messages
+def test_subtest(subtests):
+    with subtests.test(): assert False
+def test_setup(bad_setup): ...
+def test_teardown(bad_teardown): ...
+class TestWide:
+    def test_teardown(self, bad_wide_teardown): ...
+class TestUnit(unittest.TestCase):
+    def test_fails(self): self.fail()
+"""
+
+
+def test_a_test_has_the_same_report_in_a_lab_as_outside(tmp_path: Path) -> None:
+    (tmp_path / "test_it.py").write_text(TWINS)
+    (tmp_path / "pytest.ini").touch()
+
+    def output(fixture: str) -> str:
+        options = ["-q", "-rA", "--tb=short", "-o", f"usefixtures={fixture}"]
+        command = [sys.executable, "-m", "pytest", *options]
+        text = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True).stdout
+        return re.sub(r"0x\w+|Thread-\d+| in [\d.]+s.*", "", text)
+
+    outside = output("cache")
+    assert "10 failed, 4 passed, 2 skipped, 1 xfailed, 1 warning, 3 errors" in outside
+    assert "Captured log call" in outside
+    assert output("testbed_lab") == outside
+
+
+def test_the_plugin_loads_beside_an_old_pytest(monkeypatch) -> None:
+    monkeypatch.delattr(pytest, "StashKey")  # new in pytest 7
+    monkeypatch.setattr(pytest, "hookimpl", lambda tryfirst: lambda hook: hook)  # no `wrapper`
+    assert "testbed_lab" in runpy.run_path(str(Path(__file__).parents[2] / "pytest_testbed.py"))
 
 
 def test_it_loads_nothing_until_it_is_used_and_skips_with_the_reason(tmp_path: Path) -> None:
