@@ -1,6 +1,6 @@
 """Runs one node by hand, on any machine with Python 3.11: no harness, no namespaces.
 
-python -m agents --node 0 --peers 127.0.0.1,127.0.0.2 --protocol push --multicast hello
+python -m agents --node 0 --peers 127.0.0.1,127.0.0.2 --protocol push --multicast 64
 python -m agents --node 1 --peers 127.0.0.1,127.0.0.2 --protocol push
 """
 
@@ -15,7 +15,7 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
-from agents import registry
+from agents import _subnets, registry
 from agents.address_table import PORT, AddressTable
 from agents.options import OptionError, make
 from agents.runtime.protocol_run import RunSpec
@@ -40,7 +40,7 @@ def main(arguments: list[str] | None = None) -> int:
     given = parse(arguments)
     try:
         play(given)
-    except (OptionError, ValueError, OSError) as error:
+    except (OptionError, ValueError, OSError, _subnets.Unknown) as error:
         print(f"agents: {error}", file=sys.stderr)
         return 2
     return 0
@@ -55,7 +55,14 @@ def parse(arguments: list[str] | None) -> argparse.Namespace:
     who = parser.add_mutually_exclusive_group(required=True)
     who.add_argument("--peers", help="IPv4 addresses of all nodes, comma-separated")
     who.add_argument(
-        "--hosts", type=Path, help="a file written by agents.address_table.AddressTable.save"
+        "--hosts",
+        type=Path,
+        help='a JSON file: {"addresses": ["10.0.0.1", ...]}, and nested subnets',
+    )
+    add(
+        "--subnets",
+        metavar="SIZES",
+        help="the number of nodes in each subnet, in the order of the peers: 8,8",
     )
     add("--port", type=int, default=PORT, help=f"UDP port of every node ({PORT})")
     add("--protocol", default="push", help="a name, or a file: " + ", ".join(registry.names()))
@@ -85,6 +92,8 @@ def play(given: argparse.Namespace) -> None:
     hosts = (
         AddressTable.load(given.hosts) if given.hosts else AddressTable.make(given.peers.split(","))
     )
+    if sizes := getattr(given, "subnets", None):
+        hosts = _subnets.divide(hosts, sizes)
     if given.port != PORT:
         hosts = replace(hosts, port=given.port)
     if not 0 < hosts.port < 1 << 16:
@@ -93,10 +102,13 @@ def play(given: argparse.Namespace) -> None:
         raise OptionError(f"--node {given.node}: choose one of the peers, 0..{len(hosts) - 1}")
     settings = dict(split(text) for text in given.set)
     plugin = registry.load(given.protocol)
-    plugin.protocol.check(make(plugin.protocol.Options, settings), len(hosts))
+    options = make(plugin.protocol.Options, settings)
+    plugin.protocol.check(options, len(hosts))
     member_of = hosts.member_of(given.node) if plugin.protocol.GROUPS else ()
     udp = open_udp(hosts.address(given.node), hosts.port, member_of)
     runner = Console(given.node, hosts, udp)
+    if not (sizes or (given.hosts and "groups" in json.loads(given.hosts.read_text()))):
+        runner.view = _subnets.guarded_view(hosts, given.node, plugin.name, options)
     signal.signal(signal.SIGTERM, signal.default_int_handler)
     runner.trace = Trace(given.trace)
     runner.kept = StableStorage(given.kept)
