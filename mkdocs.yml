@@ -28,6 +28,7 @@ nav:
       - guides/networks.md
       - guides/faults.md
       - guides/wide-area.md
+      - guides/live.md
       - guides/mininet.md
       - guides/programs.md
       - guides/python.md

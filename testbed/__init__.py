@@ -16,6 +16,7 @@ from testbed.api import (
     compare,
     in_lab,
     load,
+    output_folder,
     run,
     simulate,
     sweep,
@@ -25,7 +26,8 @@ from testbed.errors import LabError, TestbedError, UsageError
 
 if TYPE_CHECKING:  # `_startup` loads them on first use
     from testbed._startup import __version__
-    from testbed.emulator.network.instrumented import Network
+    from testbed.emulator.live.gossip import Gossip, Spread
+    from testbed.emulator.live.network import Network
 
 __all__ = [  # noqa: RUF022 - the order of the reference
     "run",
@@ -39,7 +41,10 @@ __all__ = [  # noqa: RUF022 - the order of the reference
     "Sweep",
     "Comparison",
     "Network",
+    "Gossip",
+    "Spread",
     "in_lab",
+    "output_folder",
     "TestbedError",
     "UsageError",
     "LabError",

@@ -28,9 +28,16 @@ class _Package(ModuleType):
         from testbed import machine
 
         machine.refuse_windows()
-        from testbed.emulator.network.instrumented import Network
+        from testbed.emulator.live.network import Network
 
         return Network
+
+    def __getattr__(self, name: str) -> Any:
+        if name not in ("Gossip", "Spread"):
+            raise AttributeError(f"module 'testbed' has no attribute {name!r}")
+        from testbed.emulator.live import gossip
+
+        return getattr(gossip, name)
 
     def __dir__(self) -> list[str]:
         return sorted({*super().__dir__(), *self.__all__})
@@ -53,14 +60,31 @@ def _find_topology_file(name: str) -> Callable[..., Any]:
     return topology_files.find(name)
 
 
+def _protocol_source(protocol: Any, folder: Any) -> str:
+    from agents.api import Protocol
+    from testbed import _arguments, _class_source
+
+    if isinstance(protocol, type) and issubclass(protocol, Protocol):
+        return _class_source.write(protocol, folder)
+    remedy = "give a name, a path, or a subclass of agents.api.Protocol"
+    return _arguments.name_or_path("protocol", protocol, remedy)
+
+
+def _draw_spreads(gossips: Any) -> Any:
+    from testbed.reports import spread_plot
+
+    return spread_plot.draw(gossips)
+
+
 def _prepare() -> None:
     _wheel_imports.install()  # first, because the rest imports the packages that it finds
-    from testbed import moved
+    from testbed import _live_hooks, moved
     from topologies import _hooks
 
     moved.install()
     sys.modules["testbed"].__class__ = _Package
     _hooks.find_file = _find_topology_file
+    _live_hooks.protocol_source, _live_hooks.draw_spreads = _protocol_source, _draw_spreads
 
 
 _prepare()

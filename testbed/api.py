@@ -10,7 +10,8 @@ them from the main thread. pandas is loaded by the first call, not by the import
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping
+from contextlib import contextmanager, nullcontext
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Literal, TypeAlias, TypeVar, cast
 
@@ -320,9 +321,20 @@ def in_lab(function: Callable[[], _T]) -> _T:
     return lab.call(function)
 
 
-def _carry_out(task: Task[_T], shown: bool) -> _T:
-    from contextlib import nullcontext
+@contextmanager
+def output_folder(path: str | Path = "results") -> Iterator[Path]:
+    """Makes a folder for a script's own files, in a `with` statement. Under sudo, the files that
+    the statement makes there belong to the user who called sudo."""
+    from testbed import _arguments
+    from testbed.records import atomic_files
 
+    folder = _arguments.path("path", path)
+    atomic_files.make(folder)
+    with atomic_files.handing_over(folder):
+        yield folder
+
+
+def _carry_out(task: Task[_T], shown: bool) -> _T:
     from testbed import progress
     from testbed.emulator import lab
 

@@ -42,6 +42,7 @@ MOVED: dict[str, str] = {
     "doctor": "cli.commands.doctor",
     "document": "experiment.experiment_file",
     "emulation": "runner.emulation",
+    "emulator.network.instrumented": "emulator.live.network",
     "experiment.document": "experiment.experiment_file",
     "fanout": "records.fidelity.multicast_reach",
     "faults": "experiment.faults",

@@ -55,11 +55,11 @@ def read_traces(folder: Path) -> Piece:
     return _together(pieces(folder))
 
 
-def pieces(folder: Path, read: dict[Path, int] | None = None) -> Iterator[Piece]:
+def pieces(folder: Path, read: dict[Path, int] | None = None, most: int = 0) -> Iterator[Piece]:
     """The records below a folder, piece by piece.
 
     `read` has the number of bytes read from each file, and is updated. So a second call continues
-    where the first one ended, while the agents continue to write.
+    where the first one ended, while the agents continue to write. `most` replaces `PIECE`.
     """
     read = {} if read is None else read
     for path in sorted(folder.glob("*.trace"), key=lambda path: int(path.stem)):
@@ -71,16 +71,16 @@ def pieces(folder: Path, read: dict[Path, int] | None = None) -> Iterator[Piece]
         yield records, np.full(len(records), int(path.stem), dtype=np.int32), torn
     for path in sorted(folder.glob(f"*{shared_trace.SUFFIX}")):
         while True:
-            records, hosts = _journal(path, read.get(path, 0))
+            records, hosts = _journal(path, read.get(path, 0), most or PIECE)
             read[path] = read.get(path, 0) + len(records) * JOURNAL.itemsize
             yield records, hosts, 0
-            if len(records) < PIECE:
+            if len(records) < (most or PIECE):
                 break
 
 
-def _journal(path: Path, start: int) -> tuple[npt.NDArray[Any], npt.NDArray[np.int32]]:
+def _journal(path: Path, start: int, most: int) -> tuple[npt.NDArray[Any], npt.NDArray[np.int32]]:
     """The next records in the journal of a crew, and the node of each."""
-    whole = np.fromfile(path, JOURNAL, PIECE, offset=start)
+    whole = np.fromfile(path, JOURNAL, most, offset=start)
     whole = whole[: np.count_nonzero(whole["event"])]  # the rest is not written yet
     table = whole.view(np.uint8).reshape(len(whole), JOURNAL.itemsize)
     records = np.ascontiguousarray(table[:, : RECORD.itemsize]).view(RECORD).reshape(-1)

@@ -52,9 +52,10 @@ def after_setup(tmp_path_factory: pytest.TempPathFactory) -> dict[str, str]:
 def test_what_is_typed_into_mininet_needs_only_make_setup(
     page: str, after_setup: dict[str, str]
 ) -> None:
-    (step,) = [step for step in pages.steps(page) if " ping " in step.typed]
-    words = step.command.replace("sudo python3", "").replace("testbed", "-m testbed").split()
+    (step,) = [step for step in pages.steps(page) if re.search(" ping |^rumor", step.typed, re.M)]
+    words = step.command.rpartition("sudo python3")[2].replace("testbed", "-m testbed").split()
     typed = step.typed.replace(" ping ", " ping -i 0.01 -W 1 ")  # only to save time
+    typed = re.sub("(?m)^gossip .*", r"\g<0> round_s=0.05", typed)
     done = subprocess.run(
         [sys.executable, *words],
         cwd=ROOT,
@@ -64,11 +65,12 @@ def test_what_is_typed_into_mininet_needs_only_make_setup(
         text=True,
     )
     assert done.returncode == 0, done.stderr
-    assert "bytes from" in done.stderr and "not found" not in done.stderr, done.stderr
+    assert "bytes from" in done.stderr or "reached 16 of 16" in done.stdout, done.stderr
+    assert "not found" not in done.stderr, done.stderr
 
 
 def test_the_topology_script_has_its_loss() -> None:
-    (command,) = re.findall(r"^    sudo python3 (.*)$", README, re.M)
+    (command,) = re.findall(r"^    .*sudo python3 (.*)$", README, re.M)
     typed = "h1 ping -q -c 200 -i 0.002 -W 0.2 h8\n"
     done = subprocess.run(
         [sys.executable, *command.split()], cwd=ROOT, input=typed, capture_output=True, text=True

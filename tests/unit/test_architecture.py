@@ -26,12 +26,15 @@ Files = dict[str, str]
 PURE_AGENTS = {*purity.AGENTS, "seeds", "timing"}
 
 KNOWS_MININET = re.compile(
-    r"topologies/mn\.py|testbed/emulator/((network|shaping|shell)/.*|topology_files)\.py"
+    r"topologies/mn\.py|testbed/emulator/((network|shaping|shell)/.*|live/network|topology_files)\.py"
 )
 PURE_FOLDERS = r"testbed/(analysis/(queries|metrics|theory|claims)|reports/plots)/.*\.py"
 ABOVE = ("__main__", "_retired", "_retired_headline", "_startup")
 LIBRARY = ("api", "_results", "_arguments", "_class_source")
-BELOW = ("_wheel_imports", "commit", "_install_venv", "progress", "machine", "errors", "moved")
+BELOW = (
+    *("_live_hooks", "_wheel_imports", "commit", "_install_venv"),
+    *("progress", "machine", "errors", "moved"),
+)
 """The modules beside the nine packages, from top to bottom."""
 APART = {
     "analysis": {"emulator"},
@@ -45,7 +48,10 @@ INSIDE = {
     "runner": ("validation", "sweep", "remote", "emulation", "simulation"),
     "reports": ("docs", "html", "plots"),
     "analysis": ("claims", "summaries", "verdicts", "metrics", "queries", "stats", "theory"),
-    "emulator": ("hosts", "shell", "programs", "network", "counters", "shaping", "lab", "kernel"),
+    "emulator": (
+        *("shell", "live", "hosts", "programs"),
+        *("network", "counters", "shaping", "lab", "kernel"),
+    ),
 }
 """The order of the packages inside a package, from top to bottom."""
 STARTS_THINGS = {

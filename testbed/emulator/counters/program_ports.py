@@ -39,9 +39,15 @@ def type_names() -> dict[str, str]:
 class PortCounters(Counters):
     """The counters of every router where a program runs on the hosts."""
 
-    def __init__(self, net: Nodes, graph: Graph, ports: Sequence[int]) -> None:
+    def __init__(
+        self,
+        net: Nodes,
+        graph: Graph,
+        ports: Sequence[int],
+        sides: Mapping[str, Mapping[str, str]] | None = None,
+    ) -> None:
         self._own = ports
-        super().__init__(net, graph)
+        super().__init__(net, graph, sides=sides)
 
     def read(self, router: str) -> list[Count]:
         names = self._names[router]

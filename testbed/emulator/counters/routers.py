@@ -61,14 +61,27 @@ class Offered:
 class Counters:
     """The counters of every router of one network."""
 
-    def __init__(self, net: Nodes, graph: Graph, *, size: int | None = None) -> None:
-        """`size` limits the set of each router; None means the number of possible keys."""
-        self._names = {router.name: device_names(graph, router.name) for router in graph.routers}
+    def __init__(
+        self,
+        net: Nodes,
+        graph: Graph,
+        *,
+        size: int | None = None,
+        sides: Mapping[str, Mapping[str, str]] | None = None,
+    ) -> None:
+        """`size` limits the set of each router; None means the number of possible keys.
+
+        `sides` is for a network that was not built from the graph: its routers, and where each of
+        their devices leads. `offered` is empty then.
+        """
+        own = {router.name: device_names(graph, router.name) for router in graph.routers}
+        self._names = own if sides is None else sides
         self._ports = {
             router.name: {
                 router_port(host): host.name
                 for subnet in graph.subnets_of(router.name)
                 for host in graph.hosts_of(subnet.name)
+                if sides is None
             }
             for router in graph.routers
         }

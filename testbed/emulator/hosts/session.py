@@ -19,7 +19,7 @@ from dataclasses import asdict
 from functools import partial
 from pathlib import Path
 from types import TracebackType
-from typing import Any
+from typing import Any, Self
 
 from agents._large_messages import MAX_SMALL
 from agents.address_table import AddressTable
@@ -90,6 +90,12 @@ class Session:
         """
         self.graph = graph
         self.trace = trace
+        self.net: Network
+        self.counters: routers.Counters
+        self.shaping: shaping.Shaper
+        self.multicast: Multicast | None = None
+        self._names = [host.name for host in graph.hosts]
+        self._addresses = [str(host.address) for host in graph.hosts]
         self._protocols = tuple(protocols)
         self._agents = agents
         self._crews_per_core = crews_per_core
@@ -127,36 +133,14 @@ class Session:
         self._leaving = False
         self._watch = HangDetector(self._overflows)
 
-    def __enter__(self) -> Session:
+    def __enter__(self) -> Self:
         with ExitStack() as stack:
-            shaping.choose(
-                self.graph, later=self._later
-            )  # raises its errors before there is a network
-            net = self.net = stack.enter_context(Network(self.graph, ipv6=False, shaped=False))
-            self.shaping = shaping.apply(
-                net, self.graph, seed=self._seed, later=self._later, whole_paths=self._whole_paths
-            )
-            stack.callback(self.shaping.close)
-            if self.program is None:
-                self.counters = routers.install(net, self.graph)
-            else:
-                self.counters = PortCounters(net, self.graph, self.program.ports)
-                self._loops = LoopbackCounters(net, self.graph)
-                stack.callback(self._loops.close)
-            stack.callback(self.counters.close)
-            self.detours = Detours(net, self.graph)
-            stack.callback(self.detours.close)
-            self.multicast = Multicast(net, self.graph) if self._casts else None
-            if self.multicast is not None:
-                stack.callback(self.multicast.close)
-            if self.graph.near:
-                self._rules = FaultRules(net, self.graph)
-                stack.callback(self._rules.close)
+            self._prepare_network(stack)
             # /run belongs to the lab, so nothing remains there after a SIGKILL.
             folder = stack.enter_context(tempfile.TemporaryDirectory(prefix="testbed-", dir="/run"))
             self._folder = Path(folder)
             hosts = AddressTable.make(
-                [str(host.address) for host in self.graph.hosts],
+                self._addresses,
                 [self.graph.groups(host.node) for host in self.graph.hosts],
             )
             make = AGENTS[self._agents]
@@ -169,7 +153,7 @@ class Session:
             )
             stack.callback(self.fleet.close)
             self._accounting = Accounting(
-                net,
+                self.net,
                 self.graph,
                 self.fleet,
                 self.reckoning,
@@ -187,6 +171,31 @@ class Session:
             self._await("start", lambda: set(everyone) - self.ready)
             self._stack = stack.pop_all()
         return self
+
+    def _prepare_network(self, stack: ExitStack) -> None:
+        """Builds the network, with its impairments, counters and rules."""
+        shaping.choose(self.graph, later=self._later)  # raises its errors before there is a network
+        net = self.net = stack.enter_context(Network(self.graph, ipv6=False, shaped=False))
+        self._namespaces = [host.netns for host in net.hosts]
+        self.shaping = shaping.apply(
+            net, self.graph, seed=self._seed, later=self._later, whole_paths=self._whole_paths
+        )
+        stack.callback(self.shaping.close)
+        if self.program is None:
+            self.counters = routers.install(net, self.graph)
+        else:
+            self.counters = PortCounters(net, self.graph, self.program.ports)
+            self._loops = LoopbackCounters(net, self.graph)
+            stack.callback(self._loops.close)
+        stack.callback(self.counters.close)
+        self.detours = Detours(net, self.graph)
+        stack.callback(self.detours.close)
+        self.multicast = Multicast(net, self.graph) if self._casts else None
+        if self.multicast is not None:
+            stack.callback(self.multicast.close)
+        if self.graph.near:
+            self._rules = FaultRules(net, self.graph)
+            stack.callback(self._rules.close)
 
     def __exit__(
         self,
@@ -400,7 +409,7 @@ class Session:
 
     def _spawn(self, nodes: Sequence[int]) -> None:
         self._missed |= {node: set(self._running) for node in nodes}
-        self.fleet.spawn([(node, self.net.hosts[node].netns) for node in nodes], self._nice)
+        self.fleet.spawn([(node, self._namespaces[node]) for node in nodes], self._nice)
 
     def _await(self, what: str, missing: Callable[[], set[int]]) -> None:
         """Waits until `missing` returns no more nodes, and receives reports meanwhile."""
@@ -425,7 +434,7 @@ class Session:
         rounds = "" if what == "start" else "lengthen round_s, or "
         return SessionError(
             f"{len(missing)} of {self.graph.nodes} agents did not {what} within {READY_S:.0f} s, "
-            f"{self.graph.host(min(missing)).name} first; {rounds}use fewer nodes or a machine "
+            f"{self._names[min(missing)]} first; {rounds}use fewer nodes or a machine "
             f"with less to do; {last_log_line(self.trace)}"
         )
 
@@ -446,7 +455,7 @@ class Session:
         for report in self.fleet.reports():
             kind = report["is"]
             if kind == "infected":
-                self._infected.append((report["run"], report["node"]))
+                self._note_infection(report)
             elif kind == "settled":
                 self._settled.append((report["run"], report["node"]))
             elif kind == "ready":
@@ -458,7 +467,7 @@ class Session:
             elif kind == "exited":
                 self._exited.add(report["node"])
             elif kind == "error":
-                name = self.graph.host(report["node"]).name
+                name = self._names[report["node"]]
                 said = report["text"]
                 if self.program is None:
                     said = f"the agent of {name} failed: {said}"
@@ -472,6 +481,9 @@ class Session:
                 self._exited |= {*death.nodes}
             elif not self._exited.issuperset(death.nodes):
                 self._bury(death)
+
+    def _note_infection(self, report: dict[str, Any]) -> None:
+        self._infected.append((report["run"], report["node"]))
 
     def _bury(self, death: Death) -> None:
         """Notes the death of agents. If no fault killed them and more runs will follow, starts them
@@ -490,7 +502,7 @@ class Session:
         how = f"exit status {status}" if status >= 0 else signal.Signals(-status).name
         how = self._watch.ended.get(process, f"died ({how})")
         others = f" and {len(mourned) - 1} others" if len(mourned) > 1 else ""
-        said = f"the agent of {self.graph.host(mourned[0]).name}{others} {how}"
+        said = f"the agent of {self._names[mourned[0]]}{others} {how}"
         if self.program is not None and death.process:  # the driver itself died: a bug
             said += f"; {last_log_line(self.trace)}"
         cause = void_reasons.FAILED if death.said else void_reasons.of(how)
@@ -508,7 +520,7 @@ class Session:
         """The number of datagrams so far that found the socket of an agent full, for all agents of
         a process."""
         nodes = self.fleet.nodes_of(process)
-        return sum(_kernel_counts.overflows(self.net.hosts[node].netns) for node in nodes)
+        return sum(_kernel_counts.overflows(self._namespaces[node]) for node in nodes)
 
     def _welcome(self, node: int) -> None:
         """Sends a restarted agent its host's clock and the runs in progress."""

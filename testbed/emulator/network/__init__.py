@@ -2,8 +2,7 @@
 
 A graph is built in bulk (`bulk_build`), any other network one piece at a time (`nodes`, `links`,
 `switches`). `tclinks` and `impaired_links` are links with loss and delay, `multicast` routes IP
-multicast, and `teardown` and `cleanup` remove a network. `instrumented` has `testbed.Network`, for
-users' own programs.
+multicast, and `teardown` and `cleanup` remove a network.
 """
 
 from testbed.emulator.network import _quick_import  # noqa: F401

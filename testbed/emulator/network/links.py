@@ -10,11 +10,12 @@ import errno
 import ipaddress
 import os
 import time
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
 from typing import Any
 
 import mininet.link
+from mininet.log import warn
 
 from testbed.emulator.kernel import namespaces, rtnetlink
 from testbed.emulator.kernel.netlink import NetlinkError, NetlinkSocket, Request
@@ -65,6 +66,9 @@ class Intf(mininet.link.Intf):
     down. `up` restores them."""
 
     setup: Sequence[Request] = ()
+    _TC_OPTIONS = frozenset({"bw", "delay", "jitter", "loss", "max_queue_size"})
+    _impair: Callable[[Intf, dict[str, Any]], None] | None = None
+    """Applies or refuses the options of a TCLink. A live network sets it."""
 
     @classmethod
     def existing(
@@ -74,6 +78,17 @@ class Intf(mininet.link.Intf):
         intf = cls(name, node, port=port, link=link, mac=mac, moveIntfFn=_stay, up=None)
         intf.setup = setup
         return intf
+
+    def config(self, *args: Any, **params: Any) -> Any:
+        """As Mininet's, which ignores the options of a TCLink without a word."""
+        options = {
+            key: params[key] for key in sorted(self._TC_OPTIONS) if params.get(key) is not None
+        }
+        if options and self._impair:
+            self._impair(self, params)
+        elif options and getattr(self.link, "made", False):
+            warn(f"{self}: {', '.join(options)} left out; make the link with cls=TCLink\n")
+        return super().config(*args, **params)
 
     def ifconfig(self, *args: str) -> str:
         """As Mininet's; `up` and `down` go over netlink."""

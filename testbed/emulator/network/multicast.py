@@ -22,7 +22,7 @@ most as many copies as multicasts that arrived at the router during that time: s
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from ipaddress import IPv4Address, IPv4Network
 from typing import Any, Protocol
@@ -68,14 +68,22 @@ class Nodes(Protocol):
 class Multicast:
     """The trees of a network that is up. They end with its namespaces."""
 
-    def __init__(self, net: Nodes, graph: Graph) -> None:
-        """Raises `TestbedError` if nftables refuses the rules."""
+    def __init__(
+        self, net: Nodes, graph: Graph, sides: Mapping[str, Mapping[str, str]] | None = None
+    ) -> None:
+        """`sides` is as for `Counters`; with it, only the routers' rules are made. Raises
+        `TestbedError` if nftables refuses the rules."""
         self._graph = graph
         self._nft: dict[str, Nft] = {}
         self._down: dict[Port, int] = {}
         """For each port, the number of copies that were due when its link went down."""
         self._withheld: dict[tuple[str, str], int] = {}
         try:
+            if sides is not None:
+                for name, own in sides.items():
+                    self._nft[name] = Nft(net.get(name).netns)
+                    self._nft[name].change(_text(graph, name, own))
+                return
             for router in graph.routers:
                 self._route(router.name, net.get(router.name).netns)
             for host in graph.hosts:
@@ -184,9 +192,9 @@ def _by_router(ports: Sequence[Port]) -> dict[str, list[Port]]:
     return found
 
 
-def _text(graph: Graph, router: str) -> str:
+def _text(graph: Graph, router: str, names: Mapping[str, str] | None = None) -> str:
     """The commands for the rules that copy and count multicasts at a router."""
-    names = devices(graph, router)
+    names = names or devices(graph, router)
     marks = multicast_reach.marks(names)
     numbers = {side: marks[device] for device, side in names.items()}
     in_tree = set(multicast_reach.sides(graph, router))

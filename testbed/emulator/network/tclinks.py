@@ -23,7 +23,7 @@ from testbed.errors import ShapingError, UsageError
 from topologies.parts.elements import GraphError
 from topologies.parts.impairments import PERFECT, Impairment, of_tclink
 
-OPTIONS = frozenset({"bw", "delay", "jitter", "loss", "max_queue_size"})
+OPTIONS = Intf._TC_OPTIONS
 """The options that make a plain link a TCLink."""
 
 _HOW = ("speedup", "use_hfsc", "use_tbf", "latency_ms", "enable_ecn", "enable_red")

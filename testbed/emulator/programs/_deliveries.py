@@ -152,7 +152,7 @@ class Runs:
         self._pages[node].write(Event.deliver, run.number, now_ns, value=float(lag_ns), **name)
         if len(had) == run.total:
             kind = "settled" if run.settles else "infected"
-            self._report({"is": kind, "run": run.number, "node": node})
+            self._report({"is": kind, "run": run.number, "node": node, "at_ns": now_ns})
 
     def note(self, node: int, name: str, value: float, now_ns: int) -> None:
         """Records a number for all current runs."""

@@ -177,4 +177,5 @@ def _has_rules(netns: int) -> bool:
     if nft.problem():
         return False
     with closing(nft.Nft(netns)) as rules:
-        return any("table" in each for each in rules.listed("tables"))
+        names = [each["table"]["name"] for each in rules.listed("tables") if "table" in each]
+    return any(name != "testbed_forwarded" for name in names)  # that table only counts

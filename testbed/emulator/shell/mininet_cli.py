@@ -9,26 +9,41 @@ from __future__ import annotations
 import os
 import readline
 import select
+import warnings
 from typing import Any
 
 from mininet.cli import CLI
 from mininet.log import error, output
 from mininet.util import quietRun
 
+from testbed.emulator.live.network import _add_instruments
+from testbed.emulator.shell._gossip_commands import GREETING, NAMES, GossipCommands
+from testbed.errors import Notice
+
 PASTE_MS = 20
 """The longest pause within a pasted text. Terminals send it in pieces of some kilobytes."""
 
 
-class Commands(CLI):  # type: ignore[misc]
+class Commands(GossipCommands, CLI):  # type: ignore[misc]
     """Asks for commands on a network, or runs those of the file `script`."""
 
     failed = False
     """Whether a command has raised an error."""
 
+    def run(self) -> None:
+        _add_instruments(self.mn)
+        self._print(GREETING)
+        super().run()
+
     def onecmd(self, line: str) -> bool:
         """Runs one command. Returns whether it was the last one."""
         try:
-            return bool(super().onecmd(line))
+            _add_instruments(self.mn)  # commands from a file come without `run`
+            if (word := self.parseline(line)[0]) in NAMES and word in self.mn:  # a node's name
+                return bool(self.default(line))
+            with warnings.catch_warnings(action="always", category=Notice):
+                warnings.showwarning = lambda message, *_, **__: error(f"*** {message}\n")
+                return bool(super().onecmd(line))
         except KeyboardInterrupt:
             self.cmdqueue.clear()
             raise
@@ -52,6 +67,30 @@ class Commands(CLI):  # type: ignore[misc]
         if self.cmdqueue and not stop:
             output(f"{self.prompt}{self.cmdqueue[0]}\n")
         return stop
+
+    def getLocals(self) -> dict[str, Any]:
+        """The names for `py` and `px`: the nodes, `net`, and the latest `gossip`."""
+        for gossip in getattr(self.mn, "_gossips", [])[-1:]:
+            self.locals["gossip"] = gossip
+        names: dict[str, Any] = super().getLocals()
+        return names
+
+    def do_py(self, line: str) -> None:
+        """Evaluate a Python expression, with the nodes, `net` and `gossip`.
+        Example: py net.forwarded()"""
+        value = eval(line, CLI.do_py.__globals__ | self.getLocals(), self.locals)
+        # Mininet's own prints no 0, and fails on a DataFrame.
+        if value is not None and (text := value if isinstance(value, str) else repr(value)):
+            output(f"{text}\n")
+
+    def do_links(self, _line: str) -> None:
+        """Report on links."""
+        for link in self.mn.links:
+            ends = (
+                intf.name if intf.name.startswith(f"{intf.node}-") else f"{intf.node}:{intf}"
+                for intf in (link.intf1, link.intf2)
+            )
+            output(f"{'<->'.join(ends)} {link.status()} \n")
 
     def do_source(self, line: str) -> None:
         """Read commands from an input file.

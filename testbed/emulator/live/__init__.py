@@ -1,0 +1,5 @@
+"""A network that a script, a test or the prompt controls while it runs.
+
+`network` has `testbed.Network`, and `gossip` the agents on it. `_session` puts the session of
+experiments on such a network, `_layout` finds its subnets, and `_monitor` records in a thread.
+"""

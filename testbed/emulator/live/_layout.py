@@ -1,0 +1,91 @@
+"""The subnets, routers and core of a running network, and the interfaces that lead to them.
+
+A network that Mininet has built is converted as for experiments. Only its shape is taken: its own
+links, routes and rules carry the packets.
+"""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from typing import Any, NamedTuple
+
+from testbed.emulator.kernel import rtnetlink
+from testbed.emulator.network import Network
+from testbed.emulator.network.links import channel_of
+from testbed.errors import UsageError
+from topologies.formats import wiring_graph
+from topologies.formats.wiring import End, Kind, Wire, Wiring, listed
+from topologies.graph import Graph
+
+
+class Layout(NamedTuple):
+    graph: Graph
+    hosts: list[Any]
+    """Mininet's hosts, by node number."""
+    addresses: list[str]
+    sides: dict[str, dict[str, str]] | None = None
+    """Where each interface of each router leads. None if the network was built from the graph."""
+
+
+def read(net: Network, hosts: list[Any], core: str) -> Layout:
+    """`hosts` are those that do not forward. Raises `UsageError` or `GraphError`."""
+    if net.graph is not None:
+        graph = net.graph
+        if changed := {host.name for host in hosts} ^ {host.name for host in graph.hosts}:
+            raise UsageError(f"{listed(sorted(changed))}: added or deleted; use a Topo for that")
+        if core:
+            graph = replace(graph, core_routers=(graph.router(core).name,))
+        members = [net[host.name] for host in graph.hosts]
+        return Layout(graph, members, [str(host.address) for host in graph.hosts])
+    nodes = [*net.hosts, *net.routers, *net.switches]
+    # A graph allows fewer names of hosts than Mininet does.
+    aliases = {f"h.{place}": host for place, host in enumerate(hosts)}
+    names = {node: node.name for node in nodes} | {host: name for name, host in aliases.items()}
+    kinds: dict[str, Kind] = {
+        name: "host" if name in aliases else "switch" if node in net.switches else "router"
+        for node, name in names.items()
+    }
+    links = dict.fromkeys(intf.link for node in nodes for intf in node.intfList() if intf.link)
+    ends = [(link.intf1.node, link.intf2.node) for link in links]
+    wires = [Wire(End(names[a]), End(names[b])) for a, b in ends if a in names and b in names]
+    graph = wiring_graph.convert(Wiring(kinds, wires), "live", core, spanning_tree=False).graph
+    members = [aliases.get(host.name) or net[host.name] for host in graph.hosts]
+    if outside := [host.name for host in hosts if host not in members]:
+        raise UsageError(
+            f"{listed(outside)}: not linked to the other hosts, or a router that does not "
+            "forward; add a link, or set net.ipv4.ip_forward=1 there"
+        )
+    routers = [net[router.name] for router in graph.routers if router.name in net]
+    sides = {router.name: _sides(net, graph, router, members) for router in routers}
+    return Layout(graph, members, [*map(_address, members)], sides)
+
+
+def _address(host: Any) -> str:
+    """Asks the kernel, because scripts also set addresses by commands."""
+    with channel_of(host) as channel:
+        addresses = rtnetlink.addresses(channel)
+    addresses.pop(rtnetlink.LOOPBACK, None)
+    own = [str(each.ip) for of_device in addresses.values() for each in of_device]
+    if not own:
+        raise UsageError(f"{host}: has no IPv4 address; give it one")
+    return str(host.IP()) if host.IP() in own else own[0]
+
+
+def _sides(net: Network, graph: Graph, router: Any, hosts: list[Any]) -> dict[str, str]:
+    sides = {node.name: host.subnet for node, host in zip(hosts, graph.hosts, strict=True)}
+    sides |= {name: link.side(router.name) for name, link in graph.adjacent(router.name).items()}
+
+    def side(intf: Any) -> str:
+        behind = [peer(intf)]
+        for node in behind:  # it grows by the neighbours of switches
+            if node.name in sides:
+                return sides[node.name]
+            if node in net.switches:
+                behind += {peer(each) for each in node.intfList() if each.link} - {*behind, router}
+        return str(intf.name)
+
+    return {intf.name: side(intf) for intf in router.intfList() if intf.link}
+
+
+def peer(intf: Any) -> Any:
+    return (intf.link.intf2 if intf.link.intf1 is intf else intf.link.intf1).node

@@ -1,0 +1,79 @@
+"""The session of experiments, on a network that is already up and outlives the session."""
+
+from __future__ import annotations
+
+import os
+from collections import defaultdict
+from contextlib import ExitStack
+from pathlib import Path
+from types import SimpleNamespace
+from typing import Any
+
+from testbed.emulator.counters._switch_ports import SwitchCounter
+from testbed.emulator.counters.program_ports import PortCounters
+from testbed.emulator.counters.routers import Counters
+from testbed.emulator.hosts._fault_rules import FaultRules
+from testbed.emulator.hosts.session import Session
+from testbed.emulator.live._layout import Layout
+from testbed.emulator.network import Bridge, Network
+from testbed.emulator.network.multicast import Multicast
+from testbed.emulator.network.nodes import netns_of
+from testbed.emulator.shaping import Shaper
+from testbed.errors import UsageError
+from testbed.experiment.orders import Order
+from testbed.records.fidelity.packet_counts import Count
+
+
+class LiveSession(Session):
+    def __init__(self, net: Network, layout: Layout, order: Order, trace: Path) -> None:
+        graph = layout.graph
+        super().__init__(graph, [order.protocol], trace, seed=order.seed, options=order.options)
+        self.net, self._layout = net, layout
+        self._names = [host.name for host in layout.hosts]
+        self._addresses = layout.addresses
+        self.arrivals_ns: defaultdict[int, dict[int, int]] = defaultdict(dict)
+        """When the multicast was delivered, by run and node."""
+        names = [*(graph.numbers if layout.sides is None else layout.sides)]
+        self._routers = [name for name in names if net[name] not in net.switches]
+        self._bridges = [name for name in names if isinstance(net[name], Bridge)]
+        self.counted = {*self._routers, *self._bridges}
+        """The routers and switches with counters. Open vSwitch has none."""
+
+    def _prepare_network(self, stack: ExitStack) -> None:
+        def netns(node: Any) -> int:
+            stack.callback(os.close, descriptor := netns_of(node))
+            return descriptor
+
+        graph, sides = self.graph, self._layout.sides
+        self._namespaces = [netns(host) for host in self._layout.hosts]
+        self.shaping = Shaper(self.net, None, [])  # the network has its own
+        self._switches: list[SwitchCounter] = []
+        nodes: Any = self.net
+        if sides is not None:
+            for name in self._bridges:
+                counter = SwitchCounter(name, netns(nodes[name]), sides[name], bool(self.program))
+                stack.callback(counter.close)
+                self._switches.append(counter)
+            sides = {name: sides[name] for name in self._routers}
+            nodes = {name: SimpleNamespace(netns=netns(nodes[name])) for name in sides}
+        if self.program is None:
+            self.counters = Counters(nodes, graph, sides=sides)
+        else:
+            self.counters = PortCounters(nodes, graph, self.program.ports, sides)
+        stack.callback(self.counters.close)
+        if self._casts and self._routers:  # switches flood multicasts by themselves
+            if len(self._routers) < len(graph.routers):
+                raise UsageError(
+                    f"{self._protocols[0]} needs IP multicast, which is not routed over a switch "
+                    'with several routers; let testbed.Network("./script.py") build the network'
+                )
+            stack.callback(Multicast(nodes, graph, sides).close)
+        if graph.near:
+            stack.callback(FaultRules(self.net, graph).close)
+
+    def _note_infection(self, report: dict[str, Any]) -> None:
+        self.arrivals_ns[report["run"]].setdefault(report["node"], report["at_ns"])
+
+    def read_counters(self) -> list[Count]:
+        counts = [count for name in self._routers for count in self.counters.read(name)]
+        return counts + [count for switch in self._switches for count in switch.read()]

@@ -1,0 +1,79 @@
+"""Checks the arguments of `start_gossip`, with the domains that experiments have."""
+
+from __future__ import annotations
+
+import random
+import warnings
+from collections.abc import Mapping
+from dataclasses import asdict, dataclass
+from typing import Any
+
+from agents.options import describe, make, option
+from testbed.errors import Notice, UsageError, suggest_names
+from testbed.experiment.orders import Order
+from testbed.experiment.programs import catalog
+from testbed.experiment.programs.description import check_commands
+from testbed.experiment.settings import MOST_PAYLOAD, Grid, RunSettings
+
+COMMON = ("round_s", "timing", "payload_bytes", "seed", "core")
+"""The settings of every protocol."""
+
+_ROUND_S = 0.2
+_ROUND_A_HOST_S = 0.001
+"""The default round grows with the network, so that two processors keep up."""
+
+
+@dataclass(frozen=True)
+class _Seed:
+    seed: int = option(0, low=0)
+
+
+def keys(protocol: str) -> list[str]:
+    return [*(info.name for info in describe(catalog.load(protocol).protocol.Options)), *COMMON]
+
+
+def order(protocol: str, nodes: int, settings: Mapping[str, Any]) -> Order:
+    """The order for every multicast, without its number and source. Values may be texts. Raises
+    `UsageError` or `OptionError`."""
+    catalog.forget_edited()
+    plugin, program = catalog.load(protocol), catalog.find(protocol)
+    for key in settings.keys() - keys(protocol):
+        raise UsageError(
+            f"{plugin.name} has no setting {key}; {suggest_names(key, keys(protocol))}"
+        )
+
+    def given(*names: str) -> dict[str, Any]:
+        return {name: settings[name] for name in names if name in settings}
+
+    defaults = {info.name: info.default for info in describe(plugin.protocol.Options)}
+    options = given(*defaults)
+    if defaults.get("retention") == "rounds" and not given("retention", "c", "k_counter"):
+        options["retention"] = "forever"
+    for key in {"fan_out", "neighbours"} & defaults.keys() - options.keys():
+        if isinstance(defaults[key], int) and defaults[key] >= nodes:
+            options[key] = nodes - 1
+            lowered = f"{key} is lowered to {nodes - 1}, because there are {nodes} hosts"
+            warnings.warn(lowered, Notice, stacklevel=4)
+    checked = make(plugin.protocol.Options, options)
+    plugin.protocol.check(checked, nodes)
+    round_s = max(_ROUND_S, _ROUND_A_HOST_S * nodes)
+    run = make(RunSettings, {"round_s": round_s, **given("round_s", "payload_bytes")})
+    round_s, source = run.planned_round_s, str(plugin.path)
+    if program is not None:
+        check_commands(program)
+        if given("round_s", "timing") or run.payload_bytes > MOST_PAYLOAD:
+            raise UsageError(
+                f"program {program.name}: has its own rounds, and payloads up to {MOST_PAYLOAD} "
+                "bytes; leave round_s, timing and payload_bytes out"
+            )
+        round_s, source = program.period_s or catalog.SECOND, program.source
+    return Order(
+        run=0,
+        seed=make(_Seed, {"seed": random.getrandbits(32), **given("seed")}).seed,
+        protocol=protocol if protocol in catalog.known() else source,
+        options=asdict(checked),
+        timing=make(Grid, given("timing")).timing,
+        round_s=round_s,
+        sources=[],
+        payload_bytes=run.payload_bytes,
+    )

@@ -1,0 +1,363 @@
+"""`testbed.Network`: a network for users' scripts, with gossip, changeable loss and counters.
+
+A graph is built in bulk, and its shaper changes the loss. A `Topo` is built by Mininet, with its
+own classes, and the cables of its links change the loss.
+"""
+
+from __future__ import annotations
+
+import os
+import random
+from collections.abc import Callable, Iterator
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import ExitStack, closing, contextmanager, suppress
+from dataclasses import replace
+from numbers import Real
+from pathlib import Path
+from socket import AF_INET, SOCK_DGRAM
+from socket import socket as Socket
+from typing import TYPE_CHECKING, Any
+
+import mininet.topo
+from mininet.nodelib import NAT
+
+from agents.options import OptionError
+from testbed.emulator.counters.forwarded import ForwardCounter
+from testbed.emulator.counters.routers import PROTOCOLS
+from testbed.emulator.kernel import namespaces
+from testbed.emulator.kernel.nft import NftError
+from testbed.emulator.live import _layout
+from testbed.emulator.network import net
+from testbed.emulator.network.nodes import netns_of
+from testbed.emulator.network.tclinks import TCLink
+from testbed.emulator.shaping import Shaper
+from testbed.emulator.shaping.backend import Backend, Port, all_ports
+from testbed.emulator.shaping.backend_choice import BACKENDS, choose_for
+from testbed.errors import LabError, ShapingError, TestbedError, UsageError, suggest_names
+from topologies import catalog
+from topologies.graph import Graph, GraphError, Impairment
+from topologies.parts.impairments import of_tclink
+from topologies.parts.parameters import fill
+
+if TYPE_CHECKING:
+    from testbed.emulator.live.gossip import Gossip
+
+_Ways = Callable[[str, str], bool]
+"""Selects directions of links by the names of their sending and receiving nodes."""
+
+
+class _Instrumented(net.Network):
+    """The methods that `Network` shares with the network of a prompt."""
+
+    _running = False
+
+    def _instrument(self) -> None:
+        self._running = True
+        self._resources = ExitStack()
+        self._gossips: list[Gossip] = []
+        self._ports: dict[tuple[str, str], Port] = {}
+        for node in self.values():
+            for intf in filter(lambda each: each.link, node.intfList()):
+                intf._impair = self._configure
+        self._counters: dict[str, ForwardCounter] = {}
+        self._count_at_new_routers()
+
+    def _count_at_new_routers(self) -> None:
+        """Scripts also let hosts forward after the start."""
+        routers = (*self.routers, *filter(_forwards, self.hosts))
+        new = [router for router in routers if router.name not in self._counters]
+        with ThreadPoolExecutor() as pool:  # each waits for the program nft
+            counters = pool.map(ForwardCounter, map(netns_of, new))
+            for router, counter in zip(new, counters, strict=True):
+                self._counters[router.name] = self._resources.enter_context(closing(counter))
+
+    def _end_hosts(self) -> list[Any]:
+        self._check_running()
+        self._count_at_new_routers()
+        return [
+            host
+            for host in self.hosts
+            if host.name not in self._counters and not isinstance(host, NAT)
+        ]
+
+    def start_gossip(self, protocol: Any = "push", **settings: Any) -> Gossip:
+        """Starts an agent on every host, on UDP port 9000. Earlier agents stop.
+
+        `protocol` is a name, the path of a file, or a class. `settings` are its options, such as
+        `fan_out`, and these:
+
+        | Setting | Default | Meaning |
+        |---|---|---|
+        | `round_s` | 0.2, and 1 ms a host above 200 hosts | the gossip period |
+        | `timing`, `payload_bytes` | "free", 64 | as in experiments |
+        | `seed` | random | for the agents' choices |
+        | `core` | the topology's | the router or switch that counts as the core |
+
+        As in the experiment `latency`, the option `retention` is "forever" in place of "rounds",
+        unless you give it, `c` or `k_counter`.
+        """
+        from testbed.emulator.live.gossip import Gossip  # it loads pandas
+
+        with _as_usage_error():
+            layout = _layout.read(self, self._end_hosts(), str(settings.get("core") or ""))
+            gossip = Gossip(self, layout, protocol, settings)
+        for earlier in self._gossips:
+            earlier.stop()
+        gossip._start()
+        self._resources.callback(gossip.stop)
+        self._gossips.append(gossip)
+        return gossip
+
+    def stop(self) -> None:
+        try:
+            if self._running:
+                self._running = False
+                self._resources.close()
+        finally:
+            super().stop()
+
+    def socket(self, host: Any, kind: int = SOCK_DGRAM) -> Socket:
+        """An IPv4 socket on a host, by default for UDP. It is closed with the network."""
+        with _inside(self[self._name(host)]):
+            return self._resources.enter_context(Socket(AF_INET, kind))
+
+    def set_loss(self, loss_ratio: float, *hosts: Any) -> None:
+        """Sets the loss (0..1) of the last link into these hosts, by default into all hosts.
+
+        It replaces the loss that this direction of the link had. Delay and rate stay.
+        """
+        ends = {*map(self._name, hosts)} or {host.name for host in self._end_hosts()}
+        self._change(lambda _, receiver: receiver in ends, loss_ratio, "these hosts")
+
+    def set_link_loss(self, loss_ratio: float, one: Any, other: Any) -> None:
+        """Sets the loss (0..1) of the link between two nodes, in both directions."""
+        ends = self._name(one), self._name(other)
+        self._change(lambda *way: {*way} == {*ends}, loss_ratio, " and ".join(ends))
+
+    def forwarded(
+        self, router: Any = None, *, protocol: str | None = None, port: int | None = None
+    ) -> int:
+        """How many IPv4 packets a router has forwarded since the start, by default the core router.
+
+        `protocol` is "udp", "tcp" or "icmp", and `port` the destination port. A packet counts even
+        if a later link loses it. Copies of IP multicasts are not counted.
+        """
+        self._check_running()
+        if protocol not in (None, *PROTOCOLS):
+            raise UsageError(f"protocol={protocol!r}: {suggest_names(str(protocol), PROTOCOLS)}")
+        if port is not None and (port not in range(65536) or protocol == "icmp"):
+            raise UsageError(f"port={port!r}: give a port of UDP or TCP, 0..65535")
+        self._count_at_new_routers()
+        known = [*self._counters]
+        if router is None:
+            cores = known if self.graph is None else [*self.graph.cores]
+            if len(cores) != 1:
+                raise UsageError(
+                    f"no single core router; name a router: {suggest_names('', known)}"
+                )
+            (router,) = cores
+        if str(router) not in known:
+            raise UsageError(f"unknown router {router}; {suggest_names(str(router), known)}")
+        return self._counters[str(router)].packets(protocol, None if port is None else int(port))
+
+    def _check_running(self) -> None:
+        if not self._running:
+            raise TestbedError("the network is not running; call start(), or use `with`")
+
+    def _name(self, node: Any) -> str:
+        """The name of a node that is given as an object or by its name."""
+        self._check_running()
+        if str(node) not in self:
+            raise UsageError(f"unknown node {node}; {suggest_names(str(node), self)}")
+        return str(node)
+
+    def _change(self, chosen: _Ways, loss_ratio: float, named: str) -> None:
+        self._check_running()
+        change = self._change_cables if self.graph is None else self._change_ports
+        with _as_usage_error():
+            if not change(chosen, _checked(loss_ratio)):
+                raise UsageError(f"{named}: there is no such link; name neighbours")
+
+    def _graph_ports(self, chosen: _Ways) -> dict[tuple[str, str], Port]:
+        assert self.graph is not None
+        return {
+            (port.router, port.way): port
+            for port in self._ports.values() or all_ports(self.graph)
+            if (chosen(port.to, port.router) if port.inward else chosen(port.router, port.to))
+        }
+
+    def _change_ports(self, chosen: _Ways, loss_ratio: float) -> bool:
+        ports = {
+            key: replace(port, impairment=replace(port.impairment, loss_ratio=loss_ratio))
+            for key, port in self._graph_ports(chosen).items()
+        }
+        if self.shaping and self._ports and self._backend.changes:  # delayed packets stay
+            self._ports |= ports
+            for key, port in ports.items():
+                self.shaping.change(*key, port.impairment)
+            self.shaping.check()
+        elif ports:
+            self._reshape(ports)
+        return bool(ports)
+
+    def _reshape(self, changed: dict[tuple[str, str], Port]) -> None:
+        """Shapes every port anew, also those that only get a loss later."""
+        ports = self._graph_ports(lambda *_: True) | changed
+        backend = choose_for([*ports.values()], BACKENDS)
+        # nftables replaces its own rules in one step.
+        if self.shaping and (backend.changes or backend.name != self.shaping.backend):
+            self.shaping.remove()
+        later = (Impairment(loss_ratio=0.5),) if backend.changes else ()
+        wanted = [replace(port, later=later) for port in ports.values()]
+        self._backend: Backend = backend
+        self._ports = ports
+        self.shaping = Shaper(self, backend, wanted, random.getrandbits(32))
+        self.shaping.apply()
+
+    def _configure(self, intf: Any, options: dict[str, Any]) -> None:
+        """`config` of a plain interface. As with a TCLink, it replaces all impairments of the
+        packets that the interface sends."""
+        way = intf.node.name, _layout.peer(intf).name
+        ports = self._graph_ports(lambda *each: each == way) if self.graph else {}
+        if not ports:
+            raise ShapingError(f"{intf}: takes no loss, delay or bw; make its link with cls=TCLink")
+        for key in options.keys() - intf._TC_OPTIONS - {"mac", "ip", "ifconfig", "up"}:
+            raise UsageError(f"{intf}: no option {key}; {suggest_names(key, intf._TC_OPTIONS)}")
+        with _as_usage_error():
+            impairment = of_tclink(options)
+        self._reshape({key: replace(port, impairment=impairment) for key, port in ports.items()})
+
+    def _change_cables(self, chosen: _Ways, loss_ratio: float) -> bool:
+        senders = [
+            sender
+            for link in self.links
+            for sender, receiver in ((link.intf1, link.intf2), (link.intf2, link.intf1))
+            if chosen(sender.node.name, receiver.node.name)
+        ]
+        for sender in senders:
+            if not (cable := getattr(sender.link, "cable", None)):
+                raise ShapingError(f"{sender.link}: cannot lose packets; make it with cls=TCLink")
+            cable.set_loss(cable.side(sender.name, sender.node), loss_ratio)
+        return bool(senders)
+
+
+class Network(_Instrumented):
+    """A Mininet network whose hosts can gossip, whose loss can change, and whose routers count.
+
+    `topology` is the name of a topology, the path of a topology file or Mininet script, a `Topo` or
+    its class, or a networkx graph. Without one, add nodes and links as in Mininet. `nodes` is the
+    number of hosts, and `loss_ratio` (0..1) the loss of every path. Further keywords are parameters
+    of the topology; beside a `Topo` instance or no topology, they are Mininet's.
+
+    `start` or a `with` statement builds it. A plain user needs a lab: `testbed.in_lab`, or the
+    pytest fixture `start_network`. Raises `UsageError` for a wrong argument.
+    """
+
+    def __init__(
+        self,
+        topology: Any = None,
+        *,
+        nodes: int | None = None,
+        loss_ratio: float = 0.0,
+        **parameters: Any,
+    ) -> None:
+        self._stopped = False
+        self._first_loss = _checked(loss_ratio)
+        if isinstance(topology, type) and issubclass(topology, mininet.topo.Topo):
+            topology, parameters = topology(**parameters), {}
+        if topology is None or isinstance(topology, mininet.topo.Topo):
+            if nodes is not None:
+                raise UsageError(f"nodes={nodes}: a Topo has its own hosts; leave nodes out")
+            parameters = {"link": TCLink, **parameters}
+        else:
+            topology = _graph(topology, nodes, self._first_loss, parameters)
+            parameters, self._first_loss = {"shaped": False}, 0.0
+        if os.geteuid() != 0:
+            raise LabError(
+                "a plain user can make a network only in a lab; run the script with sudo, call "
+                "testbed.in_lab(function), or in pytest use the fixture start_network"
+            )
+        super().__init__(topology, **parameters)
+
+    def start(self) -> None:
+        """Builds the network, applies its loss and starts the counters."""
+        if self._running:
+            return
+        try:
+            super().start()
+            self._instrument()
+            if self.graph is not None:
+                self._reshape({})
+            if self._first_loss:
+                self.set_loss(self._first_loss)
+        except BaseException:
+            self.stop()
+            raise
+
+    def stop(self) -> None:
+        """Closes the sockets, ends the hosts' processes and removes the network. It may be called
+        again."""
+        if not self._stopped:
+            self._stopped = True
+            super().stop()
+
+
+def _add_instruments(network: Any) -> None:
+    """Gives a running network the methods of `Network`. Its class may be a script's own."""
+    kind = type(network)
+    if issubclass(kind, net.Network) and not issubclass(kind, _Instrumented):
+        bases = (_Instrumented,) if kind is net.Network else (kind, _Instrumented)
+        network.__class__ = type(kind.__name__, bases, {})
+        with suppress(NftError):  # the methods raise it again; Mininet's commands need no counters
+            network._instrument()
+
+
+def _graph(topology: Any, nodes: int | None, loss_ratio: float, own: dict[str, Any]) -> Graph:
+    if isinstance(topology, os.PathLike):
+        topology = str(Path(topology).expanduser().absolute())
+    if not (isinstance(topology, str) or catalog.is_networkx(topology)):
+        kind = type(topology).__name__
+        raise UsageError(f"topology: a {kind}; give a name, a path, a Topo or a networkx graph")
+    sized = {} if nodes is None else {"hosts": nodes}
+    catalog.forget_files()
+    with _as_usage_error():
+        values = {"loss_ratio": loss_ratio, **own, **sized}
+        if isinstance(topology, str):
+            return catalog.build(topology, **values)
+        from testbed.experiment.files import networks
+
+        build = networks.of_networkx(topology)
+        return build(**fill(build, values))
+
+
+def _checked(loss_ratio: Any) -> float:
+    if isinstance(loss_ratio, bool) or not isinstance(loss_ratio, Real):
+        raise UsageError(f"loss_ratio={loss_ratio!r}: give a number, such as 0.3 for 30%")
+    with _as_usage_error():
+        return Impairment(loss_ratio=float(loss_ratio)).loss_ratio
+
+
+@contextmanager
+def _as_usage_error() -> Iterator[None]:
+    try:
+        yield
+    except (GraphError, OptionError) as error:
+        raise UsageError(str(error)) from None
+
+
+@contextmanager
+def _inside(node: Any) -> Iterator[None]:
+    netns = netns_of(node)
+    try:
+        with namespaces.in_netns(netns):
+            yield
+    finally:
+        os.close(netns)
+
+
+def _forwards(host: Any) -> bool:
+    """Whether a host is a router, as Mininet's example `LinuxRouter` makes one."""
+    if len(host.intfs) < 2:
+        return False
+    with _inside(host):
+        return Path("/proc/sys/net/ipv4/ip_forward").read_text().strip() == "1"

@@ -1,0 +1,180 @@
+"""Gossip on a network that a script or the prompt controls."""
+
+from __future__ import annotations
+
+import math
+import os
+import re
+import shutil
+import signal
+import subprocess
+import sys
+import time
+from pathlib import Path
+
+import pytest
+from mininet.topolib import TreeTopo
+
+import testbed
+from agents.protocols.push import Push
+from testbed.emulator import Topo
+from testbed.errors import Notice
+from tests.network.test_shell import SCRIPT, piped
+
+pytestmark = [pytest.mark.network, pytest.mark.filterwarnings("ignore:.* late")]
+
+ROOT = Path(__file__).parents[2]
+ROUND_S = 0.02
+
+
+def totals(gossip: testbed.Gossip) -> dict[str, int]:
+    gossip.stop()
+    return gossip.counts().groupby("name")["packets"].last().to_dict()
+
+
+class Campus(Topo):
+    """Two subnets, whose hosts take turns in their numbers."""
+
+    def build(self) -> None:
+        core = self.addRouter("r0")
+        lans = [self.addSwitch(name) for name in ("s1", "s2")]
+        for lan in lans:
+            self.addLink(core, lan)
+        for number in range(16):
+            self.addLink(self.addHost(f"h{number + 1}"), lans[number % 2])
+
+
+@pytest.mark.quiet
+@pytest.mark.parametrize(("topology", "size"), [("two_subnets", {"nodes": 16}), (Campus, {})])
+def test_the_core_has_the_load_of_theory(start_network, topology, size) -> None:
+    net, counted = start_network(topology, **size), 0
+    for protocol, crossing in ("push", 8 / 15), ("topology_aware", 1 / 8):
+        gossip = net.start_gossip(protocol, round_s=ROUND_S)
+        assert gossip.multicast("h1").wait().reached == 16
+        deviation = math.sqrt(32 * crossing * (1 - crossing) / 40)
+        assert gossip.core_load(40) == pytest.approx(32 * crossing, abs=6 * deviation)
+        counted += totals(gossip)["r0"]
+    assert counted == net.forwarded(protocol="udp")
+    assert net.start_gossip("rmtp").multicast("h2").wait().reached == 16  # by IP multicast
+
+
+def test_wait_names_the_missing_hosts_and_can_go_on(start_network) -> None:
+    net = start_network("two_subnets", nodes=6)
+    gossip = net.start_gossip("push", round_s=ROUND_S)
+    net.set_loss(1, "h3")
+    gossip.kill("h4", net["h5"])
+    gossip.kill("h4")
+    with pytest.warns(Notice, match="3 of 4 hosts .* missing: h3$"):
+        spread = gossip.multicast("h1").wait()
+    assert (spread.missing, spread.rounds) == (["h3"], math.inf)
+    net.set_loss(0)
+    assert 40 < spread.wait(30).rounds == spread.arrivals()["round"].max()
+    for call, message in [
+        (lambda: gossip.multicast("h4"), "h4 was killed"),
+        (lambda: gossip.kill("r0"), "unknown host r0"),
+        (lambda: spread.wait(-1), "timeout_s=-1"),
+        (lambda: net.start_gossip("pusj"), "did you mean"),
+        (lambda: net.start_gossip("push", fanout=3), "did you mean fan_out"),
+        (lambda: net.start_gossip("push", round_s=0), "round_s=0"),
+    ]:
+        with pytest.raises(testbed.UsageError, match=message):
+            call()
+    assert gossip.multicast().wait(30).reached == 4
+    net.stop()
+    assert not [*Path("/run").glob("testbed-*")]
+
+
+def test_switches_count_each_multicast_apart(start_network) -> None:
+    gossip = start_network(TreeTopo(2, 2)).start_gossip(
+        "centralized", mode="fire_and_forget", core="s1"
+    )
+    assert [gossip.multicast(host).wait().core_packets for host in ("h1", "h2")] == [2, 2]
+    assert totals(gossip).items() >= {"s2": 6, "s2->s1": 4, "s1->s3": 4, "s3->s1": 0}.items()
+
+
+class Broken(Push):
+    def on_round(self, k, now):
+        raise KeyError("mine")
+
+
+def test_late_and_failed_agents_are_reported(start_network) -> None:
+    net = start_network("two_subnets", nodes=4, loss_ratio=1)
+    gossip = net.start_gossip("push", round_s=ROUND_S)
+    spread = gossip.multicast()
+    for number in signal.SIGSTOP, signal.SIGCONT:
+        os.kill(gossip._monitor.session.fleet.pids[0], number)
+        time.sleep(0.2)
+    net.set_loss(0)
+    with pytest.warns(Notice, match=r"agents were up to \d{3,} ms late, limit 2 ms"):
+        assert spread.wait(30).late
+    with pytest.raises(testbed.TestbedError, match=r"the agent of h\d failed: .*KeyError"):
+        net.start_gossip(Broken).multicast().wait()
+
+
+def test_an_agent_by_hand_needs_its_subnets_behind_a_router(start_network) -> None:
+    net = start_network("two_subnets", nodes=4)
+    peers = ",".join(host.IP() for host in net.hosts)
+
+    def first_line(*words: str) -> bytes:
+        command = [sys.executable, "-m", "agents", "--node", "0", "--peers", peers, "--protocol"]
+        with net["h1"].popen([*command, *words], stderr=subprocess.STDOUT) as agent:
+            line = agent.stdout.readline()
+            agent.kill()
+        return line
+
+    assert b"needs to know the subnets" in first_line("topology_aware")
+    assert b"ready" in first_line("topology_aware", "--subnets", "2,2")
+    assert b"ready" in first_line("push")
+
+
+def test_the_prompt_gossips_and_changes_links(tmp_path: Path) -> None:
+    dialogue = {
+        "rumor": "type `gossip push` first",
+        "py net.forwarded()": "0\n",
+        "gossip centralized mode=fire_and_forget": "centralized on 4 hosts",
+        "kill h2": "3 of 4",
+        "rumor h1": r"1/1 +2/2 +3/3 .*\n.* 2 packets through the core",
+        "counters": r"r0->r2 +2 ",
+        f"plot {tmp_path}/new/a.svg": "saved",
+        "links": "r0:d-r1<->r1:up",
+        "loss 30": "0.3 or 30%",
+        "py h1.intf().config(loss=100)": "up",
+        "h1 ping -c1 -W0.2 h4": " 0 received",
+        "py h1.intf().config(delay='100ms')": "up",
+        "h1 ping -c1 h4": r"time=\d{3}",
+        "loss 100% r0 r1": "100%",
+        "h2 ping -c1 -W0.2 h4": " 0 received",
+    }
+    greeting, *answers, _ = piped("\n".join(dialogue), "two_subnets", "--nodes", "4").stdout.split(
+        "mininet> "
+    )
+    assert "gossip, rumor" in greeting
+    for pattern, answer in zip(dialogue.values(), answers, strict=True):
+        assert re.search(pattern, answer), answer
+    assert "centralized from h1" in (tmp_path / "new/a.svg").read_text()
+
+
+def test_the_prompt_of_a_mininet_script_gossips(tmp_path: Path, monkeypatch) -> None:
+    monkeypatch.setenv("TESTBED_OVS", "0")
+    (script := tmp_path / "mine.py").write_text(SCRIPT.replace("END", "net.stop()"))
+    typed = "gossip centralized mode=fire_and_forget\nrumor\npy h2.intf().config(loss=5)\n"
+    output = piped(typed, str(script)).stdout
+    assert "with 1 packet through the core" in output
+    assert "h2-eth0: takes no loss" in output
+
+
+def test_the_examples_run_under_the_python_of_the_system(testbed_lab, tmp_path: Path) -> None:
+    """As one script, with smaller sizes and shorter rounds."""
+    names = ("latency", "core_load", "loss")
+    scripts = ((ROOT / f"examples/{name}.py").read_text() for name in names)
+    text = "matplotlib.pyplot.close()\n".join(scripts).replace("round_s=0.2", "round_s=0.02")
+    text = text.replace("import pandas", "import matplotlib.pyplot, pandas")
+    (tmp_path / "small.py").write_text(re.sub(r"= \(([\d.]+), .*\), \d+", r"= (\1,), 2", text))
+    (tmp_path / "testbed.py").symlink_to(ROOT / "examples/testbed.py")
+    python = shutil.which("python3", path=os.defpath) or sys.executable
+    caller = 0 if Path("/proc/self/uid_map").read_text().split()[2] == "1" else 1000
+    sudo = os.environ | {"SUDO_UID": str(caller), "SUDO_GID": str(caller)}
+    subprocess.run([python, "small.py"], cwd=tmp_path, env=sudo, check=True)
+    owners = {path.name: path.stat().st_uid for path in (tmp_path / "results").iterdir()}
+    assert owners == {f"{name}.{kind}": caller for name in names for kind in ("png", "csv")}
+    assert not (tmp_path / "__pycache__").exists()
