@@ -25,6 +25,32 @@ SAID = {
 RATIOS = ("delivery_ratio", "reach")
 """The metrics of `SAID` that are ratios."""
 
+# Of plots that the general plot draws now.
+REFERENCE_RUNS, NUMBERS, ROOMY, HALF = 1000, 20, 5, 0.5
+GROUP, LINE = ["variant", "evidence", "nodes"], ["variant", "evidence", "nodes", "loss_ratio"]
+PREDICTED = "predicted mean (independent reference)"
+MEMBERSHIP_PANELS = {
+    "seconds_to_goodbye": "seconds until all know\nthat a member has left",
+    "seconds_to_conviction": "seconds until all know\nof a death",
+    "false_convictions": "living members taken for dead,\ntimes in a run",
+    "core_bytes_per_node": "bytes a second through the core,\nfor each member",
+}
+MISSED_UPDATES_PANELS = {
+    "residue": "nodes without the update at the end",
+    "updates": "datagrams with data, per node",
+    "traffic": "all datagrams, per node",
+}
+MOST_NODES_DIE_PANELS = {
+    "delivered": "survivors that get\na multicast",
+    "copies": "copies that reach a node,\nper multicast",
+    "last_hop": "hops of the longest path",
+}
+RADIO_SLEEP_PANELS = {
+    "reach": "nodes that a multicast reaches",
+    "seconds_to_half": "seconds until half of the nodes\nhave it (median of the runs)",
+    "awake_ratio": "time in which a node is awake",
+}
+
 
 def check_link(name: str, rate_mbit: float | None, queue_packets: int | None) -> None:
     """Refuses nothing: the simulator models every impairment."""

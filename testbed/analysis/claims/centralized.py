@@ -90,7 +90,7 @@ CLAIM = Claim(
     ),
     parts={
         LOAD: Part(
-            says="the source sent {} (N-1) copies of a multicast",
+            says="the source sent {:.3f} (N-1) copies of a multicast",
             margin=Interval(0.999, 1.001),
             reason="messages that the source sends for a multicast, over N-1. The count is "
             "exact, so the margin only allows for rounding",

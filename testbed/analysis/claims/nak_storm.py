@@ -84,6 +84,7 @@ CLAIM = Claim(
             experiments=("nak_storm",),
         ),
         RUN_SPREAD: Part(
+            says="with random delays there were {:.2f} times the requests of theory",
             summary="with random delays, about half of SRM's receivers send a NAK at once",
             margin=Interval(0.9, 1.1),
             reason="in runs: requests within one delay, over 1 + (G-1)/C2. Single losses scatter "

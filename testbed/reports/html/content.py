@@ -377,7 +377,9 @@ def _speaking(rows: Sequence[Verdict], parts: Mapping[str, RegisteredPart]) -> l
 
 
 def _fact(row: Verdict, part: RegisteredPart | None, name: str) -> str:
-    return f"{_claim_charts.origin(row).capitalize()}: {wording.explain(row, part, name)}"
+    word = wording.word(row)
+    standing = f"“{name}” {word if word == 'holds' else f'is {word}'}"
+    return f"{_claim_charts.origin(row).capitalize()}: {wording.explain(row, part, standing)}"
 
 
 def _blocked(rows: Sequence[Verdict]) -> list[str]:

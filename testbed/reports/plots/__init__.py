@@ -10,7 +10,8 @@ plot has that function, or else the points drawn. For more such tables it has `F
 functions whose keys are added to the name of the file.
 
 A plot that only shows one kind of run may name it, as in `KIND = "stream"`. It is not tried without
-such runs, which saves time. If it has `fits(tables)`, and that is false, it is drawn only by name.
+such runs, which saves time. If it has `fits(tables)`, and that is false, it is drawn only by name
+or for a validation.
 
 Plots load matplotlib, which takes half a second, so they are imported only when one is drawn.
 """

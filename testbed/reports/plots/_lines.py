@@ -14,11 +14,13 @@ import pandas as pd
 from matplotlib.axes import Axes
 from matplotlib.colors import to_rgb
 
-from testbed.reports.plots import _style
+from testbed.reports.plots import _frame, _style
 
 MOST = 6
 GAP = 0.075
 """Height of a name, as a share of the axes' height."""
+WIDEST = 30
+"""The most characters in a line of a name."""
 FEWEST = 3
 """The fewest runs for an error bar. The interval of two runs would be wider than most figures."""
 PALE = "#bdbdbd"
@@ -98,12 +100,17 @@ def draw(
             lw=2.2 if named else 1.2,
             ms=7,
             zorder=3 if named else 1,
+            label=called(*line.arm),
         )
         if named and len(line.low):
             reach = np.array([line.low, line.high])
             bars = np.nan_to_num(np.abs(reach - np.array(line.y)))
             axes.errorbar(line.x, line.y, yerr=bars, fmt="none", ecolor=colour, capsize=3, lw=1.2)
-    if names:
+    if names and lines and _style.paper_size() == "column":  # no room beside the axes
+        labels = {called(*arm) for arm in bright}
+        entries = [entry for entry in _style.labelled(axes, ()) if entry[1] in labels]
+        _frame.legend_above_axes(axes, entries)
+    elif names:
         name(axes, [line for line in lines if line.arm in bright], looks, called)
     grey = dict.fromkeys(called(*line.arm) for line in lines if line.arm not in bright)
     said = ["Hollow: simulated."] if {line.evidence for line in lines} == BOTH else []
@@ -120,15 +127,16 @@ def name(
             axes.transData.transform((line.x[-1], line.y[-1]))
         )
     ordered = sorted(ends, key=ends.__getitem__)
-    places = _style.spread_labels([ends[arm] for arm in ordered], GAP)
+    names = {arm: _style.wrap(called(*arm), WIDEST) for arm in ordered}
+    gap = GAP * (1 + 0.75 * max((text.count("\n") for text in names.values()), default=0))
+    places = _style.spread_labels([ends[arm] for arm in ordered], gap)
     for above, arm, place in zip(range(len(ends))[::-1], ordered, places, strict=True):
         axes.text(
             1.02,
-            min(place, 1 - GAP * above),  # none stands beside the title
-            called(*arm),
+            min(max(place, gap * (len(ends) - 1 - above)), 1 - gap * above),  # beside the axes
+            names[arm],
             color=[DARKER * part for part in to_rgb(looks[arm].colour)],
             transform=axes.transAxes,
             va="center",
-            fontsize=_style.TEXT,
             fontweight="bold",
         )

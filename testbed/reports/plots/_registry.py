@@ -94,7 +94,7 @@ def sketches(
         shown = [t for t in tables if t.manifest["experiment"]["name"] in own] if own else tables
         try:
             found = None
-            if _may_fit(module, shown) and (chosen or getattr(module, "fits", bool)(shown)):
+            if _may_fit(module, shown) and (chosen or own or getattr(module, "fits", bool)(shown)):
                 with _style.style_context():
                     found = module.draw(shown, view) if name == OVERVIEW else module.draw(shown)
         except Exception as error:

@@ -10,7 +10,7 @@ from __future__ import annotations
 import math
 import re
 import textwrap
-from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager, contextmanager, nullcontext
 from contextvars import ContextVar
 from functools import partial
@@ -47,9 +47,7 @@ does."""
 
 
 ROOM = 8
-"""How many entries of a legend fit inside axes that leave room for one."""
-LEGEND_LINE = 0.07
-"""Height of a line of a legend, as a share of the height of axes."""
+"""The most curves in one panel."""
 LEVEL = 0.95
 """Of the intervals of means."""
 INK, GREY = "#1a1a1a", "#5f5f5f"
@@ -377,38 +375,6 @@ def footnote(figure: Figure, text: str) -> None:
     figure.supxlabel(wrap(text, columns), x=0.012, ha="left", fontsize=8.5, color=GREY)
 
 
-def legend(
-    axes: Axes | Figure, where: Any, entries: Sequence[tuple[Any, str]], **options: Any
-) -> None:
-    """A legend of (artist, label) in the order given; beside axes that have no room for it."""
-    if isinstance(axes, Axes) and len(entries) > ROOM:
-        made, _ = _canvases.get(({}, {}))
-        own = (figure for figure, panels in made.items() if axes in panels)
-        figure = next(own, axes.get_figure(root=True))
-        assert figure is not None
-        figure.set_figwidth(1.8 * figure.get_figwidth())
-        axes, where = figure, "outside right upper"
-    axes.legend(
-        [artist for artist, _ in entries],
-        [label for _, label in entries],
-        loc=where,
-        frameon=False,
-        **options,
-    )
-
-
-def headroom(axes: Axes, entries: int) -> None:
-    """Raises the top of axes by the height of a legend, so that it hides no data.
-
-    Call it when the scale and the lower limit are set.
-    """
-    share = LEGEND_LINE * min(entries, ROOM) + 0.02
-    scale = axes.yaxis.get_transform()
-    low, high = scale.transform(np.array(axes.get_ylim()))
-    (top,) = scale.inverted().transform(np.array([low + (high - low) / (1 - share)]))
-    axes.set_ylim(top=top)
-
-
 def labelled(axes: Axes, evidence: Iterable[str]) -> list[tuple[Any, str]]:
     """The labelled things in axes, each label once. If there are hollow points, an entry explains
     them."""
@@ -485,33 +451,6 @@ def spread_labels(places: Sequence[float], gap: float) -> list[float]:
     """
     steps = gap * np.arange(len(places))
     return list(scipy.optimize.isotonic_regression(np.asarray(places) - steps).x + steps)
-
-
-def conditions(stated: Sequence[Mapping[str, Any]], but: Collection[str] = ()) -> str:
-    """The conditions that all arms share, in one line; without those `but`."""
-    first = stated[0]
-
-    def said(name: str) -> bool:
-        return (
-            name not in but and known(first[name]) and all(c[name] == first[name] for c in stated)
-        )
-
-    drawn = "with" if first["replacement"] else "without"
-    words = {
-        "evidence": f"{first['evidence']}",
-        "topology": f"{first['topology']}",
-        "timing": f"timing {first['timing']}",
-        "fan_out": f"fan-out b = {first['fan_out']}",
-        "replacement": f"targets drawn {drawn} replacement",
-        "retention": f"retention {first['retention']}",
-        "loss_ratio": f"loss {percent(float(first['loss_ratio']))}",
-    }
-    shared = {name: text for name, text in words.items() if said(name)}
-    if any(c.get("path_loss") for c in stated):
-        ends = [end for c in stated for end in c.get("path_loss") or [float(c["loss_ratio"])]]
-        losses = " to ".join(dict.fromkeys(map(percent, (min(ends), max(ends)))))
-        shared["loss_ratio"] = f"loss {losses} between hosts"
-    return ", ".join(shared.values())
 
 
 def known(value: Any) -> bool:

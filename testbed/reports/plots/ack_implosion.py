@@ -25,9 +25,15 @@ from testbed.analysis.queries import cell_conditions
 from testbed.analysis.stats import estimates
 from testbed.analysis.summaries import variant_names
 from testbed.analysis.theory import k_ary_tree
-from testbed.analysis.verdicts.assumptions import NO_FAULTS, NO_LOSS, hold
+from testbed.analysis.verdicts.assumptions import (
+    NO_DUPLICATES,
+    NO_FAULTS,
+    NO_LOSS,
+    ONE_PACKET,
+    hold,
+)
 from testbed.records.tables import RunTables
-from testbed.reports.plots import _lines, _style
+from testbed.reports.plots import _captions, _lines, _selection, _style
 
 TITLE = "what acknowledgements cost the sender"
 NEEDS = (
@@ -102,9 +108,11 @@ def _figure(
     (crosses,) = axes.plot(
         rows["nodes"], rows[predicted], "x", color=_style.INK, ms=8, mew=1.6, zorder=4
     )
-    _style.legend(axes, "upper left", [(crosses, "predicted")])
     _style.title(figure, "C15", asked.title)
     _style.footnote(figure, f"{grey} {_footnote(tables, numbers)}".strip())
+    _captions.legend(
+        figure, axes, [(crosses, "predicted")] if rows[predicted].notna().any() else []
+    )
     return figure
 
 
@@ -156,6 +164,8 @@ def _counts(run: pd.Series[Any]) -> dict[str, float]:
         children = k_ary_tree.most_children(nodes, options["k"])
         tops = range(1, children + 1)
         inner = sum(bool(k_ary_tree.below(nodes, options["k"], top)) for top in tops)
+    if not hold((NO_DUPLICATES, ONE_PACKET), [run["conditions"]]):
+        return {f"predicted_{column}": math.nan for column in COLUMNS[:2]}
     heard = {CENTRAL: nodes - 1, EACH: nodes - 1, GATHERED: children + inner}
     heard |= {NAK: children / run["messages"]}
     return {
@@ -175,7 +185,7 @@ def _runs(tables: Sequence[RunTables]) -> pd.DataFrame:
     """Healthy streams without loss and faults whose receivers answer, with `LINE`."""
     frames = []
     for one in tables:
-        runs = metrics.per_run(one).assign(evidence=one.evidence)
+        runs = _selection.with_conditions(metrics.per_run(one), one)
         cells = cell_conditions.of(one)
         lossless = [index for index, cell in cells.items() if hold((NO_FAULTS, NO_LOSS), [cell])]
         runs = runs[(runs["kind"] == "stream") & runs["cell"].isin(lossless)]
@@ -221,6 +231,5 @@ def _footnote(tables: Sequence[RunTables], numbers: pd.DataFrame) -> str:
         "In the tree each node acknowledges to the source, or the answers are gathered on the way "
         f"up. n = {_style.either(numbers['runs'])} streams a point, of "
         f"{_style.either(runs['messages'])} multicasts each; bars: {LEVEL:.0%} interval of the "
-        f"mean, from three streams on. {_style.either(runs['evidence'], 'and')}, "
-        f"{_style.either(runs['topology'])}, nothing is lost."
+        f"mean, from three streams on. {_captions.conditions(runs['conditions'])}"
     )

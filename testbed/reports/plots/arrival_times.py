@@ -14,10 +14,11 @@ import pandas as pd
 from matplotlib.figure import Figure
 from numpy.typing import NDArray
 
-from testbed.analysis.queries import _arrivals, networks
+from testbed.analysis.queries import _arrivals, cell_conditions
+from testbed.analysis.queries.cell_conditions import Conditions
 from testbed.analysis.summaries import cell_summary
 from testbed.records.tables import RunTables
-from testbed.reports.plots import _style
+from testbed.reports.plots import _captions, _selection, _style
 
 TITLE = "when the hosts have a multicast"
 NEEDS = "it needs a protocol that forwards at once, or links with a delay or a rate"
@@ -35,13 +36,18 @@ class Curve(NamedTuple):
     shares: NDArray[np.float64]
 
 
+def fits(tables: Sequence[RunTables]) -> bool:
+    """Whether each cell of the largest size gets a line."""
+    return _selection.count_largest(tables) <= _style.ROOM
+
+
 def draw(tables: Sequence[RunTables]) -> Figure | None:
-    every = _curves(tables[0])
+    every, cells = _named_curves(tables)
     if not every:
         return None
     curves = every[: _style.ROOM]
     figure, axes = _style.canvas()
-    entries = []
+    entries, dots = [], ""
     for place, curve in enumerate(curves):
         look, points = _style.nth_style(place), _points(curve)
         (line,) = axes.plot(curve.ms, points["share"], look.line, color=look.colour, lw=2)
@@ -50,29 +56,30 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
         p95_s = curve.row["seconds_to_p95"]["mean"]
         if p95_s is not None and not _away(curve.row):
             axes.plot(1e3 * p95_s, 0.95, look.marker, color=look.colour, ms=7, zorder=3)
+            dots = " Dots: the mean time until 95% have it."
         when = "not reached in every run" if p95_s is None else f"after {1e3 * p95_s:,.0f} ms"
         whose = " of the others" if _away(curve.row) else ""
         gone = f"{_away(curve.row):.3g} dead or cut off, " if whose else ""
-        entries.append((line, _style.wrap(f"{curve.name}: {gone}95%{whose} {when}", 60)))
+        entries.append((line, f"{curve.name}: {gone}95%{whose} {when}"))
     axes.axhline(0.95, color=_style.GREY, lw=0.8, ls=":")
-    axes.set(xlim=(0, curves[0].ms[-1]), ylim=(0, 1), yticks=np.linspace(0, 1, 5))
+    axes.set(
+        xlim=(0, max(curve.ms[-1] for curve in curves)), ylim=(0, 1.02), yticks=np.linspace(0, 1, 5)
+    )
     axes.set(xlabel="time since the multicast was sent (ms)", ylabel="hosts that have it")
     axes.yaxis.set_major_formatter(_style.percents())
-    lines = sum(label.count("\n") + 1 for _, label in entries)
-    _style.headroom(axes, lines)
-    _style.legend(axes, "upper left", entries)
-    _style.title(figure, "", f"{TITLE}: {curves[0].row['nodes']:,} hosts, {tables[0].evidence}")
+    _style.title(figure, "", TITLE)
     runs = _style.means((len(curve.shares) for curve in curves), _style.LEVEL)
     more = _style.left_out(len(every) - len(curves))
     _style.footnote(
-        figure, f"{runs}. Dots: the mean time until 95% have it.{_absent(curves)}{more}"
+        figure, f"{runs}.{dots}{_absent(curves)} {_captions.conditions(cells[: len(curves)])}{more}"
     )
+    _captions.legend(figure, axes, entries)
     return figure
 
 
 def table(tables: Sequence[RunTables]) -> pd.DataFrame:
     """Columns protocol, ms, share, share_low, share_high."""
-    return pd.concat(map(_points, _curves(tables[0])), ignore_index=True)
+    return pd.concat(map(_points, _named_curves(tables)[0]), ignore_index=True)
 
 
 def _away(row: Mapping[str, Any]) -> float:
@@ -89,6 +96,17 @@ def _points(curve: Curve) -> pd.DataFrame:
     means = (_style.with_interval("share", _style.estimate(each)) for each in curve.shares.T)
     shares = pd.DataFrame(means).clip(0, 1)
     return pd.DataFrame({"protocol": curve.name, "ms": curve.ms, **shares})
+
+
+def _named_curves(tables: Sequence[RunTables]) -> tuple[list[Curve], list[Conditions]]:
+    """The curves of all directories with their conditions, and with names that tell them apart."""
+    pairs = [(c, cell_conditions.of(one)[c.row["cell"]]) for one in tables for c in _curves(one)]
+    curves = []
+    for curve, cell in pairs:
+        alike = [each for other, each in pairs if other.name == curve.name]
+        more = [f"{key} = {cell.settings.get(key)}" for key in cell_conditions.differences(alike)]
+        curves.append(curve._replace(name=", ".join([curve.name, *more])))
+    return curves, [cell for _, cell in pairs]
 
 
 def _curves(tables: RunTables) -> list[Curve]:
@@ -125,6 +143,6 @@ def _curves(tables: RunTables) -> list[Curve]:
 
 def _is_slow(tables: RunTables, index: int) -> bool:
     """Whether a link of the cell's network has a delay or a rate."""
-    cells = tables.manifest["experiment"].get("cells", ())
-    graphs = [networks.graph(cell) for cell in cells if cell["index"] == index]
-    return any(way.delay_ms or way.rate_mbit for graph in graphs for way in graph.impairments())
+    return any(
+        way.delay_ms or way.rate_mbit for way in cell_conditions.of(tables)[index].impairments
+    )

@@ -18,7 +18,7 @@ from testbed.analysis.queries.membership import Belief
 from testbed.analysis.verdicts import proportions
 from testbed.analysis.verdicts.selection import Arm
 from testbed.records.tables import RunTables
-from testbed.reports.plots import _style
+from testbed.reports.plots import _captions, _selection, _style
 
 TITLE = "who is taken for dead, and who really is out of reach"
 NEEDS = "it needs runs whose nodes say whom they take for dead: the experiment membership"
@@ -33,41 +33,46 @@ none."""
 
 
 def draw(tables: Sequence[RunTables]) -> Figure | None:
-    if not any(_tell(metrics.per_run(each)) for each in tables):
+    if not any(len(_eventful(metrics.per_run(each))) for each in tables):
         return None
-    names = sorted({str(name) for each in tables for name in each.runs["protocol"].unique()})
-    arms = [arm for name in names for arm in proportions.arms(tables, name) if _tell(arm.healthy)]
+    names = _selection.protocols(tables)
+    arms = [
+        arm
+        for name in names
+        for arm in proportions.arms(tables, name)
+        if len(_eventful(arm.healthy))
+    ]
     if not arms:
         return None
     shown = arms[:MOST]
     figure, panels = _style.canvas(
         rows=len(shown), width=9.6, height=1.3 + 3.2 * len(shown), shared=False
     )
+    colours: set[str] = set()
     for axes, arm, name in zip(np.atleast_1d(panels), shown, _style.names(shown), strict=True):
-        _draw(axes, tables, arm, name)
-    entries = [
-        (Patch(color=TRUE), "out of reach"),
-        (Patch(color=BELIEVED), "taken for dead"),
-    ]
-    _style.legend(figure, "outside right upper", entries)
+        colours |= _draw(axes, tables, arm, name)
+    meanings = {TRUE: "out of reach", BELIEVED: "taken for dead"}
+    entries = [(Patch(color=each), text) for each, text in meanings.items() if each in colours]
     _style.title(figure, "membership", TITLE)
     _style.footnote(
         figure,
-        "One run each. The darker, the more of the other hosts: pale is one of them, dark is all. "
-        f"In each run: {_style.either(str(arm.conditions['faults']) for arm in shown)}."
-        + _style.left_out(len(arms) - len(shown)),
+        "Each panel has the first run in which a host was out of reach or taken for dead. "
+        "The darker, the more of the other hosts: pale is one of them, dark is all. "
+        f"{_captions.conditions(shown)}" + _style.left_out(len(arms) - len(shown)),
     )
+    _captions.legend(figure, panels, entries)
     return figure
 
 
-def _tell(runs: pd.DataFrame) -> bool:
-    """Whether a run has something to show: a host that was out of reach, or taken for dead."""
-    return bool((runs["noticed"].notna() | (runs["false_convictions"] > 0)).any())
+def _eventful(runs: pd.DataFrame) -> pd.DataFrame:
+    """The runs with a host that was out of reach, or taken for dead."""
+    return runs[runs["noticed"].notna() | (runs["false_convictions"] > 0)]
 
 
-def _draw(axes: Axes, tables: Sequence[RunTables], arm: Arm, name: str) -> None:
-    """Draws a run of the smallest size: a row for each host, with the truth above the belief."""
-    row = arm.healthy.sort_values(["nodes", "run"]).iloc[0]
+def _draw(axes: Axes, tables: Sequence[RunTables], arm: Arm, name: str) -> set[str]:
+    """Draws a run of the smallest size: a row for each host, with the truth above the belief.
+    Returns the colours that it has used."""
+    row = _eventful(arm.healthy).sort_values(["nodes", "run"]).iloc[0]
     mine, run, nodes = tables[row["directory"]], int(row["run"]), int(row["nodes"])
     truth, belief = membership.absences(mine, run), membership.beliefs(mine, run)
     hosts = list(range(nodes))
@@ -83,7 +88,8 @@ def _draw(axes: Axes, tables: Sequence[RunTables], arm: Arm, name: str) -> None:
     axes.set_ylim(0.4 - len(hosts), 0.6)
     axes.set_xlim(0, (row["stop_ns"] - row["start_ns"]) / 1e9)
     axes.set_xlabel("seconds since the first multicast")
-    axes.set_title(f"{name}, N = {nodes}: {_told(row.to_dict())}", loc="left")
+    axes.set_title(_style.wrap(f"{name}, N = {nodes}: {_told(row.to_dict())}", 95), loc="left")
+    return {colour for colour, strips in ((TRUE, truth), (BELIEVED, belief)) if strips}
 
 
 def _strips(said: Iterable[Belief]) -> dict[int, list[tuple[float, float, int]]]:
@@ -114,10 +120,8 @@ def _told(row: Mapping[Any, Any]) -> str:
     return ", ".join(words[name].format(known[name]) for name in words if np.isfinite(known[name]))
 
 
-def table(tables: Sequence[RunTables]) -> Any:
+def table(tables: Sequence[RunTables]) -> pd.DataFrame:
     """The metrics of each run that say how the group fared."""
-    import pandas as pd
-
     columns = ["protocol", "nodes", "loss_ratio", "run", "noticed", "seconds_to_last_notice"]
     columns += ["seconds_to_return", "false_convictions", "delivery_while_up"]
     return pd.concat([metrics.per_run(each)[columns] for each in tables], ignore_index=True)

@@ -8,7 +8,7 @@ lower priorities take from higher ones. Each variant of a policy has its own lin
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Sequence
 from typing import Any
 
 import numpy as np
@@ -23,7 +23,7 @@ from testbed.analysis.queries import streams
 from testbed.analysis.summaries import variant_names
 from testbed.analysis.theory.even_copies import even_copies
 from testbed.records.tables import RunTables
-from testbed.reports.plots import _lines, _style
+from testbed.reports.plots import _captions, _lines, _selection, _style
 
 KIND = "stream"
 TITLE = "How much arrives when packets cannot carry everything?"
@@ -115,13 +115,13 @@ def _runs(tables: RunTables) -> pd.DataFrame:
     streamed = streams.streams(tables)
     if not (streamed["protocol"] == PROTOCOL).any():
         return pd.DataFrame(columns=[*ARM, "cell"])
-    runs = metrics.per_run(tables)
+    runs = _selection.with_conditions(metrics.per_run(tables), tables)
     runs = runs[(runs["protocol"] == PROTOCOL) & ~runs["voided"].astype(bool)]
     runs = runs[(runs["kind"] == "stream") & (runs["faults"] == "") & (runs["interval_s"] > 0)]
     runs = runs.set_index("run", drop=False)
     if runs.empty:
         return pd.DataFrame(columns=[*ARM, "cell"])
-    options = pd.DataFrame([_options(tables, cell) for cell in runs["cell"]], index=runs.index)
+    options = pd.DataFrame([cell.options for cell in runs["conditions"]], index=runs.index)
     rate = _senders(runs) / runs["interval_s"].astype(float)
     packets_s = options["packet_limit"] * options["fan_out"] / runs["round_s"]
     found = runs.assign(
@@ -129,7 +129,6 @@ def _runs(tables: RunTables) -> pd.DataFrame:
         **{name: options[name] for name in STATED},
         senders=_senders(runs),
         load=(rate / packets_s).round(3),
-        evidence=tables.evidence,
         delivered=runs["delivery_ratio"],
         delay_s=runs["t_ave"] * runs["round_s"],
         inversions_share=runs["priority_inversions"] / options["packet_limit"],
@@ -138,12 +137,6 @@ def _runs(tables: RunTables) -> pd.DataFrame:
     for name, level in (("top_priority", levels - 1), ("bottom_priority", levels * 0)):
         found[name] = _delivered(tables, levels, level)
     return found[found["load"] > 0]
-
-
-def _options(tables: RunTables, cell: int) -> Mapping[str, Any]:
-    cells = tables.manifest["experiment"]["cells"]
-    options: Mapping[str, Any] = next(each for each in cells if each["index"] == cell)["options"]
-    return options
 
 
 def _senders(runs: pd.DataFrame) -> pd.Series[float]:
@@ -176,7 +169,7 @@ def _load_axis(axes: Axes, loads: Sequence[float]) -> None:
         FuncFormatter(lambda load, _: f"{load:.2f}".rstrip("0").rstrip("."))
     )
     axes.axvline(1.0, color=_style.GREY, lw=0.8)
-    axes.tick_params("x", labelsize=9.5)
+    axes.tick_params("x", labelsize="small")
     axes.set_xlabel("load: rate P / (B b), logarithmic")
 
 
@@ -187,8 +180,7 @@ def _footnote(runs: pd.DataFrame, numbers: pd.DataFrame) -> str:
     limits = [f"{limit:g}" for limit in sorted(set(numbers["packet_limit"]))]
     return (
         f"n = {_style.either(numbers['runs'])} streams a point. "
-        f"{_style.either(numbers['evidence'], 'and')}, {said('topology')}, N = "
-        f"{said('nodes')}, timing {said('timing')}, loss {said('loss_ratio', '.0%')}; "
+        f"{_captions.conditions(runs['conditions'], ('fan_out', 'retention'))} "
         f"{said('senders', 'g')} sources with a multicast every {said('interval_s', 'g')} s each, "
         f"of {said('priority_levels')} priorities in turn; period P = {said('round_s', 'g')} s, "
         f"b = {said('fan_out')}, B = {', '.join(limits)} rumors a packet, retention "

@@ -14,11 +14,12 @@ from matplotlib.axes import Axes
 from matplotlib.figure import Figure
 from matplotlib.ticker import FuncFormatter, LogLocator, NullLocator
 
+from testbed.analysis.queries import cell_conditions
 from testbed.analysis.summaries import cell_summary, figures, varied
 from testbed.analysis.summaries.figures import Mean, Row
 from testbed.records.tables import RunTables
 from testbed.reports import plots
-from testbed.reports.plots import _style
+from testbed.reports.plots import _captions, _style
 
 TITLE = "Which one to choose"
 NEEDS = "it needs three protocols that reach everybody under the same conditions"
@@ -73,11 +74,12 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
     axes[0].set_ylabel(f"{said.time.plural} until the last host has it")
     where = f"{ways[0].row['nodes']:,} hosts {cells.loss}".strip()
     _style.title(figure, "", f"{TITLE} of {len(ways)}? Best is down and left. {where}")
+    grey = f"Grey: another one is at least as good in time, {said.cost.plural} and reach. "
+    drawn = [cell_conditions.of(tables[0])[way.row["cell"]] for way in ways]
     runs = {way.time.runs for way in ways}
     _style.footnote(
         figure,
-        f"Grey: another one is at least as good in time, {said.cost.plural} and share that "
-        f"arrives. {_style.means(runs)}.",
+        f"{grey * (len(best) < len(ways))}{_style.means(runs)}. {_captions.conditions(drawn)}",
     )
     return figure
 
@@ -122,7 +124,12 @@ def _draw(axes: Axes, best: Sequence[_Way], ways: Sequence[_Way], costs: Sequenc
             line: Any = {"color": _style.GREY, "lw": 0.6, "transform": axes.transAxes}
             axes.plot((x, left), (y, height), **line)
         weight = "bold" if chosen else "normal"
-        style: Any = {"color": colour, "fontsize": size, "fontweight": weight, "va": "center"}
+        style: Any = {
+            "color": colour,
+            "fontsize": "medium" if chosen else "small",
+            "fontweight": weight,
+            "va": "center",
+        }
         axes.text(left, height, name, transform=axes.transAxes, **style)
 
 

@@ -1,11 +1,14 @@
 """Core packets per round against N: O(N) under uniform choice, O(1) under topology-aware choice.
 
-Both axes are logarithmic, so a power law is a straight line with its exponent as the slope.
+Both axes are logarithmic, so a power law is a straight line with its exponent as the slope. If the
+size does not vary, or the lines would be too many, the general plot draws the load.
 """
 
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
+from itertools import compress
+from statistics import fmean
 from typing import Any
 
 import numpy as np
@@ -14,11 +17,13 @@ from matplotlib.figure import Figure
 from matplotlib.ticker import FuncFormatter, NullLocator
 
 from testbed.analysis.stats import estimates
+from testbed.analysis.summaries.figures import LOAD
 from testbed.analysis.theory.topology_aware_crossings import topology_aware_crossings
 from testbed.analysis.theory.uniform_crossings import uniform_crossings, uniform_exponent
+from testbed.analysis.verdicts import assumptions as assume
 from testbed.analysis.verdicts.selection import Arm, saturated
 from testbed.records.tables import RunTables
-from testbed.reports.plots import _assumptions, _style
+from testbed.reports.plots import _captions, _general, _selection, _style
 
 TITLE = "packets through the core router per round"
 NEEDS = (
@@ -27,25 +32,25 @@ NEEDS = (
 CLAIMS = ("C11", "C12")
 LEVEL = _style.LEVEL
 NAMED = 4
-"""The footnote lists the rounds of at most so many arms separately."""
-_UNFIT = (
-    "Predictions are drawn only for two equal subnets without lossy links or faults, and for one "
-    "packet a message that is neither queued nor duplicated. "
-)
+"""The most arms, each with two entries in the legend."""
 
 
 def draw(tables: Sequence[RunTables]) -> Figure | None:
-    protocols = sorted({str(p) for t in tables for p in t.runs["protocol"].unique()})
+    protocols = _selection.protocols(tables)
     arms = [arm for p in protocols for arm in saturated(tables, p)]
-    arms = [arm for arm in arms if arm.rows["core_packets"].notna().all()]
+    arms = [arm for arm in arms if arm.rows["core_packets"].notna().all() and len(arm.healthy)]
     if not arms:
         return None
+    if len(arms) > NAMED or any(len(arm.sizes) < 2 for arm in arms):
+        cells = _selection.cells(tables, lambda cell: cell.run.kind == "saturated")
+        view = _general.View(y=_selection.measured(cells, [LOAD]))
+        return _general.draw(cells, view) if view.y else None
     figure, axes = _style.canvas()
     entries, names = [], _style.names(arms)
     looks = _style.variant_styles(
         [(arm.protocol, name) for arm, name in zip(arms, names, strict=True)]
     )
-    fitting = [_assumptions.fits_core_formulas(tables, arm) for arm in arms]
+    fitting = [arm.meets(*assume.KNOWN_CORE_LOAD) for arm in arms]
     for arm, name, fits in zip(arms, names, fitting, strict=True):
         entries += _draw_arm(axes, arm, name, looks[arm.protocol, name], fits)
     _style.size_axis(axes, sorted({n for arm in arms for n in arm.sizes}))
@@ -53,21 +58,23 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
     axes.yaxis.set_minor_locator(NullLocator())
     axes.yaxis.set_major_formatter(FuncFormatter(lambda y, _: f"{y:g}"))
     axes.set_ylim(bottom=axes.get_ylim()[0] / 2)
-    _style.headroom(axes, len(entries))
-    axes.set_ylabel("core packets per round and multicast\n(both directions, logarithmic)")
-    _style.legend(axes, "upper left", entries)
+    axes.set_ylabel("core packets a round and multicast\n(both directions, logarithmic)")
     title = TITLE if all(fitting) else "packets through the core per round"
-    _style.title(figure, ", ".join(CLAIMS) if any(fitting) else "", title)
-    rounds = [f"{_rounds(arm):,.0f}" for arm in arms]
-    counts = [f"{name} {n}" for name, n in zip(names, rounds, strict=True)]
-    said = ", ".join(counts) if len(counts) <= NAMED else _style.either(rounds)
+    _style.title(
+        figure,
+        _captions.claims(compress(arms, fitting), {"push": "C11", "topology_aware": "C12"}),
+        title,
+    )
+    counts = ", ".join(f"{name} {_rounds(arm):,.0f}" for name, arm in zip(names, arms, strict=True))
+    unmet = assume.unmet(assume.KNOWN_CORE_LOAD, (cell for arm in arms for cell in arm.cells))
     _style.footnote(
         figure,
-        f"Every node spreads. n = rounds of a multicast, all sizes together: {said}. "
+        f"Every node spreads. n = rounds of a multicast, all sizes together: {counts}. "
         f"Bars and brackets: {LEVEL:.0%} intervals, the bars often inside the marker. "
-        f"{'' if all(fitting) else _UNFIT}"
-        f"Conditions: {_style.conditions(_assumptions.stated(tables, arms))}.",
+        f"{unmet and f'Theory {unmet}. '}"
+        f"{_captions.conditions(arms)}",
     )
+    _captions.legend(figure, axes, entries)
     return figure
 
 
@@ -105,12 +112,17 @@ def _formula(arm: Arm) -> list[tuple[str, Callable[[float], float]]]:
     if not _style.known(arm.conditions["fan_out"]):
         return []
     fan_out = int(arm.conditions["fan_out"])
+    arrives = {round(fmean(cell.reaching_core), 9) for cell in arm.cells}
+    share = arrives.pop()
+    if arrives:  # it depends on the size
+        return []
+    lost = f", less {_style.percent(1 - share)} lost before the core" * (share < 1)
     if arm.protocol == "push":
         name = f"predicted: b N² / 2(N-1) with b = {fan_out}"
         if len(arm.sizes) > 1:
             name += f", a = {uniform_exponent(arm.sizes):.3f}"
-        return [(name, lambda n: uniform_crossings((n / 2, n / 2), fan_out))]
+        return [(name + lost, lambda n: share * uniform_crossings((n / 2, n / 2), fan_out))]
     if arm.protocol == "topology_aware":
         load = topology_aware_crossings((1, 1), fan_out)
-        return [(f"predicted: 2b = {load:g}, a = 0", lambda n: load)]
+        return [(f"predicted: 2b = {load:g}, a = 0{lost}", lambda n: share * load)]
     return []

@@ -5,8 +5,7 @@ One panel for each length of the outage in which these nodes missed the deletion
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
-from typing import Any
+from collections.abc import Sequence
 
 import numpy as np
 from matplotlib.axes import Axes
@@ -14,13 +13,14 @@ from matplotlib.figure import Figure
 
 from testbed.analysis.claims.clearinghouse import PROTOCOL
 from testbed.analysis.queries import replica_agreement
+from testbed.analysis.queries.cell_conditions import Conditions
 from testbed.analysis.verdicts import proportions
 from testbed.analysis.verdicts.selection import Arm
 from testbed.records.tables import RunTables
-from testbed.reports.plots import _lines, _style
+from testbed.reports.plots import _captions, _lines, _selection, _style
 from testbed.reports.plots._lines import Line
 
-TITLE = "a deleted item comes back if nothing remembers the deletion"
+TITLE = "replicas that have an item which was deleted during an outage"
 NEEDS = "it needs runs of clearinghouse in which nodes are cut off: the experiment deleted_item"
 CLAIMS = ("clearinghouse",)
 WORDS = {
@@ -33,10 +33,10 @@ OUTAGE = "#dddddd"
 
 def draw(tables: Sequence[RunTables]) -> Figure | None:
     columns: dict[float, list[Arm]] = {}
-    for arm in proportions.arms(tables, PROTOCOL):
-        cell = proportions.cell_of(tables, arm)
-        if _shown(arm, cell):
-            columns.setdefault(cell["faults"][0]["for_s"], []).append(arm)
+    parted = [arm for arm in proportions.arms(tables, PROTOCOL) if _shown(arm.cells[0])]
+    every, left_out = _selection.comparable(parted, ["certificates", "partition for_s"])
+    for arm in every:
+        columns.setdefault(arm.faults[0].for_s or 0, []).append(arm)
     if not columns:
         return None
     figure, axes = _style.canvas(len(columns), width=2.4 + 4.0 * len(columns), height=4.4)
@@ -46,34 +46,26 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
         panel.set_title(f"cut off for {for_s:g} s")
     panels[0].set_ylabel("replicas that have the item")
     _style.title(figure, "clearinghouse", TITLE)
-    every = [arm for arms in columns.values() for arm in arms]
-    cell = proportions.cell_of(tables, every[0])
-    counts = _style.means(len(arm.healthy) for arm in every)
-    evidence = _style.either((arm.conditions["evidence"] for arm in every), "and")
     _style.footnote(
         figure,
-        f"{counts}. Dotted: the item is deleted. Grey: "
-        f"{cell['faults'][0]['sets'][0]} nodes are cut off. {evidence}, N = {cell['nodes']}, "
-        f"a round of {cell['run']['round_s']:g} s.",
+        f"{_style.means(len(arm.healthy) for arm in every)}. Dotted: the last update. Grey: "
+        f"the outage. {_captions.conditions(every)}{_style.left_out(left_out)}",
     )
     return figure
 
 
-def _shown(arm: Arm, cell: Mapping[str, Any]) -> bool:
-    deletes = "delete" in cell["run"].get("payloads", "")
-    return bool(deletes and len(cell["faults"]) == 1 and cell["faults"][0]["for_s"]) and bool(
-        len(arm.healthy)
-    )
+def _shown(cell: Conditions) -> bool:
+    timed = [fault for fault in cell.faults if fault.for_s and fault.at_s is not None]
+    return "delete" in cell.run.payloads and len(timed) == len(cell.faults) == 1
 
 
 def _draw_panel(
     tables: Sequence[RunTables], panel: Axes, arms: Sequence[Arm], *, names: bool
 ) -> None:
     lines, words = [], {}
-    cell = proportions.cell_of(tables, arms[0])
-    run, fault = cell["run"], cell["faults"][0]
-    deleted_s = (run["messages"] - 1) * run["interval_s"]
-    times_s = np.linspace(0, deleted_s + run["horizon_rounds"] * run["round_s"], 400)
+    run, fault = arms[0].cells[0].run, arms[0].faults[0]
+    deleted_s, cut_s = run.sending_s(), fault.at_s or 0
+    times_s = np.linspace(0, deleted_s + run.horizon_rounds * run.planned_round_s, 400)
     for arm in sorted(arms, key=lambda arm: [*WORDS].index(arm.options["certificates"])):
         name = arm.options["certificates"], ""
         words[name] = WORDS[name[0]].format(**arm.options)
@@ -83,7 +75,7 @@ def _draw_panel(
     panel.set_xlim(0, times_s[-1])
     looks = {(kind, ""): _style.nth_style(place) for place, kind in enumerate(WORDS)}
     _lines.draw(panel, lines, looks, lambda *name: words[name], markers=False, names=names)
-    panel.axvspan(fault["at_s"], fault["at_s"] + fault["for_s"], color=OUTAGE, zorder=0)
+    panel.axvspan(cut_s, cut_s + (fault.for_s or 0), color=OUTAGE, zorder=0)
     panel.axvline(deleted_s, color=_style.GREY, ls=":")
     panel.set_xlabel("seconds")
     panel.yaxis.set_major_formatter(_style.percents())

@@ -18,10 +18,11 @@ from numpy.typing import NDArray
 
 from testbed.analysis.queries import program_runs
 from testbed.analysis.stats import estimates, growth_fit
+from testbed.analysis.verdicts import assumptions as assume
 from testbed.analysis.verdicts import rules, user_protocols
 from testbed.analysis.verdicts.selection import Arm, dissemination
 from testbed.records.tables import RunTables
-from testbed.reports.plots import _assumptions, _lines, _style
+from testbed.reports.plots import _captions, _general, _lines, _selection, _style
 
 TITLE = "rounds until the last node has the multicast"
 NEEDS = "it needs disseminations at three sizes, such as the experiment latency"
@@ -33,7 +34,7 @@ FORMULAS = 2
 
 
 def draw(tables: Sequence[RunTables]) -> Figure | None:
-    protocols = sorted({str(p) for t in tables for p in t.runs["protocol"].unique()})
+    protocols = _selection.protocols(tables)
     brought = {name for t in tables for name in program_runs.programs(t)}
     brought.update(user_protocols.protocols(tables))
     arms = [
@@ -46,34 +47,36 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
     ]
     if not arms:
         return None
+    if len(arms) > _lines.MOST:
+        drawn = {cell for arm in arms for cell in arm.cells}
+        view = _general.View(x="nodes", y=("rounds_to_all",))
+        return _general.draw(_selection.cells(tables, drawn.__contains__), view)
     figure, axes = _style.canvas()
     entries: list[tuple[Any, str]] = []
     names = _style.differences(arms)
     looks = _style.variant_styles(
         [(arm.protocol, name) for arm, name in zip(arms, names, strict=True)]
     )
+    if len({arm.protocol for arm in arms}) < len(arms):  # only colour tells their dots apart
+        looks = {key: _style.nth_style(place) for place, key in enumerate(looks)}
     for arm, name in zip(arms, names, strict=True):
         called = _style.protocol_label(arm.protocol, name)
-        entries += _draw_arm(axes, arm, called, looks[arm.protocol, name])
-    several = len(arms) > FORMULAS  # too many for a legend: names stand where the lines end
-    if several:
-        entries = []
-    modelled = [arm for arm in arms if _assumptions.fits_reference(tables, arm)]
+        own = _draw_arm(axes, arm, called, looks[arm.protocol, name])
+        entries += own if len(arms) <= FORMULAS else own[:1]
+    modelled = [arm for arm in arms if rules.has_reference(arm)]
     if predicted := [line for arm in modelled for line in _draw_reference(axes, arm)]:
         entries.append((predicted[0], "predicted mean (independent reference)"))
     _style.size_axis(axes, sorted({n for arm in arms for n in arm.sizes}))
     axes.set_ylim(bottom=0)
-    _style.headroom(axes, len(entries))
-    if several:
-        _lines.name(axes, _means(arms, names), looks, _style.protocol_label)
     axes.set_ylabel(_style.with_unit("time to the last node", "rounds_to_all"))
-    _style.legend(axes, "upper left", entries)
-    _style.title(figure, ", ".join(CLAIMS), TITLE)
-    _style.footnote(figure, _note(tables, arms))
+    calm = [arm for arm in arms if arm.meets(assume.NO_FAULTS)]
+    _style.title(figure, _captions.claims(calm, {"push": "C1", "topology_aware": "C12"}), TITLE)
+    _style.footnote(figure, _note(arms))
+    _captions.legend(figure, axes, entries)
     return figure
 
 
-def _note(tables: Sequence[RunTables], arms: Sequence[Arm]) -> str:
+def _note(arms: Sequence[Arm]) -> str:
     times = [arm.values("rounds_to_all", n) for arm in arms for n in arm.sizes]
     span = _style.span(map(len, times))
     unreached = sum(int(np.isinf(t).sum()) for t in times)
@@ -82,20 +85,10 @@ def _note(tables: Sequence[RunTables], arms: Sequence[Arm]) -> str:
         "their lines no fit."
     ) * bool(unreached)
     return (
-        f"Dots: runs, n = {span} a size. Bars: {LEVEL:.0%} interval of the mean.{never} "
-        f"Conditions: {_style.conditions(_assumptions.stated(tables, arms))}."
+        f"Dots: runs, n = {span} a size. Bars: {LEVEL:.0%} interval of the mean."
+        f"{' Coloured lines: fits of a + b ln N.' * (len(arms) > FORMULAS)}{never} "
+        f"{_captions.conditions(arms)}"
     )
-
-
-def _means(arms: Sequence[Arm], names: Sequence[str]) -> list[_lines.Line]:
-    """The mean of each size, for those arms that have one."""
-    found = []
-    for arm, name in zip(arms, names, strict=True):
-        means = {nodes: mean.value for nodes, mean in _complete_means(arm).items()}
-        if means:
-            evidence = str(arm.conditions["evidence"])
-            found.append(_lines.Line((arm.protocol, name), evidence, [*means], [*means.values()]))
-    return found
 
 
 def _draw_arm(axes: Axes, arm: Arm, name: str, look: _style.SeriesStyle) -> list[tuple[Any, str]]:
@@ -105,9 +98,11 @@ def _draw_arm(axes: Axes, arm: Arm, name: str, look: _style.SeriesStyle) -> list
     for nodes in arm.sizes:
         times = _finite(arm, nodes)
         jitter = nodes * aside**2 * np.exp(rng.uniform(-0.03, 0.03, len(times)))
-        axes.plot(jitter, times, ".", color=look.colour, alpha=0.25, markersize=4, zorder=1)
+        (dots,) = axes.plot(
+            jitter, times, ".", color=look.colour, alpha=0.25, ms=4, zorder=1, label=f"{name}, runs"
+        )
     if not (means := _complete_means(arm)):
-        return []
+        return [(dots, f"{name}, runs")]
     style = {"ls": "none", "markersize": 7, "capsize": 4, "zorder": 3}
     bars = _style.intervals(axes, [n * aside for n in means], means.values(), look, **style)
     measured = (bars, f"{name}, measured mean")

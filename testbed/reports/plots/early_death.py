@@ -13,43 +13,58 @@ from matplotlib.axes import Axes
 from matplotlib.figure import Figure
 
 from testbed.analysis.claims import die_out
+from testbed.analysis.queries import cell_conditions
 from testbed.analysis.theory.branching import infect_and_die_extinction
+from testbed.analysis.verdicts import assumptions as assume
 from testbed.analysis.verdicts.assumptions import LOSS_RATIO_ONLY
 from testbed.analysis.verdicts.selection import Arm, dissemination
 from testbed.records.tables import RunTables
-from testbed.reports.plots import _assumptions, _style
+from testbed.reports.plots import _captions, _selection, _style
 
 TITLE = "how far multicasts reach, and how many die out"
 NEEDS = "it needs runs that may die out, such as the experiments infect_and_die and early_death"
 CLAIMS = ("C7",)
 LEVEL = 0.95
+_MOST_PANELS = 4
+_BRANCHING = (*LOSS_RATIO_ONLY, assume.at_least("nodes", 64), assume.watched(rounds=8))
+"""In a smaller group, an epidemic that dies out may reach more than a tenth of the nodes."""
+
+
+def fits(tables: Sequence[RunTables]) -> bool:
+    """Whether each cell gets a panel."""
+    return len(_arms(tables)) <= _MOST_PANELS
+
+
+def _arms(tables: Sequence[RunTables]) -> list[Arm]:
+    arms = _selection.by_size([arm for arm in dissemination(tables, "push") if _words(arm)])
+    arms = [arm for arm in arms if arm.healthy["reach"].notna().all()]
+    return sorted(arms, key=lambda arm: (arm.conditions["fan_out"], arm.cells[0].path_loss))
 
 
 def draw(tables: Sequence[RunTables]) -> Figure | None:
-    arms = [arm for arm in dissemination(tables, "push") if _words(arm)]
-    arms = [arm for arm in arms if arm.healthy["reach"].notna().any()]
-    every, arms = len(arms), sorted(arms, key=lambda a: (a.conditions["fan_out"], _words(a)))[:3]
+    every = _arms(tables)
+    arms = every[:_MOST_PANELS]
     if not arms:
         return None
     figure, axes = _style.canvas(len(arms), width=max(7.4, 3.7 * len(arms)), height=4.4)
     panels = axes if isinstance(axes, list) else [axes]
     for place, (panel, arm) in enumerate(zip(panels, arms, strict=True)):
-        predicted = _predicted(arm) if arm.meets(*LOSS_RATIO_ONLY) else None
+        predicted = _predicted(arm) if arm.meets(*_BRANCHING) else None
         _panel(panel, arm, _style.nth_style(place), predicted)
         panel.set_title(_title(arm, arms))
+    top = 1.4 * max(panel.dataLim.y1 for panel in panels)  # the words stand above the bars
+    panels[0].set_ylim(0, top)
+    panels[0].set_yticks([tick for tick in panels[0].get_yticks() if tick <= min(top, 1)])
     panels[0].set_ylabel("share of the multicasts")
     panels[0].yaxis.set_major_formatter(_style.percents())
     _style.title(figure, "C7", TITLE)
     counts = " and ".join(dict.fromkeys(str(len(arm.healthy)) for arm in arms))
-    sizes = _style.either((n for arm in arms for n in arm.sizes), "and")
-    stated = _assumptions.stated(tables, arms)
     _style.footnote(
         figure,
-        f"n = {counts} multicasts a panel in groups of {sizes} nodes; the reach counts nodes that "
+        f"n = {counts} multicasts a panel; the reach counts nodes that "
         f"failed later, too. Dashed: a tenth of the nodes, below which a multicast has died out; "
-        f"in brackets the {LEVEL:.0%} interval [Clopper-Pearson]. Conditions: "
-        f"{_style.conditions(stated, ('fan_out', 'retention', 'loss_ratio'))}."
-        f"{_style.left_out(every - len(arms))}",
+        f"in brackets the {LEVEL:.0%} interval [Clopper-Pearson]. "
+        f"{_captions.conditions(arms)}{_style.left_out(len(every) - len(arms))}",
     )
     return figure
 
@@ -59,9 +74,9 @@ def _words(arm: Arm) -> str:
     c = arm.conditions
     if arm.faults == die_out.CRASHES:
         return f"b = {c['fan_out']}: a fifth of the nodes\nleft is killed in each round"
-    if c["retention"] == "infect_and_die" and not c["faults"]:
-        lost = _style.percent(float(c["loss_ratio"]))
-        return f"b = {c['fan_out']}: one round each,\n{lost} of packets lost"
+    if c["retention"] == "infect_and_die" and not arm.faults:
+        loss = _style.wrap(cell_conditions.loss_in_words(arm.cells), 30)
+        return f"b = {c['fan_out']}: one round each,\n{loss}"
     return ""
 
 
@@ -69,8 +84,11 @@ def _title(arm: Arm, arms: Sequence[Arm]) -> str:
     """The name of the panel. If other arms have the same name, it also says how this one
     differs."""
     alike = [each for each in arms if _words(each) == _words(arm)]
-    told = _style.differences(alike)[alike.index(arm)]
-    return _words(arm) + f"\n({told})" * bool(told)
+    differing = cell_conditions.differences([each.cells[0] for each in alike])
+    settings = [
+        _style.wrap(f"{name} = {arm.cells[0].settings.get(name)}", 30) for name in differing
+    ]
+    return "\n".join([_words(arm), *settings])
 
 
 def _panel(panel: Axes, arm: Arm, look: _style.SeriesStyle, predicted: float | None) -> None:
@@ -86,7 +104,6 @@ def _panel(panel: Axes, arm: Arm, look: _style.SeriesStyle, predicted: float | N
     if predicted is not None:
         said += f"\npredicted: {predicted:.1%}"
     panel.text(0.14, 0.97, said, transform=panel.transAxes, va="top")
-    panel.margins(y=0.35)  # the words stand above the bars
     panel.set_xlim(0, 1)
     panel.set_xticks([0, 0.5, 1])
     panel.xaxis.set_major_formatter(_style.percents())
@@ -95,8 +112,9 @@ def _panel(panel: Axes, arm: Arm, look: _style.SeriesStyle, predicted: float | N
 
 def _predicted(arm: Arm) -> float | None:
     c = arm.conditions
-    if c["faults"]:
-        known = c["fan_out"] == 2 and c["retention"] == "forever" and not c["loss_ratio"]
+    if arm.faults:
+        known = (c["fan_out"], arm.sizes) == (2, [64])
+        known &= arm.meets(assume.KEEP_GOSSIPING, assume.NO_LOSS, assume.FREE_TIMING)
         return die_out.CRASH_HOSTS_DIES if known else None
     if c["fan_out"] == 1 and not c["loss_ratio"]:
         # Each node tells one other. Such an epidemic ends only because the group is finite, which

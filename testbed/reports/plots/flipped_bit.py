@@ -17,10 +17,10 @@ from testbed.analysis.queries.streams import with_data
 from testbed.analysis.verdicts import proportions
 from testbed.analysis.verdicts.selection import Arm
 from testbed.records.tables import RunTables
-from testbed.reports.plots import _lines, _style
+from testbed.reports.plots import _captions, _lines, _selection, _style
 from testbed.reports.plots._lines import Line
 
-TITLE = "one flipped bit misleads all servers, unless states carry a checksum"
+TITLE = "wrong states and traffic after one bit has flipped"
 NEEDS = "it needs runs of state_gossip in which a bit flips: the experiment flipped_bit"
 CLAIMS = ("state_gossip",)
 WORDS = {"off": "no checksum", "crc32": "CRC-32", "sha256": "SHA-256"}
@@ -29,10 +29,12 @@ LOOKS = {(kind, ""): _style.nth_style(place) for place, kind in enumerate(WORDS)
 
 def draw(tables: Sequence[RunTables]) -> Figure | None:
     columns: dict[int, list[Arm]] = {}
-    for arm in proportions.arms(tables, PROTOCOL):
-        faults = proportions.cell_of(tables, arm)["faults"]
-        if len(arm.healthy) and [fault["kind"] for fault in faults] == ["flip"]:
-            columns.setdefault(int(faults[0]["bit"]), []).append(arm)
+    flipped = [
+        arm for arm in proportions.with_fault(tables, PROTOCOL, "flip") if len(arm.faults) == 1
+    ]
+    every, left_out = _selection.comparable(flipped, ["checksum", "flip bit"])
+    for arm in every:
+        columns.setdefault(int(arm.faults[0].bit or 0), []).append(arm)
     if not columns:
         return None
     size = 2.5 + 4.2 * len(columns)
@@ -58,17 +60,15 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
         wrong[place].set_title(f"a bit of the {part} flips")
         wrong[place].yaxis.set_major_formatter(_style.percents())
         sent[place].set_xlabel("rounds since the flip")
-    wrong[0].set_ylabel("servers with a wrong state")
+    wrong[0].set_ylabel("servers with\na wrong state")
     sent[0].set_ylabel("datagrams with data,\nper server and round")
     _style.title(figure, "state_gossip", TITLE)
-    every = [arm for arms in columns.values() for arm in arms]
-    evidence = _style.either((arm.conditions["evidence"] for arm in every), "and")
     counts = _style.means(len(arm.healthy) for arm in every)
     limit = _style.either(arm.options["news_limit"] for arm in every)
     _style.footnote(
         figure,
-        f"{counts}. {evidence}, N = {_style.either(arm.sizes[0] for arm in every)}. "
-        f"A link carries {limit} datagrams with news in a round.",
+        f"{counts}. A link carries {limit} datagrams with news in a round. "
+        f"{_captions.conditions(every)}{_style.left_out(left_out)}",
     )
     return figure
 

@@ -16,21 +16,28 @@ from matplotlib.axes import Axes
 from matplotlib.figure import Figure
 
 from testbed.analysis.claims.node_failure import HALF_DEAD, unharmed
+from testbed.analysis.verdicts import assumptions as assume
 from testbed.analysis.verdicts import rules
 from testbed.analysis.verdicts.selection import Arm, dissemination
 from testbed.records.tables import RunTables
-from testbed.reports.plots import _assumptions, _style
+from testbed.reports.plots import _captions, _style
 from testbed.reports.plots.half_the_packets_die import LEVEL, line, measured
 
-TITLE = "half of the nodes dead, or half the group with half the packets lost?"
+TITLE = "time to the last survivor with half of the nodes dead"
 NEEDS = "it needs push with half of the nodes killed, such as the experiment half_the_nodes_die"
 CLAIMS = ("C6",)
 
 
 def draw(tables: Sequence[RunTables]) -> Figure | None:
-    arms = [a for a in dissemination(tables, "push") if a.conditions["retention"] == "forever"]
+    arms = [
+        a
+        for a in dissemination(tables, "push")
+        if a.meets(assume.KEEP_GOSSIPING, assume.UNIFORM_LOSS)
+    ]
     arms = [arm for arm in arms if measured(arm)]
-    failed = [a for a in arms if a.faults in HALF_DEAD and len(a.sizes) > 1]
+    failed = [
+        a for a in arms if a.faults in HALF_DEAD and len(a.sizes) > 1 and a.meets(assume.NO_LOSS)
+    ]
     if not failed:
         return None
     dead = failed[0]
@@ -43,35 +50,34 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
     halves = {n // 2 for n in dead.sizes}
     if lossy is not None and halves & set(lossy.sizes):
         half = line(axes, _sizes(lossy, halves), 2, 0.05, at=2.0)
-        entries.append((half, "N/2 nodes, 50% of the packets lost"))
-    elif expected := _expected(tables, axes, dead):
-        entries.append((expected, "N/2 nodes, 50% of the packets lost (independent reference)"))
+        entries.append((half, "the lecture's prediction: as runs of N/2 nodes with 50% loss"))
+    elif expected := _expected(axes, dead):
+        entries.append(
+            (expected, "the lecture's prediction: as N/2 nodes with 50% loss (simulated)")
+        )
     _style.size_axis(axes, sorted({*dead.sizes, *(lossy.sizes if lossy else ())}))
     axes.set_ylabel(_style.with_unit("time to the last survivor", "rounds_to_all"))
     axes.set_ylim(bottom=0)
-    _style.headroom(axes, len(entries))
-    _style.legend(axes, "upper left", entries)
     _style.title(figure, "C6", TITLE)
     runs = [len(dead.values("rounds_to_all", n)) for n in dead.sizes]
     _style.footnote(
         figure,
         f"Markers: means, {_style.span(runs)} runs a size with dead nodes; bars: their "
         f"{LEVEL:.0%} interval. The dead are killed before the start, and nobody knows. "
-        f"Conditions: {_style.conditions(_assumptions.stated(tables, [dead]), ('loss_ratio',))}."
+        f"{_captions.conditions(filter(None, [dead, lossy]))}"
         f"{_style.left_out(len(failed) - 1)}",
     )
+    _captions.legend(figure, axes, entries)
     return figure
 
 
-def _expected(tables: Sequence[RunTables], axes: Axes, dead: Arm) -> Any:
+def _expected(axes: Axes, dead: Arm) -> Any:
     """Draws the means of the reference for half the group under 50% loss; None if it has none."""
-    lossy = replace(dead, conditions={**dead.conditions, "faults": "", "loss_ratio": 0.5})
     sizes = [n for n in dead.sizes if n >= 4]
-    if not _assumptions.fits_reference(tables, lossy) or not sizes:
+    if not (sizes and dead.meets(assume.FREE_TIMING, *assume.LOSS_RATIO_ONLY)):
         return None
     means = [
-        rules.reference_sample(n // 2, lossy.conditions, topology_aware=False).rounds_to_all.mean()
-        for n in sizes
+        rules.expected_time(n // 2, dead.conditions | {"loss_ratio": 0.5}).value for n in sizes
     ]
     style = _style.nth_style(2)
     (drawn,) = axes.plot(sizes, means, style.line, color=style.colour, marker=style.marker)

@@ -15,15 +15,25 @@ import numpy as np
 from matplotlib.axes import Axes
 from matplotlib.figure import Figure
 
+from testbed.analysis.queries import cell_conditions
 from testbed.analysis.stats import estimates
+from testbed.analysis.verdicts import assumptions as assume
+from testbed.analysis.verdicts.rules import mean_time
 from testbed.analysis.verdicts.selection import Arm, dissemination
 from testbed.records.tables import RunTables
-from testbed.reports.plots import _assumptions, _style
+from testbed.reports.plots import _captions, _style
 
 TITLE = "half of the packets lost"
 NEEDS = "it needs push with and without 50% loss, such as the experiment half_the_packets_die"
 CLAIMS = ("C5",)
 LEVEL, LOSS = _style.LEVEL, 0.5
+_DOUBLES = (assume.FREE_TIMING, assume.ONE_PACKET, *assume.LOSS_RATIO_ONLY)
+
+
+def fits(tables: Sequence[RunTables]) -> bool:
+    """Runs with further losses ask another question."""
+    cells = (cell for each in tables for cell in cell_conditions.of(each).values())
+    return all(cell.loss_ratio in (0, LOSS) for cell in cells)
 
 
 def draw(tables: Sequence[RunTables]) -> Figure | None:
@@ -31,33 +41,34 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
     pairs = [
         (arm, _like(arm, arms, loss_ratio=0.0)) for arm in arms if arm.conditions["loss_ratio"]
     ]
-    both = [(lossy, clean) for lossy, clean in pairs if clean and len(clean.sizes) > 1]
+    both = [(lossy, clean) for lossy, clean in pairs if clean and len(_sizes(lossy, clean)) > 1]
     if not both:
         return None
     lossy, clean = min(both, key=lambda pair: int(pair[0].conditions["fan_out"]))
     b = int(lossy.conditions["fan_out"])
     doubled = _like(lossy, arms, fan_out=2 * b)
     figure, axes = _style.canvas(width=7.8)
-    entries = [
-        (line(axes, lossy, 1, 0), f"b = {b}, 50% loss"),
-        (_twice(axes, clean), f"twice the time of b = {b} without loss"),
-    ]
+    entries = [(line(axes, lossy, 1, 0), f"b = {b}, 50% loss")]
+    unmet = assume.unmet(_DOUBLES, clean.cells)
+    if not unmet:
+        entries.append((_twice(axes, clean), "the lecture's prediction: twice the time"))
     if doubled:
         entries.append((line(axes, doubled, 2, 0.04), f"b = {2 * b}, 50% loss"))
     entries.append((line(axes, clean, 0, 0), f"b = {b}, no loss"))
-    _style.size_axis(axes, clean.sizes)
+    _style.size_axis(axes, sorted({*clean.sizes, *lossy.sizes}))
     axes.set_ylabel(_style.with_unit("time to the last node", "rounds_to_all"))
     axes.set_ylim(bottom=0)
-    _style.headroom(axes, len(entries))
-    _style.legend(axes, "upper left", entries)
-    _style.title(figure, "C5", f"{TITLE}: twice the time, as with half the fan-out")
+    ratios = [mean_time(lossy, n).value / mean_time(clean, n).value for n in _sizes(lossy, clean)]
+    factor = " to ".join(dict.fromkeys(f"{end(ratios):.1f}" for end in (min, max)))
+    _style.title(figure, "" if unmet else "C5", f"{TITLE}: {factor} times the rounds")
+    drawn = [arm for arm in (lossy, clean, doubled) if arm]
+    lecture = unmet and f"The lecture's factor of 2 {unmet}. "
     _style.footnote(
         figure,
-        f"Markers: means of {_counts([lossy, clean])} runs a size, bars: their {LEVEL:.0%} "
-        "interval. Conditions: "
-        f"{_style.conditions(_assumptions.stated(tables, [clean]), ('loss_ratio', 'fan_out'))}."
-        f"{_style.left_out(len(arms) - len(entries) + 1)}",
+        f"Markers: means of {_counts(drawn)} runs a size, bars: their {LEVEL:.0%} interval. "
+        f"{lecture}{_captions.conditions(drawn)}{_style.left_out(len(arms) - len(drawn))}",
     )
+    _captions.legend(figure, axes, entries)
     return figure
 
 
@@ -67,14 +78,13 @@ def _like(arm: Arm, arms: Sequence[Arm], **conditions: Any) -> Arm | None:
     return next((other for other in arms if other.matches(alike)), None)
 
 
+def _sizes(one: Arm, other: Arm) -> set[int]:
+    return {*one.sizes} & {*other.sizes}
+
+
 def _wanted(arm: Arm) -> bool:
-    c = arm.conditions
-    return (
-        c["retention"] == "forever"
-        and not c["faults"]
-        and float(c["loss_ratio"]) in (0.0, LOSS)
-        and measured(arm)
-    )
+    halved = assume.UNIFORM_LOSS, assume.setting("loss_ratio", 0, LOSS)
+    return arm.meets(assume.KEEP_GOSSIPING, assume.NO_FAULTS, *halved) and measured(arm)
 
 
 def measured(arm: Arm) -> bool:

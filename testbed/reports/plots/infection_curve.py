@@ -7,6 +7,7 @@ which averages the slow and lucky starts away, and the median of the independent
 
 from __future__ import annotations
 
+import math
 from collections.abc import Sequence
 from typing import Any
 
@@ -18,24 +19,30 @@ from numpy.typing import NDArray
 
 from testbed.analysis.queries.spread import delays, of_correct
 from testbed.analysis.theory import logistic
+from testbed.analysis.verdicts import assumptions as assume
 from testbed.analysis.verdicts import rules
 from testbed.analysis.verdicts.assumptions import LOSS_RATIO_ONLY, NO_FAULTS
 from testbed.analysis.verdicts.selection import Arm, dissemination
 from testbed.records.tables import RunTables
-from testbed.reports.plots import _assumptions, _style
+from testbed.reports.plots import _captions, _selection, _style
 
 TITLE = "how a multicast spreads"
 NEEDS = "it needs disseminations, such as those of the experiment latency"
-CLAIMS = ("C1", "C12")
+CLAIMS = ("C1", "C12", "C21")
 PANELS = 3
+"""The most panels in each of two rows."""
 BAND = (0.1, 0.9)
-HALF = 0.5
 
 Floats = NDArray[np.float64]
 
 
+def fits(tables: Sequence[RunTables]) -> bool:
+    """Whether each cell of the largest size gets a panel."""
+    return _selection.count_largest(tables) <= 2 * PANELS
+
+
 def draw(tables: Sequence[RunTables]) -> Figure | None:
-    protocols = sorted({str(p) for t in tables for p in t.runs["protocol"].unique()})
+    protocols = _selection.protocols(tables)
     every = [arm for p in protocols for arm in dissemination(tables, p)]
     if not every:
         return None
@@ -47,35 +54,37 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
     measured = [(arm, c) for arm, c in found if (np.isfinite(c) & (c > 0)).any()]
     if not measured:
         return None
-    arms = [arm for arm, _ in measured[:PANELS]]
-    curves = [curve for _, curve in measured[:PANELS]]
-    figure, axes = _style.canvas(len(arms), width=max(7.4, 3.9 * len(arms)), height=4.6)
+    arms = [arm for arm, _ in measured[: 2 * PANELS]]
+    curves = [curve for _, curve in measured[: 2 * PANELS]]
+    rows = math.ceil(len(arms) / PANELS)
+    across = math.ceil(len(arms) / rows)
+    figure, axes = _style.canvas(
+        across, rows=rows, width=max(7.4, 3.9 * across), height=1 + 3.5 * rows
+    )
     panels = axes if isinstance(axes, list) else [axes]
+    if len(panels) > len(arms):
+        panels.pop().set_visible(False)
     finite = [c[np.isfinite(c)] for c in curves]
     end = 1.1 * max(float(np.quantile(c, 0.999)) for c in finite) or 1.0
-    entries = []
+    entries: dict[str, Any] = {}
     for panel, arm, curve, name in zip(panels, arms, curves, _style.names(arms), strict=True):
         look = _style.protocol_style(arm.protocol, protocols)
-        entries.append(_draw_panel(tables, panel, arm, curve, nodes, end, look))
+        for label, artist in _draw_panel(panel, arm, curve, nodes, end, look).items():
+            artist.set_label(label)
+            entries.setdefault(label, artist)
         panel.set_title(_style.wrap(name, 36))
-    # Once for all panels, beside the curve that rises first.
-    roomy = int(np.argmin([np.nanmedian(curve) for curve in curves]))
-    every_entry = {label: artist for each in entries for label, artist in each.items()}
-    legend = [(artist, label) for label, artist in (every_entry | entries[roomy]).items()]
-    corner = "lower right" if np.isfinite(curves[roomy]).mean() > HALF else "upper left"
-    _style.legend(panels[roomy], corner, legend, handlelength=1.8)
+        panel.yaxis.set_major_formatter(_style.percents())
     some_dead = any(np.isnan(curve).any() for curve in curves)
-    who = "reachable nodes with" if some_dead else "share of nodes that have"
-    panels[0].set_ylabel(f"{who} the multicast")
-    panels[0].yaxis.set_major_formatter(_style.percents())
-    judged = all(arm.conditions["retention"] == "forever" and _calm(arm) for arm in arms)
-    _style.title(figure, ", ".join(CLAIMS) if judged else "", f"{TITLE}, N = {nodes}")
+    for panel in panels[::across]:
+        panel.set_ylabel(f"{'reachable ' * some_dead}nodes that have it")
+    calm = [arm for arm in arms if arm.meets(assume.KEEP_GOSSIPING, NO_FAULTS, *LOSS_RATIO_ONLY)]
+    claims = _captions.claims(calm, {"push": "C1", "topology_aware": "C12"})
+    _style.title(figure, claims + ", C21" * ("lecture's model" in entries), f"{TITLE}, N = {nodes}")
     counts = " and ".join(dict.fromkeys(str(len(curve)) for curve in curves))
-    named = sorted({str(arm.conditions["faults"]) for arm in arms} - {""})
-    faults = f"Faults: {'; or '.join(named)}. " if named else ""
+    absences = ""
     if some_dead:
         absent = [int(n) for arm in arms for n in nodes - arm.values("survivors", nodes)]
-        faults += f"Left out: {_style.span(absent)} nodes a run that are dead or cut off. "
+        absences = f"Left out: {_style.span(absent)} nodes a run that are dead or cut off. "
     shown = (
         f"n = {counts} runs a panel, each a multicast from one node. Band: what "
         f"{BAND[1] - BAND[0]:.0%} of the runs show at each time, without the slowest and the "
@@ -85,10 +94,11 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
         shown = "A single run a panel: a multicast from one node."
     _style.footnote(
         figure,
-        f"{shown} {'Predicted: the independent reference. ' * ('predicted' in every_entry)}"
-        f"{faults}Conditions: {_style.conditions(_assumptions.stated(tables, arms))}."
+        f"{shown} {'Predicted: the independent reference. ' * ('predicted' in entries)}"
+        f"{absences}{_captions.conditions(arm.cell(nodes) for arm in arms)}"
         f"{_style.left_out(len(every) - len(arms))}",
     )
+    _captions.legend(figure, panels, [(artist, label) for label, artist in entries.items()])
     return figure
 
 
@@ -117,7 +127,6 @@ def share_of(curves: Floats, times: Floats) -> Floats:
 
 
 def _draw_panel(
-    tables: Sequence[RunTables],
     axes: Axes,
     arm: Arm,
     curves: Floats,
@@ -140,21 +149,15 @@ def _draw_panel(
     if len(curves) == 1:
         entries = {"single run": line}
     loss = float(arm.conditions["loss_ratio"])
-    if _assumptions.fits_reference(tables, arm):
+    if rules.has_reference(arm):
         aware = arm.protocol == "topology_aware"
         drawn = rules.reference_sample(nodes, arm.conditions, topology_aware=aware)
         middle = np.median(share_of(drawn.infected_at, times), axis=0)
         (line,) = axes.plot(times, middle, "--", color=_style.INK, lw=1.4)
         entries["predicted"] = line
-    forever = arm.conditions["retention"] == "forever"
-    if arm.protocol == "push" and forever and loss < 1 and _calm(arm):
+    if arm.protocol == "push" and rules.has_reference(arm):
         fan_out = int(arm.conditions["fan_out"])
         model = logistic.infected(nodes, times, fan_out, loss) / nodes
         (line,) = axes.plot(times, model, ":", color=_style.INK, lw=1.8)
         entries["lecture's model"] = line
     return entries
-
-
-def _calm(arm: Arm) -> bool:
-    """Whether there are no faults and all paths have the same loss, as the models assume."""
-    return arm.meets(NO_FAULTS, *LOSS_RATIO_ONLY)

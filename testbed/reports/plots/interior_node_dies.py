@@ -20,9 +20,9 @@ from testbed.analysis import metrics
 from testbed.analysis.queries import cut_off_nodes, streams
 from testbed.analysis.summaries import variant_names
 from testbed.records.tables import RunTables
-from testbed.reports.plots import _style
+from testbed.reports.plots import _captions, _selection, _style
 
-TITLE = "an interior node of the tree dies"
+TITLE = "deliveries when a node of the tree dies"
 NEEDS = "it needs streams of a tree in which a node is killed: the experiment interior_node_dies"
 KIND = "stream"
 CLAIMS = ("C14",)
@@ -33,6 +33,11 @@ WORDS = {"none": "tree, not mended", "ack": "tree that mends itself (ACK)", "nak
 ARM = ["way", "variant", "evidence"]
 TITLE_COLUMNS = 36
 """Characters above a panel."""
+
+
+def fits(tables: Sequence[RunTables]) -> bool:
+    """More panels side by side could not be read."""
+    return _selection.count_largest(tables) <= 6
 
 
 def draw(tables: Sequence[RunTables]) -> Figure | None:
@@ -56,7 +61,7 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
     limits = [panel.get_xlim() for panel in panels]
     for panel in panels:
         panel.set_xlim(min(low for low, _ in limits), max(high for _, high in limits))
-    panels[0].set_ylabel("survivors, on top those below it")
+    panels[0].set_ylabel("survivors, a row for each")
     panels[0].set_yticks([])
     _style.title(figure, "C14", TITLE)
     _style.footnote(figure, _footnote(pd.DataFrame(shown), mine))
@@ -66,14 +71,13 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
 def _footnote(shown: pd.DataFrame, numbers: pd.DataFrame) -> str:
     trees = shown[shown["tree"]]
     return (
-        f"A dot: a node delivers a multicast. N = {_style.either(shown['nodes'])}, K = "
+        f"A dot: a node delivers a multicast; orange if it is below the dead node in the tree. "
+        f"N = {_style.either(shown['nodes'])}, K = "
         f"{_style.either(trees['k'])}, one of {_style.either(numbers['runs'])} runs each; "
         f"predicted: {_style.either(f'{n:.0f}' for n in trees['below'])} nodes cut off. One "
         f"source, a multicast every {_style.either(f'{s:g}' for s in shown['interval_s'])} s, "
-        f"heartbeats of {_style.either(f'{s:g}' for s in trees['heartbeat_s'])} s, "
-        f"{_style.either(shown['evidence'], 'and')}, {_style.either(shown['topology'])}, loss "
-        f"{_style.either(map(_style.percent, shown['loss_ratio']))}, faults: "
-        f"{_style.either(shown['faults'])}."
+        f"heartbeats of {_style.either(f'{s:g}' for s in trees['heartbeat_s'])} s. "
+        f"{_captions.conditions(shown['conditions'], ['nodes'])}"
     )
 
 
@@ -145,7 +149,7 @@ def _runs(tables: Sequence[RunTables]) -> pd.DataFrame:
 
 def _of(tables: RunTables) -> pd.DataFrame:
     """The runs of one directory; those of gossip lack a `k`."""
-    runs = metrics.per_run(tables).assign(evidence=tables.evidence)
+    runs = _selection.with_conditions(metrics.per_run(tables), tables)
     runs = runs[(runs["kind"] == "stream") & runs["sources"].isin(["one", "1"])]
     runs = runs[~runs["voided"].astype(bool) & ~cut_off_nodes.of_source(tables, runs)]
     runs = runs[runs["run"].isin(cut_off_nodes.kills(tables).keys())]

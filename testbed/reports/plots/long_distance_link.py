@@ -1,76 +1,58 @@
 """How much traffic near partners save on a long-distance link, and how much time they cost.
 
-Nodes compare their replicas all the time. The dashed line is the formula for the calls that cross
+Nodes compare their replicas all the time. The prediction is the formula for the calls that cross
 the link. While an update spreads, there are also answers.
 """
 
 from __future__ import annotations
 
+import math
 from collections.abc import Sequence
+from dataclasses import replace
 
 from matplotlib.figure import Figure
 
-from testbed.analysis.claims import clearinghouse
-from testbed.analysis.claims.clearinghouse import PROTOCOL, distance_power
-from testbed.analysis.stats import estimates
-from testbed.analysis.verdicts import proportions
+from testbed.analysis.claims.clearinghouse import CLAIM, LINK, PROTOCOL, comparing
+from testbed.analysis.stats.estimates import Estimate
+from testbed.analysis.summaries.figures import LOAD
+from testbed.analysis.theory.near_partners import far_share
+from testbed.analysis.verdicts import assumptions as assume
 from testbed.records.tables import RunTables
-from testbed.reports.plots import _style
+from testbed.reports.plots import _general, _selection, _style
 
-TITLE = "near partners spare the long-distance link"
+TITLE = "core load and time as partners get nearer"
 NEEDS = (
     "it needs clearinghouse without mail and rumors at several distance_power: the experiment "
     "long_distance_link"
 )
 CLAIMS = ("clearinghouse",)
-LEVEL = _style.LEVEL
+_NOTE = (
+    "With the distance power a, a node at distance d is chosen with probability Q(d)^-a, where "
+    "Q(d) counts the nodes within that distance."
+)
 
 
 def draw(tables: Sequence[RunTables]) -> Figure | None:
-    batches = {
-        (str(arm.conditions["evidence"]), distance_power(arm)): arm
-        for arm in clearinghouse.comparing(tables, PROTOCOL)
-        if len(arm.healthy)
+    arms = _selection.by_size(comparing(tables, PROTOCOL))
+    loads = {
+        arm.cells[0]: arm.core_load() for arm in arms if arm.rows["core_packets"].notna().all()
     }
-    if len({power for _, power in batches}) < 2:
+    cells = [_with_load(c, loads[c.conditions]) for c in _selection.cells(tables, loads.get)]
+    if not _selection.varies(cells, "distance_power"):
         return None
-    runs = {
-        (str(arm.conditions["evidence"]), distance_power(arm)): arm
-        for arm in proportions.arms(tables, PROTOCOL)
-        if arm.options["spread"] == "none" and not arm.conditions["faults"]
-    }
-    figure, (link, time) = _style.canvas(2, width=11.0, height=4.4, shared=False)
-    for (evidence, power), arm in batches.items():
-        delays = runs[evidence, power].healthy["t_last"]
-        measured = {link: clearinghouse.load(arm)}
-        if len(delays) > 1:
-            measured[time] = estimates.mean(delays)
-        for panel, estimate in measured.items():
-            look = _style.nth_style(0)
-            face = _style.face(evidence, look)
-            style = {"mfc": face, "ms": 8, "capsize": 0, "ls": "none"}
-            _style.intervals(panel, [power], [estimate], look, **style)
-    formula = {
-        power: clearinghouse.expected_load(tables, arm) for (_, power), arm in batches.items()
-    }
-    powers = sorted(formula)
-    link.plot(powers, [formula[power] for power in powers], "--", color=_style.GREY, zorder=0)
-    link.annotate("calls, by the formula", (powers[0], formula[powers[0]]), (12, -4),
-                  textcoords="offset points", color=_style.GREY)  # fmt: skip
-    link.set_ylabel("packets a round at the core router")
-    time.set_ylabel("rounds until the last node\nhas an update")
-    for panel in (link, time):
-        panel.set_ylim(bottom=0)
-        panel.set_xticks(powers)
-        panel.set_xlabel("distance_power a (0: uniform partners)")
-    _style.title(figure, "clearinghouse", TITLE)
-    arm = next(iter(runs.values()))
-    counts = _style.means(len(arm.healthy) for arm in runs.values())
-    evidence = _style.either((evidence for evidence, _ in batches), "and")
-    _style.footnote(
-        figure,
-        f"{counts}; bars: {LEVEL:.0%} interval. {evidence}, "
-        f"{arm.conditions['topology']}, N = {arm.sizes[0]}. A node at distance d is chosen with "
-        "probability Q(d)^-a, where Q(d) counts the nodes within that distance.",
-    )
-    return figure
+    view = _general.View(x="distance_power", y=_selection.measured(cells, (LOAD, "t_last")))
+    return _general.draw(cells, view, title=TITLE, claim=CLAIM.id, note=_NOTE, predict=_calls)
+
+
+def _with_load(cell: _general.Cell, load: Estimate) -> _general.Cell:
+    """Other streams have no load per round, but these calls never stop."""
+    low, high = load.interval(_style.LEVEL)
+    return replace(cell, row={**cell.row, LOAD: {"mean": load.value, "low": low, "high": high}})
+
+
+def _calls(cell: _general.Cell, metric: str) -> float:
+    assumed, graph = (*CLAIM.requires, *CLAIM.parts[LINK].requires), cell.conditions.graph
+    if metric != LOAD or not assume.hold(assumed, [cell.conditions]):
+        return math.nan
+    power = cell.settings["distance_power"]
+    return sum(far_share([*map(len, graph.groups(host.node))], power) for host in graph.hosts)

@@ -13,26 +13,23 @@ from testbed.analysis.queries import replica_agreement
 from testbed.analysis.verdicts import proportions
 from testbed.analysis.verdicts.selection import Arm
 from testbed.records.tables import RunTables
-from testbed.reports.plots import _lines, _style
+from testbed.reports.plots import _captions, _lines, _selection, _style
 from testbed.reports.plots._lines import Line
 from testbed.reports.plots._replicas import mean_note
 
-TITLE = "conflicting bookings become one calendar"
+TITLE = "calendars and tentative bookings during and after a partition"
 NEEDS = "it needs runs of bayou with a partition: the experiment meeting_room"
 CLAIMS = ("bayou",)
 CALENDARS, BOOKINGS = "different calendars", "tentative bookings"
 
 
 def draw(tables: Sequence[RunTables]) -> Figure | None:
-    arms = [
-        arm
-        for arm in proportions.arms(tables, PROTOCOL)
-        if len(arm.healthy) and "partition" in str(arm.conditions["faults"])
-    ]
+    arms, left_out = _selection.comparable(
+        proportions.with_fault(tables, PROTOCOL, "partition"), ()
+    )
     if not arms:
         return None
     arm = arms[0]
-    cell = proportions.cell_of(tables, arm)
     bookings = mean_note(tables, arm, TENTATIVES)
     lines = [
         _calendars(tables, arm),
@@ -42,21 +39,20 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
     axes.set_ylim(0, 1.04 * max(max(line.y) for line in lines))
     looks = {line.arm: _style.nth_style(place) for place, line in enumerate(lines)}
     _lines.draw(axes, lines, looks, called=lambda name, _: name, markers=False)
-    for fault in cell["faults"]:
-        if fault["kind"] == "partition" and fault["for_s"]:
-            start_s = fault["at_s"] or 0.0
-            axes.axvspan(start_s, start_s + fault["for_s"], color="#dddddd", zorder=0)
-    count = cell["run"]["messages"]
+    outages = [f for f in arm.faults if f.kind == "partition" and f.for_s and f.at_s is not None]
+    for fault in outages:
+        start_s = fault.at_s or 0.0
+        axes.axvspan(start_s, start_s + (fault.for_s or 0), color="#dddddd", zorder=0)
+    count = arm.cells[0].run.messages
     axes.set_xlabel("seconds")
     axes.set_ylabel("number")
     _style.title(figure, "bayou", TITLE)
     _style.footnote(
         figure,
-        f"{_style.means([len(arm.healthy)])}. Grey: the network is parted. Tentative bookings: "
-        "those that a server knows and the primary may still move. "
-        f"{arm.conditions['evidence']}, N = {cell['nodes']} servers. Each makes "
-        f"{'a booking' if count == 1 else f'{count} bookings'}, from 0 s on."
-        f"{_style.left_out(len(arms) - 1)}",
+        f"{_style.means([len(arm.healthy)])}. {'Grey: the partition. ' * bool(outages)}"
+        "The primary may still move a tentative booking. Each writer makes "
+        f"{'a booking' if count == 1 else f'{count} bookings'}, from 0 s on. "
+        f"{_captions.conditions([arm])}{_style.left_out(left_out)}",
     )
     return figure
 

@@ -19,7 +19,7 @@ from testbed.analysis.queries import srm_losses
 from testbed.analysis.verdicts import srm_arms
 from testbed.analysis.verdicts.selection import Arm
 from testbed.records.tables import RunTables
-from testbed.reports.plots import _style
+from testbed.reports.plots import _captions, _style
 
 TITLE = "requests while a repair takes long"
 NEEDS = (
@@ -51,9 +51,9 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
     _style.footnote(
         figure,
         f"Means over n = {_style.either(numbers['losses'])} losses. The repair is sent "
-        f"{arm.options['d1']:g} delays after the first request. {arm.conditions['evidence']}, "
-        f"{arm.conditions['topology']}, C1 = {arm.options['c1']:g}, C2 = {arm.options['c2']:g}, "
-        f"losses next to the source.{_style.left_out(others)}",
+        f"{arm.options['d1']:g} delays after the first request. "
+        f"C1 = {arm.options['c1']:g}, C2 = {arm.options['c2']:g}. "
+        f"{_captions.conditions([arm])}{_style.left_out(others)}",
     )
     return figure
 

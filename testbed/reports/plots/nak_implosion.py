@@ -13,13 +13,14 @@ from typing import Any
 import pandas as pd
 from matplotlib.axes import Axes
 from matplotlib.figure import Figure
+from matplotlib.lines import Line2D
 
 from testbed.analysis.stats import estimates
 from testbed.analysis.theory import srm_star
 from testbed.analysis.verdicts import srm_arms
 from testbed.analysis.verdicts.selection import Arm
 from testbed.records.tables import RunTables
-from testbed.reports.plots import _style
+from testbed.reports.plots import _captions, _style
 
 TITLE = "requests for one packet that all receivers lost"
 NEEDS = (
@@ -54,17 +55,19 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
     for panel, (column, says) in zip(axes, PANELS.items(), strict=True):
         _draw_panel(panel, numbers, column, looks)
         panel.set_title(says)
-    axes[0].set_ylabel("requests for one lost packet (mean)")
+    axes[0].set_ylabel("requests (mean)")
     axes[0].set_ylim(bottom=0)
     entries = _style.labelled(axes[0], numbers["evidence"])
-    _style.legend(axes[0], "upper left", entries)
     _style.title(figure, "C15, C16", TITLE)
     arms = _arms(tables)
+    if numbers["predicted_requests"].notna().any():
+        entries.append((Line2D([], [], color=_style.GREY, lw=1.3), "lines: predicted"))
     _style.footnote(
         figure,
         f"Bars: {LEVEL:.0%} interval of the mean, n = {_style.either(numbers['losses'])} losses "
-        f"a point. Lines: G-1, and 1 + (G-1)/C2 - C2^-(G-1). Conditions: {_conditions(arms)}.",
+        f"a point. {_conditions(arms)}",
     )
+    _captions.legend(figure, axes, entries)
     return figure
 
 
@@ -86,6 +89,8 @@ def table(tables: Sequence[RunTables]) -> pd.DataFrame:
             row |= {"losses": len(arm.values("requests", nodes))}
             row |= {"predicted_requests": nodes - 1.0 if off else whole}
             row |= {"predicted_peak": PEAKS[off](nodes, whole)}
+            if not arm.meets(*srm_arms.BY_ALL):
+                row |= {f"predicted_{column}": math.nan for column in PANELS}
             rows.append(row)
     return pd.DataFrame(rows)
 
@@ -116,7 +121,15 @@ def _draw_panel(axes: Axes, numbers: pd.DataFrame, column: str, looks: _style.Lo
     for (name, differs), look in looks.items():
         mine = (numbers["variant"] == name) & (numbers["differs"] == differs)
         rows = numbers[mine].sort_values("nodes")
-        axes.plot(rows["nodes"], rows[f"predicted_{column}"], look.line, color=look.colour, lw=1.3)
+        axes.plot(
+            rows["nodes"],
+            rows[f"predicted_{column}"],
+            look.line,
+            color=look.colour,
+            lw=1.3,
+            marker="_" if len(rows) == 1 else "",
+            ms=24,
+        )
         axes.errorbar(
             rows["nodes"] + shift[name],
             rows[column],
@@ -137,8 +150,4 @@ def _conditions(arms: Sequence[Arm]) -> str:
     def said(name: str) -> str:
         return _style.either(f"{arm.options[name]:g}" for arm in arms)
 
-    evidence = _style.either((arm.conditions["evidence"] for arm in arms), "and")
-    topology = _style.either(arm.conditions["topology"] for arm in arms)
-    return (
-        f"{evidence}, {topology}, C1 = {said('c1')}, C2 = {said('c2')}, losses next to the source"
-    )
+    return f"C1 = {said('c1')}, C2 = {said('c2')}. {_captions.conditions(arms)}"

@@ -21,11 +21,12 @@ from matplotlib.font_manager import FontProperties, findfont, get_font
 from matplotlib.patheffects import withStroke
 
 from testbed.analysis import metrics
-from testbed.analysis.queries import loads, networks
+from testbed.analysis.queries import cell_conditions, loads
+from testbed.analysis.queries.cell_conditions import Conditions
 from testbed.analysis.summaries import variant_names
 from testbed.records.tables import RunTables
 from testbed.reports import _map_layout
-from testbed.reports.plots import _style
+from testbed.reports.plots import _captions, _style
 from topologies.graph import Graph
 
 TITLE = "the load of every link"
@@ -48,7 +49,7 @@ class _Panel(NamedTuple):
     links: pd.DataFrame
     """Rows of `loads.links`."""
     runs: int
-    evidence: str
+    cell: Conditions
     in_rounds: bool
     """Not if the protocol forwards at once: the faster it is, the higher its rates would be."""
 
@@ -90,14 +91,12 @@ def _panels(tables: Sequence[RunTables]) -> Iterator[list[_Panel]]:
         panels = []
         for row in cells.to_dict("records"):
             one = tables[row["place"]]
-            (cell,) = (c for c in one.manifest["experiment"]["cells"] if c["index"] == row["cell"])
+            cell = cell_conditions.of(one)[row["cell"]]
             name, every = _style.protocol_label(row["protocol"], row["variant"]), loads.links(one)
-            own, evidence = every[every["cell"] == row["cell"]], one.manifest["evidence"]
+            own = every[every["cell"] == row["cell"]]
             at_once = metrics.per_run(one).groupby("cell")["forwarded_at_once"].mean() > 0.5
             timed = bool(own["packets_per_round"].notna().all() and not at_once[row["cell"]])
-            panels.append(
-                _Panel(name, _legible(networks.graph(cell)), own, row["runs"], evidence, timed)
-            )
+            panels.append(_Panel(name, _legible(cell.graph), own, row["runs"], cell, timed))
         yield panels
 
 
@@ -132,21 +131,22 @@ def _figure(every: Sequence[_Panel], omitted: int) -> Figure:
         axes.set(xlim=(0, _map_layout.WIDTH), ylim=(height, 0), xticks=[], yticks=[], aspect=1)
         axes.set_axis_off()
     thickest = min(each.thickest for each in maps.values())
-    evidence = [panel.evidence for panel in panels]
+    evidence = [panel.cell.evidence for panel in panels]
     for axes, panel, load in zip(grid, panels, packets, strict=False):
         shares = {str(name): share for name, share in (load / most).items()}
         _draw(axes, panel.graph, maps[panel.graph], shares, thickest)
-        name = panel.name + _style.evidence_label(panel.evidence, evidence)
+        name = panel.name + _style.evidence_label(panel.cell.evidence, evidence)
         axes.set_title(_style.wrap(name, 50), loc="left", fontweight="bold", pad=36)
         words = _busiest(panel.graph, load, per)
-        axes.text(0, 1, words, transform=axes.transAxes, va="bottom", color=BUSIEST, size=11.5)
+        axes.text(0, 1, words, transform=axes.transAxes, va="bottom", color=BUSIEST)
     graph = panels[0].graph
     _style.title(figure, "", f"{TITLE} of {graph.name}, with {graph.nodes:,} hosts")
     _style.footnote(
         figure,
         "A link is as thick as its packets in both directions"
         f"{', on the same scale in all maps' * (len(panels) > 1)}. Dots are routers; filled ones "
-        f"have hosts. {_style.means(panel.runs for panel in panels)}, {_style.either(evidence)}."
+        f"have hosts. {_style.means(panel.runs for panel in panels)}. "
+        + _captions.conditions((panel.cell for panel in panels), ("topology", "nodes"))
         + _style.left_out(omitted + len(every) - len(panels)),
     )
     return figure

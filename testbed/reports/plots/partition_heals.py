@@ -1,6 +1,6 @@
 """How a multicast spreads while nodes are cut off, or leave and come back.
 
-The plot shows the share of all nodes that have had the multicast, as a median with a band for 80%
+The plot shows the share of the nodes that have had the multicast, as a median with a band for 80%
 of the runs. Behind it are the time of the partition (grey) and the share of the nodes that are up.
 """
 
@@ -16,7 +16,7 @@ from matplotlib.patches import Patch
 
 from testbed.analysis.verdicts.selection import Arm, dissemination
 from testbed.records.tables import RunTables
-from testbed.reports.plots import _assumptions, _style
+from testbed.reports.plots import _captions, _style
 from testbed.reports.plots.infection_curve import curves_of, share_of
 
 TITLE = "How far does a multicast get through faults?"
@@ -34,8 +34,8 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
     if not every:
         return None
     # Only one timeline can be drawn, so this takes the first one.
-    nodes, faults = max(every[0].sizes), every[0].conditions["faults"]
-    alike = [arm for arm in every if arm.conditions["faults"] == faults]
+    nodes, faults = max(every[0].sizes), every[0].faults
+    alike = [arm for arm in every if arm.faults == faults]
     found = [(arm, curves) for arm in alike if len(curves := curves_of(tables, arm, nodes))]
     if not found:
         return None
@@ -46,6 +46,7 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
     times = np.linspace(0, end, 200)
     figure, axes = _style.canvas(width=7.8)
     entries: list[tuple[Any, str]] = []
+    who = "reachable nodes" if any(np.isnan(curves).any() for _, curves in found) else "nodes"
     told = _style.differences(arms)
     for place, (arm, curves) in enumerate(found):
         look, share = _style.nth_style(place), share_of(curves, times)
@@ -54,22 +55,25 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
         axes.fill_between(times, low, high, color=look.colour, alpha=0.18, linewidth=0)
         runs = arm.healthy[arm.healthy["nodes"] == nodes]
         whole = int((runs["residue"] == 0).sum())
-        entries.append((drawn, f"{_name(arm, told[place])}: {whole} of {len(runs)} runs reach all"))
+        reached = f"{whole} of {len(runs)} runs reach all {who}"
+        if (absent := nodes - runs["survivors"].astype(int)).any():
+            reached += f"; {_style.span(absent)} are dead or cut off"
+        entries.append((drawn, f"{_name(arm, told[place])}: {reached}"))
     entries += _mark(axes, steps, nodes, end)
     axes.set_xlim(0, end)
     axes.set_ylim(0, 1.03)
     axes.yaxis.set_major_formatter(_style.percents())
     axes.set_xlabel("rounds since the multicast")
-    axes.set_ylabel("share of nodes that have had the multicast")
-    _style.legend(axes, "lower right", entries)
+    axes.set_ylabel(f"{who} that have had it")
     _style.title(figure, "", f"{TITLE} N = {nodes}")
-    conditions = _style.conditions(_assumptions.stated(tables, arms), ("retention",))
+    conditions = _captions.conditions(arm.cell(nodes) for arm in arms)
     _style.footnote(
         figure,
         f"Lines: medians of {_style.either(len(curves) for _, curves in found)} runs, bands: "
-        f"what 80% of them show at each time. Faults: {faults}. Conditions: {conditions}."
+        f"what 80% of them show at each time. {conditions}"
         f"{_style.left_out(len(every) - len(arms))}",
     )
+    _captions.legend(figure, axes, entries)
     return figure
 
 

@@ -21,9 +21,9 @@ from testbed.analysis.stats.estimates import Proportion
 from testbed.analysis.summaries import variant_names
 from testbed.analysis.verdicts import bimodal
 from testbed.records.tables import RunTables
-from testbed.reports.plots import _style
+from testbed.reports.plots import _captions, _style
 
-TITLE = "almost none or almost all nodes get a multicast"
+TITLE = "how many nodes get a multicast"
 NEEDS = (
     "it needs runs of pbcast with synchronous rounds, the same age at all nodes and no limit on "
     "retransmissions, such as the experiment pbcast_histogram"
@@ -45,9 +45,8 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
     for panel, cell in zip(panels, cells, strict=True):
         _panel(panel, cell, floor)
         if where := _style.evidence_label(cell["evidence"], (each["evidence"] for each in cells)):
-            panel.set_title(panel.get_title(loc="left") + where)
-    panels[0].set_ylabel("share of the multicasts (logarithmic)")
-    panels[0].legend(loc="upper center", frameon=False)
+            panel.set_title(panel.get_title() + where)
+    panels[0].set_ylabel("share of the multicasts\n(logarithmic)")
     _style.title(figure, "pbcast", TITLE)
 
     def said(name: str, form: str = "") -> str:
@@ -62,6 +61,7 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
         f"receiver and {said('send_loss_ratio', '.0%')} at the sender."
         f"{_style.left_out(len(every) - len(cells))}",
     )
+    _captions.legend(figure, panels, _style.labelled(panels[0], ()))
     return figure
 
 
@@ -127,7 +127,15 @@ def _panel(panel: Axes, cell: dict[str, Any], floor: float) -> None:
         capsize=2,
     )
     drawn = numbers[exact[1:] >= floor]
-    panel.plot(drawn, exact[drawn], "_", color=_style.INK, ms=9, mew=2, label="exact")
+    panel.plot(
+        drawn,
+        exact[drawn],
+        "_",
+        color=_style.INK,
+        ms=9,
+        mew=2,
+        label="predicted: the exact distribution",
+    )
     panel.set_yscale("log")
     panel.set_ylim(floor, 1.5)
     panel.set_xlim(0, cell["nodes"] + 1)

@@ -20,14 +20,14 @@ import numpy as np
 import pandas as pd
 from matplotlib.figure import Figure
 
-from testbed.analysis.queries import streams
+from testbed.analysis.queries import cell_conditions, streams
 from testbed.analysis.stats import estimates
 from testbed.analysis.summaries import variant_names
 from testbed.experiment.faults.kinds import SLOW_PERIOD_S
 from testbed.records.tables import RunTables
-from testbed.reports.plots import _lines, _style
+from testbed.reports.plots import _captions, _lines, _style
 
-TITLE = "Does one member that sleeps slow down all the others?"
+TITLE = "Does a member that sleeps slow down the others?"
 NEEDS = "it needs streams in which a node is slow for a while, such as perturbed_member"
 CLAIMS: tuple[str, ...] = ()
 BIN_S = 0.5
@@ -91,13 +91,13 @@ def _against_share(
     rates = {cell.rate for cell in cells}
     for rate in rates:
         axes.axhline(rate, color=_style.GREY, lw=1.2, ls=":")
-        axes.text(0.5, rate, "sent", transform=axes.get_yaxis_transform(), va="bottom")
+        axes.text(0.5, rate, "sent by a source", transform=axes.get_yaxis_transform(), va="bottom")
     axes.set_ylim(0, 1.12 * max(numbers["others"].max(), *rates))
     axes.set_xlim(-0.02, max(cell.asleep for cell in cells) + 0.02)
     axes.xaxis.set_major_formatter(_style.percents())
     grey = _lines.draw(axes, _lines.of(numbers, "protocol", "asleep", "others"), looks)
-    axes.set_xlabel("share of the time that one member sleeps")
-    axes.set_ylabel("deliveries per second at each of the others")
+    axes.set_xlabel("share of the time that a member sleeps")
+    axes.set_ylabel("deliveries per second\nat each of the others")
     _style.title(figure, "", TITLE)
     _style.footnote(figure, f"{grey} {_footnote(cells)}".lstrip())
     return figure
@@ -117,7 +117,7 @@ def _over_time(cells: Sequence[Cell], looks: _style.Looks) -> Figure:
     fault = shown[0].fault
     axes.axvspan(fault["at_s"], fault["at_s"] + fault["for_s"], color="#eeeeee", zorder=0)
     middle = fault["at_s"] + fault["for_s"] / 2
-    axes.text(middle, 0, f"one sleeps {_style.percent(most)} of the time", ha="center", va="bottom")
+    axes.text(middle, 0, f"asleep {_style.percent(most)} of the time", ha="center", va="bottom")
     grey = _lines.draw(axes, lines, looks, markers=False)
     axes.set_xlabel("seconds since the first multicast")
     axes.set_ylabel("multicasts that each of the others has")
@@ -127,20 +127,15 @@ def _over_time(cells: Sequence[Cell], looks: _style.Looks) -> Figure:
 
 
 def _footnote(cells: Sequence[Cell]) -> str:
-    def of_all(name: str) -> str:
-        return _style.either(cell.cell[name] for cell in cells)
-
     periods = _style.either(f"{c.fault['period_s'] or SLOW_PERIOD_S:g}" for c in cells)
     places = _style.either(str(cell.fault["nodes"]) for cell in cells)
-    losses = _style.either(_style.percent(float(cell.cell["loss_ratio"])) for cell in cells)
+    drawn = [cell_conditions.from_cell(cell.cell, cell.evidence) for cell in cells]
     sources = _style.either(cell.cell["run"]["sources"] for cell in cells)
     return (
         f"n = {_style.either(len(cell.others) for cell in cells)} runs, in windows of {BIN_S:g} "
         "s. A member is stopped once in every "
         f"{periods} s; who sleeps: nodes = {places}. "
-        f"{_style.either((c.evidence for c in cells), 'and')}, "
-        f"{of_all('topology')}, N = {of_all('nodes')}, loss {losses}, {sources} "
-        f"source{'s' * (sources != 'one')}."
+        f"Sources: {sources}. {_captions.conditions(drawn)}"
     )
 
 

@@ -15,9 +15,9 @@ from testbed.analysis.claims.radio import GOSSIP
 from testbed.analysis.verdicts import proportions
 from testbed.analysis.verdicts.selection import Arm
 from testbed.records.tables import RunTables
-from testbed.reports.plots import _style
+from testbed.reports.plots import _captions, _selection, _style
 
-TITLE = "gossip by radio reaches almost all nodes or almost none"
+TITLE = "reach of gossip by radio against the probability to broadcast"
 NEEDS = "it needs multicasts of flood_gossip with several p: the experiment radio_flood"
 CLAIMS = ("radio",)
 BINS = np.linspace(0.0, 1.0, 11)
@@ -25,34 +25,34 @@ BINS = np.linspace(0.0, 1.0, 11)
 
 
 def draw(tables: Sequence[RunTables]) -> Figure | None:
-    columns: dict[tuple[str, str, int], dict[float, Arm]] = {}
-    for arm in proportions.arms(tables, GOSSIP):
-        if len(arm.healthy) and "copies" in arm.options and arm.healthy["reach"].notna().all():
-            conditions = arm.conditions
-            key = str(conditions["evidence"]), str(conditions["topology"]), arm.options["copies"]
-            columns.setdefault(key, {})[float(arm.options["p"])] = arm
+    columns: dict[tuple[str, int], dict[float, Arm]] = {}
+    arms = [arm for arm in proportions.arms(tables, GOSSIP) if "copies" in arm.options]
+    arms = [arm for arm in arms if arm.healthy["reach"].notna().all()]
+    for topology in dict.fromkeys(arm.cells[0].topology for arm in arms):
+        alike = [arm for arm in arms if arm.cells[0].topology == topology]
+        for arm in _selection.comparable(alike, ["p", "copies"])[0]:
+            columns.setdefault((topology, arm.options["copies"]), {})[arm.options["p"]] = arm
     columns = {key: arms for key, arms in columns.items() if len(arms) > 1}
     if not columns:
         return None
-    width = max(9.0, 2.0 + 3.6 * len(columns))  # the legend stands beside the title
+    width = max(7.4, 1.0 + 3.6 * len(columns))
     figure, panels = _style.canvas(len(columns), width=width, height=4.8)
     panels = panels if isinstance(panels, list) else [panels]
-    for panel, ((_, topology, copies), by_p) in zip(panels, sorted(columns.items()), strict=True):
+    for panel, ((topology, copies), by_p) in zip(panels, sorted(columns.items()), strict=True):
         _draw(panel, by_p)
-        further = "also who hears no second copy" if copies else ""
-        panel.set_title(f"{topology}\n{further}")
+        panel.set_title(topology + f", copies = {copies}" * bool(copies))
     panels[0].set_ylabel("nodes that a run reaches")
     panels[0].yaxis.set_major_formatter(_style.percents())
     panels[0].set_ylim(-0.02, 1.02)
-    _style.legend(figure, "outside right upper", _style.labelled(panels[0], ()))
     _style.title(figure, "radio", TITLE)
     every = [arm for by_p in columns.values() for arm in by_p.values()]
     _style.footnote(
         figure,
         f"Bars: share of {_style.either(len(arm.healthy) for arm in every)} runs, full width for "
-        f"all. N = {_style.either(arm.sizes[0] for arm in every)}, "
-        f"{_style.either((evidence for evidence, *_ in columns), 'and')}.",
+        f"all. {_captions.conditions(every)}"
+        f"{_style.left_out(len(_selection.by_size(arms)) - len(every))}",
     )
+    _captions.legend(figure, panels, _style.labelled(panels[0], ()))
     return figure
 
 
@@ -77,7 +77,7 @@ def _draw(panel: Axes, by_p: dict[float, Arm]) -> None:
         marker=other.marker,
         ls=other.line,
         color=other.colour,
-        label="broadcasts\nfor each node",
+        label="nodes that broadcast",
     )
     panel.set_xticks(range(len(chosen)), [f"{p:g}" for p in chosen])
     panel.set_xlim(-0.6, len(chosen) - 0.4)

@@ -7,6 +7,7 @@ designated receivers of the other subnets.
 
 from __future__ import annotations
 
+import math
 from collections.abc import Sequence
 from typing import Any
 
@@ -16,9 +17,10 @@ from matplotlib.figure import Figure
 from testbed.analysis import metrics
 from testbed.analysis.queries import rmtp_statuses
 from testbed.analysis.stats import estimates
+from testbed.analysis.verdicts import assumptions as assume
 from testbed.analysis.verdicts import selection
 from testbed.records.tables import RunTables
-from testbed.reports.plots import _style
+from testbed.reports.plots import _captions, _style
 
 TITLE = "RMTP: status messages for each multicast"
 NEEDS = "it needs streams of rmtp with one source and several sizes, such as rmtp_status"
@@ -33,6 +35,14 @@ SHOWN = {
     "status_per_message": "in the whole network",
     "source_status_per_message": "at the source",
 }
+_COUNTED = (
+    assume.NO_FAULTS,
+    assume.UNIFORM_LOSS,
+    assume.NO_DUPLICATES,
+    assume.NO_QUEUES,
+    assume.EQUAL_SUBNETS,
+)
+"""The assumptions of the predictions."""
 
 
 def draw(tables: Sequence[RunTables]) -> Figure | None:
@@ -53,6 +63,8 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
             capsize=3,
             label=f"{name}, measured",
         )
+        if numbers[f"predicted_{column}"].isna().all():
+            continue
         axes.plot(
             numbers["nodes"],
             numbers[f"predicted_{column}"],
@@ -64,10 +76,8 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
     _style.size_axis(axes, sizes)
     axes.set_yscale("log", base=2)
     axes.yaxis.set_major_formatter(lambda value, _: f"{value:g}")
-    axes.set_ylabel("status messages per multicast (logarithmic)")
+    axes.set_ylabel("status messages per multicast\n(logarithmic)")
     entries = _style.labelled(axes, ())
-    _style.headroom(axes, len(entries))
-    _style.legend(axes, "upper left", entries)
     _style.title(figure, "C15", TITLE)
     arm, *others = _arms(tables)
     often = _reports(arm)
@@ -75,11 +85,9 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
         figure,
         f"Bars: {LEVEL:.0%} interval of the mean, n = {_style.either(numbers['runs'])} runs a "
         f"point. Each node reports {'once' if often == 1 else f'{often:g} times'} for each "
-        f"multicast. {arm.conditions['evidence']}, "
-        f"{arm.conditions['topology']} of {arm.conditions['subnets']} subnets, "
-        f"{_style.percent(float(arm.conditions['loss_ratio']))} of the datagrams lost."
-        f"{_style.left_out(len(others))}",
+        f"multicast. {_captions.conditions([arm])}{_style.left_out(len(others))}",
     )
+    _captions.legend(figure, axes, entries)
     return figure
 
 
@@ -88,7 +96,7 @@ def table(tables: Sequence[RunTables]) -> pd.DataFrame:
     rows = []
     for arm in _arms(tables)[:1]:
         subnets, loss = int(arm.conditions["subnets"]), float(arm.conditions["loss_ratio"])
-        often = _reports(arm)
+        often = _reports(arm) if arm.meets(*_COUNTED) else math.nan
         for nodes in arm.sizes:
             row: dict[str, Any] = {"nodes": nodes, "runs": len(arm.values("nodes", nodes))}
             if row["runs"] < 2:

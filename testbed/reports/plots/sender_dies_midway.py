@@ -17,7 +17,7 @@ from matplotlib.figure import Figure
 from testbed.analysis.queries import cut_off_nodes, streams
 from testbed.analysis.summaries import variant_names
 from testbed.records.tables import RunTables
-from testbed.reports.plots import _style
+from testbed.reports.plots import _captions, _selection, _style
 
 TITLE = "Who gets a dead sender's multicasts?"
 NEEDS = "it needs streams whose source is killed, such as the experiment sender_dies_midway"
@@ -40,7 +40,9 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
         + _style.evidence_label(row["evidence"], numbers["evidence"])
         for _, row in numbers.iterrows()
     ]
-    figure, axes = _style.canvas(width=8.6, height=1.9 + 0.42 * len(names))
+    figure, axes = _style.canvas(
+        width=max(8.6, 6.6 + 0.09 * max(map(len, names))), height=1.9 + 0.42 * len(names)
+    )
     start = pd.Series(0.0, index=numbers.index)
     for fate, colour in FATES.items():
         axes.barh(names, numbers[fate], left=start, color=colour, label=fate, height=0.7)
@@ -48,10 +50,9 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
     axes.invert_yaxis()
     axes.set_xlim(0, 1)
     axes.xaxis.set_major_formatter(_style.percents())
-    axes.set_xlabel("share of the multicasts that were sent, by who has them in the end")
+    axes.set_xlabel("multicasts, by who has them in the end")
     for place, share in enumerate(numbers["last"]):
         axes.text(1.02, place, f"last: {share:.0%}", va="center")
-    axes.legend(loc="lower right", bbox_to_anchor=(1, 1), borderaxespad=0.2, ncols=3, frameon=False)
     _style.title(figure, "", TITLE)
     runs = pd.concat(_runs(tables), ignore_index=True)
     _style.footnote(
@@ -59,10 +60,12 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
         f"{_style.either(numbers['runs'])} streams a bar, "
         f"{numbers['multicasts'].sum() / numbers['runs'].sum():.1f} multicasts sent in each before "
         "the sender was killed; last: the share of the survivors that deliver the last of these. "
-        f"{_style.either(numbers['evidence'], 'and')}, "
-        f"{_style.either(runs['topology'])}, loss "
-        f"{_style.either(map(_style.percent, runs['loss_ratio']))}, faults: "
-        f"{_style.either(runs['faults'])}.",
+        f"{_captions.conditions(runs['conditions'])}",
+    )
+    _captions.legend(
+        figure,
+        axes,
+        [(bars, fate) for bars, fate in _style.labelled(axes, ()) if numbers[fate].max() > 1e-9],
     )
     return figure
 
@@ -106,6 +109,6 @@ def _runs(tables: Sequence[RunTables]) -> list[pd.DataFrame]:
     """Healthy streams of each directory in which the source is killed, with `ARM`."""
     found = []
     for one in tables:
-        runs = streams.streams(one).assign(evidence=one.evidence)
+        runs = _selection.with_conditions(streams.streams(one), one)
         found.append(runs[cut_off_nodes.of_source(one, runs) & ~runs["voided"].astype(bool)])
     return variant_names.named(tables, found, beside=("nodes",))

@@ -19,11 +19,11 @@ from matplotlib.ticker import FuncFormatter, LogLocator, NullLocator
 
 from agents import registry
 from agents.options import describe, make
-from testbed.analysis.queries import program_runs
+from testbed.analysis.queries import cell_conditions, program_runs
 from testbed.analysis.summaries import protocol_costs, variant_names
 from testbed.records.tables import RunTables
 from testbed.reports import plots
-from testbed.reports.plots import _lines, _style
+from testbed.reports.plots import _captions, _lines, _style
 
 TITLE = "What does a multicast cost by each protocol, and what arrives?"
 NEEDS = "it needs streams of two protocols or more, such as the experiment third_approach"
@@ -72,6 +72,11 @@ GROWTH = {
 """The figures, by the suffix of the plot's name."""
 
 
+def fits(tables: Sequence[RunTables]) -> bool:
+    """Growth needs several sizes."""
+    return len({nodes for each in tables for nodes in each.runs["nodes"].unique()}) > 1
+
+
 def draw(tables: Sequence[RunTables]) -> dict[str, Figure] | None:
     shown = _shown(tables)
     numbers = protocol_costs.table(shown)
@@ -93,18 +98,24 @@ def draw(tables: Sequence[RunTables]) -> dict[str, Figure] | None:
         lines = _lines.of(mine[mine[asked.column] > 0], "protocol", "nodes", asked.column)
         _size_axes(axes, mine, asked.column)
         grey = _lines.draw(axes, lines, looks)
-        axes.set_ylabel(f"{asked.label} (logarithmic)")
+        if zeros := mine.loc[mine[asked.column] == 0, "protocol"].map(_style.words).tolist():
+            grey = f"{grey} Points at 0 are not drawn: {_style.either(zeros, 'and')}.".lstrip()
+        axes.set_ylabel(f"{asked.label}\n(logarithmic)")
         _style.title(figure, "", asked.title)
-        _style.footnote(figure, _footnote(mine, grey, said, asked.about))
+        _style.footnote(figure, _footnote(shown, mine, grey, said, asked.about))
         figures[ending] = figure
     if len(losses) > 1:
         at_largest = numbers[numbers["nodes"] == largest]
-        figures["_arrival"] = _arrival(at_largest, losses, looks, said)
+        figures["_arrival"] = _arrival(shown, at_largest, losses, looks, said)
     return figures
 
 
 def _arrival(
-    rows: pd.DataFrame, losses: Sequence[float], looks: _style.Looks, said: Mapping[str, str]
+    tables: Sequence[RunTables],
+    rows: pd.DataFrame,
+    losses: Sequence[float],
+    looks: _style.Looks,
+    said: Mapping[str, str],
 ) -> Figure:
     """The share of the stream that arrives in the largest group, against the loss."""
     figure, axes = _style.canvas(width=8.6)
@@ -114,12 +125,12 @@ def _arrival(
     grey = _lines.draw(axes, _lines.of(rows, "protocol", "loss_ratio", "delivery_ratio"), looks)
     for axis in (axes.xaxis, axes.yaxis):
         axis.set_major_formatter(_style.percents())
-    axes.set_xlabel("packets lost from end to end")
+    axes.set_xlabel("packet loss (loss_ratio)")
     axes.set_ylabel("delivered, of all (node, multicast) pairs")
     _style.title(
         figure, "", f"How much arrives when packets are lost? N = {int(rows['nodes'].max())}"
     )
-    _style.footnote(figure, _footnote(rows, grey, said, ()))
+    _style.footnote(figure, _footnote(tables, rows, grey, said, ()))
     return figure
 
 
@@ -157,10 +168,20 @@ def _shown(tables: Sequence[RunTables]) -> list[RunTables]:
 
 
 def _footnote(
-    numbers: pd.DataFrame, grey: str, said: Mapping[str, str], about: Sequence[str]
+    tables: Sequence[RunTables],
+    numbers: pd.DataFrame,
+    grey: str,
+    said: Mapping[str, str],
+    about: Sequence[str],
 ) -> str:
-    losses = _style.either(map(_style.percent, numbers["loss_ratio"]))
-    points = f"n = {_style.either(numbers['runs'])} streams a point, loss {losses}."
+    drawn = {*zip(numbers["protocol"], numbers["nodes"], numbers["loss_ratio"], strict=True)}
+    cells = [
+        c
+        for one in tables
+        for c in cell_conditions.of(one).values()
+        if (c.protocol, c.nodes, c.loss_ratio) in drawn
+    ]
+    points = f"n = {_style.either(numbers['runs'])} streams a point. {_captions.conditions(cells)}"
     further = [said[name] for name in ("all", *about, "unjudged") if name in said]
     return " ".join(filter(None, [grey, points, *further]))
 
@@ -171,8 +192,7 @@ def _said(tables: Sequence[RunTables]) -> dict[str, str]:
     runs = pd.concat(protocol_costs.streams_of(tables), ignore_index=True)
     first = runs.iloc[0]
     return {
-        "all": f"{first['messages']:g} multicasts every {first['interval_s']:g} s, "
-        f"{_style.either(runs['evidence'], 'and')}, {first['topology']}.",
+        "all": f"{first['messages']:g} multicasts every {first['interval_s']:g} s.",
         **_not_alike(runs),
         **_never_quiet(tables),
         "unjudged": _unjudged(tables),

@@ -20,7 +20,7 @@ from numpy.typing import NDArray
 from testbed.analysis.claims.twins import pairs_of
 from testbed.analysis.verdicts.selection import Arm, dissemination
 from testbed.records.tables import RunTables
-from testbed.reports.plots import _style
+from testbed.reports.plots import _captions, _selection, _style
 
 TITLE = "runs on hosts and their simulated twins"
 NEEDS = "it needs runs on hosts and simulated ones of the experiment twins"
@@ -33,7 +33,7 @@ SHOWN = {
 
 
 def draw(tables: Sequence[RunTables]) -> Figure | None:
-    every = sorted({str(p) for t in tables for p in t.runs["protocol"].unique()})
+    every = _selection.protocols(tables)
     arms = {p: [arm for arm in dissemination(tables, p) if len(arm.healthy)] for p in every}
     found = {p: several for p in every if (several := pairs_of(arms[p]))}
     if not found:
@@ -57,22 +57,21 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
         panel.set_xlabel(_style.with_unit(SHOWN[metric], metric))
         if place < len(pairs):
             panel.set_title(_style.words(protocol))
-    figure.supylabel("share of the runs at or below")
-    figure.legend(list(entries.values()), list(entries), loc="outside right upper", frameon=False)
+        if place % len(pairs) == 0:
+            panel.set_ylabel("runs at or below")
     _style.title(figure, "", TITLE)
     every_pair = [pair for each in pairs.values() for pair in each]
-    first, _ = max(every_pair, key=lambda pair: pair[0].conditions["fan_out"] is not None)
     losses = sorted({_loss(arm) for arm, _ in every_pair})
     _style.footnote(
         figure,
         f"n = {_counts([arm for arm, _ in every_pair])} runs a curve on hosts, "
         f"{_counts([twin for _, twin in every_pair])} simulated; no interval is drawn. Loss: "
         f"{_style.percent(losses[0])} solid"
-        f"{f', {_style.percent(losses[-1])} dashed' if len(losses) > 1 else ''}. Timing "
-        f"{first.conditions['timing']}, fan-out {first.conditions['fan_out']}, "
-        f"{first.conditions['topology']}."
+        f"{f', {_style.percent(losses[-1])} dashed' if len(losses) > 1 else ''}. "
+        f"{_captions.conditions(arm for pair in every_pair for arm in pair)}"
         f"{_style.left_out(sum(map(len, found.values())) - len(every_pair))}",
     )
+    _captions.legend(figure, axes, [(line, name) for name, line in entries.items()])
     return figure
 
 

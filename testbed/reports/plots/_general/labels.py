@@ -27,6 +27,7 @@ _SETTINGS = {
     "round_s": "length of a round",
     "check_ms": "time to check a message",
     "messages": "multicasts",
+    "kill.nodes": "hosts killed",
 }
 """Settings whose own name says too little."""
 _OF_FAULTS = {
@@ -63,6 +64,15 @@ _METRICS = {
     "delivery_ratio": ("multicasts delivered", ""),
     "noticed": ("failures reported", ""),
     "outdated": ("outdated replicas", ""),
+    "seconds_to_goodbye": ("time until all know of a leave", ""),
+    "seconds_to_conviction": ("time until all know of a death", ""),
+    "core_bytes_per_node": ("core load", "bytes a second and host"),
+    "core_bytes_per_message": ("core load", "bytes a multicast"),
+    "idle_core_packets_per_round": ("core load without multicasts", _A_ROUND),
+    "duplicate_share": ("duplicates among the copies", ""),
+    "last_hop": ("longest path", ""),
+    "awake_ratio": ("time awake", ""),
+    "updates": ("traffic with data", "messages a host"),
     "misled": ("misled replicas", ""),
     "false_convictions": ("false convictions", "per run"),
     "traffic": ("traffic", "messages a host"),

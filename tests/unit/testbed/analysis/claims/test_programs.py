@@ -8,7 +8,7 @@ import pytest
 
 from testbed.analysis import claims, metrics
 from testbed.analysis.verdicts.verdict import NOT_RUN, REFUTED, SUPPORTED
-from testbed.reports.plots import core_traffic
+from testbed.reports.plots import _numbers, core_traffic
 from tests import synthetic
 
 
@@ -46,5 +46,5 @@ def test_what_nobody_saw_a_program_send_is_unknown_and_not_zero() -> None:
 def test_the_core_traffic_of_a_program_is_drawn_busy_and_idle() -> None:
     figure = core_traffic.draw([synthetic.program(repeats=4)])
     assert figure is not None
-    (legend,) = (axes.get_legend() for axes in figure.axes)
-    assert [text.get_text() for text in legend.get_texts()] == ["mine", "mine, nobody multicasts"]
+    means = _numbers.of(figure).groupby("metric")["mean"].min()
+    assert means[core_traffic.BUSY] > means[core_traffic.IDLE] > 0

@@ -4,6 +4,7 @@ import pytest
 from matplotlib.text import Text
 
 import testbed
+from testbed.reports import plots
 from testbed.reports.plots import (
     ack_implosion,
     core_load,
@@ -34,13 +35,15 @@ def words(tmp_path, monkeypatch):
         ({}, True),
         ({"topology": "star", "subnets": 2}, True),
         ({"topology": "fat_tree"}, False),
-        (LOSSY, False),
+        (LOSSY, True),
+        ({"links": "r1 duplicate_ratio=0.2"}, False),
         ({"payload_bytes": 2000}, False),
     ],
 )
 def test_the_formulas_of_the_core_are_for_two_subnets(words, given, applies):
-    said = words(core_load, "core_load", nodes=16, rounds=4, **given)
+    said = words(core_load, "core_load", nodes=[16, 32], rounds=4, **given)
     assert ("predicted:" in said) == ("C11" in said) == applies
+    assert ("lost before the core" in said) == (given is LOSSY)
 
 
 @pytest.mark.parametrize("plot", [infection_curve, dissemination_time, reliability])
@@ -48,7 +51,7 @@ def test_a_lossy_link_is_stated_and_has_no_prediction(words, plot):
     name = "reliability" if plot is reliability else "latency"
     said = words(plot, name, protocols="push", nodes=[4, 6, 8], repeats=2, loss_ratio=0, **LOSSY)
     assert "loss 0% to 20% between hosts" in said
-    assert "predicted" not in said and "model" not in said
+    assert "predict" not in said and "model" not in said
 
 
 @pytest.mark.parametrize(("topology", "applies"), [("star", True), ("hierarchy", False)])
@@ -73,3 +76,18 @@ def test_a_plot_that_says_nothing_is_lost_has_no_lossy_links(tmp_path, loss, dra
     given = {"nodes": [4, 8], "repeats": 2, "link_loss_ratio": loss, "results": tmp_path}
     result = testbed.simulate("ack_implosion", seed=1, plots=False, progress=False, **given)
     assert (ack_implosion.draw([result.tables]) is not None) == drawn
+
+
+@pytest.mark.parametrize(
+    ("name", "given"),
+    [
+        ("fan_out", {"nodes": 8, "fan_out": [2, 3]}),
+        ("rmtp_status", {"nodes": [8, 12], "messages": 4}),
+        ("long_distance_link", {"nodes": 8, "distance_power": [0, 2], "horizon_rounds": 5}),
+    ],
+)
+def test_a_formula_for_uniform_loss_is_not_drawn_over_a_lossy_link(words, name, given):
+    plain, lossy = (
+        words(plots.load(name), name, repeats=2, **given, **more) for more in ({}, LOSSY)
+    )
+    assert "predict" in plain and "predict" not in lossy and "between hosts" in lossy

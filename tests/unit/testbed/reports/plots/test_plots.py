@@ -3,13 +3,14 @@
 from __future__ import annotations
 
 import dataclasses
-from itertools import pairwise
+import re
 from pathlib import Path
 
 import numpy as np
 import pandas as pd
 import pytest
 from matplotlib.figure import Figure
+from matplotlib.legend import Legend
 from matplotlib.text import Text
 
 from testbed import experiment
@@ -19,7 +20,7 @@ from testbed.progress import Progress
 from testbed.records import run_directory
 from testbed.records.tables import RunTables
 from testbed.reports import plots
-from testbed.reports.plots import _lines, _style, choice, fan_out
+from testbed.reports.plots import _lines, _style, choice
 from testbed.runner import simulation
 from testbed.simulator.oracles.reference import draw
 from tests import synthetic
@@ -129,6 +130,7 @@ def tables() -> list[RunTables]:
 
 def words_of(figure: Figure) -> str:
     texts = [figure.get_suptitle(), figure.get_supxlabel()]
+    texts += [text.get_text() for legend in figure.legends for text in legend.get_texts()]
     for axes in figure.axes:
         texts += [axes.get_xlabel(), axes.get_ylabel(), axes.get_title()]
         legend = axes.get_legend()
@@ -153,13 +155,13 @@ def figure_of(name: str, tables: list[RunTables]) -> Figure:
         ("core_load", ["C11, C12", "n = ", "95% interval", "predicted", "a = ", "per round"]),
         ("dissemination_time", ["C1, C12", "n = 12", "95% interval", "predicted", "ln N"]),
         ("infection_curve", ["C1, C12", "N = 32", "n = 12", "80% of", "lecture's model"]),
-        ("reliability", ["n = 12", "95% interval", "predicted", "3 at N = 16", "datagrams lost"]),
+        ("reliability", ["12 runs", "95% interval", "prediction", "3 at N = 16", "loss 50%"]),
     ],
 )
 def test_a_plot_says_what_it_shows(name: str, said: list[str], tables: list[RunTables]) -> None:
     words = words_of(figure_of(name, tables))
     assert [text for text in said if text not in words] == []
-    assert "timing free, fan-out b = 2" in words
+    assert re.search("timing:? free", words) and re.search("fan-out (b = )?2", words)
 
 
 def test_a_curve_under_faults_names_them_and_no_model_that_knows_none(
@@ -232,17 +234,10 @@ def test_no_label_of_an_axis_touches_the_title_or_the_footnote(laid_out: list[Fi
             assert not any(label.overlaps(other) for other in others), axes.get_ylabel()
 
 
-def test_numbers_at_points_do_not_touch_each_other() -> None:
-    _, axes = _style.canvas()
-    many = range(1, 31)
-    rows = pd.DataFrame({"messages_per_node": many, "fan_out": many, "residue": 0.0})
-    rows = rows.assign(residue_low=0.0, residue_high=0.0)
-    rows = rows.assign(predicted_messages_per_node=many, predicted_residue=0.0)
-    fan_out._draw_arm(axes, rows, "", _style.nth_style(0), below=False)
-    axes.figure.draw_without_rendering()
-    boxes = [text.get_window_extent() for text in axes.texts]
-    assert len(boxes) > 10
-    assert not any(one.overlaps(other) for one, other in pairwise(boxes))
+def test_no_legend_covers_a_panel(laid_out: list[Figure]) -> None:
+    for figure in laid_out:
+        for legend in figure.findobj(Legend):
+            assert not any(legend.get_window_extent().overlaps(axes.bbox) for axes in figure.axes)
 
 
 def test_where_many_protocols_are_alike_some_stay_without_a_name() -> None:

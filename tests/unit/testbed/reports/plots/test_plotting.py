@@ -31,19 +31,6 @@ def test_a_plot_that_finds_no_room_leaves_the_one_before(tmp_path: Path) -> None
     assert [path.read_text() for path in tmp_path.iterdir()] == ["before"]
 
 
-@pytest.mark.parametrize("scale", ["linear", "log"])
-def test_a_legend_with_headroom_hides_no_point(scale: str) -> None:
-    with _style.style_context():
-        figure, axes = _style.canvas()
-        axes.set_yscale(scale)
-        lines = [axes.plot([1, 2], [high, 9], label=f"line {high}")[0] for high in (3, 5, 7, 9)]
-        _style.headroom(axes, len(lines))
-        _style.legend(axes, "upper left", [(line, str(line.get_label())) for line in lines])
-    figure.draw_without_rendering()
-    box = axes.get_legend().get_window_extent()
-    assert axes.transData.transform((2, 9))[1] < box.y0
-
-
 def test_a_long_title_stays_inside_its_figure() -> None:
     figure, _ = _style.canvas()
     _style.title(figure, "C6", "half of the nodes dead, or half the group with half the packets?")

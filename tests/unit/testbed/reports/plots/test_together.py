@@ -12,10 +12,12 @@ from matplotlib.figure import Figure
 
 from agents.protocols.centralized import CentralizedData
 from testbed import experiment
+from testbed.analysis import metrics
 from testbed.progress import Progress
 from testbed.records import run_directory
 from testbed.records.tables import RunTables
 from testbed.reports import plots
+from testbed.reports.plots import _numbers
 from testbed.runner import simulation
 
 SENDER = ("nodes=8", "protocol=push,tree", "messages=12", "repeats=1")
@@ -167,7 +169,8 @@ def test_a_sleeper_in_a_larger_group_is_a_line_of_its_own(runs: Runs) -> None:
 
 def test_points_of_several_retentions_stand_apart(runs: Runs) -> None:
     one = runs("reliability", *RELIABILITY, "c=1,2", "protocol.default.fan_out=2,3")
-    assert sum("measured mean" in text for text in labels(drawn("reliability", one))) == 4
+    points = _numbers.of(drawn("reliability", one))
+    assert points.groupby(["c", "fan_out"])["n"].sum().to_list() == [2] * 4
 
 
 def test_arms_of_one_protocol_look_different(runs: Runs) -> None:
@@ -223,3 +226,40 @@ def test_nodes_that_sleep_together_are_none_of_the_others(runs: Runs) -> None:
     numbers = table("perturbed_member", runs("perturbed_member", *settings)).set_index("asleep")
     assert numbers["sleeper"][0.9] < 0.5 * numbers["sleeper"][0.0]
     assert numbers["others"][0.9] > 0.95 * numbers["others"][0.0]
+
+
+def test_a_plot_without_an_axis_for_size_and_loss_shows_one_cell_and_says_so(runs: Runs) -> None:
+    one = runs("meeting_room", "nodes=4,6", "loss_ratio=0,0.1", "repeats=2")
+    footnote = drawn("meeting_room", one).get_supxlabel().replace("\n", " ")
+    assert "Means of 2 runs" in footnote and "N = 6" in footnote and "Not drawn: 3" in footnote
+
+
+@pytest.mark.parametrize("name", ["arrival_times", "dissemination_time"])
+def test_directories_that_differ_in_a_setting_of_the_run_have_two_lines(
+    name: str, runs: Runs
+) -> None:
+    settings = ("protocol=push", "nodes=4,6,8", "repeats=2", "core_delay_ms=5")
+    figure = drawn(name, *(runs("latency", *settings, f"check_ms={ms}") for ms in (0, 2000)))
+    assert sum("check_ms = " in text for text in labels(figure)) == 2
+
+
+@pytest.mark.parametrize(("losses", "fits"), [("0,0.3", True), ("0,0.1,0.2,0.3", False)])
+def test_infection_curves_show_all_cells_or_only_come_by_name(
+    losses: str, fits: bool, runs: Runs
+) -> None:
+    one = runs("latency", "nodes=4", "repeats=2", f"loss_ratio={losses}")
+    assert ("infection_curve" in [plot.name for plot in plots.sketches([one])]) == fits
+    assert ("drawn:" not in drawn("infection_curve", one).get_supxlabel()) == fits
+
+
+def test_the_title_on_half_the_packets_has_the_measured_factor(runs: Runs) -> None:
+    one = runs("half_the_packets_die", "timing=sync", "fan_out=4", "nodes=8,16", "repeats=5")
+    means = metrics.per_run(one).groupby(["loss_ratio", "nodes"])["rounds_to_all"].mean()
+    figure = drawn("half_the_packets_die", one)
+    assert all(f"{ratio:.1f}" in figure.get_suptitle() for ratio in means[0.5] / means[0.0])
+    assert not any("twice" in text for text in [figure.get_suptitle(), *labels(figure)])
+
+
+def test_the_core_load_of_one_size_stands_against_the_setting_that_varies(runs: Runs) -> None:
+    one = runs("core_load", "topology=hierarchy", "depth=1,2", "nodes=8", "rounds=4")
+    assert "depth" in drawn("core_load", one).axes[0].get_xlabel()

@@ -1,0 +1,74 @@
+"""The conditions in the footnote of a special plot, its legend, and the claims in its title."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterable, Mapping, Sequence
+from typing import Any
+
+import numpy as np
+from matplotlib.figure import Figure
+
+from testbed.analysis.queries.cell_conditions import Conditions, loss_in_words
+from testbed.analysis.verdicts.selection import Arm
+from testbed.reports.plots import _frame, _style
+
+_STATED = {
+    "topology": "{}",
+    "nodes": "N = {}",
+    "timing": "timing {}",
+    "fan_out": "fan-out b = {}",
+    "replacement": "targets drawn {} replacement",
+    "retention": "retention {}",
+    "check_ms": "{:g} ms to check a message",
+}
+"""The settings that are stated if all cells share them."""
+_EVIDENCE = {"emulated": "on hosts", "simulated": "simulated"}
+_MOST_FAULTS = 2
+"""Of more faults, only the kinds are named."""
+_PANELS_SHARE = 0.8
+"""Of the height of a canvas. Title, legend and footnote are added to that."""
+
+
+def conditions(drawn: Iterable[Arm | Conditions], but: Collection[str] = ()) -> str:
+    """A sentence with the settings that all share, except those `but`, and with their loss, delay
+    and faults."""
+    cells = [cell for each in drawn for cell in (each.cells if isinstance(each, Arm) else [each])]
+    words = [_style.either((_EVIDENCE[cell.evidence] for cell in cells), "and")]
+    for name, text in _STATED.items():
+        value, *others = {cell.settings.get(name) for cell in cells}
+        if isinstance(value, bool):
+            value = "with" if value else "without"
+        if value and not others and name not in but:
+            words.append(text.format(value))
+    words.append(loss_in_words(cells))
+    if delay_ms := max(way.delay_ms for cell in cells for way in cell.impairments):
+        words.append(f"up to {delay_ms:.4g} ms on a link")
+    if any(cell.has_queues for cell in cells):
+        words.append("links with a rate or a queue")
+    faults = {"; ".join(map(str, cell.faults)) or "none" for cell in cells}
+    if len(faults) > _MOST_FAULTS or any(len(cell.faults) > _MOST_FAULTS for cell in cells):
+        faults = {", ".join(sorted({fault.kind for cell in cells for fault in cell.faults}))}
+    named = "" if faults == {"none"} else f" Faults: {_style.either(faults)}."
+    return f"Conditions: {', '.join(words)}.{named}"
+
+
+def claims(arms: Iterable[Arm], by_protocol: Mapping[str, str]) -> str:
+    """The claims about the protocols of these arms, for a title."""
+    protocols = {arm.protocol for arm in arms}
+    return ", ".join(claim for protocol, claim in by_protocol.items() if protocol in protocols)
+
+
+def legend(figure: Figure, panels: Any, entries: Sequence[tuple[Any, str]]) -> None:
+    """Puts a legend above the axes `panels`, where it covers no data. Call it after the title and
+    the footnote."""
+    for artist, label in entries:
+        artist.set_label(label)  # for the CSV file
+    if not _style.paper_size():
+        figure.set_figheight(_PANELS_SHARE * figure.get_figheight())
+    first, *others = np.atleast_1d(panels)
+    if entries and not others and first.figure is figure:  # where `axes.get_legend()` finds it
+        _frame.legend_above_axes(first, entries)
+        inches = first.get_legend().get_window_extent().height / figure.dpi
+        figure.set_figheight(figure.get_figheight() + inches)
+        entries = []
+    _frame.legend_above(figure, [first, *others], entries)

@@ -1,0 +1,78 @@
+"""Chooses the runs of a special plot by their `Conditions`."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Collection, Sequence
+from dataclasses import replace
+
+import pandas as pd
+
+from testbed.analysis.queries import cell_conditions
+from testbed.analysis.queries.cell_conditions import Conditions
+from testbed.analysis.summaries import figures
+from testbed.analysis.verdicts.selection import Arm
+from testbed.records.tables import RunTables
+from testbed.reports.plots import _general
+
+
+def protocols(tables: Sequence[RunTables]) -> list[str]:
+    return sorted({str(name) for each in tables for name in each.runs["protocol"].unique()})
+
+
+def cells(
+    tables: Sequence[RunTables], wanted: Callable[[Conditions], object]
+) -> list[_general.Cell]:
+    """The wanted cells that have a result, for the general plot."""
+    having = [each for each in tables if any(map(wanted, cell_conditions.of(each).values()))]
+    return [
+        c for c in _general.cells_of(having) if wanted(c.conditions) and figures.has_result(c.row)
+    ]
+
+
+def is_single_push(cell: Conditions, retention: str) -> bool:
+    """Whether push with this retention spreads one multicast without faults."""
+    single = cell.run.kind == "dissemination" and cell.run.sources != "all" and not cell.faults
+    return single and cell.protocol == "push" and cell.options.get("retention") == retention
+
+
+def varies(cells: Sequence[_general.Cell], setting: str) -> bool:
+    return len({cell.settings.get(setting) for cell in cells}) > 1
+
+
+def measured(cells: Sequence[_general.Cell], metrics: Collection[str]) -> tuple[str, ...]:
+    """The metrics that some cell has."""
+    return tuple(name for name in metrics if any(name in cell.row for cell in cells))
+
+
+def with_conditions(runs: pd.DataFrame, tables: RunTables) -> pd.DataFrame:
+    """Runs of a directory with the columns `conditions` and `evidence`."""
+    of_cell = cell_conditions.of(tables)
+    column = pd.Series([of_cell[cell] for cell in runs["cell"]], runs.index, object)
+    return runs.assign(conditions=column, evidence=tables.evidence)
+
+
+def count_largest(tables: Sequence[RunTables]) -> int:
+    """The number of different cells that have the largest size."""
+    different = {cell for each in tables for cell in cell_conditions.of(each).values()}
+    sizes = [cell.nodes for cell in different]
+    return sizes.count(max(sizes, default=0))
+
+
+def by_size(arms: Sequence[Arm]) -> list[Arm]:
+    """An arm for each size with healthy runs, the largest sizes first."""
+    split = [
+        replace(arm, rows=arm.rows[arm.rows["nodes"] == cell.nodes], cells=(cell,))
+        for arm in arms
+        for cell in arm.cells
+    ]
+    return sorted((arm for arm in split if len(arm.healthy)), key=lambda arm: -arm.sizes[0])
+
+
+def comparable(arms: Sequence[Arm], shown: Collection[str]) -> tuple[list[Arm], int]:
+    """For a plot that tells only the settings `shown` apart: arms of the largest size that differ
+    in no other setting, and the number of cells that are left out."""
+    every = by_size(arms)
+    kept = [
+        arm for arm in every if not cell_conditions.differences(every[0].cells + arm.cells, shown)
+    ]
+    return kept, len(every) - len(kept)
