@@ -107,7 +107,8 @@ class Outcome:
             first, *others = self.plots.values()
             console.unbroken(f"plots:   {first.parent if self.brief else first}")
             if others and not self.brief:
-                console.say(f"         beside it: {', '.join(file.name for file in others)}")
+                names = ", ".join(file.name for file in others)
+                console.say(f"         beside it: {names}", indent=9)
         console.unbroken(f"results: {self.run_dir}")
         if self.brief:  # the tables are longer than a screen
             console.say(self.headline, style="bold")

@@ -43,7 +43,7 @@ def test_the_experiment_of_the_tutorial_loads(tmp_path: Path) -> None:
     file.write_text(re.findall(r"```toml\n(.*?)```", TUTORIAL, re.DOTALL)[0])
     cells = experiment.load(str(file)).cells
     assert len(cells) == 9
-    assert {(cell.nodes, cell.run.repeats) for cell in cells} == {(32, 40), (64, 30), (128, 20)}
+    assert {(cell.nodes, cell.run.repeats) for cell in cells} == {(16, 40), (32, 30), (64, 20)}
 
 
 @pytest.mark.parametrize(

@@ -20,7 +20,7 @@ from topologies.parts.impairments import parse
 
 _IMPAIRMENTS = ("access", "access_up", "core", "core_up")
 """Parameters whose text, such as `loss_ratio=0.3,delay_ms=5`, may hold the number that varies."""
-COPY = "result"
+COPY = "repetition"
 """The setting that numbers cells with equal settings, as of two runs of one command."""
 
 

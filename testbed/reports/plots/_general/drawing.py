@@ -199,6 +199,11 @@ class _Plot:
         stands at both ends, which makes a level line."""
         (name,) = panel.x
         numbers, (words, unit) = values(self.cells, name), labels.setting(name)
+        if name == "loss_ratio" and any(
+            each.lossy_faults or each.uniform_loss != each.loss_ratio
+            for each in (cell.conditions for cell in self.cells)
+        ):
+            words = f"added {words}"
         scale = scales.of_setting(numbers, unit == "%", self.layout.kind == "scatter")
         _set_axis(axes, "x", scale, words, unit, room)
         own = {cell: cell.settings.get(name) for cell in panel.cells}

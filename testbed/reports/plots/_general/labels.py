@@ -79,7 +79,7 @@ _METRICS = {
     "sent_bytes": ("traffic", "kB a host and multicast"),
     "msgs_per_op": ("traffic", "messages an operation"),
     figures.LOAD: ("core load", _A_ROUND),
-    "core_crossings_per_round": ("load between subnets", "messages a round"),
+    "core_crossings_per_round": ("load between subnets", "sends a round"),
     "added_core_packets": ("core load", _A_MULTICAST),
     "core_packets_per_message": ("core load", _A_MULTICAST),
     figures.BUSIEST["router"]: ("busiest router", _A_ROUND),
