@@ -21,6 +21,7 @@ _Result = TypeVar("_Result")
 _CHANGES = (
     *("os.remove", "os.rename", "os.rmdir", "os.truncate", "os.link", "os.symlink", "os.chmod"),
     *("os.chown", "os.system", "os.exec", "os.posix_spawn", "os.forkpty", "subprocess.Popen"),
+    "sqlite3.connect",
 )
 """Python's audit events for changing a file, and for starting a program, which could change one."""
 

@@ -369,6 +369,19 @@ def test_a_script_can_log_into_a_tmp_with_a_mount_below_it(write):
         assert (lab.call(read), log.read()) == (2, b"")
 
 
+def test_custom_overrides_the_options_of_a_link_as_in_mininet(write):
+    script = """
+from mininet.link import TCLink
+from mininet.util import custom
+class Net(Topo):
+    def build(self):
+        switch = self.addSwitch("s1")
+        self.addLink(self.addHost("h1"), switch)
+        self.addLink(self.addHost("h2"), switch, cls=custom(TCLink, loss=50), loss=10)
+"""
+    assert catalog.build(write(script)).path_loss(0, 1) == 0.5
+
+
 def test_a_router_whose_class_fails_still_forwards(write):
     script = """
 from mininet.node import Node

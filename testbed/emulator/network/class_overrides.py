@@ -27,6 +27,13 @@ _OURS = {
 }
 
 
+class _Custom(partial[Any]):
+    """As with Mininet's `custom`, its parameters override the caller's."""
+
+    def __call__(self, /, *args: Any, **params: Any) -> Any:
+        return self.func(*args, **(params | self.keywords))
+
+
 def of(kind: Any) -> Any:
     """The class to use for `kind`, which is often `kind` itself.
 
@@ -34,10 +41,10 @@ def of(kind: Any) -> Any:
     or Mininet's `custom`.
     """
     if isinstance(kind, partial):
-        return partial(of(kind.func), *kind.args, **kind.keywords)
+        return type(kind)(of(kind.func), *kind.args, **kind.keywords)
     if getattr(kind, "__qualname__", "").startswith("custom.<locals>"):
         held = inspect.getclosurevars(kind).nonlocals
-        return partial(of(held["cls"]), **held["params"])
+        return _Custom(of(held["cls"]), **held["params"])
     if kind is mininet.node.CPULimitedHost and Path("/sys/fs/cgroup/cpu/tasks").exists():
         return kind  # the control groups that Mininet's own needs
     if kind in _OURS:

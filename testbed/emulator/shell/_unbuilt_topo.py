@@ -106,6 +106,7 @@ def _choose(path: Path, arguments: list[str], which: str, values: dict[str, Any]
     chosen = _topos.choose(found, arguments, which, **values)
     if has_main and not which:
         chosen.left_out.append(
-            "its main program, with its values for the Topo (set them as topology.NAME)"
+            "its main program, with its values for the Topo (set them as topology.NAME) and for "
+            "Mininet(link=...) (give them to addLink)"
         )
     return chosen

@@ -198,7 +198,7 @@ def _is_router_class(kind: type) -> bool:
     """Whether the class would have switched forwarding on, had it not failed."""
     methods = (each for base in filter(_is_users, kind.__mro__) for each in vars(base).values())
     return any(
-        "ip_forward" in str(each.__code__.co_consts) for each in filter(inspect.isfunction, methods)
+        "forward" in str(each.__code__.co_consts) for each in filter(inspect.isfunction, methods)
     )
 
 

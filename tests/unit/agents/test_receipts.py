@@ -164,6 +164,16 @@ def test_a_push_that_encodes_or_sends_only_ids_runs_but_gets_no_verdict(
     assert ("deliveries are not checked" in capfd.readouterr().err) == runs
 
 
+def test_unchecked_payloads_show_in_json_and_refuse_settings_that_need_them(tmp_path, capfd):
+    push = registry.load("push").path.read_text(encoding="utf-8")
+    file = changed(tmp_path, push, "begin(id, payload), kept", "begin(id, b''), kept")
+    cli.main(["check", file, "--schedules", "2", "--json"])
+    assert json.loads(capfd.readouterr().out)["payloads_checked"] is False
+    asked = ["--protocol", file, "--set=nodes=8", "--set=check_ms=1", f"--results={tmp_path}"]
+    assert cli.main(["simulate", "latency", *asked]) == 2
+    assert "check_ms = 1 would" in " ".join(capfd.readouterr().err.split())
+
+
 def test_a_push_without_payloads_is_not_supported_by_saturated_runs_either(
     tmp_path: Path, capfd: pytest.CaptureFixture[str]
 ) -> None:

@@ -68,7 +68,12 @@ def test_writes_are_discarded(write: str) -> None:
 
 @pytest.mark.parametrize(
     "change",
-    ['os.remove("data.txt")', 'os.system(": > data.txt")', 'os.open("data.txt", os.O_TRUNC)'],
+    [
+        'import sqlite3; sqlite3.connect("data.txt")',
+        'os.remove("data.txt")',
+        'os.system(": > data.txt")',
+        'os.open("data.txt", os.O_TRUNC)',
+    ],
 )
 def test_other_changes_are_refused(change: str) -> None:
     with pytest.raises(GraphError, match=r"line 11: .*could change your files"):

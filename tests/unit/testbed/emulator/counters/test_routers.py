@@ -72,3 +72,9 @@ def test_only_the_given_port_is_counted_by_type() -> None:
 
 def test_a_router_without_hosts_counts_no_ports() -> None:
     assert "hook" not in ports_text([])
+
+
+def test_no_key_has_a_raw_byte_of_the_payload() -> None:
+    """nftables 1.0.2, of Ubuntu 22.04, refuses such a concatenation."""
+    keys = [line for line in table_text(256, 9000, ["up"]).splitlines() if " . " in line]
+    assert keys and not any("@th" in key for key in keys)
