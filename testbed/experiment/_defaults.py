@@ -1,4 +1,4 @@
-"""Changes our defaults where they would contradict a value of the user, and says so.
+"""Changes our defaults where they would contradict a value of the user.
 
 A default is a value of a shipped experiment, or one that the user's own file leaves out.
 """
@@ -34,13 +34,28 @@ def is_ours(tables: Document, key: str, values: Mapping[str, Any]) -> bool:
 
 
 def parameters(tables: Document, topology: str, values: dict[str, Any]) -> dict[str, Any]:
-    """A shipped topology gets as many subnets as `hosts_per_subnet` has numbers."""
+    """A shipped topology gets as many subnets as `hosts_per_subnet` has numbers, and no more than
+    the user's smallest size."""
     listed = values.get("hosts_per_subnet")
-    if isinstance(listed, list) and not catalog.is_file(topology):
-        for each in catalog.parameters(topology):
-            if each.name in ("subnets", "leaves") and is_ours(tables, each.name, values):
+    given = [] if is_ours(tables, "nodes", tables.grid) else as_list(tables.grid["nodes"])
+    least = min((size for size in given if type(size) is int), default=None)
+    for each in () if catalog.is_file(topology) else catalog.parameters(topology):
+        if each.name in ("subnets", "leaves") and is_ours(tables, each.name, values):
+            subnets = values.get(each.name, each.default)
+            if isinstance(listed, list):
                 return {**values, each.name: len(listed)}
+            if least and 1 < least < subnets and _objection_of_network(topology, values, least):
+                _say(f"{each.name} is lowered from {subnets} to {least}, because nodes = {least}")
+                return {**values, each.name: least}
     return values
+
+
+def _objection_of_network(topology: str, values: Mapping[str, Any], nodes: int) -> str:
+    try:
+        build_graph(topology, nodes, 0.0, (*sorted(catalog.fill(topology, values).items()),))
+    except GraphError as error:
+        return str(error)
+    return ""
 
 
 def sizes(
@@ -66,14 +81,9 @@ def sizes(
         sources = str(tables.run.get("sources"))
         if sources.isdecimal() and int(sources) > nodes:
             return f"sources = {sources}"
-        try:
-            if network and not catalog.is_file(topology):
-                build_graph(
-                    topology, nodes, 0.0, (*sorted(catalog.fill(topology, parameters).items()),)
-                )
-        except GraphError as error:
-            return str(error)
-        return _objection_of_protocol(protocol, options, nodes)
+        built = network and not catalog.is_file(topology)
+        of_network = _objection_of_network(topology, parameters, nodes) if built else ""
+        return of_network or _objection_of_protocol(protocol, options, nodes)
 
     if not (reason := objection(min(listed)).partition(";")[0]):
         return listed

@@ -129,7 +129,12 @@ class Document:
         The other folder is tried second."""
         here = text.user_path(name)
         places = (here, self.folder / here) if key in self.chosen else (self.folder / here, here)
-        return next(filter(os.path.isfile, places), places[0])
+        path = next(filter(os.path.isfile, places), places[0])
+        if path != places[0]:
+            warnings.warn(
+                f"{key}: there is no {places[0]}, so {path} is read", Notice, stacklevel=1
+            )
+        return path
 
     def kind(self, key: str) -> type:
         """The type of a key's value. Raises `UsageError` for an unknown key."""
@@ -400,7 +405,9 @@ def _file_beside(document: Document, name: str) -> str:
     if not os.path.isfile(path) or (os.path.isfile(name) and path.samefile(name)):
         return name
     if os.path.isfile(name):
-        note = f"{document.source}: {name} means {path}, not the file in the current folder"
+        note = (
+            f"inside {document.source}, {name} means {path}; a typed path means the current folder"
+        )
         warnings.warn(note, Notice, stacklevel=1)
     return str(path)
 

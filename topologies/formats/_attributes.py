@@ -82,7 +82,8 @@ def within(place: str) -> Iterator[None]:
 def amount(name: str, value: Any, units: Mapping[str, float], remedy: str, low: float = 0) -> float:
     """A finite number from `low`, times the factor of its unit. Raises GraphError."""
     match = _AMOUNT.fullmatch(str(value).strip().casefold())
-    if not (match and match[2] in units and low <= float(match[1]) < math.inf):
+    of_bytes = "Bps" in str(value)  # in lower case it would be bits
+    if of_bytes or not (match and match[2] in units and low <= float(match[1]) < math.inf):
         raise GraphError(f"{name} = {value!r}: {remedy}")
     return float(match[1]) * units[match[2]]
 
@@ -141,6 +142,8 @@ def routers(nodes: Mapping[Any, Attributes], notes: list[str]) -> dict[Any, Rout
         with within(f"node {label or name}"):
             place = coordinates(nodes[key])
         found[key] = Router(name, label="" if label == name else label, position=place)
+    if like_hosts := [label for label in labels.values() if re.fullmatch(r"h\d+", label)]:
+        notes.append(f"each node is a router with hosts of its own, also {some(like_hosts)}")
     if renamed:
         notes.append(f"repeated labels are numbered: {some(renamed)}")
     return found

@@ -15,13 +15,19 @@ Row = tuple[int, list[str]]
 
 FROM = frozenset(("from", "source", "src", "sender", "origin"))
 TO = frozenset(("to", "target", "destination", "dest", "dst", "receiver"))
-OF_PATHS = re.compile(r"(one_?way)|rtt|round_?trip|(?<![a-z])ping")
+OF_PATHS = re.compile(r"(one_?way)|rtt|round_?trip|(?<![a-z])ping(?!s)")
 """Times that were measured from host to host."""
 
 _TIME = re.compile(rf"{OF_PATHS.pattern}|latency|delay")
-_NO_TIME = re.compile(r"std|dev|jitter|var|spread|loss|count|(^|_)(sd|se|iqr|err|error|n|id)(_|$)")
+_NO_TIME = re.compile(
+    r"std|jitter|spread|loss|(^|_)(m?dev|deviation|var|variance|count|sd|se|iqr|err|error|n|id)(_|$)"
+)
 _STATISTICS = ("median|p50", "avg|average|mean", r"(min|max)(imum)?|p\d+")
 """The most typical one comes first."""
+_NAMES_OF_ENDS = ("", "node", "router", "region", "name", "id")
+"""As in `src_node`, which counts before `src_port`."""
+_FILLERS = ("one", "way", "round", "trip", "time", "in", "link")
+_AXIS = re.compile(r"(?i)(\u2193|\brows?\b)|\u2192|\bcol(umn)?s?\b")
 _EMPTY = ("", "n_a", "na", "nan", "null", "none", "x")
 
 
@@ -29,6 +35,11 @@ _EMPTY = ("", "n_a", "na", "nan", "null", "none", "x")
 def key(cell: str) -> str:
     """`RTT (ms)` is rtt_ms."""
     return "_".join(re.findall(r"[^\W_]+", unicodedata.normalize("NFKC", cell).casefold()))
+
+
+def column(heading: str) -> str:
+    """The key of a heading of a list: `delayUs` is delay_us."""
+    return key(re.sub(r"(?<=[a-z]{2})(?=[A-Z])", " ", heading))
 
 
 def is_empty(cell: str) -> bool:
@@ -42,12 +53,19 @@ def ends(header: Sequence[str]) -> tuple[int, int] | None:
     receivers = {rest: at for at, (word, rest) in enumerate(split) if word in TO}
     senders = {rest: at for at, (word, rest) in enumerate(split) if word in FROM}
     if common := [rest for rest in senders if rest in receivers]:
-        rest = "" if "" in common else common[0]
+        rest = next((each for each in _NAMES_OF_ENDS if each in common), None)
+        if rest is None and common[1:]:
+            raise GraphError(
+                f"the ends could be in the columns of {' or '.join(common)}; call two columns from "
+                "and to"
+            )
+        rest = common[0] if rest is None else rest
         return senders[rest], receivers[rest]
     named = [at for at, name in enumerate(header) if name]
     first_two = " ".join(header[at] for at in named[:2])
     # Regions of a matrix may have such names too, but no column of times follows them.
-    if re.fullmatch(r"(\w*)[1au] \1[2bv]", first_two) and any(map(_TIME.search, header[2:])):
+    sure = any(map(_TIME.search, header[2:])) or ("node1" in header[:1] and "node3" not in header)
+    if sure and re.fullmatch(r"(\w*)[1au] \1[2bv]", first_two):
         return named[0], named[1]
     return None
 
@@ -73,7 +91,8 @@ def _rank(heading: str) -> int | None:
         if others != words and (others in ([], ["time"]) or _TIME.search(heading)):
             return rank
     if _TIME.search(heading):
-        return 0
+        plain = all(_TIME.search(word) or word in _FILLERS for word in words)
+        return 0 if plain else len(_STATISTICS)
     return len(_STATISTICS) + 1 if heading in ("ms", "time_ms") else None
 
 
@@ -105,10 +124,14 @@ def rows_send(corner: str) -> bool | None:
 
     None if the corner could mean either.
     """
+    corner = re.sub(r"(?i)\b([a-z]+)[ _-]to[ _-]\1", "", corner)  # "region to region"
+    for part in re.split(r"[\\/]", corner):
+        if part != corner and _AXIS.search(part):  # an axis belongs to the word beside it
+            return rows_send(part)
     sends = [word in FROM for word in key(corner).split("_") if word in FROM | TO]
     if not sends:
         return True
-    axis = re.search(r"(?i)([\u2193]|\brows?\b)|[\u2192]|\bcol(umn)?s?\b", corner)
+    axis = _AXIS.search(corner)
     # In "from → to" the arrow is the packet's, and does not point at the columns.
     if axis and (len(sends) == 1 or axis[0] != "\u2192" or "\u2193" in corner):
         return sends[0] == bool(axis[1])

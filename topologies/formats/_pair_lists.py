@@ -8,10 +8,13 @@ The heading of the time tells them apart. All functions raise GraphError.
 
 from __future__ import annotations
 
+import math
 import re
 from collections import Counter
-from collections.abc import Iterable, Mapping
+from collections.abc import Collection, Iterable, Iterator, Mapping
 from dataclasses import dataclass
+from itertools import chain, islice
+from operator import itemgetter
 from statistics import median
 
 import networkx as nx
@@ -19,8 +22,15 @@ import networkx as nx
 from topologies.formats import _headings, _limits, networkx_graph
 from topologies.formats._attributes import MBIT, MS, amount, some, within
 from topologies.formats._headings import Row, is_empty, key
-from topologies.graph import GraphError, Mesh
+from topologies.graph import MOST_ROUTERS, GraphError, Mesh
 from topologies.parts.impairments import FIELDS, field_value
+
+TITLE_ROWS = 20
+"""The header is among so many rows."""
+_MOST_COLUMNS = 1000
+_TIMELIKE = re.compile(r"(^|_)(time|value|ms|us)$")
+_MOST_PAIRS = 3 / 4
+"""A chain of three routers and a ring of four have two thirds of all pairs."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -36,16 +46,16 @@ class _Column:
 def read(
     headings: list[str], ends: tuple[int, int], body: Iterable[Row], title: str, notes: list[str]
 ) -> Mesh:
-    header = [*map(key, headings)]
+    header = [*map(_headings.column, headings)]
     others = {at: name for at, name in enumerate(header) if name and at not in ends}
     time = _headings.time_column([*others.values()])
     columns = {at: column for at in others if (column := _of_links(headings[at]))}
-    regions = time is not None and _is_measured(time, header, title)
-    pairs = _pairs(header, ends, body, regions)
+    pairs = _pairs(header, ends, body, notes)
     if time is not None:
         at = header.index(time)
-        # Published latencies are round trips, and such a list has every pair.
-        if regions or ("latency" in time and not columns and _is_complete(pairs)):
+        if _has_regions(header, title, [*pairs.edges]):
+            if "delay" not in time and not _headings.OF_PATHS.search(time):
+                notes.append("the names are regions; for links of routers, call the time delay_ms")
             _note_unread([name for name in others.values() if name != time], notes)
             return _regions(pairs, at, _headings.one_way_ms(time, title, notes), notes)
         unit = _headings.time_unit(time, title)
@@ -54,23 +64,52 @@ def read(
             f"each row is a link, and {time} its delay one way{'' if unit else ', in ms'}; "
             "round trips between regions have the heading rtt_ms"
         )
+    if not columns and (unknown := [name for name in others.values() if _TIMELIKE.search(name)]):
+        raise GraphError(
+            f"the column {unknown[0]} could be delay_ms or rtt_ms; rename it, or leave it out"
+        )
     _note_unread([name for at, name in others.items() if at not in columns], notes)
     return _links(pairs, header, columns, notes)
 
 
-def _is_measured(time: str, header: list[str], title: str) -> bool:
+def _has_regions(header: list[str], title: str, pairs: Collection[tuple[str, str]]) -> bool:
     """Whether the times were measured between hosts, and are not the delays of links."""
-    if _headings.OF_PATHS.search(time):
+    if (time := _headings.time_column(header)) is None:
+        return False
+    kind = _headings.OF_PATHS.search(time if "delay" in time else f"{time} {key(title)}")
+    if (kind and not kind[1]) or not (kind or re.search("delay|latency|^ms$", time)):
         return True
-    of_title = _headings.OF_PATHS.search(key(title))
-    if of_title and not of_title[1]:
+    attributes = {column.attribute for column in map(_of_links, header) if column}
+    if attributes & {"loss_ratio", "rate_mbit"}:
+        return False
+    if kind or any(a == b for a, b in pairs):
         return True
-    sampled = {"timestamp", "time", "date"} & {*header}
-    return "delay" not in time and ("latency" not in time or bool(sampled))
+    if "delay" in time:
+        return False
+    # Published latencies are round trips, and such a list has most pairs. Links join few.
+    possible = math.comb(len({*chain.from_iterable(pairs)}), 2)
+    return len({*map(frozenset, pairs)}) >= _MOST_PAIRS * possible
 
 
-def _is_complete(pairs: nx.DiGraph) -> bool:
-    return len(pairs) > 2 and networkx_graph._is_complete(pairs)
+def check_size(rows: Iterator[list[str]]) -> None:
+    """Refuses a list that is too large. It looks only at the ends, and so is ten times as fast as
+    `read`."""
+    headers = ([*map(_headings.column, row[:_MOST_COLUMNS])] for row in islice(rows, TITLE_ROWS))
+    header = next(filter(_headings.ends, headers), [])
+    if not (ends := _headings.ends(header)):
+        return
+    last, pick = max(ends), itemgetter(*ends)
+    named = (pick(row) for row in rows if len(row) > last and not row[0].startswith("#"))
+    pairs: set[tuple[str, str]] = set()
+    names: set[str] = set()
+    while chunk := {*islice(named, 20_000)}:
+        pairs |= chunk
+        names |= {*map(key, {*chain.from_iterable(chunk)})} - {"", *header}
+        if len(names) > MOST_ROUTERS or len(pairs) > _limits.MOST_EDGES:
+            break
+    if len(names) > _limits.MOST_REGIONS and _has_regions(header, "", pairs):
+        _limits.check_regions(len(names))
+    _limits.check_graph(len(names), len(pairs))
 
 
 def _note_unread(names: list[str], notes: list[str]) -> None:
@@ -79,13 +118,14 @@ def _note_unread(names: list[str], notes: list[str]) -> None:
 
 
 def _pairs(
-    header: list[str], ends: tuple[int, int], body: Iterable[Row], regions: bool
+    header: list[str], ends: tuple[int, int], body: Iterable[Row], notes: list[str]
 ) -> nx.DiGraph:
-    """Each edge has its `rows`. Reading stops at the first row past a limit."""
+    """Each edge has its `rows`."""
+    merged: set[str] = set()
     labels: dict[str, str] = {}
     rows: dict[tuple[str, str], list[Row]] = {}
     width = max(at for at, name in enumerate(header, 1) if name)
-    for number, (line, cells) in enumerate(body, 1):
+    for line, cells in body:
         if not any(cells[1:]):
             continue
         if any(cells[width:]):
@@ -96,13 +136,12 @@ def _pairs(
             raise GraphError(f"line {line}: the column {header[ends[bool(a)]]!r} is empty; fill it")
         if (a, b) == (header[ends[0]], header[ends[1]]):  # joined files repeat their header
             continue
-        labels.setdefault(a, filled[ends[0]])
-        labels.setdefault(b, filled[ends[1]])
+        for name, end in zip((a, b), ends, strict=True):
+            if labels.setdefault(name, filled[end]) != filled[end]:
+                merged.add(f"{labels[name]!r} and {filled[end]!r}")
         rows.setdefault((a, b), []).append((line, filled))
-        if regions:
-            _limits.check_regions(len(labels))
-        else:
-            _limits.check_graph(len(labels), number)
+    if merged:
+        notes.append(f"these are taken for one name: {some(sorted(merged))}")
     pairs = nx.DiGraph()
     pairs.add_nodes_from((name, {"label": label}) for name, label in labels.items())
     pairs.add_edges_from((*pair, {"rows": own}) for pair, own in rows.items())
@@ -133,11 +172,11 @@ def _regions(pairs: nx.DiGraph, at: int, units: Mapping[str, float], notes: list
 
 def _of_links(heading: str) -> _Column | None:
     """The meaning of a heading other than the delay's; None if links have no use for it."""
-    name = key(heading.replace("%", " percent "))
+    name = _headings.column(heading.replace("%", " percent "))
     if loss := re.fullmatch(
         r"(?:packet_?|link_)?loss(_rate|_ratio)?(_percent(?:age)?|_pct)?", name
     ):
-        if loss[2] or loss[1] == "_ratio" or name in ("packet_loss", "packetloss"):
+        if loss[2] or loss[1] == "_ratio" or heading in ("packet_loss", "packetloss"):
             units = {"%": 0.01, "": 0.01 if loss[2] else 1}
             return _Column("loss_ratio", units, "give a number from 0")
         remedy = "could be a ratio or a percentage; call the column loss_ratio or loss_percent"
@@ -162,8 +201,11 @@ def _links(
     for attribute, times in Counter(column.attribute for column in columns.values()).items():
         if times > 1:
             raise GraphError(f"has {times} columns for {attribute}; keep one")
+    if loops := [*nx.nodes_with_selfloops(pairs)]:
+        notes.append(f"rows that join a router to itself are left out: {some(loops)}")
+        pairs.remove_edges_from(zip(loops, loops, strict=True))
     # A row is both directions of its link, unless the opposite direction has a row too.
-    directed = any(a != b and pairs.has_edge(b, a) for a, b in pairs.edges)
+    directed = any(pairs.has_edge(b, a) for a, b in pairs.edges)
     graph = nx.MultiDiGraph() if directed else nx.MultiGraph()
     graph.add_nodes_from(pairs.nodes(data=True))
     for a, b, rows in pairs.edges.data("rows"):

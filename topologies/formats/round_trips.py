@@ -29,17 +29,16 @@ _MARGIN = re.compile(
     r"(_(result|ms|rtt|general|général))*|gesamt(ergebnis)?|summe|mittelwert"
 )
 """The last rows and columns of a pivot table."""
-_TITLE_ROWS = 20
 
 
 def read(rows: Iterable[Row], notes: list[str]) -> Mesh:
     """Raises GraphError. Whatever is assumed or left out adds a sentence to `notes`."""
     rest = ((line, cells) for line, cells in rows if not cells[0].startswith("#"))
-    head = [*islice(rest, 2 * _TITLE_ROWS)]
-    for at, (_, cells) in enumerate(head[:_TITLE_ROWS]):
+    head = [*islice(rest, 2 * _pair_lists.TITLE_ROWS)]
+    for at, (_, cells) in enumerate(head[: _pair_lists.TITLE_ROWS]):
         header, body = [*map(key, cells)], chain(head[at + 1 :], rest)
         title = " ".join(cell for _, above in head[:at] for cell in above)
-        if ends := _headings.ends(header):
+        if ends := _headings.ends([*map(_headings.column, cells)]):
             return _pair_lists.read(cells, ends, body, title, notes)
         if (labels := _column_of_labels(header, head[at + 1 :])) is not None:
             _limits.check_regions(len({*header[labels + 1 :]} - {"", *_OF_REGIONS}))

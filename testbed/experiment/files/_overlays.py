@@ -10,7 +10,7 @@ import warnings
 from collections.abc import Iterator
 from contextlib import suppress
 from functools import lru_cache
-from itertools import chain, islice
+from itertools import islice
 from pathlib import Path
 from typing import NamedTuple
 
@@ -26,6 +26,8 @@ MOST_LINES = 2_500_000
 _MOST_VALUES = 4
 """Two nodes, a weight and a time."""
 _WEIGHTS = "weights and other values of edges are left out; delays come from the topology"
+_NUMBER = re.compile(r"[-+]?[\d.,]+(e[-+]?\d+)?")
+_HEADING = re.compile(r"[uv]|(peer|node|neighbou?r|vertex|host)(_?id)?(_?[12ab])?")
 
 
 class Overlay(NamedTuple):
@@ -55,6 +57,7 @@ def _read(path: Path, _changed_ns: int, _reading: int) -> Overlay:
     names = [*dict.fromkeys(name for edge in edges for name in edge)]
     if not names:
         raise ValueError("has no edge between two nodes; write two names in each line")
+    _describe(path, edges)
     with suppress(OptionError):  # stored runs are compared by this text, so a plain one stays
         _edge_list.parse(source, len(names))
         return Overlay(len(names), source)
@@ -70,7 +73,20 @@ def _read(path: Path, _changed_ns: int, _reading: int) -> Overlay:
     return Overlay(len(names), "".join(f"{numbers[a]} {numbers[b]}\n" for a, b in edges))
 
 
+def _describe(path: Path, edges: list[tuple[str, str]]) -> None:
+    """Most misreadings show in these numbers."""
+    import networkx as nx  # it takes 0.2 s, and few experiments have an overlay
+
+    graph = nx.from_edgelist(edges)
+    parts = nx.number_connected_components(graph)
+    split = f", in {parts:,} parts that are not connected" if parts > 1 else ""
+    size = f"{len(graph):,} nodes and {len(graph.edges):,} edges{split}"
+    warnings.warn(f"{path.name}: an overlay of {size}", Notice, stacklevel=1)
+
+
 def _edges(source: str, notes: set[str]) -> Iterator[tuple[str, str]]:
+    if re.search(r"(?m)^(p \w+ \d+ \d+$|e \d+ \d+\s+e \d)", source[:10_000]):  # DIMACS
+        source = re.sub(r"(?m)^([cp]\b.*|[ea] )", "", source)
     lines = _lines(source, notes)
     if source.startswith("%%MatrixMarket"):
         next(lines, None)  # the size of the matrix
@@ -78,13 +94,17 @@ def _edges(source: str, notes: set[str]) -> Iterator[tuple[str, str]]:
     if not head:
         return
     width = len(head[0][1])
-    if ends := _header(head[0][1], head[-1][1]):
+    header = _header(head[0][1], head[-1][1] if head[1:] else [])
+    ends = header or (0, 1)
+    if header:
         notes.add(f"line {head.pop(0)[0]} is taken for a header")
-    else:
-        ends, width = (0, 1), min(width, _MOST_VALUES)
-    for number, words in chain(head, lines):
-        # Lines of different lengths are lists of neighbours, or have names with spaces.
-        if len(words) != width or width < 2 or not all(words[end] for end in ends):
+    rows = [*head, *lines]
+    if not header and width > 2 and _are_neighbours([words for _, words in rows]):
+        raise ValueError("lists the neighbours of each node; write one edge a line")
+    for number, words in rows:
+        # Otherwise these are lists of neighbours, or names with spaces.
+        is_edge = header or (width <= _MOST_VALUES and all(map(_NUMBER.fullmatch, words[2:])))
+        if not (is_edge and 2 <= len(words) == width and all(words[end] for end in ends)):
             raise ValueError(
                 f"line {number}, {' '.join(words)[:40]!r}: write one edge a line: two nodes, and "
                 "a weight in all lines or in none"
@@ -100,19 +120,40 @@ def _edges(source: str, notes: set[str]) -> Iterator[tuple[str, str]]:
 
 def _header(first: list[str], second: list[str]) -> tuple[int, int] | None:
     """The columns of the two nodes if the first line names columns."""
-    if ends := _headings.ends([*map(_headings.key, first)]):
+    header = [*map(_headings.column, first)]
+    named = [at for at, name in enumerate(header) if _HEADING.fullmatch(name)]
+    if {*first} & {*second} - {""} or any(map(_NUMBER.fullmatch, first)):
+        return None
+    if all(re.fullmatch(r"[a-z]+\d+", name) for name in first + second):  # node1 node2, node3 node4
+        return None
+    if ends := _headings.ends(header):
         return ends
-    has_numbers = (any(re.fullmatch(r"[\d.]+", word) for word in line) for line in (first, second))
-    return (0, 1) if [*has_numbers] == [False, True] else None
+    if len(named) == 2:
+        return named[0], named[1]
+    if not any(map(_NUMBER.fullmatch, second)):
+        return None
+    if len(first) > 2:
+        raise ValueError("its header names no two columns of nodes; call them source and target")
+    return 0, 1
+
+
+def _are_neighbours(rows: list[list[str]]) -> bool:
+    """Whether each node has one line, with all its neighbours. They would look like weights."""
+    listed = {node: others for node, *others in rows}
+    return len(listed) == len(rows) and all(
+        node in listed.get(other, ()) for node, others in listed.items() for other in others
+    )
 
 
 def _lines(source: str, notes: set[str]) -> Iterator[tuple[int, list[str]]]:
     """The words of each line but comments, without the `{'weight': 4}` of networkx."""
     for number, line in enumerate(source.splitlines(), 1):
-        values, _, data = re.split("[#%]", line, maxsplit=1)[0].partition("{")
+        values, _, data = re.split(r"(?:^|\s)[#%]|(?<=\d)#", line, maxsplit=1)[0].partition("{")
         if data.strip("} "):
             notes.add(_WEIGHTS)
         if values := values.strip().rstrip(",;"):
-            values = re.sub("\t+", "\t", values)
+            values = re.sub(r"\t+|<?->| -- ", "\t", values)
+            if re.fullmatch(r"[-+.\de\s]+", values):  # numbers, between tabs and spaces
+                values = " ".join(values.split())
             mark = next((mark for mark in ";|\t," if mark in values), None)
             yield number, [word.strip(' ",') for word in values.split(mark)]

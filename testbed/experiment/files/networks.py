@@ -19,7 +19,7 @@ from typing import Annotated, Any
 from testbed.errors import Notice, suggest_names
 from testbed.experiment.files import spreadsheet, text
 from topologies import catalog
-from topologies.formats import _node_link, networkx_graph, round_trips
+from topologies.formats import _node_link, _pair_lists, networkx_graph, round_trips
 from topologies.graph import (
     PERFECT,
     Domain,
@@ -53,7 +53,9 @@ def _read(path: Path, _changed_ns: int, _reading: int) -> Callable[..., Graph]:
     try:
         match plain.suffix.lower():
             case ".csv" | ".tsv":
-                mesh = round_trips.read(spreadsheet._rows(text.read(path)), notes)
+                table = text.read(path)
+                _pair_lists.check_size(spreadsheet._reader(table))
+                mesh = round_trips.read(spreadsheet._rows(table), notes)
             case ".gml":
                 mesh = networkx_graph.read(networkx_graph.parse_gml(text.read(path)), notes)
             case ".graphml" | ".xml":

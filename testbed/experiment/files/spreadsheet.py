@@ -75,8 +75,8 @@ def cells(text: str) -> list[Row]:
     return [*_rows(text)]
 
 
-def _rows(text: str) -> Iterator[Row]:
-    """The rows of `cells` one by one, so that a reader can stop at its limit."""
+def _reader(text: str) -> Any:
+    """A `csv.reader` with the separator that fits."""
     told = _TOLD.match(text)
     lines = io.StringIO("\n" + text[told.end() :] if told else text, newline="")
     sample = [line[:_SAMPLE_LETTERS] for line in islice(lines, _SAMPLE_ROWS)]
@@ -89,7 +89,13 @@ def _rows(text: str) -> Iterator[Row]:
 
     # The comma is tried last, because it also cuts a number out of `a;b;20,5`.
     separator = told[1] if told else max(reversed(SEPARATORS), key=fit)
-    read = csv.reader(lines, delimiter=separator, skipinitialspace=True)
+    return csv.reader(lines, delimiter=separator, skipinitialspace=True)
+
+
+def _rows(text: str) -> Iterator[Row]:
+    """The rows of `cells` one by one, so that a reader can stop at its limit."""
+    read = _reader(text)
+    separator = read.dialect.delimiter
     rows = _with_points(
         ((read.line_num, row) for row in map(_stripped, read) if any(row)), separator
     )

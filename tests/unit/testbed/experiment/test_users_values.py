@@ -30,6 +30,12 @@ def cells(*settings, name="latency"):
         "0 1 {'weight': 4}\n1 2 {}\n2 3 {'weight': 1, 'a': 2}",
         "id,source,target\n7,New York,b\n8,b,c\n9,c,a",
         "FromNodeId ToNodeId\n0 1.0\n01 2\n2 3",
+        "peer,neighbor\na,b\nb,c\nc,d",
+        "timestamp,peer_a,peer_b\n77,1,2\n78,2,3\n79,3,4",
+        "a -- b\nb -- c\nc -- d",
+        "p edge 4 3\ne 1 2\ne 2 3\ne 3 4",
+        "0 1\t5\n1 2\t5\n2 3\t5",
+        ",u,v\n0,10,11\n1,11,12\n2,12,13",
         "u,v\n1,2\n2,3\n3,4",
         "node1 node2\nnode2 node3\nnode3 node4",
         "%%MatrixMarket matrix coordinate pattern symmetric\n4 4 3\n2 1\n3 2\n4 3",
@@ -81,6 +87,10 @@ def test_the_size_follows_the_value_that_the_user_gave(settings, nodes):
     assert min(cell.nodes for cell in cells("protocol=push", *settings, name="core_load")) == nodes
     with pytest.raises(UsageError):
         cells(*settings, "nodes=16", name="core_load")
+
+
+def test_our_subnets_follow_the_size_that_the_user_gave():
+    assert cells("topology=star", "nodes=3")[0].parameters["subnets"] == 3
 
 
 def test_our_fan_out_follows_the_size_that_the_user_gave():

@@ -170,6 +170,9 @@ def test_the_defaults_of_graphml_hold(read):
         ("csv", "from,to,rtt_day,rtt_night\na,b,5,1", "2 columns of times"),
         ("csv", "destination,a,b\na,1,10\nb,90,1", "could mean the rows or the columns"),
         ("json", '{"nodes": [{"id": 1}], "links": [{"source": 1, "target": 2}]}', "target = '2'"),
+        ("csv", "from,to,bandwidth\na,b,10 MBps", "give a rate with its unit"),
+        ("csv", "from,to,Packet loss\na,b,0.5", "ratio or a percentage"),
+        ("csv", "from,to,Latenz (ms)\na,b,5", "could be delay_ms or rtt_ms"),
         ("json", "[]", "node_link_data"),
         ("json", "[" * 100_000, "not valid JSON"),
         ("gml.gz", gzip.compress(ZOO.encode(), mtime=0)[:-9], "cannot be unpacked"),
@@ -233,6 +236,8 @@ def test_a_list_of_links_is_a_network_of_routers(read):
     "saved",
     [
         LINKS.replace(",", ";").replace(".", ","),
+        LINKS.replace("delay_ms", "one_way_delay_ms"),
+        "Checked with ping\n" + LINKS + "a,a,1,0,5",
         "From;To;Latency;Loss;Bandwidth\na;b;10,5 ms;30,0%;1 Gbps\nb;c;20 ms;0;",
         "node1,node2,Delay (us),Loss (%),Capacity (Gbit/s)\na,b,10500,30,1\nb,c,20000,,",
         ",src_router,dst_router,km,packet_loss,bw\n0,a,b,2100,0.3,1000\n1,b,c,4000,0,",
@@ -250,6 +255,12 @@ def test_links_are_read_as_people_save_them(read, saved):
         ("to \\ from (one way ms),a,b\na,1,10\nb,90,1", 90, "rows are the receivers"),
         ("to \u2192 from \u2193 (one way ms),a,b\na,1,10\nb,90,1", 10, ""),
         ("rtt_ms,a,b,Grand Total\na,2,40,21\nb,40,2,21\nAverage,21,21,21", 20, "margins"),
+        ("from,to,latency_ms,jitter\na,b,100,2\nb,a,100,2", 50, "round trips"),
+        ("from,to,pings,avgRttUs\na,b,10,80000", 40, "left out: pings"),
+        ("src_port,dst_port,src_node,dst_node,rtt_ms\n1,2,a,b,8", 4, "left out: src_port"),
+        ("from,to,rtt_worst,rtt_avg\na,b,90,10", 5, "left out: rtt_worst"),
+        ("source / destination (columns),a,b\na,1,10\nb,90,1", 5, ""),
+        ("from,to,rtt_ms\na,b,10\nb,A,10", 5, "one name: 'a' and 'A'"),
         ("from;to;date;rtt_ms\na;b;01.05.2024;20,5", 10.25, "left out: date"),
     ],
 )
@@ -262,6 +273,7 @@ def test_the_time_between_two_regions(read, table, delay_ms, note):
 def test_latencies_of_all_pairs_are_round_trips(read):
     graph, notes = read("csv", "from,to,latency_ms\na,b,10\nb,c,10\na,c,90")
     assert between(graph, "a", "c") == (45, 0) and "round trips" in notes
+    assert between(read("csv", "from,to,latency_ms\na,b,10\nb,c,10")[0], "a", "c") == (20, 0)
 
 
 @pytest.mark.parametrize(("suffix", "pack"), [("gz", gzip.compress), ("xz", lzma.compress)])
