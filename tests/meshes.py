@@ -1,9 +1,12 @@
 """Networks with cycles that tests share."""
 
+import random
 from collections import Counter
-from itertools import pairwise, product
+from dataclasses import replace
+from itertools import pairwise, permutations, product
 
 from topologies.graph import Edge, Graph, Impairment, Mesh, Router, Site
+from topologies.parts._static_paths import aggregate
 
 RING = {"AB": 2, "BC": 3, "CD": 4, "DA": 6, "CE": 1}
 """A ring A-B-C-D with a spur C-E. These delays in ms make every shortest path unique."""
@@ -43,3 +46,18 @@ def counted(tables, column):
     """The same from the tables of a run."""
     groups = tables.routers.groupby("router"), tables.links.groupby(["source", "target"])
     return Counter({place: n for each in groups for place, n in each[column].sum().items()})
+
+
+def with_random_paths(graph):
+    """Half of the pairs of hosts take a random walk, which may pass a router twice."""
+    rng, paths = random.Random(1), {}
+    for a, b in permutations(graph.hosts, 2):
+        walk = [graph.router_of(a).name]
+        while walk[-1] != graph.router_of(b).name:
+            onward = [
+                hop for hop in graph.adjacent(walk[-1]) if (walk[-1], hop) not in pairwise(walk)
+            ]
+            walk = [*walk, rng.choice(onward)] if onward else walk[:1]
+        if a.subnet != b.subnet and rng.random() < 0.5:
+            paths[a.node, b.node] = tuple(walk)
+    return replace(graph, static_paths=aggregate(paths, graph.hosts))

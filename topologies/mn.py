@@ -103,6 +103,8 @@ class GraphTopo(Topo):
 
 
 def _refuse_what_stock_cannot(graph: Graph) -> None:
+    if graph.static_paths:
+        raise GraphError(f"{graph.name}: has the paths of a script; use `testbed shell` with it")
     impaired = [host.name for host in graph.hosts if not host.receive.perfect]
     impaired += [
         f"{link.upper}-{link.lower}"

@@ -426,6 +426,9 @@ def _cell(
     if plugin.protocol.GROUPS and any(fault.reroute_s is not None for fault in faults):
         said = "reroute_s changes unicast routes only; IP multicast stays on the spanning tree"
         warnings.warn(f"warning: protocol {plugin.name}: {said}", Notice, stacklevel=2)
+    if plugin.protocol.GROUPS and own and cell.graph().static_paths:
+        remark = f"IP multicast follows a spanning tree, and not the routes of {cell.topology}"
+        warnings.warn(f"warning: protocol {plugin.name}: {remark}", Notice, stacklevel=2)
     if network:  # fails if there are too many hosts for the addresses
         sampling.check(
             cell.faults,

@@ -112,7 +112,11 @@ def test_routes_change_under_traffic_without_unexplained_loss(tmp_path):
     assert (came_ns > mended[1]).any()
 
 
-@pytest.mark.parametrize("graph", [meshes.ring(10, ms=0), meshes.fat_tree(4)], ids=["ring", "fat"])
+@pytest.mark.parametrize(
+    "graph",
+    [meshes.ring(10, ms=0), meshes.fat_tree(4), meshes.with_random_paths(meshes.ring(10, ms=0))],
+    ids=["ring", "fat", "static"],
+)
 def test_the_kernel_follows_the_simulator_while_links_go_down_and_up(graph):
     rng, network = random.Random(1), unicast_paths.Network(graph)
     paths, pairs = unicast_paths.Paths(network, 1), [*permutations(range(graph.nodes), 2)]
@@ -128,7 +132,7 @@ def test_the_kernel_follows_the_simulator_while_links_go_down_and_up(graph):
             paths.switch(down, avoided)
             bench.sockets.send(pairs)
             for a, b in pairs:
-                paths[network.home[a] * network.columns + paths.column[b]].carry(a, b, 1, 8)
+                paths[graph.sender_group[a] * network.columns + paths.column[b]].carry(a, b, 1, 8)
             counts = [count for router in graph.numbers for count in bench.counters.read(router)]
             assert (amounts_of(graph, counts, ()) == paths.traffic.amounts(graph, ())).all()
         detours.close()

@@ -13,6 +13,7 @@ from ipaddress import IPv4Address, IPv4Network
 from typing import Any
 
 from topologies.graph import Graph
+from topologies.parts._static_paths import StaticPath
 from topologies.parts.elements import Host, Impairment, Link, Router, Subnet
 
 _PARTS = {"routers": Router, "subnets": Subnet, "hosts": Host, "links": Link}
@@ -26,6 +27,8 @@ def to_text(graph: Graph) -> str:
     if graph.core_routers is not None or graph.has_cycles:
         core = sorted(graph.cores) if graph.core_routers is None else graph.core_routers
         found |= {"core_routers": core, "routing": graph.routing}
+    if graph.static_paths:
+        found["static_paths"] = graph.static_paths
     found |= {kind: [_plain(part) for part in getattr(graph, kind)] for kind in _PARTS}
     return json.dumps(found | {"near": [sorted(nodes) for nodes in graph.near]})
 
@@ -53,7 +56,8 @@ def from_text(text: str) -> Graph:
     near = tuple(map(frozenset, found["near"]))
     if "core_routers" in found:
         parts |= {"core_routers": tuple(found["core_routers"]), "routing": found["routing"]}
-    return Graph(found["name"], **parts, lan=found["lan"], near=near)
+    paths = tuple(StaticPath._make(map(tuple, path)) for path in found.get("static_paths", ()))
+    return Graph(found["name"], **parts, lan=found["lan"], near=near, static_paths=paths)
 
 
 def _made(cls: type, values: dict[str, Any]) -> Any:

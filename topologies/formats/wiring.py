@@ -1,7 +1,8 @@
 """A network of Mininet as plain data, and the part of it that carries packets between hosts.
 
 Mininet allows more than a Graph: parallel links, hosts with several links, loops of switches.
-`usable` leaves such parts out, and names each of them. `wiring_graph` makes a Graph of the rest.
+If the script's routes use such a part, `usable` adds a switch that makes it fit. Otherwise it
+leaves the part out, and names it. `wiring_graph` makes a Graph of the rest.
 """
 
 from __future__ import annotations
@@ -9,6 +10,7 @@ from __future__ import annotations
 from collections import defaultdict
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
+from itertools import count
 from typing import Any, Literal, NamedTuple
 
 from topologies.parts.elements import PERFECT, GraphError, Impairment
@@ -56,6 +58,8 @@ class Wiring:
     routes: Mapping[tuple[str, str], tuple[str, ...] | None] = field(default_factory=dict)
     """For pairs of hosts, the routers that the script's routes pass; None if they lead nowhere."""
     left_out: Sequence[str] = ()
+    paths: Mapping[tuple[str, str], tuple[int, ...]] = field(default_factory=dict)
+    """For pairs of hosts, the links that their packets take, as places in `wires`."""
 
 
 def listed(names: Iterable[str]) -> str:
@@ -95,17 +99,22 @@ def usable(wiring: Wiring, spanning_tree: bool = True) -> tuple[Any, list[str]]:
     """A connected graph of networkx, and what it leaves out. Raises GraphError.
 
     Its nodes have a `kind`, its edges a `wire`. Each host has one link, to a router or a switch.
+    An edge that the script's packets take has the `place` of its wire.
     """
     import networkx as nx  # it takes 0.2 s
 
     net = nx.Graph()
     net.add_nodes_from((name, {"kind": kind}) for name, kind in wiring.nodes.items())
     left: defaultdict[str, list[str]] = defaultdict(list)
-    live = [wire for wire in wiring.wires if wire.up]
-    loops = {*blocked(of_kind(net, "switch"), [wire.nodes for wire in live])}
-    for place, wire in enumerate(live):
-        if net.has_edge(*wire.nodes) or wire.a.node == wire.b.node:
-            left["parallel links ({})"].append(wire.name)
+    live = [(place, wire) for place, wire in enumerate(wiring.wires) if wire.up]
+    loops = {live[at][0] for at in blocked(of_kind(net, "switch"), [w.nodes for _, w in live])}
+    used = {place for path in wiring.paths.values() for place in path}
+    joined = {frozenset(wiring.wires[place].nodes) for place in used}
+    for place, wire in live:
+        if place in used:
+            _add_used_link(net, wire, place)
+        elif net.has_edge(*wire.nodes) or {*wire.nodes} in joined or wire.a.node == wire.b.node:
+            left[f"parallel links {'that no route uses ' * bool(used)}({{}})"].append(wire.name)
         elif spanning_tree and place in loops:
             remedy = "topology.loops=shortest_paths uses them"
             left[f"links that the spanning tree blocks ({{}}: {remedy})"].append(wire.name)
@@ -128,7 +137,7 @@ def usable(wiring: Wiring, spanning_tree: bool = True) -> tuple[Any, list[str]]:
     further = _keep_one_link(single, net)
     meshed = not of_kind(net, "switch", "router") and min(dict(net.degree).values()) > 1
     if meshed or len(single) == 2 or len(of_kind(single, "host")) < 2:
-        _add_switches(net)
+        _add_switches(net, of_kind(net, "host", "router"))
     else:
         net, left["further links of hosts ({})"] = single, further
     return net, [words.format(listed(names)) for words, names in left.items() if names]
@@ -138,8 +147,20 @@ def of_kind(net: Any, *kinds: Kind) -> list[str]:
     return [name for name, kind in net.nodes(data="kind") if kind in kinds]
 
 
+def _add_used_link(net: Any, wire: Wire, place: int) -> None:
+    """A Graph has one link between two nodes. So a parallel link gets a switch in its middle."""
+    if not net.has_edge(*wire.nodes):
+        net.add_edge(*wire.nodes, wire=wire, place=place)
+        return
+    switch = next(name for number in count(2) if (name := f"link{number}") not in net)
+    net.add_node(switch, kind="switch", added=True, parallel=wire.name)
+    for end in wire[:2]:
+        net.add_edge(end.node, switch, wire=Wire(end, End(switch)), place=place)
+
+
 def _keep_one_link(net: Any, ordered: Any) -> list[str]:
-    """A host that other hosts depend on becomes a router, and any other keeps its first link.
+    """A host that other hosts depend on becomes a router. Any other keeps the links that its
+    packets take, or else its first link.
 
     Returns the names of the removed links. A copy has its links in another order than `ordered`.
     """
@@ -153,7 +174,7 @@ def _keep_one_link(net: Any, ordered: Any) -> list[str]:
     several = [node for node in of_kind(net, "host") if net.degree[node] > 1]
     # A script that lets none of its routers forward does not tell routers from hosts.
     unconfigured = not of_kind(net, "router") and any(map(is_needed, several))
-    removed = []
+    removed, multihomed = [], []
     for node in several:
         if unconfigured or is_needed(node):
             net.nodes[node]["kind"] = "router"
@@ -162,16 +183,22 @@ def _keep_one_link(net: Any, ordered: Any) -> list[str]:
         main = next(part for part in rest if not part <= switches)
         others = [other for other in ordered[node] if other in net[node]]
         others.sort(key=lambda other: (other not in main, net.nodes[other]["kind"] == "host"))
-        for other in others[1:]:
+        used = [other for other in others if "place" in net[node][other]]
+        kept = [other for other in others if other in used or other == others[0]]
+        if any(other in main and net.nodes[other]["kind"] != "host" for other in used):
+            kept = used
+        for other in (other for other in others if other not in kept):
             removed.append(net[node][other]["wire"].name)
             net.remove_edge(node, other)
         net.remove_nodes_from(switches - main)
+        multihomed += [node] * (len(kept) > 1)
+    _add_switches(net, multihomed)
     return removed
 
 
-def _add_switches(net: Any) -> None:
-    """Makes hosts of nodes that are linked directly. A new switch takes over the links of each."""
-    for node in of_kind(net, "host", "router"):
+def _add_switches(net: Any, nodes: Iterable[str]) -> None:
+    """Makes hosts with one link of these nodes. A new switch takes over the links of each."""
+    for node in nodes:
         net.nodes[node]["kind"] = "host"
         if [net.nodes[other]["kind"] for other in net[node]] == ["switch"]:
             continue
@@ -179,6 +206,7 @@ def _add_switches(net: Any) -> None:
         net.add_node(switch, kind="switch", added=True)
         ends = [wire.seen_from(node) for *_, wire in net.edges(node, data="wire")]
         for near, far in ends:
+            moved = net[node][far.node] | {"wire": Wire(End(switch, near.out), far)}
+            net.add_edge(switch, far.node, **moved)
             net.remove_edge(node, far.node)
-            net.add_edge(switch, far.node, wire=Wire(End(switch, near.out), far))
         net.add_edge(node, switch, wire=Wire(ends[0][0]._replace(out=PERFECT), End(switch)))

@@ -2,7 +2,7 @@
 
 Switches with one router and perfect links between them are a subnet of that router. Any other
 switch becomes a router of the Graph, with its own hosts as a subnet, so that its links can lose and
-count packets.
+count packets. The ways of the script's packets become the static paths of the Graph.
 """
 
 from __future__ import annotations
@@ -10,19 +10,26 @@ from __future__ import annotations
 import re
 from collections import Counter
 from collections.abc import Iterator, Sequence
-from contextlib import suppress
 from dataclasses import replace
 from ipaddress import IPv4Interface
-from itertools import count, pairwise
+from itertools import count, groupby, pairwise
 from typing import Any, NamedTuple
 
 from topologies.formats.wiring import End, Wire, Wiring, listed, of_kind, usable
 from topologies.graph import Graph, Mesh
 from topologies.parts import _mesh
-from topologies.parts.checks import NAME_LENGTH
-from topologies.parts.elements import PERFECT, Edge, GraphError, Router, mac_of, suggest_names
+from topologies.parts._static_paths import StaticPath, aggregate
+from topologies.parts.checks import NAME_LENGTH, check_path
+from topologies.parts.elements import (
+    PERFECT,
+    Edge,
+    GraphError,
+    Impairment,
+    Router,
+    mac_of,
+    suggest_names,
+)
 from topologies.parts.layout import lay_out
-from topologies.parts.parameters import Metric
 
 
 class Converted(NamedTuple):
@@ -30,6 +37,9 @@ class Converted(NamedTuple):
     found: str
     """Such as "8 hosts, 2 routers, 30% loss on 8 links"."""
     left_out: list[str]
+
+
+_Walks = dict[tuple[str, str], tuple[str, ...]]
 
 
 class _Lan(NamedTuple):
@@ -42,21 +52,13 @@ def convert(wiring: Wiring, name: str, core: str = "", spanning_tree: bool = Tru
     """`core` names the core router. "" means the router in the middle of a tree; other networks
     then have no core. Raises GraphError."""
     net, left_out = usable(wiring, spanning_tree)
-    layout = _Layout(net, name, core)
-    # Without the links that no route of the script uses, shortest paths may be the script's.
-    tried = [layout.graph("hops")]
-    if layout.detours(tried[0], wiring):
-        tried.append(layout.graph("delay"))
-        with suppress(GraphError):
-            tried.append(layout.graph("hops", layout.idle(wiring)))
-    graph = min(tried, key=lambda each: len(layout.detours(each, wiring)))
-    if len(graph.links) < len(tried[0].links):
-        idle = listed(wire.name for wire in layout.idle(wiring))
-        left_out.append(f"links that no route uses ({idle})")
-    if detours := layout.detours(graph, wiring):
-        left_out.append(f"its routes ({listed(detours)}: the experiment takes shortest paths)")
-    hosts = {*of_kind(net, "host")}
-    if cut := [pair for pair, way in wiring.routes.items() if way is None and hosts >= {*pair}]:
+    layout = _Layout(net, name, core, _walks(net, wiring))
+    graph, unfit = layout.with_paths(layout.graph(), spanning_tree)
+    if unfit:
+        left_out.append(f"its routes ({listed(unfit)}: the experiment takes shortest paths)")
+    node = layout.numbers(graph)
+    gaps = (pair for pair, way in wiring.routes.items() if way is None and node.keys() >= {*pair})
+    if cut := [(a, b) for a, b in gaps if graph.path_loss(node[a], node[b]) < 1]:
         pairs = listed(map(" to ".join, cut))
         left_out.append(f"the gaps in its routes ({pairs}: the experiment fills them)")
     if renamed := [f"{old} is {new}" for old, new in layout.names.items() if old != new]:
@@ -68,13 +70,30 @@ def convert(wiring: Wiring, name: str, core: str = "", spanning_tree: bool = Tru
     return Converted(graph, ", ".join(_found(net)), [*wiring.left_out, *left_out])
 
 
+def _walks(net: Any, wiring: Wiring) -> _Walks:
+    """For pairs of hosts, the nodes of a `usable` network that their packets pass."""
+    hosts, walks = {*of_kind(net, "host")}, {}
+    stand_in = {host: f"{host}.sw" for host in hosts if f"{host}.sw" in net}
+    middles = [node for node, link in net.nodes(data="parallel") if link]
+    middle = {place: node for node, _, place in net.edges(middles, data="place")}
+    for pair, routers in wiring.routes.items():
+        if routers is None or not hosts >= {*pair}:
+            continue
+        nodes = [pair[0]] if pair in wiring.paths else [pair[0], *routers, pair[1]]
+        for place in wiring.paths.get(pair, ()):
+            following = wiring.wires[place].seen_from(nodes[-1])[1].node
+            nodes += [middle[place], following] if place in middle else [following]
+        walks[pair] = tuple(n for node in nodes if (n := stand_in.get(node, node)) not in pair)
+    return walks
+
+
 class _Layout:
     """The routers, links and subnets that the nodes of a `usable` network become."""
 
-    def __init__(self, net: Any, name: str, core: str) -> None:
+    def __init__(self, net: Any, name: str, core: str, walks: _Walks) -> None:
         import networkx as nx  # it takes 0.2 s
 
-        self._net, self._name = net, name
+        self._net, self._name, self._walks = net, name, walks
         self._taken = {*net, "up"}
         self._hosts = {host: next(iter(net[host])) for host in of_kind(net, "host")}
         self._routers = of_kind(net, "router")
@@ -103,7 +122,7 @@ class _Layout:
         uplinks = [w.seen_from(node) for w in wires for node in w.nodes if node not in switches]
         plain = core not in switches and len(wires) - len(uplinks) < len(switches)
         perfect = all(wire.a.out.perfect and wire.b.out.perfect for wire in wires)
-        if plain and perfect and len(uplinks) == 1:
+        if plain and perfect and len(uplinks) == 1 and len(self._split(hosts, switches)) < 2:
             self._backbone.remove_nodes_from(switches)
             if hosts:
                 self._lans.append(_Lan(self._fitting(min(switches)), uplinks[0][0], hosts))
@@ -112,8 +131,24 @@ class _Layout:
             self._backbone.add_edge(*wire.nodes, wire=wire)
         else:
             for switch in switches:
-                if own := [host for host in hosts if self._hosts[host] == switch]:
-                    self._lans.append(_Lan(self._new(f"{switch}-net"), End(switch), own))
+                own = [host for host in hosts if self._hosts[host] == switch]
+                for number, members in enumerate(self._split(own, [switch]), 1):
+                    name = self._new(f"{switch}-net{number if number > 1 else ''}")
+                    self._lans.append(_Lan(name, End(switch), members))
+
+    def _split(self, hosts: list[str], switches: list[str]) -> list[list[str]]:
+        """Divides hosts into subnets, within which no packet leaves these switches."""
+        inside = {*switches}
+        subnets: list[list[str]] = []
+        for host in hosts:
+            for members in subnets:
+                pairs = (pair for other in members for pair in ((host, other), (other, host)))
+                if all(inside.issuperset(self._walks.get(pair, ())) for pair in pairs):
+                    members.append(host)
+                    break
+            else:
+                subnets.append([host])
+        return subnets
 
     def _joined(self, uplinks: Sequence[tuple[End, End]], perfect_between: bool) -> Wire | None:
         """One link for the links of two routers to switches, if it can stand for them."""
@@ -158,14 +193,17 @@ class _Layout:
     def _wires(self) -> list[Wire]:
         return [wire for *_, wire in self._backbone.edges(data="wire")]
 
-    def graph(self, routing: Metric, without: Sequence[Wire] = ()) -> Graph:
+    def graph(self) -> Graph:
         """The Graph, with addresses of its own."""
         names = self.names
         routers = [Router(names[node], switch=node not in self._routers) for node in self._backbone]
-        wires = [wire for wire in self._wires() if wire not in without]
-        edges = [Edge(names[a.node], names[b.node], a.out, b.out) for a, b, _ in wires]
+        edges = [Edge(names[a.node], names[b.node], a.out, b.out) for a, b, _ in self._wires()]
         sizes = [(names[lan.gateway.node], len(lan.hosts)) for lan in self._lans]
-        tree = _mesh.spanning_tree(Mesh(routers, edges, core=self._core, routing=routing))
+        # Multicasts follow the spanning tree, so it prefers the links that the routes use.
+        paths = map(self._path, {*self._walks.values()} if self._routers else ())
+        used = {frozenset(hop) for path in paths for hop in pairwise(path)}
+        costs = [Edge(e.a, e.b, Impairment(delay_ms=int({e.a, e.b} not in used))) for e in edges]
+        tree = _mesh.spanning_tree(Mesh(routers, costs, core=self._core))
         tree.sort(key=lambda router: router.level)
         drawn = lay_out(tree, sizes, PERFECT, PERFECT, edges=edges)
         place = {subnet.router: at for at, subnet in enumerate(drawn.subnets)}
@@ -184,7 +222,7 @@ class _Layout:
         graph = Graph(self._name, *parts, "routed" if routed else "switched")
         if self._core and not graph.has_cycles:
             return graph
-        return replace(graph, core_routers=tuple(self._core), routing=routing)
+        return replace(graph, core_routers=tuple(self._core), routing="hops")
 
     def addressed(self, graph: Graph) -> Graph:
         """The Graph with the script's addresses. Raises ValueError if they do not fit."""
@@ -212,23 +250,49 @@ class _Layout:
             links.append(link)
         return replace(graph, hosts=hosts, subnets=tuple(subnets), links=tuple(links))
 
-    def detours(self, graph: Graph, wiring: Wiring) -> list[str]:
-        """The pairs of hosts whose packets pass other routers in the script than in the Graph."""
+    def numbers(self, graph: Graph) -> dict[str, int]:
+        """The node number of each host, by its name in the script."""
         node = {host.name: host.node for host in graph.hosts}
-        routers = {self.names[router]: router for router in self._routers}
-        return [
-            " to ".join(pair)
-            for pair, way in wiring.routes.items()
-            if way and self._hosts.keys() >= {*pair}
-            for path in [graph.path(node[self.names[pair[0]]], node[self.names[pair[1]]])]
-            if way != tuple(routers[hop] for hop in path if hop in routers)
-        ]
+        return {host: node[self.names[host]] for host in self._hosts}
 
-    def idle(self, wiring: Wiring) -> list[Wire]:
-        """The links that no route uses, although routes pass the routers at both ends."""
-        used = {frozenset(hop) for way in wiring.routes.values() for hop in pairwise(way or ())}
-        busy = frozenset().union(*used)
-        return [w for w in self._wires() if busy >= {*w.nodes} and frozenset(w.nodes) not in used]
+    def _path(self, walk: tuple[str, ...]) -> tuple[str, ...]:
+        """Without the switches that have become a subnet or a link."""
+        return tuple(self.names[node] for node in walk if node in self.names)
+
+    def with_paths(self, graph: Graph, spanning_tree: bool) -> tuple[Graph, list[str]]:
+        """The Graph with the script's paths, and the pairs of hosts whose paths it cannot have."""
+        node, paths, unfit = self.numbers(graph), {}, []
+        for (sender, receiver), walk in self._walks.items():
+            a, b = node[sender], node[receiver]
+            if graph.hosts[a].subnet == graph.hosts[b].subnet:
+                continue
+            shortest = graph.path(a, b)
+            path = self._path(walk) if spanning_tree else self._with_shortcuts(walk, shortest)
+            # With cycles, a shortest path might change when any other link goes down.
+            if path == shortest and not (graph.has_cycles and self._routers):
+                continue
+            try:
+                check_path(graph, StaticPath((a,), (b,), path))
+                paths[a, b] = path
+            except GraphError:
+                unfit.append(f"{sender} to {receiver}")
+        return replace(graph, static_paths=aggregate(paths, graph.hosts)), unfit
+
+    def _with_shortcuts(self, walk: tuple[str, ...], shortest: tuple[str, ...]) -> tuple[str, ...]:
+        """The path of a walk, if switches take shortest paths instead of their spanning tree."""
+        import networkx as nx
+
+        def is_switch(node: str) -> bool:
+            return bool(self._net.nodes.get(node) == {"kind": "switch"})
+
+        if all(map(is_switch, walk)) and not {*shortest} & {*map(self.names.get, self._routers)}:
+            return shortest  # the Graph spreads the load over equally short paths
+        switches = self._net.subgraph(filter(is_switch, self._net))
+        nodes: list[str] = []
+        for switched, group in groupby(walk, is_switch):
+            part = [*group]
+            nodes += nx.shortest_path(switches, part[0], part[-1]) if switched else part
+        return self._path(tuple(nodes))
 
 
 _SHOWN = {
@@ -248,6 +312,8 @@ def _found(net: Any) -> Iterator[str]:
     for kind, several in (("host", "hosts"), ("router", "routers"), ("switch", "switches")):
         if kinds[kind]:
             yield f"{kinds[kind]:,} {kind if kinds[kind] == 1 else several}"
+    if parallel := [f"{node} in {link}" for node, link in net.nodes(data="parallel") if link]:
+        yield f"an added switch in each parallel link ({listed(parallel)})"
     wires = [wire for *_, wire in net.edges(data="wire")]
     if all(end.out.perfect for wire in wires for end in wire[:2]):
         yield "no loss or delay"

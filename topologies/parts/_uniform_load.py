@@ -17,13 +17,13 @@ Load = tuple[dict[str, float], dict[tuple[str, str], float]]
 def uniform_load(graph: Tree, fan_out: float) -> Load:
     routers = {router.name: 0.0 for router in graph.routers}
     links = {(here, there): 0.0 for here in routers for there in graph.adjacent(here)}
-    spans = [graph.span(subnet.name) for subnet in graph.subnets]
-    targets = [each.nodes for each in graph.next_hops().targets] if graph.has_cycles else spans
-    for senders in spans:
-        for receivers in targets:
+    for senders in graph.sender_groups:
+        for receivers in graph.receiver_groups:
             receiver = receivers[0]
-            pairs = (len(senders) - (receiver in senders)) * len(receivers)
-            sender = senders[-1] if senders[0] == receiver else senders[0]
+            sender, pairs = senders[0], len(senders) * len(receivers)
+            if (subnet := graph.hosts[sender].subnet) == graph.hosts[receiver].subnet:
+                pairs -= sum(node in senders for node in receivers)
+                sender, receiver = graph.span(subnet)[0], graph.span(subnet)[-1]
             path, packets = graph.path(sender, receiver), pairs * fan_out / (graph.nodes - 1)
             for router in path:
                 routers[router] += packets

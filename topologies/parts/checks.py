@@ -11,6 +11,7 @@ from collections.abc import Iterable
 from itertools import pairwise
 from typing import get_args
 
+from topologies.parts._static_paths import StaticPath
 from topologies.parts.addresses import NOT_HOSTS
 from topologies.parts.elements import (
     GraphError,
@@ -53,6 +54,8 @@ def check(graph: Tree) -> None:
     _check_names(graph)
     _check_numbering(graph)
     _check_routes(graph)
+    for path in graph.static_paths:
+        check_path(graph, path)
 
 
 def _check_tree(graph: Tree) -> None:
@@ -211,6 +214,22 @@ def _check_routes(graph: Tree) -> None:
         raise GraphError(
             f"the route from {here} to {there} leaves the core and enters it again, so its packets "
             "would count twice; add the routers between to the core"
+        )
+
+
+def check_path(graph: Tree, path: StaticPath) -> None:
+    """Raises GraphError unless routers can follow a static path."""
+    name = f"path {'-'.join(path.routers)}"
+    subnets = [each for nodes in path[:2] for each in {graph.host(node).subnet for node in nodes}]
+    gateways = tuple(graph.subnet(each).router for each in dict.fromkeys(subnets))
+    if len(subnets) != 2 or gateways != path.routers[:1] + path.routers[-1:]:
+        raise GraphError(f"{name}: let it lead from the router of one subnet to that of another")
+    hops = [*pairwise(path.routers)]
+    for hop in hops:
+        graph.link(*hop)
+    if len({*hops}) < len(hops) or len(path.routers) > LONGEST:
+        raise GraphError(
+            f"{name}: take each link once in a direction, and at most {LONGEST} routers"
         )
 
 

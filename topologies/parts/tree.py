@@ -12,6 +12,7 @@ from itertools import pairwise, product
 from typing import TypeVar
 
 from topologies.parts._next_hops import NextHops, cost, next_hops
+from topologies.parts._static_paths import StaticPath, group_numbers, refine
 from topologies.parts.elements import (
     GraphError,
     Host,
@@ -41,6 +42,8 @@ class Tree:
     core_routers: tuple[str, ...] | None = None
     """None: the root of the spanning tree alone."""
     routing: Metric = "delay"
+    static_paths: tuple[StaticPath, ...] = ()
+    """The paths of a script's own routes. All other pairs of nodes take shortest paths."""
 
     @property
     def nodes(self) -> int:
@@ -61,10 +64,15 @@ class Tree:
         return len(self.links) >= len(self.routers)
 
     @property
+    def follows_tree(self) -> bool:
+        """Whether every packet takes the direct way along the spanning tree."""
+        return not (self.has_cycles or self.static_paths)
+
+    @property
     def most_hops(self) -> int:
         """No route has more routers, whichever links are down."""
-        if self.has_cycles:
-            return len(self.routers)
+        if not self.follows_tree:
+            return max([len(self.routers), *(len(path.routers) for path in self.static_paths)])
         return min(len(self.routers), 2 * max(router.level for router in self.routers) + 1)
 
     def adjacent(self, router: str) -> Mapping[str, Link]:
@@ -151,7 +159,7 @@ class Tree:
         return tuple(spans)
 
     def next_hops(self, avoided: frozenset[Link] = frozenset()) -> NextHops:
-        """The table of next hops, without the links that are `avoided`."""
+        """The next hops of the shortest paths, without the links that are `avoided`."""
         if avoided not in self._next_hops:
             number = self.numbers
             ways = tuple(
@@ -174,6 +182,12 @@ class Tree:
         here, there = self.host(a), self.host(b)
         if a == b or (self.lan == "switched" and here.subnet == there.subnet):
             return ()
+        if (static := self._static.get((a, b))) and not (
+            avoided
+            and self.has_cycles
+            and any(self.link(*hop) in avoided for hop in pairwise(static))
+        ):
+            return static
         if self.has_cycles:
             table = self.next_hops(avoided)
             hops = table.targets[table.target_of[b]].hops
@@ -221,15 +235,14 @@ class Tree:
         """The path loss of every class of host pairs, by (sender's subnet, receiver's subnet).
 
         If the hosts of a subnet have different losses, each of them is a class of its own, by name.
-        So are receivers that are reached by different paths, if links between routers lose packets.
+        So are hosts with different paths, if links between routers lose packets.
         """
         senders = self._classes(lambda host: host.send.loss_ratio)
         receivers = self._classes(lambda host: host.receive.loss_ratio)
-        if self.has_cycles and any(
-            each.up.loss_ratio or each.down.loss_ratio for each in self.links
-        ):
-            target_of = self.next_hops().target_of
-            receivers = self._classes(lambda host: (host.receive.loss_ratio, target_of[host.node]))
+        if any(each.up.loss_ratio or each.down.loss_ratio for each in self.links):
+            sending, receiving = self.sender_group, self.receiver_group
+            senders = self._classes(lambda host: (host.send.loss_ratio, sending[host.node]))
+            receivers = self._classes(lambda host: (host.receive.loss_ratio, receiving[host.node]))
         classes = {}
         for (source, nodes), (target, (receiver, *_)) in product(senders, receivers):
             others = [node for node in (nodes[0], nodes[-1]) if node != receiver]
@@ -260,6 +273,38 @@ class Tree:
             yield router
 
     # Indexes, made on first use
+
+    @cached_property
+    def sender_groups(self) -> list[Sequence[int]]:
+        """Groups of nodes of one subnet that have the same path to every other node."""
+        spans: list[Sequence[int]] = [self._spans[subnet.name] for subnet in self.subnets]
+        return refine(spans, (path.senders for path in self.static_paths))
+
+    @cached_property
+    def receiver_groups(self) -> list[Sequence[int]]:
+        """Groups of nodes of one subnet that have the same path from every other node."""
+        groups: list[Sequence[int]] = [self._spans[subnet.name] for subnet in self.subnets]
+        if self.has_cycles:
+            groups = [target.nodes for target in self.next_hops().targets]
+        return refine(groups, (path.receivers for path in self.static_paths))
+
+    @cached_property
+    def sender_group(self) -> list[int]:
+        """The place of each node in `sender_groups`."""
+        return group_numbers(self.sender_groups)
+
+    @cached_property
+    def receiver_group(self) -> list[int]:
+        """The place of each node in `receiver_groups`."""
+        return group_numbers(self.receiver_groups)
+
+    @cached_property
+    def _static(self) -> dict[tuple[int, int], tuple[str, ...]]:
+        return {
+            pair: routers
+            for senders, receivers, routers in self.static_paths
+            for pair in product(senders, receivers)
+        }
 
     @cached_property
     def subnet_starts(self) -> list[int]:

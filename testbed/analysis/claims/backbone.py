@@ -100,13 +100,13 @@ def predict(conditions: Mapping[str, Any]) -> dict[str, float]:
 def expected_load(graph: Graph, choice: str, fan_out: int) -> dict[tuple[str, str], float]:
     """Packets a round on each direction (from, to) that has any."""
     found: defaultdict[tuple[str, str], float] = defaultdict(float)
-    for subnet in graph.subnets:
-        senders = graph.span(subnet.name)
+    for senders in graph.sender_groups:
+        subnet = graph.subnet(graph.hosts[senders[0]].subnet)
         near = sum(len(graph.span(each.name)) for each in graph.subnets_of(subnet.router))
         pairs = graph.nodes - 1 if choice == UNIFORM else near * (graph.nodes - near)
-        for target in graph.next_hops().targets:
-            for ends in pairwise(graph.path(senders[0], target.nodes[0])):
-                found[ends] += fan_out * len(senders) * len(target.nodes) / pairs
+        for receivers in graph.receiver_groups:
+            for ends in pairwise(graph.path(senders[0], receivers[0])):
+                found[ends] += fan_out * len(senders) * len(receivers) / pairs
     return dict(found)
 
 

@@ -41,7 +41,7 @@ _PARTED = (
 _TWO_HALVES = assume.Assumption(
     "the core router joins two halves of a tree",
     lambda cell: (
-        not cell.graph.has_cycles
+        cell.graph.follows_tree
         and len(cell.graph.children(cell.graph.core.name)) == 2
         and not cell.graph.subnets_of(cell.graph.core.name)
     ),

@@ -30,7 +30,7 @@ PROTOCOL = "topology_aware"
 
 def _has_branches(cell: Conditions) -> bool:
     graph = cell.graph
-    tree = graph.cores == {graph.core.name} and not graph.has_cycles
+    tree = graph.cores == {graph.core.name} and graph.follows_tree
     even = max(cell.subnet_sizes) - min(cell.subnet_sizes) <= 1
     return tree and even and not graph.subnets_of(graph.core.name) and _branches(cell) > 1
 

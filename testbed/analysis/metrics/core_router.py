@@ -181,7 +181,7 @@ def _has_single_core(cell: Mapping[str, Any]) -> bool:
     if cell.get("topology", "two_subnets") == "two_subnets":  # most cells: no need to build them
         return True
     graph = networks.graph(cell)
-    return bool(graph.cores) and not graph.has_cycles
+    return bool(graph.cores) and graph.follows_tree
 
 
 def _homes(tables: RunTables) -> np.ndarray[tuple[int, int], np.dtype[np.int64]]:

@@ -186,7 +186,7 @@ class Conditions:
         """Whether one core router gets all packets between subnets, and no others."""
         if self.topology == "two_subnets" and not self.network:
             return True
-        if self.engine or len(self.graph.cores) != 1 or self.graph.has_cycles:
+        if self.engine or len(self.graph.cores) != 1 or not self.graph.follows_tree:
             return False
         graph, (core,) = self.graph, self.graph.cores
         homes = [subnet.router for subnet in graph.subnets]

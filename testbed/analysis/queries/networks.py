@@ -103,14 +103,15 @@ def _unlike_pairs(
     """A sender and a receiver for each kind of path. Paths are alike if they have the same routers,
     and the same `amount` on the links of both hosts."""
     across = any(amount(way) for link in network.links for way in (link.up, link.down))
-    target_of = network.next_hops().target_of if across and network.has_cycles else None
     senders: dict[Any, list[int]] = {}
     receivers: dict[Any, list[int]] = {}
     for host in network.hosts:
-        place = host.subnet if across else ""
-        route = target_of[host.node] if target_of else 0
-        senders.setdefault((place, amount(host.send)), []).append(host.node)
-        receivers.setdefault((place, route, amount(host.receive)), []).append(host.node)
+        node = host.node
+        row, column = (
+            (network.sender_group[node], network.receiver_group[node]) if across else (0, 0)
+        )
+        senders.setdefault((row, amount(host.send)), []).append(node)
+        receivers.setdefault((column, amount(host.receive)), []).append(node)
     for some in senders.values():
         for others in receivers.values():
             pairs = [(a, b) for a in some[:2] for b in others[:2] if a != b]

@@ -1,14 +1,16 @@
 """Reads the queueing disciplines of an interface, and the limits that they set for its packets.
 
-Source: linux/pkt_sched.h, tc-htb(8). Left out: filters, so only unclassified packets are followed.
+Source: linux/pkt_sched.h, tc-htb(8). Left out: filters, except those of HTB that `_u32` knows.
 """
 
 from __future__ import annotations
 
+import socket
 import struct
+from collections.abc import Iterable
 from dataclasses import dataclass, field
 
-from testbed.emulator.kernel import rtnetlink
+from testbed.emulator.kernel import _u32, rtnetlink
 from testbed.emulator.kernel.netlink import NetlinkSocket, attributes
 
 ROOT = 0xFFFFFFFF
@@ -19,6 +21,7 @@ _KIND, _OPTIONS = 1, 2
 _PARAMETERS, _HTB_INIT, _TBF_RATE64, _HTB_RATE64, _HTB_CEIL64 = 1, 2, 4, 6, 7
 _RATE = struct.Struct("=8xI")  # tc_ratespec: 8 bytes, then bytes a second
 _MAJOR = 0xFFFF0000
+_FOR_IPV4 = (0x0003, 0x0800)  # a filter's `protocol all` and `protocol ip`
 
 
 @dataclass(frozen=True)
@@ -55,7 +58,10 @@ class Qdisc:
 class Queues:
     """The queueing disciplines of one interface at one moment, without the kernel's default."""
 
-    def __init__(self, channel: NetlinkSocket, device: str) -> None:
+    def __init__(
+        self, channel: NetlinkSocket, device: str, flows: Iterable[_u32.Flow] = ()
+    ) -> None:
+        """`flows` are all packets that matter. Without them, no filter is followed."""
         index = rtnetlink.link(channel, device).index
 
         def listed(kind: int, parent: int = 0) -> list[Qdisc]:
@@ -63,8 +69,9 @@ class Queues:
             return [
                 Qdisc(found[_KIND].rstrip(b"\0").decode(), handle, above, found.get(_OPTIONS, b""))
                 for answer in channel.fetch(kind, question, f"list the queues of {device}")
-                for _, owner, handle, above, _ in [_TCMSG.unpack_from(answer)]
+                for _, owner, handle, above, info in [_TCMSG.unpack_from(answer)]
                 if owner == index and handle
+                if kind != _GETTFILTER or socket.ntohs(info & 0xFFFF) in _FOR_IPV4
                 for found in [attributes(answer[_TCMSG.size :])]
             ]
 
@@ -75,9 +82,13 @@ class Queues:
         self.rates_mbit: dict[Qdisc, float] = {}
         """The limits of those that have one."""
         qdisc = self.below(ROOT)
-        while qdisc and not listed(_GETTFILTER, qdisc.handle):
+        while qdisc:
+            filters = listed(_GETTFILTER, qdisc.handle)
+            chosen = self._classify(qdisc, filters, flows) if filters else _u32.UNMATCHED
+            if chosen is None:
+                break
             self.common.append(qdisc)
-            qdisc = self._follow(qdisc)
+            qdisc = self._follow(qdisc, chosen)
 
     def below(self, parent: int) -> Qdisc | None:
         """The discipline of a class. For a discipline with a single class, 1: and 1:1 are equal."""
@@ -85,13 +96,22 @@ class Queues:
         mask = _MAJOR if parent & _MAJOR in single else ROOT
         return next((each for each in self.qdiscs if each.parent & mask == parent & mask), None)
 
-    def _follow(self, qdisc: Qdisc) -> Qdisc | None:
+    def _classify(
+        self, qdisc: Qdisc, filters: list[Qdisc], flows: Iterable[_u32.Flow]
+    ) -> int | None:
+        if qdisc.kind != "htb" or any(each.kind != "u32" for each in filters):
+            return None
+        chosen = _u32.common_class([each.options for each in filters], flows)
+        inner = {qdisc.handle, *(each.parent for each in self.classes.values())}
+        return None if chosen in inner else chosen  # an inner class may have further filters
+
+    def _follow(self, qdisc: Qdisc, chosen: int) -> Qdisc | None:
         if qdisc.kind != "htb":
             if qdisc.rate_mbit:
                 self.rates_mbit[qdisc] = qdisc.rate_mbit
             return self.below(qdisc.handle)
         (default,) = struct.unpack_from("=8xI", attributes(qdisc.options)[_HTB_INIT])
-        leaf = self.classes.get(qdisc.handle | default)
+        leaf = self.classes.get(chosen) or self.classes.get(qdisc.handle | default)
         if leaf is None or any(each.parent == leaf.handle for each in self.classes.values()):
             return None  # HTB then sends packets at once
         self.rates_mbit[qdisc] = self._borrowing_mbit(leaf)

@@ -49,9 +49,9 @@ _OPERSTATE_UP = 6
 _UP = 0x1
 
 _LOCAL_PEER, _LOCAL, _BROADCAST = 1, 2, 4
-_DESTINATION, _DEVICE, _GATEWAY, _METRIC = 1, 4, 5, 6
+_DESTINATION, _DEVICE, _GATEWAY, _METRIC, _TABLE = 1, 4, 5, 6, 15
 _ONLINK = 4
-_MAIN_TABLE, _STATIC, _UNICAST, _THROW = 254, 4, 1, 9
+MAIN_TABLE, _STATIC, _UNICAST, _THROW = 254, 4, 1, 9
 _LAST_METRIC = 0xFFFFFFFF
 _SCOPE_GLOBAL, _SCOPE_LINK = 0, 253
 _NEIGHBOUR_ADDRESS, _NEIGHBOUR_MAC = 1, 2
@@ -212,13 +212,17 @@ def address(
     return Request(_NEWADDR, CREATE | REPLACE, body, f"give {name} the address {own}/{length}")
 
 
-def route(prefix: Prefix, via: Address | None, index: int, name: str) -> Request:
+def route(
+    prefix: Prefix, via: Address | None, index: int, name: str, table: int = MAIN_TABLE
+) -> Request:
     """A static route, through the gateway `via` (taken to be on the link) or straight out."""
     scope, flags = (_SCOPE_GLOBAL, _ONLINK) if via else (_SCOPE_LINK, 0)
     length = prefix.prefixlen
     body = _ROUTE.pack(
-        socket.AF_INET, length, 0, 0, _MAIN_TABLE, _STATIC, scope, _UNICAST, flags
+        socket.AF_INET, length, 0, 0, MAIN_TABLE, _STATIC, scope, _UNICAST, flags
     ) + number(_DEVICE, index)
+    if table != MAIN_TABLE:
+        body += number(_TABLE, table)
     if length:
         body += attribute(_DESTINATION, prefix.network_address.packed)
     if via:
@@ -234,7 +238,7 @@ def refuse(prefix: Prefix, metric: int = _LAST_METRIC) -> Request:
     (InNoRoutes); those that a route of type "unreachable" refuses are not.
     """
     body = _ROUTE.pack(
-        socket.AF_INET, prefix.prefixlen, 0, 0, _MAIN_TABLE, _STATIC, _SCOPE_GLOBAL, _THROW, 0
+        socket.AF_INET, prefix.prefixlen, 0, 0, MAIN_TABLE, _STATIC, _SCOPE_GLOBAL, _THROW, 0
     )
     body += number(_METRIC, metric) + attribute(_DESTINATION, prefix.network_address.packed)
     return Request(_NEWROUTE, CREATE | REPLACE, body, f"refuse packets to {prefix}")

@@ -25,8 +25,9 @@ from dataclasses import dataclass, field
 from ipaddress import IPv4Address, IPv4Network
 from typing import Literal, NamedTuple
 
-from testbed.emulator.kernel import namespaces, rtnetlink, sysctls
+from testbed.emulator.kernel import _routing, namespaces, rtnetlink, sysctls
 from testbed.emulator.kernel.netlink import NetlinkSocket, Request
+from testbed.emulator.network import _policy_routing
 from testbed.errors import TestbedError
 from topologies import graph as graphs
 from topologies.graph import Graph
@@ -95,6 +96,8 @@ def make(graph: Graph, ipv6: bool = True) -> BuiltNetwork:
             _fill(world, graph, subnet, routers[subnet.router])
         for made in routers.values():
             made.add_routes(graph)
+        for name, rules in _policy_routing.rules(graph).items():
+            routers[name].channel.ask(_routing.add(rules))
         _wait_until_running(list(routers.values()))
     except BaseException:
         namespaces.setns(home)
@@ -128,8 +131,9 @@ class _Router:
     def add_routes(self, graph: Graph) -> None:
         """Adds the static routes, and notes for each link the routes that use it."""
         requests = [rtnetlink.refuse(prefix) for prefix in graph.unreachable(self.name)]
-        for prefix, via, device in graph.routes(self.name):
-            request = rtnetlink.route(prefix, via, self.devices[device], device)
+        main = [(rtnetlink.MAIN_TABLE, route) for route in graph.routes(self.name)]
+        for table, (prefix, via, device) in (*main, *_policy_routing.tables(graph, self.name)):
+            request = rtnetlink.route(prefix, via, self.devices[device], device, table)
             requests.append(request)
             self.uplinks[device].setup += (request,)
         self.channel.ask(requests)

@@ -3,18 +3,20 @@
 Wherever the next hop towards a host may change, the router gets a route for that host alone, before
 the run. A change then only replaces routes, which the kernel does in one step each. The routers
 that are nearest to a host on the new paths change first, so no packet goes round in a loop.
+A static path keeps its rules unless it has a link that is avoided.
 """
 
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Iterable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from contextlib import ExitStack
-from functools import cache
+from functools import cache, partial
 from ipaddress import IPv4Network
 
-from testbed.emulator.kernel import rtnetlink
+from testbed.emulator.kernel import _routing, rtnetlink
 from testbed.emulator.kernel.netlink import NetlinkSocket, Request
+from testbed.emulator.network import _policy_routing
 from testbed.emulator.network.links import channel_of
 from testbed.emulator.shaping.backend import Nodes
 from topologies.graph import Graph, Link
@@ -37,6 +39,7 @@ class Detours:
         self._index = cache(lambda router, name: rtnetlink.link(self._channel(router), name).index)
         self._request = cache(self._route)
         self._table = cache(self._hops)
+        self._rules = cache(partial(_policy_routing.rules, graph))
 
     def close(self) -> None:
         self._stack.close()
@@ -45,6 +48,8 @@ class Detours:
         """Does the slow work for some sets of avoided links. No packet changes its path."""
         for avoided in set(later) - self._prepared:
             self._prepared.add(avoided)
+            for links in (NONE, avoided):
+                self._rules(links)
             new = []
             for node, hops in enumerate(self._table(avoided)):
                 usual = self._table(NONE)[node]
@@ -65,8 +70,21 @@ class Detours:
         self._installed |= {key: None for key in self._installed if key[0] in ends}
         self._down = down
         self.prepare([avoided])
-        self._avoided = avoided
+        before, self._avoided = self._avoided, avoided
+        self._change_rules(_routing.add, avoided, before)
         self._install()
+        self._change_rules(_routing.delete, before, avoided)
+
+    def _change_rules(
+        self,
+        change: Callable[[set[_routing.Rule]], list[Request]],
+        avoided: frozenset[Link],
+        other: frozenset[Link],
+    ) -> None:
+        """Adds or deletes the rules that one set of avoided links needs, and the other does not."""
+        for router, rules in self._rules(avoided).items() if avoided != other else ():
+            requests = change(rules - self._rules(other)[router])
+            self._channel(self._graph.numbers[router]).ask(requests)
 
     def _install(self) -> None:
         table, broken = self._table(self._avoided), self._directions(self._down)

@@ -70,12 +70,13 @@ class Endpoint(NamedTuple):
     """A host with its two links."""
 
     node: int
-    router: str
+    router: str | int
+    """Its router or, in a network with static paths, its place in `Graph.sender_groups`."""
     send: Link
     receive: Link
-    routes: dict[str, tuple[Link, ...]]
-    """The links between routers that lead to the host, by the first router. They are filled in on
-    first use, and shared by all hosts with the same routes."""
+    routes: dict[str | int, tuple[Link, ...]]
+    """The links between routers that lead to the host, by the sender's `router`. They are filled
+    in on first use, and shared by all hosts with the same routes."""
 
 
 class Paths(Lateness):
@@ -88,14 +89,14 @@ class Paths(Lateness):
         impairments |= {f"{link.upper}>{link.lower}": link.down for link in graph.links}
         impairments |= {f"{link.lower}>{link.upper}": link.up for link in graph.links}
         self.links = {name: Link(name, each, seed) for name, each in impairments.items()}
-        routes: defaultdict[int | str, dict[str, tuple[Link, ...]]] = defaultdict(dict)
+        routes: defaultdict[int, dict[str | int, tuple[Link, ...]]] = defaultdict(dict)
         self.hosts = {
             host.address.packed: Endpoint(
                 host.node,
-                graph.router_of(host).name,
+                graph.sender_group[host.node] if graph.static_paths else graph.router_of(host).name,
                 self.links[f"{host.name}>"],
                 self.links[host.name],
-                routes[graph.next_hops().target_of[host.node] if graph.has_cycles else host.subnet],
+                routes[graph.receiver_group[host.node]],
             )
             for host in graph.hosts
         }

@@ -7,10 +7,9 @@ from __future__ import annotations
 
 import os
 from collections import defaultdict
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from contextlib import closing, contextmanager
-from functools import cache
-from ipaddress import IPv4Address, IPv4Interface
+from ipaddress import IPv4Interface
 from itertools import permutations
 from pathlib import Path
 from typing import Any
@@ -20,18 +19,23 @@ from mininet.nodelib import NAT
 from mininet.util import natural
 
 from testbed.emulator import network
-from testbed.emulator.kernel import namespaces, nft, rtnetlink
+from testbed.emulator.kernel import _routing, namespaces, nft, rtnetlink
 from testbed.emulator.kernel.netlink import NetlinkError, NetlinkSocket
 from testbed.emulator.network import impaired_links
-from testbed.emulator.network.links import channel_of
 from testbed.emulator.network.nodes import netns_of
 from testbed.emulator.shell import scripts, tc_emulation
+from testbed.emulator.shell._path_tracer import PathTracer, Trace
 from testbed.errors import UsageError
-from topologies.formats.wiring import End, Kind, Wire, Wiring, listed
+from topologies.formats.wiring import End, Kind, Wire, Wiring, blocked, listed
 from topologies.parts.impairments import PERFECT, Impairment, in_series
 
-_MOST_TRACED = 64
-"""Routes are followed between so many hosts, spread evenly. The pairs grow like the square."""
+_MOST_TRACED = 256
+"""Routes are followed between so many hosts, spread evenly. That takes seconds, and the pairs grow
+like the square."""
+_MOST_SAMPLED = 64
+"""The same where packets have no choice of paths, so that only gaps in the routes can be found."""
+
+_Traces = dict[tuple[str, str], Trace | None]
 
 
 def read(net: network.Network) -> Wiring:
@@ -48,6 +52,7 @@ class _Reader:
         self._ends: dict[Any, End] = {}
         self._down: set[Any] = set()
         self._forwarding: set[Any] = set()
+        self._proxies: set[Any] = set()
         self._started = any(getattr(switch, "running", False) for switch in net.switches)
         nodes = [*net.hosts, *net.routers, *net.switches]
         known, self._links = {*nodes}, dict.fromkeys(net.links)
@@ -70,14 +75,31 @@ class _Reader:
                 old, node.name = node.name, f"{node.name}_{len(kinds)}"
                 self._left["names that are given twice ({})"].append(f"one {old} is {node.name}")
             kinds[node.name] = self._read_node(node)
-        wires = [
-            Wire(self._ends[one], self._ends[other], not self._down & {one, other})
-            for one, other in ((link.intf1, link.intf2) for link in self._links)
-            if one in self._ends and other in self._ends
-        ]
-        hosts = [n for n in self._nodes if kinds[n.name] == "host" and self._addresses[n]]
-        left_out = [words.format(listed(names)) for words, names in self._left.items() if names]
-        return Wiring(kinds, wires, self._routes(hosts), left_out)
+        links = [(link.intf1, link.intf2) for link in self._links]
+        links = [ends for ends in links if self._ends.keys() >= {*ends}]
+        addressed = [n for n in self._nodes if kinds[n.name] != "switch" and self._addresses[n]]
+        hosts = [node for node in addressed if kinds[node.name] == "host"]
+        # If all nodes forward, all are members of the group.
+        traces = self._traces(hosts if hosts[1:] else addressed, links)
+        if hosts[1:]:
+            routers = {name for trace in traces.values() if trace for name in trace.routers}
+            kinds |= dict.fromkeys(routers, "router")  # also those with a single link
+            addressed = [node for node in hosts if node.name not in routers]
+        members = {node.name: self._addresses[node][0].ip.packed for node in addressed}
+        traces = {pair: trace for pair, trace in traces.items() if members.keys() >= {*pair}}
+        self._read_queues(members, traces)
+        place = {intf: at for at, ends in enumerate(links) for intf in ends}
+        return Wiring(
+            kinds,
+            [Wire(self._ends[a], self._ends[b], not self._down & {a, b}) for a, b in links],
+            {pair: trace.routers if trace else None for pair, trace in traces.items()},
+            [words.format(listed(names)) for words, names in self._left.items() if names],
+            {
+                pair: tuple(place[intf] for intf in trace.interfaces)
+                for pair, trace in traces.items()
+                if trace
+            },
+        )
 
     def _read_node(self, node: Any) -> Kind:
         with _inside(node) as netns, NetlinkSocket(node.name) as channel:
@@ -93,7 +115,7 @@ class _Reader:
                     continue
                 address = str(next(iter(addresses.pop(info.index, ())), ""))
                 mac = info.mac if node.params.get("mac") else ""
-                self._ends[intf] = End(node.name, self._impairment(intf, netns), address, mac)
+                self._ends[intf] = End(node.name, PERFECT, address, mac)
                 attached = info.master or getattr(intf, "blocked", False) or not self._started
                 if not info.up or (isinstance(node, Switch) and not attached):
                     self._down.add(intf)
@@ -105,17 +127,41 @@ class _Reader:
                 self._left["firewall rules ({})"].append(node.name)
             if (node.params.get("cpu") or 0) > 0 or node.params.get("cores") is not None:
                 self._left["limits of the processor ({})"].append(node.name)
-            if Path("/proc/sys/net/ipv4/ip_forward").read_text().strip() != "0":
+            if _routing.has_multipath(channel):
+                self._left["multipath routes ({}: a pair of hosts keeps one path)"].append(
+                    node.name
+                )
+            if _routing.has_rules_by_service(channel):
+                remark = "routing rules by protocol, port or mark ({}: all packets go like gossip)"
+                self._left[remark].append(node.name)
+            if _is_on("ip_forward"):
                 self._forwarding.add(node)
+                everywhere = _is_on("conf/all/proxy_arp")
+                self._proxies |= {i for i in linked if everywhere or _is_on(f"conf/{i}/proxy_arp")}
         forwards = node in self._forwarding and len(linked) > 1
         return "router" if forwards or node in self._net.routers else "host"
 
-    def _impairment(self, intf: Any, netns: int) -> Impairment:
+    def _read_queues(self, members: dict[str, bytes], traces: _Traces) -> None:
+        """Gives each interface its impairment. `members` has the address of each host."""
+        flows = defaultdict(list)
+        for (_, receiver), trace in traces.items():
+            if trace:
+                for intf in trace.interfaces:
+                    flows[intf].append((trace.source, members[receiver]))
+        complete = sum(map(bool, traces.values())) == len(members) * (len(members) - 1)
+        for intf, end in self._ends.items():
+            passing = flows[intf] if complete else permutations(members.values(), 2)
+            with _inside(intf.node) as netns:
+                self._ends[intf] = end._replace(out=self._impairment(intf, netns, passing))
+
+    def _impairment(
+        self, intf: Any, netns: int, flows: Iterable[tuple[bytes, bytes]]
+    ) -> Impairment:
         """All that the interface's queues and its cable do to the packets that it sends."""
         cable, side = impaired_links.cable_at(netns, intf.name)
         parts = [cable.impairment(side) if cable else PERFECT, getattr(intf, "unapplied", PERFECT)]
         device = tc_emulation.Device(netns, intf.name)
-        queues = device.queues()
+        queues = device.queues(flows)
         netems = device.netems(queues)
         for qdisc in queues.qdiscs:
             if qdisc not in queues.common:
@@ -138,28 +184,32 @@ class _Reader:
             self._left["the earlier loss or delay of links ({})"].append(intf.name)
         return in_series(parts)
 
-    def _routes(self, hosts: list[Any]) -> dict[tuple[str, str], tuple[str, ...] | None]:
-        addressed = [node for node in self._nodes if not isinstance(node, Switch)]
-        owners = {each.ip: node for node in addressed for each in self._addresses[node]}
+    def _traces(self, hosts: list[Any], links: list[tuple[Any, Any]]) -> _Traces:
+        """The way from each host to the first address of each other host."""
+        live = [ends for ends in links if not self._down & {*ends}]
+        switches = [node.name for node in self._nodes if isinstance(node, Switch)]
+        loops = {*blocked(switches, [(one.node.name, other.node.name) for one, other in live])}
+        has_choices = self._forwarding or any(len(host.intfs) > 1 for host in hosts)
+        number = min(len(hosts), _MOST_TRACED if has_choices else _MOST_SAMPLED)
+        traced = [hosts[at * len(hosts) // number] for at in range(number)]
+        if has_choices:
+            remark = f"the routes of more than {_MOST_TRACED} hosts ({{}} take shortest paths)"
+            self._left[remark] = [host.name for host in hosts if host not in traced]
+        open_links = [ends for at, ends in enumerate(live) if at not in loops]
+        address = {host: self._addresses[host][0].ip.packed for host in traced}
+        with PathTracer(open_links, self._proxies) as tracer:
+            traces = {
+                (one.name, other.name): tracer.trace(one, other, address[other])
+                for one, other in permutations(traced, 2)
+            }
+        self._left["ICMP redirects ({})"] = sorted(tracer.redirecting)
+        return traces
 
-        @cache
-        def after(node: Any, target: IPv4Address) -> Any:
-            try:
-                with channel_of(node) as channel:
-                    return owners.get(rtnetlink.next_hop(channel, target)[1])
-            except NetlinkError:
-                return None
 
-        def route(node: Any, target: Any) -> tuple[str, ...] | None:
-            passed: list[str] = []
-            while (node := after(node, self._addresses[target][0].ip)) is not target:
-                if node not in self._forwarding or node.name in passed:
-                    return None
-                passed.append(node.name)
-            return tuple(passed)
-
-        traced = hosts[:: -(-len(hosts) // _MOST_TRACED) or 1]
-        return {(one.name, other.name): route(one, other) for one, other in permutations(traced, 2)}
+def _is_on(setting: str) -> bool:
+    """A setting of IPv4 in the namespace of this thread."""
+    path = Path("/proc/sys/net/ipv4", setting)
+    return path.exists() and path.read_text().strip() != "0"
 
 
 @contextmanager

@@ -20,7 +20,7 @@ import socket
 import subprocess
 import sys
 import threading
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, replace
 from pathlib import Path
@@ -149,9 +149,9 @@ class Device:
             return bool(self.queues())
         return False
 
-    def queues(self) -> qdiscs.Queues:
+    def queues(self, flows: Iterable[tuple[bytes, bytes]] = ()) -> qdiscs.Queues:
         with namespaces.in_netns(self.netns), NetlinkSocket(self.name) as channel:
-            return qdiscs.Queues(channel, self.name)
+            return qdiscs.Queues(channel, self.name, flows)
 
     def netems(self, queues: qdiscs.Queues) -> dict[qdiscs.Qdisc, NetemQueue]:
         """The queues that are netem or its placeholders. Those that are gone are forgotten."""

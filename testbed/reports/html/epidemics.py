@@ -55,7 +55,7 @@ def _epidemic(tables: RunTables, runs: pd.DataFrame, cell: Mapping[str, Any]) ->
         graph = networks.graph(cell)
     except GraphError:  # a topology that has been renamed or changed since
         return None
-    rooted = not graph.has_cycles and graph.cores == {graph.core.name}
+    rooted = graph.follows_tree and graph.cores == {graph.core.name}
     places = network_layout.lay_out(graph) if rooted else None
     mine = runs[runs["cell"] == cell["index"]].set_index("run")
     if int(mine["nodes"].iloc[0]) != graph.nodes:
@@ -121,23 +121,24 @@ def _traffic(graph: Graph, sends: pd.DataFrame) -> tuple[list[Link], list[float]
         span = graph.span(subnet)
         homes[span.start : span.stop] = place
     sender, receiver = sends["host"].to_numpy(int), sends["peer"].to_numpy(int)
-    home = homes[sender]
+    origin = np.array([graph.sender_groups[row][0] for row in graph.sender_group])[sender]
     # In a tree, all hosts of a subnet have the same routes. Groups keep their negative numbers.
     first = np.array([graph.span(subnet).start for subnet in subnets])
-    alike = (receiver >= 0) & (not graph.has_cycles)
+    alike = (receiver >= 0) & graph.follows_tree
     target = np.where(alike, first[homes[receiver.clip(0)]], receiver)
     pairs: dict[tuple[int, int], list[float]] = {}
-    for here, there, time in zip(home.tolist(), target.tolist(), sends["rounds"], strict=True):
+    for here, there, time in zip(origin.tolist(), target.tolist(), sends["rounds"], strict=True):
         pairs.setdefault((here, there), []).append(time)
-    tree = replace(graph, links=tuple(k for k in graph.links if k.in_tree), core_routers=None)
+    branches = tuple(link for link in graph.links if link.in_tree)
+    tree = replace(graph, links=branches, core_routers=None, static_paths=())
     found: dict[str, list[float]] = {link.name: [] for link in graph.links}
     core = []
     for (here, there), times in pairs.items():
         if there < 0:
-            lower, through_core = way(tree, subnets, here, there)
+            lower, through_core = way(tree, subnets, int(homes[here]), there)
             crossed = [*filter(None, map(graph.link_above, lower))]
         else:
-            path = graph.path(int(first[here]), there)
+            path = graph.path(here, there)
             crossed = [graph.link(*hop) for hop in pairwise(path)]
             through_core = graph.core.name in path
         for link in crossed:

@@ -603,7 +603,7 @@ class Simulation:
         view = View(me, known.groups, known.subnets, self._seed, listed)
         node = SimulatedNode(
             me,
-            self._home[me] * self.network.columns,
+            self.network.graph.sender_group[me] * self.network.columns,
             self._plugin.protocol(view, self._options, derive(self._seed, me, "targets" + name)),
             Timing(timing, round_s, derive(self._seed, me, "phase" + name) if drawn else UNUSED),
         )

@@ -24,13 +24,13 @@ class Way:
     """Routers that forward a datagram one after the other. `stops` are their names, after the
     subnet or router that the datagram comes from, and before the one that it goes to."""
 
-    __slots__ = ("core", "places", "stops")
+    __slots__ = ("exits", "places", "stops")
 
     def __init__(self, graph: Graph, stops: tuple[str, ...]) -> None:
         self.stops = stops
         self.places = _places(graph, stops)
-        self.core: tuple[str, str, str] | None = None
-        """(router, input, output) where it leaves the core; None if it does not."""
+        self.exits: tuple[tuple[str, str, str], ...] = ()
+        """(router, input, output) wherever it leaves the core. A static path may do so twice."""
         for at in range(1, len(stops) - 1) if graph.cores else ():
             if stops[at] in graph.cores and stops[at + 1] not in graph.cores:
                 router, links = stops[at], graph.adjacent(stops[at])
@@ -38,7 +38,12 @@ class Way:
                     links[end].side(router) if end in links else end
                     for end in (stops[at - 1], stops[at + 1])
                 )
-                self.core = router, came, went
+                self.exits += ((router, came, went),)
+
+    @property
+    def core(self) -> tuple[str, str, str] | None:
+        """The last of the `exits`; None if there is none."""
+        return self.exits[-1] if self.exits else None
 
 
 def _places(graph: Graph, stops: tuple[str, ...]) -> array[int]:
@@ -64,10 +69,10 @@ class Traffic(dict[tuple[Way, int, int], int]):
         """The datagrams that left the core, by (router, input, output)."""
         found: dict[tuple[str, str, str], Crossing] = {}
         for (way, kind, size), datagrams in self.items():
-            if way.core is not None:
-                if way.core not in found:
-                    found[way.core] = Crossing(*way.core[1:], {})
-                tally = found[way.core].tally
+            for place in way.exits:
+                if place not in found:
+                    found[place] = Crossing(*place[1:], {})
+                tally = found[place].tally
                 tally[kind, size] = tally.get((kind, size), 0) + datagrams
         return found
 

@@ -54,7 +54,7 @@ class Network:
         """A node of each subnet."""
         self.perfect_hosts = all(host.receive.perfect and host.send.perfect for host in graph.hosts)
         self.perfect_links = all(link.up.perfect and link.down.perfect for link in graph.links)
-        self.columns = graph.nodes if graph.has_cycles else self.subnets
+        self.columns = self.subnets if graph.follows_tree else graph.nodes
         """The width of the table of paths, see `Paths`."""
         self.way = lru_cache(CACHED_WAYS)(partial(Way, graph))
         """The way with these stops."""
@@ -63,21 +63,22 @@ class Network:
 
     def _column(self, avoided: frozenset[Link]) -> Sequence[int]:
         """The column of each receiver. Receivers with the same paths share one."""
-        if not self.graph.has_cycles:
+        if self.graph.follows_tree:
             return self.home
         # The usual routes count too, because a router that is cut off keeps them.
-        tables = self.graph.next_hops(avoided).target_of, self.graph.next_hops().target_of
+        tables = self.graph.next_hops(avoided).target_of, self.graph.receiver_group
         first: dict[tuple[int, ...], int] = {}
         return [first.setdefault(both, node) for node, both in enumerate(zip(*tables, strict=True))]
 
     def _route(self, key: int, avoided: frozenset[Link]) -> Way:
         """The way of a key of `Paths`."""
         graph = self.graph
-        here, column = divmod(key, self.columns)
-        receiver = column if graph.has_cycles else self.first[column]
-        source, target = graph.subnets[here], graph.subnets[self.home[receiver]]
+        row, column = divmod(key, self.columns)
+        sender = graph.sender_groups[row][0]
+        receiver = self.first[column] if graph.follows_tree else column
+        source, target = graph.subnets[self.home[sender]], graph.subnets[self.home[receiver]]
         if source is not target:
-            routers = graph.path(self.first[here], receiver, avoided)
+            routers = graph.path(sender, receiver, avoided)
         else:
             routers = () if graph.lan == "switched" else (source.router,)
         return Way(graph, (source.name, *routers, target.name))
@@ -88,7 +89,7 @@ class Network:
 
 
 class UnicastPath:
-    """The path from the hosts of one subnet to some hosts of another."""
+    """The path from some hosts of one subnet to some hosts of another."""
 
     __slots__ = ("_broken", "_paths", "_ports", "still", "way")
 
@@ -132,8 +133,8 @@ class UnicastPath:
 
 
 class Paths(dict[int, UnicastPath]):
-    """The paths of one run, by `home[sender] * columns + column[receiver]`. Each is made when it is
-    needed."""
+    """The paths of one run, by `sender_group[sender] * columns + column[receiver]`. Each is made
+    when it is needed."""
 
     def __init__(self, network: Network, seed: int) -> None:
         super().__init__()
@@ -213,7 +214,7 @@ class Paths(dict[int, UnicastPath]):
     def chain(self, sender: NodeId, to: NodeId) -> Tree:
         """The path to one node, as a tree without forks. It ends before a link that is down."""
         network = self.network
-        key = network.home[sender] * network.columns + self.column[to]
+        key = network.graph.sender_group[sender] * network.columns + self.column[to]
         if key not in self._trees:
             stops = network.route(key, self.avoided).stops
             nodes = network.graph.span(stops[-1])

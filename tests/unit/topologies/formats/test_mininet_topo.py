@@ -139,10 +139,12 @@ def test_a_loop_of_switches_can_use_all_its_links() -> None:
 def test_routes_around_a_link_are_kept_or_named() -> None:
     ring = wired("h1-r1 h2-r2 r1-r2 r2-r3:0.5 r3-r1")
     around = {("h1", "h2"): ("r1", "r3", "r2")}
-    graph, _, remarks = convert(replace(ring, routes=around), "ring")
-    assert (loss(graph), remarks[0]) == (0.5, "links that no route uses (r1-r2)")
-    one_way = replace(ring, routes={**around, ("h2", "h1"): ("r2", "r1")})
-    assert convert(one_way, "ring").left_out[0].startswith("its routes (h1 to h2")
+    graph = convert(replace(ring, routes=around), "ring").graph
+    assert (loss(graph), graph.link("r1", "r2").in_tree) == (0.5, False)
+    assert sorted(graph.loss_classes().values()) == [0, 0.5]
+    assert manifest_json.from_text(manifest_json.to_text(graph)) == graph
+    twice = replace(ring, routes={("h1", "h2"): ("r1", "r2", "r3", "r1", "r2")})
+    assert convert(twice, "ring").left_out[0].startswith("its routes (h1 to h2")
 
 
 def test_no_host_of_a_random_network_vanishes_unnamed() -> None:

@@ -1,0 +1,114 @@
+"""An experiment keeps the forwarding of a script, or names the part that it cannot keep."""
+
+from __future__ import annotations
+
+import warnings
+
+import pytest
+
+from tests.network.random_routes import START, captured, predicted, script
+from topologies import catalog
+
+pytestmark = pytest.mark.network
+
+TRIANGLE = """
+join("h1", "r1", "10.0.1.1", "10.0.1.2")
+join("h2", "r2", "10.0.2.1", "10.0.2.2")
+join("r1", "r2", "10.0.8.1", "10.0.8.2", 100)
+join("r1", "r2", "10.0.9.1", "10.0.9.2", 1)
+join("r1", "r3", "10.0.13.1", "10.0.13.2", 40)
+join("r3", "r2", "10.0.32.1", "10.0.32.2", 40)
+via = "ip route add default via 10.0.{}".format
+start(h1=[via(1.2)], h2=[via(2.2)], r1=[via(9.2)], r2=[via(9.1)], r3=[via(32.2)])
+net["r1"].cmd(via(13.2), "table 7")
+"""
+DIRECT, AROUND = [["r1", "r2"], 1], [["r1", "r3", "r2"], 80]
+
+
+@pytest.fixture
+def read(tmp_path):
+    def graph_and_notices(text):
+        (tmp_path / "mine.py").write_text(text)
+        with warnings.catch_warnings(record=True, action="always") as notices:
+            graph = catalog.build(str(tmp_path / "mine.py"))
+        return graph, "\n".join(str(each.message) for each in notices)
+
+    return graph_and_notices
+
+
+@pytest.mark.parametrize("seed", range(2))
+def test_each_path_is_the_one_that_real_datagrams_take_in_the_shell(read, tmp_path, seed):
+    assert predicted(read(script(seed))[0]) == captured(tmp_path / "mine.py")
+
+
+@pytest.mark.parametrize(
+    ("command", "paths", "notice"),
+    [
+        ("rule add from 10.0.1.1 table 7", [AROUND], "parallel links that no route uses (r1-r2)"),
+        ("route add 10.0.2.1 via 10.0.8.2", [[["r1", "r2"], 100]], "(link2 in r1-r2)"),
+        (
+            "rule add to 10.0.2.1 ipproto udp table 7",
+            [AROUND],
+            "rules by protocol, port or mark (r1",
+        ),
+        ("route add blackhole 10.0.2.1", [DIRECT], "gaps in its routes (h1 to h2:"),
+        (
+            "route add 10.0.2.1 nexthop via 10.0.9.2 nexthop via 10.0.13.2",
+            [DIRECT, AROUND],
+            "multipath routes (r1",
+        ),
+    ],
+)
+def test_a_route_changes_only_its_own_direction(read, command, paths, notice):
+    graph, notices = read(f"{START}{TRIANGLE}net['r1'].cmd('ip {command}')")
+    assert predicted(graph)["h1 h2"] in paths
+    assert predicted(graph)["h2 h1"] == [["r2", "r1"], 1]
+    assert notice in notices
+
+
+def test_a_router_with_one_link_is_no_member(read):
+    graph, notices = read(f"""{START}
+join("r1", "s1", "10.0.1.254", None, 20)
+for n in range(1, 5):
+    join(f"h{{n}}", "s1", f"10.0.{{n % 2}}.{{n}}")
+gateways = {{f"h{{n}}": [f"ip route add default via 10.0.{{n % 2}}.254"] for n in range(1, 5)}}
+start(r1=["ip addr add 10.0.0.254/24 dev r1-0"], **gateways)
+""")
+    assert (graph.nodes, len(graph.subnets)) == (4, 2)
+    assert [predicted(graph)[pair] for pair in ("h1 h2", "h1 h3")] == [[["r1"], 40], [[], 0]]
+    assert "left out" not in notices
+
+
+def test_a_host_keeps_all_links_that_its_packets_take(read):
+    graph, _ = read(f"""{START}
+for n in (1, 2, 3):
+    join(f"h{{n}}", "s1", f"10.0.0.{{n}}", None, 10)
+join("h1", "h2", "10.0.1.1", "10.0.1.2", 70)
+start(h1=["ip route add 10.0.0.2 via 10.0.1.2"])
+""")
+    assert [predicted(graph)[pair][1] for pair in ("h1 h2", "h2 h1", "h1 h3")] == [70, 20, 20]
+
+
+def test_a_class_behind_a_filter_counts_if_it_gets_all_packets_between_hosts(read):
+    matches = [
+        "dst 10.0.0.0/8",
+        "src 10.0.0.2",
+        "dst 11.0.0.0/8",
+        "dst 10.0.0.1",
+        "dport 80 0xffff",
+    ]
+    graph, notices = read(f"""{START}
+commands = {{}}
+for n, match in enumerate({matches}, 1):
+    join(f"h{{n}}", "s1", f"10.0.0.{{n}}")
+    dev = f"add dev h{{n}}-{{n - 1}}"
+    commands[f"h{{n}}"] = [
+        f"tc qdisc {{dev}} root handle 1: htb default 2",
+        f"tc class {{dev}} parent 1: classid 1:1 htb rate 100kbit",
+        f"tc class {{dev}} parent 1: classid 1:2 htb rate 2mbit",
+        f"tc filter {{dev}} parent 1: protocol ip u32 match ip {{match}} flowid 1:1",
+    ]
+start(**commands)
+""")
+    assert [host.send.rate_mbit for host in graph.hosts] == [0.1, 0.1, 2, None, None]
+    assert "queues for only some packets (htb on h4-3, htb on h5-4)" in notices
