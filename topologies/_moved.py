@@ -22,6 +22,9 @@ MOVED: dict[str, str] = {
     "parts.elements:near": ":suggest_names",
     "parts.errors:near": ":suggest_names",
     "parts.impairments:Impairment.spells": ":Impairment.transition_probabilities",
+    "parts.impairments:OfLinks": "parts._precedence:OfLinks",
+    "parts.impairments:of_links": "parts._precedence:of_links",
+    "parts.impairments:overlay": "parts._precedence:overlay",
     "parts.link_model:Medium": ":LinkModel",
     "parts.parameters:told_of_share": ":suggest_ratio_name",
 }

@@ -10,13 +10,15 @@ from __future__ import annotations
 
 import inspect
 from collections.abc import Callable, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, fields, replace
 from functools import wraps
 from ipaddress import IPv4Network
 from typing import Any, get_type_hints
 
-from topologies.parts import _host_classes
+from topologies.parts import _link_settings
+from topologies.parts._link_settings import UNSET
 from topologies.parts._mesh import MOST_ROUTERS, Mesh, Site, populate, spanning_tree
+from topologies.parts._precedence import general_settings, of_links, overlay
 from topologies.parts._uniform_load import Load, uniform_load
 from topologies.parts.checks import check
 from topologies.parts.elements import (
@@ -33,9 +35,7 @@ from topologies.parts.elements import (
     link_device,
     mac_of,
     router_port,
-    suggest_names,
 )
-from topologies.parts.impairments import of_links, overlay, parse
 from topologies.parts.layout import lay_out
 from topologies.parts.parameters import (
     DelayOfAccess,
@@ -158,23 +158,12 @@ class Graph(Tree):
     ) -> Graph:
         """Makes a network from any connected graph of routers. The impairments are as for `grow`;
         "up" is towards the root of the spanning tree."""
-        routers, sites = spanning_tree(mesh), populate(mesh, hosts, hosts_per_subnet)
-        members = [(site.router, size) for site, size in sites]
-        parts = lay_out(routers, members, receive, across, send, across_up, mesh.edges)
-        # The subnets of a router are in the order of its sites.
-        subnets = sorted(parts.subnets, key=lambda subnet: subnet.router)
-        sites.sort(key=lambda each: each[0].router)
-        own = {
-            subnet.name: (overlay(receive, site.receive), overlay(send, site.send))
-            for subnet, (site, _) in zip(subnets, sites, strict=True)
-            if site.receive or site.send
-        }
-        made = tuple(
-            replace(host, receive=ways[0], send=ways[1]) if (ways := own.get(host.subnet)) else host
-            for host in parts.hosts
-        )
-        name, core = mesh.name or "mesh", tuple(mesh.core)
-        return cls(name, *parts._replace(hosts=made), lan, (), core, mesh.routing)
+        network = _connected(mesh, hosts, hosts_per_subnet, lan, receive, send, across, across_up)
+        return cls._checked(network)
+
+    @classmethod
+    def _checked(cls, network: Tree) -> Graph:
+        return cls(*(getattr(network, field.name) for field in fields(network)))
 
     def routes(self, router: str) -> list[Route]:
         """A router's static routes.
@@ -197,6 +186,35 @@ class Graph(Tree):
         """The packets a round at each router, and on each direction (from, to) of each link between
         routers, if every host sends to `fan_out` uniform others and nothing is lost."""
         return uniform_load(self, fan_out)
+
+
+def _connected(
+    mesh: Mesh,
+    hosts: int | None,
+    hosts_per_subnet: Sizes | None,
+    lan: Lan,
+    receive: Impairment = UNSET,
+    send: Impairment = UNSET,
+    across: Impairment = UNSET,
+    across_up: Impairment | None = None,
+) -> Tree:
+    routers, sites = spanning_tree(mesh), populate(mesh, hosts, hosts_per_subnet)
+    members = [(site.router, size) for site, size in sites]
+    parts = lay_out(routers, members, receive, across, send, across_up, mesh.edges)
+    # The subnets of a router are in the order of its sites.
+    subnets = sorted(parts.subnets, key=lambda subnet: subnet.router)
+    sites.sort(key=lambda each: each[0].router)
+    own = {
+        subnet.name: (overlay(receive, site.receive), overlay(send, site.send))
+        for subnet, (site, _) in zip(subnets, sites, strict=True)
+        if site.receive or site.send
+    }
+    made = tuple(
+        replace(host, receive=ways[0], send=ways[1]) if (ways := own.get(host.subnet)) else host
+        for host in parts.hosts
+    )
+    name, core = mesh.name or "mesh", tuple(mesh.core)
+    return Tree(name, *parts._replace(hosts=made), lan, (), core, mesh.routing)
 
 
 Shape = tuple[Sequence[Router], Sequence[Router]]
@@ -257,21 +275,18 @@ def _grown(
     links: OfSingleLinks = "",
     host_classes: HostClasses = "",
 ) -> Graph:
-    impairments = of_links(
+    general = general_settings(
         *(loss_ratio, loss, link_loss_ratio, access_delay_ms, core_delay_ms),
         *(access, access_up, core, core_up),
     )
     if isinstance(shape, Mesh):
-        mesh = replace(shape, name=name)
-        graph = Graph.connect(mesh, hosts, hosts_per_subnet, **impairments, lan=lan)
+        network = _connected(replace(shape, name=name), hosts, hosts_per_subnet, lan)
     else:
         routers, edges = shape
         members = sizes(hosts, hosts_per_subnet, len(edges))
         subnets = [(edge.name, size) for edge, size in zip(edges, members, strict=True)]
-        graph = Graph.grow(name, routers, subnets, **impairments, lan=lan)
-    if host_classes:
-        graph = replace(graph, hosts=_host_classes.assign(graph.hosts, host_classes))
-    return impaired(graph, links)
+        network = Tree(name, *lay_out(routers, subnets, UNSET, UNSET, UNSET), lan)
+    return Graph._checked(_link_settings.apply(network, general, host_classes, links))
 
 
 def impaired(graph: Graph, links: str, loss_ratio: float = 0.0) -> Graph:
@@ -279,31 +294,4 @@ def impaired(graph: Graph, links: str, loss_ratio: float = 0.0) -> Graph:
     the way into every host. Raises GraphError."""
     if not (links or loss_ratio):
         return graph
-    hosts = {host.name: host for host in graph.hosts}
-    changed = {(link.upper, link.lower): link for link in graph.links}
-    for part in filter(None, (each.strip() for each in links.split(";"))):
-        name, _, text = part.partition(" ")
-        change = parse(text)
-        if host := hosts.get(name):
-            receive, send = (replace(way, **change) for way in (host.receive, host.send))
-            hosts[name] = replace(host, receive=receive, send=send)
-        else:
-            link = _link_named(graph, name)
-            link = changed[link.upper, link.lower]
-            down, up = (replace(way, **change) for way in (link.down, link.up))
-            changed[link.upper, link.lower] = replace(link, down=down, up=up)
-    for name, host in hosts.items() if loss_ratio else ():
-        lost = 1 - (1 - host.receive.loss_ratio) * (1 - loss_ratio)
-        hosts[name] = replace(host, receive=replace(host.receive, loss_ratio=lost))
-    return replace(graph, hosts=tuple(hosts.values()), links=tuple(changed.values()))
-
-
-def _link_named(graph: Graph, name: str) -> Link:
-    """A link by its two routers or, in a tree, by the lower one."""
-    uplinks = {} if graph.has_cycles else {link.lower: link for link in graph.links}
-    try:
-        return uplinks.get(name) or graph.link_named(name)
-    except GraphError:
-        known = [*(uplinks or (link.name for link in graph.links)), *(h.name for h in graph.hosts)]
-        where = "above " if uplinks else ""
-        raise GraphError(f"links: no link {where}{name!r}; {suggest_names(name, known)}") from None
+    return _link_settings.apply(graph, general_settings(loss_ratio), "", links, built=True)

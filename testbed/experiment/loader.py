@@ -23,6 +23,7 @@ from testbed.experiment import _defaults, _large_payloads, experiment_file, faul
 from testbed.experiment.cells import Cell, Experiment, build_graph
 from testbed.experiment.experiment_file import DEFAULT, Document, as_list
 from testbed.experiment.faults import Fault, sampling
+from testbed.experiment.faults.weather import _with_added_loss
 from testbed.experiment.files import _overlays, text
 from testbed.experiment.programs import catalog as programs
 from testbed.experiment.programs.description import Program, check_commands
@@ -177,6 +178,8 @@ def _warn_of_unused(cells: Sequence[Cell], topologies: Sequence[str]) -> None:
         # A Topo of Mininet lacks `core_up`, and its `core` is the name of a router.
         if not asking or (key != "links" and "core_up" not in asking[0].parameters):
             continue
+        for value in dict.fromkeys(str(cell.parameters[key]) for cell in asking):
+            _warn_of_repeated_field(key, value)
         if not any(_has_effect(name, cell, key) for cell in asking):
             warnings.warn(
                 f"warning: {key} = {asking[0].parameters[key]!r}: changes no link of "
@@ -186,6 +189,19 @@ def _warn_of_unused(cells: Sequence[Cell], topologies: Sequence[str]) -> None:
                 Notice,
                 stacklevel=2,
             )
+
+
+def _warn_of_repeated_field(key: str, value: str) -> None:
+    """In other settings commas make a list of cells. Here they join the fields of one link."""
+    if repeated := re.search(r"\b((\w+) *=[^,;]*),[^;]*\b(\2 *=[^,;]*)", value):
+        first, name, last = repeated.groups()
+        head = value[: repeated.start()]
+        warnings.warn(
+            f"warning: {key} = {value!r}: sets {name} more than once, and only {last} counts; for "
+            f"""a cell of each, give a list: --set '{key}=["{head}{first}","{head}{last}"]'""",
+            Notice,
+            stacklevel=2,
+        )
 
 
 def _has_effect(topology: str, cell: Cell, key: str) -> bool:
@@ -388,6 +404,13 @@ def _cell(
         settings = _of_program(program, settings, faults)
     name, filled = grid.topology, catalog.fill(grid.topology, parameters)
     own, sized = catalog.is_file(name), (grid.nodes, grid.loss_ratio)
+    added_loss = grid.loss_ratio, filled.get("loss") == "per_link"
+    faults = tuple(
+        replace(fault, profile=_with_added_loss(fault.profile, *added_loss))
+        if fault.profile
+        else fault
+        for fault in faults
+    )
     cell = Cell(
         index=index,
         protocol=plugin.name,
@@ -430,6 +453,9 @@ def _cell(
         remark = f"IP multicast follows a spanning tree, and not the routes of {cell.topology}"
         warnings.warn(f"warning: protocol {plugin.name}: {remark}", Notice, stacklevel=2)
     if network:  # fails if there are too many hosts for the addresses
+        built = build_graph(name, *sized, tuple(filled.items())) if own else cell.graph()
+        for override in built.overrides:
+            warnings.warn(f"{cell.topology}: {override}", Notice, stacklevel=1)
         sampling.check(
             cell.faults,
             cell.graph(),

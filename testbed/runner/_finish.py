@@ -11,7 +11,7 @@ from typing import Any
 
 from testbed.analysis import claims, metrics
 from testbed.analysis.queries import loads, networks, notes, program_runs
-from testbed.analysis.summaries import cell_summary
+from testbed.analysis.summaries import cell_summary, network_line
 from testbed.analysis.verdicts import bounds, user_protocols
 from testbed.experiment import Experiment
 from testbed.experiment.programs import catalog, note_names
@@ -173,6 +173,7 @@ def _judged(final: Path, tables: RunTables, engine: str) -> Outcome:
         tables=claims.tables(verdicts),
         engine=engine,
         notes=(
+            *network_line.of_cells(experiment["cells"], tables.manifest.get("engine", "")),
             *unfit,
             *user_protocols.compared([tables]),
             *_printed(final),

@@ -17,7 +17,7 @@ import warnings
 from itertools import pairwise, permutations
 from pathlib import Path
 
-from topologies import catalog
+from testbed.emulator import topology_files
 from topologies.graph import Graph
 
 START = """
@@ -32,7 +32,7 @@ def join(a, b, a_ip=None, b_ip=None, delay_us=0):
         if name not in net:
             net.addSwitch(name) if name[0] == "s" else net.addHost(name, ip=None)
     names = {"intfName1": f"{a}-{len(net.links)}", "intfName2": f"{b}-{len(net.links)}"}
-    link = net.addLink(a, b, delay=f"{delay_us}us", **names)
+    link = net.addLink(a, b, delay=f"{delay_us}us" if delay_us else None, **names)
     link.delay_us = delay_us
     for intf, ip in ((link.intf1, a_ip), (link.intf2, b_ip)):
         if ip:
@@ -162,6 +162,6 @@ if __name__ == "__main__":
     with tempfile.TemporaryDirectory() as folder:
         for seed in range(*map(int, sys.argv[1:])):
             (file := Path(folder, f"routes{seed}.py")).write_text(script(seed))
-            real, ours = captured(file), predicted(catalog.build(str(file)))
+            real, ours = captured(file), predicted(topology_files.find(str(file))())
             assert real == ours, {k: (v, ours.get(k)) for k, v in real.items() if v != ours.get(k)}
             print(f"script {seed}: all {len(real)} paths agree", flush=True)

@@ -110,5 +110,5 @@ for n, match in enumerate({matches}, 1):
     ]
 start(**commands)
 """)
-    assert [host.send.rate_mbit for host in graph.hosts] == [0.1, 0.1, 2, None, None]
+    assert [host.send.rate_mbit for host in graph.hosts] == [0.1, 0.1, 2, None, None], notices
     assert "queues for only some packets (htb on h4-3, htb on h5-4)" in notices

@@ -10,14 +10,12 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator, Sequence
-from dataclasses import replace
 from fractions import Fraction
-from functools import cache
 from typing import Any, NamedTuple
 
-from topologies.parts.elements import Host
+from topologies.parts._precedence import Layer
 from topologies.parts.errors import GraphError
-from topologies.parts.impairments import Impairment, parse
+from topologies.parts.impairments import parse
 
 _UP = "up_"
 
@@ -29,31 +27,25 @@ class _HostClass(NamedTuple):
     send: dict[str, Any]
 
 
-def assign(hosts: Sequence[Host], text: str) -> tuple[Host, ...]:
-    """The hosts with the impairments of their classes. If the shares add up to less than 100%, the
-    other hosts stay as they are. Raises GraphError."""
+def layers(text: str, hosts: int) -> list[tuple[Layer, Layer]]:
+    """For each host, what its class sets on the way in and on the way out. If the shares add up to
+    less than 100%, the other hosts have no class. Raises GraphError."""
     classes = [_parse(part.strip()) for part in text.split(";") if part.strip()]
     total = sum(each.percent for each in classes)
     if total > 100:
         raise GraphError(f"host_classes: the shares add up to {float(total):g}%; give at most 100%")
     classes.append(_HostClass("", Fraction(100 - total), {}, {}))
-    places = list(_take_turns([float(each.percent) for each in classes], len(hosts)))
+    shares = [float(each.percent) for each in classes]
+    places = list(_take_turns(shares, hosts)) if text else [0] * hosts
     for place, each in enumerate(classes[:-1]):
         if each.percent and place not in places:
             raise GraphError(
-                f"host_classes: {each.text!r} gets none of the {len(hosts)} hosts; raise its share "
+                f"host_classes: {each.text!r} gets none of the {hosts} hosts; raise its share "
                 "or the number of hosts"
             )
-
-    @cache
-    def links(place: int, receive: Impairment, send: Impairment) -> dict[str, Any]:
-        own = classes[place]
-        return {"receive": replace(receive, **own.receive), "send": replace(send, **own.send)}
-
-    return tuple(
-        replace(host, **links(place, host.receive, host.send))
-        for host, place in zip(hosts, places, strict=True)
-    )
+    name = "`host_classes`"
+    by_class = [(Layer(name, each.receive), Layer(name, each.send)) for each in classes]
+    return [by_class[place] for place in places]
 
 
 def _parse(text: str) -> _HostClass:

@@ -4,7 +4,8 @@ A manifest has the settings of a shipped topology, and not its network. So it al
 and the network of a stored run is built again by the rule under which it ran.
 
 1. A loss in `access` replaces `loss_ratio`.
-2. Both losses act.
+2. Both losses act. Any other loss of the same link still replaces `loss_ratio`.
+3. `loss_ratio` acts in addition to every other loss, also to that of weather.
 """
 
 from __future__ import annotations
@@ -13,7 +14,7 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from contextvars import ContextVar
 
-LATEST = 2
+LATEST = 3
 
 _version = ContextVar("impairment_rule", default=LATEST)
 

@@ -11,10 +11,9 @@ from __future__ import annotations
 import math
 import re
 from collections.abc import Callable, Iterable, Mapping
-from dataclasses import dataclass, fields, replace
-from typing import Any, Literal, TypedDict, get_args
+from dataclasses import dataclass, fields
+from typing import Any, Literal, get_args
 
-from topologies.parts import _rule_version
 from topologies.parts.errors import GraphError, suggest_names
 
 Distribution = Literal["uniform", "normal", "pareto"]
@@ -216,70 +215,6 @@ def _amount(name: str, options: Mapping[str, Any], units: Mapping[str, float]) -
     return float(match[1]) * units[match[2]]
 
 
-class OfLinks(TypedDict):
-    """The impairments that `Graph.grow` takes."""
-
-    receive: Impairment
-    send: Impairment
-    across: Impairment
-    across_up: Impairment
-
-
-def of_links(
-    loss_ratio: float = 0.0,
-    loss: LossKind = "end_to_end",
-    link_loss_ratio: float = 0.0,
-    access_delay_ms: float = 0.0,
-    core_delay_ms: float = 0.0,
-    access: str = "",
-    access_up: str = "",
-    core: str = "",
-    core_up: str = "",
-) -> OfLinks:
-    """Impairments from the parameters that all topologies have; see `topologies.parts.parameters`.
-
-    `access` and `core` are texts for `parse` and apply to both directions. `access_up` and
-    `core_up` are added in the direction away from the hosts. Raises GraphError.
-    """
-    if loss == "per_link" and link_loss_ratio:
-        raise GraphError(
-            f"link_loss_ratio = {link_loss_ratio}: with loss = 'per_link', loss_ratio "
-            "already sets the loss of every link; leave one of the two out"
-        )
-    per_link = loss_ratio if loss == "per_link" else 0.0
-    near_hosts = {"delay_ms": access_delay_ms}
-    routers = {"delay_ms": core_delay_ms, "loss_ratio": per_link or link_loss_ratio}
-    down, up = parse(access), parse(access) | parse(access_up)
-    adds = loss == "end_to_end" and _rule_version.current() >= 2
-    if adds and loss_ratio and down.get("loss_ratio"):
-        down = _with_more_loss(down, loss_ratio)
-    return {
-        "receive": _made(near_hosts | {"loss_ratio": loss_ratio} | down),
-        "send": _made(near_hosts | {"loss_ratio": per_link} | up),
-        "across": _made(routers | parse(core)),
-        "across_up": _made(routers | parse(core) | parse(core_up)),
-    }
-
-
-def _with_more_loss(values: dict[str, Any], loss_ratio: float) -> dict[str, Any]:
-    """The fields of a link that also loses this share independently, in good spells and in bad."""
-    own = {name: getattr(PERFECT, name) for name in _FORM_OF_LOSS} | values
-    spells = ("bad_loss_ratio", "good_loss_ratio") if own["burst_packets"] else ()
-    names = ("loss_ratio", *spells)
-    return values | {name: 1 - (1 - own[name]) * (1 - loss_ratio) for name in names}
-
-
-def _made(values: dict[str, Any]) -> Impairment:
-    if not values["loss_ratio"]:
-        # Fields that describe the form of a loss. They are dropped if there is no loss, for example
-        # in one direction.
-        values = {name: each for name, each in values.items() if name not in _FORM_OF_LOSS}
-    return replace(PERFECT, **values)
-
-
-_FORM_OF_LOSS = ("burst_packets", "bad_loss_ratio", "good_loss_ratio")
-
-
 def in_series(parts: Iterable[Impairment]) -> Impairment:
     """One impairment for the queues of an interface, which a packet passes one after the other.
 
@@ -303,17 +238,3 @@ _IN_SERIES: dict[str, Callable[[float, float], float]] = {
     "rate_mbit": min,
     "queue_packets": min,
 }
-
-
-def overlay(common: Impairment, own: Impairment | None) -> Impairment:
-    """The impairment of all links, with the fields that one link sets for itself.
-
-    A field at its default is not set. A link's own loss keeps its own form, because a dead link
-    cannot have bursts. The constant `PERFECT` sets all fields.
-    """
-    if own is None or own is PERFECT:
-        return own or common
-    named = {name for name in FIELDS if getattr(own, name) != getattr(PERFECT, name)}
-    if own.loss_ratio:
-        named.update(_FORM_OF_LOSS)
-    return replace(common, **{name: getattr(own, name) for name in named})

@@ -6,6 +6,7 @@ from collections import defaultdict
 from collections.abc import Iterable, Sequence
 from typing import NamedTuple
 
+from topologies.parts._precedence import overlay
 from topologies.parts.addresses import HOST_SPACE, LINK_SPACE, NOT_HOSTS, Block, plan, power_of_two
 from topologies.parts.checks import DEEPEST, SUBNET_HOSTS
 from topologies.parts.elements import (
@@ -19,7 +20,6 @@ from topologies.parts.elements import (
     Subnet,
     mac_of,
 )
-from topologies.parts.impairments import overlay
 
 
 class Parts(NamedTuple):

@@ -6,7 +6,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from functools import cached_property
 from itertools import pairwise, product
 from typing import TypeVar
@@ -44,6 +44,8 @@ class Tree:
     routing: Metric = "delay"
     static_paths: tuple[StaticPath, ...] = ()
     """The paths of a script's own routes. All other pairs of nodes take shortest paths."""
+    overrides: tuple[str, ...] = field(default=(), compare=False, repr=False)
+    """A sentence for each impairment that has replaced another one on some link."""
 
     @property
     def nodes(self) -> int:

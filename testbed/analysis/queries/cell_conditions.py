@@ -146,7 +146,12 @@ class Conditions:
     @property
     def _has_outdated_links(self) -> bool:
         """Whether the same settings give another network today, or none."""
-        if self.impairment_rule == _rule_version.LATEST or self.network or self._plain_links:
+        if self.impairment_rule == _rule_version.LATEST:
+            return False
+        rows: list[Any] = [row for fault in self.faults for row in fault.profile or ()]
+        if self.loss_ratio and any("loss_ratio" in dict(row["fields"]) for row in rows):
+            return True
+        if self.network or self._plain_links:
             return False
         try:
             return self.graph != replace(self, impairment_rule=_rule_version.LATEST).graph

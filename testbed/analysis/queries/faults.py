@@ -25,6 +25,8 @@ def of_cell(cell: Mapping[str, Any]) -> tuple[Fault, ...]:
 
 def _fault(stored: Mapping[str, Any]) -> Fault:
     values = {name: value for name, value in stored.items() if name in KNOWN}
+    if rows := values.get("profile"):  # the added loss is a setting of the cell, not of the fault
+        values["profile"] = [{k: v for k, v in row.items() if k != "added_loss"} for row in rows]
     lists = {name: _tuples(value) for name, value in values.items() if isinstance(value, list)}
     fault = Fault(**{**values, **lists})
     return replace(fault, source=fault.policy)

@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Iterator, Mapping
 from itertools import pairwise
 from math import prod
 from statistics import fmean
 from typing import Any
 
+from testbed.analysis.queries._path_ranges import DELAY_MS, LOSS_RATIO, over_paths
 from topologies import catalog
 from topologies.formats import manifest_json
 from topologies.graph import Graph, Impairment
@@ -57,24 +58,12 @@ def has_plain_links(parameters: Mapping[str, Any], network: str) -> bool:
 
 def loss_range(network: Graph) -> tuple[float, float]:
     """The smallest and the largest loss between two hosts."""
-    pairs = _unlike_pairs(network, lambda way: way.loss_ratio)
-    losses = [network.path_loss(*pair) for pair in pairs]
-    return min(losses), max(losses)
+    return over_paths(network, LOSS_RATIO)
 
 
 def delay_range_ms(network: Graph) -> tuple[float, float]:
     """The shortest and the longest delay between two hosts, if each link adds its jitter once."""
-
-    def late(way: Impairment) -> float:
-        return way.delay_ms + way.jitter_ms
-
-    delays = [
-        late(network.host(a).send)
-        + sum(map(late, _between(network, network.path(a, b))))
-        + late(network.host(b).receive)
-        for a, b in _unlike_pairs(network, late)
-    ]
-    return min(delays), max(delays)
+    return over_paths(network, DELAY_MS._replace(of_link=lambda way: way.delay_ms + way.jitter_ms))
 
 
 def reaching_core(network: Graph) -> tuple[float, ...]:
@@ -95,24 +84,3 @@ def reaching_core(network: Graph) -> tuple[float, ...]:
 
 def _between(network: Graph, routers: tuple[str, ...]) -> Iterator[Impairment]:
     return (network.link(here, there).leaving(here) for here, there in pairwise(routers))
-
-
-def _unlike_pairs(
-    network: Graph, amount: Callable[[Impairment], float]
-) -> Iterator[tuple[int, int]]:
-    """A sender and a receiver for each kind of path. Paths are alike if they have the same routers,
-    and the same `amount` on the links of both hosts."""
-    across = any(amount(way) for link in network.links for way in (link.up, link.down))
-    senders: dict[Any, list[int]] = {}
-    receivers: dict[Any, list[int]] = {}
-    for host in network.hosts:
-        node = host.node
-        row, column = (
-            (network.sender_group[node], network.receiver_group[node]) if across else (0, 0)
-        )
-        senders.setdefault((row, amount(host.send)), []).append(node)
-        receivers.setdefault((column, amount(host.receive)), []).append(node)
-    for some in senders.values():
-        for others in receivers.values():
-            pairs = [(a, b) for a in some[:2] for b in others[:2] if a != b]
-            yield from pairs[:1]

@@ -57,6 +57,8 @@ def open_on(graph: Graph, commands: Sequence[str] = ()) -> int:
     An error is one line on stderr. The status is 1 if no lab can be made or the kernel lacks a
     feature, and 2 if the network is too large.
     """
+    for override in graph.overrides:
+        print(f"{graph.name}: {override}", file=sys.stderr)
     try:
         return lab.run(lambda: _worded(graph, commands), shell=not commands)
     except LabError as error:

@@ -18,15 +18,17 @@ from __future__ import annotations
 import csv
 import math
 import re
+import warnings
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from functools import lru_cache
 from pathlib import Path
 from typing import Any, TypeVar
 
-from testbed.errors import UsageError, suggest_names
+from testbed.errors import Notice, UsageError, suggest_names
 from testbed.experiment.files import spreadsheet, text, toml
 from topologies.graph import Graph, router_port
+from topologies.parts._precedence import Layer, Override, combine, layer_of
 from topologies.parts.errors import GraphError
 from topologies.parts.impairments import FIELDS, Impairment, field_value
 
@@ -54,6 +56,8 @@ class Row:
     link: str
     fields: tuple[tuple[str, Any], ...]
     """Fields of `Impairment` with their new values."""
+    added_loss: tuple[float, float] = (0.0, 0.0)
+    """In a profile's first row: the experiment's loss into hosts, and on all other ports."""
 
     def __str__(self) -> str:
         return f"weather at {self.time_s:g} s, {self.link}"
@@ -138,6 +142,11 @@ def _row(where: str, table: Any) -> Row:
     return Row(time_s, link, tuple(fields.items()))
 
 
+def _with_added_loss(rows: tuple[Row, ...], loss_ratio: float, per_link: bool) -> tuple[Row, ...]:
+    """The profile for a cell with this loss, which goes on whatever loss the rows set."""
+    return (replace(rows[0], added_loss=(loss_ratio, loss_ratio * per_link)), *rows[1:])
+
+
 def ports(graph: Graph) -> dict[str, Impairment]:
     """The impairment of each direction of each link, by the simulator's names for them."""
     found: dict[str, Impairment] = {}
@@ -175,6 +184,11 @@ class _Alike:
 
     names: list[str]
     at_first: Impairment
+    added_loss: float
+    own: Layer
+    """`at_first` without the added loss."""
+    values: dict[str, Any] = field(default_factory=dict)
+    """The fields that the rows so far have set."""
     now: Impairment | None = None
     """None until a row changes them."""
 
@@ -187,6 +201,8 @@ class Weather:
 
     def __init__(self, graph: Graph, rows: Sequence[Row]) -> None:
         self._rows = rows
+        self.overridden: set[str] = set()
+        """The fields in which rows have replaced values of the links."""
         links: dict[str, list[str]] = {}
         for row in {row.link: row for row in reversed(rows)}.values():  # the first row of each link
             try:
@@ -194,13 +210,15 @@ class Weather:
                     links.setdefault(name, []).append(row.link)
             except UsageError as error:
                 raise UsageError(f"{row}: {error}") from error
-        alike: dict[tuple[Impairment, tuple[str, ...]], _Alike] = {}
+        alike: dict[tuple[Impairment, float, tuple[str, ...]], _Alike] = {}
         self._of_link: dict[str, list[_Alike]] = {row.link: [] for row in rows}
         at_first = ports(graph)
         for name, mine in links.items():
-            key = at_first[name], tuple(mine)
+            # A link that the topology keeps perfect has no added loss.
+            added_loss = rows[0].added_loss[">" in name] * bool(at_first[name].loss_ratio)
+            key = at_first[name], added_loss, tuple(mine)
             if key not in alike:
-                alike[key] = _Alike([], at_first[name])
+                alike[key] = _Alike([], at_first[name], added_loss, layer_of("the link", *key[:2]))
                 for link in mine:
                     self._of_link[link].append(alike[key])
             alike[key].names.append(name)
@@ -215,7 +233,7 @@ class Weather:
         """Ends the weather. Returns the original impairments of all ports that were changed."""
         changed = [each for each in self._alike if each.now is not None]
         for each in changed:
-            each.now = None
+            each.now, each.values = None, {}
         return {name: each.at_first for each in changed for name in each.names}
 
     def courses(self) -> Iterator[tuple[list[str], tuple[Impairment, ...]]]:
@@ -233,11 +251,13 @@ class Weather:
     def _take(self, row: Row) -> list[tuple[list[str], Impairment]]:
         changed = []
         for each in self._of_link[row.link]:
+            each.values.update(row.fields)
             try:
-                now = replace(each.now or each.at_first, **dict(row.fields))
+                now, overrides = combine([each.own, Layer("weather", each.values)], each.added_loss)
             except GraphError as error:
                 raise UsageError(f"{row}: {error}") from error
             each.now = now
+            self.overridden.update(name for name, winner, _ in overrides if winner == "weather")
             changed.append((each.names, now))
         return changed
 
@@ -256,6 +276,9 @@ def check(graph: Graph, traces: Mapping[int, Sequence[Row]]) -> None:
             changed = needs(graph, [rows])
         except UsageError as error:
             raise UsageError(f"[[faults]] number {number}, {error}") from error
+        for name in sorted(_courses(graph, tuple(rows))[1]):
+            override = Override(name, "the fault weather", "the link's own value")
+            warnings.warn(f"{graph.name}: {override}", Notice, stacklevel=1)
         for name in changed:
             other = owners.setdefault(name, number)
             if other != number:
@@ -274,7 +297,7 @@ def needs(graph: Graph, traces: Iterable[Sequence[Row]]) -> dict[str, tuple[Impa
     found: dict[str, tuple[Impairment, ...]] = {}
     # The cells of a network mostly have the same weather.
     for rows in dict.fromkeys(map(tuple, traces)):
-        for names, course in _courses(graph, rows):
+        for names, course in _courses(graph, rows)[0]:
             for name in names:
                 before = found.get(name)
                 found[name] = tuple(dict.fromkeys((*before, *course))) if before else course
@@ -284,9 +307,10 @@ def needs(graph: Graph, traces: Iterable[Sequence[Row]]) -> dict[str, tuple[Impa
 @lru_cache(maxsize=4)
 def _courses(
     graph: Graph, rows: tuple[Row, ...]
-) -> tuple[tuple[list[str], tuple[Impairment, ...]], ...]:
+) -> tuple[list[tuple[list[str], tuple[Impairment, ...]]], set[str]]:
     """Cached, because each cell of a network calls it, and a day of weather takes seconds."""
-    return tuple(Weather(graph, rows).courses())
+    weather = Weather(graph, rows)
+    return [*weather.courses()], weather.overridden
 
 
 def places(graph: Graph, changes: Mapping[str, T]) -> dict[tuple[str, str], T]:

@@ -6,11 +6,10 @@ They have the parameters of all topologies. Each assumption about the data is a 
 from __future__ import annotations
 
 import csv
-import inspect
 import re
 import warnings
-from collections.abc import Callable, Mapping, Sequence
-from dataclasses import asdict, replace
+from collections.abc import Callable, Sequence
+from dataclasses import replace
 from fnmatch import fnmatchcase
 from functools import lru_cache, wraps
 from pathlib import Path
@@ -21,14 +20,12 @@ from testbed.experiment.files import spreadsheet, text
 from topologies import catalog
 from topologies.formats import _node_link, _pair_lists, networkx_graph, round_trips
 from topologies.graph import (
-    PERFECT,
     Domain,
     Graph,
     GraphError,
     Mesh,
     Routing,
     Site,
-    of_links,
     topology,
 )
 from topologies.parts.parameters import Parameter, describe
@@ -103,37 +100,12 @@ def _builder(mesh: Mesh, notes: Sequence[str], file: str = "") -> Callable[..., 
         return replace(mesh, sites=_weighted(mesh, weights), routing=routing)
 
     @wraps(build)
-    def noted(**values: Any) -> Graph:
+    def checked(**values: Any) -> Graph:
         if values.get("weights") and values.get("hosts_per_subnet"):
             raise GraphError("weights and hosts_per_subnet both place the hosts; leave one out")
-        graph = build(**values)
-        _warn_of_own_values(mesh, values)
-        return graph
+        return build(**values)
 
-    return noted
-
-
-def _warn_of_own_values(mesh: Mesh, values: Mapping[str, Any]) -> None:
-    """Names each impairment that misses some or all links, because they have their own."""
-    keys = inspect.signature(of_links).parameters
-    asked = of_links(**{key: values[key] for key in keys if key in values})
-    sites = mesh.sites or ()
-    edges = [(edge.forward, edge.backward) for edge in mesh.edges]
-    for what, common, pairs in (
-        ("links", (asked["across_up"], asked["across"]), edges),
-        ("subnets", (asked["send"], asked["receive"]), [(s.send, s.receive) for s in sites]),
-    ):
-        for field, default in asdict(PERFECT).items():
-            own = {
-                place
-                for direction, wanted in enumerate(common)
-                if getattr(wanted, field) != default
-                for place, ways in enumerate(pairs)
-                if getattr(ways[direction] or PERFECT, field) != default
-            }
-            if own:
-                kept = f"{len(own)} of {len(pairs)} {what} keep their own {field}"
-                warnings.warn(f"{mesh.name}: {kept}; `links` changes it", Notice, stacklevel=1)
+    return checked
 
 
 def _weighted(mesh: Mesh, weights: str) -> list[Site]:

@@ -23,7 +23,7 @@ from typing import TYPE_CHECKING, Any
 import pandas as pd
 
 from testbed import experiment
-from testbed.analysis.summaries import cell_summary, headline
+from testbed.analysis.summaries import cell_summary, headline, network_line
 from testbed.errors import TestbedError, UsageError
 from testbed.experiment import Cell, experiment_file
 from testbed.experiment.files import spreadsheet
@@ -67,6 +67,8 @@ class Sweep:
     """The settings that are varied."""
     plots: dict[str, Path] = field(default_factory=dict)
     """The file of each plot, by the plot's name."""
+    networks: list[str] = field(default_factory=list)
+    """A line on the network of each topology."""
 
     def document(self) -> dict[str, Any]:
         """The document that --json prints."""
@@ -81,6 +83,7 @@ class Sweep:
             "trials": self.trials,
             "resumed": self.resumed,
             "notes": self.notes,
+            "networks": self.networks,
             "rows": self.rows,
             "plots": {name: str(path) for name, path in self.plots.items()},
         }
@@ -179,6 +182,9 @@ def run(
             headline=said,
             keys=[*plan.trials[0].point],
             plots=drawn,
+            networks=network_line.of_cells(
+                cell for trial in plan.trials for cell in trial.experiment.manifest()["cells"]
+            ),
         )
 
 

@@ -21,6 +21,8 @@ def show(sweep: Sweep, keys: list[str]) -> None:
         console.say(note)
     if len(sweep.rows) > MOST:
         console.say(f"and {len(sweep.rows) - MOST} rows more")
+    for line in sweep.networks:
+        console.say(line)
     new = sweep.trials - sweep.resumed
     console.say(f"trials:  {sweep.trials}, {new} of them new")
     for file in sweep.plots.values():

@@ -8,8 +8,9 @@ from typing import Any
 import pytest
 
 from topologies import hierarchy, two_subnets
+from topologies.graph import of_links
 from topologies.parts.errors import GraphError
-from topologies.parts.impairments import PERFECT, Impairment, of_links, of_tclink, parse
+from topologies.parts.impairments import PERFECT, Impairment, of_tclink, parse
 
 
 @pytest.mark.parametrize(

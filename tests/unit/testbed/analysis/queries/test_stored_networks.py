@@ -10,6 +10,8 @@ from testbed import experiment
 from testbed.analysis.queries import networks
 from testbed.analysis.queries.cell_conditions import from_cell
 
+pytestmark = pytest.mark.filterwarnings("ignore::testbed.errors.Notice")
+
 
 def stored(*settings: str, first_rule: bool = False) -> dict[str, Any]:
     loaded = experiment.load("latency", settings=["nodes=4", "loss_ratio=0.5", *settings])
@@ -33,6 +35,21 @@ def test_under_the_first_rule_a_later_loss_replaces_loss_ratio(
     cell = stored(*settings, first_rule=True)
     assert networks.path_loss(cell) == pytest.approx(loss)
     assert from_cell(cell).path_loss == pytest.approx(loss)
+
+
+@pytest.mark.parametrize(
+    ("settings", "loss"),
+    [
+        (["access=loss_ratio=0.1"], (0.595, 0.595)),
+        (["host_classes=100% loss_ratio=0.1"], (0.19, 0.19)),
+        (["links=h1 loss_ratio=0"], (0, 0.5)),
+        (["loss=per_link", "access_up=loss_ratio=0", "core=loss_ratio=0.1"], (0.5, 0.595)),
+    ],
+)
+def test_under_the_second_rule_only_the_loss_of_access_is_added(
+    settings: list[str], loss: tuple[float, float]
+) -> None:
+    assert networks.path_loss(stored(*settings) | {"impairment_rule": 2}) == pytest.approx(loss)
 
 
 def test_today_both_losses_act() -> None:

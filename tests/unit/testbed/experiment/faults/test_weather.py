@@ -3,7 +3,6 @@ impairments."""
 
 from __future__ import annotations
 
-from dataclasses import replace
 from pathlib import Path
 
 import pytest
@@ -164,11 +163,8 @@ def test_a_trace_is_checked_once_a_row_for_all_hosts(
     rows = [Row(time, "access", (("delay_ms", float(time)),)) for time in range(100)]
     made = []
 
-    def counted(before: Impairment, **fields: float) -> Impairment:
-        made.append(fields)
-        return replace(before, **fields)
-
-    monkeypatch.setattr(weather, "replace", counted)
+    combine = weather.combine
+    monkeypatch.setattr(weather, "combine", lambda *given: made.append(given) or combine(*given))
     later = needs(two_subnets.build(hosts=hosts, access_delay_ms=2), [rows, list(rows)])
     assert len(made) == len(rows)
     assert len(later) == 2 * hosts

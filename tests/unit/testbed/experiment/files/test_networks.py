@@ -44,7 +44,7 @@ def read(tmp_path):
         catalog.forget_files()
         with warnings.catch_warnings(record=True, action="always") as notes:
             graph = catalog.build(str(path), **parameters)
-        return graph, "\n".join(str(note.message) for note in notes)
+        return graph, "\n".join([*(str(note.message) for note in notes), *graph.overrides])
 
     return read
 
@@ -112,14 +112,16 @@ def test_shadow_takes_the_shortest_path(read):
 
 def test_the_loss_of_an_experiment_is_added_or_named(read):
     assert between(read("gml", SHADOW, loss_ratio=0.5)[0], "east", "west") == (70, 0.55)
-    assert "2 of 3 links keep their own loss_ratio" in read("gml", SHADOW, link_loss_ratio=1)[1]
+    assert "the topology overrides `link_loss_ratio`" in read("gml", SHADOW, link_loss_ratio=1)[1]
 
 
 def test_a_value_that_misses_all_links_or_one_direction_is_named(read):
     _, notes = read("csv", MATRIX, access="rate_mbit=50,delay_ms=40")
-    assert "3 of 3 subnets keep their own delay_ms" in notes and "rate_mbit" not in notes
+    assert "delay_ms, the topology overrides `access`" in notes and "rate_mbit" not in notes
     down = SHADOW.replace('host_bandwidth_up "50 Mbit"', "")
-    assert "1 of 3 subnets keep their own rate_mbit" in read("gml", down, access="rate_mbit=9")[1]
+    assert (
+        "rate_mbit, the topology overrides `access`" in read("gml", down, access="rate_mbit=9")[1]
+    )
 
 
 def test_near_regions_keep_their_distance(read):

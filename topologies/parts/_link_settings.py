@@ -1,0 +1,76 @@
+"""Finds the settings that apply to each link of a network, and combines them by `_precedence`."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Mapping
+from dataclasses import replace
+from typing import TypeVar
+
+from topologies.parts import _host_classes
+from topologies.parts._precedence import Combined, General, Layer, combine, own_layer
+from topologies.parts.elements import GraphError, Host, Link, suggest_names
+from topologies.parts.impairments import PERFECT, Impairment, parse
+from topologies.parts.tree import Tree
+
+_Network = TypeVar("_Network", bound=Tree)
+
+UNSET = Impairment()
+"""Of a link for which the topology sets nothing. It equals `PERFECT`, which sets every field."""
+
+
+def apply(
+    network: _Network,
+    general: Mapping[str, General],
+    classes: str,
+    links: str,
+    *,
+    built: bool = False,
+) -> _Network:
+    """`network` has the topology's own impairments. If it was `built` before, `PERFECT` means
+    nothing special. Raises GraphError."""
+    single: defaultdict[str | Link, list[Layer]] = defaultdict(list)
+    hosts = {host.name for host in network.hosts} if links else set()
+    for part in filter(None, map(str.strip, links.split(";"))):
+        name, _, text = part.partition(" ")
+        layers = single[name if name in hosts else _link_named(network, name)]
+        layers.append(Layer(f"entry {part!r} of `links`" if layers else "`links`", parse(text)))
+    combined: dict[tuple[object, ...], Combined] = {}
+
+    def impair(direction: str, own: Impairment, *later: Layer) -> Impairment:
+        # Most links share their objects, and identities are much faster to hash than values.
+        if (key := (direction, id(own), *map(id, later))) not in combined:
+            earlier, added_loss = general[direction]
+            layer = own_layer(UNSET if built and own is PERFECT else own)
+            combined[key] = combine([*earlier, layer, *later], added_loss)
+        return combined[key].impairment
+
+    def of_host(host: Host, its_class: tuple[Layer, Layer]) -> Host:
+        named = single.get(host.name, ())
+        receive = impair("receive", host.receive, its_class[0], *named)
+        send = impair("send", host.send, its_class[1], *named)
+        return Host(host.name, host.node, host.subnet, host.address, host.mac, receive, send)
+
+    def of_link(link: Link) -> Link:
+        named = single.get(link, ()) if single else ()
+        down, up = impair("across", link.down, *named), impair("across_up", link.up, *named)
+        return replace(link, down=down, up=up)
+
+    of_classes = _host_classes.layers(classes, network.nodes)
+    new_hosts = tuple(map(of_host, network.hosts, of_classes))
+    new_links = tuple(map(of_link, network.links))
+    overrides = (str(override) for each in combined.values() for override in each.overrides)
+    return replace(
+        network, hosts=new_hosts, links=new_links, overrides=(*dict.fromkeys(overrides),)
+    )
+
+
+def _link_named(graph: Tree, name: str) -> Link:
+    """A link by its two routers or, in a tree, by the lower one."""
+    uplinks = {} if graph.has_cycles else {link.lower: link for link in graph.links}
+    try:
+        return uplinks.get(name) or graph.link_named(name)
+    except GraphError:
+        known = [*(uplinks or (link.name for link in graph.links)), *(h.name for h in graph.hosts)]
+        where = "above " if uplinks else ""
+        raise GraphError(f"links: no link {where}{name!r}; {suggest_names(name, known)}") from None

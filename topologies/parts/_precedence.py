@@ -1,0 +1,206 @@
+"""The rule for a link whose impairments are set in several places.
+
+Each place is a layer: the settings for all links, the topology or its file, a class of hosts,
+`links`, weather. For each field the last layer wins, and the override is recorded for the user.
+The experiment's `loss_ratio` is no layer. It acts in addition to whatever the link loses.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping
+from dataclasses import replace
+from typing import Any, NamedTuple, TypedDict, cast
+
+from topologies.parts import _rule_version
+from topologies.parts.errors import GraphError
+from topologies.parts.impairments import FIELDS, PERFECT, Impairment, LossKind, parse
+
+BURSTS = ("burst_packets", "bad_loss_ratio", "good_loss_ratio")
+_DEFAULTS = {name: getattr(PERFECT, name) for name in sorted(FIELDS)}
+_EXPERIMENT = "the experiment"
+
+
+class Layer(NamedTuple):
+    place: str
+    """As messages name it."""
+    values: Mapping[str, Any]
+    general: bool = False
+    """Whether it is for all links of a kind. Its bursts skip links that lose nothing."""
+
+
+class Override(NamedTuple):
+    field: str
+    winner: str
+    loser: str
+
+    def __str__(self) -> str:
+        return f"where both set {self.field}, {self.winner} overrides {self.loser}"
+
+
+class Combined(NamedTuple):
+    impairment: Impairment
+    overrides: list[Override]
+
+
+def combine(layers: Iterable[Layer], added_loss: float = 0.0) -> Combined:
+    """The impairment of one direction of a link. Raises GraphError if the fields do not fit.
+
+    A class of hosts that loses 0.02, with an added loss of 0.5, loses 0.51.
+    """
+    values, overrides = dict(_DEFAULTS), []
+    setters: dict[str, Layer] = {}
+    for layer in layers:
+        for name, value in layer.values.items():
+            loser = setters[name].place if values[name] not in (value, _DEFAULTS[name]) else None
+            # With `access_up`, `access` still acts in the other direction.
+            if loser and loser != layer.place.replace("_up`", "`"):
+                overrides.append(Override(name, layer.place, loser))
+            values[name], setters[name] = value, layer
+    own_loss, setter = values["loss_ratio"], setters.get("loss_ratio")
+    if added_loss and setter and not own_loss:
+        if setter.values is _DEFAULTS:
+            overrides.append(Override("loss_ratio", setter.place, _EXPERIMENT))
+            added_loss = 0.0
+        else:
+            overrides.append(Override("loss_ratio", _EXPERIMENT, f"the 0 of {setter.place}"))
+    general = {name: setters[name] for name in BURSTS if name in setters and setters[name].general}
+    dead = own_loss and 1 in (own_loss, added_loss)
+    if dead or not (own_loss or added_loss):
+        values |= {name: _DEFAULTS[name] for name in (BURSTS if dead else general)}
+    try:
+        return Combined(_with_loss(values, added_loss), overrides)
+    except GraphError:
+        if setter is None or setter.general:
+            raise
+    # The bursts of all links may not fit the loss of this link.
+    overrides += [Override(name, setter.place, layer.place) for name, layer in general.items()]
+    values |= {name: _DEFAULTS[name] for name in general}
+    return Combined(_with_loss(values, added_loss), overrides)
+
+
+def _with_loss(values: Mapping[str, Any], added_loss: float) -> Impairment:
+    if not values["loss_ratio"]:  # then bursts are those of the added loss
+        return Impairment(**{**values, "loss_ratio": added_loss})
+    own = Impairment(**values)
+    losses: dict[str, Any] = {n: 1 - (1 - values[n]) * (1 - added_loss) for n in _losses(values)}
+    return replace(own, **losses) if added_loss else own
+
+
+def _losses(values: Mapping[str, Any]) -> tuple[str, ...]:
+    """An independent loss acts in good spells and in bad ones."""
+    return ("loss_ratio", *BURSTS[1:]) if values["burst_packets"] else ("loss_ratio",)
+
+
+def layer_of(place: str, impairment: Impairment, added_loss: float = 0.0) -> Layer:
+    """The fields that an impairment sets, without the loss that `combine` has added to it.
+
+    A field at its default is not set, but a loss always comes with its own bursts, or with none.
+    """
+    values = {name: getattr(impairment, name) for name in _DEFAULTS}
+    if impairment.loss_ratio <= added_loss:
+        values["loss_ratio"] = 0.0
+    elif added_loss:
+        for name in _losses(values):
+            values[name] = max(0.0, round(1 - (1 - values[name]) / (1 - added_loss), 12))
+    kept = BURSTS if values["loss_ratio"] else ()
+    return Layer(place, {n: v for n, v in values.items() if v != _DEFAULTS[n] or n in kept})
+
+
+def own_layer(impairment: Impairment) -> Layer:
+    """What a topology gives a link. The constant `PERFECT` sets all fields, and keeps the added
+    loss away too."""
+    place = "the topology"
+    return Layer(place, _DEFAULTS) if impairment is PERFECT else layer_of(place, impairment)
+
+
+class General(NamedTuple):
+    """The settings for one direction of all links of a kind."""
+
+    layers: tuple[Layer, ...] = ()
+    added_loss: float = 0.0
+
+
+def general_settings(
+    loss_ratio: float = 0.0,
+    loss: LossKind = "end_to_end",
+    link_loss_ratio: float = 0.0,
+    access_delay_ms: float = 0.0,
+    core_delay_ms: float = 0.0,
+    access: str = "",
+    access_up: str = "",
+    core: str = "",
+    core_up: str = "",
+) -> dict[str, General]:
+    """The parameters that all topologies have, by the keys of `OfLinks`. Raises GraphError."""
+    if loss == "per_link" and link_loss_ratio:
+        raise GraphError(
+            f"link_loss_ratio = {link_loss_ratio}: with loss = 'per_link', loss_ratio "
+            "already sets the loss of every link; leave one of the two out"
+        )
+
+    def layers(**settings: dict[str, Any]) -> tuple[Layer, ...]:
+        return tuple(Layer(f"`{name}`", values, True) for name, values in settings.items())
+
+    of_hosts = layers(access_delay_ms={"delay_ms": access_delay_ms}, access=parse(access))
+    of_routers = layers(
+        core_delay_ms={"delay_ms": core_delay_ms},
+        link_loss_ratio={"loss_ratio": link_loss_ratio} if link_loss_ratio else {},
+        core=parse(core),
+    )
+    per_link = loss_ratio if loss == "per_link" else 0.0
+    settings = {
+        "receive": General(of_hosts, loss_ratio),
+        "send": General(of_hosts + layers(access_up=parse(access_up)), per_link),
+        "across": General(of_routers, per_link),
+        "across_up": General(of_routers + layers(core_up=parse(core_up)), per_link),
+    }
+    if (version := _rule_version.current()) >= 3:
+        return settings
+    adds = version == 2 and not per_link and bool(parse(access).get("loss_ratio"))
+    return {direction: _before_version_3(each, adds) for direction, each in settings.items()}
+
+
+def _before_version_3(settings: General, adds: bool) -> General:
+    """For stored runs: the experiment's loss is the first layer, so that others override it."""
+    first = Layer(_EXPERIMENT, {"loss_ratio": settings.added_loss}, True)
+    impairment, _ = combine(*settings) if adds else combine([first, *settings.layers])
+    return General((layer_of(_EXPERIMENT, impairment),))
+
+
+class OfLinks(TypedDict):
+    """The impairments that `Graph.grow` takes."""
+
+    receive: Impairment
+    send: Impairment
+    across: Impairment
+    across_up: Impairment
+
+
+def of_links(
+    loss_ratio: float = 0.0,
+    loss: LossKind = "end_to_end",
+    link_loss_ratio: float = 0.0,
+    access_delay_ms: float = 0.0,
+    core_delay_ms: float = 0.0,
+    access: str = "",
+    access_up: str = "",
+    core: str = "",
+    core_up: str = "",
+) -> OfLinks:
+    """Impairments from the parameters that all topologies have; see `topologies.parts.parameters`.
+
+    `access` and `core` are texts for `parse` and apply to both directions. `access_up` and
+    `core_up` are added in the direction away from the hosts. Raises GraphError.
+    """
+    settings = general_settings(
+        *(loss_ratio, loss, link_loss_ratio, access_delay_ms, core_delay_ms),
+        *(access, access_up, core, core_up),
+    )
+    return cast(OfLinks, {key: combine(*each).impairment for key, each in settings.items()})
+
+
+def overlay(common: Impairment, own: Impairment | None) -> Impairment:
+    """The impairment of all links, with the fields that one link sets for itself."""
+    if own is None or own is PERFECT or common.perfect:
+        return own or common
+    return combine([layer_of("", common), own_layer(own)]).impairment
