@@ -66,6 +66,9 @@ def legend(figure: Figure, panels: Any, entries: Sequence[tuple[Any, str]]) -> N
     if not _style.paper_size():
         figure.set_figheight(_PANELS_SHARE * figure.get_figheight())
     first, *others = np.atleast_1d(panels)
+    if first.figure is figure and (names := first.get_legend()):  # of `_lines`, in a column
+        labels = (text.get_text() for text in names.get_texts())
+        entries = [*zip(names.legend_handles, labels, strict=True), *entries]
     if entries and not others and first.figure is figure:  # where `axes.get_legend()` finds it
         _frame.legend_above_axes(first, entries)
         inches = first.get_legend().get_window_extent().height / figure.dpi

@@ -82,10 +82,11 @@ def draw(
 ) -> str:
     """Draws the lines and names them. Returns a text about the grey ones, to put below the figure.
 
-    Without `names` the lines get no names here, because the axes to the right name the same lines.
+    Without `names` the lines get no names here, because the figure has a legend.
     Set the scales and limits of the axes first, since the places of the names depend on them.
     """
     bright = coloured([line.arm for line in lines])
+    scale = _style.text_size() / _style.TEXT
     for line in lines:
         look = looks[line.arm]
         named = line.arm in bright
@@ -97,8 +98,8 @@ def draw(
             color=colour,
             marker=look.marker if named and markers else "",
             mfc=_style.face(line.evidence, look),
-            lw=2.2 if named else 1.2,
-            ms=7,
+            lw=scale * (2.2 if named else 1.2),
+            ms=7 * scale,
             zorder=3 if named else 1,
             label=called(*line.arm),
         )

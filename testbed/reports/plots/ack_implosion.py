@@ -105,9 +105,7 @@ def _figure(
     predicted = f"predicted_{asked.column}"
     _axes(axes, sorted(set(numbers["nodes"])), rows[[asked.column, predicted]], asked)
     grey = _lines.draw(axes, _lines.of(rows, "way", "nodes", asked.column), looks, _called)
-    (crosses,) = axes.plot(
-        rows["nodes"], rows[predicted], "x", color=_style.INK, ms=8, mew=1.6, zorder=4
-    )
+    (crosses,) = axes.plot(rows["nodes"], rows[predicted], "x", color=_style.INK, zorder=4)
     _style.title(figure, "C15", asked.title)
     _style.footnote(figure, f"{grey} {_footnote(tables, numbers)}".strip())
     _captions.legend(
@@ -215,6 +213,7 @@ def _axes(axes: Axes, sizes: Sequence[int], shown: pd.DataFrame, asked: Question
     if asked.column == "t_last_ms":  # in proportion to N is a straight line
         axes.set_xlim(0, max(sizes) * 1.05)
         axes.set_ylim(0, highest * 1.15)
+        axes.locator_params("x", integer=True)
         axes.set_xlabel("nodes N")
         return
     _style.size_axis(axes, sizes)

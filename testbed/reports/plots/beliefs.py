@@ -18,7 +18,7 @@ from testbed.analysis.queries.membership import Belief
 from testbed.analysis.verdicts import proportions
 from testbed.analysis.verdicts.selection import Arm
 from testbed.records.tables import RunTables
-from testbed.reports.plots import _captions, _selection, _style
+from testbed.reports.plots import _captions, _frame, _selection, _style
 
 TITLE = "who is taken for dead, and who really is out of reach"
 NEEDS = "it needs runs whose nodes say whom they take for dead: the experiment membership"
@@ -88,7 +88,8 @@ def _draw(axes: Axes, tables: Sequence[RunTables], arm: Arm, name: str) -> set[s
     axes.set_ylim(0.4 - len(hosts), 0.6)
     axes.set_xlim(0, (row["stop_ns"] - row["start_ns"]) / 1e9)
     axes.set_xlabel("seconds since the first multicast")
-    axes.set_title(_style.wrap(f"{name}, N = {nodes}: {_told(row.to_dict())}", 95), loc="left")
+    room = 72 * axes.bbox.width / axes.figure.dpi / _style.text_size()
+    axes.set_title(_frame.fold(f"{name}, N = {nodes}: {_told(row.to_dict())}", room), loc="left")
     return {colour for colour, strips in ((TRUE, truth), (BELIEVED, belief)) if strips}
 
 

@@ -106,7 +106,8 @@ def _draw(axes: Axes, best: Sequence[_Way], ways: Sequence[_Way], costs: Sequenc
             str(way.row["protocol"]), [str(each.row["protocol"]) for each in ways]
         )
         colour = look.colour if chosen else _style.GREY
-        axes.plot(costs[place], times[place], look.marker, color=colour, ms=10 if chosen else 5)
+        points_across = (10 if chosen else 5) * (0.55 if _style.paper_size() else 1)
+        axes.plot(costs[place], times[place], look.marker, color=colour, ms=points_across)
         name = way.name if way.share == 1 else f"{way.name}, {100 * way.share:.3g}% arrives"
         left, size = x + ASIDE, _style.TEXT if chosen else SMALL
         right = left + len(name) * size * LETTER

@@ -89,7 +89,7 @@ def _draw_arm(
     loads = {n: arm.core_load(n) for n in arm.sizes if (arm.healthy["nodes"] == n).any()}
     if not loads:
         return []
-    style = {"ls": "none", "markersize": 7, "capsize": 4, "zorder": 3}
+    style = {"ls": "none", "zorder": 3}
     counted = _style.intervals(axes, [*loads], loads.values(), look, **style)
     entries: list[tuple[Any, str]] = [(counted, _label(name, loads))]
     smooth = np.geomspace(min(loads), max(loads), 100)

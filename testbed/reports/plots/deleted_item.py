@@ -39,10 +39,10 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
         columns.setdefault(arm.faults[0].for_s or 0, []).append(arm)
     if not columns:
         return None
-    figure, axes = _style.canvas(len(columns), width=2.4 + 4.0 * len(columns), height=4.4)
+    figure, axes = _style.canvas(len(columns), width=max(7.4, 4.8 * len(columns)), height=4.4)
     panels = axes if isinstance(axes, list) else [axes]
     for panel, for_s in zip(panels, sorted(columns), strict=True):
-        _draw_panel(tables, panel, columns[for_s], names=panel is panels[-1])
+        _draw_panel(tables, panel, columns[for_s])
         panel.set_title(f"cut off for {for_s:g} s")
     panels[0].set_ylabel("replicas that have the item")
     _style.title(figure, "clearinghouse", TITLE)
@@ -51,6 +51,7 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
         f"{_style.means(len(arm.healthy) for arm in every)}. Dotted: the last update. Grey: "
         f"the outage. {_captions.conditions(every)}{_style.left_out(left_out)}",
     )
+    _captions.legend(figure, panels, _style.labelled(panels[0], ()))
     return figure
 
 
@@ -59,9 +60,7 @@ def _shown(cell: Conditions) -> bool:
     return "delete" in cell.run.payloads and len(timed) == len(cell.faults) == 1
 
 
-def _draw_panel(
-    tables: Sequence[RunTables], panel: Axes, arms: Sequence[Arm], *, names: bool
-) -> None:
+def _draw_panel(tables: Sequence[RunTables], panel: Axes, arms: Sequence[Arm]) -> None:
     lines, words = [], {}
     run, fault = arms[0].cells[0].run, arms[0].faults[0]
     deleted_s, cut_s = run.sending_s(), fault.at_s or 0
@@ -74,7 +73,7 @@ def _draw_panel(
     panel.set_ylim(-0.04, 1.04)
     panel.set_xlim(0, times_s[-1])
     looks = {(kind, ""): _style.nth_style(place) for place, kind in enumerate(WORDS)}
-    _lines.draw(panel, lines, looks, lambda *name: words[name], markers=False, names=names)
+    _lines.draw(panel, lines, looks, lambda *name: words[name], markers=False, names=False)
     panel.axvspan(cut_s, cut_s + (fault.for_s or 0), color=OUTAGE, zorder=0)
     panel.axvline(deleted_s, color=_style.GREY, ls=":")
     panel.set_xlabel("seconds")

@@ -103,14 +103,14 @@ def _draw_arm(axes: Axes, arm: Arm, name: str, look: _style.SeriesStyle) -> list
         )
     if not (means := _complete_means(arm)):
         return [(dots, f"{name}, runs")]
-    style = {"ls": "none", "markersize": 7, "capsize": 4, "zorder": 3}
+    style = {"ls": "none", "zorder": 3}
     bars = _style.intervals(axes, [n * aside for n in means], means.values(), look, **style)
     measured = (bars, f"{name}, measured mean")
     if len(means) < LEAST_SIZES or np.isinf(arm.healthy["rounds_to_all"]).any():
         return [measured]
     smooth = np.geomspace(min(means), max(means), 50)
     law = growth_fit.fit(list(means), list(means.values()))["log N"]
-    (line,) = axes.plot(smooth, law.predict(smooth), look.line, color=look.colour, lw=1.5, zorder=2)
+    (line,) = axes.plot(smooth, law.predict(smooth), look.line, color=look.colour, zorder=2)
     constant, factor = law.coefficients
     sign = "+" if constant >= 0 else "-"
     return [
@@ -126,7 +126,7 @@ def _draw_reference(axes: Axes, arm: Arm) -> list[Any]:
         rules.reference_sample(n, arm.conditions, topology_aware=aware).rounds_to_all.mean()
         for n in arm.sizes
     ]
-    return axes.plot(arm.sizes, mean, "x:", color=_style.INK, lw=1.2, ms=7, mew=1.6, zorder=4)
+    return axes.plot(arm.sizes, mean, "x:", color=_style.INK, zorder=4)
 
 
 def _complete_means(arm: Arm) -> dict[int, estimates.Estimate]:

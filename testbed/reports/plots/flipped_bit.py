@@ -37,8 +37,8 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
         columns.setdefault(int(arm.faults[0].bit or 0), []).append(arm)
     if not columns:
         return None
-    size = 2.5 + 4.2 * len(columns)
-    figure, panels = _style.canvas(len(columns), rows=2, width=size, height=6.0)
+    size = max(7.4, 4.8 * len(columns))
+    figure, panels = _style.canvas(len(columns), rows=2, width=size, height=7.0)
     wrong, sent = panels[: len(columns)], panels[len(columns) :]
     lines = {
         bit: [_lines_of(tables, arm) for arm in sorted(arms, key=_place)]
@@ -46,18 +46,18 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
     }
     most = max(max(line.y) for pairs in lines.values() for _, line in pairs)
     for place, (bit, pairs) in enumerate(lines.items()):
-        last = place == len(columns) - 1
         for panel, own, top in ((wrong[place], 0, 1.0), (sent[place], 1, most)):
             panel.set_ylim(-0.04 * top, 1.04 * top)
             _lines.draw(
                 *(panel, [pair[own] for pair in pairs], LOOKS),
                 called=lambda kind, _: WORDS[kind],
                 markers=False,
-                names=last and own == 0,
+                names=False,
             )
             panel.axvline(0, color=_style.GREY, ls=":")
         part = "name" if bit < NAME_BITS else "version" if bit < 2 * NAME_BITS else "value"
-        wrong[place].set_title(f"a bit of the {part} flips")
+        for panel in (wrong[place], sent[place]):
+            panel.set_title(f"a bit of the {part} flips")
         wrong[place].yaxis.set_major_formatter(_style.percents())
         sent[place].set_xlabel("rounds since the flip")
     wrong[0].set_ylabel("servers with\na wrong state")
@@ -70,6 +70,7 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
         f"{counts}. A link carries {limit} datagrams with news in a round. "
         f"{_captions.conditions(every)}{_style.left_out(left_out)}",
     )
+    _captions.legend(figure, panels, _style.labelled(panels[0], ()))
     return figure
 
 

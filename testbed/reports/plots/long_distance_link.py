@@ -28,7 +28,7 @@ NEEDS = (
 CLAIMS = ("clearinghouse",)
 _NOTE = (
     "With the distance power a, a node at distance d is chosen with probability Q(d)^-a, where "
-    "Q(d) counts the nodes within that distance."
+    "Q(d) counts the nodes within that distance. The prediction counts calls, not answers."
 )
 
 

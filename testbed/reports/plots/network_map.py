@@ -136,7 +136,9 @@ def _figure(every: Sequence[_Panel], omitted: int) -> Figure:
         shares = {str(name): share for name, share in (load / most).items()}
         _draw(axes, panel.graph, maps[panel.graph], shares, thickest)
         name = panel.name + _style.evidence_label(panel.cell.evidence, evidence)
-        axes.set_title(_style.wrap(name, 50), loc="left", fontweight="bold", pad=36)
+        axes.set_title(
+            _style.wrap(name, 50), loc="left", fontweight="bold", pad=3 * _style.text_size()
+        )
         words = _busiest(panel.graph, load, per)
         axes.text(0, 1, words, transform=axes.transAxes, va="bottom", color=BUSIEST)
     graph = panels[0].graph
@@ -182,7 +184,8 @@ def _draw(
     links = sorted(graph.links, key=lambda link: -shares[link.name])[::-1]
     ends = [(drawn.routers[link.upper], drawn.routers[link.lower]) for link in links]
     load = np.array([shares[link.name] for link in links])
-    widths = (POINTS * thickest * load).clip(min(0.5, thickest / 8))
+    scale = 0.55 if _style.paper_size() else 1  # as the map itself
+    widths = (scale * POINTS * thickest * load).clip(min(0.5, thickest / 8))
     axes.add_collection(LineCollection(ends, lw=widths, colors=SHADES(load), capstyle="round"))
     if load[-1]:
         # The halo shows a busiest link that is thin or short.
@@ -193,12 +196,14 @@ def _draw(
     x, y = zip(*drawn.routers.values(), strict=True)
     faces = [_style.INK if each else "white" for each in hosted]
     rims = ["white" if each else _style.INK for each in hosted]
-    axes.scatter(x, y, (2 * radius * POINTS) ** 2, faces, edgecolors=rims, lw=radius / 6, zorder=3)
+    axes.scatter(
+        x, y, (2 * radius * scale * POINTS) ** 2, faces, edgecolors=rims, lw=radius / 6, zorder=3
+    )
     size = 12 if len(hosted) <= 12 else 9
     order = [(link.upper, link.lower) for link in reversed(links)]
     radii = dict.fromkeys(drawn.routers, radius + 2)
     halo = [withStroke(linewidth=2.5, foreground="white")]
     for title, place in _map_layout.labels(graph, drawn, radii, order, size / POINTS):
         axes.annotate(
-            title, place, ha="center", va="center", size=size, path_effects=halo, zorder=4
+            title, place, ha="center", va="center", size=scale * size, path_effects=halo, zorder=4
         )
