@@ -37,11 +37,11 @@ RESULTS = {
     "reported each failure to every host that was up": "noticed",
     f"made {SHARES} of the failure reports that were due": "noticed",
     f"(?:misled no host|protected {SHARES} of the replicas from wrong data)": "misled",
-    f"sent {RANGE} packets a round through the core router(?:s together)?": (
+    f"sent {RANGE} packets? a round through the core router(?:s together)?": (
         "core_packets_per_round"
     ),
-    f"sent {RANGE} packets a round over the busiest link": "busiest_link_packets_per_round",
-    f"sent {RANGE} packets a round through the busiest (?:router|switch)": (
+    f"sent {RANGE} packets? a round over the busiest link": "busiest_link_packets_per_round",
+    f"sent {RANGE} packets? a round through the busiest (?:router|switch)": (
         "busiest_router_packets_per_round"
     ),
 }
@@ -445,6 +445,13 @@ class Headline:
         waiting = sum(any(math.inf in each for each in run.detections("failed")) for run in runs)
         require(number(count) <= waiting, f"only {waiting} runs lack a report")
 
+    def _backlog(self, amount: str) -> None:
+        waiting_kb = [
+            fmean(run.handed_bytes - run.carried_bytes for run in cell.runs) / cell.nodes / 1e3
+            for cell in self.scope
+        ]
+        require(any(shows(amount, each) for each in waiting_kb), f"it was {waiting_kb}")
+
     def _silent(self, *runs: str) -> None:
         self._count(lambda run: not run.cell.is_measured(0), *runs)
 
@@ -477,6 +484,7 @@ class Headline:
         "horizon_rounds stopped them": _stopped,
         rf"deliveries were missing ({NUMBER}) rounds? after the stream in {RUNS}; "
         "horizon_rounds stopped them": _stopped,
+        rf"(?:up to )?({NUMBER}) kB a host still waited for a link at the end": _backlog,
         "some runs between these two fell short": _between,
         rf"a fault was not over at the end of {RUNS}": _within_fault,
         rf"failure reports could still come at the end of {RUNS}; "

@@ -15,7 +15,7 @@ from dataclasses import dataclass
 from functools import cached_property
 from itertools import permutations
 from pathlib import Path
-from statistics import fmean, median, mode
+from statistics import fmean, median
 from types import SimpleNamespace as Row
 from typing import Any
 
@@ -236,6 +236,12 @@ class Run:
         return sum((each.type in self.cell.data_types) == data for each in found)
 
     @property
+    def handed_bytes(self) -> int:
+        """What all hosts gave to their links, with IP headers."""
+        sizes = (each.bytes for each in self.sends)
+        return sum(size + IP_AND_UDP_BYTES * math.ceil(size / DATAGRAM_BYTES) for size in sizes)
+
+    @property
     def carried_bytes(self) -> float:
         """What the links of all hosts carried until the end, with IP headers."""
         total, free_s = 0.0, defaultdict[int, float](float)
@@ -297,11 +303,13 @@ class Run:
 
     @property
     def misled(self) -> float | None:
-        """The right data are those that most hosts had when the bit flipped."""
-        flips = [step["at_s"] for step in self.timeline.get("steps", ()) if step["do"] == "flip"]
-        if not flips or not self.states(flips[0]):
+        """All hosts had the right data when the bit flipped, after the last update."""
+        flips = [step.at_s for step in self.steps if step.do == "flip"]
+        if not flips or any(sent_s >= flips[0] for sent_s in self.sent.values()):
             return None
-        right = mode(sorted(self.states(flips[0]).values()))
+        if len(states := set(self.states(flips[0]).values())) != 1:
+            return None
+        (right,) = states
         later = (note for note in self.notes["state"] if note.time_ns / 1e9 > flips[0])
         return len({note.host for note in later if note.value != right}) / self.cell.nodes
 

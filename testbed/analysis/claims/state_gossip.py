@@ -13,6 +13,7 @@ from typing import Any
 
 import pandas as pd
 
+from testbed.analysis.queries.cell_conditions import Conditions
 from testbed.analysis.stats import estimates
 from testbed.analysis.stats.estimates import Interval
 from testbed.analysis.verdicts import assumptions as assume
@@ -25,6 +26,14 @@ from testbed.records.tables import RunTables
 MISLED, BUSY, CHECKED = "no checksum", "traffic", "checksum"
 PROTOCOL = "state_gossip"
 NAME_BITS = 32
+
+
+def _flips_at_rest(cell: Conditions) -> bool:
+    """All servers have the right states by then, and the run has 5 rounds left for a wrong one."""
+    round_s = cell.run.planned_round_s
+    times_s = (fault.at_s or (fault.at_round or 0) * round_s for fault in cell.faults)
+    return all(5 <= (at_s - cell.run.sending_s()) / round_s <= 15 for at_s in times_s)
+
 
 CLAIM = Claim(
     id="state_gossip",
@@ -44,6 +53,7 @@ CLAIM = Claim(
     ),
     requires=(
         assume.only_faults("flip"),
+        assume.Assumption("the bit flips 5 to 15 rounds after the last update", _flips_at_rest),
         *assume.CLEAN_LINKS,
         assume.NEGLIGIBLE_DELAY,
         assume.at_least("linger_rounds", 20),

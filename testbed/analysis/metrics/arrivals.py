@@ -12,7 +12,7 @@ import pandas as pd
 
 from agents.parts.buffer import DUPLICATES
 from testbed.analysis.metrics import metric
-from testbed.analysis.queries import _arrivals, notes, outcomes, streams
+from testbed.analysis.queries import _arrivals, _backlog, notes, outcomes, streams
 from testbed.analysis.queries.by_run import count_per_run, events_of, of_run, pair, recorded
 from testbed.records.tables import RunTables
 
@@ -61,7 +61,7 @@ def received_bytes(tables: RunTables) -> pd.Series[float]:
 
 def _bytes(tables: RunTables, event: str) -> pd.Series[float]:
     run, time_ns, size = events_of(tables, event, "run", "time_ns", "bytes")
-    size = size + 28 * _arrivals.packets(size)  # the headers of IP and UDP
+    size = size + _backlog.IP_AND_UDP_BYTES * _arrivals.packets(size)
     total = count_per_run(tables, run[time_ns >= 0], size[time_ns >= 0])
     each = total / of_run(tables, "nodes") / _arrivals.multicasts(tables)
     return each.where(recorded(tables))

@@ -70,7 +70,7 @@ def rounds_to_agreement(tables: RunTables) -> pd.Series[float]:
 def misled(tables: RunTables) -> pd.Series[float]:
     """Share of the nodes that take wrong data after a bit flips at one node.
 
-    Missing for runs without a fault `flip`.
+    Missing for runs without a fault `flip`, and if updates still spread when the bit flips.
     """
     return bit_flips.misled(tables).set_index("run")["misled"].reindex(tables.runs["run"])
 

@@ -18,7 +18,7 @@ from testbed.analysis.queries.by_run import by_row, count_per_run, events_of, of
 from testbed.analysis.queries.cell_conditions import Conditions
 from testbed.records.tables import RunTables, cached_frame
 
-_IP_AND_UDP_BYTES = 28
+IP_AND_UDP_BYTES = 28
 ETHERNET_BYTES = 14
 """A rate counts this header, too."""
 
@@ -48,7 +48,7 @@ def by_host(tables: RunTables) -> pd.DataFrame:
     sends = sends[(sends["peer"] != sends["host"]) & (sends["time_ns"] >= 0)]
     sends = sends.sort_values("time_ns", ascending=False, kind="stable")
     sends["packets"] = np.ceil(sends["bytes"] / MAX_DATAGRAM)
-    sends["bytes"] = sends["bytes"] + _IP_AND_UDP_BYTES * sends["packets"]
+    sends["bytes"] = sends["bytes"] + IP_AND_UDP_BYTES * sends["packets"]
     sends["frames"] = sends["bytes"] + ETHERNET_BYTES * sends["packets"]
     cell = np.nan_to_num(by_row(of_run(tables, "cell"), sends["run"]), nan=-1).astype(int)
     rate = pd.Series(rates).reindex(pd.MultiIndex.from_arrays([cell, sends["host"]])).to_numpy()

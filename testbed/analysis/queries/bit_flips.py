@@ -1,7 +1,8 @@
 """The consequences if a bit of replicated data flips at a node: how many nodes take the wrong data,
 and how much traffic that causes.
 
-The right data are the data that most nodes had when the bit flipped.
+The right data are the data that most nodes had when the bit flipped. While right updates still
+spread, a state does not tell right data from wrong, and `misled` is missing.
 """
 
 from __future__ import annotations
@@ -9,6 +10,8 @@ from __future__ import annotations
 import numpy as np
 import pandas as pd
 
+from testbed.analysis.queries import _played_faults
+from testbed.analysis.queries.by_run import events_of, of_run
 from testbed.analysis.queries.replica_agreement import states
 from testbed.analysis.queries.streams import with_data
 from testbed.records.tables import RunTables, cached_frame
@@ -16,12 +19,15 @@ from testbed.records.tables import RunTables, cached_frame
 
 def times_ns(tables: RunTables) -> pd.Series[float]:
     """When the first bit flipped, by run. Runs without a flip are left out."""
+    ends_ns = (of_run(tables, "stop_ns") - of_run(tables, "start_ns")).to_dict()
     found = {
-        run: step["at_s"] * 1e9
+        run: at_ns
         for timeline in tables.manifest.get("timelines", ())
         for step in reversed(timeline["steps"])
         if step["do"] == "flip"
         for run in timeline["runs"]
+        if run in ends_ns
+        if (at_ns := 1e9 * _played_faults.time_s(tables, run, step)) <= ends_ns[run] + 1
     }
     return pd.Series(found, dtype=float)
 
@@ -44,7 +50,12 @@ def misled(tables: RunTables) -> pd.DataFrame:
     rows, nodes = states(tables), tables.runs.set_index("run")["nodes"].to_dict()
     found = []
     flips_ns = times_ns(tables)
+    sent_in, sent_ns = events_of(tables, "multicast", "run", "time_ns")
     for run, flipped_ns in zip(flips_ns.index, flips_ns, strict=True):
+        before = rows[(rows["run"] == run) & (rows["time_ns"] <= flipped_ns)]
+        agreed = before.drop_duplicates("host", keep="last")["state"].nunique() == 1
+        if not agreed or (sent_ns[sent_in == run] >= flipped_ns).any():
+            continue
         after = rows[(rows["run"] == run) & (rows["time_ns"] > flipped_ns)]
         wrong = after[after["state"] != right(tables, run)]["host"].nunique()
         found.append((run, wrong / nodes[run]))

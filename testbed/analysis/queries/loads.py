@@ -36,7 +36,6 @@ KINDS: tuple[Kind, ...] = ("router", "link")
 Floats = npt.NDArray[np.float64]
 
 _NAMES = {"router": ["router", "label"], "link": ["link", "label", "source", "target"]}
-_IP_AND_UDP_BYTES = 28
 _RATES = ("packets_per_round", "bytes_per_round", "packets_per_run")
 _LATER = ("packets_per_multicast", "backlog_bytes")
 
@@ -174,7 +173,7 @@ def _access(
     frame = pd.DataFrame(names, columns=_NAMES["link"])
     rows = 2 * events["host"].to_numpy(int) + (events["event"] != "send").to_numpy()
     packets = np.ceil(events["bytes"].to_numpy(float) / MAX_DATAGRAM)
-    size = events["bytes"].to_numpy(float) + _IP_AND_UDP_BYTES * packets
+    size = events["bytes"].to_numpy(float) + _backlog.IP_AND_UDP_BYTES * packets
     data = streams.carry_data(tables, events["type"])
     mine = outcomes.by_run(tables).loc[runs["run"]]
     fixed = mine["ended"] == outcomes.FIXED

@@ -66,7 +66,7 @@ def of(
         sentences += [*_unfinished(rows, swept), *_lateness(cells, shown)]
     else:
         sentences = [*_answer(cells, shown, gaps or {}), *_unfinished(rows, swept)]
-        sentences += [*_lateness(cells, shown), *_busiest(cells)]
+        sentences += [*_lateness(cells, shown), *_backlog(cells), *_busiest(cells)]
     return " ".join([*[wording.sum_up(bounds) for _ in bounds[:1]], *map(_sentence, sentences)])
 
 
@@ -260,7 +260,7 @@ def _did(shown: Figures, rows: Sequence[Row]) -> str:
         return topic.whole.format(f"all {nodes:,} hosts" if min(counts) == nodes else hosts)
     ends = [end(map(shown.share, rows)) for end in (min, max)]
     if topic.best is None:
-        return topic.part.format(_range(numbers(ends)))
+        return topic.part.format(_range(numbers(ends))).replace("sent 1 packets", "sent 1 packet")
     return topic.part.format(_range([f"{part_of(100 * end, 100)}%" for end in ends]))
 
 
@@ -360,6 +360,19 @@ def _lateness(cells: Varied, shown: Figures) -> Iterator[str]:
         )
         if late_ms >= max(_USUAL_LATE_MS, _LATE_SHARE * time_ms):
             yield f"the times include waits for a processor: {late_ms:,.0f} ms a hop at p99"
+
+
+def _backlog(cells: Varied) -> Iterator[str]:
+    """Links that carried less than half of what their hosts sent. The cost leaves the rest out."""
+    names = ("backlog_bytes", "sent_bytes", "multicasts_sent")
+    waiting_kb = []
+    for row in cells.rows:
+        backlog, carried, multicasts = (row.get(name, {}).get("mean") or 0 for name in names)
+        if backlog / row["nodes"] > carried * multicasts > 0:
+            waiting_kb.append(backlog / row["nodes"] / 1e3)
+    if waiting_kb:
+        amount = f"{'up to ' * (len(cells.rows) > 1)}{figures.number(max(waiting_kb))} kB a host"
+        yield f"{amount} still waited for a link at the end"
 
 
 def _busiest(cells: Varied) -> Iterator[str]:

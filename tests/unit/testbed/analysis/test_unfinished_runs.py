@@ -154,3 +154,17 @@ def test_networks_from_files_are_compared_at_each_size(simulate: Simulate, tmp_p
     one, other = (simulate(nodes=[4, 8], topology=name) for name in (str(file), "two_subnets"))
     groups = (Group("", each.tables) for each in (one, other))
     assert {row.nodes for row in text_tables.compared(*groups).rows} == {4, 8}
+
+
+@pytest.mark.parametrize(("at_round", "misled"), [(0, None), (8, 0), (30, None)])
+def test_a_right_update_misleads_nobody(
+    simulate: Simulate, at_round: int, misled: int | None
+) -> None:
+    flip = f'[[faults]]\nkind = "flip"\nnodes = "source"\nbit = 31\nat_round = {at_round}'
+    (row,) = simulate(flip, protocols="state_gossip", checksum="sha256", linger_rounds=10).summary
+    assert row.get("misled", {}).get("mean") == misled
+
+
+def test_a_large_backlog_is_named(simulate: Simulate) -> None:
+    result = simulate(payload_bytes=30000, access_up="rate_mbit=0.1", horizon_rounds=2)
+    assert "kB a host still waited for a link at the end" in result.headline
