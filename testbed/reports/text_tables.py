@@ -81,6 +81,7 @@ _SPREAD = (
     *("seconds_to_p50", "seconds_to_p95"),
 )
 """Times that are infinite only if a multicast died out, or if its run was stopped."""
+_TO_LAST = ("t_last", "seconds_to_last", "median_to_last", "longest_to_last")
 LEAST = 6
 """The width at which a name is not folded further while other names are wider."""
 MOST_ROWS = 24
@@ -257,7 +258,11 @@ def measured(rows: Sequence[Row], among: Sequence[Row] = ()) -> list[Column]:
         found.append(Column("runs stopped", [str(figures.stopped(row, rows)) for row in rows]))
     for figure in _shown(among or rows):
         if any(cells := [_cell(figure, row) for row in rows]):
-            found.append(Column(figure.head, cells))
+            partial = figure.metric in _TO_LAST and any(
+                figures.figure("delivery_ratio").mean(row).value < 1 for row in rows
+            )
+            note = "times to last leave out the deliveries that are missing" if partial else ""
+            found.append(Column(figure.head, cells, note=note))
     return found
 
 
@@ -307,7 +312,8 @@ def _cell(figure: Figure, row: Row) -> str:
     infinite = row[figure.metric].get("infinite", found.runs)
     if figure.metric == "rounds_to_agreement" and figures.figure("died_out").mean(row).value == 1:
         word = "never"
-    if word == "never" and infinite < found.runs:
+    both = word.startswith(_MORE) and figures.figure("died_out").mean(row).value > 0
+    if both or (word == "never" and infinite < found.runs):
         return f"{found.runs - infinite} of {found.runs} runs"
     return word if infinite == found.runs else f"{word} in {infinite}/{found.runs}"
 
@@ -362,16 +368,16 @@ def explained(columns: Sequence[Column]) -> str:
     if some := next((cell.partition(" in ")[2] for cell in cells if _SOME.search(cell)), ""):
         said.append(f"{some} stands for {some.replace('/', ' of ')} runs")
     if some := next((cell for cell in cells if re.fullmatch(r"\d+ of \d+ runs", cell)), ""):
-        said.append(f"{some} got that far, and in the others the multicast died out")
-    return "; ".join([*said, *(column.note for column in columns if column.note)])
+        said.append(f"{some} means that only so many got that far")
+    return "; ".join([*said, *dict.fromkeys(each.note for each in columns if each.note)])
 
 
 def common(columns: Sequence[Column], width: float = math.inf) -> tuple[list[Column], str]:
     """Takes out the columns in which all rows are equal. As long as the table is too wide, it also
     takes out those that repeat another column.
 
-    Returns the columns that are left, and the others in words: `loss 0.1, runs 60, outdated as
-    residue`.
+    Returns the columns that are left, and the others in words: `loss 0.1, runs 60, outdated the same
+    as residue`.
     """
     left, said = list(columns), []
 
@@ -386,7 +392,7 @@ def common(columns: Sequence[Column], width: float = math.inf) -> tuple[list[Col
         first = next((each for each in columns[:place] if each.cells == column.cells), None)
         if first is not None and is_wide() and first in left and column in left:
             left.remove(column)
-            said.append(f"{column.head} as {first.head}")
+            said.append(f"{column.head} the same as {first.head}")
     return left, ", ".join(said)
 
 

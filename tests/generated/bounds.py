@@ -23,6 +23,8 @@ def check(screen: Screen, sentence: str, cells: Sequence[Cell], goes_on: tables.
     """`sentence` is the first one of the headline. Returns the exit status that the bounds give."""
     rows = [row for row in screen.verdicts if HEAD in row]
     words = Counter(row["verdict"] for row in rows)
+    if all_open := re.fullmatch(r"The (?:(\d+) bounds are|bound is) still open\.", sentence):
+        sentence = "0 of {0} bounds are kept, {0} are still open.".format(all_open[1] or 1)
     found = re.fullmatch(SUM, sentence)
     if not found:
         raise Untrue(f"the sentence on bounds is not understood: {sentence!r}")
@@ -79,8 +81,9 @@ def _results(
 ) -> set[bool]:
     """Whether a run keeps a bound. Both are possible if it was stopped too early to tell."""
     watched = run.watched_s / (run.row.round_s if metric.startswith("rounds") else 1)
-    early = watched < high and (value == math.inf or (metric.endswith("last") and value <= high))
-    early |= metric == "traffic" and value <= high
-    if early and run.hosts["missed"] and goes_on(run):
+    early = watched < high and value == math.inf
+    early |= metric.endswith(("traffic", "last")) and value <= high
+    keeps = low - 1e-9 <= value <= high + 1e-9
+    if (keeps and run.ended_before_fault) or (early and run.hosts["missed"] and goes_on(run)):
         return {True, False}
-    return {low - 1e-9 <= value <= high + 1e-9}
+    return {keeps}

@@ -68,9 +68,9 @@ COSTS = {
 DID = f"(?:{'|'.join(RESULTS)})"
 NUMBERS = rf"{NUMBER}(?: (?:and|to) {NUMBER})?"
 DURATION = rf"{NUMBERS} (?:rounds?|ms|seconds?)"
-TIME = rf"in (?:a mean of )?{DURATION}"
+TIME = rf"in (?:a mean of )?(?:about )?{DURATION}"
 COST = rf"{NUMBERS} (?:{'|'.join(COSTS)})"
-RUNS = rf"({NUMBER}) of ({NUMBER}) runs(?: of ({NAME}))?({SETTINGS})"
+RUNS = rf"({NUMBER}) of ({NUMBER}) runs(?: of ({NAME}(?:(?:, | and ){NAME})*))?({SETTINGS})"
 RANK = (
     rf"(?:(?:{NAME} was|none was clearly) the (?:fastest|cheapest) \((?:{DURATION}|{COST})\)"
     rf"|the (?:times were {DURATION}|costs were {COST}))"
@@ -408,7 +408,9 @@ class Headline:
 
     def _among(self, total: str, name: str, words: str) -> list[Run]:
         cells = self._with(self.cells, words)
-        runs = [run for cell in (self._named(cells, name) if name else cells) for run in cell.runs]
+        if name:
+            cells = [cell for each in re.findall(NAME, name) for cell in self._named(cells, each)]
+        runs = [run for cell in cells for run in cell.runs]
         require(len(runs) == number(total), f"there are {len(runs)} such runs")
         return runs
 
@@ -452,6 +454,32 @@ class Headline:
         ]
         require(any(shows(amount, each) for each in waiting_kb), f"it was {waiting_kb}")
 
+    def _unclear(self) -> None:
+        require(len(self.about) == 2, "there are no two times")
+
+    def _only_hit(self, name: str, words: str) -> None:
+        hit = [c for c in self.about if _mean(c, "hosts_dead") + _mean(c, "hosts_cut_off")]
+        require(hit == self._named(self._with(self.about, words), name), "other cells lost hosts")
+
+    def _none_missed(self) -> None:
+        require(not any(_mean(cell, "hosts_missed") for cell in self.about), "hosts were missed")
+
+    def _path_loss(self, percent: str) -> None:
+        worst = [100 * cell.path_loss[1] for cell in self.scope]
+        require(any(shows(percent, each) for each in worst), f"they lost up to {worst}")
+
+    def _link_down(self) -> None:
+        require(all(tables.has(cell, "kind link_down") for cell in self.about), "none was")
+
+    def _immediate(self) -> None:
+        require(any(tables.has(cell, "timing immediate") for cell in self.cells), "no cell has it")
+
+    def _mute(self, *runs: str) -> None:
+        self._count(lambda r: bool(r.sent or r.cell.kind == "saturated") and not r.sends, *runs)
+
+    def _partly_sent(self, *runs: str) -> None:
+        self._count(lambda r: 0 < len(r.sent) < r.cell.sources * r.cell.run["messages"], *runs)
+
     def _silent(self, *runs: str) -> None:
         self._count(lambda run: not run.cell.is_measured(0), *runs)
 
@@ -481,17 +509,25 @@ class Headline:
         "no multicast was sent": _none_sent,
         rf"of the ({NUMBER}) hosts, (.+)": _hosts_left,
         rf"spreading took more than ({NUMBER}) rounds? in {RUNS}; "
-        "horizon_rounds stopped them": _stopped,
+        "horizon_rounds stopped (?:them|it)": _stopped,
         rf"deliveries were missing ({NUMBER}) rounds? after the stream in {RUNS}; "
-        "horizon_rounds stopped them": _stopped,
+        "horizon_rounds stopped (?:them|it)": _stopped,
         rf"(?:up to )?({NUMBER}) kB a host still waited for a link at the end": _backlog,
+        rf"the two times(?: of {NAME})? are not clearly different": _unclear,
+        rf"faults removed hosts only in runs of ({NAME})({SETTINGS})": _only_hit,
+        "no host that was up and connected was missed": _none_missed,
+        rf"paths lost up to ({NUMBER})% of their packets": _path_loss,
+        "a link was down": _link_down,
+        "with the timing immediate, .+": _immediate,
+        rf"no host sent a message in {RUNS}": _mute,
+        rf"only a part of the stream was sent in {RUNS}": _partly_sent,
         "some runs between these two fell short": _between,
         rf"a fault was not over at the end of {RUNS}": _within_fault,
         rf"failure reports could still come at the end of {RUNS}; "
         "see linger_rounds and horizon_rounds": _reports_due,
         rf"no load was measured in {RUNS}: hosts fell silent in the warm-up; .+": _silent,
         rf"no multicast was sent in {RUNS}": _not_sent,
-        rf"a fault came too late: {RUNS} ended before it": _before_fault,
+        rf"a (?:further )?fault came too late: {RUNS} ended before it": _before_fault,
         r"the busiest (?:router|switch) was ([^,;]+)(?:, and the busiest link was (.+))?"
         r"(; no packet crossed a link between (?:routers|switches))?": _busiest,
     }

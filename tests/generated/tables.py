@@ -82,7 +82,9 @@ def _with_shared(printed: dict[str, str], shared: str) -> dict[str, str]:
         if not found:
             raise Untrue(f"not understood: of all: {part}")
         head, text = found.groups()
-        row[head] = row[text.removeprefix("as ")] if text.startswith("as ") else text
+        row[head] = (
+            row[text.removeprefix("the same as ")] if text.startswith("the same as ") else text
+        )
     return row
 
 
@@ -180,7 +182,7 @@ def _check_unfinished(text: str, metric: str, factor: float, cell: Cell, goes_on
     runs = [run for run in cell.runs if OF_RUN[metric](run) == math.inf]
     counts = str(len(runs)), str(len(cell.values(metric)))
     if some := re.fullmatch(r"(\d+) of (\d+) runs", text):
-        text = f"never in {int(some[2]) - int(some[1])}/{some[2]}"
+        text = f"not yet in {int(some[2]) - int(some[1])}/{some[2]}"
     found = re.fullmatch(rf"(never|not yet|>{NUMBER})(?: in (\d+)/(\d+))?", text)
     if not found:
         raise Untrue(f"not understood; it did not happen in {len(runs)} runs")

@@ -53,7 +53,7 @@ FAULTS = {
         "analysis.queries.outcomes._counted",
         "_died_out(tables, rounds) & short",
         "short",
-        "table: .*(never|of 3 runs).* go on",
+        "table: .*never.* go on",
     ),
     "a winner is named without an interval": Fault(
         RIVALS,

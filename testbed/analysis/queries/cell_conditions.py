@@ -372,7 +372,7 @@ def _other_losses(cells: Sequence[Conditions]) -> list[str]:
     return [
         *(["corruption"] if any(cell.corrupts for cell in cells) else []),
         *(["any full queue"] if limited else []),
-        *([f"the fault {', '.join(kinds)}"] if kinds else []),
+        *([f"the fault{'s' * (len(kinds) > 1)} {' and '.join(kinds)}"] if kinds else []),
     ]
 
 

@@ -14,7 +14,7 @@ import pandas as pd
 
 from agents.parts.membership_notes import FAILED
 from testbed.analysis import metrics
-from testbed.analysis.queries import cell_conditions, loads, membership, networks, outcomes
+from testbed.analysis.queries import cell_conditions, loads, membership, networks, outcomes, streams
 from testbed.analysis.queries.cell_conditions import Conditions
 from testbed.analysis.queries.networks import path_loss
 from testbed.analysis.stats import estimates
@@ -64,6 +64,7 @@ def rows(tables: RunTables) -> list[dict[str, Any]]:
         if loss := path_loss(cells.get(row["cell"], {})):
             row["path_loss"] = loss
         conditions = cell_conditions.of(tables)[row["cell"]]
+        row["given_round_s"] = conditions.run.round_s
         if conditions.other_losses:
             row["other_losses"] = conditions.other_losses
         for kind, labels in busiest.items():
@@ -99,6 +100,8 @@ def _endings(tables: RunTables, healthy: pd.DataFrame, cell: Conditions) -> dict
     runs = outcomes.by_run(tables).loc[healthy["run"]]
     stopped = outcomes.watched_rounds(tables)[runs.index[runs["ended"] == outcomes.HORIZON]]
     waiting = healthy["run"].isin(membership.seconds_waited(tables, FAILED).index)
+    planned = streams.should_send(healthy).max() if cell.run.kind == "stream" else 1
+    mute = (runs["multicasts"] > 0) & np.asarray(healthy.get("traffic", 1) == 0)
     temporary = cell.faults and all(fault.for_s or fault.for_rounds for fault in cell.faults)
     return {
         "stopped_runs": len(stopped),
@@ -106,8 +109,11 @@ def _endings(tables: RunTables, healthy: pd.DataFrame, cell: Conditions) -> dict
         "stopped_after_rounds": math.floor(stopped.min() + 1e-6) if stopped.notna().any() else None,
         "runs_without_multicast": int((runs["ended"] == outcomes.NO_MULTICAST).sum()),
         "runs_before_fault": int((runs["faults_unplayed"] > 0).sum()),
+        "runs_between_faults": int(runs["faults_unplayed"].between(1, len(cell.faults) - 1).sum()),
+        "runs_without_messages": int(mute.sum()),
         "runs_within_fault": int((runs["dead"] + runs["cut_off"] > 0).sum()) if temporary else 0,
         "runs_with_reports_due": int((waiting & (healthy.get("noticed", 1) < 1)).sum()),
+        "runs_partly_sent": int(runs["multicasts"].between(0, planned, "neither").sum()),
         "runs_reaching_all": int((runs["reached"] == cell.nodes).sum()),
     }
 

@@ -224,7 +224,11 @@ def of(rows: Sequence[Row]) -> Figures:
     # Programs have periods of their own, so their rounds cannot be compared.
     times = [name for name in topic.times if has_programs(rows) and name.startswith("seconds")]
     time, cost = first([*times, *topic.times]), first(topic.costs)
-    if time and time.metric in _IN_MS and all(map(in_ms, rows)):
+    periods = {(row["nodes"], row["given_round_s"]) for row in rows if row.get("given_round_s")}
+    rounds_differ = len(periods) > len(dict(periods))
+    if time and rounds_differ and time.metric == "rounds_to_agreement":
+        time = None
+    if time and time.metric in _IN_MS and (rounds_differ or all(map(in_ms, rows))):
         time = first([_IN_MS[time.metric], time.metric])
     counted = cost and cost.metric in ("traffic", "core_packets_per_multicast")
     # A count would weigh all messages alike. Beside a time in ms, the table has bytes anyway.
@@ -246,7 +250,7 @@ def _load(rows: Sequence[Row]) -> Topic | None:
     }
     for metric, place in places.items():
         if all(metric in row for row in rows):
-            return Topic(metric, None, "", f"sent {{}} packets a round {place}")
+            return Topic(metric, None, "", f"sent {{}} packet{{s}} a round {place}")
     return None
 
 

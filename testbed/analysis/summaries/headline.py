@@ -62,10 +62,13 @@ def of(
         sentences = [_what_ran(rows), *_unfinished(rows, swept)]
     elif series := varied.by_loss(rows, swept):
         brief = replace(shown, cost=None)
-        sentences = [text for each in series for text in _answer(each, brief, {})]
-        sentences += [*_unfinished(rows, swept), *_lateness(cells, shown)]
+        answers = [_answer(each, brief, {}) for each in series]
+        shared = [text for text in answers[0] if all(text in answer for answer in answers)]
+        sentences = [text for answer in answers for text in answer if text not in shared] + shared
+        cells = replace(cells, rows=[row for each in series for row in each.rows])
+        sentences += [*_unfinished(rows, swept), *_lateness(cells, shown), *_backlog(cells)]
     else:
-        sentences = [*_answer(cells, shown, gaps or {}), *_unfinished(rows, swept)]
+        sentences = [*_answer(cells, shown, gaps or {}), *_links(cells), *_unfinished(rows, swept)]
         sentences += [*_lateness(cells, shown), *_backlog(cells), *_busiest(cells)]
     return " ".join([*[wording.sum_up(bounds) for _ in bounds[:1]], *map(_sentence, sentences)])
 
@@ -80,7 +83,7 @@ def _answer(cells: Varied, shown: Figures, gaps: _Gaps) -> list[str]:
         first, *more = _one(cells, shown)
     elif len(rows) > 2:
         first, *more = _many(cells, shown)
-    elif alike and not any(cells.values):
+    elif alike and not any(cells.values) and (gaps or _can_be_tested(shown, rows)):
         first, *more = _rivals(cells, shown, gaps)
     else:
         first, *more = _two(cells, shown)
@@ -90,6 +93,14 @@ def _answer(cells: Varied, shown: Figures, gaps: _Gaps) -> list[str]:
     has_size = cells.setting == "nodes" or f"{rows[0]['nodes']:,} hosts" in first
     held = " ".join(filter(None, ["" if has_size else size, cells.loss]))
     return [f"{held}, {first}" if held else first, *more, *_hosts_left(cells, shown)]
+
+
+def _can_be_tested(shown: Figures, rows: Sequence[Row]) -> bool:
+    """A few runs without scatter show no difference by a test, however large it is."""
+    assert shown.time is not None
+    times = [shown.time.mean(row) for row in rows]
+    exact = all(math.isclose(time.low, time.high) for time in times)
+    return not exact or _least(times, _ALPHA) is not None or times[0].value == times[1].value
 
 
 def _ends(cells: Varied, shown: Figures) -> Varied:
@@ -112,9 +123,9 @@ def _one(cells: Varied, shown: Figures) -> Iterator[str]:
     text = f"{cells.names[0]} {_did(shown, [row])}"
     if shown.time and shown.topic and _time(shown, row):
         time = shown.time.mean(row)
-        ends = [] if math.isnan(time.low) else [max(time.low, 0), time.high]
+        ends = [time.low, time.high] if time.low >= 0 else []
         value, *interval = numbers([time.value, *ends])
-        text += f" {shown.topic.took} {shown.time.say(value)}"
+        text += f" {shown.topic.took} {'about ' * (time.low < 0)}{shown.time.say(value)}"
         if len(set(interval)) > 1:
             text += f" (95% interval {' to '.join(interval)})"
     yield f"{text}, for {cost}" if (cost := _each(shown.cost, [row])) else text
@@ -144,6 +155,10 @@ def _two(cells: Varied, shown: Figures) -> Iterator[str]:
     yield ", and ".join(" ".join(filter(None, parts)) for parts in (first, second))
     if cost := _each(shown.cost, cells.rows):
         yield f"that cost {cost}"
+    if shown.time and all(times) and times[0] != times[1] and _can_be_tested(shown, cells.rows):
+        means = [shown.time.mean(row) for row in cells.rows]
+        if _least(means, _ALPHA) is None:
+            yield f"the two times{f' of {cells.names[0]}' * bool(cells.setting)} are not clearly different"
 
 
 def _rivals(cells: Varied, shown: Figures, gaps: _Gaps) -> Iterator[str]:
@@ -193,7 +208,7 @@ def _many(cells: Varied, shown: Figures) -> Iterator[str]:
     else:
         ranked = ((shown.time, "fastest", "times"), (shown.cost, "cheapest", "costs"))
         ranks = [_rank(whole, f, *words) for f, *words in ranked if f and _each(f, rows)]
-        if len({_did(shown, [row]) for row in rows}) > 1:
+        if len({_did(shown, [row]) for row in rows}) > 1 or _is_alone(rows[0]):
             ranks = []  # a rival that had fewer hosts to reach would win by that
         did = _did(shown, rows)
         # Without intervals there is no ranking.
@@ -260,14 +275,20 @@ def _did(shown: Figures, rows: Sequence[Row]) -> str:
         return topic.whole.format(f"all {nodes:,} hosts" if min(counts) == nodes else hosts)
     ends = [end(map(shown.share, rows)) for end in (min, max)]
     if topic.best is None:
-        return topic.part.format(_range(numbers(ends))).replace("sent 1 packets", "sent 1 packet")
+        load = _range(numbers(ends))
+        return topic.part.format(load, s="s" * (load != "1"))
     return topic.part.format(_range([f"{part_of(100 * end, 100)}%" for end in ends]))
 
 
 def _time(shown: Figures, row: Row) -> str:
-    """How long it took; empty if a host was missed."""
-    time = _each(shown.time, [row]) if shown.is_whole(row) else ""
+    """How long it took; empty if a host was missed, or if the source was alone."""
+    time = _each(shown.time, [row]) if shown.is_whole(row) and not _is_alone(row) else ""
     return f"{shown.topic.took} {time}" if shown.topic and time else ""
+
+
+def _is_alone(row: Row) -> bool:
+    away = figures.hosts("dead", row) + figures.hosts("cut_off", row)
+    return bool(away and away >= row["nodes"] - 1)
 
 
 def _each(figure: Figure | None, rows: Sequence[Row]) -> str:
@@ -306,16 +327,36 @@ def _hosts_left(cells: Varied, shown: Figures) -> Iterator[str]:
                 parts.append(f"{text} {'was' if text == '1' else 'were'} {word}")
         if parts:
             yield f"of the {nodes:,} hosts, {wording.listed(parts)}"
+    hit = [any(figures.hosts(state, row) for state in ("dead", "cut_off")) for row in cells.rows]
+    if sum(hit) == 1 < len(hit):
+        place = hit.index(True)
+        yield f"faults removed hosts only in runs of {cells.names[place]} {cells.values[place]}".strip()
+    if len(hit) > 1 and shown.topic is figures.SINGLE and all(map(shown.is_whole, cells.rows)):
+        yield "no host that was up and connected was missed"
+
+
+def _links(cells: Varied) -> Iterator[str]:
+    """The loss and the faults of links, if the answer does not name them."""
+    worst = max(row.get("path_loss", (0, 0))[1] for row in cells.rows)
+    if worst and not any(row["loss_ratio"] for row in cells.rows):
+        yield f"paths lost up to {part_of(100 * worst, 100)}% of their packets"
+    if figures.is_saturated(cells.rows) and all(row.get("faults") for row in cells.rows):
+        yield "a link was down"  # the only fault that a saturated run allows
 
 
 def _unfinished(rows: Sequence[Row], swept: Sequence[str]) -> Iterator[str]:
     """The runs that do not show what was asked, in all cells."""
 
     def among(counts: Sequence[int]) -> str:
-        """The number of runs, and their cell if there is only one."""
+        """The number of runs, with their cell or their few protocols."""
         places = [place for place, count in enumerate(counts) if count]
         if len(places) > 1:
-            return f"{sum(counts):,} of {sum(map(healthy, rows)):,} runs"
+            names = varied.labels(rows, swept)
+            some = [*dict.fromkeys(compress(names, counts))]
+            if len(some) >= min(len(set(names)), wording.NAMED):
+                return f"{sum(counts):,} of {sum(map(healthy, rows)):,} runs"
+            total = sum(healthy(row) for name, row in zip(names, rows, strict=True) if name in some)
+            return f"{sum(counts):,} of {total:,} runs of {wording.listed(some)}"
         row = rows[places[0]]
         return f"{sum(counts):,} of {healthy(row):,} runs{cell(places[0])}"
 
@@ -328,15 +369,23 @@ def _unfinished(rows: Sequence[Row], swept: Sequence[str]) -> Iterator[str]:
     if any(stopped := [figures.stopped(row, rows) for row in rows]):
         first = min(compress(rows, stopped), key=lambda row: row["stopped_after_rounds"] or 0)
         rounds = figures.figure("rounds_to_all").say(figures.horizon(first))
+        them = "them" if sum(stopped) > 1 else "it"
         if figures.STREAM.metric in first:
             text = f"deliveries were missing {rounds} after the stream"
         else:
             text = f"spreading took more than {rounds}"
-        yield f"{text} in {among(stopped)}; horizon_rounds stopped them"
+        yield f"{text} in {among(stopped)}; horizon_rounds stopped {them}"
+        if any(row.get("timing") == "immediate" for row in compress(rows, stopped)):
+            yield "with the timing immediate, a host without the multicast has no rounds to ask in"
+    if any(mute := [row.get("runs_without_messages", 0) for row in rows]):
+        yield f"no host sent a message in {among(mute)}"
+    if any(partly := [row.get("runs_partly_sent", 0) for row in rows]):
+        yield f"only a part of the stream was sent in {among(partly)}"
     if any(silent := [row.get("runs_without_multicast", 0) for row in rows]):
         yield f"no multicast was sent in {among(silent)}"
     if any(early := [row.get("runs_before_fault", 0) for row in rows]):
-        yield f"a fault came too late: {among(early)} ended before it"
+        several = any(row.get("runs_between_faults") for row in rows)
+        yield f"a {'further ' * several}fault came too late: {among(early)} ended before it"
     if any(early := [row.get("runs_within_fault", 0) for row in rows]):
         yield f"a fault was not over at the end of {among(early)}"
     if any(early := [row.get("runs_with_reports_due", 0) for row in rows]):

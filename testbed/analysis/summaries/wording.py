@@ -324,6 +324,8 @@ def _kept(bounds: Sequence[Verdict]) -> str:
     words = {REFUTED: "broken", INCONCLUSIVE: "still open"}
     counts = {word: sum(row.verdict == each for row in bounds) for each, word in words.items()}
     kept = len(bounds) - sum(counts.values())
+    if counts["still open"] == len(bounds):
+        return f"The {f'{len(bounds)} bounds are' if len(bounds) > 1 else 'bound is'} still open"
     told = [f"{n} {'is' if n == 1 else 'are'} {word}" for word, n in counts.items() if n]
     return ", ".join([f"{kept} of {len(bounds)} bounds {'is' if kept == 1 else 'are'} kept", *told])
 

@@ -1,7 +1,8 @@
 """Which runs ended too early to keep a bound or to break it.
 
 A share such as `residue` is judged as it is at the horizon, which is the user's deadline. So is the
-cost of a stream. A time, and the cost of a single multicast, could still have grown.
+cost of a stream. A time, and the cost of a single multicast, could still have grown. A run that
+ended before a fault does not show that a bound is kept under that fault.
 """
 
 from __future__ import annotations
@@ -33,9 +34,8 @@ _NOTICES = ("noticed", "seconds_to_last_notice")
 def undecided(bound: Bound, rows: pd.DataFrame, tables: RunTables) -> pd.Series[bool]:
     """For rows of `metrics.per_run`: whether a longer run could have had either result."""
     least = _least_value(bound, rows, tables)
-    if bound.most is not None:
-        return least <= bound.most
-    return least < (bound.least or 0)
+    spared = (rows["faults_unplayed"] > 0) & rows[bound.metric].map(bound.keeps)
+    return spared | (least < (bound.least or 0) if bound.most is None else least <= bound.most)
 
 
 def _least_value(bound: Bound, rows: pd.DataFrame, tables: RunTables) -> pd.Series[float]:
@@ -51,7 +51,7 @@ def _least_value(bound: Bound, rows: pd.DataFrame, tables: RunTables) -> pd.Seri
     if metrics.load(bound.metric).UNIT == "seconds":
         watched = watched * rows["round_s"]
     single = rows["kind"] != "stream"
-    grows = single & (bound.metric in (*_ARRIVALS, *_COSTS))
-    grows |= (watched <= (bound.most or 0)) & (bound.metric in _ARRIVALS)
+    grows = (single & (bound.metric in _COSTS)) | (bound.metric in _ARRIVALS)
     unfinished = (values == math.inf) & (rows["died_out"] == 0)
-    return values.where(grows & (rows["censored"] > 0)).mask(unfinished, watched)
+    longer = watched + 1e-6  # more than 9 rounds are not "at most 9"
+    return values.where(grows & (rows["censored"] > 0)).mask(unfinished, longer)

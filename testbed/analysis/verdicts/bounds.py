@@ -82,9 +82,9 @@ def _finding(bound: Bound, arm: Arm, nodes: int, tables: RunTables) -> Finding:
         remedy = f"raise {'linger_rounds and ' if early else ''}horizon_rounds"
         blocks += (f"{stopped} of {trials} runs ended too early to tell; {remedy}",)
         measured = None
-    faults = max((len(each.faults) for each in arm.cells), default=0)
-    if faults and trials and p_refute > ALPHA and (healthy["faults_unplayed"] == faults).all():
-        blocks += ("all runs ended before their first fault; raise linger_rounds",)
+    alone = healthy["hosts_reached"] + healthy["hosts_missed"] < min(2, nodes)
+    if trials and p_refute > ALPHA and alone.all():
+        blocks += ("no run had a receiver that was up and connected",)
     broken = kept.trials - kept.successes
     return Finding(
         claim=BOUND,

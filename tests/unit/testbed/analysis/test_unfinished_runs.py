@@ -168,3 +168,35 @@ def test_a_right_update_misleads_nobody(
 def test_a_large_backlog_is_named(simulate: Simulate) -> None:
     result = simulate(payload_bytes=30000, access_up="rate_mbit=0.1", horizon_rounds=2)
     assert "kB a host still waited for a link at the end" in result.headline
+
+
+@pytest.mark.parametrize(
+    ("faults", "bound", "settings", "verdict"),
+    [
+        ("", "rounds_to_all = { most = 1", {"nodes": 32, "horizon_rounds": 1}, "refuted"),
+        (
+            "",
+            "t_ave = { most = 0.99",
+            {"kind": "stream", "nodes": 32, "horizon_rounds": 1},
+            "inconclusive",
+        ),
+        (f"{KILL}nodes = 7\nat_s = 0", "rounds_to_all = { most = 1", {}, "inconclusive"),
+        (
+            f"{KILL}nodes = 1\nat_s = 0\n{KILL}nodes = 3\nat_round = 30",
+            "residue = { most = 0",
+            {"retention": "forever"},
+            "inconclusive",
+        ),
+    ],
+    ids=["stopped at the bound", "a stopped stream", "no receiver", "before the second fault"],
+)
+def test_a_bound_is_decided_only_by_what_the_runs_show(
+    simulate: Simulate, faults: str, bound: str, settings: dict[str, Any], verdict: str
+) -> None:
+    result = simulate(f"{faults}\n[expect]\n{bound}, share = 0.5 }}", **settings)
+    assert [row.verdict for row in result.verdicts] == [verdict]
+
+
+def test_rounds_of_different_lengths_are_not_compared(simulate: Simulate) -> None:
+    result = simulate("round_s = { push_pull = 2.0, pull = 0.1 }", protocols=["push_pull", "pull"])
+    assert result.headline.startswith("Pull was faster") and " ms, for " in result.headline
