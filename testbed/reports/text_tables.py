@@ -376,8 +376,8 @@ def common(columns: Sequence[Column], width: float = math.inf) -> tuple[list[Col
     """Takes out the columns in which all rows are equal. As long as the table is too wide, it also
     takes out those that repeat another column.
 
-    Returns the columns that are left, and the others in words: `loss 0.1, runs 60, outdated the same
-    as residue`.
+    Returns the columns that are left, and the others in words: `loss 0.1, runs 60, outdated the
+    same as residue`.
     """
     left, said = list(columns), []
 

@@ -269,7 +269,9 @@ def _impair(rng: Random, tables: Table) -> None:
     """Asks for loss or another impairment, in one of the ways that there are."""
     name, network = _topology(tables)
     ratio = rng.choice([0.05, 0.3, 0.3, 0.8])
-    text = rng.choice(IMPAIRMENTS[rng.choice([*FIELDS, "loss_ratio", "rate_mbit", "rate_mbit"])])
+    text = rng.choice(
+        IMPAIRMENTS[rng.choice([*sorted(FIELDS), "loss_ratio", "rate_mbit", "rate_mbit"])]
+    )
     ways: list[Table] = [{"loss_ratio": ratio}] * 2
     if name not in RADIO:
         ways += [

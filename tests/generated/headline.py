@@ -471,8 +471,8 @@ class Headline:
     def _link_down(self) -> None:
         require(all(tables.has(cell, "kind link_down") for cell in self.about), "none was")
 
-    def _immediate(self) -> None:
-        require(any(tables.has(cell, "timing immediate") for cell in self.cells), "no cell has it")
+    def _timing(self, timing: str) -> None:
+        require(any(tables.has(cell, f"timing {timing}") for cell in self.cells), "no cell has it")
 
     def _mute(self, *runs: str) -> None:
         self._count(lambda r: bool(r.sent or r.cell.kind == "saturated") and not r.sends, *runs)
@@ -518,7 +518,7 @@ class Headline:
         "no host that was up and connected was missed": _none_missed,
         rf"paths lost up to ({NUMBER})% of their packets": _path_loss,
         "a link was down": _link_down,
-        "with the timing immediate, .+": _immediate,
+        "with the timing (immediate|restart), .+": _timing,
         rf"no host sent a message in {RUNS}": _mute,
         rf"only a part of the stream was sent in {RUNS}": _partly_sent,
         "some runs between these two fell short": _between,

@@ -17,6 +17,7 @@ from tests.generated import checker, generator
 from topologies import catalog
 from topologies.parts.impairments import FIELDS
 
+ROOT = Path(__file__).parents[2]
 SEEDS = range(80)
 FOUND = sorted(Path(__file__).with_name("found").glob("*.toml"))
 """Generated experiments that once showed a fault. The first line of each ends with its seed."""
@@ -44,15 +45,17 @@ def test_all_that_the_product_lists_is_drawn() -> None:
 
 
 def test_a_seed_always_gives_the_same_experiment() -> None:
-    assert [generator.draw(seed) for seed in SEEDS] == [generator.draw(seed) for seed in SEEDS]
+    """Also in another process, in which sets have another order."""
+    code = f"from tests.generated.generator import draw; print([draw(n).text for n in {SEEDS}])"
+    other = subprocess.check_output([sys.executable, "-c", code], cwd=ROOT, text=True)
+    assert ast.literal_eval(other) == [generator.draw(seed).text for seed in SEEDS]
 
 
 def test_the_reader_shares_no_code_with_the_analysis() -> None:
     """It loads no module of `testbed` at all, not even indirectly."""
     code = f"import sys; from tests.generated import {', '.join(READER)}; print([*sys.modules])"
-    root = Path(__file__).parents[2]
     loaded = ast.literal_eval(
-        subprocess.check_output([sys.executable, "-c", code], cwd=root, text=True)
+        subprocess.check_output([sys.executable, "-c", code], cwd=ROOT, text=True)
     )
     assert "tests.generated.recount" in loaded
     assert not [name for name in loaded if name.partition(".")[0] == "testbed"]

@@ -377,11 +377,12 @@ def _other_losses(cells: Sequence[Conditions]) -> list[str]:
 
 
 def _only_delays(fault: Fault) -> bool:
-    """Whether a fault is a weather that loses no packet. A manifest has its rows as tables."""
+    """Whether a fault is a weather that loses no packet."""
     lossy = ("loss_ratio", "corrupt_ratio", "queue_packets")
-    rows: Sequence[Any] = fault.profile or ()
-    changes = (row["fields"] if isinstance(row, Mapping) else row.fields for row in rows)
-    return bool(rows) and not any(value for row in changes for name, value in row if name in lossy)
+    rows = fault.profile or ()
+    return bool(rows) and not any(
+        value for row in rows for name, value in row.fields if name in lossy
+    )
 
 
 def _fault_fields(faults: Sequence[Fault]) -> Iterator[tuple[str, Any]]:
@@ -398,7 +399,7 @@ def _fault_fields(faults: Sequence[Fault]) -> Iterator[tuple[str, Any]]:
 def _short(value: Any) -> Any:
     """A value that can be compared, hashed and shown."""
     if isinstance(value, list | tuple):
-        value = json.dumps(value, default=str, separators=(",", ":"))
+        value = json.dumps(value, default=repr, separators=(",", ":"))
     if isinstance(value, str) and len(value) > _LONGEST:
         return f"{value[: _LONGEST // 2]}... #{hashlib.sha256(value.encode()).hexdigest()[:6]}"
     return value

@@ -7,6 +7,7 @@ from dataclasses import fields, replace
 from typing import Any
 
 from testbed.experiment.faults import Fault
+from testbed.experiment.faults.weather import Row
 from testbed.records.tables import RunTables
 
 KNOWN = {field.name for field in fields(Fault)}
@@ -28,6 +29,8 @@ def _fault(stored: Mapping[str, Any]) -> Fault:
     if rows := values.get("profile"):  # the added loss is a setting of the cell, not of the fault
         values["profile"] = [{k: v for k, v in row.items() if k != "added_loss"} for row in rows]
     lists = {name: _tuples(value) for name, value in values.items() if isinstance(value, list)}
+    if rows := values.get("profile"):
+        lists["profile"] = tuple(Row(r["time_s"], r["link"], _tuples(r["fields"])) for r in rows)
     fault = Fault(**{**values, **lists})
     return replace(fault, source=fault.policy)
 

@@ -158,7 +158,8 @@ def _two(cells: Varied, shown: Figures) -> Iterator[str]:
     if shown.time and all(times) and times[0] != times[1] and _can_be_tested(shown, cells.rows):
         means = [shown.time.mean(row) for row in cells.rows]
         if _least(means, _ALPHA) is None:
-            yield f"the two times{f' of {cells.names[0]}' * bool(cells.setting)} are not clearly different"
+            whose = f" of {cells.names[0]}" if cells.setting else ""
+            yield f"the two times{whose} are not clearly different"
 
 
 def _rivals(cells: Varied, shown: Figures, gaps: _Gaps) -> Iterator[str]:
@@ -330,7 +331,8 @@ def _hosts_left(cells: Varied, shown: Figures) -> Iterator[str]:
     hit = [any(figures.hosts(state, row) for state in ("dead", "cut_off")) for row in cells.rows]
     if sum(hit) == 1 < len(hit):
         place = hit.index(True)
-        yield f"faults removed hosts only in runs of {cells.names[place]} {cells.values[place]}".strip()
+        cell = f"{cells.names[place]} {cells.values[place]}".strip()
+        yield f"faults removed hosts only in runs of {cell}"
     if len(hit) > 1 and shown.topic is figures.SINGLE and all(map(shown.is_whole, cells.rows)):
         yield "no host that was up and connected was missed"
 
@@ -375,8 +377,9 @@ def _unfinished(rows: Sequence[Row], swept: Sequence[str]) -> Iterator[str]:
         else:
             text = f"spreading took more than {rounds}"
         yield f"{text} in {among(stopped)}; horizon_rounds stopped {them}"
-        if any(row.get("timing") == "immediate" for row in compress(rows, stopped)):
-            yield "with the timing immediate, a host without the multicast has no rounds to ask in"
+        stuck = (row for row in compress(rows, stopped) if figures.hosts("reached", row) <= 1)
+        for timing in sorted({row.get("timing", "") for row in stuck} & {"immediate", "restart"}):
+            yield f"with the timing {timing}, only hosts that have a multicast have rounds"
     if any(mute := [row.get("runs_without_messages", 0) for row in rows]):
         yield f"no host sent a message in {among(mute)}"
     if any(partly := [row.get("runs_partly_sent", 0) for row in rows]):

@@ -30,7 +30,9 @@ LOOKS = {(kind, ""): _style.nth_style(place) for place, kind in enumerate(WORDS)
 def draw(tables: Sequence[RunTables]) -> Figure | None:
     columns: dict[int, list[Arm]] = {}
     flipped = [
-        arm for arm in proportions.with_fault(tables, PROTOCOL, "flip") if len(arm.faults) == 1
+        arm
+        for arm in proportions.with_fault(tables, PROTOCOL, "flip")
+        if len(arm.faults) == 1 and arm.healthy["misled"].notna().all()
     ]
     every, left_out = _selection.comparable(flipped, ["checksum", "flip bit"])
     for arm in every:

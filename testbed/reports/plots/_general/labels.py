@@ -81,7 +81,8 @@ _METRICS = {
     figures.LOAD: ("core load", _A_ROUND),
     "core_crossings_per_round": ("load between subnets", "sends a round"),
     "added_core_packets": ("core load", _A_MULTICAST),
-    "core_packets_per_message": ("core load", _A_MULTICAST),
+    "core_packets_per_message": ("core load", "packets a planned multicast"),
+    "core_packets_per_multicast": ("core load", _A_MULTICAST),
     figures.BUSIEST["router"]: ("busiest router", _A_ROUND),
     figures.BUSIEST["link"]: ("busiest link", _A_ROUND),
 }

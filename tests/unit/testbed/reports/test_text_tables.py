@@ -74,7 +74,7 @@ def test_a_column_that_repeats_another_makes_room_too() -> None:
     assert text_tables.common([names, residue, outdated], 40) == ([names, residue, outdated], "")
     assert text_tables.common([names, residue, outdated], 35) == (
         [names, residue],
-        "outdated as residue",
+        "outdated the same as residue",
     )
 
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import math
+from dataclasses import replace
 
 import numpy as np
 import pytest
@@ -45,6 +46,8 @@ def test_after_a_flip_nodes_are_misled_and_send_data() -> None:
     """Three datagrams go out at 200 ns, to four nodes, within a period of the flip."""
     agreed = [(100 + host, host, OLD) for host in range(4)]
     tables = flipped(*agreed, (160, 1, NEW), (170, 2, NEW), (180, 2, OLD))
+    assert math.isnan(metrics.load("misled").compute(tables)[1])  # node 0 writes after the flip
+    tables = replace(tables, events=tables.events[tables.events["event"] != "multicast"])
     names = ("misled", "data_after_flip")
     found = [metrics.load(name).compute(tables)[1] for name in names]
     assert found == pytest.approx([0.5, 3 / 4])
