@@ -109,7 +109,8 @@ class Run:
     @cached_property
     def steps(self) -> list[Row]:
         """The steps of faults that took place before the run ended."""
-        infections = sorted(each.time_ns / 1e9 for each in self.deliveries)
+        latest_first = sorted(self.deliveries, key=lambda each: -each.time_ns)
+        infections = sorted({each.host: each.time_ns / 1e9 for each in latest_first}.values())
         found = [Row(**step) for step in self.timeline.get("steps", ())]
         for step in found:
             if hasattr(step, "infected"):

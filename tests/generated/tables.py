@@ -103,7 +103,8 @@ def has(cell: Cell, setting: str) -> bool:
             name in keys and value in (str(mine), f"{mine}.0") for name, mine in cell.settings
         )
     faults = cell.all_runs[0].row.faults.replace(";", "").split()
-    in_faults = all(word in faults for word in setting.replace(";", "").split())
+    remaining = iter(faults)  # the words must come in this order
+    in_faults = all(word in remaining for word in setting.replace(";", "").split())
     return in_faults or any(setting in (mine, f"{name} {mine}") for name, mine in cell.settings)
 
 

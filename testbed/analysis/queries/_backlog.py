@@ -7,8 +7,6 @@ Packets that a full queue has dropped are in it, too: the link has not carried t
 
 from __future__ import annotations
 
-from typing import Any
-
 import numpy as np
 import pandas as pd
 
@@ -26,9 +24,8 @@ ETHERNET_BYTES = 14
 def has_fixed_rates(cell: Conditions) -> bool:
     """Whether a link has a rate, and no fault changes the rates during a run."""
     rated = any(way.rate_mbit for way in cell.impairments)
-    # The rows of a profile are as the manifest stores them.
-    rows: list[Any] = [row for fault in cell.faults for row in fault.profile or ()]
-    return rated and not any("rate_mbit" in dict(row["fields"]) for row in rows)
+    rows = [row for fault in cell.faults for row in fault.profile or ()]
+    return rated and not any("rate_mbit" in dict(row.fields) for row in rows)
 
 
 @cached_frame

@@ -78,7 +78,7 @@ def _answer(cells: Varied, shown: Figures, gaps: _Gaps) -> list[str]:
     if cells.setting:
         cells = _ends(cells, shown)
     rows = cells.rows
-    alike = len({_did(shown, [row]) for row in rows}) == 1 and all(_time(shown, r) for r in rows)
+    alike = _had_same_task(shown, rows) and all(_time(shown, r) for r in rows)
     if len(rows) == 1:
         first, *more = _one(cells, shown)
     elif len(rows) > 2:
@@ -93,6 +93,12 @@ def _answer(cells: Varied, shown: Figures, gaps: _Gaps) -> list[str]:
     has_size = cells.setting == "nodes" or f"{rows[0]['nodes']:,} hosts" in first
     held = " ".join(filter(None, ["" if has_size else size, cells.loss]))
     return [f"{held}, {first}" if held else first, *more, *_hosts_left(cells, shown)]
+
+
+def _had_same_task(shown: Figures, rows: Sequence[Row]) -> bool:
+    """A rival that had fewer hosts to reach, or never met a fault, would win by that."""
+    tasks = {(_did(shown, [row]), row.get("runs_before_fault") == healthy(row)) for row in rows}
+    return len(tasks) == 1 and not _is_alone(rows[0])
 
 
 def _can_be_tested(shown: Figures, rows: Sequence[Row]) -> bool:
@@ -209,8 +215,8 @@ def _many(cells: Varied, shown: Figures) -> Iterator[str]:
     else:
         ranked = ((shown.time, "fastest", "times"), (shown.cost, "cheapest", "costs"))
         ranks = [_rank(whole, f, *words) for f, *words in ranked if f and _each(f, rows)]
-        if len({_did(shown, [row]) for row in rows}) > 1 or _is_alone(rows[0]):
-            ranks = []  # a rival that had fewer hosts to reach would win by that
+        if not _had_same_task(shown, rows):
+            ranks = []
         did = _did(shown, rows)
         # Without intervals there is no ranking.
         if ranks and all(healthy(row) > 1 for row in rows):
