@@ -7,21 +7,11 @@ far, or if nodes gossip forever and only loss delays them.
 
 from __future__ import annotations
 
-from collections.abc import Mapping
-from typing import Any
-
 from testbed.experiment.cells import Cell
 from testbed.experiment.faults import Fault
 from testbed.experiment.faults.kinds import GOODBYE_S, lasting, leaving
 from testbed.experiment.faults.timeline import State
-
-_ANTI_ENTROPY = ("pull", "bayou", "refdbms", "state_gossip", "cassandra")
-"""Protocols that ask a peer in every round, and have no rule to stop."""
-
-
-def gossips_forever(protocol: str, options: Mapping[str, Any]) -> bool:
-    """Whether a multicast goes on spreading for as long as one node that is up has it."""
-    return options.get("retention") == "forever" or protocol in _ANTI_ENTROPY
+from testbed.experiment.settings import gossips_forever
 
 
 class Horizon:

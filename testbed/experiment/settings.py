@@ -214,6 +214,15 @@ def make_settings(cls: type[T], values: Mapping[str, Any]) -> T:
     return replace(made, **dict.fromkeys(auto)) if auto else made  # type: ignore[type-var]
 
 
+_ANTI_ENTROPY = ("pull", "bayou", "refdbms", "state_gossip", "cassandra")
+"""Protocols that ask a peer in every round, and have no rule to stop."""
+
+
+def gossips_forever(protocol: str, options: Mapping[str, Any]) -> bool:
+    """Whether a multicast goes on spreading for as long as one node that is up has it."""
+    return options.get("retention") == "forever" or protocol in _ANTI_ENTROPY
+
+
 def check_type(info: OptionInfo, value: Any) -> None:
     """Refuses a text in place of a number: in a file, a quoted number is a mistake."""
     if info.kind in (int, float):

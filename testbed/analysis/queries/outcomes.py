@@ -21,7 +21,7 @@ from testbed.analysis.queries import (
 )
 from testbed.analysis.queries.by_run import by_row, count_per_run, events_of, of_run, recorded
 from testbed.analysis.queries.cell_conditions import Conditions
-from testbed.experiment.horizon import gossips_forever
+from testbed.experiment.settings import gossips_forever
 from testbed.records.tables import RunTables, cached_frame
 
 COMPLETE = "complete"
