@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import os
 import random
+import warnings
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, closing, contextmanager, suppress
@@ -33,9 +34,10 @@ from testbed.emulator.network.tclinks import TCLink
 from testbed.emulator.shaping import Shaper
 from testbed.emulator.shaping.backend import Backend, Port, all_ports
 from testbed.emulator.shaping.backend_choice import BACKENDS, choose_for
-from testbed.errors import LabError, ShapingError, TestbedError, UsageError, suggest_names
+from testbed.errors import LabError, Notice, ShapingError, TestbedError, UsageError, suggest_names
 from topologies import catalog
 from topologies.graph import Graph, GraphError, Impairment
+from topologies.parts._precedence import combine, layer_of
 from topologies.parts.impairments import of_tclink
 from topologies.parts.parameters import fill
 
@@ -227,7 +229,7 @@ class _Instrumented(net.Network):
             impairment = of_tclink(options)
         self._reshape({key: replace(port, impairment=impairment) for key, port in ports.items()})
 
-    def _change_cables(self, chosen: _Ways, loss_ratio: float) -> bool:
+    def _change_cables(self, chosen: _Ways, loss_ratio: float, add: bool = False) -> bool:
         senders = [
             sender
             for link in self.links
@@ -237,7 +239,12 @@ class _Instrumented(net.Network):
         for sender in senders:
             if not (cable := getattr(sender.link, "cable", None)):
                 raise ShapingError(f"{sender.link}: cannot lose packets; make it with cls=TCLink")
-            cable.set_loss(cable.side(sender.name, sender.node), loss_ratio)
+            side = cable.side(sender.name, sender.node)
+            if add:
+                own = layer_of("the link", cable.impairment(side))
+                cable.impair(side, combine([own], loss_ratio).impairment)
+            else:
+                cable.set_loss(side, loss_ratio)
         return bool(senders)
 
 
@@ -246,8 +253,8 @@ class Network(_Instrumented):
 
     `topology` is the name of a topology, the path of a topology file or Mininet script, a `Topo` or
     its class, or a networkx graph. Without one, add nodes and links as in Mininet. `nodes` is the
-    number of hosts, and `loss_ratio` (0..1) the loss of every path. Further keywords are parameters
-    of the topology; beside a `Topo` instance or no topology, they are Mininet's.
+    number of hosts, and `loss_ratio` (0..1) a loss added to every path. Further keywords are
+    parameters of the topology; beside a `Topo` instance or no topology, they are Mininet's.
 
     `start` or a `with` statement builds it. A plain user needs a lab: `testbed.in_lab`, or the
     pytest fixture `start_network`. Raises `UsageError` for a wrong argument.
@@ -271,6 +278,8 @@ class Network(_Instrumented):
             parameters = {"link": TCLink, **parameters}
         else:
             topology = _graph(topology, nodes, self._first_loss, parameters)
+            for override in topology.overrides:
+                warnings.warn(f"{topology.name}: {override}", Notice, stacklevel=2)
             parameters, self._first_loss = {"shaped": False}, 0.0
         if os.geteuid() != 0:
             raise LabError(
@@ -289,7 +298,9 @@ class Network(_Instrumented):
             if self.graph is not None:
                 self._reshape({})
             if self._first_loss:
-                self.set_loss(self._first_loss)
+                hosts = {host.name for host in self._end_hosts()}
+                if not self._change_cables(lambda _, to: to in hosts, self._first_loss, add=True):
+                    raise UsageError("loss_ratio: no host has a link; add links before start()")
         except BaseException:
             self.stop()
             raise
