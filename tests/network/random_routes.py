@@ -163,5 +163,5 @@ if __name__ == "__main__":
         for seed in range(*map(int, sys.argv[1:])):
             (file := Path(folder, f"routes{seed}.py")).write_text(script(seed))
             real, ours = captured(file), predicted(topology_files.find(str(file))())
-            assert real == ours, {k: (v, ours.get(k)) for k, v in real.items() if v != ours.get(k)}
+            assert real == ours, f"script {seed}: {real} in the shell, but {ours}"
             print(f"script {seed}: all {len(real)} paths agree", flush=True)

@@ -18,6 +18,7 @@ join("r1", "r2", "10.0.8.1", "10.0.8.2", 100)
 join("r1", "r2", "10.0.9.1", "10.0.9.2", 1)
 join("r1", "r3", "10.0.13.1", "10.0.13.2", 40)
 join("r3", "r2", "10.0.32.1", "10.0.32.2", 40)
+join("r3", "r4", "10.0.34.1", "10.0.34.2")  # no packet passes r4
 via = "ip route add default via 10.0.{}".format
 start(h1=[via(1.2)], h2=[via(2.2)], r1=[via(9.2)], r2=[via(9.1)], r3=[via(32.2)])
 net["r1"].cmd(via(13.2), "table 7")
@@ -63,6 +64,7 @@ def test_a_route_changes_only_its_own_direction(read, command, paths, notice):
     graph, notices = read(f"{START}{TRIANGLE}net['r1'].cmd('ip {command}')")
     assert predicted(graph)["h1 h2"] in paths
     assert predicted(graph)["h2 h1"] == [["r2", "r1"], 1]
+    assert graph.nodes == 2
     assert notice in notices
 
 

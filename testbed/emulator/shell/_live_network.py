@@ -77,6 +77,7 @@ class _Reader:
             kinds[node.name] = self._read_node(node)
         links = [(link.intf1, link.intf2) for link in self._links]
         links = [ends for ends in links if self._ends.keys() >= {*ends}]
+        kinds |= dict.fromkeys(self._stub_routers(kinds, links), "router")
         addressed = [n for n in self._nodes if kinds[n.name] != "switch" and self._addresses[n]]
         hosts = [node for node in addressed if kinds[node.name] == "host"]
         # If all nodes forward, all are members of the group.
@@ -100,6 +101,17 @@ class _Reader:
                 if trace
             },
         )
+
+    def _stub_routers(self, kinds: dict[str, Kind], links: list[tuple[Any, Any]]) -> list[str]:
+        """The nodes that forward and are linked to a router, unless the hosts forward as well."""
+        if sum(kinds[n.name] == "host" and n not in self._forwarding for n in self._nodes) < 2:
+            return []
+        return [
+            near.node.name
+            for ends in links
+            for near, far in permutations(ends)
+            if near.node in self._forwarding and kinds[far.node.name] == "router"
+        ]
 
     def _read_node(self, node: Any) -> Kind:
         with _inside(node) as netns, NetlinkSocket(node.name) as channel:
