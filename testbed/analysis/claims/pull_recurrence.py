@@ -56,7 +56,7 @@ CLAIM = Claim(
     parts={
         RECURRENCE: Part(
             summary="a round of pull shrinks the uninfected share from p to p^(k+1)",
-            says="in a round, the uninfected share p became p^(x (k + 1)) with x = {:.2f}",
+            says="the measured exponent of p was {:.2f} times k + 1",
             margin=Interval(0.93, 1.07),
             reason="measured exponent over k + 1, for k = 1 in runs and for k = 2 and 3 in the "
             "model of rounds. An exponent of 2k would be 1.33 and 1.5. Asking one node more would "

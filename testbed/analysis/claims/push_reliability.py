@@ -53,7 +53,7 @@ CLAIM = Claim(
     parts={
         FORM: Part(
             summary="the number of hosts left out falls by a constant factor in each round",
-            says="in each round, the hosts still missing fell by the factor e^(-x b) with x = {}",
+            says="the number of missing hosts fell at {:.2f} times the lecture's rate",
             margin=Interval(0.75, 1.25),
             reason="fall of ln(missing nodes) in a round, over b, between n^(1/2) missing nodes "
             "and 1. With b = 2, one target more or less would make it 1.5 or 0.5",
@@ -212,7 +212,7 @@ def _missing_curve(arm: Arm, nodes: int, synchronous: bool) -> Curve:
 
     return curve(
         f"hosts of {nodes:,} without the multicast",
-        {t: estimates.mean(each) for t, each in zip(times, left.T, strict=True) if each.any()},
+        {t: estimates.mean(each) for t, each in zip(times, left.T, strict=True)},
         f"predicted: n^({exponent:.3g} - cb) after c ln n rounds",
         formula,
         name=f"b = {fan_out}",

@@ -224,7 +224,7 @@ def model(engines: ModelSampler) -> list[Finding]:
 
 
 def _curve(residue: Mapping[int, Estimate], theory: Callable[[int], float]) -> Curve:
-    x = "unnecessary contacts k until a host stops"
+    x = "k (a host stops with probability 1/k)"
     return curve("share of the hosts that are missed", residue, "predicted", theory, x=x, log="y")
 
 

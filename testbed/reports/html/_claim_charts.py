@@ -72,7 +72,7 @@ def of(rows: Sequence[Verdict]) -> list[Chart]:
         if not any("mean" in point for point in points):
             continue
         # Far ends of intervals are cut off, so that they do not squeeze the means.
-        least, most = min(heights) / 2, max(heights) * 2
+        least, most = min(filter(None, heights), default=0) / 2, max(heights) * 2
         ends = [p[key] for p in points for key in ("low", "high") if key in p]
         heights += [end for end in ends if least <= end <= most]
         across = _axis(x, [point["x"] for point in points], "x" in log, LEFT, RIGHT)
@@ -94,14 +94,16 @@ def _named(group: Sequence[tuple[Verdict, Curve]]) -> list[Curve]:
 
 
 def _axis(label: str, values: Sequence[float], log: bool, start: float, end: float) -> Axis:
-    """An axis with a value of 0 is linear. A linear axis begins at 0."""
-    different = sorted(set(values))
-    log = log and different[0] > 0
+    """A linear axis begins at 0. A logarithmic one has 0 at its edge."""
+    log = log and max(values) > 0
+    different = sorted({value for value in values if value > 0 or not log})
     low, high = different[0] if log else min(0, different[0]), different[-1] or 1
     if end == RIGHT and len(different) <= MOST_TICKS + 2 and all(v % 1 == 0 for v in different):
         low, ticks = different[0], different
     else:
         ticks = _log_ticks(low, high) if log else charts.ticks(high, MOST_TICKS)
+    if log and min(values) <= 0:
+        low, ticks = low / 2, [0, *ticks]  # room for its label
     labels = {tick: _tick_label(tick) for tick in ticks}
     return Axis(label + " (logarithmic)" * log, log, low, high, start, end, labels)
 

@@ -86,12 +86,16 @@ def draw(
     Set the scales and limits of the axes first, since the places of the names depend on them.
     """
     bright = coloured([line.arm for line in lines])
+    entries = []
     scale = _style.text_size() / _style.TEXT
     for line in lines:
         look = looks[line.arm]
         named = line.arm in bright
         colour = look.colour if named else PALE
-        axes.plot(
+        label = called(*line.arm) + _style.evidence_label(
+            line.evidence, (each.evidence for each in lines)
+        )
+        (artist,) = axes.plot(
             line.x,
             line.y,
             look.line if named else "-",
@@ -101,15 +105,14 @@ def draw(
             lw=scale * (2.2 if named else 1.2),
             ms=7 * scale,
             zorder=3 if named else 1,
-            label=called(*line.arm),
+            label=label,
         )
+        entries += [(artist, label)] * named
         if named and len(line.low):
             reach = np.array([line.low, line.high])
             bars = np.nan_to_num(np.abs(reach - np.array(line.y)))
             axes.errorbar(line.x, line.y, yerr=bars, fmt="none", ecolor=colour, capsize=3, lw=1.2)
     if names and lines and _style.paper_size() == "column":  # no room beside the axes
-        labels = {called(*arm) for arm in bright}
-        entries = [entry for entry in _style.labelled(axes, ()) if entry[1] in labels]
         _frame.legend_above_axes(axes, entries)
     elif names:
         name(axes, [line for line in lines if line.arm in bright], looks, called)

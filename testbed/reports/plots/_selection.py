@@ -22,11 +22,10 @@ def protocols(tables: Sequence[RunTables]) -> list[str]:
 def cells(
     tables: Sequence[RunTables], wanted: Callable[[Conditions], object]
 ) -> list[_general.Cell]:
-    """The wanted cells that have a result, for the general plot."""
+    """The wanted cells, for the general plot. Empty if none has a result."""
     having = [each for each in tables if any(map(wanted, cell_conditions.of(each).values()))]
-    return [
-        c for c in _general.cells_of(having) if wanted(c.conditions) and figures.has_result(c.row)
-    ]
+    chosen = [cell for cell in _general.cells_of(having) if wanted(cell.conditions)]
+    return chosen if any(figures.has_result(cell.row) for cell in chosen) else []
 
 
 def is_single_push(cell: Conditions, retention: str) -> bool:

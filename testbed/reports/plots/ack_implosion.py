@@ -107,10 +107,10 @@ def _figure(
     grey = _lines.draw(axes, _lines.of(rows, "way", "nodes", asked.column), looks, _called)
     (crosses,) = axes.plot(rows["nodes"], rows[predicted], "x", color=_style.INK, zorder=4)
     _style.title(figure, "C15", asked.title)
-    _style.footnote(figure, f"{grey} {_footnote(tables, numbers)}".strip())
-    _captions.legend(
-        figure, axes, [(crosses, "predicted")] if rows[predicted].notna().any() else []
-    )
+    label = "predicted slope, at a fitted height" if asked.column == "t_last_ms" else "predicted"
+    omitted = " Points that are 0 or infinite are not drawn." * (len(rows) < len(numbers))
+    _style.footnote(figure, f"{grey}{omitted} {_footnote(tables, numbers)}".strip())
+    _captions.legend(figure, axes, [(crosses, label)] if rows[predicted].notna().any() else [])
     return figure
 
 

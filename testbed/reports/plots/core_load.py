@@ -16,6 +16,7 @@ from matplotlib.axes import Axes
 from matplotlib.figure import Figure
 from matplotlib.ticker import FuncFormatter, NullLocator
 
+from testbed.analysis.claims import topology_aware
 from testbed.analysis.stats import estimates
 from testbed.analysis.summaries.figures import LOAD
 from testbed.analysis.theory.topology_aware_crossings import topology_aware_crossings
@@ -50,7 +51,7 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
     looks = _style.variant_styles(
         [(arm.protocol, name) for arm, name in zip(arms, names, strict=True)]
     )
-    fitting = [arm.meets(*assume.KNOWN_CORE_LOAD) for arm in arms]
+    fitting = [not _unmet(arm) for arm in arms]
     for arm, name, fits in zip(arms, names, fitting, strict=True):
         entries += _draw_arm(axes, arm, name, looks[arm.protocol, name], fits)
     _style.size_axis(axes, sorted({n for arm in arms for n in arm.sizes}))
@@ -66,7 +67,7 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
         title,
     )
     counts = ", ".join(f"{name} {_rounds(arm):,.0f}" for name, arm in zip(names, arms, strict=True))
-    unmet = assume.unmet(assume.KNOWN_CORE_LOAD, (cell for arm in arms for cell in arm.cells))
+    unmet = next(filter(None, map(_unmet, arms)), "")
     _style.footnote(
         figure,
         f"Every node spreads. n = rounds of a multicast, all sizes together: {counts}. "
@@ -76,6 +77,11 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
     )
     _captions.legend(figure, axes, entries)
     return figure
+
+
+def _unmet(arm: Arm) -> str:
+    own = topology_aware.CLAIM.parts[topology_aware.LOAD].requires * (arm.protocol != "push")
+    return assume.unmet((*assume.KNOWN_CORE_LOAD, *own), arm.cells)
 
 
 def _rounds(arm: Arm) -> float:

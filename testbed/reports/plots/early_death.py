@@ -13,7 +13,7 @@ from matplotlib.axes import Axes
 from matplotlib.figure import Figure
 
 from testbed.analysis.claims import die_out
-from testbed.analysis.queries import cell_conditions
+from testbed.analysis.queries import cell_conditions, outcomes
 from testbed.analysis.theory.branching import infect_and_die_extinction
 from testbed.analysis.verdicts import assumptions as assume
 from testbed.analysis.verdicts.assumptions import LOSS_RATIO_ONLY
@@ -37,8 +37,17 @@ def fits(tables: Sequence[RunTables]) -> bool:
 
 def _arms(tables: Sequence[RunTables]) -> list[Arm]:
     arms = _selection.by_size([arm for arm in dissemination(tables, "push") if _words(arm)])
-    arms = [arm for arm in arms if arm.healthy["reach"].notna().all()]
+    arms = [arm for arm in arms if arm.healthy["reach"].notna().all() and _has_ended(tables, arm)]
     return sorted(arms, key=lambda arm: (arm.conditions["fan_out"], arm.cells[0].path_loss))
+
+
+def _has_ended(tables: Sequence[RunTables], arm: Arm) -> bool:
+    """Whether a small reach means that a multicast died out, and not that its run was stopped."""
+    small = arm.healthy[arm.healthy["reach"] < die_out.SMALL]
+    return arm.meets(*assume.INSTANT, assume.watched(rounds=8)) or not any(
+        (outcomes.by_run(tables[int(str(place))])["ended"][runs] == outcomes.HORIZON).any()
+        for place, runs in small.groupby("directory")["run"]
+    )
 
 
 def draw(tables: Sequence[RunTables]) -> Figure | None:
@@ -57,7 +66,7 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
     panels[0].set_yticks([tick for tick in panels[0].get_yticks() if tick <= min(top, 1)])
     panels[0].set_ylabel("share of the multicasts")
     panels[0].yaxis.set_major_formatter(_style.percents())
-    _style.title(figure, "C7", TITLE)
+    _style.title(figure, "C7" * any(arm.meets(*_BRANCHING) for arm in arms), TITLE)
     counts = " and ".join(dict.fromkeys(str(len(arm.healthy)) for arm in arms))
     _style.footnote(
         figure,

@@ -39,6 +39,8 @@ def table(tables: Sequence[RunTables]) -> pd.DataFrame:
     varied = cell_conditions.differences([cell.conditions for cell in cells], columns)
     rows = []
     for place, cell in enumerate(cells):
+        if "residue" not in cell.row:  # all its runs are void
+            continue
         residue, times = cell.row["residue"], cell.row["rounds_to_all"]
         predicted = predictions.of(cell, "residue")
         rows.append(
@@ -53,6 +55,8 @@ def table(tables: Sequence[RunTables]) -> pd.DataFrame:
                 "reached_all": 1 - times["infinite"] / times["n"],
                 "predicted_messages_per_node": cell.settings["fan_out"] * (1 - predicted),
                 "predicted_residue": predicted,
+                "messages_per_node_low": cell.row["traffic"]["low"],
+                "messages_per_node_high": cell.row["traffic"]["high"],
             }
         )
     return pd.DataFrame(rows)

@@ -37,7 +37,8 @@ def fits(tables: Sequence[RunTables]) -> bool:
 
 
 def draw(tables: Sequence[RunTables]) -> Figure | None:
-    arms = [arm for arm in dissemination(tables, "push") if _wanted(arm)]
+    every = dissemination(tables, "push")
+    arms = [arm for arm in every if _wanted(arm)]
     pairs = [
         (arm, _like(arm, arms, loss_ratio=0.0)) for arm in arms if arm.conditions["loss_ratio"]
     ]
@@ -66,7 +67,7 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
     _style.footnote(
         figure,
         f"Markers: means of {_counts(drawn)} runs a size, bars: their {LEVEL:.0%} interval. "
-        f"{lecture}{_captions.conditions(drawn)}{_style.left_out(len(arms) - len(drawn))}",
+        f"{lecture}{_captions.conditions(drawn)}{_style.left_out(len(every) - len(drawn))}",
     )
     _captions.legend(figure, axes, entries)
     return figure

@@ -22,7 +22,7 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
     x = "kill.nodes" if _selection.varies(cells, "kill.nodes") else ""
     view = _general.View(x=x, y=_selection.measured(cells, _METRICS))
     shares = _style.either(_style.percent(cell.settings["kill.nodes"]) for cell in cells)
-    return _general.draw(cells, view, title=f"multicasts after {shares} of the nodes have died")
+    return _general.draw(cells, view, title=f"multicasts after {shares} of the hosts have died")
 
 
 def _begins_with_deaths(cell: Conditions) -> bool:

@@ -14,9 +14,10 @@ from testbed.analysis.verdicts import assumptions as assume
 from testbed.analysis.verdicts import rules
 from testbed.records.tables import RunTables
 from testbed.reports.plots import _general, _selection
+from testbed.reports.plots._general.predictions import MOST_NODES
 from testbed.simulator.oracles import reference
 
-TITLE = "nodes that push never reaches"
+TITLE = "hosts that push never reaches"
 NEEDS = 'it needs disseminations with retention "rounds", such as the experiment reliability'
 CLAIMS: tuple[str, ...] = ()
 
@@ -26,7 +27,7 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
         return None
     limits = {(c.row["nodes"], round_limit(c.settings["c"], c.row["nodes"])) for c in cells}
     rounds = ", ".join(f"{limit} at N = {nodes}" for nodes, limit in sorted(limits))
-    note = f"A node stops after this many of its own rounds: {rounds}."
+    note = f"A host stops after this many of its own rounds: {rounds}."
     x = "loss_ratio" if _selection.varies(cells, "loss_ratio") else ""
     return _general.draw(
         cells, _general.View(x=x, y=("residue",)), title=TITLE, note=note, predict=_residue
@@ -41,7 +42,9 @@ def _residue(cell: _general.Cell, _: str) -> float:
     """The mean that the independent reference draws."""
     own = cell.conditions
     assumed = (assume.FREE_TIMING, assume.setting("sources", "one"), *assume.LOSS_RATIO_ONLY)
-    if cell.is_users or not assume.hold((*assumed, assume.LONG_HORIZON), [own]):
+    if cell.is_users or own.nodes > MOST_NODES["reference"]:
+        return math.nan
+    if not assume.hold((*assumed, assume.LONG_HORIZON), [own]):
         return math.nan
     drawn = reference.sample(
         own.nodes,

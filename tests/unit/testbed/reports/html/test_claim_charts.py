@@ -48,12 +48,18 @@ def test_hosts_and_models_have_charts_of_their_own_and_conditions_name_the_curve
     assert len(model.curves) == 1
 
 
-@pytest.mark.parametrize("means", [(8,), (0, 3), (1e-9, 1e9), (math.inf, 4), (math.nan, 0.5, 2)])
+@pytest.mark.parametrize("means", [(8,), (1e-9, 1e9), (math.inf, 4), (math.nan, 0.5, 2)])
 def test_every_finite_mean_lies_inside_the_axes_in_its_order(means):
     (chart,) = _claim_charts.of([verdict(curves=through(*means))])
     heights = [chart.y.place(mean) for mean in means if math.isfinite(mean)]
     assert heights == sorted(set(heights), reverse=True)
     assert all(_claim_charts.TOP < height < _claim_charts.BOTTOM for height in heights)
+
+
+def test_a_mean_of_0_stands_at_the_edge_of_a_logarithmic_axis():
+    (chart,) = _claim_charts.of([verdict(curves=through(3, 0))])
+    assert chart.y.log and chart.y.ticks[0] == "0"
+    assert chart.y.place(3) < chart.y.place(0) == _claim_charts.BOTTOM
 
 
 def test_a_stored_claim_has_its_curves_or_else_its_numbers_as_a_picture(tmp_path):

@@ -91,3 +91,8 @@ def test_a_formula_for_uniform_loss_is_not_drawn_over_a_lossy_link(words, name, 
         words(plots.load(name), name, repeats=2, **given, **more) for more in ({}, LOSSY)
     )
     assert "predict" in plain and "predict" not in lossy and "between hosts" in lossy
+
+
+def test_the_core_has_no_formula_where_its_claim_gives_no_verdict(words):
+    text = words(core_load, "core_load", nodes=[4, 8], rounds=4, replacement=False, fan_out=3)
+    assert "C11" in text and "C12" not in text and "predicted: 2b" not in text

@@ -10,8 +10,6 @@ import numpy as np
 import pandas as pd
 import pytest
 from matplotlib.figure import Figure
-from matplotlib.legend import Legend
-from matplotlib.text import Text
 
 from testbed import experiment
 from testbed.analysis.summaries.figures import Mean
@@ -25,6 +23,7 @@ from testbed.runner import simulation
 from testbed.simulator.oracles.reference import draw
 from tests import synthetic
 from tests.unit.testbed.analysis.claims import test_naks as naks
+from tests.unit.testbed.reports.plots import legibility
 
 SMALL: dict[str, tuple[str, ...]] = {
     "buffer_policies": ("protocol.buffered_push.packet_limit=10,3", "messages=25", "repeats=2"),
@@ -196,14 +195,7 @@ def drawn(
         patch.setattr(_style, "save", kept)
         runs, folder = simulated.get(request.param, tables), tmp_path_factory.mktemp("plots")
         files = plots.draw(runs, folder, [request.param]).values()
-    for figure in figures:
-        figure.draw_without_rendering()
     return dict(zip(files, figures, strict=True))
-
-
-@pytest.fixture
-def laid_out(drawn: dict[Path, Figure]) -> list[Figure]:
-    return [*drawn.values()]
 
 
 def test_plots_are_written_as_png_and_svg(drawn: dict[Path, Figure]) -> None:
@@ -214,30 +206,9 @@ def test_plots_are_written_as_png_and_svg(drawn: dict[Path, Figure]) -> None:
     assert ("third_approach" in names) == ("third_approach_core" in names)
 
 
-def test_no_text_leaves_the_page(laid_out: list[Figure]) -> None:
-    for figure in laid_out:
-        page = figure.bbox
-        ticks = {label for axes in figure.axes for label in axes.get_xticklabels()}
-        for artist in figure.findobj(Text):
-            # A tick may be out of limits.
-            if artist.get_visible() and artist.get_text() and artist not in ticks:
-                box = artist.get_window_extent()
-                assert page.x0 - 1 <= box.x0 and box.x1 <= page.x1 + 1, artist
-
-
-def test_no_label_of_an_axis_touches_the_title_or_the_footnote(laid_out: list[Figure]) -> None:
-    for figure in laid_out:
-        heads = (figure._suptitle, figure._supxlabel)
-        others = [text.get_window_extent() for text in heads if text]
-        for axes in figure.axes:
-            label = axes.yaxis.label.get_window_extent()
-            assert not any(label.overlaps(other) for other in others), axes.get_ylabel()
-
-
-def test_no_legend_covers_a_panel(laid_out: list[Figure]) -> None:
-    for figure in laid_out:
-        for legend in figure.findobj(Legend):
-            assert not any(legend.get_window_extent().overlaps(axes.bbox) for axes in figure.axes)
+def test_no_text_leaves_the_page_or_covers_text_or_data(drawn: dict[Path, Figure]) -> None:
+    with _style.style_context():
+        assert [fault for figure in drawn.values() for fault in legibility.faults(figure)] == []
 
 
 def test_where_many_protocols_are_alike_some_stay_without_a_name() -> None:

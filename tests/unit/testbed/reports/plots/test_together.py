@@ -263,3 +263,15 @@ def test_the_title_on_half_the_packets_has_the_measured_factor(runs: Runs) -> No
 def test_the_core_load_of_one_size_stands_against_the_setting_that_varies(runs: Runs) -> None:
     one = runs("core_load", "topology=hierarchy", "depth=1,2", "nodes=8", "rounds=4")
     assert "depth" in drawn("core_load", one).axes[0].get_xlabel()
+
+
+def test_a_run_that_was_stopped_has_not_died_out(runs: Runs) -> None:
+    one = runs("infect_and_die", "nodes=256", "timing=sync", "horizon_rounds=1", "repeats=3")
+    assert plots.load("early_death").draw([one]) is None
+
+
+def test_a_cell_whose_runs_are_void_keeps_its_place(runs: Runs) -> None:
+    one = runs("fan_out", *FAN_OUT)
+    void = dataclasses.replace(one, runs=one.runs.assign(voided=one.runs["fan_out"] == 3))
+    assert {*_numbers.of(drawn("fan_out", void))["fan_out"]} == {2, 3}
+    assert table("fan_out", void)["fan_out"].to_list() == [2]
