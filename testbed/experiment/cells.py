@@ -43,6 +43,8 @@ class Cell:
     """Whether a delivery needs its payload, see `agents.receipts`. If not, no claim can hold."""
     impairment_rule: int = _rule_version.LATEST
     """For the manifest: the version of the rule by which impairments of one link combine."""
+    left_out: tuple[str, ...] = ()
+    """The parts of a script's network that the experiment lacks."""
 
     def graph(self) -> Graph:
         """The network of this cell; equal cells share one object."""

@@ -183,9 +183,8 @@ def _warn_of_unused(cells: Sequence[Cell], topologies: Sequence[str]) -> None:
         if not any(_has_effect(name, cell, key) for cell in asking):
             warnings.warn(
                 f"warning: {key} = {asking[0].parameters[key]!r}: changes no link of "
-                f"{asking[0].topology}, so the results are without it; the links set these fields "
-                "in another way, or have no loss to shape; leave it out, or change single links "
-                'by links = "r1 delay_ms=20"',
+                f"{asking[0].topology}, so the results are without it; another setting "
+                "overrides it, or it has nothing to act on; leave it out, or name links in `links`",
                 Notice,
                 stacklevel=2,
             )
@@ -193,12 +192,13 @@ def _warn_of_unused(cells: Sequence[Cell], topologies: Sequence[str]) -> None:
 
 def _warn_of_repeated_field(key: str, value: str) -> None:
     """In other settings commas make a list of cells. Here they join the fields of one link."""
-    if repeated := re.search(r"\b((\w+) *=[^,;]*),[^;]*\b(\2 *=[^,;]*)", value):
-        first, name, last = repeated.groups()
-        head = value[: repeated.start()]
+    if repeated := re.search(r"\b(\w+) *=[^;]*, *\1 *=[^,;]*", value):
+        name, head, tail = repeated[1], value[: repeated.start()], value[repeated.end() :]
+        entries = re.split(rf", *(?={name} *=)", repeated[0])
+        cells = ",".join(f'"{head}{entry}{tail}"' for entry in entries)
         warnings.warn(
-            f"warning: {key} = {value!r}: sets {name} more than once, and only {last} counts; for "
-            f"""a cell of each, give a list: --set '{key}=["{head}{first}","{head}{last}"]'""",
+            f"warning: {key} = {value!r}: sets {name} more than once, and only {entries[-1]} "
+            f"counts; for a cell of each, give a list: --set '{key}=[{cells}]'",
             Notice,
             stacklevel=2,
         )
@@ -454,6 +454,7 @@ def _cell(
         warnings.warn(f"warning: protocol {plugin.name}: {remark}", Notice, stacklevel=2)
     if network:  # fails if there are too many hosts for the addresses
         built = build_graph(name, *sized, tuple(filled.items())) if own else cell.graph()
+        cell = replace(cell, left_out=built.left_out)
         for override in built.overrides:
             warnings.warn(f"{cell.topology}: {override}", Notice, stacklevel=1)
         sampling.check(

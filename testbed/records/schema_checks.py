@@ -66,6 +66,7 @@ _CELL = {
     "loss_ratio": NUMBER,
     "timing": TEXT,
     "impairment_rule?": WHOLE,
+    "left_out?": [TEXT],
     "run": {"kind": TEXT, "messages": WHOLE, "interval_s": NUMBER},
     "faults": [{"kind": TEXT, "at_s": OPTIONAL, "for_s": OPTIONAL}],
 }

@@ -173,7 +173,7 @@ def _judged(final: Path, tables: RunTables, engine: str) -> Outcome:
         tables=claims.tables(verdicts),
         engine=engine,
         notes=(
-            *network_line.of_cells(experiment["cells"], tables.manifest.get("engine", "")),
+            *network_line.of_runs([tables]),
             *unfit,
             *user_protocols.compared([tables]),
             *_printed(final),

@@ -50,9 +50,9 @@ def test_each_path_is_the_one_that_real_datagrams_take_in_the_shell(read, tmp_pa
         (
             "rule add to 10.0.2.1 ipproto udp table 7",
             [AROUND],
-            "rules by protocol, port or mark (r1",
+            "than those of the agents (r1)",
         ),
-        ("route add blackhole 10.0.2.1", [DIRECT], "gaps in its routes (h1 to h2:"),
+        ("route add blackhole 10.0.2.1", [DIRECT], "the lack of a route from h1 to h2"),
         (
             "route add 10.0.2.1 nexthop via 10.0.9.2 nexthop via 10.0.13.2",
             [DIRECT, AROUND],
@@ -66,6 +66,7 @@ def test_a_route_changes_only_its_own_direction(read, command, paths, notice):
     assert predicted(graph)["h2 h1"] == [["r2", "r1"], 1]
     assert graph.nodes == 2
     assert notice in notices
+    assert "; ".join(graph.left_out) == notices.partition("left out: ")[2].split("\n")[0]
 
 
 def test_a_router_with_one_link_is_no_member(read):

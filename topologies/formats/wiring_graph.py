@@ -60,7 +60,7 @@ def convert(wiring: Wiring, name: str, core: str = "", spanning_tree: bool = Tru
     gaps = (pair for pair, way in wiring.routes.items() if way is None and node.keys() >= {*pair})
     if cut := [(a, b) for a, b in gaps if graph.path_loss(node[a], node[b]) < 1]:
         pairs = listed(map(" to ".join, cut))
-        left_out.append(f"the gaps in its routes ({pairs}: the experiment fills them)")
+        left_out.append(f"the lack of a route from {pairs} (the experiment takes the fewest hops)")
     if renamed := [f"{old} is {new}" for old, new in layout.names.items() if old != new]:
         left_out.append(f"names that do not fit ({listed(renamed)})")
     try:

@@ -28,13 +28,14 @@ def apply(
     built: bool = False,
 ) -> _Network:
     """`network` has the topology's own impairments. If it was `built` before, `PERFECT` means
-    nothing special. Raises GraphError."""
+    nothing special, and no link is spared the added loss. Raises GraphError."""
     single: defaultdict[str | Link, list[Layer]] = defaultdict(list)
     hosts = {host.name for host in network.hosts} if links else set()
     for part in filter(None, map(str.strip, links.split(";"))):
         name, _, text = part.partition(" ")
         layers = single[name if name in hosts else _link_named(network, name)]
-        layers.append(Layer(f"entry {part!r} of `links`" if layers else "`links`", parse(text)))
+        place = f"the later entry {part!r}" if layers else "`links`"
+        layers.append(Layer(place, parse(text), spares=not built))
     combined: dict[tuple[object, ...], Combined] = {}
 
     def impair(direction: str, own: Impairment, *later: Layer) -> Impairment:
@@ -59,7 +60,7 @@ def apply(
     of_classes = _host_classes.layers(classes, network.nodes)
     new_hosts = tuple(map(of_host, network.hosts, of_classes))
     new_links = tuple(map(of_link, network.links))
-    overrides = (str(override) for each in combined.values() for override in each.overrides)
+    overrides = (override for each in combined.values() for override in each.overrides)
     return replace(
         network, hosts=new_hosts, links=new_links, overrides=(*dict.fromkeys(overrides),)
     )

@@ -2,7 +2,8 @@
 
 Each place is a layer: the settings for all links, the topology or its file, a class of hosts,
 `links`, weather. For each field the last layer wins, and the override is recorded for the user.
-The experiment's `loss_ratio` is no layer. It acts in addition to whatever the link loses.
+The experiment's `loss_ratio` is no layer. It acts in addition to whatever the link loses, unless a
+layer spares the link.
 """
 
 from __future__ import annotations
@@ -26,20 +27,18 @@ class Layer(NamedTuple):
     values: Mapping[str, Any]
     general: bool = False
     """Whether it is for all links of a kind. Its bursts skip links that lose nothing."""
-
-
-class Override(NamedTuple):
-    field: str
-    winner: str
-    loser: str
-
-    def __str__(self) -> str:
-        return f"where both set {self.field}, {self.winner} overrides {self.loser}"
+    spares: bool = False
+    """Whether its `loss_ratio=0` also keeps the experiment's loss away."""
+    refines: str = ""
+    """A place that still acts in the other direction, so that overriding it needs no line."""
+    remark: str = ""
+    """Ends the lines in which this layer wins."""
 
 
 class Combined(NamedTuple):
     impairment: Impairment
-    overrides: list[Override]
+    overrides: list[str]
+    """A line for each setting that does not act on this link."""
 
 
 def combine(layers: Iterable[Layer], added_loss: float = 0.0) -> Combined:
@@ -51,18 +50,21 @@ def combine(layers: Iterable[Layer], added_loss: float = 0.0) -> Combined:
     setters: dict[str, Layer] = {}
     for layer in layers:
         for name, value in layer.values.items():
-            loser = setters[name].place if values[name] not in (value, _DEFAULTS[name]) else None
-            # With `access_up`, `access` still acts in the other direction.
-            if loser and loser != layer.place.replace("_up`", "`"):
-                overrides.append(Override(name, layer.place, loser))
+            if (
+                values[name] not in (value, _DEFAULTS[name])
+                and setters[name].place != layer.refines
+            ):
+                overrides.append(_override(name, layer, setters[name].place))
             values[name], setters[name] = value, layer
     own_loss, setter = values["loss_ratio"], setters.get("loss_ratio")
     if added_loss and setter and not own_loss:
-        if setter.values is _DEFAULTS:
-            overrides.append(Override("loss_ratio", setter.place, _EXPERIMENT))
+        if setter.spares:
+            overrides.append(_override("loss_ratio", setter, _EXPERIMENT))
             added_loss = 0.0
         else:
-            overrides.append(Override("loss_ratio", _EXPERIMENT, f"the 0 of {setter.place}"))
+            overrides.append(f"the experiment's loss_ratio also acts where {setter.place} sets 0")
+    elif added_loss and setter and values["burst_packets"] and setters["burst_packets"] != setter:
+        overrides.append(f"where {setter.place} sets a loss, the experiment's loss has no bursts")
     general = {name: setters[name] for name in BURSTS if name in setters and setters[name].general}
     dead = own_loss and 1 in (own_loss, added_loss)
     if dead or not (own_loss or added_loss):
@@ -72,10 +74,16 @@ def combine(layers: Iterable[Layer], added_loss: float = 0.0) -> Combined:
     except GraphError:
         if setter is None or setter.general:
             raise
-    # The bursts of all links may not fit the loss of this link.
-    overrides += [Override(name, setter.place, layer.place) for name, layer in general.items()]
+    overrides += [
+        f"{name} of {layer.place} is left out where it does not fit the loss of {setter.place}"
+        for name, layer in general.items()
+    ]
     values |= {name: _DEFAULTS[name] for name in general}
     return Combined(_with_loss(values, added_loss), overrides)
+
+
+def _override(field: str, winner: Layer, loser: str) -> str:
+    return f"where both set {field}, {winner.place} overrides {loser}{winner.remark}"
 
 
 def _with_loss(values: Mapping[str, Any], added_loss: float) -> Impairment:
@@ -109,8 +117,11 @@ def layer_of(place: str, impairment: Impairment, added_loss: float = 0.0) -> Lay
 def own_layer(impairment: Impairment) -> Layer:
     """What a topology gives a link. The constant `PERFECT` sets all fields, and keeps the added
     loss away too."""
-    place = "the topology"
-    return Layer(place, _DEFAULTS) if impairment is PERFECT else layer_of(place, impairment)
+    if impairment is PERFECT:
+        return Layer("the topology", _DEFAULTS, spares=True)
+    return layer_of("the topology", impairment)._replace(
+        remark="; a 0 in the topology sets nothing"
+    )
 
 
 class General(NamedTuple):
@@ -132,27 +143,27 @@ def general_settings(
     core_up: str = "",
 ) -> dict[str, General]:
     """The parameters that all topologies have, by the keys of `OfLinks`. Raises GraphError."""
-    if loss == "per_link" and link_loss_ratio:
-        raise GraphError(
-            f"link_loss_ratio = {link_loss_ratio}: with loss = 'per_link', loss_ratio "
-            "already sets the loss of every link; leave one of the two out"
-        )
-
-    def layers(**settings: dict[str, Any]) -> tuple[Layer, ...]:
-        return tuple(Layer(f"`{name}`", values, True) for name, values in settings.items())
-
-    of_hosts = layers(access_delay_ms={"delay_ms": access_delay_ms}, access=parse(access))
-    of_routers = layers(
-        core_delay_ms={"delay_ms": core_delay_ms},
-        link_loss_ratio={"loss_ratio": link_loss_ratio} if link_loss_ratio else {},
-        core=parse(core),
+    of_hosts = (
+        Layer("`access_delay_ms`", {"delay_ms": access_delay_ms}, general=True),
+        Layer("`access`", parse(access), general=True),
     )
+    link_loss = {"loss_ratio": link_loss_ratio} if link_loss_ratio else {}
+    of_routers = (
+        Layer("`core_delay_ms`", {"delay_ms": core_delay_ms}, general=True),
+        Layer("`link_loss_ratio`", link_loss, general=True),
+        Layer("`core`", parse(core), general=True, spares=True),
+    )
+
+    def upwards(layers: tuple[Layer, ...], place: str, text: str) -> tuple[Layer, ...]:
+        own = Layer(place, parse(text), general=True, spares=True, refines=layers[-1].place)
+        return (*layers, own)
+
     per_link = loss_ratio if loss == "per_link" else 0.0
     settings = {
         "receive": General(of_hosts, loss_ratio),
-        "send": General(of_hosts + layers(access_up=parse(access_up)), per_link),
+        "send": General(upwards(of_hosts, "`access_up`", access_up), per_link),
         "across": General(of_routers, per_link),
-        "across_up": General(of_routers + layers(core_up=parse(core_up)), per_link),
+        "across_up": General(upwards(of_routers, "`core_up`", core_up), per_link),
     }
     if (version := _rule_version.current()) >= 3:
         return settings

@@ -46,6 +46,8 @@ class Tree:
     """The paths of a script's own routes. All other pairs of nodes take shortest paths."""
     overrides: tuple[str, ...] = field(default=(), compare=False, repr=False)
     """A sentence for each impairment that has replaced another one on some link."""
+    left_out: tuple[str, ...] = field(default=(), compare=False, repr=False)
+    """The parts of a script's network that it lacks."""
 
     @property
     def nodes(self) -> int:

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import json
 import math
 from collections import defaultdict
 from collections.abc import Iterable, Mapping, Sequence
@@ -11,27 +10,49 @@ from typing import Any
 from numpy import format_float_positional
 
 from testbed.analysis.queries import networks
-from testbed.analysis.queries._path_ranges import DELAY_MS, LOSS_RATIO, RATE_MBIT, over_paths
+from testbed.analysis.queries._path_ranges import (
+    DELAY_MS,
+    LOSS_RATIO,
+    RATE_MBIT,
+    Quantity,
+    over_paths,
+)
 from testbed.analysis.queries.cell_conditions import _WITHOUT_NETWORK
 from testbed.experiment.cells import build_graph
-from topologies.graph import Graph
+from testbed.records.tables import RunTables
+from topologies.graph import Graph, GraphError
 from topologies.parts import _rule_version
 
 
+def of_runs(tables: Sequence[RunTables]) -> list[str]:
+    """The lines for stored runs of one experiment; none if their topology is not known here."""
+    manifests = [each.manifest for each in tables]
+    cells = (cell for each in manifests for cell in each["experiment"]["cells"])
+    try:
+        return of_cells(cells, manifests[0].get("engine", "")) if manifests else []
+    except GraphError:
+        return []
+
+
 def of_cells(cells: Iterable[Mapping[str, Any]], engine: str = "") -> list[str]:
-    """A line for each topology of a manifest's cells, with ranges over all its cells."""
+    """A line for each topology of a manifest's cells, with ranges over all its cells. A second
+    line names what a script's network has lost."""
     if engine in _WITHOUT_NETWORK:
         return ["network: none, because a model of rounds has no routers, delays or rates"]
-    distinct: defaultdict[str, dict[str, Mapping[str, Any]]] = defaultdict(dict)
-    faults = ""
+    by_topology = defaultdict(list)
     for cell in cells:
-        key = json.dumps([cell["nodes"], cell["loss_ratio"], cell["parameters"]])
-        distinct[cell["topology"]][key] = cell
-        faults = ", without its faults" if cell.get("faults") else faults
-    return [
-        f"network {name}{faults}: {_describe([*map(_graph, own.values())])}"
-        for name, own in distinct.items()
-    ]
+        by_topology[cell["topology"]].append(cell)
+    lines = []
+    for name, own in by_topology.items():
+        distinct = {
+            (cell.get("network"), cell["nodes"], cell["loss_ratio"], repr(cell["parameters"])): cell
+            for cell in own
+        }
+        faults = ", without its faults" if any(cell.get("faults") for cell in own) else ""
+        lines.append(f"network {name}{faults}: {_describe(map(_graph, distinct.values()))}")
+        if left_out := dict.fromkeys(part for cell in own for part in cell.get("left_out", ())):
+            lines.append(f"left out of {name}: {'; '.join(left_out)}")
+    return lines
 
 
 def _graph(cell: Mapping[str, Any]) -> Graph:
@@ -43,26 +64,30 @@ def _graph(cell: Mapping[str, Any]) -> Graph:
     return build_graph(cell["topology"], cell["nodes"], cell["loss_ratio"], parameters)
 
 
-def _describe(graphs: Sequence[Graph]) -> str:
-    switches = [sum(router.switch for router in graph.routers) for graph in graphs]
-    routers = [sum(not router.switch for router in graph.routers) for graph in graphs]
-    parts = (
-        _count([graph.nodes for graph in graphs], "host", "hosts"),
-        _count(routers, "router", "routers"),
-        _count(switches, "switch", "switches"),
-        _count([graph.nodes + len(graph.links) for graph in graphs], "link", "links"),
-    )
-    delays, losses, rates = (
-        [end for graph in graphs for end in over_paths(graph, quantity)]
-        for quantity in (DELAY_MS, LOSS_RATIO, RATE_MBIT)
-    )
+def _describe(graphs: Iterable[Graph]) -> str:
+    counts, ends = defaultdict(list), defaultdict[Quantity, list[float]](list)
+    corrupts = radio = False
+    for graph in graphs:
+        switches = sum(router.switch for router in graph.routers)
+        counts["host", "hosts"].append(graph.nodes)
+        counts["subnet", "subnets"].append(len(graph.subnets))
+        counts["router", "routers"].append(len(graph.routers) - switches)
+        counts["switch", "switches"].append(switches)
+        counts["link", "links"].append(graph.nodes + len(graph.links))
+        for quantity in (DELAY_MS, LOSS_RATIO, RATE_MBIT):
+            ends[quantity] += over_paths(graph, quantity)
+        corrupts |= any(link.corrupt_ratio for link in graph.impairments())
+        radio |= bool(graph.near)
+    parts = [_count(numbers, *nouns) for nouns, numbers in counts.items()]
+    parts += ["which stand for a radio field"] * radio
+    delays, losses, rates = ends.values()
     rate = f"{_range(rates)} Mbit/s"
     if max(rates) == math.inf:
         rate = (
             f"{_number(min(rates))} Mbit/s to unlimited" if min(rates) < math.inf else "unlimited"
         )
     loss = _range([100 * each for each in losses])
-    paths = f"delay {_range(delays)} ms, loss {loss}%, rate {rate}"
+    paths = f"delay {_range(delays)} ms, loss {loss}%{' and corruption' * corrupts}, rate {rate}"
     return f"{', '.join(filter(None, parts))}; one way between hosts: {paths}"
 
 

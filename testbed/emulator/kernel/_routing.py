@@ -114,8 +114,12 @@ def has_multipath(channel: NetlinkSocket) -> bool:
 
 
 def has_rules_by_service(channel: NetlinkSocket) -> bool:
-    """Whether a rule selects packets by their protocol, port or mark."""
-    return bool({_BY_MARK, _BY_PROTOCOL, *_BY_PORTS} & _attributes_in_use(channel, _GETRULE))
+    """Whether a rule selects packets by their protocol or port."""
+    return bool({_BY_PROTOCOL, *_BY_PORTS} & _attributes_in_use(channel, _GETRULE))
+
+
+def has_rules_by_mark(channel: NetlinkSocket) -> bool:
+    return _BY_MARK in _attributes_in_use(channel, _GETRULE)
 
 
 def _attributes_in_use(channel: NetlinkSocket, kind: int) -> set[int]:

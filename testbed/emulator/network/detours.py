@@ -3,7 +3,8 @@
 Wherever the next hop towards a host may change, the router gets a route for that host alone, before
 the run. A change then only replaces routes, which the kernel does in one step each. The routers
 that are nearest to a host on the new paths change first, so no packet goes round in a loop.
-A static path keeps its rules unless it has a link that is avoided.
+A static path keeps its rules unless it has a link that is avoided. Rules change router by router,
+so at that moment a packet of such a path may take further hops.
 """
 
 from __future__ import annotations

@@ -144,8 +144,10 @@ class _Reader:
                     node.name
                 )
             if _routing.has_rules_by_service(channel):
-                remark = "routing rules by protocol, port or mark ({}: all packets go like gossip)"
+                remark = "routes for other protocols and ports than those of the agents ({})"
                 self._left[remark].append(node.name)
+            if _routing.has_rules_by_mark(channel):
+                self._left["routing rules by mark ({}: no packet has a mark)"].append(node.name)
             if _is_on("ip_forward"):
                 self._forwarding.add(node)
                 everywhere = _is_on("conf/all/proxy_arp")

@@ -90,6 +90,8 @@ class Reading(NamedTuple):
     network: Wiring | Graph
     moment: str
     """When it was read, such as "at its command line"."""
+    skipped: tuple[str, ...] = ()
+    """The script's actions that are left out. They may differ from one reading to the next."""
 
 
 def read(request: Request, make: Callable[[], Any] | None = None) -> Reading:
@@ -411,8 +413,7 @@ class _Run:
             "{}": self._failed,
         }
         _left_out.extend(words.format(listed(names)) for words, names in remarks.items() if names)
-        left_out = [*dict.fromkeys((*_left_out, *wiring.left_out))]
-        self._end(Reading(replace(wiring, left_out=left_out), moment))
+        self._end(Reading(wiring, moment, (*dict.fromkeys(_left_out),)))
 
     def _describe(self, error: BaseException) -> str:
         line = _script_files.describe(error, self._path)

@@ -85,7 +85,7 @@ class ScriptTopology:
             raise GraphError(f"{self.path.stem}: is made already; leave arguments and which out")
         if not self.stored and request not in self._readings:
             self._readings[request] = reading.read(request)
-        found, moment = (self.stored, "") if self.stored else self._readings[request]
+        found, moment, skipped = (self.stored, "", ()) if self.stored else self._readings[request]
         if isinstance(found, Graph):
             return found
         name = self.path.stem if self.stored else self.path.name
@@ -96,9 +96,9 @@ class ScriptTopology:
         except GraphError as error:
             raise GraphError(f"{name}: {error}") from None
         warnings.warn(f"{name}: {summary}{moment and f'; read {moment}'}", Notice, stacklevel=1)
-        if left_out:
-            warnings.warn(f"{name}: left out: {'; '.join(left_out)}", Notice, stacklevel=1)
-        return graph
+        if remarks := "; ".join((*skipped, *left_out)):
+            warnings.warn(f"{name}: left out: {remarks}", Notice, stacklevel=1)
+        return replace(graph, left_out=tuple(left_out))
 
 
 def examine(path: Path) -> ScriptTopology | None:
@@ -150,8 +150,10 @@ def _examine(path: Path) -> ScriptTopology | None:
 def source_of(make: Callable[[], Any], name: str) -> str:
     """Builds the network of a Topo, and returns it as the text of a topology file. So other
     processes and machines need none of the Topo's classes. Raises GraphError."""
+    wiring, _, skipped = reading.read(reading.Request(Path(name), _WAIT_S), make)
+    wiring = replace(wiring, left_out=(*skipped, *wiring.left_out))
     return (
         f'"""The network that the Topo {name} has built."""\n\n'
         "from topologies.formats.wiring import End, Impairment, Wire, Wiring\n\n"
-        f"wiring = {reading.read(reading.Request(Path(name), _WAIT_S), make).network!r}\n"
+        f"wiring = {wiring!r}\n"
     )

@@ -282,6 +282,14 @@ def check(
     for place, fault in enumerate(faults):
         if fault.reroute_s is not None and place in happening:
             _check_detour(fault, graph, in_time=place in rerouted or fault.by_chance)
+        between_routers = fault.record.of_links and (fault.link or fault.router)
+        if between_routers and graph.static_paths and not graph.has_cycles:
+            warnings.warn(
+                f"warning: fault {fault}: hosts that are still linked count as reachable, even if "
+                f"the routes of {graph.name} lead over the broken link",
+                Notice,
+                stacklevel=2,
+            )
         if fault.within is not None and not any(map(_is_drawn, fault.sets or [fault.nodes])):
             warnings.warn(
                 f"warning: fault {fault}: within has no effect on nodes that are named; leave it "
@@ -304,7 +312,10 @@ def check(
 def _check_detour(fault: Fault, graph: Graph, *, in_time: bool) -> None:
     """Warns if `reroute_s` changes no route."""
     assert fault.link is not None
-    if len(set(graph.islands(frozenset([graph.link_named(fault.link)])))) > 1:
+    if (
+        not graph.has_cycles
+        or len(set(graph.islands(frozenset([graph.link_named(fault.link)])))) > 1
+    ):
         why = "no path leads around this link; leave it out"
     elif not in_time:
         why = "the link is up again or the run is over by then; choose a shorter time"

@@ -28,7 +28,7 @@ from typing import Any, TypeVar
 from testbed.errors import Notice, UsageError, suggest_names
 from testbed.experiment.files import spreadsheet, text, toml
 from topologies.graph import Graph, router_port
-from topologies.parts._precedence import Layer, Override, combine, layer_of
+from topologies.parts._precedence import Layer, combine, layer_of
 from topologies.parts.errors import GraphError
 from topologies.parts.impairments import FIELDS, Impairment, field_value
 
@@ -202,7 +202,7 @@ class Weather:
     def __init__(self, graph: Graph, rows: Sequence[Row]) -> None:
         self._rows = rows
         self.overridden: set[str] = set()
-        """The fields in which rows have replaced values of the links."""
+        """A line for each value of the links that rows have replaced."""
         links: dict[str, list[str]] = {}
         for row in {row.link: row for row in reversed(rows)}.values():  # the first row of each link
             try:
@@ -218,7 +218,9 @@ class Weather:
             added_loss = rows[0].added_loss[">" in name] * bool(at_first[name].loss_ratio)
             key = at_first[name], added_loss, tuple(mine)
             if key not in alike:
-                alike[key] = _Alike([], at_first[name], added_loss, layer_of("the link", *key[:2]))
+                alike[key] = _Alike(
+                    [], at_first[name], added_loss, layer_of("the link's own value", *key[:2])
+                )
                 for link in mine:
                     self._of_link[link].append(alike[key])
             alike[key].names.append(name)
@@ -253,11 +255,13 @@ class Weather:
         for each in self._of_link[row.link]:
             each.values.update(row.fields)
             try:
-                now, overrides = combine([each.own, Layer("weather", each.values)], each.added_loss)
+                now, overrides = combine(
+                    [each.own, Layer("the fault weather", each.values)], each.added_loss
+                )
             except GraphError as error:
                 raise UsageError(f"{row}: {error}") from error
             each.now = now
-            self.overridden.update(name for name, winner, _ in overrides if winner == "weather")
+            self.overridden.update(overrides)
             changed.append((each.names, now))
         return changed
 
@@ -276,8 +280,7 @@ def check(graph: Graph, traces: Mapping[int, Sequence[Row]]) -> None:
             changed = needs(graph, [rows])
         except UsageError as error:
             raise UsageError(f"[[faults]] number {number}, {error}") from error
-        for name in sorted(_courses(graph, tuple(rows))[1]):
-            override = Override(name, "the fault weather", "the link's own value")
+        for override in sorted(_courses(graph, tuple(rows))[1]):
             warnings.warn(f"{graph.name}: {override}", Notice, stacklevel=1)
         for name in changed:
             other = owners.setdefault(name, number)

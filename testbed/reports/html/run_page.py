@@ -32,7 +32,7 @@ def write(run_dir: Path, file: Path | None = None) -> Path:
 def text(run_dir: Path) -> str:
     """The page of a run directory or a sweep. Raises `RunError` for one that cannot be read."""
     from testbed.analysis import claims
-    from testbed.analysis.summaries import wording
+    from testbed.analysis.summaries import network_line, wording
     from testbed.reports import plots, redraw
     from testbed.reports.html import _claim_charts, charts, content, network_layout, rendering
 
@@ -58,6 +58,7 @@ def text(run_dir: Path) -> str:
     return rendering.render(
         "report.html",
         run=said,
+        networks=network_line.of_runs(tables) if len(said.experiments) == 1 else [],
         pictures=pictures,
         titles=titles,
         number=wording.number,

@@ -94,11 +94,6 @@ def test_loss_end_to_end_is_at_the_receiver_and_per_link_on_all_links() -> None:
     assert graph.loss_classes()["s1", "s2"] == pytest.approx(1 - 0.9**4)
 
 
-def test_loss_per_link_leaves_no_room_for_another_loss_of_links() -> None:
-    with pytest.raises(GraphError, match="leave one of the two out"):
-        two_subnets.build(loss="per_link", loss_ratio=0.1, link_loss_ratio=0.1)
-
-
 def test_the_way_up_may_differ_from_the_way_down() -> None:
     links = of_links(
         access_delay_ms=5, access="rate_mbit=10", access_up="rate_mbit=1", core_up="delay_ms=3"

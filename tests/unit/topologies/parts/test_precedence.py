@@ -73,7 +73,7 @@ def test_of_two_places_the_later_one_wins_and_a_line_says_so(load, field):
 def test_the_loss_of_the_experiment_acts_in_addition_to_every_other(load):
     for port, places in places_of("loss_ratio"):
         settings = "loss_ratio=0.5", f"loss={'end_to_end' if port == 'h1' else 'per_link'}"
-        for place in {*places} - {"link_loss_ratio"}:  # which is refused with per_link
+        for place in places:
             now, notices = load(port, "loss_ratio", {place: 0.02}, *settings)
             assert (now[port].loss_ratio, notices) == (pytest.approx(0.51), ""), place
 
@@ -82,7 +82,9 @@ def test_the_loss_of_the_experiment_acts_in_addition_to_every_other(load):
     ("values", "loss", "notice"),
     [
         ({"access": "0.1,loss_ratio=0.5"}, 0.75, "only loss_ratio=0.5 counts"),
-        ({"links": 0}, 0.5, "the experiment overrides the 0 of links"),
+        ({"links": 0}, 0, "links overrides the experiment"),
+        ({"host_classes": 0}, 0.5, "also acts where host_classes sets 0"),
+        ({"access": "0,burst_packets=4", "links": 0.5}, 0.75, "loss has no bursts"),
         ({"the topology": PERFECT}, 0, "the topology overrides the experiment"),
         ({"access": "0.2,burst_packets=4", "weather": 0}, 0.5, "weather overrides"),
         ({"access": "0.2,burst_packets=4", "links": 1}, 1, "links overrides access"),

@@ -53,6 +53,7 @@ def test_a_result_has_one_line_for_all_its_cells(tmp_path, monkeypatch):
     links = {"access_delay_ms": 1, "core": "delay_ms=10,rate_mbit=5", "loss_ratio": [0, 0.5]}
     result = testbed.simulate("latency", protocols=["push"], nodes=[4, 8], repeats=2, **links)
     assert result.notes[0] == (
-        "network two_subnets: 4 to 8 hosts, 3 routers, 6 to 10 links; one way between hosts: "
-        "delay 2 to 22 ms, loss 0 to 50%, rate 5 Mbit/s to unlimited"
+        "network two_subnets: 4 to 8 hosts, 2 subnets, 3 routers, 6 to 10 links; one way between "
+        "hosts: delay 2 to 22 ms, loss 0 to 50%, rate 5 Mbit/s to unlimited"
     )
+    assert result.notes[0] in result.report().read_text()
