@@ -46,17 +46,19 @@ class Horizon:
         before, self._done_at_half = self._done_at_half, done
         if before is None:
             return True
-        if done <= before and not self._only_delayed(faults):
+        if done <= before and not self._only_delayed(done, faults):
             return False
         self._rounds = min(2 * self._rounds, self._most_rounds)
         return True
 
-    def _only_delayed(self, faults: State | None) -> bool:
+    def _only_delayed(self, done: int, faults: State | None) -> bool:
         cell = self._cell
         if not gossips_forever(cell.protocol, cell.options):
             return False
         if faults and cell.run.kind == "stream" and (faults.cuts or faults.down or faults.severed):
             return False  # a stream waits for nodes that are cut off
+        if faults and 0 < done <= len(faults.dead):
+            return False  # all nodes that had the multicast may be dead
         losses = cell.losses()
         return bool(losses) and max(losses) < 1
 

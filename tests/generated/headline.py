@@ -394,7 +394,7 @@ class Headline:
         cells = [cell for cell in self.about if cell.nodes == number(nodes)]
         require(cells, "the answer is about other sizes")
         left = {"dead", "cut_off"}
-        for part in re.split(", | and ", parts):
+        for part in re.split(", | and ", parts.removesuffix(" from some source")):
             found = re.fullmatch(rf"({RANGE}) (?:was|were) (missed|cut off|{tables.DEAD})", part)
             if not found:
                 raise Untrue(f"{part!r} is not understood")
@@ -480,6 +480,16 @@ class Headline:
     def _partly_sent(self, *runs: str) -> None:
         self._count(lambda r: 0 < len(r.sent) < r.cell.sources * r.cell.run["messages"], *runs)
 
+    def _faults(self, kinds: str) -> None:
+        stated = {fault["kind"] for cell in self.about for fault in cell.faults}
+        require(set(kinds.split(" and ")) == stated, f"it has {stated}")
+
+    def _no_survivor(self, *runs: str) -> None:
+        self._count(lambda run: len(run.hosts["dead"]) == run.cell.nodes, *runs)
+
+    def _failed_source(self, *runs: str) -> None:
+        self._count(lambda run: any(origin not in run.correct for origin, _ in run.sent), *runs)
+
     def _silent(self, *runs: str) -> None:
         self._count(lambda run: not run.cell.is_measured(0), *runs)
 
@@ -508,7 +518,7 @@ class Headline:
         rf"(.+) ran with ({RANGE}) hosts; the table has the results": _what_ran,
         "no multicast was sent": _none_sent,
         rf"of the ({NUMBER}) hosts, (.+)": _hosts_left,
-        rf"spreading took more than ({NUMBER}) rounds? in {RUNS}; "
+        rf"spreading failed or took more than ({NUMBER}) rounds? in {RUNS}; "
         "horizon_rounds stopped (?:them|it)": _stopped,
         rf"deliveries were missing ({NUMBER}) rounds? after the stream in {RUNS}; "
         "horizon_rounds stopped (?:them|it)": _stopped,
@@ -516,11 +526,14 @@ class Headline:
         rf"the two times(?: of {NAME})? are not clearly different": _unclear,
         rf"faults removed hosts only in runs of ({NAME})({SETTINGS})": _only_hit,
         "no host that was up and connected was missed": _none_missed,
-        rf"paths lost up to ({NUMBER})% of their packets": _path_loss,
+        rf"paths lost up to ({NUMBER})% of their packets(?:, besides other losses)?": _path_loss,
         "a link was down": _link_down,
         "with the timing (immediate|restart), .+": _timing,
         rf"no host sent a message in {RUNS}": _mute,
         rf"only a part of the stream was sent in {RUNS}": _partly_sent,
+        "the experiment has the faults? (.+)": _faults,
+        rf"no host was up at the end of {RUNS}": _no_survivor,
+        rf"a source failed in {RUNS}": _failed_source,
         "some runs between these two fell short": _between,
         rf"a fault was not over at the end of {RUNS}": _within_fault,
         rf"failure reports could still come at the end of {RUNS}; "

@@ -290,8 +290,13 @@ class Run:
         if len({each.host for each in self.updates}) != 1:
             return None
         last = max(self.updates, key=lambda each: each.time_ns)
-        right = self.states(last.time_ns / 1e9).get(last.host)
-        return None if right is None else mean(state != right for state in self.final_states)
+        own = [n for n in self.notes["state"] if n.host == last.host and n.time_ns <= last.time_ns]
+        if not own or last.time_ns - own[-1].time_ns >= 50e6:
+            return None  # the source has not applied its update
+        noted = len(self.states(last.time_ns / 1e9))
+        if len({note.value for note in own}) == 1 and noted == len(self.states()) > 1:
+            return None  # it is still in its first state
+        return mean(state != own[-1].value for state in self.final_states)
 
     @property
     def seconds_to_agreement(self) -> float | None:
@@ -300,7 +305,8 @@ class Run:
             return None
         if len(set(self.final_states)) > 1:
             return math.inf
-        return float(max(0, max(changes) - max(each.time_ns for each in self.updates))) / 1e9
+        seconds = float(max(0, max(changes) - max(each.time_ns for each in self.updates))) / 1e9
+        return seconds if seconds or len({n.value for n in self.notes["state"]}) > 1 else None
 
     @property
     def misled(self) -> float | None:

@@ -46,9 +46,10 @@ class Away(NamedTuple):
     """The nodes that cannot reach it; None for all others."""
 
 
-def away(tables: RunTables) -> list[Away]:
+def away(tables: RunTables, *, overlapping: bool = False) -> list[Away]:
     """Returns every absence of a node, according to the steps that were played.
 
+    A fault that hits a node which is away anyway counts only with `overlapping`.
     The tables may lack some runs of a timeline.
     """
     sizes = dict(zip(tables.runs["run"], tables.runs["nodes"], strict=True))
@@ -57,28 +58,32 @@ def away(tables: RunTables) -> list[Away]:
         for timeline in tables.manifest.get("timelines", ())
         for run in timeline["runs"]
         if run in sizes
-        for absence in _away_in(tables, run, timeline, sizes[run])
+        for absence in _away_in(tables, run, timeline, sizes[run], overlapping)
     ]
 
 
 def _away_in(
-    tables: RunTables, run: int, timeline: Mapping[str, Any], nodes: int
+    tables: RunTables, run: int, timeline: Mapping[str, Any], nodes: int, overlapping: bool
 ) -> Iterator[Away]:
     steps = [(float(step["at_ns"]), step) for step in timeline.get("played") or ()]
     if not steps:  # in virtual time, the planned steps took place until the run ended
         end_ns = 1e9 * _length_s(tables, run) + 1
         planned = ((1e9 * _played_faults.time_s(tables, run, s), s) for s in timeline["steps"])
         steps = sorted((pair for pair in planned if pair[0] <= end_ns), key=lambda pair: pair[0])
-    absent: dict[int, Away] = {}
+    absent: dict[int, dict[Any, Away]] = {}
+    removing = {step.get("fault") for _, step in steps if step["do"] in LEAVES}
     for at_ns, step in steps:
         if step["do"] not in (*LEAVES, *LEAVES.values()):
             continue
         for node, apart in _hit(step, timeline.get("sides", {}), nodes):
-            if step["do"] in LEAVES:
-                absent.setdefault(node, Away(run, node, step["do"], at_ns, math.inf, apart))
-            elif node in absent and step["do"] == LEAVES[absent[node].how]:
-                yield absent.pop(node)._replace(until_ns=at_ns)
-    yield from absent.values()
+            by_fault, fault = absent.setdefault(node, {}), step.get("fault")
+            if step["do"] in LEAVES and (overlapping or not by_fault):
+                by_fault.setdefault(fault, Away(run, node, step["do"], at_ns, math.inf, apart))
+            for cause, absence in [*by_fault.items()]:
+                # A fault such as `heal` ends the absences of all faults.
+                if step["do"] == LEAVES[absence.how] and (cause == fault or fault not in removing):
+                    yield by_fault.pop(cause)._replace(until_ns=at_ns)
+    yield from (absence for by_fault in absent.values() for absence in by_fault.values())
 
 
 def _hit(
@@ -279,7 +284,7 @@ def false_convictions(tables: RunTables) -> pd.Series[float]:
         return reporting.where(reporting).astype(float)
     said = opinions(tables, FAILED)
     right = pd.Series(False, index=said.index)
-    for each in away(tables) if len(said) else ():
+    for each in away(tables, overlapping=True) if len(said) else ():
         if each.how == "leave":
             continue
         mine = said["other"] == each.node
@@ -301,7 +306,7 @@ def reachable(tables: RunTables) -> pd.DataFrame:
     pairs = of_correct(tables, sent.drop(columns="nodes").explode("host").astype("int64"))
     pairs = pairs[pairs["host"] != pairs["origin"]]
     missed = pd.Series(False, index=pairs.index)
-    for each in away(tables) if len(pairs) else ():
+    for each in away(tables, overlapping=True) if len(pairs) else ():
         mine = (pairs["run"] == each.run) & (pairs["host"] == each.node)
         if each.apart is not None:
             mine &= pairs["origin"].isin(each.apart)

@@ -18,6 +18,9 @@ from testbed.records.tables import RunTables, cached_frame
 
 Times = NDArray[np.float64]
 
+_AT_ONCE_NS = 50e6
+"""On a busy host, the note and the delivery of one update may be so far apart."""
+
 
 @cached_frame
 def states(tables: RunTables) -> pd.DataFrame:
@@ -35,15 +38,22 @@ def latest(tables: RunTables) -> pd.DataFrame:
 def intended(tables: RunTables) -> pd.Series[float]:
     """For each run, the state that all nodes should have in the end.
 
-    That is the state of the source after its last update. NaN unless exactly one node wrote.
+    That is the state of the source after its last update. NaN unless exactly one node wrote, and
+    applied that update at once. With a total order, it waits for the other nodes first.
     """
     own = tables.deliveries[tables.deliveries["host"] == tables.deliveries["origin"]]
     writers = own.groupby("run")["host"].nunique()
     last = own.groupby(["run", "host"])["time_ns"].max().rename("until_ns").reset_index()
     mine = states(tables).merge(last[last["run"].map(writers) == 1], on=["run", "host"])
     mine = mine[mine["time_ns"] <= mine["until_ns"]]
-    found = mine.drop_duplicates("run", keep="last").set_index("run")["state"]
-    return found.reindex(tables.runs["run"]).astype(float)
+    final = mine.drop_duplicates("run", keep="last").set_index("run")
+    first_notes = states(tables).drop_duplicates(["run", "host"]).groupby("run")["time_ns"]
+    # If several nodes note a state before any update, the source's first note is such a one.
+    begun_ns = first_notes.max().where(first_notes.size() > 1).reindex(final.index)
+    unchanged = mine.groupby("run")["state"].nunique().reindex(final.index) == 1
+    initial = unchanged & (begun_ns <= final["until_ns"])
+    applied = ~initial & (final["until_ns"] - final["time_ns"] < _AT_ONCE_NS)
+    return final["state"].where(applied).reindex(tables.runs["run"]).astype(float)
 
 
 def differing(tables: RunTables) -> pd.Series[float]:
@@ -63,14 +73,15 @@ def outdated(tables: RunTables) -> pd.Series[float]:
 
 def periods(tables: RunTables) -> pd.Series[float]:
     """Periods from the last update of a run to the last change at a correct node; infinite if the
-    nodes still differ then."""
+    nodes still differ then. NaN if no node has applied an update."""
     changed = of_correct(tables, states(tables)).groupby("run")["time_ns"].max()
     own = tables.deliveries[tables.deliveries["host"] == tables.deliveries["origin"]]
     sent = own.groupby("run")["time_ns"].max()
     runs = tables.runs.set_index("run")
     since = (changed - sent).clip(lower=0) / (runs["round_s"] * 1e9)
     found = since.where(differing(tables) == 1, math.inf)
-    return found.where(since.notna()).reindex(runs.index)
+    applied = (states(tables).groupby("run")["state"].nunique() > 1) | (since > 0)
+    return found.where(since.notna() & applied).reindex(runs.index)
 
 
 def orders(tables: RunTables) -> pd.Series[float]:

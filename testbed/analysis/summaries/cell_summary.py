@@ -15,12 +15,14 @@ import pandas as pd
 from agents.parts.membership_notes import FAILED
 from testbed.analysis import metrics
 from testbed.analysis.queries import cell_conditions, loads, membership, networks, outcomes, streams
+from testbed.analysis.queries.by_run import events_of
 from testbed.analysis.queries.cell_conditions import Conditions
 from testbed.analysis.queries.networks import path_loss
+from testbed.analysis.queries.spread import of_correct
 from testbed.analysis.stats import estimates
 from testbed.analysis.verdicts.conditions import worded_parameters
 from testbed.analysis.verdicts.selection import distinguishing_conditions
-from testbed.records.tables import CELL, RunTables
+from testbed.records.tables import CELL, RunTables, cached_frame
 
 LEVEL = 0.95
 _MTU = 1500
@@ -65,6 +67,7 @@ def rows(tables: RunTables) -> list[dict[str, Any]]:
             row["path_loss"] = loss
         conditions = cell_conditions.of(tables)[row["cell"]]
         row["given_round_s"] = conditions.run.round_s
+        row["fault_kinds"] = [*dict.fromkeys(fault.kind for fault in conditions.faults)]
         if conditions.other_losses:
             row["other_losses"] = conditions.other_losses
         for kind, labels in busiest.items():
@@ -114,8 +117,18 @@ def _endings(tables: RunTables, healthy: pd.DataFrame, cell: Conditions) -> dict
         "runs_within_fault": int((runs["dead"] + runs["cut_off"] > 0).sum()) if temporary else 0,
         "runs_with_reports_due": int((waiting & (healthy.get("noticed", 1) < 1)).sum()),
         "runs_partly_sent": int(runs["multicasts"].between(0, planned, "neither").sum()),
+        "runs_with_failed_source": int(runs.index.isin(_with_failed_source(tables)).sum()),
+        "runs_without_survivor": int((runs["dead"] == cell.nodes).sum()),
         "runs_reaching_all": int((runs["reached"] == cell.nodes).sum()),
     }
+
+
+@cached_frame
+def _with_failed_source(tables: RunTables) -> pd.Series[int]:
+    """The runs in which a host sent a multicast, and was not correct at the end."""
+    run, host = events_of(tables, "multicast", "run", "host")
+    sources = pd.DataFrame({"run": run, "host": host})
+    return sources["run"].drop(of_correct(tables, sources).index)
 
 
 def _routers(cell: Mapping[str, Any], busiest: str) -> dict[str, Any]:

@@ -293,10 +293,10 @@ def dead(rows: Sequence[Row]) -> str:
 
 
 def stopped(row: Row, among: Sequence[Row] = ()) -> int:
-    """The runs that were stopped at their horizon. In runs about membership, a host that was down
+    """The runs that were stopped at their horizon. In streams about membership, a dead host
     is not meant to get the multicasts of that time. So they count only `among` rows that are about
     something else."""
-    of_members = all(MEMBERS.metric in each for each in (row, *among))
+    of_members = all(MEMBERS.metric in each and STREAM.metric in each for each in (row, *among))
     return 0 if of_members else int(row.get("stopped_runs", 0))
 
 

@@ -66,9 +66,14 @@ def of(
         shared = [text for text in answers[0] if all(text in answer for answer in answers)]
         sentences = [text for answer in answers for text in answer if text not in shared] + shared
         cells = replace(cells, rows=[row for each in series for row in each.rows])
+        sentences += _disturbances(cells)
         sentences += [*_unfinished(rows, swept), *_lateness(cells, shown), *_backlog(cells)]
     else:
-        sentences = [*_answer(cells, shown, gaps or {}), *_links(cells), *_unfinished(rows, swept)]
+        sentences = [
+            *_answer(cells, shown, gaps or {}),
+            *_disturbances(cells),
+            *_unfinished(rows, swept),
+        ]
         sentences += [*_lateness(cells, shown), *_backlog(cells), *_busiest(cells)]
     return " ".join([*[wording.sum_up(bounds) for _ in bounds[:1]], *map(_sentence, sentences)])
 
@@ -90,7 +95,9 @@ def _answer(cells: Varied, shown: Figures, gaps: _Gaps) -> list[str]:
     if all(map(shown.is_whole, rows)) and not all(map(shown.is_whole, series)):
         more.append("some runs between these two fell short")
     size = varied.words("nodes", rows[0])
-    has_size = cells.setting == "nodes" or f"{rows[0]['nodes']:,} hosts" in first
+    has_size = (
+        cells.setting == "nodes" or f"{rows[0]['nodes']:,} hosts" in first.partition(", and ")[0]
+    )
     held = " ".join(filter(None, ["" if has_size else size, cells.loss]))
     return [f"{held}, {first}" if held else first, *more, *_hosts_left(cells, shown)]
 
@@ -322,7 +329,11 @@ def _hosts_left(cells: Varied, shown: Figures) -> Iterator[str]:
     """How many hosts were dead or cut off, and then also how many were missed."""
     if not any(figures.hosts(state, row) for state in ("dead", "cut_off") for row in cells.rows):
         return
-    states = {figures.dead(cells.rows): "dead", "cut off": "cut_off"}
+    several = any(row.get("sources", "one") not in ("one", "1") for row in cells.rows)
+    states = {
+        figures.dead(cells.rows): "dead",
+        f"cut off{' from some source' * several}": "cut_off",
+    }
     if shown.topic is figures.SINGLE:  # for the other topics, the answer has the share that is due
         states = {"missed": "missed", **states}
     for nodes in dict.fromkeys(row["nodes"] for row in cells.rows):
@@ -343,13 +354,19 @@ def _hosts_left(cells: Varied, shown: Figures) -> Iterator[str]:
         yield "no host that was up and connected was missed"
 
 
-def _links(cells: Varied) -> Iterator[str]:
-    """The loss and the faults of links, if the answer does not name them."""
+def _disturbances(cells: Varied) -> Iterator[str]:
+    """The loss of links, and the faults, if the answer does not name them."""
     worst = max(row.get("path_loss", (0, 0))[1] for row in cells.rows)
+    besides = ", besides other losses" * any(row.get("other_losses") for row in cells.rows)
     if worst and not any(row["loss_ratio"] for row in cells.rows):
-        yield f"paths lost up to {part_of(100 * worst, 100)}% of their packets"
+        yield f"paths lost up to {part_of(100 * worst, 100)}% of their packets{besides}"
     if figures.is_saturated(cells.rows) and all(row.get("faults") for row in cells.rows):
         yield "a link was down"  # the only fault that a saturated run allows
+        return
+    kinds = [*dict.fromkeys(kind for row in cells.rows for kind in row.get("fault_kinds", ()))]
+    counted = any(figures.hosts(state, row) for state in ("dead", "cut_off") for row in cells.rows)
+    if len(kinds) > 1 or (kinds and not counted):  # the count of hosts tells of a single fault
+        yield f"the experiment has the fault{'s' * (len(kinds) > 1)} {' and '.join(kinds)}"
 
 
 def _unfinished(rows: Sequence[Row], swept: Sequence[str]) -> Iterator[str]:
@@ -381,13 +398,17 @@ def _unfinished(rows: Sequence[Row], swept: Sequence[str]) -> Iterator[str]:
         if figures.STREAM.metric in first:
             text = f"deliveries were missing {rounds} after the stream"
         else:
-            text = f"spreading took more than {rounds}"
+            text = f"spreading failed or took more than {rounds}"
         yield f"{text} in {among(stopped)}; horizon_rounds stopped {them}"
-        stuck = (row for row in compress(rows, stopped) if figures.hosts("reached", row) <= 1)
+        stuck = (row for row in compress(rows, stopped) if figures.hosts("reached", row) == 1)
         for timing in sorted({row.get("timing", "") for row in stuck} & {"immediate", "restart"}):
             yield f"with the timing {timing}, only hosts that have a multicast have rounds"
     if any(mute := [row.get("runs_without_messages", 0) for row in rows]):
         yield f"no host sent a message in {among(mute)}"
+    if any(extinct := [row.get("runs_without_survivor", 0) for row in rows]):
+        yield f"no host was up at the end of {among(extinct)}"
+    elif any(orphaned := [row.get("runs_with_failed_source", 0) for row in rows]):
+        yield f"a source failed in {among(orphaned)}"
     if any(partly := [row.get("runs_partly_sent", 0) for row in rows]):
         yield f"only a part of the stream was sent in {among(partly)}"
     if any(silent := [row.get("runs_without_multicast", 0) for row in rows]):

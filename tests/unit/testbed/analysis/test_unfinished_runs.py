@@ -200,3 +200,8 @@ def test_a_bound_is_decided_only_by_what_the_runs_show(
 def test_rounds_of_different_lengths_are_not_compared(simulate: Simulate) -> None:
     result = simulate("round_s = { push_pull = 2.0, pull = 0.1 }", protocols=["push_pull", "pull"])
     assert result.headline.startswith("Pull was faster") and " ms, for " in result.headline
+
+
+def test_the_state_before_an_update_is_not_the_right_data(simulate: Simulate) -> None:
+    waits, applies = simulate(protocols=["refdbms", "clearinghouse"], linger_rounds=0).summary
+    assert "outdated" not in waits and applies["outdated"]["mean"] == 0
