@@ -124,7 +124,7 @@ def _endings(tables: RunTables, healthy: pd.DataFrame, cell: Conditions) -> dict
 
 
 @cached_frame
-def _with_failed_source(tables: RunTables) -> pd.Series[int]:
+def _with_failed_source(tables: RunTables) -> pd.Series[Any]:
     """The runs in which a host sent a multicast, and was not correct at the end."""
     run, host = events_of(tables, "multicast", "run", "host")
     sources = pd.DataFrame({"run": run, "host": host})
