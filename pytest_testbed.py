@@ -143,7 +143,10 @@ def _run_inside(item: pytest.Function) -> tuple[list[dict[str, Any]], list[dict[
     # With the parent as the next item, pytest tears down nothing but the test itself.
     item.session._setupstate.teardown_exact(item.parent)  # type: ignore[arg-type]
     item._initrequest()
-    item.config.hook.pytest_runtest_protocol(item=item, nextitem=item.parent)
+    # The lab tears down all that it sets up, also a wider fixture from getfixturevalue().
+    for finalizers, _ in item.session._setupstate.stack.values():
+        finalizers.clear()
+    item.config.hook.pytest_runtest_protocol(item=item, nextitem=None)
     return recorder.reports, recorder.warnings
 
 

@@ -151,6 +151,8 @@ def test_setup(bad_setup): ...
 def test_teardown(bad_teardown): ...
 class TestWide:
     def test_teardown(self, bad_wide_teardown): ...
+class TestWideOnDemand:
+    def test_teardown(self, request): request.getfixturevalue("bad_wide_teardown")
 class TestUnit(unittest.TestCase):
     def test_fails(self): self.fail()
 """
@@ -167,7 +169,7 @@ def test_a_test_has_the_same_report_in_a_lab_as_outside(tmp_path: Path) -> None:
         return re.sub(r"0x\w+|Thread-\d+| in [\d.]+s.*", "", text)
 
     outside = output("cache")
-    assert "10 failed, 4 passed, 2 skipped, 1 xfailed, 1 warning, 3 errors" in outside
+    assert "10 failed, 5 passed, 2 skipped, 1 xfailed, 1 warning, 4 errors" in outside
     assert "Captured log call" in outside
     assert output("testbed_lab") == outside
 
