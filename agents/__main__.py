@@ -92,7 +92,10 @@ def play(given: argparse.Namespace) -> None:
     hosts = (
         AddressTable.load(given.hosts) if given.hosts else AddressTable.make(given.peers.split(","))
     )
+    grouped = given.hosts and "groups" in json.loads(given.hosts.read_text())
     if sizes := getattr(given, "subnets", None):
+        if grouped:
+            raise OptionError(f"--subnets {sizes}: {given.hosts} has groups; leave one of them out")
         hosts = _subnets.divide(hosts, sizes)
     if given.port != PORT:
         hosts = replace(hosts, port=given.port)
@@ -107,7 +110,7 @@ def play(given: argparse.Namespace) -> None:
     member_of = hosts.member_of(given.node) if plugin.protocol.GROUPS else ()
     udp = open_udp(hosts.address(given.node), hosts.port, member_of)
     runner = Console(given.node, hosts, udp)
-    if not (sizes or (given.hosts and "groups" in json.loads(given.hosts.read_text()))):
+    if not (sizes or grouped):
         runner.view = _subnets.guarded_view(hosts, given.node, plugin.name, options)
     signal.signal(signal.SIGTERM, signal.default_int_handler)
     runner.trace = Trace(given.trace)

@@ -21,7 +21,7 @@ axes = rounds.mean().plot(yerr=rounds.sem(), marker="o", capsize=3, ylim=0, grid
 axes.set_xscale("log", base=2)
 axes.set_xticks(SIZES, labels=SIZES)
 axes.set(xlabel="hosts N", ylabel="rounds until all hosts have the rumor")
-axes.set_title(f"O(log N) is a straight line here\nmeans of {REPEATS} runs, with standard errors")
+axes.set_title(f"O(log N) would be a straight line\nmeans of {REPEATS} runs, with standard errors")
 with testbed.output_folder("results") as folder:
     runs.to_csv(folder / "latency.csv", index=False)
     axes.figure.savefig(folder / "latency.png")

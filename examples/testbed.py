@@ -1,4 +1,4 @@
-"""No example: it lets the system's Python run the scripts in this folder.
+"""Not an example: it lets the system's Python run the scripts in this folder.
 
 Their `import testbed` finds this file, which starts the script again with the clone's Python, and
 there gives way to the real package. So a script imports `testbed` before pandas or Mininet.

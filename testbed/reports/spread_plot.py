@@ -11,10 +11,10 @@ from matplotlib.figure import Figure
 from matplotlib.ticker import MaxNLocator
 
 from testbed.reports import figures
-from testbed.reports.plots import _style
+from testbed.reports.plots import _captions, _style
 
 _NAMED = 6
-"""With more multicasts, all those of one gossip look alike."""
+"""With more multicasts, those with the same protocol and conditions look alike."""
 _ROUNDS_AFTER = 20
 """For how long the load is drawn after the last arrival. A prompt may idle for hours."""
 
@@ -32,16 +32,16 @@ def draw(gossips: Sequence[Any]) -> Figure:
         for place, ((gossip, spread), rounds) in enumerate(zip(spreads, arrivals, strict=True)):
             name = _name(gossip, gossips)
             if len(spreads) <= _NAMED:
-                missed = f", {len(spread.missing)} missed" if spread.missing else ""
-                label = f"{place + 1}. {name} from {spread.source}{missed}"
+                label = ", ".join([f"{place + 1}. {name} from {spread.source}", *spread._remarks()])
             else:
-                place = gossips.index(gossip)
-                label = f"{place + 1}. {name}, {len(gossip.spreads)} multicasts"
+                label = ", ".join([name, *spread._remarks()])
+                place = [*lines, label].index(label)
             style = _style.nth_style(place)
             look: Any = {"color": style.colour, "linestyle": style.line, "linewidth": 1.8}
+            end = spread._round_of(spread._last().time_ns) if spread.missing else spread.rounds
             hosts = [*range(len(rounds) + 1), len(rounds)]
             (lines[label],) = reach.step(
-                [0, *rounds, 1.05 * last_round], hosts, where="post", **look
+                [0, *rounds, min(end, last_round + _ROUNDS_AFTER)], hosts, where="post", **look
             )
             if spread.core_packets is not None:
                 counts = np.array(spread._core_counts())
@@ -53,11 +53,9 @@ def draw(gossips: Sequence[Any]) -> Figure:
         for axes, label in zip(figure.axes, labels, strict=False):
             axes.set(xlabel="rounds since the multicast", ylabel=label, xlim=0, ylim=0)
             axes.yaxis.set_major_locator(MaxNLocator(6, integer=True))
-        late = sum(bool(spread.late) for _, spread in spreads)
-        title = "How each rumor spread" + ", and the load on the core" * has_core
-        _style.title(figure, "", title + f" (the machine was late for {late})" * bool(late))
+        _style.title(figure, "", "How each rumor spread" + ", and the core's load" * has_core)
         entries = [(line, label) for label, line in lines.items()]
-        _style.legend(figure, "outside lower center", entries, ncols=1 + has_core)
+        _captions.legend(figure, figure.axes, entries)
     vars(figure)["_repr_png_"] = partial(figures.png, figure)
     return figure
 

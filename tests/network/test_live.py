@@ -63,7 +63,7 @@ def test_wait_names_the_missing_hosts_and_can_go_on(start_network) -> None:
     gossip = net.start_gossip("push", round_s=ROUND_S)
     net.set_loss(1, "h3")
     gossip.kill("h4", net["h5"])
-    gossip.kill("h4")
+    gossip.kill(["h4"])
     with pytest.warns(Notice, match="3 of 4 hosts .* missing: h3$"):
         spread = gossip.multicast("h1").wait()
     assert (spread.missing, spread.rounds) == (["h3"], math.inf)
@@ -85,11 +85,27 @@ def test_wait_names_the_missing_hosts_and_can_go_on(start_network) -> None:
 
 
 def test_switches_count_each_multicast_apart(start_network) -> None:
-    gossip = start_network(TreeTopo(2, 2)).start_gossip(
-        "centralized", mode="fire_and_forget", core="s1"
-    )
+    net = start_network(TreeTopo(2, 2))
+    gossip = net.start_gossip("centralized", mode="fire_and_forget", core="s1")
+    assert net["h1"].cmd("ip -4 neigh").count("PERMANENT") == 3
     assert [gossip.multicast(host).wait().core_packets for host in ("h1", "h2")] == [2, 2]
     assert totals(gossip).items() >= {"s2": 6, "s2->s1": 4, "s1->s3": 4, "s3->s1": 0}.items()
+
+
+def test_a_count_is_for_the_time_of_one_rumor_or_says_otherwise(start_network) -> None:
+    net = start_network("two_subnets", nodes=4, lan="switched")
+    gossip = net.start_gossip("push", round_s=ROUND_S)
+    net.set_loss(1, ["h3"])
+    with pytest.warns(Notice, match="missing: h3"):
+        spread = gossip.multicast().wait()
+    packets_at_deadline = spread.core_packets
+    gossip.kill("h3")
+    assert spread.core_packets < packets_at_deadline
+    net.set_loss(1)
+    gossip.multicast()
+    assert "of several rumors" in str(gossip.multicast())
+    with pytest.warns(Notice, match="the load is that of 2 rumors"):
+        gossip.core_load(1)
 
 
 class Broken(Push):
@@ -105,7 +121,7 @@ def test_late_and_failed_agents_are_reported(start_network) -> None:
         os.kill(gossip._monitor.session.fleet.pids[0], number)
         time.sleep(0.2)
     net.set_loss(0)
-    with pytest.warns(Notice, match=r"agents were up to \d{3,} ms late, limit 2 ms"):
+    with pytest.warns(Notice, match=r"agents were up to \d{3,}\.\d ms late, limit 2 ms"):
         assert spread.wait(30).late
     with pytest.raises(testbed.TestbedError, match=r"the agent of h\d failed: .*KeyError"):
         net.start_gossip(Broken).multicast().wait()
@@ -143,6 +159,7 @@ def test_the_prompt_gossips_and_changes_links(tmp_path: Path) -> None:
         "py h1.intf().config(delay='100ms')": "up",
         "h1 ping -c1 h4": r"time=\d{3}",
         "loss 100% r0 r1": "100%",
+        "loss 0": "100% loss: r0->r1, r1->r0",
         "h2 ping -c1 -W0.2 h4": " 0 received",
     }
     greeting, *answers, _ = piped("\n".join(dialogue), "two_subnets", "--nodes", "4").stdout.split(
@@ -169,7 +186,7 @@ def test_the_examples_run_under_the_python_of_the_system(testbed_lab, tmp_path: 
     scripts = ((ROOT / f"examples/{name}.py").read_text() for name in names)
     text = "matplotlib.pyplot.close()\n".join(scripts).replace("round_s=0.2", "round_s=0.02")
     text = text.replace("import pandas", "import matplotlib.pyplot, pandas")
-    (tmp_path / "small.py").write_text(re.sub(r"= \(([\d.]+), .*\), \d+", r"= (\1,), 2", text))
+    (tmp_path / "small.py").write_text(re.sub(r"= \((\d+, [\d.]+), .*\), \d+", r"= (\1), 2", text))
     (tmp_path / "testbed.py").symlink_to(ROOT / "examples/testbed.py")
     python = shutil.which("python3", path=os.defpath) or sys.executable
     caller = 0 if Path("/proc/self/uid_map").read_text().split()[2] == "1" else 1000

@@ -114,6 +114,13 @@ def test_lines_that_are_pasted_together_are_all_commands() -> None:
         assert reads(terminal, "typed\n")
         os.write(terminal, b"\x03")
         reads(terminal, "mininet> ")
+        os.write(terminal, b"gos\t topo\t round_s=60\n")
+        assert "topology_aware on 4 hosts" in reads(terminal, "mininet> ")
+        os.write(terminal, b"rumor\n")
+        reads(terminal, "core packets\n")
+        time.sleep(0.5)  # a lab takes two quick interrupts for one
+        os.write(terminal, b"\x03")
+        assert "Interrupt" in reads(terminal, "mininet> ")
         os.write(terminal, b"\x04")
         reads(terminal, "")
         assert os.waitstatus_to_exitcode(os.waitpid(pid, 0)[1]) == 0

@@ -55,6 +55,8 @@ def read(net: Network, hosts: list[Any], core: str) -> Layout:
             f"{listed(outside)}: not linked to the other hosts, or a router that does not "
             "forward; add a link, or set net.ipv4.ip_forward=1 there"
         )
+    if any(each.name not in net and not each.name.endswith(".sw") for each in graph.routers):
+        raise UsageError("a router or switch cannot be counted; begin its name with a letter")
     routers = [net[router.name] for router in graph.routers if router.name in net]
     sides = {router.name: _sides(net, graph, router, members) for router in routers}
     return Layout(graph, members, [*map(_address, members)], sides)
@@ -89,3 +91,9 @@ def _sides(net: Network, graph: Graph, router: Any, hosts: list[Any]) -> dict[st
 
 def peer(intf: Any) -> Any:
     return (intf.link.intf2 if intf.link.intf1 is intf else intf.link.intf1).node
+
+
+def flat(nodes: tuple[Any, ...]) -> list[Any]:
+    """Arguments that are nodes, or lists of nodes."""
+    lists = (each if isinstance(each, list | tuple | set) else [each] for each in nodes)
+    return [node for each in lists for node in each]

@@ -9,8 +9,10 @@ from __future__ import annotations
 import mmap
 import threading
 import time
+from bisect import bisect
 from contextlib import suppress
 from dataclasses import dataclass
+from operator import attrgetter
 from pathlib import Path
 from typing import NamedTuple
 
@@ -58,6 +60,8 @@ class Run:
     """From the moment at which it had reached all live hosts, or was stopped."""
     abandoned: bool = False
     """Whether a deadline or Ctrl-C has ended the wait for it."""
+    overlaps: bool = False
+    """Whether another multicast was gossiped at the same time."""
 
 
 class Monitor:
@@ -95,6 +99,8 @@ class Monitor:
             arrivals_ns = self.session.arrivals_ns[order.run]
             run = Run(order.run, start_ns, arrivals_ns, self.alive, [before], abandoned=True)
             self.running.append(run)
+            for each in self.running:
+                each.overlaps |= len(self.running) > 1
             self._due_ns = start_ns + self._round_ns
         time.sleep(max(0, start_ns - time.monotonic_ns()) / 1e9)
         # A reading at the start itself may come after the source's first packets.
@@ -137,12 +143,25 @@ class Monitor:
     def lateness(self, first: Sample, last: Sample) -> str:
         """Why an experiment would void the time between two samples; empty if it would not."""
         with self.lock:
-            samples = [each for each in self._all if first.time_ns < each.time_ns <= last.time_ns]
+            samples = self._all[self._after(first.time_ns) : self._after(last.time_ns)]
         late = sum(each.late_events for each in samples)
         if 100 * late <= sum(each.events for each in samples):  # the gate is at p99
             return ""
         worst_s = max(each.worst_late_s for each in samples)
-        return str(health.late("agents were up to", worst_s, self.round_s, at=""))
+        limit_s = health.MAX_LATE_SHARE * self.round_s
+        return f"agents were up to {worst_s * 1e3:.1f} ms late, limit {limit_s * 1e3:g} ms"
+
+    def silence(self, first: Sample, last: Sample) -> str:
+        """Names a time without any round. Agents record their lateness only when they go on."""
+        with self.lock:
+            samples = self._all[self._after(first.time_ns) : self._after(last.time_ns)]
+        moved_ns = max([first.time_ns, *(each.time_ns for each in samples if each.events)])
+        rounds = (last.time_ns - moved_ns) / self._round_ns
+        return f"agents are {rounds:.0f} rounds late" if rounds > 2 else ""
+
+    def _after(self, time_ns: int) -> int:
+        """The place of the first sample after a time."""
+        return bisect(self._all, time_ns, key=attrgetter("time_ns"))
 
     def _read_traces(self) -> tuple[int, int, float]:
         pieces = collector.pieces(self.session.trace, self._offsets, _PIECE)
@@ -169,7 +188,10 @@ class Monitor:
             if run.end is None:
                 run.alive = self.alive
                 if run.alive <= run.arrivals_ns.keys():
-                    run.end = self.sample()
+                    now = self.sample()
+                    # If a kill has completed the run, its last arrival may be long ago.
+                    place = self._after(max(run.arrivals_ns[node] for node in run.alive))
+                    run.end = self._all[place] if place < len(self._all) else now
 
     def _record_round(self) -> None:
         began_ns = time.thread_time_ns()

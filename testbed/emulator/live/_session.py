@@ -3,17 +3,20 @@
 from __future__ import annotations
 
 import os
+import socket
 from collections import defaultdict
 from contextlib import ExitStack
 from pathlib import Path
 from types import SimpleNamespace
 from typing import Any
 
+from agents.address_table import PORT
 from testbed.emulator.counters._switch_ports import SwitchCounter
 from testbed.emulator.counters.program_ports import PortCounters
 from testbed.emulator.counters.routers import Counters
 from testbed.emulator.hosts._fault_rules import FaultRules
 from testbed.emulator.hosts.session import Session
+from testbed.emulator.kernel.namespaces import in_netns
 from testbed.emulator.live._layout import Layout
 from testbed.emulator.network import Bridge, Network
 from testbed.emulator.network.multicast import Multicast
@@ -46,6 +49,8 @@ class LiveSession(Session):
 
         graph, sides = self.graph, self._layout.sides
         self._namespaces = [netns(host) for host in self._layout.hosts]
+        if self.program is None:
+            self._check_ports()
         self.shaping = Shaper(self.net, None, [])  # the network has its own
         self._switches: list[SwitchCounter] = []
         nodes: Any = self.net
@@ -70,6 +75,16 @@ class LiveSession(Session):
             stack.callback(Multicast(nodes, graph, sides).close)
         if graph.near:
             stack.callback(FaultRules(self.net, graph).close)
+
+    def _check_ports(self) -> None:
+        for name, netns in zip(self._names, self._namespaces, strict=True):
+            with in_netns(netns), socket.socket(type=socket.SOCK_DGRAM) as probe:
+                try:
+                    probe.bind(("", PORT))
+                except OSError:
+                    raise UsageError(
+                        f"{name}: the agents' UDP port {PORT} is in use; free it"
+                    ) from None
 
     def _note_infection(self, report: dict[str, Any]) -> None:
         self.arrivals_ns[report["run"]].setdefault(report["node"], report["at_ns"])

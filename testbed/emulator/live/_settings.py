@@ -24,7 +24,8 @@ _ROUND_A_HOST_S = 0.001
 
 
 @dataclass(frozen=True)
-class _Seed:
+class _Own:
+    round_s: float = option(_ROUND_S, unit="s", low=0.01, high=3600)
     seed: int = option(0, low=0)
 
 
@@ -37,10 +38,11 @@ def order(protocol: str, nodes: int, settings: Mapping[str, Any]) -> Order:
     `UsageError` or `OptionError`."""
     catalog.forget_edited()
     plugin, program = catalog.load(protocol), catalog.find(protocol)
-    for key in settings.keys() - keys(protocol):
-        raise UsageError(
-            f"{plugin.name} has no setting {key}; {suggest_names(key, keys(protocol))}"
-        )
+    if key := min(settings.keys() - keys(protocol), default=""):
+        hint = suggest_names(key, keys(protocol))
+        if key.startswith("loss"):
+            hint = "use net.set_loss, or the command `loss`"
+        raise UsageError(f"{plugin.name} has no setting {key}; {hint}")
 
     def given(*names: str) -> dict[str, Any]:
         return {name: settings[name] for name in names if name in settings}
@@ -57,8 +59,11 @@ def order(protocol: str, nodes: int, settings: Mapping[str, Any]) -> Order:
     checked = make(plugin.protocol.Options, options)
     plugin.protocol.check(checked, nodes)
     round_s = max(_ROUND_S, _ROUND_A_HOST_S * nodes)
-    run = make(RunSettings, {"round_s": round_s, **given("round_s", "payload_bytes")})
-    round_s, source = run.planned_round_s, str(plugin.path)
+    own = make(
+        _Own, {"round_s": round_s, "seed": random.getrandbits(32)} | given("round_s", "seed")
+    )
+    run = make(RunSettings, given("payload_bytes"))
+    round_s, source = own.round_s, str(plugin.path)
     if program is not None:
         check_commands(program)
         if given("round_s", "timing") or run.payload_bytes > MOST_PAYLOAD:
@@ -69,7 +74,7 @@ def order(protocol: str, nodes: int, settings: Mapping[str, Any]) -> Order:
         round_s, source = program.period_s or catalog.SECOND, program.source
     return Order(
         run=0,
-        seed=make(_Seed, {"seed": random.getrandbits(32), **given("seed")}).seed,
+        seed=own.seed,
         protocol=protocol if protocol in catalog.known() else source,
         options=asdict(checked),
         timing=make(Grid, given("timing")).timing,

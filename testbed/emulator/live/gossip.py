@@ -11,7 +11,7 @@ import math
 import tempfile
 import time
 import warnings
-from collections.abc import Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping
 from contextlib import ExitStack, suppress
 from dataclasses import replace
 from numbers import Real
@@ -24,7 +24,7 @@ import pandas as pd
 from agents.seeds import derive_seed
 from testbed import _live_hooks
 from testbed.emulator.live import _settings
-from testbed.emulator.live._layout import Layout
+from testbed.emulator.live._layout import Layout, flat
 from testbed.emulator.live._monitor import POLL_S, Monitor, Run, Sample
 from testbed.emulator.live._session import LiveSession
 from testbed.emulator.network import Network
@@ -60,9 +60,14 @@ class Gossip:
     """All multicasts so far."""
 
     def __init__(
-        self, net: Network, layout: Layout, protocol: Any, settings: Mapping[str, Any]
+        self,
+        net: Network,
+        layout: Layout,
+        protocol: Any,
+        settings: Mapping[str, Any],
+        losses: Callable[[], Mapping[tuple[str, str], float]],
     ) -> None:
-        self._net, self._layout = net, layout
+        self._net, self._layout, self._losses = net, layout, losses
         self._names: list[str] = [host.name for host in layout.hosts]
         with ExitStack() as stack:
             folder = tempfile.TemporaryDirectory(prefix="testbed-", dir="/run")
@@ -70,7 +75,12 @@ class Gossip:
             source = _live_hooks.protocol_source(protocol, self._folder)
             self._order = _settings.order(source, len(self._names), settings)
             self._stack = stack.pop_all()
-        self.protocol = catalog.load(source).name
+        plugin = catalog.load(source)
+        nested = any(kind.DRAWN == "nested" for kind in plugin.messages.values())
+        if nested and len(layout.graph.subnets) == 1:
+            text = f"all hosts are in one subnet, so {plugin.name} chooses its targets uniformly"
+            warnings.warn(text, Notice, stacklevel=3)
+        self.protocol = plugin.name
         self.options, self.round_s = dict(self._order.options), self._order.round_s
         self.spreads = []
 
@@ -85,7 +95,8 @@ class Gossip:
         atexit.register(self.stop)
 
     def multicast(self, source: Any = None) -> Spread:
-        """Sends a rumor from a host, by default the first live one, and does not wait for it.
+        """Sends a rumor from a host, by default the first live one, about 0.1 s after the call. It
+        does not wait for the spread.
 
         Each multicast is a run of its own, with fresh protocol state on all hosts. Earlier
         multicasts end here if they have reached all hosts, or if `wait` has given up on them.
@@ -105,7 +116,7 @@ class Gossip:
     def kill(self, *hosts: Any) -> None:
         """Crashes the agents of these hosts. The hosts stay on the network and answer pings."""
         self._monitor.check()
-        nodes = {*map(self._node, hosts)}
+        nodes = {*map(self._node, flat(hosts))}
         if nodes >= self._monitor.alive:
             raise UsageError("no host would be left; leave one alive, or stop the gossip")
         self._monitor.kill(nodes)
@@ -120,11 +131,18 @@ class Gossip:
         if not self.spreads:
             raise UsageError("no host has a rumor to gossip; call multicast().wait() first")
         self._monitor.check()
+        if (rumors := len(self._monitor.running)) > 1:
+            text = f"the load is that of {rumors} rumors; wait for each before the next multicast"
+            warnings.warn(text, Notice, stacklevel=2)
+        elif missing := self.spreads[-1].missing:
+            text = f"not all hosts gossip yet, so the load is lower; missing: {listed(missing)}"
+            warnings.warn(text, Notice, stacklevel=2)
         first = self._monitor.sample()
         time.sleep(duration_s)
         last = self._monitor.sample()
         self._monitor.check()
-        _warn_if_late(self._monitor.lateness(first, last))
+        late = self._monitor.lateness(first, last) or self._monitor.silence(first, last)
+        _warn_if_late(late or self._late_links())
         return (last.core_packets - first.core_packets) / self._rounds(last.time_ns - first.time_ns)
 
     def counts(self) -> pd.DataFrame:
@@ -142,7 +160,7 @@ class Gossip:
             monitor.check()
         with monitor.lock:
             samples = [*monitor.samples, monitor.sample()]
-        _warn_if_late(monitor.lateness(samples[0], samples[-1]))
+        _warn_if_late(monitor.lateness(samples[0], samples[-1]) or self._late_links())
         places = self._places()
         since_ns = np.repeat([each.time_ns - samples[0].time_ns for each in samples], len(places))
         amounts = np.concatenate([each.amounts[[*places.values()]] for each in samples])
@@ -175,7 +193,19 @@ class Gossip:
 
     def __repr__(self) -> str:
         options = "".join(f", {key}={value}" for key, value in self.options.items())
-        return f"{self.protocol} on {len(self._names)} hosts: round_s={self.round_s:g}{options}"
+        graph = self._layout.graph
+        subnets = f"{len(graph.subnets)} subnet{'s' * (len(graph.subnets) > 1)}"
+        core = f"core {listed(sorted(graph.cores))}" if graph.cores else "no core"
+        network = f"{graph.nodes} hosts in {subnets}, {core}"
+        return f"{self.protocol} on {network}\nround_s={self.round_s:g}{options}"
+
+    def _late_links(self) -> str:
+        """How late delayed packets have left since the last call; empty if they were on time."""
+        shaping = self._net.shaping
+        if not (shaping and self._monitor.running):
+            return ""
+        late = health.late("links were", shaping.late_ms() / 1e3, self.round_s)
+        return str(late or "; ".join(shaping.complaints()))
 
     def _finish(self) -> None:
         with suppress(TestbedError):  # the user may have flushed the counters
@@ -224,6 +254,7 @@ class Spread:
         self._gossip, self._monitor, self._run = gossip, gossip._monitor, run
         self.source = source
         self._late_links = ""
+        self._losses = gossip._losses()
 
     def wait(self, timeout_s: float | None = None) -> Spread:
         """Waits until all live hosts have the rumor, and returns this object.
@@ -258,7 +289,8 @@ class Spread:
     @property
     def core_packets(self) -> int | None:
         """The agents' packets through the core in that time, read some milliseconds after it; None
-        without a core. Multicasts that spread at the same time are counted together."""
+        without a core. Multicasts that spread at the same time are counted together. If a kill
+        has completed the multicast, the reading is up to a round after the last arrival."""
         packets = self._last().core_packets - self._run.samples[0].core_packets
         return packets if self._gossip._has_core else None
 
@@ -281,10 +313,12 @@ class Spread:
         text = f"the rumor of {self.source} reached {self.reached} of {len(self._run.alive)} hosts"
         missing, core = self.missing, self.core_packets
         rounds = self._round_of(self._last().time_ns) if missing else self.rounds
-        text += f" in {rounds:.1f} rounds"
-        text += (
-            "" if core is None else f", with {core:,} packet{'s' * (core != 1)} through the core"
-        )
+        text += f" {'after' if missing else 'in'} {rounds:.1f} rounds"
+        if rounds < 1:
+            text += f" ({rounds * self._gossip.round_s * 1e3:.1f} ms)"
+        if core is not None:
+            text += f", with {core:,} packet{'s' * (core != 1)} through the core"
+            text += " (of several rumors)" * self._run.overlaps
         return f"{text}; missing: {listed(missing)}" if missing else text
 
     def _follow(self, timeout_s: float | None = None) -> Iterator[None]:
@@ -307,9 +341,22 @@ class Spread:
             run.abandoned = True
         if self._monitor.failure:
             self._monitor.check()
-        if run in self._monitor.running and (shaping := self._gossip._net.shaping):
-            late = health.late("links were", shaping.late_ms() / 1e3, self._gossip.round_s)
-            self._late_links = str(self._late_links or late or "; ".join(shaping.complaints()))
+        if run in self._monitor.running:
+            self._late_links = self._late_links or self._gossip._late_links()
+
+    def _remarks(self) -> list[str]:
+        """Its conditions and its flaws, for a legend."""
+        ratios = sorted(self._losses.values())
+        span = " to ".join(dict.fromkeys(f"{100 * each:.3g}%" for each in ratios[:1] + ratios[-1:]))
+        killed = len(self._gossip._names) - len(self._run.alive)
+        remarks = {
+            f"links with {span} loss": ratios,
+            f"{killed} killed": killed,
+            f"{len(self.missing)} missed": self.missing,
+            "load of several rumors": self._run.overlaps,
+            "machine late": self.late,
+        }
+        return [text for text, applies in remarks.items() if applies]
 
     def _core_counts(self) -> list[tuple[float, int]]:
         """(round, packets through the core so far), once a round until the run was stopped."""

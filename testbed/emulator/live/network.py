@@ -27,7 +27,7 @@ from testbed.emulator.counters.forwarded import ForwardCounter
 from testbed.emulator.counters.routers import PROTOCOLS
 from testbed.emulator.kernel import namespaces
 from testbed.emulator.kernel.nft import NftError
-from testbed.emulator.live import _layout
+from testbed.emulator.live import _layout, _neighbours
 from testbed.emulator.network import net
 from testbed.emulator.network.nodes import netns_of
 from testbed.emulator.network.tclinks import TCLink
@@ -83,7 +83,7 @@ class _Instrumented(net.Network):
         ]
 
     def start_gossip(self, protocol: Any = "push", **settings: Any) -> Gossip:
-        """Starts an agent on every host, on UDP port 9000. Earlier agents stop.
+        """Starts an agent on every host, on UDP port 9000. Earlier agents stop. ARP becomes static.
 
         `protocol` is a name, the path of a file, or a class. `settings` are its options, such as
         `fan_out`, and these:
@@ -102,9 +102,10 @@ class _Instrumented(net.Network):
 
         with _as_usage_error():
             layout = _layout.read(self, self._end_hosts(), str(settings.get("core") or ""))
-            gossip = Gossip(self, layout, protocol, settings)
+            gossip = Gossip(self, layout, protocol, settings, self._losses)
         for earlier in self._gossips:
             earlier.stop()
+        _neighbours.fill(self)
         gossip._start()
         self._resources.callback(gossip.stop)
         self._gossips.append(gossip)
@@ -128,7 +129,7 @@ class _Instrumented(net.Network):
 
         It replaces the loss that this direction of the link had. Delay and rate stay.
         """
-        ends = {*map(self._name, hosts)} or {host.name for host in self._end_hosts()}
+        ends = {*map(self._name, _layout.flat(hosts) if hosts else self._end_hosts())}
         self._change(lambda _, receiver: receiver in ends, loss_ratio, "these hosts")
 
     def set_link_loss(self, loss_ratio: float, one: Any, other: Any) -> None:
@@ -180,6 +181,18 @@ class _Instrumented(net.Network):
             if not change(chosen, _checked(loss_ratio)):
                 raise UsageError(f"{named}: there is no such link; name neighbours")
 
+    def _losses(self) -> dict[tuple[str, str], float]:
+        """The loss of each lossy direction of a link, by its sender and receiver."""
+        losses = {}
+        for port in self._graph_ports(lambda *_: True).values() if self.graph else ():
+            way = (port.to, port.router) if port.inward else (port.router, port.to)
+            losses[way] = port.impairment.loss_ratio
+        for link in self.links:
+            for intf in (link.intf1, link.intf2) if getattr(link, "cable", None) else ():
+                impairment = link.cable.impairment(link.cable.side(intf.name, intf.node))
+                losses[intf.node.name, _layout.peer(intf).name] = impairment.loss_ratio
+        return {way: ratio for way, ratio in losses.items() if ratio}
+
     def _graph_ports(self, chosen: _Ways) -> dict[tuple[str, str], Port]:
         assert self.graph is not None
         return {
@@ -223,7 +236,9 @@ class _Instrumented(net.Network):
         ports = self._graph_ports(lambda *each: each == way) if self.graph else {}
         if not ports:
             raise ShapingError(f"{intf}: takes no loss, delay or bw; make its link with cls=TCLink")
-        for key in options.keys() - intf._TC_OPTIONS - {"mac", "ip", "ifconfig", "up"}:
+        if key := min(
+            options.keys() - intf._TC_OPTIONS - {"mac", "ip", "ifconfig", "up"}, default=""
+        ):
             raise UsageError(f"{intf}: no option {key}; {suggest_names(key, intf._TC_OPTIONS)}")
         with _as_usage_error():
             impairment = of_tclink(options)

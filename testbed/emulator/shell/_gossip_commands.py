@@ -18,6 +18,7 @@ from testbed.emulator.live.network import _Instrumented
 from testbed.errors import UsageError, suggest_names
 from testbed.experiment.programs import catalog
 from testbed.records import atomic_files, lab_boundary
+from topologies.formats.wiring import listed
 
 if TYPE_CHECKING:
     from testbed.emulator.live.gossip import Gossip, Spread
@@ -27,6 +28,8 @@ GREETING = f"Gossip commands: {', '.join(NAMES)}. Begin with `gossip push`, or `
 
 _COLUMNS = 8
 """The most subnets that get a column each."""
+_IDLE_ROUNDS = 5
+"""Further rounds without a new host get no row."""
 _LOAD_ROUNDS = 20
 """The mean of topology-aware gossip then has a standard deviation of 0.4 packets."""
 
@@ -48,6 +51,7 @@ class GossipCommands:
             raise UsageError("write `gossip PROTOCOL [KEY=VALUE ...]`, such as `gossip push`")
         if protocol == "stop":
             self._gossip().stop()
+            self._print("the agents have stopped")
         else:
             _import_whole("pandas")
             settings = dict(word.split("=", 1) for word in words)
@@ -67,6 +71,8 @@ class GossipCommands:
         if saturated and spread.core_packets is not None:
             self._print(f"all hosts gossip now; counting for {_LOAD_ROUNDS} rounds ...")
             self._print(f"the core forwards {gossip.core_load(_LOAD_ROUNDS):.1f} packets a round")
+        elif not spread.missing:
+            self._print("`counters` shows whether hosts go on sending")
 
     def _print_rounds(self, spread: Spread) -> None:
         sizes = Counter(spread.arrivals()["subnet"])
@@ -89,31 +95,37 @@ class GossipCommands:
         printed, before = 1, 0
         for _ in spread._follow():
             for until, packets in spread._core_counts()[printed:]:
-                if until < spread.rounds:
+                if until >= spread.rounds:
+                    break
+                idle_rounds = until - max(spread._arrivals().values(), default=0)
+                if idle_rounds < _IDLE_ROUNDS:
                     print_round(f"{until:.0f}", until, packets - before)
-                    printed, before = printed + 1, packets
+                elif idle_rounds < _IDLE_ROUNDS + 1:
+                    print_row("...")
+                printed, before = printed + 1, packets
         if not spread.missing:
             print_round(f"{spread.rounds:.1f}", spread.rounds, (spread.core_packets or 0) - before)
 
     def do_loss(self, line: str) -> None:
-        """Set the share of packets that are lost, as 0.3 or 30%.
+        """Replace the share of packets that are lost, as 0.3 or 30%, and list all losses.
         Usage: loss SHARE              on the way into every host
                loss SHARE HOST         on the way into one host
-               loss SHARE NODE NODE    on the link between two nodes, in both directions"""
-        share, *nodes = line.split() or [""]
-        try:
-            ratio = float(share.removesuffix("%")) / (100 if share.endswith("%") else 1)
-        except ValueError:
-            ratio = -1
-        if not 0 <= ratio <= 1 or len(nodes) > 2:
-            raise UsageError("write `loss SHARE [HOST | NODE NODE]`, with a share like 0.3 or 30%")
-        if len(nodes) == 2:
-            self.mn.set_link_loss(ratio, *nodes)
-            self._print(f"the link {'-'.join(nodes)} loses {100 * ratio:g}% in each direction")
-        else:
-            self.mn.set_loss(ratio, *nodes)
-            who = nodes[0] if nodes else "every host"
-            self._print(f"{who} loses {100 * ratio:g}% of its incoming packets")
+               loss SHARE NODE NODE    on the link between two nodes, in both directions
+               loss                    only list them"""
+        if line.strip():
+            share, *nodes = line.split()
+            if len(nodes) > 2:
+                raise UsageError("name one host, or the two ends of a link")
+            change = self.mn.set_link_loss if len(nodes) == 2 else self.mn.set_loss
+            change(_ratio(share), *nodes)
+        losses, hosts = self.mn._losses(), {host.name for host in self.mn._end_hosts()}
+        for ratio in sorted({*losses.values()}):
+            ways = [way for way in losses if losses[way] == ratio]
+            everyone = hosts <= {receiver for _, receiver in ways}
+            links = ["->".join(way) for way in ways if not (everyone and way[1] in hosts)]
+            self._print(f"{100 * ratio:g}% loss: {listed(['into every host'] * everyone + links)}")
+        if not losses:
+            self._print("no loss is set")
 
     def do_kill(self, line: str) -> None:
         """Crash the agents of hosts. The next `gossip` starts all agents again.
@@ -130,7 +142,7 @@ class GossipCommands:
         counts = self._gossip().counts()
         if counts.empty:
             raise UsageError("this network has no router or Linux bridge that could count")
-        for name in {*line.split()} - {*counts["name"]}:
+        if name := min({*line.split()} - {*counts["name"]}, default=""):
             raise UsageError(f"unknown router {name}; {suggest_names(name, counts['name'])}")
         recent = counts[counts["round"] >= counts["round"].max() - _LOAD_ROUNDS - 0.5]
         by_name = recent.groupby("name", sort=False)[["round", "packets", "bytes"]]
@@ -187,6 +199,15 @@ class GossipCommands:
     def _print(self, text: object) -> None:
         # Mininet's `output` is silent after a script's setLogLevel("warning").
         print(text, file=self.stdout, flush=True)
+
+
+def _ratio(share: str) -> float:
+    if share == "1":  # Mininet's `loss` is in percent
+        raise UsageError("1 is ambiguous; write 1% or 100%")
+    with suppress(ValueError):
+        if 0 <= (ratio := float(share.removesuffix("%")) / (100 if "%" in share else 1)) <= 1:
+            return ratio
+    raise UsageError(f"{share} is no share; write it like 0.3 or 30%")
 
 
 def _import_whole(module: str) -> None:
