@@ -131,7 +131,10 @@ def of_cells(rows: Sequence[Row], among: Sequence[Row] = ()) -> list[Column]:
     """The columns of a summary: the conditions of each cell, and the mean values. If the rows are
     only some, they get the figures of all rows that they are `among`, as in the headline."""
     others = " and ".join(dict.fromkeys(t for row in rows for t in row.get("other_losses", ())))
-    note = others and f"+ stands for further loss by {others}"
+    notes = [f"+ stands for further loss by {others}"] if others else []
+    if any("weather" in row.get("fault_kinds", ()) and row.get("path_loss") for row in rows):
+        notes.append("a weather may also lower the loss of links")
+    note = "; ".join(notes)
     return [
         Column("protocol", names(rows), folds=True),
         Column("nodes", [str(row["nodes"]) for row in rows], key=True),

@@ -407,10 +407,10 @@ class Headline:
         require(not any(_mean(c, f"hosts_{s}") for c in cells for s in left), f"it lacks {left}")
 
     def _among(self, total: str, name: str, words: str) -> list[Run]:
-        cells = self._with(self.cells, words)
+        cells = self.cells
         if name:
             cells = [cell for each in re.findall(NAME, name) for cell in self._named(cells, each)]
-        runs = [run for cell in cells for run in cell.runs]
+        runs = [run for cell in self._with(cells, words) for run in cell.runs]
         require(len(runs) == number(total), f"there are {len(runs)} such runs")
         return runs
 
