@@ -65,6 +65,7 @@ packages() {
 nft nftables nftables nftables counts and drops packets in the routers' kernels
 ip iproute2 iproute iproute2 shows the addresses and routes of a host
 ping iputils-ping iputils iputils pingAll and the command line of a host
+sysctl procps procps-ng procps-ng switches forwarding on in the routers of Mininet scripts
 mnexec mininet mininet aur:mininet starts commands inside hosts; also mn, without Open vSwitch
 LIST
     [ -n "$all" ] || return 0

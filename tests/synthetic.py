@@ -287,12 +287,12 @@ def replicated(*said: tuple[int, int, float]) -> RunTables:
     return replace(made, events=pd.concat([made.events, pd.DataFrame(rows)], ignore_index=True))
 
 
-def flipped(*said: tuple[int, int, float], do: str = "flip") -> RunTables:
-    """`replicated`, with a bit that flips at 150 ns, or another step, and a period after that."""
+def flipped(*said: tuple[int, int, float], do: str = "flip", at_ns: int = 150) -> RunTables:
+    """`replicated`, with a bit that flips at `at_ns`, or another step, and a period after that."""
     made = replicated(*said)
-    step = {"at_s": 150e-9, "do": do, "fault": 0, "nodes": [1]}
+    step = {"at_s": at_ns / 1e9, "do": do, "fault": 0, "nodes": [1]}
     manifest = {**made.manifest, "timelines": [{"cell": 0, "runs": [1], "steps": [step]}]}
-    runs = made.runs.assign(stop_ns=150 + ROUND_S * 1e9)
+    runs = made.runs.assign(stop_ns=at_ns + ROUND_S * 1e9)
     return replace(made, manifest=manifest, runs=runs)
 
 

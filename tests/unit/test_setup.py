@@ -62,7 +62,7 @@ MAIN = f"testbed/_install_venv.py {LOCKS[0]}"
 ALL = f"{MAIN} {LOCKS[1]}"
 FETCH = "python install --no-bin --install-dir .venv-python 3.13"
 VENV = "-m venv --without-pip .venv"
-COMMANDS = ("brctl", "iperf", "ip", "tc", "ping", "mnexec", "ifconfig", "nft", "tcpdump")
+COMMANDS = ("brctl", "iperf", "ip", "tc", "ping", "mnexec", "ifconfig", "nft", "tcpdump", "sysctl")
 
 
 class Clone:

@@ -7,7 +7,7 @@ mirror=/mirror
 
 mkdir -p "$root$mirror/partial"
 chroot "$root" apt-get install -y --download-only -o Dir::Cache::archives=$mirror \
-    ca-certificates iputils-ping make mininet nftables openssh-server python3 python3-venv sudo
+    ca-certificates iputils-ping make mininet nftables openssh-server procps python3 python3-venv sudo
 chroot "$root" sh -c "cd $mirror && apt-ftparchive packages . >Packages"
 rm -f "$root"/etc/apt/sources.list.d/*
 echo "deb [trusted=yes] file:$mirror ./" >"$root/etc/apt/sources.list"

@@ -2,7 +2,8 @@
 
 Model: each infected node sends `fan_out` messages, each to one of the N-1 others, drawn with
 replacement. The order of the messages does not change whom they reach, so they are sent one by one
-until none is left. That is exact, and includes the epidemics that die out early.
+until none is left. That is exact, and includes the epidemics that die out early. For large
+groups it tends to the final size of `branching.reach` [Kermack & McKendrick 1927].
 """
 
 from __future__ import annotations
@@ -13,7 +14,7 @@ import numpy as np
 def infect_and_die_residue(nodes: int, fan_out: int, loss_ratio: float = 0.0) -> float:
     """The mean residue with one source. Domain: nodes >= 2, fan_out >= 1.
 
-    infect_and_die_residue(3, 1) = 1/6: the second node picks the third in half of the runs.
+    infect_and_die_residue(3, 1) = 0.1667: the second node picks the third in half of the runs.
     """
     infects = (1 - loss_ratio) * (nodes - np.arange(nodes)) / (nodes - 1)
     chance = np.zeros(nodes + 1)  # that so many nodes are infected

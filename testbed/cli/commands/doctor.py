@@ -153,6 +153,7 @@ PROGRAMS = (
     ("brctl", "bridge-utils", "mn --switch lxbr"),
     ("ifconfig", "net-tools", "stock Mininet nodes"),
     ("ping", "iputils-ping", "pingAll"),
+    ("sysctl", "procps", "the routers of Mininet scripts"),
     ("iperf", "iperf", "net.iperf()"),
     ("tcpdump", "tcpdump", "captures"),
 )

@@ -71,7 +71,8 @@ def watched(pid: int | None = None) -> list[int]:
             parent = _parent(current)
             if not ignored and _orphaned(current, parent):
                 raise OrphanError(current)
-            if parent < 1 or not _waits(parent) or not ignored <= _ignored(parent):
+            # In a container, process 1 may be a shell. Its end ends all processes anyway.
+            if parent <= 1 or not _waits(parent) or not ignored <= _ignored(parent):
                 break
             descriptor = namespaces.pidfd_open(parent)
             descriptors.append(descriptor)

@@ -206,6 +206,7 @@ def made() -> dict[str, list[RunTables]]:
             synthetic.replicated((100, 0, 7.0)),
             for_maelstrom(synthetic.stream()),
             synthetic.flipped((100, 0, 7.0), (200, 0, 8.0)),
+            synthetic.flipped((100, 0, 7.0), (300, 0, 8.0), at_ns=250),
             synthetic.noted((MEMORY, 6.5), (PROCESSOR, 0.1), (AWAKE, 0.5)),
             *(
                 synthetic.members(
