@@ -35,7 +35,8 @@ def redraw(
     """
     from testbed.reports.plots import _style
 
-    view = replace(view or View(), random=random_settings([run_dir, *further]))
+    beside = tuple(each.name if _is_sweep(each) else each.parent.name for each in further)
+    view = replace(view or View(), beside=beside, random=random_settings([run_dir, *further]))
     chosen = view.plots(chosen)
     if OVERVIEW in chosen:
         refuse_validation(run_dir)

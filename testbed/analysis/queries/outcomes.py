@@ -61,6 +61,14 @@ _FIRST_TIMER_S = 10.0
 _SILENT_POISSON_ROUNDS = 7
 """With exponential gaps, one host in a thousand pauses for so long."""
 
+ARRIVAL_TIMES = (
+    *("t_last", "t_ave", "seconds_to_arrival"),
+    *("seconds_to_last", "median_to_last", "longest_to_last"),
+)
+"""Metrics over the hosts that were reached so far. In a stopped run, they could still grow."""
+GROWING_COSTS = ("traffic", "updates", "most_sends", "sent_bytes", "received_bytes")
+"""So could these, unless the run is a stream."""
+
 
 @cached_frame
 def by_run(tables: RunTables) -> pd.DataFrame:

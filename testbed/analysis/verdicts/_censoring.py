@@ -17,12 +17,6 @@ from testbed.analysis.queries import membership, outcomes
 from testbed.experiment.expectations import Bound
 from testbed.records.tables import RunTables
 
-_ARRIVALS = (
-    *("t_last", "t_ave", "seconds_to_arrival"),
-    *("seconds_to_last", "median_to_last", "longest_to_last"),
-)
-"""Times over the hosts that were reached so far."""
-_COSTS = ("traffic", "updates", "most_sends", "sent_bytes", "received_bytes")
 _REPORTS = {
     "seconds_to_conviction": FAILED,
     "seconds_to_goodbye": LEFT,
@@ -51,7 +45,9 @@ def _least_value(bound: Bound, rows: pd.DataFrame, tables: RunTables) -> pd.Seri
     if metrics.load(bound.metric).UNIT == "seconds":
         watched = watched * rows["round_s"]
     single = rows["kind"] != "stream"
-    grows = (single & (bound.metric in _COSTS)) | (bound.metric in _ARRIVALS)
+    grows = (single & (bound.metric in outcomes.GROWING_COSTS)) | (
+        bound.metric in outcomes.ARRIVAL_TIMES
+    )
     unfinished = (values == math.inf) & (rows["died_out"] == 0)
     longer = watched + 1e-6  # more than 9 rounds are not "at most 9"
     return values.where(grows & (rows["censored"] > 0)).mask(unfinished, longer)

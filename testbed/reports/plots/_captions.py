@@ -22,7 +22,7 @@ _STATED = {
     "check_ms": "{:g} ms to check a message",
 }
 """The settings that are stated if all cells share them."""
-_EVIDENCE = {"emulated": "on hosts", "simulated": "simulated"}
+EVIDENCE = {"emulated": "on hosts", "simulated": "simulated"}
 _MOST_FAULTS = 2
 """Of more faults, only the kinds are named."""
 _PANELS_SHARE = 0.8
@@ -33,7 +33,7 @@ def conditions(drawn: Iterable[Arm | Conditions], but: Collection[str] = ()) -> 
     """A sentence with the settings that all share, except those `but`, and with their loss, delay
     and faults."""
     cells = [cell for each in drawn for cell in (each.cells if isinstance(each, Arm) else [each])]
-    words = [_style.either((_EVIDENCE[cell.evidence] for cell in cells), "and")]
+    words = [_style.either((EVIDENCE[cell.evidence] for cell in cells), "and")]
     for name, text in _STATED.items():
         value, *others = {cell.settings.get(name) for cell in cells}
         if isinstance(value, bool):
@@ -45,6 +45,11 @@ def conditions(drawn: Iterable[Arm | Conditions], but: Collection[str] = ()) -> 
         words.append(f"up to {delay_ms:.4g} ms on a link")
     if any(cell.has_queues for cell in cells):
         words.append("links with a rate or a queue")
+    if rates := [way.rate_mbit for cell in cells for way in cell.impairments if way.rate_mbit]:
+        words.append(f"slowest link {min(rates):g} Mbit/s")
+    size, *other_sizes = {cell.run.payload_bytes for cell in cells}
+    if not other_sizes and (rates or cells[0].packets_a_message > 1):
+        words.append(f"payloads of {size:,} bytes")
     faults = {"; ".join(map(str, cell.faults)) or "none" for cell in cells}
     if len(faults) > _MOST_FAULTS or any(len(cell.faults) > _MOST_FAULTS for cell in cells):
         faults = {", ".join(sorted({fault.kind for cell in cells for fault in cell.faults}))}

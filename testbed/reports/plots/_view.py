@@ -31,6 +31,8 @@ class View:
     """The settings whose values a sweep drew at random."""
     panels: int = 0
     """The number of the caller's axes; 0 if the plot has a figure of its own."""
+    beside: tuple[str, ...] = ()
+    """The names of the other results in the plot."""
 
     @property
     def is_chosen(self) -> bool:
@@ -51,4 +53,5 @@ class View:
         """`rounds_to_all_vs_loss_ratio_col_nodes`, so that no view overwrites another."""
         roles = {"vs": self.x, "hue": self.hue, "col": self.col}
         parts = [*(self.y or [OVERVIEW]), *(f"{k}_{name}" for k, name in roles.items() if name)]
+        parts += [f"with_{name}" for name in self.beside]
         return re.sub(r"\W", "_", "_".join(parts))[:200]

@@ -1,8 +1,8 @@
 """The general plot: any metric against any setting.
 
 `cells` reads the settings and the table's row of each cell. `layout` gives each setting that varies
-a role: the x axis, the lines or the panels. `points` has the numbers, with those of `predictions`.
-`drawing` makes the figure, with the axes of `scales` and the words of `labels`.
+a role: the x axis, the lines or the panels. `points` has the numbers, with those of `predictions`
+and `censoring`. `drawing` makes the figure from `scales`, `marks` and `labels`.
 """
 
 from testbed.reports.plots._general.cells import Cell, cells_of

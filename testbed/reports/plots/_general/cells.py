@@ -7,8 +7,6 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import Any
 
-import numpy as np
-
 from testbed.analysis import metrics
 from testbed.analysis.queries import cell_conditions
 from testbed.analysis.queries.cell_conditions import Conditions
@@ -16,6 +14,7 @@ from testbed.analysis.summaries import cell_summary
 from testbed.analysis.summaries.figures import Row
 from testbed.analysis.verdicts import user_protocols
 from testbed.records.tables import RunTables
+from testbed.reports.plots._general import censoring
 from topologies.parts.impairments import parse
 
 _IMPAIRMENTS = ("access", "access_up", "core", "core_up")
@@ -32,8 +31,7 @@ class Cell:
     row: Row
     """The row from which the terminal's table is made."""
     settings: Mapping[str, Any]
-    finite_sums: Mapping[str, float]
-    """For each metric that is infinite in some runs, its sum over the other runs."""
+    lower_bounds: Mapping[str, censoring.LowerBound]
     is_users: bool
     """Whether the protocol is from a user's file, whatever its name."""
 
@@ -54,13 +52,9 @@ def from_rows(tables: RunTables, rows: Sequence[Row]) -> list[Cell]:
     for row in rows:
         own = conditions[row["cell"]]
         healthy = (runs["cell"] == row["cell"]) & ~runs["voided"].astype(bool)
-        sums = {
-            name: float(runs[name][healthy & np.isfinite(runs[name])].sum())
-            for name, value in row.items()
-            if name in runs and isinstance(value, dict) and value.get("infinite")
-        }
+        bounds = censoring.lower_bounds(row, runs[healthy])
         settings = {name.replace(" ", "."): value for name, value in own.settings.items()}
-        cells.append(Cell(own, row, settings, sums, own.protocol in users))
+        cells.append(Cell(own, row, settings, bounds, own.protocol in users))
     return cells
 
 

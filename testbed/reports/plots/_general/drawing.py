@@ -51,7 +51,7 @@ def draw(
     cells = comparable(cells)
     plot = _Plot(cells, layout.of(cells, view), predict)
     with _style.style_context():
-        return plot.figure(title or labels.title(plot.layout), claim, note)
+        return plot.figure(title or labels.title(cells, plot.layout), claim, note)
 
 
 @dataclass
@@ -168,7 +168,7 @@ class _Plot:
 
     def _panel(self, axes: Axes, panel: _Panel, room: Sequence[float]) -> None:
         sideways = self.is_dots or not is_numeric(self.cells, panel.x[0])
-        words, unit = labels.metric(panel.metric)
+        words, unit = labels.metric(panel.metric, self.cells)
         every = [self.points[panel.metric, cell] for cell in self.cells]
         scale = scales.of_metric(every, unit == "%")
         _set_axis(axes, "x" if sideways else "y", scale, words, unit, room)
@@ -198,12 +198,7 @@ class _Plot:
         """Sets up the x axis, and returns the places of each cell. A cell without the setting
         stands at both ends, which makes a level line."""
         (name,) = panel.x
-        numbers, (words, unit) = values(self.cells, name), labels.setting(name)
-        if name == "loss_ratio" and any(
-            each.lossy_faults or each.uniform_loss != each.loss_ratio
-            for each in (cell.conditions for cell in self.cells)
-        ):
-            words = f"added {words}"
+        numbers, (words, unit) = values(self.cells, name), labels.setting(name, self.cells)
         scale = scales.of_setting(numbers, unit == "%", self.layout.kind == "scatter")
         _set_axis(axes, "x", scale, words, unit, room)
         own = {cell: cell.settings.get(name) for cell in panel.cells}
@@ -265,12 +260,17 @@ class _Plot:
         if any(point.unfinished and math.isfinite(point.value) for point in every):
             counted = "; the numbers say how many did" * self.has_counts
             sentences.append(f"Arrows: not all runs finished{counted}.")
+            bounds = filter(None, (point.cell.lower_bounds.get(point.metric) for point in every))
+            if any(bound.left_out and math.isfinite(bound.value) for bound in bounds):
+                sentences.append("Runs without a time are left out of these points.")
         if stopped := sum(figures.stopped(cell.row) for cell in self.cells):
             sentences.append(f"Stopped at the horizon: {stopped:,} of {sum(runs):,} runs.")
         if name := self.layout.flawless:
             rows = (cell.row for cell in self.cells if figures.has_result(cell.row))
             share = figures.figure(name).mean(next(rows)).value
-            sentences.append(f"{labels.metric(name)[0].capitalize()}: {share:.0%} in every run.")
+            sentences.append(
+                f"{labels.metric(name, self.cells)[0].capitalize()}: {share:.0%} in every run."
+            )
         if self.layout.kind == "lines" and (None,) in groups(self.cells, self.layout.x):
             sentences.append(f"Level lines have no setting {self.layout.x[0]}.")
         sentences += [note, labels.conditions(self.cells, self.layout)]

@@ -8,9 +8,8 @@ from collections.abc import Sequence
 from typing import Any
 
 from testbed.analysis import metrics
-from testbed.analysis.queries.cell_conditions import loss_in_words
 from testbed.analysis.summaries import figures
-from testbed.reports.plots import _style
+from testbed.reports.plots import _captions, _style
 from testbed.reports.plots._general.cells import COPY, Cell, count, is_number, values
 from testbed.reports.plots._general.layout import Layout, varied
 
@@ -27,7 +26,6 @@ _SETTINGS = {
     "round_s": "length of a round",
     "check_ms": "time to check a message",
     "messages": "multicasts",
-    "kill.nodes": "hosts killed",
 }
 """Settings whose own name says too little."""
 _OF_FAULTS = {
@@ -60,6 +58,7 @@ _METRICS = {
     "t_ave": ("mean time to a receiver", ""),
     "seconds_to_last_notice": ("time to the last failure report", ""),
     "residue": ("hosts missed", ""),
+    "hosts_cut_off": ("hosts cut off", "per run"),
     "reach": ("hosts reached", ""),
     "delivery_ratio": ("multicasts delivered", ""),
     "noticed": ("failures reported", ""),
@@ -87,17 +86,22 @@ _METRICS = {
     figures.BUSIEST["link"]: ("busiest link", _A_ROUND),
 }
 """The words of a metric, and its unit where that differs from the metric's own."""
-_EVIDENCE = {"emulated": "on hosts", "simulated": "simulated"}
 _SELF_EXPLAINING = ("topology", "kind")
-_STATED = ("protocol", "topology", "nodes", "fan_out", "retention", "timing")
-"""The settings that the footnote states if all cells share them."""
 
 
-def setting(name: str) -> tuple[str, str]:
+def setting(name: str, cells: Sequence[Cell] = ()) -> tuple[str, str]:
     """The words and the unit of a setting."""
+    if name == "loss_ratio" and values(cells, "loss") == ["per_link"]:
+        return "loss per link", "%"
+    if name == "loss_ratio" and any(
+        each.lossy_faults or each.uniform_loss != each.loss_ratio
+        for each in (cell.conditions for cell in cells)
+    ):
+        return "added packet loss", "%"
     fault = re.fullmatch(r"(\w+(?:\.\d+)?)\.(.+)", name)
     if fault and fault[2] in _OF_FAULTS:
         words, own_unit = _OF_FAULTS[fault[2]]
+        words = "hosts killed" if name.startswith("kill.nodes") else words
         return words.format(fault[1].replace(".", " ")), own_unit
     stem, _, ending = name.rpartition("_")
     own_unit = _UNITS.get(ending, "") if stem and not stem.endswith("_per") else ""
@@ -112,11 +116,14 @@ def unit(name: str) -> str:
     return _METRICS.get(name, ("", ""))[1] or own.replace("period", "round")
 
 
-def metric(name: str) -> tuple[str, str]:
+def metric(name: str, cells: Sequence[Cell] = ()) -> tuple[str, str]:
     """The words and the unit of a metric's axis."""
     plain = name.replace("seconds_to", "time_to").replace("rounds_to", "time_to").replace("_", " ")
     is_share = unit(name).startswith(("ratio", "share"))
-    return _METRICS.get(name, (plain,))[0], "%" if is_share else unit(name)
+    words = _METRICS.get(name, (plain,))[0]
+    if any(figures.hosts("dead", cell.row) for cell in cells):
+        words = re.sub(r"(?<=all )hosts|(?<=the )hosts|^hosts(?= missed)", "live hosts", words)
+    return words, "%" if is_share else unit(name)
 
 
 def number(value: float) -> str:
@@ -134,7 +141,7 @@ def value_of(name: str, value: Any, bare: bool = False) -> str:
     if name == "protocol":
         return _style.words(value)
     if name == "evidence":
-        return _EVIDENCE.get(value, str(value))
+        return _captions.EVIDENCE.get(value, str(value))
     if name == "nodes":
         return f"{value:,} hosts"
     if is_number(value):
@@ -166,22 +173,26 @@ def listed(words: Sequence[str]) -> str:
     return " and ".join(filter(None, [", ".join(words[:-1]), words[-1]]))
 
 
-def title(layout: Layout) -> str:
-    measured = listed([metric(name)[0] for name in layout.y])
+def title(cells: Sequence[Cell], layout: Layout) -> str:
+    measured = listed([metric(name, cells)[0] for name in layout.y])
     if layout.kind == "dots":
         return f"{measured} by {setting(layout.x[0])[0]}"
-    return f"{measured} against {listed([setting(name)[0] for name in layout.x])}"
+    return f"{measured} against {listed([setting(name, cells)[0] for name in layout.x])}"
 
 
 def conditions(cells: Sequence[Cell], layout: Layout) -> str:
     """What all cells share, and the settings that vary without a role."""
-    first, roles = cells[0], (*layout.x, *layout.hue, *layout.shade, *layout.col)
-    shared = [
-        value_of(name, first.settings[name])
-        for name in ("evidence", *_STATED, "faults")
-        if count(cells, [name]) == 1 and first.settings.get(name) not in (None, "", "forever")
-    ]
-    shared.append(loss_in_words([cell.conditions for cell in cells]))
+    roles = (*layout.x, *layout.hue, *layout.shade, *layout.col)
+    shared = _captions.conditions(cell.conditions for cell in cells)
+    if count(cells, ["protocol"]) == 1:
+        shared = f"Protocol: {_style.words(cells[0].conditions.protocol)}. {shared}"
+    rows = [cell.row for cell in cells if figures.has_result(cell.row)]
+    for state, word in (("dead", figures.dead(rows)), ("cut_off", "cut off")):
+        if any(hosts := [figures.hosts(state, row) for row in rows]):
+            ends = dict.fromkeys(figures.number(end, 3) for end in (min(hosts), max(hosts)))
+            shared += (
+                f" Hosts {word} at the end, which do not count as missed: {' to '.join(ends)}."
+            )
     others = [
         f"{setting(name)[0]} ({_range(cells, name)})"
         for name in varied(cells)
@@ -189,7 +200,7 @@ def conditions(cells: Sequence[Cell], layout: Layout) -> str:
         if "." in name or any(cell.conditions.counts(name) for cell in cells)
     ]
     also = f" The points also differ in {listed(others)}." if others else ""
-    return f"Conditions: {'; '.join(shared)}.{also}"
+    return shared + also
 
 
 def _range(cells: Sequence[Cell], name: str) -> str:

@@ -198,7 +198,9 @@ def default_metrics(cells: Sequence[Cell]) -> tuple[list[str], str]:
     timed = [row for row in rows if any(name in row for name in chosen.topic.times)]
     time = chosen.time or figures.of(timed).time
     shown = [each.metric for each in (time, figures.figure(reach), chosen.cost) if each]
-    if chosen.topic is figures.SINGLE:
+    if any(figures.hosts("cut_off", row) for row in rows) and not figures.is_saturated(rows):
+        shown.insert(shown.index(reach) + 1, "hosts_cut_off")  # they do not count as missed
+    elif chosen.topic is figures.SINGLE:
         shown += [name for name in _CORE if all(_of_all_runs(row, name) for row in rows)][:1]
     elif figures.is_saturated(rows) and any(row["topology"] != "two_subnets" for row in rows):
         shown += [name for name in figures.BUSIEST.values() if any(name in row for row in rows)]

@@ -125,9 +125,15 @@ class Pen:
         self.axes.plot(*((numbers, places) if self.sideways else (places, numbers)), **style)
 
     def _intervals(self, places: Sequence[float], points: Sequence[Point], colour: str) -> None:
-        ceiling = 1 if points[0].is_share else math.inf
+        """A bar is cut at 0 unless a mean is negative, and that of a share also at 1."""
+        floor = -math.inf if any(point.value < 0 for point in points) else 0
         bars = [
-            (place, max(p.mean.low, min(0, p.value)), min(p.mean.high, ceiling), p.is_rough)
+            (
+                place,
+                max(p.mean.low, floor),
+                min(p.mean.high, 1 if p.is_share else math.inf),
+                p.is_rough,
+            )
             for place, p in zip(places, points, strict=True)
             if p.is_exact and p.mean.low < p.mean.high
         ]
@@ -183,6 +189,11 @@ class Pen:
             if not point.unfinished:
                 continue
             text = f"{point.mean.runs - point.unfinished} of {point.mean.runs}"
+            if any(
+                math.dist(spot, (x, y)) < 0.7 and other.unfinished not in (0, point.unfinished)
+                for (_, other), spot in zip(shown, spots, strict=True)
+            ):
+                continue  # the count would seem to be that of both points
             half = 0.2 * len(text)
             inside = float(np.clip(x, half + 0.2, room[0] - half + 1))
             right, up = (1.6 + half, 0.0) if self.sideways else (inside - x, 1.8)

@@ -1,7 +1,6 @@
 """The numbers of the plot: for each cell and metric, the mean and interval of the terminal's table.
 
-A time has no mean if a run did not finish. Its point is then censored, and stands at a lower bound:
-a run that was stopped counts with its horizon, and a run whose multicast died out is left out.
+If a run did not finish, the point is censored, and stands at a lower bound.
 """
 
 from __future__ import annotations
@@ -16,11 +15,6 @@ from testbed.analysis import metrics
 from testbed.analysis.summaries import figures
 from testbed.reports.plots._general import labels, predictions
 from testbed.reports.plots._general.cells import Cell
-
-_OF_ALL_HOSTS = ("rounds_to_half", "rounds_to_all", "seconds_to_half", "seconds_to_all")
-"""Times that count from the start of a run, so that they exceed the horizon of a stopped run."""
-_OF_REACHED_HOSTS = ("t_last", "seconds_to_last", "median_to_last", "longest_to_last")
-"""Times that are finite in a stopped run, but would have grown."""
 
 
 @dataclass(frozen=True)
@@ -46,7 +40,7 @@ class Point:
 
     @property
     def is_share(self) -> bool:
-        return labels.metric(self.metric)[1] == "%"
+        return labels.metric(self.metric)[1] == "%" and 0 <= self.value <= 1
 
     @property
     def is_rough(self) -> bool:
@@ -58,24 +52,11 @@ def of(cell: Cell, metric: str, predict: predictions.Predict | None) -> Point:
     figure = figures.figure(metric)
     mean = figure.mean(cell.row)
     value, unfinished = mean.value, 0
-    if math.isinf(value):
-        unfinished = cell.row[metric]["infinite"]
-        value = figure.factor * _lower_bound(cell, metric)
-    elif metric in _OF_REACHED_HOSTS and math.isfinite(value):
-        unfinished = min(figures.stopped(cell.row), mean.runs)
+    if bound := cell.lower_bounds.get(metric):
+        value, unfinished = figure.factor * bound.value, bound.unfinished
+        mean = figures.Mean(math.nan, math.nan, math.nan, mean.runs)
     predicted = predict(cell, metric) if predict else math.nan
     return Point(cell, metric, mean, value, unfinished, figure.factor * predicted)
-
-
-def _lower_bound(cell: Cell, metric: str) -> float:
-    row, total = cell.row, cell.finite_sums.get(metric, math.inf)
-    runs: int = row[metric]["n"] - row[metric]["infinite"]
-    if metric in _OF_ALL_HOSTS and row.get("stopped_after_rounds") and row["messages"] == 1:
-        stopped = min(row["stopped_runs"], row[metric]["infinite"])
-        period = row["round_s"] if metrics.load(metric).UNIT == "seconds" else 1
-        total += stopped * row["stopped_after_rounds"] * period
-        runs += stopped
-    return total / runs if runs else math.inf
 
 
 def table(points: Iterable[Point], settings: Sequence[str]) -> pd.DataFrame:

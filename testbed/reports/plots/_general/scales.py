@@ -108,7 +108,7 @@ def of_metric(points: Sequence[Point], percent: bool) -> Scale:
     highs += [min(point.mean.high, 2 * point.value) for point in points if point.is_rough]
     predicted = [point.predicted for point in points if math.isfinite(point.predicted)]
     high = max([*highs, *predicted], default=0.0) or 1.0
-    high = min(high, max([1.0, *means])) if percent else high
+    high = min(high, 1.0) if percent and max(means, default=0) <= 1 else high
     headroom = HEADROOM if any(point.unfinished for point in points) else MARGIN
     positive = [mean for mean in means if mean > 0]
     # Small shares are read in nines: 1%, 0.1%, 0.01%.
@@ -119,7 +119,12 @@ def of_metric(points: Sequence[Point], percent: bool) -> Scale:
         low = max(min([*lows, *predicted]), min(positive) / 3)
         return Scale(low, high, percent, log=True, headroom=headroom)
     if percent and 0.8 < min(means, default=0) < 1:
-        return Scale(max(min([*lows, *predicted]), 2 * min(means) - 1), max(high, 1.0), percent)
+        return Scale(
+            max(min([*lows, *predicted]), 2 * min(means) - 1),
+            max(high, 1.0),
+            percent,
+            headroom=headroom,
+        )
     return Scale(min([0.0, *lows]), high, percent, headroom=headroom)
 
 

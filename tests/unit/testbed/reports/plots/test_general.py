@@ -23,7 +23,8 @@ from testbed.cli import main
 from testbed.errors import UsageError
 from testbed.experiment.faults import Fault
 from testbed.reports.plots import _general, _numbers, _style
-from testbed.reports.plots._general import Cell, View, predictions, scales
+from testbed.reports.plots._general import Cell, View, labels, layout, predictions, scales
+from testbed.reports.plots._general.cells import comparable
 from tests.unit.testbed.reports.plots import legibility
 
 QUIET: dict[str, Any] = {"seed": 1, "progress": False}
@@ -78,16 +79,37 @@ def test_every_cell_of_a_grid_is_drawn_and_all_text_can_be_read(cell: Cell, seed
     cells = generated_grid(cell, seed)
     with _style.sized("column" if seed % 2 else ""):
         figure = _general.draw(cells, View(y=("traffic",)))
-    visible = {
-        number
-        for axes in figure.axes
-        for line in axes.lines
-        for point in line.get_xydata()
-        if axes.viewLim.contains(*point)
-        for number in point
-    }
-    assert {each.row["traffic"]["mean"] for each in cells} <= visible
+    places = {}
+    for axes in figure.axes:
+        rows = [label.get_text() for label in figure.axes[0].get_yticklabels()]
+        for line in axes.lines:
+            for x, y in (point for point in line.get_xydata() if axes.viewLim.contains(*point)):
+                mean, at, row = (x, None, rows[round(y)]) if axes.yaxis_inverted() else (y, x, "")
+                places[mean] = at, "".join(f"{axes.get_title()}{line.get_label()}{row}".split())
+    roles = layout.of(comparable(cells), View())
+    for each in cells:
+        at, words = places[each.row["traffic"]["mean"]]
+        for name in (*roles.x[-1:], *roles.hue, *roles.shade, *roles.col):
+            if (value := each.settings[name]) is None:
+                continue
+            if at is not None and name in roles.x:
+                assert at == value
+            else:
+                assert labels.value_of(name, value, bare=True).replace(" ", "") in words
+    assert len(places) == len(cells)
     assert legibility.faults(figure) == []
+
+
+def test_hosts_that_are_dead_or_cut_off_are_not_hidden(tmp_path: Path) -> None:
+    file = tmp_path / "split.toml"
+    file.write_text(
+        '[grid]\nprotocol = "push"\nnodes = 8\n[run]\nrepeats = 2\nhorizon_rounds = 20\n'
+        '[[faults]]\nkind = "partition"\nsets = [[0, 1, 2]]\nat_round = 0\nfor_rounds = [2, 60]\n'
+        '[[faults]]\nkind = "kill"\nnodes = 1\nat_round = 0\n'
+    )
+    figure = testbed.simulate(file, results=tmp_path, plots=False, **QUIET).plot("overview")
+    assert "all live hosts, hosts cut off" in figure.get_suptitle()
+    assert [x for x, _ in drawn(figure, "censored")] == [60]
 
 
 def test_unreadable_text_is_noticed() -> None:
@@ -107,9 +129,10 @@ def test_means_and_intervals_are_those_of_the_table(result: testbed.Result) -> N
 
 def test_stopped_runs_are_a_lower_bound_and_no_mean(result: testbed.Result) -> None:
     figure = result.plot("overview")
-    assert drawn(figure, "censored") == [(0.99, 20)] * 2
+    bounds = [20, 20, *result.cells.query("loss_ratio == 0.99")["traffic_mean"]]
+    assert drawn(figure, "censored") == [(0.99, bound) for bound in bounds]
     rows = _numbers.of(figure).query("unfinished > 0")
-    assert rows["mean"].isna().all() and [*rows["at_least"]] == [20, 20]
+    assert rows["mean"].isna().all() and [*rows["at_least"]] == bounds
     assert legibility.faults(figure) == []
 
 
@@ -182,10 +205,10 @@ def test_a_pdf_for_one_column_has_its_fonts_and_its_numbers(result: testbed.Resu
     options = ["--y", "traffic", "--format", "pdf", "--size", "column"]
     assert main(["plot", str(result.run_dir), *options]) == 0
     file = result.run_dir / "plots" / "traffic_column.pdf"
-    pdf = file.read_bytes()
+    pdf, numbers = file.read_bytes(), pd.read_csv(file.with_suffix(".csv"))
     assert re.search(rb"/MediaBox \[ 0 0 239.76 ", pdf)
     assert b"/FontFile2" in pdf and b"/Type3" not in pdf and b"Bold" not in pdf
-    assert np.allclose(pd.read_csv(file.with_suffix(".csv"))["mean"], result.cells["traffic_mean"])
+    assert np.allclose(numbers["mean"].fillna(numbers["at_least"]), result.cells["traffic_mean"])
     assert "Means of 4 runs" in file.with_suffix(".txt").read_text()
 
 
