@@ -42,6 +42,8 @@ def _cell(row: Mapping[str, Any], varied: set[str], options: set[str]) -> dict[s
                 flat[f"topology.{key}" if key in options else own] = value[key]
         elif name == "path_loss":
             flat["path_loss_low"], flat["path_loss_high"] = value
+        elif name in ("fault_kinds", "other_losses"):
+            flat[name] = ", ".join(value)
         elif isinstance(value, dict) and value.keys() >= _OF_METRIC:
             flat |= {f"{name}_{part}": _number(each) for part, each in value.items()}
         else:

@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
-import os
 import random
 import time
 from collections import Counter
 from itertools import pairwise, permutations
+from pathlib import Path
 
 import pandas as pd
 import pytest
@@ -45,7 +45,8 @@ def test_every_link_of_a_fat_tree_carries_what_the_senders_traces_predict(tmp_pa
     with Session(graph, ["push"], trace) as session:
         netns = session.net.get(link.lower).netns
         # tcpdump cannot change its user in a user's lab.
-        dump = os.getuid() == 0 and Tcpdump(netns, link.device(link.lower), tmp_path / "d", "udp")
+        as_root = Path("/proc/self/uid_map").read_text().split() == ["0", "0", "4294967295"]
+        dump = as_root and Tcpdump(netns, link.device(link.lower), tmp_path / "d", "udp")
         session.start([Order(1, 1, "push", options, "free", 0.02, "all", payload_bytes=64)])
         session.wait_until(time.monotonic() + 1)
         session.stop([1])

@@ -43,7 +43,7 @@ def by_host(tables: RunTables) -> pd.DataFrame:
     columns = ("run", "host", "time_ns", "bytes", "peer")
     sends = pd.DataFrame(dict(zip(columns, events_of(tables, "send", *columns), strict=True)))
     sends = sends[(sends["peer"] != sends["host"]) & (sends["time_ns"] >= 0)]
-    sends = sends.sort_values("time_ns", ascending=False, kind="stable")
+    sends = sends.sort_values("time_ns", kind="stable").iloc[::-1]  # also those of one moment
     sends["packets"] = np.ceil(sends["bytes"] / MAX_DATAGRAM)
     sends["bytes"] = sends["bytes"] + IP_AND_UDP_BYTES * sends["packets"]
     sends["frames"] = sends["bytes"] + ETHERNET_BYTES * sends["packets"]

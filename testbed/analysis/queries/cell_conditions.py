@@ -148,8 +148,8 @@ class Conditions:
         """Whether the same settings give another network today, or none."""
         if self.impairment_rule == _rule_version.LATEST:
             return False
-        rows: list[Any] = [row for fault in self.faults for row in fault.profile or ()]
-        if self.loss_ratio and any("loss_ratio" in dict(row["fields"]) for row in rows):
+        rows = [row for fault in self.faults for row in fault.profile or ()]
+        if self.loss_ratio and any("loss_ratio" in dict(row.fields) for row in rows):
             return True
         if self.network or self._plain_links:
             return False

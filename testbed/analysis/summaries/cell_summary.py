@@ -68,8 +68,7 @@ def rows(tables: RunTables) -> list[dict[str, Any]]:
         conditions = cell_conditions.of(tables)[row["cell"]]
         row["given_round_s"] = conditions.run.round_s
         row["fault_kinds"] = [*dict.fromkeys(fault.kind for fault in conditions.faults)]
-        if conditions.other_losses:
-            row["other_losses"] = conditions.other_losses
+        row["other_losses"] = conditions.other_losses
         for kind, labels in busiest.items():
             if row["cell"] in labels:
                 row[f"busiest_{kind}"] = labels[row["cell"]]

@@ -206,7 +206,10 @@ def _headline(
     others = {row["cell"]: row for row in cell_summary.rows(second.tables)}
     if len(set(cell_summary.names(ones))) != 1:
         clear = sum(row.verdict in (HIGHER, LOWER) for row in found.values())
-        counted = f"{clear} of {len(found)} figures, in {len(pairs)} pairs of cells"
+        tested = sum(row.tested for row in found.values())
+        counted = f"{clear} of {tested} figures, in {len(pairs)} pairs of cells"
+        if untested := len(found) - tested:
+            counted += f". {untested} more could not be tested; see the table"
         return f"There is a clear difference between {names[0]} and {names[1]} in {counted}."
     twins = [{**row, "protocol": name} for name in names for row in ones]
     one = cells.rows[0] if (cells := varied.of(twins)) else twins[0]

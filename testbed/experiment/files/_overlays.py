@@ -124,7 +124,7 @@ def _header(first: list[str], second: list[str]) -> tuple[int, int] | None:
     named = [at for at, name in enumerate(header) if _HEADING.fullmatch(name)]
     if {*first} & {*second} - {""} or any(map(_NUMBER.fullmatch, first)):
         return None
-    if all(re.fullmatch(r"[a-z]+\d+", name) for name in first + second):  # node1 node2, node3 node4
+    if len({name.rstrip("0123456789") for name in first + second}) == 1:  # node1 node2, node3 node4
         return None
     if ends := _headings.ends(header):
         return ends

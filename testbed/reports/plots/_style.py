@@ -375,12 +375,6 @@ def footnote(figure: Figure, text: str) -> None:
     figure.supxlabel(wrap(text, columns), x=0.012, ha="left", fontsize=8.5, color=GREY)
 
 
-def legend(figure: Figure, where: Any, entries: Sequence[tuple[Any, str]], **options: Any) -> None:
-    """A legend of (artist, label) at an edge of a figure, such as "outside lower center"."""
-    artists, labels = [artist for artist, _ in entries], [label for _, label in entries]
-    figure.legend(artists, labels, loc=where, frameon=False, **options)
-
-
 def labelled(axes: Axes, evidence: Iterable[str]) -> list[tuple[Any, str]]:
     """The labelled things in axes, each label once. If there are hollow points, an entry explains
     them."""

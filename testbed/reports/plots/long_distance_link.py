@@ -28,7 +28,7 @@ NEEDS = (
 CLAIMS = ("clearinghouse",)
 _NOTE = (
     "With the distance power a, a node at distance d is chosen with probability Q(d)^-a, where "
-    "Q(d) counts the nodes within that distance. The prediction counts calls, not answers."
+    "Q(d) counts the nodes within that distance."
 )
 
 
@@ -41,7 +41,9 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
     if not _selection.varies(cells, "distance_power"):
         return None
     view = _general.View(x="distance_power", y=_selection.measured(cells, (LOAD, "t_last")))
-    return _general.draw(cells, view, title=TITLE, claim=CLAIM.id, note=_NOTE, predict=_calls)
+    predicted = any(math.isfinite(_calls(cell, LOAD)) for cell in cells)
+    note = _NOTE + " The prediction counts calls, not answers." * predicted
+    return _general.draw(cells, view, title=TITLE, claim=CLAIM.id, note=note, predict=_calls)
 
 
 def _with_load(cell: _general.Cell, load: Estimate) -> _general.Cell:

@@ -36,6 +36,7 @@ def cells(*settings, name="latency"):
         "p edge 4 3\ne 1 2\ne 2 3\ne 3 4",
         "0 1\t5\n1 2\t5\n2 3\t5",
         ",u,v\n0,10,11\n1,11,12\n2,12,13",
+        "node1,node2\nh1,h2\nh2,h3\nh3,h4",
         "u,v\n1,2\n2,3\n3,4",
         "node1 node2\nnode2 node3\nnode3 node4",
         "%%MatrixMarket matrix coordinate pattern symmetric\n4 4 3\n2 1\n3 2\n4 3",

@@ -60,3 +60,13 @@ def test_today_both_losses_act() -> None:
 def test_old_and_new_runs_are_pooled_only_on_the_same_network(access: str, pooled: bool) -> None:
     old, new = (from_cell(stored(f"access={access}", first_rule=first)) for first in (True, False))
     assert (old == new) == pooled
+
+
+def test_an_old_run_with_lossy_weather_opens_and_is_not_pooled(tmp_path) -> None:
+    (tmp_path / "w.csv").write_text("time_s,link,loss_ratio\n0,access,0.1")
+    (tmp_path / "x.toml").write_text(
+        "[grid]\nloss_ratio = 0.5\n[run]\nround_s = 1\n"
+        '[[faults]]\nkind = "weather"\nat_round = 0\nprofile = "w.csv"'
+    )
+    cell = experiment.load(str(tmp_path / "x.toml")).manifest()["cells"][0]
+    assert from_cell(cell | {"impairment_rule": 1}) != from_cell(cell)

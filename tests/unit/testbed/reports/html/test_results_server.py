@@ -75,7 +75,8 @@ def test_a_run_and_a_comparison_open_from_the_list(home: ResultsServer) -> None:
     assert "<h1>Push reached all 8 hosts" in get(home, f"/run/{RUN}")[1]
     status, text = get(home, f"/compare?run={RUN}&run={OTHER}")
     assert status == 200, text
-    assert "<h1>Neither A nor B was clearly faster" in text
+    # Their rounds last 0.5 s and 0.2 s.
+    assert "<h1>B was faster than A: they reached all 8 hosts in 507 and 1,058 ms" in text
     assert text.count(RUN) == text.count(OTHER) == 1  # in the heads, they would widen the table
 
 
