@@ -113,7 +113,8 @@ def test_a_share_that_is_alike_in_all_runs_has_no_interval(shown: RunTables) -> 
 def test_simulated_points_are_hollow_and_those_of_hosts_are_not(shown: RunTables) -> None:
     hosts = dataclasses.replace(shown, manifest={**shown.manifest, "evidence": "emulated"})
     (axes,) = figures_of([hosts, shown])["_time"].axes
-    faces = [line.get_markerfacecolor() for line in axes.get_lines() if line.get_gid() == "means"]
+    named, _ = axes.get_legend_handles_labels()
+    faces = [line.get_markerfacecolor() for line in named]
     assert faces.count("white") == len(faces) / 2 == 3
 
 
