@@ -17,7 +17,7 @@ from tests.generated.generator import Case
 from tests.generated.headline import Headline
 from tests.generated.recount import Run
 from tests.generated.screen import Untrue, require
-from tests.generated.simulation import Output, simulate
+from tests.generated.simulation import Output, record, simulate
 
 
 @dataclass
@@ -79,8 +79,8 @@ class _Reader:
         runs = [run for cell in self.cells for run in cell.runs]
         longest = math.ceil(max(run.seconds / run.row.round_s for run in runs))
         rounds = longest + min(30 + 2 * longest, 120)
-        output = simulate(self.file, self.seed, [f"horizon_rounds={rounds}"])
-        cells = recount.read(output.run_dir, output.graphs)
+        run_dir = record(self.file, self.seed, [f"horizon_rounds={rounds}"])
+        cells = recount.read(run_dir, self.output.graphs)
         return {run.row.run: run for cell in cells for run in cell.all_runs}
 
     def _goes_on(self, run: Run) -> bool:

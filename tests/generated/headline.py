@@ -8,14 +8,17 @@ from __future__ import annotations
 
 import math
 import re
+from collections import defaultdict
 from collections.abc import Callable, Sequence
+from functools import partial
+from itertools import permutations
 from statistics import fmean, stdev
 from typing import ClassVar
 
 from scipy.special import stdtr
 
 from tests.generated import tables
-from tests.generated.recount import Cell, Run
+from tests.generated.recount import LIFTING, Cell, Run
 from tests.generated.screen import NUMBER, Untrue, number, require, shows
 
 RANGE = rf"{NUMBER}(?: to {NUMBER})?"
@@ -25,7 +28,7 @@ HOSTS = rf"(?:all {NUMBER} hosts|{RANGE} of {NUMBER} hosts(?: on average(?: {COM
 AMOUNT = rf"(?:{HOSTS}|{SHARES} of the replicas)"
 NAME = r"[a-z_]+(?: \([^)]*\))?"
 LOSS = rf"(?:at {NUMBER}% |without )(?:added )?loss(?: per link)?"
-SETTING = rf"(?:{LOSS}|with {NUMBER} hosts|with \w+ = [\w.]+)"
+SETTING = rf"(?:{LOSS}|on lossy links|with {NUMBER} hosts|with \w+ = [\w.]+)"
 SETTINGS = rf"(?: {SETTING})*"
 KIND = "(?:protocols|variants)"
 
@@ -35,8 +38,7 @@ RESULTS = {
     f"delivered {SHARES} of the multicasts to the average receiver": "delivery_ratio",
     f"left the right data on {AMOUNT}": "outdated",
     "reported each failure to every host that was up": "noticed",
-    f"made {SHARES} of the failure reports that were due": "noticed",
-    f"(?:misled no host|protected {SHARES} of the replicas from wrong data)": "misled",
+    f"(?:misled no host|gave wrong data to {SHARES} of the hosts)": "misled",
     f"sent {RANGE} packets? a round through the core router(?:s together)?": (
         "core_packets_per_round"
     ),
@@ -67,18 +69,21 @@ COSTS = {
 }
 DID = f"(?:{'|'.join(RESULTS)})"
 NUMBERS = rf"{NUMBER}(?: (?:and|to) {NUMBER})?"
-DURATION = rf"{NUMBERS} (?:rounds?|ms|seconds?)"
+DURATION = rf"{NUMBERS} (?:rounds?|ms|seconds?)(?: each)?"
 TIME = rf"in (?:a mean of )?(?:about )?{DURATION}"
-COST = rf"{NUMBERS} (?:{'|'.join(COSTS)})"
+COST = rf"{NUMBERS} (?:{'|'.join(COSTS)})(?: each)?"
 RUNS = rf"({NUMBER}) of ({NUMBER}) runs(?: of ({NAME}(?:(?:, | and ){NAME})*))?({SETTINGS})"
-RANK = (
-    rf"(?:(?:{NAME} was|none was clearly) the (?:fastest|cheapest) \((?:{DURATION}|{COST})\)"
-    rf"|the (?:times were {DURATION}|costs were {COST}))"
-)
+ENDS = rf"({NAME}) and ({NAME}) took ({DURATION}), and ({NAME}) took ({DURATION})"
+SHORT = rf"(?:sent|delivered|left the right data on|gave wrong data to) {NUMBER}%?"
+"""A second result, whose population is that of the first one."""
 
 
 def _figures(text: str) -> list[str]:
     return re.findall(NUMBER, text)
+
+
+def _items(text: str) -> list[str]:
+    return re.split(", | and ", text)
 
 
 def _check_numbers(texts: Sequence[str], values: Sequence[float], what: str) -> None:
@@ -110,8 +115,41 @@ def _is_whole(cell: Cell, metric: str) -> bool:
     return _mean(cell, metric) == (0 if metric in FAILURES else 1)
 
 
-def _is_below(mine: Sequence[float], theirs: Sequence[float], margin: float = 0) -> bool:
-    """Whether one mean is below another one plus a margin, by Welch's test at 5%."""
+def _has_lossy_links(cell: Cell) -> bool:
+    return bool(cell.path_loss[1]) or any(way.corrupt_ratio for way in cell.graph.impairments())
+
+
+def _ended_before(kind: str, run: Run) -> bool:
+    return set(run.starts_s(kind)) == {math.inf}
+
+
+def _ended_between(kind: str, run: Run) -> bool:
+    return set(run.starts_s(kind)) > {math.inf}
+
+
+def _delivered_before(kind: str, run: Run) -> bool:
+    starts_s = [] if kind in LIFTING else run.starts_s(kind)
+    return bool(starts_s) and all(run.delivered_s + 1e-9 < each < math.inf for each in starts_s)
+
+
+def _is_clearly_below(mine: Sequence[float], theirs: Sequence[float], alpha: float) -> bool:
+    """Whether chance is no explanation. Runs without scatter have only their order to show it."""
+    if all(max(each) - min(each) < 1e-9 for each in (mine, theirs)):
+        orders = math.comb(len(mine) + len(theirs), len(mine))
+        return mine[0] < theirs[0] * (1 - 1e-4) and 1 / orders <= alpha
+    return _is_below(mine, theirs, -1e-4 * fmean(theirs), alpha)
+
+
+def _check_unclear(samples: Sequence[Sequence[float]]) -> None:
+    require(min(len(samples), *map(len, samples)) > 1, "nothing could be tested")
+    clear = any(_is_clearly_below(*pair, 0.025) for pair in permutations(samples, 2))
+    require(not clear, f"the difference is clear: {samples}")
+
+
+def _is_below(
+    mine: Sequence[float], theirs: Sequence[float], margin: float = 0, alpha: float = 0.05
+) -> bool:
+    """Whether one mean is below another one plus a margin, by Welch's test."""
     if min(len(mine), len(theirs)) < 2:
         return False
     shares = [(stdev(each) ** 2 / len(each), len(each) - 1) for each in (mine, theirs)]
@@ -119,7 +157,7 @@ def _is_below(mine: Sequence[float], theirs: Sequence[float], margin: float = 0)
     if variance < 1e-18:
         return gap > 1e-9
     df = variance**2 / sum(share**2 / each for share, each in shares)
-    return bool(stdtr(df, gap / math.sqrt(variance)) >= 0.95)
+    return bool(stdtr(df, gap / math.sqrt(variance)) >= 1 - alpha)
 
 
 class Headline:
@@ -133,6 +171,14 @@ class Headline:
         """The cells of the answer, to which the sentences after it refer."""
         self.rest: list[Cell] = []
         """The rivals that did not achieve everything. A further sentence must give their result."""
+        self.answered: list[Cell] = []
+        """The cells of all answers. A question about loss has one for each protocol."""
+        self.group: list[Cell] = []
+        """The rivals of the last sentence."""
+        self.topic = ""
+        """The metric of their result."""
+        self.samples: dict[str, dict[Cell, list[float]]] = defaultdict(dict)
+        """The values behind each reach, load, time and cost that was stated."""
         self.said: set[str] = set()
 
     @staticmethod
@@ -145,7 +191,8 @@ class Headline:
             if held := re.match(rf"({SETTING}{SETTINGS}), ", text):
                 self.scope, text = self._with(self.scope, held[1]), text[held.end() :]
             sizes = set(re.findall(rf"({NUMBER}) hosts", text))
-            if not place and len(sizes) == 1:  # a size that one result names holds for both
+            if not place and len(sizes) == 1 and " ran with " not in text:
+                # a size that one result names holds for both
                 self.scope = self._with(self.scope, f"{sizes.pop()} hosts")
             forms = ((re.fullmatch(form, text), read) for form, read in self.FORMS.items())
             found, read = next((each for each in forms if each[0]), (None, None))
@@ -155,6 +202,7 @@ class Headline:
                 read(self, *found.groups())
             except Untrue as error:
                 raise Untrue(f"{sentence!r}: {error}") from None
+            self.answered += [cell for cell in self.about if cell not in self.answered]
             self.said.add(read.__name__)
         self._check_silence()
 
@@ -164,11 +212,17 @@ class Headline:
         require(not self.rest, "the headline leaves out rivals that missed hosts")
         if "_none_sent" in self.said:
             return
-        lost = (run.hosts["dead"] | run.hosts["cut_off"] for c in self.about for run in c.sending)
+        lost = (
+            run.hosts["dead"] | run.hosts["cut_off"] for c in self.answered for run in c.sending
+        )
         due = {
             "_hosts_left": any(lost) and self.about[0].kind != "saturated",
             "_not_sent": any(not run.sent for run in runs),
             "_before_fault": any(run.ended_before_fault for run in runs),
+            "_after_delivery": not any(
+                c.values("noticed") or c.values("misled") for c in self.cells
+            )
+            and any(_delivered_before(f["kind"], run) for run in runs for f in run.cell.faults),
         }
         for form, is_due in due.items():
             require(form in self.said or not is_due, f"the headline lacks the remark {form}")
@@ -184,6 +238,8 @@ class Headline:
         for setting in re.findall(SETTING, words):
             if " = " in setting:
                 found = [c for c in found if tables.has(c, setting.removeprefix("with "))]
+            elif setting == "on lossy links":
+                found = [cell for cell in found if _has_lossy_links(cell)]
             elif "loss" in setting:
                 loss = number([*_figures(setting), "0"][0]) / 100
                 found = [c for c in found if math.isclose(c.stated["loss_ratio"], loss)]
@@ -215,10 +271,12 @@ class Headline:
         require(
             (cells[0].kind == "saturated") == text.startswith("sent"), "a load needs saturation"
         )
-        if text.startswith("sent"):
+        noun = "load" if text.startswith("sent") else "reach"
+        self.samples[noun] |= {cell: cell.values(metric) for cell in cells}
+        if noun == "load":
             _check_range(text, means, metric)
         elif "%" in text:
-            shares = [100 * (1 - each if metric in FAILURES else each) for each in means]
+            shares = [100 * (1 - each if metric == "outdated" else each) for each in means]
             _check_range(text, shares, metric, 100)
         else:
             require(metric == "residue" or all(_is_whole(c, metric) for c in cells), "not at all")
@@ -257,7 +315,9 @@ class Headline:
         """Checks a time or a cost: a number for each cell, or their range."""
         if not text:
             return []
-        values = self._measure(text, topic, cells)
+        values = self._measure(text.removesuffix(" each"), topic, cells)
+        noun = "cost" if re.fullmatch(COST, text) else "time"
+        self.samples[noun] |= dict(zip(cells, values, strict=True))
         means = [*map(fmean, values)]
         if text.startswith("in "):
             require(("a mean of" in text) == (topic in MEANS), "a mean must be called a mean")
@@ -268,47 +328,31 @@ class Headline:
             _check_range(text, means, text)
         return values
 
-    def _rank(self, text: str, topic: str, cells: Sequence[Cell]) -> None:
-        amount = re.search(rf"({DURATION}|{COST})\)?$", text)
-        assert amount
-        is_time = bool(re.fullmatch(DURATION, amount[1]))
-        require(is_time == bool(re.search("fastest|times", text)), "the unit does not fit the word")
-        values = self._measure(amount[1], topic, cells)
-        if text.startswith(("none ", "the ")):
-            self._amounts(amount[1], topic, cells)
-            return
-        winner = self._named(cells, text.partition(" was the ")[0])
-        require(len(winner) == 1, f"{text!r} fits {len(winner)} cells")
-        (mine,) = self._amounts(amount[1], topic, winner)
-        others = [each for cell, each in zip(cells, values, strict=True) if cell not in winner]
-        require(all(_is_below(mine, each) for each in others), f"no winner among {values}")
-
-    def _rivals(self, count: str | None, did: str) -> list[Cell]:
-        self.about = self._with(self.scope, did)
-        require(
-            len({self.names[cell] for cell in self.about}) == len(self.about), "cells are mixed"
-        )
-        require(not count or len(self.about) == int(count), f"there are {len(self.about)}")
-        return self.about
-
-    def _whole(self, total: str | None, count: str, did: str) -> tuple[str, list[Cell]]:
-        """The rivals that achieved everything."""
-        topic = next(name for form, name in RESULTS.items() if re.fullmatch(form, did))
-        whole = [cell for cell in self._rivals(total, did) if _is_whole(cell, topic)]
-        require(len(whole) == int(count), f"{len(whole)} did that")
-        self.rest = [cell for cell in self.about if cell not in whole]
-        return self._did(did, whole), whole
-
     # The forms of the answer
 
-    def _one(self, name: str, did: str, time: str, interval: str, cost: str) -> None:
+    def _group(
+        self, names: str, count: str, total: str, did: str, time: str, interval: str, cost: str
+    ) -> None:
+        """The rivals that achieved everything come first, and all others in a second sentence."""
+        topic = next(name for form, name in RESULTS.items() if re.fullmatch(form, did))
+        among = self.rest
         if self.rest:
-            self._others(name, None, None, did)
-            return
-        self.about = [self._cell(name, did)]
-        topic = self._did(did, self.about)
-        times = self._amounts(time, topic, self.about)
-        self._amounts(cost, topic, self.about)
+            self.group, self.rest = self.rest, []
+        else:
+            self.about = self._with(self.scope, did)
+            require(len({self.names[c] for c in self.about}) == len(self.about), "cells are mixed")
+            whole = [c for c in self.about if c.kind != "saturated" and _is_whole(c, topic)]
+            self.group = whole or self.about
+            self.rest = [cell for cell in self.about if cell not in self.group]
+        if names:
+            named = [self._cell(name, did) for name in re.findall(NAME, names) if name != "and"]
+            require(named == self.group, "the rivals are others")
+        else:
+            counts = len(self.group), len(among or self.about)
+            require(counts == (int(count or total), int(total)), f"they are {counts}")
+        self.topic = self._did(did, self.group)
+        times = self._amounts(time, topic, self.group)
+        self._amounts(cost, topic, self.group)
         if interval:
             mean, half = fmean(times[0]), tables.half_width(times[0])
             _check_numbers(_figures(interval), [max(0, mean - half), mean + half], "the interval")
@@ -327,8 +371,8 @@ class Headline:
         """The second result leaves out the words that the first one has."""
         if not did2:
             did2 = did
-        elif did.startswith("sent"):
-            did2 = re.sub(rf"sent {NUMBER}", did2, did)
+        elif re.fullmatch(SHORT, did2):
+            did2 = re.sub(SHORT, did2, did)
         elif not re.fullmatch(DID, did2):
             did2 = re.sub(AMOUNT, re.sub("^(to|on) ", "", did2), did)
         self.about = [self._cell(name, did + words), self._cell(other or name, did2 + words2)]
@@ -348,7 +392,9 @@ class Headline:
         self._amounts(cost, topic, self.about)
         if how == "was faster than":
             require(_is_below(first, second), f"{first} is not clearly below {second}")
-        elif not neither:
+        elif neither:
+            _check_unclear([first, second])
+        else:
             margin = 0.1 * fmean(first) + 1e-6
             alike = _is_below(first, second, margin) and _is_below(second, first, margin)
             require(alike, f"{first} and {second} may differ by more than a tenth")
@@ -356,33 +402,30 @@ class Headline:
     def _more_runs(self) -> None:
         require("_pair" in self.said, "nothing is open")
 
-    def _all_missed(self, count: str, did: str) -> None:
-        self._did(did, self._rivals(count, did))
+    def _winner(self, name: str, best: str, of_these: str) -> None:
+        require(of_these or not self.rest, "it was not compared with all rivals")
+        samples = dict(self.samples["time" if best == "fastest" else "cost"])
+        mine = samples.pop(self._cell(name))
+        require(all(_is_below(mine, each) for each in samples.values()), f"no winner: {samples}")
 
-    def _only(self, total: str, name: str, did: str, time: str) -> None:
-        topic, whole = self._whole(total, "1", did)
-        require(self._named(whole, name), f"it was {whole[0]}")
-        self._amounts(time, topic, whole)
+    def _no_winner(self, *ends: str) -> None:
+        _check_unclear(sorted(self.samples["time"].values(), key=fmean)[:2])
+        require(any(ends) or len(self.group) == 2, "the tie may hide a loser")
+        if any(ends):
+            self._ends(*ends)
 
-    def _ranked(self, count: str, did: str, ranks: str, total: str | None = None) -> None:
-        topic, whole = self._whole(total, count, did)
-        for rank in re.findall(RANK, ranks):
-            self._rank(rank, topic, whole)
-
-    def _unranked(self, total: str, count: str, did: str, ranks: str) -> None:
-        self._ranked(count, did, ranks, total or count)
-
-    def _others(self, one: str | None, other: str | None, count: str | None, did: str) -> None:
-        names = [name for name in (one, other) if name]
-        require(len(self.rest) == (int(count) if count else len(names)), "there are other rivals")
-        require(all(self._named(self.rest, name) for name in names), "the rivals are others")
-        self._did(did, self.rest)
-        self.rest = []
+    def _ends(self, one: str, other: str, times: str, last: str, longest: str) -> None:
+        means = sorted(map(fmean, self.samples["time"].values()))
+        stated = self._amounts(times, self.topic, [self._cell(one), self._cell(other)])
+        stated += self._amounts(longest, self.topic, [self._cell(last)])
+        pairs = zip(map(fmean, stated), [*means[:2], means[-1]], strict=True)
+        require(all(math.isclose(*pair, abs_tol=1e-6) for pair in pairs), "the order is another")
 
     def _what_ran(self, protocols: str, sizes: str) -> None:
         ran = {cell.protocol for cell in self.cells}
-        named = set(re.split(", | and ", protocols))
+        named = set(_items(protocols))
         require(named in (ran, {f"{len(ran)} protocols"}), f"the protocols were {ran}")
+        self.about = self.scope
         _check_range(sizes, [cell.nodes for cell in self.cells], "the size")
 
     def _none_sent(self) -> None:
@@ -390,17 +433,19 @@ class Headline:
 
     # The remarks
 
-    def _hosts_left(self, nodes: str, parts: str) -> None:
-        cells = [cell for cell in self.about if cell.nodes == number(nodes)]
+    def _hosts_left(self, nodes: str, mean: str, parts: str) -> None:
+        cells = [cell for cell in self.answered if cell.nodes == number(nodes)]
         require(cells, "the answer is about other sizes")
         left = {"dead", "cut_off"}
-        for part in re.split(", | and ", parts.removesuffix(" from some source")):
+        for part in _items(re.sub(" from some source| packets", "", parts)):
             found = re.fullmatch(rf"({RANGE}) (?:was|were) (missed|cut off|{tables.DEAD})", part)
             if not found:
                 raise Untrue(f"{part!r} is not understood")
             state = found[2].replace(" ", "_") if found[2] in ("missed", "cut off") else "dead"
             means = [_mean(cell, f"hosts_{state}") for cell in cells]
             _check_range(found[1], means, state, cells[0].nodes)
+            varies = any(len(set(cell.values(f"hosts_{state}"))) > 1 for cell in cells)
+            require(mean or not varies, "a mean must be called a mean")
             if state == "dead":
                 tables.check_dead(found[2], cells)
             left.discard(state)
@@ -419,8 +464,8 @@ class Headline:
         everywhere = sum(fits(run) for cell in self.cells for run in cell.runs)
         require(found == everywhere == number(count), f"it is {found}, and {everywhere} in all")
 
-    def _stopped(self, rounds: str, count: str, *which: str) -> None:
-        runs = self._among(*which)
+    def _stopped(self, count: str, total: str, name: str, words: str, rounds: str) -> None:
+        runs = self._among(total, name, words)
         tables.check_stopped(int(number(count)), number(rounds), runs, self.goes_on)
         others = [
             run for cell in self.cells for run in cell.runs if all(run is not r for r in runs)
@@ -430,17 +475,20 @@ class Headline:
     def _not_sent(self, *runs: str) -> None:
         self._count(lambda run: not run.sent, *runs)
 
-    def _before_fault(self, *runs: str) -> None:
-        self._count(lambda run: run.ended_before_fault, *runs)
+    def _before_fault(self, *groups: str) -> None:
+        *runs, some, faults = groups
+        for fault in _items(faults):
+            self._count(partial(_ended_between if some else _ended_before, fault), *runs)
+
+    def _after_delivery(self, faults: str, *runs: str) -> None:
+        for fault in _items(faults):
+            self._count(partial(_delivered_before, fault), *runs)
 
     def _between(self) -> None:
         others = [cell for cell in self.scope if cell not in self.about]
         topics = (*FAILURES, *MEANS)
         short = (c.values(topic) and not _is_whole(c, topic) for c in others for topic in topics)
         require(any(short), "no other cell fell short")
-
-    def _within_fault(self, *runs: str) -> None:
-        self._count(lambda run: bool(run.hosts["dead"] | run.hosts["cut_off"]), *runs)
 
     def _reports_due(self, count: str, *which: str) -> None:
         runs = [r for r in self._among(*which) if any(s.until_s == math.inf for s in r.spells)]
@@ -454,41 +502,24 @@ class Headline:
         ]
         require(any(shows(amount, each) for each in waiting_kb), f"it was {waiting_kb}")
 
-    def _unclear(self) -> None:
-        require(len(self.about) == 2, "there are no two times")
+    def _unclear(self, nouns: str) -> None:
+        for noun in _items(nouns):
+            require(self.samples[noun].keys() >= set(self.about), f"no {noun} was stated")
+            _check_unclear([self.samples[noun][cell] for cell in self.about])
 
-    def _only_hit(self, name: str, words: str) -> None:
-        hit = [c for c in self.about if _mean(c, "hosts_dead") + _mean(c, "hosts_cut_off")]
-        require(hit == self._named(self._with(self.about, words), name), "other cells lost hosts")
-
-    def _none_missed(self) -> None:
-        require(not any(_mean(cell, "hosts_missed") for cell in self.about), "hosts were missed")
-
-    def _path_loss(self, percent: str) -> None:
-        worst = [100 * cell.path_loss[1] for cell in self.scope]
-        require(any(shows(percent, each) for each in worst), f"they lost up to {worst}")
-
-    def _link_down(self) -> None:
-        require(all(tables.has(cell, "kind link_down") for cell in self.about), "none was")
-
-    def _timing(self, timing: str) -> None:
-        require(any(tables.has(cell, f"timing {timing}") for cell in self.cells), "no cell has it")
-
-    def _mute(self, *runs: str) -> None:
-        self._count(lambda r: bool(r.sent or r.cell.kind == "saturated") and not r.sends, *runs)
+    def _single_runs(self) -> None:
+        require(all(len(cell.runs) == 1 for cell in self.about), "a cell has more")
 
     def _partly_sent(self, *runs: str) -> None:
         self._count(lambda r: 0 < len(r.sent) < r.cell.sources * r.cell.run["messages"], *runs)
 
     def _faults(self, kinds: str) -> None:
-        stated = {fault["kind"] for cell in self.about for fault in cell.faults}
-        require(set(kinds.split(" and ")) == stated, f"it has {stated}")
+        stated = {fault["kind"] for cell in self.cells for fault in cell.faults}
+        require(set(_items(kinds)) <= stated, f"it has {stated}")
 
-    def _no_survivor(self, *runs: str) -> None:
-        self._count(lambda run: len(run.hosts["dead"]) == run.cell.nodes, *runs)
-
-    def _failed_source(self, *runs: str) -> None:
-        self._count(lambda run: any(origin not in run.correct for origin, _ in run.sent), *runs)
+    def _failed_source(self, state: str, *runs: str) -> None:
+        tables.check_dead(state, self.scope)
+        self._count(lambda run: any(origin in run.hosts["dead"] for origin, _ in run.sent), *runs)
 
     def _silent(self, *runs: str) -> None:
         self._count(lambda run: not run.cell.is_measured(0), *runs)
@@ -500,47 +531,39 @@ class Headline:
             require(not label or label in cell.busiest(kind), f"it was {cell.busiest(kind)}")
 
     FORMS: ClassVar[dict[str, Callable[..., None]]] = {
-        rf"({NAME}) ({DID})(?: ({TIME}))?(?: \(95% interval ({RANGE})\))?(?:, for ({COST}))?": _one,
+        rf"(?:({NAME}(?: and {NAME})?)|(?:(\d+) of )?the (?:other )?(\d+)(?: {KIND})?) "
+        rf"({DID})(?: ({TIME}))?"
+        rf"(?: \(95% interval ({RANGE})\))?(?:, for ({COST}))?": _group,
         rf"({NAME}) ({DID})(?: ({TIME}))?({SETTINGS}), "
-        rf"and(?: (?!(?:reached|to|on|sent) )({NAME}))??"
-        rf"(?: ({DID}|(?:to |on )?{AMOUNT}|sent {NUMBER}))?"
+        rf"and(?: (?!(?:reached|to|on|sent|delivered|left|gave) )({NAME}))??"
+        rf"(?: ({DID}|(?:to |on )?{AMOUNT}|{SHORT}))?"
         rf"(?: ({TIME}))?({SETTINGS})": _two,
         rf"that cost ({COST})": _cost,
         rf"(neither )?({NAME}) (was faster than|and|nor) ({NAME})"
         rf"(?: were about equally fast| was clearly faster)?: they ({DID}) ({TIME})"
         rf"(?:, for ({COST}))?": _pair,
-        rf"(?:about {NUMBER} )?more runs of each would decide": _more_runs,
-        rf"the (\d+) {KIND} ({DID})": _all_missed,
-        rf"of (\d+) {KIND}, only ({NAME}) always ({DID})(?:, ({TIME}))?": _only,
-        rf"of the (\d+) {KIND} that ({DID}), ({RANK}(?:, and {RANK})?)": _ranked,
-        rf"(?:of (\d+) {KIND},|all) (\d+)(?: {KIND})? ({DID})((?:; {RANK})*)": _unranked,
-        rf"(?:({NAME}) and ({NAME})|the other (\d+)) ({DID})": _others,
-        rf"(.+) ran with ({RANGE}) hosts; the table has the results": _what_ran,
-        "no multicast was sent": _none_sent,
-        rf"of the ({NUMBER}) hosts, (.+)": _hosts_left,
-        rf"spreading failed or took more than ({NUMBER}) rounds? in {RUNS}; "
-        "horizon_rounds stopped (?:them|it)": _stopped,
-        rf"deliveries were missing ({NUMBER}) rounds? after the stream in {RUNS}; "
-        "horizon_rounds stopped (?:them|it)": _stopped,
-        rf"(?:up to )?({NUMBER}) kB a host still waited for a link at the end": _backlog,
-        rf"the two times(?: of {NAME})? are not clearly different": _unclear,
-        rf"faults removed hosts only in runs of ({NAME})({SETTINGS})": _only_hit,
-        "no host that was up and connected was missed": _none_missed,
-        rf"paths lost up to ({NUMBER})% of their packets(?:, besides other losses)?": _path_loss,
-        "a link was down": _link_down,
-        "with the timing (immediate|restart), .+": _timing,
-        rf"no host sent a message in {RUNS}": _mute,
-        rf"only a part of the stream was sent in {RUNS}": _partly_sent,
-        "the experiment has the faults? (.+)": _faults,
-        rf"no host was up at the end of {RUNS}": _no_survivor,
-        rf"a source failed in {RUNS}": _failed_source,
+        rf"about {NUMBER} more runs of each would decide": _more_runs,
+        rf"({NAME}) was the (fastest|cheapest)( of these)?": _winner,
+        f"none(?: of these)? was clearly the fastest(?:: {ENDS})?": _no_winner,
+        ENDS: _ends,
+        "the difference in (.+) may be chance": _unclear,
+        "each figure is from one run": _single_runs,
         "some runs between these two fell short": _between,
-        rf"a fault was not over at the end of {RUNS}": _within_fault,
-        rf"failure reports could still come at the end of {RUNS}; "
-        "see linger_rounds and horizon_rounds": _reports_due,
-        rf"no load was measured in {RUNS}: hosts fell silent in the warm-up; .+": _silent,
+        rf"(.+) ran with ({RANGE}) hosts": _what_ran,
+        "no multicast was sent": _none_sent,
+        rf"of the ({NUMBER}) hosts,( on average)? (.+) at the end": _hosts_left,
+        "the experiment has the faults? (.+)": _faults,
+        rf"{RUNS} (?:ended before|(met only some occurrences of)) "
+        "the faults? (.+?)(?: began)?": _before_fault,
+        rf"the faults? (.+) began after the last delivery in {RUNS}": _after_delivery,
+        rf"{RUNS} ended at horizon_rounds: "
+        rf"deliveries were missing ({NUMBER}) rounds? after the (?:stream|multicast)": _stopped,
+        rf"a source was ({tables.DEAD})(?: packets)? at the end of {RUNS}": _failed_source,
+        rf"only a part of the stream was sent in {RUNS}": _partly_sent,
         rf"no multicast was sent in {RUNS}": _not_sent,
-        rf"a (?:further )?fault came too late: {RUNS} ended before it": _before_fault,
+        rf"{RUNS} ended before all hosts had reported an outage": _reports_due,
+        rf"no host sent after the warm-up in {RUNS}; see retention and warmup_rounds": _silent,
+        rf"(?:up to )?({NUMBER}) kB a host still waited for a link at the end": _backlog,
         r"the busiest (?:router|switch) was ([^,;]+)(?:, and the busiest link was (.+))?"
         r"(; no packet crossed a link between (?:routers|switches))?": _busiest,
     }

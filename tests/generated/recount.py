@@ -126,6 +126,19 @@ class Run:
         due |= {step["fault"] for step in self.timeline.get("steps", ())}
         return bool(due - {step.fault for step in self.steps})
 
+    def starts_s(self, kind: str) -> list[float]:
+        """When each fault of a kind began, or infinity."""
+        places = [place for place, fault in enumerate(self.cell.faults) if fault["kind"] == kind]
+        return [min((s.at_s for s in self.steps if s.fault == p), default=math.inf) for p in places]
+
+    @property
+    def delivered_s(self) -> float:
+        """When all hosts had all planned multicasts, or infinity."""
+        planned = self.cell.sources * self.cell.run["messages"] if self.cell.kind == "stream" else 1
+        times_s = [self.sent[m] + s for m, hosts in self.arrivals.items() for s in hosts.values()]
+        complete = len(times_s) == planned * self.cell.nodes and self.cell.kind != "saturated"
+        return max(times_s) if complete else math.inf
+
     @cached_property
     def spells(self) -> list[Spell]:
         found: list[Spell] = []

@@ -17,6 +17,7 @@ from testbed import experiment
 from testbed.cli.exits import present
 from testbed.progress import Progress
 from testbed.runner import simulation
+from testbed.runner.preflight import allow_encoding
 from tests.generated.screen import BAR, COLUMNS
 from topologies.graph import Graph
 
@@ -32,7 +33,7 @@ class Output:
     """The network of each cell."""
 
 
-def simulate(file: Path, seed: int, settings: Sequence[str] = ()) -> Output:
+def simulate(file: Path, seed: int) -> Output:
     """Runs in this process, because a new one would take ten times as long. Draws no plots."""
     with (
         chdir(file.parent),
@@ -42,9 +43,17 @@ def simulate(file: Path, seed: int, settings: Sequence[str] = ()) -> Output:
         redirect_stdout(io.StringIO()) as screen,
     ):
         warnings.simplefilter("always")
-        loaded = experiment.load(f"./{file.name}", settings=settings)
+        loaded = experiment.load(f"./{file.name}")
         folder = file.parent / "results"
         outcome = simulation.run(loaded, folder=folder, progress=Progress(), seed=seed, plots=False)
         status = present(outcome, as_json=False)
         graphs = [cell.graph() for cell in loaded.cells]
     return Output(screen.getvalue(), warned, status, outcome.run_dir, graphs)
+
+
+def record(file: Path, seed: int, settings: Sequence[str]) -> Path:
+    """Only writes the run directory. The analysis would take longer than the simulation."""
+    with chdir(file.parent), warnings.catch_warnings(action="ignore"):
+        loaded = allow_encoding(experiment.load(f"./{file.name}", settings=settings))
+        folder = file.parent / "results"
+        return simulation.simulate(loaded, folder=folder, progress=Progress(), seed=seed)

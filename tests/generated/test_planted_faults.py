@@ -57,10 +57,24 @@ FAULTS = {
     ),
     "a winner is named without an interval": Fault(
         RIVALS,
-        "analysis.summaries.headline._least",
-        "p > alpha / len(means)",
-        "False",
+        "analysis.summaries.figures.Mean.is_below",
+        "p_above(0) <= alpha",
+        "p_above(0) <= 1",
         "headline: .*no winner",
+    ),
+    "a clear difference is called chance": Fault(
+        PUSH.replace("= 3", "= 8") + "grid.loss_ratio = [0, 0.7]",
+        "analysis.summaries.headline._may_be_chance",
+        "not _differ(means)",
+        "True",
+        "headline: .*the difference is clear",
+    ),
+    "a fault after the last delivery is not named": Fault(
+        PUSH + 'run.linger_rounds = 20\nfaults = [{ kind = "kill", nodes = 1, at_round = 15 }]',
+        "analysis.queries._played_faults.late",
+        "min(times_s) > delivered_s + 1e-9",
+        "False",
+        "headline: .*lacks the remark _after_delivery",
     ),
     "a host sends more than its link carries": Fault(
         PUSH + "run.payload_bytes = 30000\nrun.horizon_rounds = 4\n"

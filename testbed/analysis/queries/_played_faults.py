@@ -13,6 +13,7 @@ import pandas as pd
 from testbed.analysis.queries import cell_conditions, spread, streams
 from testbed.analysis.queries.by_run import of_run, pair
 from testbed.analysis.queries.cell_conditions import Conditions
+from testbed.experiment.faults.kinds import KINDS
 from testbed.experiment.faults.sampling import FaultSampler
 from testbed.experiment.faults.timeline import State, Step, Timeline
 from testbed.records.tables import RunTables, cached_frame
@@ -110,6 +111,32 @@ def by_run(tables: RunTables) -> pd.DataFrame:
         dropping = (mine & state.dropping) - state.dead - paused
         found[place] = len(cut_off), len(paused), len(dropping), played.unplayed()
     return pd.DataFrame(found, runs, ["cut_off", "paused", "dropping", "unplayed"])
+
+
+def late(tables: RunTables) -> Iterator[tuple[int, str, str]]:
+    """The rows of `outcomes.late_faults`."""
+    for played in _played(tables):
+        delivered_s = _delivered_s(tables).get(played.run, math.inf)
+        began_s = {step.fault: step.at_s for step in reversed(played.steps)}
+        by_kind: dict[str, list[float]] = {}
+        for place, fault in enumerate(played.cell.faults):
+            by_kind.setdefault(fault.kind, []).append(began_s.get(place, math.inf))
+        for kind, times_s in by_kind.items():
+            if max(times_s) == math.inf:
+                yield played.run, kind, "before" if min(times_s) == math.inf else "between"
+            elif min(times_s) > delivered_s + 1e-9 and not KINDS[kind].lifts:
+                yield played.run, kind, "delivered_before"
+
+
+@cached_frame
+def _delivered_s(tables: RunTables) -> pd.Series[float]:
+    """When all N hosts had every planned multicast, for the runs that got so far."""
+    first_ns = tables.deliveries.groupby(["run", "origin", "sequence", "host"])["time_ns"].min()
+    kind = of_run(tables, "kind")
+    runs = first_ns.groupby("run").agg(["size", "max"]).reindex(kind.index)
+    planned = streams.should_send(tables.runs).set_axis(kind.index).where(kind == "stream", 1)
+    complete = (runs["size"] >= planned * of_run(tables, "nodes")) & (kind != "saturated")
+    return runs["max"][complete].astype(float) / 1e9
 
 
 def cut_off_in_streams(tables: RunTables, whole: pd.DataFrame) -> pd.Series[float]:

@@ -98,6 +98,14 @@ def by_run(tables: RunTables) -> pd.DataFrame:
     return found.assign(ended=np.select([*ways.values()], [*ways], COMPLETE))
 
 
+@cached_frame
+def late_faults(tables: RunTables) -> pd.DataFrame:
+    """A row for each `run` and kind of `fault` that came too late for it. `when` says that the run
+    ended "before" or "between" the faults of that kind, or that every multicast was
+    "delivered_before" them to all N hosts."""
+    return pd.DataFrame(_played_faults.late(tables), columns=["run", "fault", "when"])
+
+
 def has_multicast(tables: RunTables) -> pd.Series[bool]:
     """Whether a multicast was sent, by run."""
     return by_run(tables)["multicasts"] > 0

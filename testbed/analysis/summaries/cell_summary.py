@@ -5,6 +5,7 @@ from __future__ import annotations
 
 import json
 import math
+from collections import Counter
 from collections.abc import Iterable, Mapping, Sequence
 from itertools import groupby
 from typing import Any
@@ -103,21 +104,21 @@ def _endings(tables: RunTables, healthy: pd.DataFrame, cell: Conditions) -> dict
     stopped = outcomes.watched_rounds(tables)[runs.index[runs["ended"] == outcomes.HORIZON]]
     waiting = healthy["run"].isin(membership.seconds_waited(tables, FAILED).index)
     planned = streams.should_send(healthy).max() if cell.run.kind == "stream" else 1
-    mute = (runs["multicasts"] > 0) & np.asarray(healthy.get("traffic", 1) == 0)
-    temporary = cell.faults and all(fault.for_s or fault.for_rounds for fault in cell.faults)
+    late = outcomes.late_faults(tables)
+    late = late[late["run"].isin(runs.index)]
     return {
         "stopped_runs": len(stopped),
         # On hosts, a run is stopped some milliseconds after its horizon.
         "stopped_after_rounds": math.floor(stopped.min() + 1e-6) if stopped.notna().any() else None,
         "runs_without_multicast": int((runs["ended"] == outcomes.NO_MULTICAST).sum()),
         "runs_before_fault": int((runs["faults_unplayed"] > 0).sum()),
-        "runs_between_faults": int(runs["faults_unplayed"].between(1, len(cell.faults) - 1).sum()),
-        "runs_without_messages": int(mute.sum()),
-        "runs_within_fault": int((runs["dead"] + runs["cut_off"] > 0).sum()) if temporary else 0,
+        **{
+            f"runs_{when}": dict(Counter(late["fault"][late["when"] == when]))
+            for when in ("before", "between", "delivered_before")
+        },
         "runs_with_reports_due": int((waiting & (healthy.get("noticed", 1) < 1)).sum()),
         "runs_partly_sent": int(runs["multicasts"].between(0, planned, "neither").sum()),
         "runs_with_failed_source": int(runs.index.isin(_with_failed_source(tables)).sum()),
-        "runs_without_survivor": int((runs["dead"] == cell.nodes).sum()),
         "runs_reaching_all": int((runs["reached"] == cell.nodes).sum()),
     }
 

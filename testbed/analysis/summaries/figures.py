@@ -7,7 +7,7 @@ metric, and a `Topic` the words for its population, so they cannot disagree in e
 from __future__ import annotations
 
 import math
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, replace
 from operator import le
 from typing import Any
@@ -36,6 +36,19 @@ class Mean:
         df = max(self.runs - 1, 1)
         widths = Estimate(0.0, 1.0, df).interval(LEVEL).high
         return Estimate(self.value, (self.high - self.low) / 2 / widths, df)
+
+    @property
+    def scatters(self) -> bool:
+        return self.high - self.low > 1e-8 * abs(self.value)
+
+    def is_below(self, other: Mean, alpha: float) -> bool:
+        """By Welch's test, one-sided. A mean without an interval is below no other."""
+        if math.isnan(self.low + other.low) or self.value >= other.value * (1 - 1e-4):
+            return False
+        if not (self.scatters or other.scatters):
+            # Whole rounds often agree by chance. This is the p of the exact permutation test.
+            return 1 / math.comb(self.runs + other.runs, self.runs) <= alpha
+        return estimates.combine([1.0, -1.0], [other.estimate, self.estimate]).p_above(0) <= alpha
 
     def times(self, factor: float) -> Mean:
         return Mean(factor * self.value, factor * self.low, factor * self.high, self.runs)
@@ -143,12 +156,12 @@ MEMBERS = Topic(
     "noticed",
     1,
     "reported each failure to every host that was up",
-    "made {} of the failure reports that were due",
+    "",
     ("seconds_to_last_notice",),
     ("false_convictions",),
     took="in a mean of",
 )
-FLIPS = Topic("misled", 0, "misled no host", "protected {} of the replicas from wrong data")
+FLIPS = Topic("misled", 0, "misled no host", "gave wrong data to {} of the hosts")
 REPLICAS = Topic(
     "outdated",
     0,
@@ -224,7 +237,11 @@ def of(rows: Sequence[Row]) -> Figures:
     # Programs have periods of their own, so their rounds cannot be compared.
     times = [name for name in topic.times if has_programs(rows) and name.startswith("seconds")]
     time, cost = first([*times, *topic.times]), first(topic.costs)
-    periods = {(row["nodes"], row["given_round_s"]) for row in rows if row.get("given_round_s")}
+    # If all rounds are "auto", their lengths only follow the load of the machine.
+    given = {row["nodes"] for row in rows if row.get("given_round_s")}
+    periods = {
+        (r["nodes"], r.get("given_round_s") or r["round_s"]) for r in rows if r["nodes"] in given
+    }
     rounds_differ = len(periods) > len(dict(periods))
     if time and rounds_differ and time.metric == "rounds_to_agreement":
         time = None
@@ -282,6 +299,16 @@ def hosts(state: str, row: Row) -> float:
         return figure(f"hosts_{state}").mean(row).value
     # Rows that earlier versions wrote have only the residue.
     return float(row["nodes"] * figure("residue").mean(row).value) if state == "missed" else 0.0
+
+
+def removed(row: Row) -> float:
+    """The mean number of hosts that were dead or cut off."""
+    return hosts("dead", row) + hosts("cut_off", row)
+
+
+def vary(states: Iterable[str], rows: Sequence[Row]) -> bool:
+    """Whether the runs of a row differ in the number of hosts with one of these states."""
+    return any(row.get(f"hosts_{state}", {}).get("sd") for state in states for row in rows)
 
 
 def dead(rows: Sequence[Row]) -> str:
@@ -345,6 +372,13 @@ def numbers(values: Sequence[float]) -> list[str]:
     different = len({number(value, 4) for value in values})
     tried = ([number(value, digits) for value in values] for digits in (2, 3, 4))
     return next(texts for texts in tried if len(set(texts)) == different)
+
+
+def span(values: Sequence[float], whole: float = 0, unit: str = "") -> str:
+    """From the least value to the greatest one. They may be parts of a `whole`."""
+    ends = [min(values), max(values)]
+    texts = [part_of(end, whole) for end in ends] if whole else numbers(ends)
+    return " to ".join(text + unit for text in dict.fromkeys(texts))
 
 
 def part_of(value: float, whole: float) -> str:

@@ -53,6 +53,8 @@ def of(rows: Sequence[Row], swept: Sequence[str] = ()) -> Varied | None:
     lossy = "loss_ratio" not in differ and any(row["loss_ratio"] for row in rows)
     # The loss is "added" if it is that in any row.
     loss = max((words("loss_ratio", row) for row in kept), key=len) if lossy else ""
+    if not any(row["loss_ratio"] for row in rows) and all(map(_has_lossy_links, kept)):
+        loss = "on lossy links"
     settings = [_settings(row, swept) for row in kept]
     keys = [key for key in settings[0] if any(s.get(key) != settings[0][key] for s in settings)]
     if len(keys) == 1 and all(type(each.get(keys[0])) in (int, float) for each in settings):
@@ -108,6 +110,10 @@ def words(key: str, row: Row) -> str:
     if row[key] and row.get("parameters", {}).get("loss") == "per_link":
         noun = "loss per link"
     return f"at {100 * row[key]:.4g}% {noun}" if row[key] else f"without {noun}"
+
+
+def _has_lossy_links(row: Row) -> bool:
+    return any(row.get("path_loss", ())) or "corruption" in row.get("other_losses", ())
 
 
 def _shared(named: Sequence[tuple[str, Row]], key: str, by: str = "") -> list[Any]:

@@ -68,7 +68,7 @@ def test_a_pending_report_breaks_only_a_bound_that_has_passed(
     text = f"{KILL}nodes = 1\nat_s = 1\n[expect]\nseconds_to_conviction = {{ most = {most} }}"
     result = simulate(text, protocols="cassandra", kind="stream", messages=4, interval_s=0.5)
     assert [row.verdict for row in result.verdicts] == [verdict]
-    assert "could still come at the end of 6 of 6 runs" in result.headline
+    assert "6 of 6 runs ended before all hosts had reported an outage" in result.headline
 
 
 def test_a_bound_under_a_fault_that_never_came_stays_open(simulate: Simulate) -> None:
@@ -118,7 +118,7 @@ def test_pull_under_loss_gets_the_time_that_it_needs(simulate: Simulate) -> None
 
 def test_hosts_that_fall_silent_in_the_warm_up_are_named(simulate: Simulate) -> None:
     result = simulate(kind="saturated", sources="all", retention="infect_and_die", rounds=4)
-    assert "hosts fell silent in the warm-up; choose a longer retention" in result.headline
+    assert "No host sent after the warm-up in 1 of 1 runs; see retention" in result.headline
 
 
 def test_the_runs_that_reached_all_hosts_are_counted(simulate: Simulate) -> None:
@@ -146,7 +146,7 @@ def test_the_table_marks_the_loss_of_a_fault(simulate: Simulate) -> None:
 
 def test_a_partition_that_outlasts_its_runs_is_named(simulate: Simulate) -> None:
     result = simulate('[[faults]]\nkind = "partition"\nsets = [0.5]\nat_s = 0\nfor_rounds = 60')
-    assert "A fault was not over at the end of 6 of 6 runs." in result.headline
+    assert "Of the 8 hosts, 4 were cut off at the end." in result.headline
 
 
 def test_networks_from_files_are_compared_at_each_size(simulate: Simulate, tmp_path: Path) -> None:

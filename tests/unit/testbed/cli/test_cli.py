@@ -256,7 +256,7 @@ HEAVY = ("matplotlib", "mininet", "numba", "numpy", "pandas", "rich", "scipy")
         # The reference of a small group needs no compiler.
         (
             "command('simulate', 'latency', '--set', 'nodes=8', '--repeats', '1', '--seed', '1')",
-            "Neither push nor topology_aware was clearly faster",
+            "Push reached all 8 hosts in",
             [name for name in HEAVY if name not in ("mininet", "numba")],
         ),
         (

@@ -61,7 +61,7 @@ def growth(tables: RunTables) -> str:
 def half_dead(tables: RunTables) -> str:
     assert set(tables.runs["survivors"]) == {32}
     reached = rf"Push reached 32 of 64 hosts in {rounds(tables):.2g} rounds {INTERVAL}"
-    return rf"{reached}, for .+\. Of the 64 hosts, 32 were dead\."
+    return rf"{reached}, for .+\. Of the 64 hosts, 32 were dead at the end\."
 
 
 def loss(tables: RunTables) -> str:
@@ -88,9 +88,9 @@ def choice(tables: RunTables) -> str:
     for (name, options), runs in tables.runs.groupby(["protocol", "options"]):
         if arrived[runs["run"]].min() == 1:
             times[rounds(tables, protocol=name, options=options)] = name
-    whole = f"of the {len(times)} variants that delivered each multicast to all 16 hosts"
-    fastest = rf"{times[min(times)]} was the fastest \({min(times):.2g} rounds\)"
-    return rf"At 20% loss, {whole}, {fastest}, and .+"
+    whole = rf"{len(times)} of the \d+ variants delivered each multicast to all 16 hosts"
+    took = f"in a mean of {min(times):.2g} to {max(times):.2g} rounds"
+    return rf"At 20% loss, {whole} {took}, for .+\. (?i:{times[min(times)]}) was the fastest .+"
 
 
 def core(tables: RunTables) -> str:
@@ -176,14 +176,17 @@ def test_runs_that_do_not_decide_say_how_many_more_would() -> None:
 @pytest.mark.parametrize(
     ("half", "said"),
     [
-        (0.5, "none was clearly the cheapest (5.1 to 5.3"),
-        (0.01, "a was the fastest (5.1 rounds), and a was the cheapest (5.1"),
+        (
+            0.5,
+            "None was clearly the fastest: a and b took 5.1 and 5.2 rounds, and c took 5.3 rounds.",
+        ),
+        (0.01, "for 5.1 to 5.3 messages a host. A was the fastest. A was the cheapest."),
     ],
 )
 def test_chance_does_not_choose_the_cheapest(half: float, said: str) -> None:
     costs = {"a": 5.1, "b": 5.2, "c": 5.3}
     rows = [row(name, half=half, rounds_to_all=x, traffic=x) for name, x in costs.items()]
-    assert said in headline.of(rows)
+    assert headline.of(rows).endswith(said)
 
 
 @pytest.mark.parametrize(("rivals", "runs"), [(2, 2), (2, 10), (3, 3), (6, 5)])
@@ -238,7 +241,43 @@ def test_programs_are_compared_by_the_packets_that_a_multicast_adds() -> None:
 
 def test_cells_without_common_conditions_are_not_ranked() -> None:
     rows = [row(name, rounds_to_all=n) | {"nodes": 8 * n} for n, name in enumerate("abc", 1)]
-    assert headline.of(rows) == "A, b and c ran with 8 to 24 hosts; the table has the results."
+    assert headline.of(rows) == "A, b and c ran with 8 to 24 hosts."
+
+
+def test_a_tie_hides_no_loser() -> None:
+    times = {"rumor": 20, "srm": 1.0, "tree": 1.1, "pull": 19}
+    text = headline.of([row(name, half=0.5, rounds_to_all=x) for name, x in times.items()])
+    assert text.endswith("fastest: srm and tree took 1 and 1.1 rounds, and rumor took 20 rounds.")
+
+
+def test_equal_figures_are_given_once_and_an_acronym_keeps_its_case() -> None:
+    assert headline.of([row(name, rounds_to_all=2) for name in ("srm", "tree")]) == (
+        "srm and tree were about equally fast: they reached all 8 hosts in 2 rounds each."
+    )
+
+
+@pytest.mark.parametrize(("other", "is_noise"), [([0.9, 0.95, 1], True), ([0.1, 0.15, 0.2], False)])
+def test_noise_in_delivery_ratios_is_named(other: list[float], is_noise: bool) -> None:
+    ratios = {"push": [0.85, 0.9, 1], "pull": other}
+    rows = [row(n, 3) | {"delivery_ratio": cell_summary.describe(x)} for n, x in ratios.items()]
+    assert headline.of(rows).endswith("The difference in reach may be chance.") == is_noise
+
+
+def test_rivals_that_met_different_faults_are_not_compared() -> None:
+    spared = row("tree", rounds_to_all=1) | {"runs_before": {"loss": 5}}
+    assert headline.of([spared, row("push", residue=0.5)]) == (
+        "Tree and push ran with 8 hosts. 5 of 5 runs of tree ended before the fault loss began."
+    )
+
+
+def test_a_detector_is_not_blamed_for_outages_that_it_may_ignore() -> None:
+    assert headline.of([row("swim", noticed=0)]) == "Swim ran with 8 hosts."
+
+
+def test_an_automatic_round_is_not_compared_with_a_given_one() -> None:
+    push = row("push", rounds_to_all=2, seconds_to_all=4) | {"round_s": 2, "given_round_s": 2}
+    pull = row("pull", rounds_to_all=4, seconds_to_all=2) | {"round_s": 0.5, "given_round_s": None}
+    assert headline.of([push, pull]).startswith("Pull was faster than push")
 
 
 def test_a_cell_without_a_healthy_run_is_named() -> None:
@@ -269,14 +308,15 @@ def test_all_means_all(tmp_path: Path, fault: str, state: str, count: int) -> No
     rows = simulated(tmp_path, SMALL.format("", fault))
     said = headline.of(rows)
     assert said.startswith(f"Push reached {16 - count} of 16 hosts in ")
-    assert said.endswith(f"Of the 16 hosts, {count} were {state}.")
+    assert said.endswith(f"Of the 16 hosts, {count} were {state} at the end.")
     assert table(rows)[f"hosts {state}"] == [str(count)]
     assert table(rows)["hosts reached"] == [str(16 - count)]
 
 
 def test_a_stopped_run_took_more_than_the_horizon(tmp_path: Path) -> None:
     rows = simulated(tmp_path, SMALL.format("loss_ratio = [0, 0.95]", FOR_TEN_ROUNDS))
-    assert "more than 10 rounds in 3 of 3 runs at 95% loss; horizon_rounds" in headline.of(rows)
+    stopped = "3 of 3 runs at 95% loss ended at horizon_rounds: deliveries were missing 10 rounds"
+    assert stopped in headline.of(rows) and "cost" not in headline.of(rows)
     assert table(rows)["rounds to all"][1] == ">10"
 
 
@@ -289,4 +329,6 @@ def test_a_dead_source_sends_no_multicast(tmp_path: Path) -> None:
 def test_runs_that_end_before_their_fault_say_so(tmp_path: Path) -> None:
     fault = FAULT.format("kill", "nodes = 8\nat_round = 1")
     said = headline.of(simulated(tmp_path, SMALL.format('protocol = "gossipsub"', fault)))
-    assert "reached all 16 hosts" in said and "3 of 3 runs ended before it" in said
+    assert (
+        "reached all 16 hosts" in said and "3 of 3 runs ended before the fault kill began" in said
+    )
