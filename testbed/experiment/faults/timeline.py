@@ -187,6 +187,11 @@ class State:
         it is stopped."""
         return _numbers({**self._lasting("dead"), **self._lasting("paused")}) | self.dropping
 
+    def has_failed(self, node: int) -> bool:
+        """Whether a node is in `failed`, without the work of making that set."""
+        held = self._held["dead"], self._held["paused"], self._held["dropping"]
+        return any(each.get(node, set()) - self._turns for each in held)
+
     def apply(self, step: Step) -> tuple[Key, ...]:
         """Applies a step. Returns the places where it changes something: nodes, a router, or
         faults."""
@@ -232,9 +237,8 @@ class State:
 
     def _recheck(self, nodes: Iterable[int]) -> None:
         """Updates `correct` for nodes whose agents have ended, stopped or started again."""
-        held = self._held["dead"], self._held["paused"], self._held["dropping"]
         for node in nodes if self._correct else ():
-            fails = any(each.get(node, set()) - self._turns for each in held)
+            fails = self.has_failed(node)
             for source, correct in self._correct.items():
                 if fails or node not in self._reached[source]:
                     correct.discard(node)

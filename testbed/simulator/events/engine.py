@@ -187,6 +187,7 @@ class Simulation:
         self._ahead_s: dict[NodeId, float] = {}
         """Seconds by which the clock of a node is ahead, if a fault has changed it."""
         self._parting: dict[NodeId, bool] = {}
+        self._exempt: set[NodeId] = set()
         self._wakes: list[Wake] = []
         self._flights: list[Flight] = []
         self._arrived: deque[tuple[NodeId, NodeId, Message]] = deque()
@@ -465,6 +466,8 @@ class Simulation:
             self._schedule_round(node)
 
     def _settle(self, node: SimulatedNode, id: MessageId) -> None:
+        if node.me in self._exempt:
+            return
         if self._expected == 1:  # most runs have one multicast, and need no set for each node
             if node.settled is None:
                 node.settled = ONE
@@ -509,6 +512,12 @@ class Simulation:
         self._parting[me] = returns
         if not returns:
             self._count(node, -1)
+
+    def exempt(self, me: NodeId) -> None:
+        """Lets a stream end although this node has not settled its multicasts."""
+        if me not in self._exempt and len(self.nodes[me].settled or ()) < self._expected:
+            self._exempt.add(me)
+            self.unsettled -= 1
 
     def restart(self, me: NodeId) -> None:
         """Starts a node again, with the values that it stored. Raises `TestbedError` if it is up.

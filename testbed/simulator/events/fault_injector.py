@@ -44,6 +44,8 @@ class SimulatedFaultInjector:
         """The correct nodes that the multicast has not reached."""
         self._touched: list[NodeId] = []
         """The nodes that steps have hit since `_left` was last updated."""
+        self._maybe_failed: set[NodeId] = set()
+        """The nodes that steps have hit, until no node will come back."""
         self._interrupted = False
         self._losses = {
             place: Loss(fault, timeline.targets[place], seed, place)
@@ -134,12 +136,11 @@ class SimulatedFaultInjector:
             nodes = [key for key in changed if isinstance(key, int)]
             if step.effect and step.effect.on == "agent":
                 self._touched += step.nodes or range(self.state.nodes)
+                self._maybe_failed.update(step.nodes)
             match step.do:
                 case "kill":
-                    # A stream does not wait for nodes that stay away.
-                    returns = self._playback.returning
                     for node in nodes:
-                        simulation.crash(node, returns=returns)
+                        simulation.crash(node)
                 case "restart":
                     for node in nodes:
                         simulation.restart(node)
@@ -173,6 +174,10 @@ class SimulatedFaultInjector:
                 case _:
                     raise ValueError(f"{__name__} has no case for the step {step.do!r}")
         state = self.state
+        if not self._playback.returning:  # as on hosts, a stream then ends without failed nodes
+            for node in filter(state.has_failed, self._maybe_failed):
+                simulation.exempt(node)
+            self._maybe_failed.clear()
         simulation.reaches = None if state.quiet else self._reaches
         simulation.forwards = self._spares if state.lossy else None
 
