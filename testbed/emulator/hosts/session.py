@@ -34,7 +34,7 @@ from testbed.emulator.hosts._hang_detector import EXIT, PACE_S, HangDetector
 from testbed.emulator.hosts._process_per_host import ProcessPerHost
 from testbed.emulator.hosts._programs import Programs
 from testbed.emulator.hosts._shared_processes import SharedProcesses
-from testbed.emulator.network import Network
+from testbed.emulator.network import Network, _neighbours
 from testbed.emulator.network.detours import Detours
 from testbed.emulator.network.multicast import Multicast
 from testbed.errors import TestbedError
@@ -176,6 +176,7 @@ class Session:
         """Builds the network, with its impairments, counters and rules."""
         shaping.choose(self.graph, later=self._later)  # raises its errors before there is a network
         net = self.net = stack.enter_context(Network(self.graph, ipv6=False, shaped=False))
+        _neighbours.fill(net)
         self._namespaces = [host.netns for host in net.hosts]
         self.shaping = shaping.apply(
             net, self.graph, seed=self._seed, later=self._later, whole_paths=self._whole_paths

@@ -27,8 +27,8 @@ from testbed.emulator.counters.forwarded import ForwardCounter
 from testbed.emulator.counters.routers import PROTOCOLS
 from testbed.emulator.kernel import namespaces
 from testbed.emulator.kernel.nft import NftError
-from testbed.emulator.live import _layout, _neighbours
-from testbed.emulator.network import net
+from testbed.emulator.live import _layout
+from testbed.emulator.network import _neighbours, net
 from testbed.emulator.network.nodes import netns_of
 from testbed.emulator.network.tclinks import TCLink
 from testbed.emulator.shaping import Shaper

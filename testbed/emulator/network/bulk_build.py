@@ -9,7 +9,7 @@ sends everything to the gateway. Both ends know each other's hardware address, s
 and no table of the kernel grows like N squared. The bridge ports are not in hairpin mode. The
 router's IP layer sends packets back through the bridge, which works without it, and hairpin mode
 would return every multicast frame to its sender. With `lan="switched"` hosts share a prefix and use
-ARP.
+ARP, until `_neighbours` makes it static.
 
 A Linux bridge has 1,023 ports. A larger subnet has several bridges. All of them are joined to the
 first one, which has the gateway's address.
@@ -243,8 +243,9 @@ def _fill(world: BuiltNetwork, graph: Graph, subnet: graphs.Subnet, router: _Rou
         if switch.port:
             there.append(rtnetlink.forward(switch.port, host.mac, device))
         near.setup = (rtnetlink.route(_DEFAULT, subnet.gateway, _HOST_INDEX, name),)
+        # With static ARP, the bridge would flood the frames for a host that has not sent yet.
+        there.append(rtnetlink.forward(index, host.mac, port))
         if routed:
-            there.append(rtnetlink.forward(index, host.mac, port))
             there.append(rtnetlink.neighbour(bridge, host.address, host.mac, device))
             near.setup += (rtnetlink.neighbour(_HOST_INDEX, subnet.gateway, gateway.mac, name),)
         router.channel.ask(there)

@@ -1,4 +1,4 @@
-"""Static ARP within each LAN.
+"""Static ARP within each LAN, for experiments and live gossip.
 
 Otherwise the first packet between two hosts waits for a round trip, so the first rumors are slow.
 And above some 30 hosts in a LAN, the kernel's table of neighbours overflows.
@@ -11,21 +11,19 @@ from collections.abc import Iterator
 from typing import Any
 
 from testbed.emulator.kernel import rtnetlink
-from testbed.emulator.network import Network
 from testbed.emulator.network.links import channel_of
+from testbed.emulator.network.net import Network
 from testbed.errors import Notice
 from topologies.parts.elements import bridge_device
 
-_MOST = 512
-"""Interfaces in a LAN. The entries grow like the square."""
+_MOST = 513
+"""Interfaces in a LAN: 512 hosts and their router. The entries grow like the square."""
 
 
 def fill(net: Network) -> None:
-    for lan in _lans(net):
-        if len(lan) > _MOST:
-            text = f"a LAN of {len(lan)} nodes keeps ARP, which delays and loses packets; split it"
-            warnings.warn(text, Notice, stacklevel=3)
-            continue
+    for problem in problems(net):
+        warnings.warn(problem, Notice, stacklevel=3)
+    for lan in (lan for lan in _lans(net) if len(lan) <= _MOST):
         devices, owners = {}, {}
         for intf in lan:
             with channel_of(intf.node) as channel:
@@ -39,6 +37,16 @@ def fill(net: Network) -> None:
                     channel.ask(
                         [rtnetlink.neighbour(device.index, *each, intf.name) for each in others]
                     )
+
+
+def problems(net: Network) -> list[str]:
+    """A message for each LAN that is too large for static entries."""
+    return [
+        f"a LAN of {len(lan)} nodes keeps ARP, which delays packets, and loses them beyond "
+        f"net.ipv4.neigh.default.gc_thresh3 entries; split it into LANs of up to {_MOST - 1} hosts"
+        for lan in _lans(net)
+        if len(lan) > _MOST
+    ]
 
 
 def _lans(net: Network) -> Iterator[list[Any]]:
