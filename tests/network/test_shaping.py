@@ -446,3 +446,54 @@ def test_a_ratio_is_held_as_finely_as_the_backend_says(backend: str) -> None:
     with Network(graph) as net:
         applied = shaping.apply(net, graph, backend)
     assert applied.backend == backend
+
+
+@pytest.mark.parametrize(
+    ("backend", "whole_paths"),
+    [("netem", False), ("nfqueue", False), ("nfqueue", True)],
+    indirect=["backend"],
+)
+def test_a_redrawn_link_is_in_a_bad_spell_as_often_as_in_the_long_run(
+    backend: str, whole_paths: bool
+) -> None:
+    """The spells are so long that the link would otherwise lose all datagrams or none."""
+    graph = two_subnets(2, h2=Impairment(loss_ratio=0.25, burst_packets=10_000))
+    with Network(graph, shaped=False) as net:
+        applied = shaping.apply(net, graph, backend, whole_paths=whole_paths)
+        sockets = Sockets(net, graph)
+        for sent in range(1, 201):
+            applied.redraw_states()
+            sockets.send_one(graph.hosts[0], graph.hosts[1], b"payload")
+            while applied.by_ratio()[0.25][1] < sent:
+                pass
+            if sent <= 20:
+                applied.check()
+        lost, offered = applied.by_ratio()[0.25]
+        applied.close()
+    assert plausible(lost, offered, 0.25, tests=100)
+
+
+@pytest.mark.parametrize("backend", ["netem", "nfqueue"], indirect=True)
+def test_delayed_segments_do_not_hold_up_their_tcp_sender(backend: str) -> None:
+    graph = two_subnets(2, send=Impairment(delay_ms=50))
+    with Network(graph, shaped=False) as net:
+        applied = shaping.apply(net, graph, backend)
+        with in_netns(net["h2"].netns):
+            server = socket.create_server(("", PORT))
+        with in_netns(net["h1"].netns):
+            sender = socket.create_connection((net["h2"].IP(), PORT))
+        receiver, _ = server.accept()
+        sender.sendall(b"intact")
+        assert receiver.recv(6) == b"intact"
+        applied.change("r1", "p0 in", Impairment(delay_ms=60_000))
+        sender.sendall(bytes(14_000))
+        deadline = time.monotonic() + 20
+        while applied.counted()["r1", "p0 in"].held < 2 or unsent_bytes(sender):
+            assert time.monotonic() < deadline
+        applied.close()
+
+
+def unsent_bytes(sender: socket.socket) -> int:
+    """The memory of the packets that still count against a socket: SK_MEMINFO_WMEM_ALLOC."""
+    so_meminfo = 55
+    return int(struct.unpack("=3I", sender.getsockopt(socket.SOL_SOCKET, so_meminfo, 12))[2])

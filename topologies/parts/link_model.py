@@ -64,13 +64,18 @@ class LinkModel:
         self._random = rng.random
         self._gauss = rng.gauss
         self._released_ns = 0
-        self._score = rng.gauss(0.0, 1.0) if impairment.jitter_correlation else 0.0
-        self._bad = False
         self.impairment = impairment
-        if impairment.burst_packets is not None:
-            worsens, ends = impairment.transition_probabilities
-            self._bad = rng.random() < worsens / (worsens + ends)
         self.change(impairment)
+        self.redraw_state()
+
+    def redraw_state(self) -> None:
+        """Draws the spell and the last jitter anew, from their distributions in the long run."""
+        what = self.impairment
+        self._score = self._gauss(0.0, 1.0) if what.jitter_correlation else 0.0
+        self._bad = False
+        if what.burst_packets is not None:
+            worsens, ends = what.transition_probabilities
+            self._bad = self._random() < worsens / (worsens + ends)
 
     def change(self, impairment: Impairment) -> None:
         """Changes the impairment for later packets. Packets on the link keep their times."""

@@ -6,7 +6,7 @@
 
     {"do": "load", "seed": 7}             with a file that holds the pickled graph
     {"do": "serve"}                       with the queues 0, 1, ... of one router
-    {"do": "count", "links": ["h1>"]}     {"do": "held"}     {"do": "late"}
+    {"do": "count", "links": ["h1>"]}     {"do": "held"}     {"do": "late"}     {"do": "redraw"}
 
 A network has one such process, because packets from all routers may share the rate of a link.
 """
@@ -160,6 +160,10 @@ class Paths(Lateness):
             self.note_late(left_ns - at_ns)
 
     def answer(self, order: dict[str, Any]) -> dict[str, Any]:
+        if order["do"] == "redraw":
+            for model in filter(None, (link.model for link in self.links.values())):
+                model.redraw_state()
+            return {}
         if order["do"] == "count":
             links = ((name, self.links[name]) for name in order["links"])
             return {name: (link.passed, link.lost, link.lost_udp) for name, link in links}

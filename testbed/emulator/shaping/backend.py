@@ -74,6 +74,8 @@ class ShapingCounts:
     emptied: int = 0
     """The largest number of packets that may have been lost in the queue of a link that went down,
     if it does not count them."""
+    held_bytes: int = 0
+    """The size of the frames in `held`. Only the backends for cables count it."""
 
     @property
     def offered(self) -> int:
@@ -93,6 +95,8 @@ class Backend(abc.ABC):
     """Whether it can change the impairment of a port while traffic runs."""
     unlisted: ClassVar[frozenset[str]] = frozenset()
     """Supported fields that cannot be read back."""
+    inexact: ClassVar[frozenset[str]] = frozenset()
+    """Supported fields that act otherwise than in the simulator. Other backends are preferred."""
 
     @abc.abstractmethod
     def probe(self, netns: int) -> str | None:
@@ -140,6 +144,10 @@ class Backend(abc.ABC):
         """Changes the impairment of a port. Packets that are being delayed keep their times. Raises
         ShapingError."""
         raise ShapingError(f"{port.words}: {self.name} cannot change while traffic runs")
+
+    def redraw_states(self, ports: Sequence[tuple[int, Port]]) -> None:  # noqa: B027 - most have none
+        """Draws the states of bursts and correlated jitter anew. `ports` are all ports that have
+        such a state, each with its namespace."""
 
     def clear(self, netns: int) -> None:
         """Removes all impairments of this backend from a namespace. Packets that are being delayed

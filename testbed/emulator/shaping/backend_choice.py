@@ -3,7 +3,7 @@
 It chooses the first backend that supports all impairments of the graph. nftables comes first: it
 can only lose packets, but it counts them by kind, and many kernels (microVMs, WSL2, minimal cloud
 images) lack netem. netem comes before nfqueue, because it needs no process. nfqueue works on every
-kernel with netfilter's queue.
+kernel with netfilter's queue. It is preferred for corruption, because netem also damages headers.
 """
 
 from __future__ import annotations
@@ -44,7 +44,7 @@ def choose(graph: Graph, only: str | None = None, later: Later | None = None) ->
 def choose_for(wanted: list[Port], candidates: Sequence[Backend]) -> Backend:
     """The first candidate that supports the impairments of all ports. Raises ShapingError."""
     reasons = []
-    for backend in candidates:
+    for backend in sorted(candidates, key=lambda each: bool(_inexact_fields(each, wanted))):
         reason = unsupported_field(backend, wanted) or probed(backend)
         if reason is None:
             return backend
@@ -69,6 +69,12 @@ def unsupported_field(backend: Backend, wanted: list[Port]) -> str | None:
         if refusal is not None:
             return f"{port.to}: {_worded(impairment)}: {refusal}"
     return None
+
+
+def _inexact_fields(backend: Backend, wanted: list[Port]) -> set[str]:
+    return {
+        name for name in backend.inexact for _, each in _impairments(wanted) if getattr(each, name)
+    }
 
 
 def _impairments(wanted: list[Port]) -> Iterator[tuple[Port, Impairment]]:

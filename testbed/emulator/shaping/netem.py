@@ -7,7 +7,8 @@ prints ratios with six digits only, and so cannot distinguish 0.9999999 from 1.
 A correlation of the jitter is refused. netem accepts one, and correlates 32-bit numbers, but then
 uses only their remainder by the table's size (`tabledist`), which is nearly independent: a
 correlation of 0.5 came out as 0.00. netem counts drops by a full queue as losses. It does not count
-copies and damaged packets, and damage may hit any header.
+copies and damaged packets, and damage may hit any header: bridges then flood the frame, or learn
+a wrong port for an address.
 """
 
 from __future__ import annotations
@@ -19,6 +20,7 @@ from collections import Counter
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from dataclasses import replace
+from random import Random
 from typing import Any, NamedTuple
 
 from testbed.emulator.kernel import rtnetlink, snmp
@@ -81,11 +83,13 @@ class Netem(Backend):
     name = "netem"
     can = frozenset(Impairment.__slots__)
     unlisted = frozenset({"jitter_distribution"})
+    inexact = frozenset({"corrupt_ratio"})
     # netem drops with probability (loss + 1) / 2^32. The ratio was rounded to loss / (2^32 - 1).
     resolution = 2 / 2**32
 
     def __init__(self) -> None:
         self._emptied: Counter[tuple[int, str]] = Counter()
+        self._random = Random()  # without a seed, like the kernel's own draws
 
     def fresh(self) -> Netem:
         return Netem()
@@ -130,9 +134,7 @@ class Netem(Backend):
                     raise ShapingError(
                         f"{ports[0].router} {missing[0]}: no such device; is the network up?"
                     )
-                channel.ask(
-                    [replaced(indices[port.device], port.device, port.impairment) for port in ports]
-                )
+                channel.ask([self._request(indices[port.device], port) for port in ports])
         except NetlinkError as error:
             raise ShapingError(str(error)) from error
 
@@ -140,9 +142,21 @@ class Netem(Backend):
         try:
             with _channel(netns, port.router) as channel:
                 index = rtnetlink.link(channel, port.device).index
-                channel.ask([replaced(index, port.device, port.impairment)])
+                channel.ask([self._request(index, port)])
         except NetlinkError as error:
             raise ShapingError(str(error)) from error
+
+    def redraw_states(self, ports: Sequence[tuple[int, Port]]) -> None:
+        for netns, port in ports:
+            self.change(netns, port)
+
+    def _request(self, index: int, port: Port) -> Request:
+        """A link begins in a bad spell as often as it is in one in the long run."""
+        bad = False
+        if port.impairment.burst_packets is not None:
+            worsens, ends = port.impairment.transition_probabilities
+            bad = self._random.random() < worsens / (worsens + ends)
+        return replaced(index, port.device, port.impairment, begins_bad=bad)
 
     def read_back(self, netns: int) -> dict[str, Impairment]:
         return {name: qdisc.impairment for name, qdisc in _named(netns)}
@@ -175,10 +189,13 @@ def encoded_ratio(ratio: float) -> int:
     return round(ratio * CERTAIN)
 
 
-def replaced(index: int, device: str, impairment: Impairment) -> Request:
+def replaced(
+    index: int, device: str, impairment: Impairment, *, begins_bad: bool = False
+) -> Request:
     """The request that makes netem the root queue of a device, in place of any other.
 
-    It sets all options, because an option that is left out keeps its old value.
+    It sets all options, because an option that is left out keeps its old value. After each request,
+    netem's bursts are in their first state (`get_loss_clg`). `begins_bad` swaps the two states.
     """
     loss = 0 if impairment.burst_packets is not None else encoded_ratio(impairment.loss_ratio)
     options = _QOPT.pack(
@@ -194,14 +211,20 @@ def replaced(index: int, device: str, impairment: Impairment) -> Request:
         options += attribute(_DISTRIBUTION, _table(impairment.jitter_distribution))
     if impairment.burst_packets is not None:
         worsens, ends = impairment.transition_probabilities
-        keeps = 1 - impairment.bad_loss_ratio
-        chances = map(encoded_ratio, (worsens, ends, keeps, impairment.good_loss_ratio))
+        model = worsens, ends, 1 - impairment.bad_loss_ratio, impairment.good_loss_ratio
+        chances = map(encoded_ratio, _swapped(*model) if begins_bad else model)
         options += attribute(_LOSS, attribute(_GILBERT_ELLIOTT, _FOUR.pack(*chances)))
     speed = round((impairment.rate_mbit or 0.0) * 1e6 / 8)
     options += attribute(_RATE64, struct.pack("=Q", speed))
     options += attribute(_RATE, struct.pack("=Iiii", min(speed, CERTAIN), 0, 0, 0))
     body = _TCMSG.pack(0, index, 0, _ROOT, 0) + text(_KIND, KIND) + attribute(_OPTIONS, options)
     return Request(_NEWQDISC, CREATE | REPLACE, body, f"make netem the queue of {device}")
+
+
+def _swapped(p: float, r: float, h: float, k1: float) -> tuple[float, float, float, float]:
+    """The same Gilbert-Elliott model with its states in the other order. The first state loses `k1`
+    of the packets, and the second one keeps `h`."""
+    return r, p, 1 - k1, 1 - h
 
 
 @functools.cache
@@ -249,11 +272,10 @@ def parse(answer: bytes) -> Qdisc | None:
     packets = struct.unpack_from("=QI", stats[_BASIC])[1]
     if _PACKETS64 in stats:
         packets = struct.unpack("=Q", stats[_PACKETS64])[0]
-    waiting, _, dropped = struct.unpack_from("=III", stats[_QUEUE])
+    waiting, size, dropped = struct.unpack_from("=III", stats[_QUEUE])
     doubtful = packets if duplicate or corrupt else 0
-    return Qdisc(
-        index, held, ShapingCounts(packets, dropped, None, held=waiting, doubtful=doubtful)
-    )
+    counts = ShapingCounts(packets, dropped, None, held=waiting, doubtful=doubtful, held_bytes=size)
+    return Qdisc(index, held, counts)
 
 
 def _losses(loss: int, options: dict[int, bytes]) -> dict[str, Any]:
@@ -261,6 +283,8 @@ def _losses(loss: int, options: dict[int, bytes]) -> dict[str, Any]:
     if chances is None:
         return {"loss_ratio": loss / CERTAIN}
     worsens, ends, keeps, good = (each / CERTAIN for each in _FOUR.unpack(chances))
+    if good > 1 - keeps:
+        worsens, ends, keeps, good = _swapped(worsens, ends, keeps, good)
     bad = worsens / (worsens + ends)
     return {
         "loss_ratio": bad * (1 - keeps) + (1 - bad) * good,

@@ -10,8 +10,8 @@ and a packet is impaired exactly once for each link.
 
 If a packet was delayed on its way into a host, the process sends it to the host again, from the
 other end of the link. The reason is that the kernel puts a time stamp on a packet before it queues
-it, and agents use that stamp as the time of receipt. ARP, which a plain LAN (`lan="switched"`)
-uses, is not impaired.
+it, and agents use that stamp as the time of receipt. Delayed TCP segments are also sent again on
+their way out of a host. ARP is not impaired.
 """
 
 from __future__ import annotations
@@ -163,6 +163,7 @@ class Nfqueue(Backend):
                 held=each["held"],
                 stranded=each["stranded"],
                 stranded_udp=each["stranded_udp"],
+                held_bytes=each["held_bytes"],
             )
             for way, each in self._count(netns).items()
         }
@@ -178,6 +179,10 @@ class Nfqueue(Backend):
         impairment = plain(port.impairment)
         order = {"do": "change", "node": node, "way": port.way, "impairment": impairment}
         self._process_of(node).ask(order)
+
+    def redraw_states(self, ports: Sequence[tuple[int, Port]]) -> None:
+        for process in self._processes:
+            process.ask({"do": "redraw"})
 
     def clear(self, netns: int) -> None:
         with in_netns(netns):
@@ -289,7 +294,8 @@ def _hook(port: Port) -> int:
 def _needs_whole(port: Port) -> bool:
     """Whether the process must see all of a packet, because it copies, damages or resends it."""
     may_be = (port.impairment, *port.later)
-    return port.inward or any(each.duplicate_ratio or each.corrupt_ratio for each in may_be)
+    of_host = port.inward or bool(port.far)
+    return of_host or any(each.duplicate_ratio or each.corrupt_ratio for each in may_be)
 
 
 def plain(impairment: Impairment) -> dict[str, Any]:
@@ -313,6 +319,7 @@ def _about(port: Port, link: rtnetlink.LinkInfo) -> dict[str, Any]:
         "name": _name(port),
         "impairment": plain(port.impairment),
         "mac": link.mac.replace(":", "") if port.inward else None,
+        "from_host": bool(port.far) and not port.inward,
     }
 
 

@@ -11,7 +11,7 @@ the sockets in the right namespaces, and sends them with JSON messages to the st
     {"do": "change", "node": "h1", "way": "h1-eth0", "impairment": {...}}
     {"do": "relay", "node": "h1-s1", "seed": 7, "links": [...]}  a cable: its two ends, see frames
     {"do": "forget", "node": "h1-s1"}
-    {"do": "count", "node": "h1"}    {"do": "held"}    {"do": "late"}
+    {"do": "count", "node": "h1"}    {"do": "held"}    {"do": "late"}    {"do": "redraw"}
 
 Each message gets one answer. "late" asks for the lateness of packets since the last such message.
 The process ends when the socket is closed. The kernel then drops all packets for the queues,
@@ -45,7 +45,7 @@ from agents.seeds import derive
 from testbed.emulator.kernel import nfqueue, raw_sockets
 from testbed.emulator.kernel.packets import UDP, damaged, fragments, is_fragment
 from topologies.parts.impairments import Impairment
-from topologies.parts.link_model import FULL, NS_A_MS, Copy, LinkModel
+from topologies.parts.link_model import FRAME_BYTES, FULL, NS_A_MS, Copy, LinkModel
 
 AT_ONCE = 64
 """The most packets to read from one queue before packets that are due are sent, and the most
@@ -85,6 +85,7 @@ class Link:
         self.random = derive(seed, "link", about["name"])
         self.medium = LinkModel(Impairment(**about["impairment"]), self.random)
         self.device: int = about["device"]
+        self.from_host: bool = about.get("from_host", False)
         self.frame: bytes | None = None
         if about["mac"] is not None:
             self.frame = bytes.fromhex(about["mac"]) + nfqueue.SOURCE + b"\x08\x00"
@@ -256,12 +257,14 @@ class Queues(Lateness):
         first, *others = met
         payload = damaged(data, link.random) if first.corrupt else None
         link.counts["corrupt"] += first.corrupt
-        if payload is not None or (link.frame is not None and first.release_ns > came_ns):
+        resends = link.frame is not None or (link.from_host and data[9] == socket.IPPROTO_TCP)
+        if payload is not None or (resends and first.release_ns > came_ns):
             # A damaged packet is sent again, since Linux 6.18 and later do not let a user namespace
             # change the bytes of a queued packet. A packet that was delayed on its way into a host
             # is sent again too, so that the kernel's time of receipt is the end of the delay. This
             # also holds if the packet is read after that time: otherwise the delay would count as
-            # the receiver's lag.
+            # the receiver's lag. A segment in the kernel's queue would count against its socket,
+            # and TCP allows only a few there (TCP Small Queues). netem frees the socket, too.
             link.node.verdicts.append(nfqueue.verdict(0, packet.id, False))
             self.hold(link, first.release_ns, now_ns, udp, b"", payload or data)
         else:
@@ -337,6 +340,12 @@ class Queues(Lateness):
             link.counts["passed"] -= 1
             link.note("stranded", bool(ticket % 2))
 
+    def _held_bytes(self, link: Link) -> int:
+        if not (link.held and isinstance(link, Relayed)):
+            return 0
+        frames = (frame for _, _, owner, _, _, frame in self.waiting if owner is link and frame)
+        return sum(len(frame) - raw_sockets.HEADER_BYTES + FRAME_BYTES for frame in frames)
+
     # Orders
 
     def obey(self, order: dict[str, Any], descriptors: list[int]) -> dict[str, Any]:
@@ -369,12 +378,16 @@ class Queues(Lateness):
         elif order["do"] == "change":
             link = self.nodes[order["node"]].ways[order["way"]]
             link.medium.change(Impairment(**order["impairment"]))
+        elif order["do"] == "redraw":
+            for link in (link for node in self.nodes.values() for link in node.ways.values()):
+                link.medium.redraw_state()
         elif order["do"] == "count":
             ways = self.nodes[order["node"]].ways
             return {
                 way: {
                     **link.counts,
                     "held": link.held,
+                    "held_bytes": self._held_bytes(link),
                     "impairment": as_dict(link),
                     "overflowed": link.overflows(),
                 }

@@ -22,7 +22,7 @@ from testbed.emulator.shaping.backend import (
     nondefault_fields,
     ports,
 )
-from testbed.emulator.shaping.backend_choice import choose
+from testbed.emulator.shaping.backend_choice import _inexact_fields, choose
 from testbed.emulator.shaping.nfqueue import AT_ONCE, Nfqueue
 from testbed.errors import ShapingError
 from topologies.graph import Graph
@@ -77,6 +77,23 @@ class Shaper:
         placed = self._placed[key] = replace(self._placed[key], impairment=impairment)
         self._changed.add(key)
         self._backend.change(self._netns[placed.router], placed)
+
+    def redraw_states(self) -> None:
+        """Makes the bursts and the jitter of the next run independent of the last run.
+
+        A run ends when packets have got through, so it leaves too few links in a bad spell.
+        """
+        stateful = [
+            (self._netns[port.router], port)
+            for port in self._placed.values()
+            if port.impairment.burst_packets or port.impairment.jitter_correlation
+        ]
+        if stateful and self._backend is not None and not self._backend.dead():
+            self._backend.redraw_states(stateful)
+
+    def inexact_fields(self) -> set[str]:
+        """The wanted fields that act otherwise than in the simulator."""
+        return _inexact_fields(self._backend, [*self._wanted.values()]) if self._backend else set()
 
     @contextmanager
     def going_down(self, ports: Iterable[tuple[str, str]]) -> Iterator[None]:

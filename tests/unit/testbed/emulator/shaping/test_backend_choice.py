@@ -91,3 +91,16 @@ def test_a_kernel_that_cannot_be_tried_is_a_reason(monkeypatch: pytest.MonkeyPat
 def test_an_unknown_backend_is_a_usage_error(monkeypatch: pytest.MonkeyPatch) -> None:
     with pytest.raises(UsageError, match="shaping backend nettem: unknown; did you mean netem"):
         backend_choice.choose(graph_of(LOSS), "nettem")
+
+
+def test_netem_corrupts_packets_only_where_nfqueue_is_missing(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    _, netem, nfqueue = backend_choice.BACKENDS
+    missing: dict[Backend, str] = {}
+    monkeypatch.setattr(backend_choice, "probed", missing.get)
+    corrupting = graph_of(Impairment(corrupt_ratio=0.1))
+    assert backend_choice.choose(graph_of(Impairment(delay_ms=1))) is netem
+    assert backend_choice.choose(corrupting) is nfqueue
+    missing[nfqueue] = "no module"
+    assert backend_choice.choose(corrupting) is netem
