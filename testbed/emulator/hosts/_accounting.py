@@ -19,9 +19,10 @@ from testbed.emulator.hosts import _kernel_counts
 from testbed.emulator.hosts._fault_rules import FaultDrops
 from testbed.emulator.hosts._fleet import Fleet
 from testbed.emulator.hosts._quiescence import QuiescenceWait
-from testbed.emulator.network import Network
+from testbed.emulator.network import Network, _neighbours
 from testbed.emulator.network.multicast import Multicast
 from testbed.emulator.shaping import Shaper
+from testbed.experiment.void_reasons import _once
 from testbed.records.collector import agent_counts
 from testbed.records.fidelity import achieved_loss, conservation
 from testbed.records.fidelity.packet_counts import KernelCounts
@@ -36,6 +37,11 @@ DRAIN_STEP_S = 0.05
 LARGER_BUFFERS = (
     "; for large messages, give the hosts' links a rate_mbit, or allow larger buffers: "
     f"`sudo sysctl net.core.rmem_max={LARGE_BUFFER_BYTES}`"
+)
+
+DAMAGED_HEADERS = (
+    "corrupt_ratio: netem also damages headers, so datagrams go astray; let the backend nfqueue "
+    "do it: `sudo modprobe -a nfnetlink_queue nft_queue`"
 )
 
 
@@ -137,14 +143,22 @@ class Accounting:
             agents = agent_counts(trace, self._kills)
             sent = sum(agent.sent for agent in agents.values())
             found = conservation.imbalances(self._graph, stood, agents)
-        complaints = [str(each) for each in found]
         self._reckoning.mark_losses(stood, self._kills)
-        complaints += self._reckoning.complaints
-        complaints += self._counters.complaints() + self._shaping.complaints()
-        complaints += achieved_loss.complaints(self._shaping.by_ratio(independent=True))
-        if self._restless:
-            complaints.append(self._restless)
-        return complaints, sent
+        differences = _once(each for each in found if each.packets > 0)
+        differences += _once(each for each in found if each.packets < 0)
+        # Each of these causes upsets the balances, whose differences would only mislead.
+        causes = _once(self._shaping.complaints()) + _once(self._counters.complaints())
+        causes += [self._restless] if self._restless else []
+        if differences and not causes:
+            causes = self._uncounted_losses() or differences
+        wrong_loss = achieved_loss.complaints(self._shaping.by_ratio(independent=True))
+        return causes + self._reckoning.complaints + wrong_loss, sent
+
+    def _uncounted_losses(self) -> list[str]:
+        """The known reasons why this network loses datagrams where nothing counts them."""
+        if "corrupt_ratio" in self._shaping.inexact_fields():
+            return [DAMAGED_HEADERS]
+        return _neighbours.problems(self._net)[:1]
 
     def _stopped(self) -> KernelCounts:
         """Reads the terms while all programs are stopped, because programs send all the time."""

@@ -161,8 +161,14 @@ def host_counts(
     """Combines the counts for one host, from its own namespace and its router's."""
     udp, ip = own.snmp["Udp"], own.snmp["Ip"]
     near, far = own.devices[host_device(host)], router.devices[router_port(host)]
+    # If netem's queue on the host is full, the sender's call succeeds. But the kernel counts the
+    # datagram as an error of UDP and as discarded by IP, and not as sent (udp_send_skb).
+    overflowed = 0
+    if shaped_up is not None and shaped_up.dropped_udp is None:
+        overflowed = min(udp["SndbufErrors"], shaped_up.dropped)
+    not_sent = sum(ip[name] for name in _NOT_SENT) - overflowed
     return HostCounts(
-        sent=udp["OutDatagrams"],
+        sent=udp["OutDatagrams"] + overflowed,
         looped=own.devices["lo"].received if looped is None else looped,
         read=udp["InDatagrams"],
         no_port=udp["NoPorts"],
@@ -173,7 +179,7 @@ def host_counts(
         lost=_loss(shaped),
         lost_up=_loss(shaped_up),
         cut=cut,
-        dropped_up=near.send_dropped + far.receive_dropped + sum(ip[name] for name in _NOT_SENT),
+        dropped_up=near.send_dropped + far.receive_dropped + not_sent,
         dropped_down=far.send_dropped + near.receive_dropped + ip["InDiscards"],
         unread=own.waiting_bytes // SMALLEST_BYTES,
     )

@@ -77,6 +77,18 @@ def test_a_host_that_is_not_shaped_loses_nothing() -> None:
     assert host_counts(host, own, router, Offered(0, 0), None) == HostCounts()
 
 
+def test_a_datagram_that_found_netem_s_queue_full_was_sent_and_lost_by_shaping() -> None:
+    udp = dict.fromkeys(("InDatagrams", "NoPorts", "InErrors", "RcvbufErrors"), 0)
+    udp |= {"OutDatagrams": 20, "SndbufErrors": 8}
+    ip = {"OutDiscards": 8, "OutNoRoutes": 0, "InDiscards": 0}
+    quiet = Device(0, 0, 0, 0)
+    own = Namespace({"Udp": udp, "Ip": ip}, {"lo": quiet, "h1-eth0": quiet})
+    places = graph_of(PERFECT).hosts[0], own, Namespace({}, {"p0": quiet}), Offered(0, 0), None
+    netem, nfqueue = ShapingCounts(17, 11, None), ShapingCounts(17, 3, 3)
+    assert host_counts(*places, netem) == HostCounts(sent=28, lost_up=Loss(None, 11))
+    assert host_counts(*places, nfqueue) == HostCounts(sent=20, lost_up=Loss(3, 3), dropped_up=8)
+
+
 def test_a_socket_that_nobody_reads_holds_no_more_than_its_room_and_not_much_less() -> None:
     """The smallest that the kernel carries; what an agent sends is 50 bytes longer."""
     with (
