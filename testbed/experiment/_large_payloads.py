@@ -1,4 +1,4 @@
-"""Warns of settings with which rates and large messages act otherwise than a user expects."""
+"""Warns of settings with which large messages act otherwise than a user expects."""
 
 from __future__ import annotations
 
@@ -18,9 +18,6 @@ def warn(cells: Sequence[Cell]) -> None:
 
 def _surprises(cell: Cell) -> Iterator[tuple[str, str]]:
     run = cell.run
-    if (run.concurrent or 1) > 1 and any(way.rate_mbit for way in cell.graph().impairments()):
-        shared = "runs at the same time share the rates on hosts, but not in the simulator"
-        yield "runs", f"concurrent = {run.concurrent}: {shared}; set concurrent = 1"
     number = packets(wire_bytes(run.payload_bytes))
     if number == 1:
         return

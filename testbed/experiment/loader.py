@@ -19,7 +19,14 @@ from typing import Any
 from agents.api import Protocol
 from agents.options import OptionError, describe, make
 from testbed.errors import Notice, PluginWarning, UsageError
-from testbed.experiment import _defaults, _large_payloads, experiment_file, faults, plugin_index
+from testbed.experiment import (
+    _defaults,
+    _large_payloads,
+    _link_state,
+    experiment_file,
+    faults,
+    plugin_index,
+)
 from testbed.experiment.cells import Cell, Experiment, build_graph
 from testbed.experiment.experiment_file import DEFAULT, Document, as_list
 from testbed.experiment.faults import Fault, sampling
@@ -94,6 +101,7 @@ def load(
         _warn_of_unused_length(tables.name, cells, asked)
         if network:
             _warn_of_unused(cells, tables.names("topology"))
+            _link_state.warn(cells)
             _large_payloads.warn(cells)
     except (OptionError, GraphError) as error:
         raise UsageError(f"{name}: {error}{_decimal(tables, settings, error)}") from error

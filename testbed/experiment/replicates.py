@@ -17,7 +17,7 @@ from agents._large_messages import MAX_SMALL
 from agents.options import make
 from agents.seeds import derive_seed as derive_seed
 from testbed.errors import UsageError
-from testbed.experiment import faults, void_reasons
+from testbed.experiment import _link_state, faults, void_reasons
 from testbed.experiment.cells import Cell
 from testbed.experiment.orders import Order
 from testbed.experiment.programs import catalog
@@ -96,14 +96,23 @@ def cell_columns(cell: Cell, subnets: int | None = None) -> dict[str, Any]:
     }
 
 
+def _runs_interfere(cell: Cell) -> bool:
+    """Whether runs on hosts would change each other's result, by the state of a link or by waiting
+    behind each other's large messages."""
+    return cell.run.payload_bytes > MAX_SMALL or bool(_link_state.states(cell))
+
+
+def _fixed_concurrency(cell: Cell) -> int | None:
+    """The number of runs at the same time; None if only the machine's load limits it."""
+    return cell.run.concurrent or (1 if _runs_interfere(cell) else None)
+
+
 def concurrency(cell: Cell, round_s: float) -> int:
     """How many multicasts can spread at the same time without more than `datagrams_per_s`; at least
     one."""
-    if cell.run.concurrent is not None:
-        return cell.run.concurrent
+    if fixed := _fixed_concurrency(cell):
+        return fixed
     if cell.run.kind == "stream" or catalog.find(cell.protocol_source) is not None:
-        return 1
-    if cell.run.payload_bytes > MAX_SMALL:  # runs would wait in each other's queues
         return 1
     a_round = cell.nodes * int(cell.options.get("fan_out", 1))
     busy = 1.0 if cell.run.kind == "saturated" else MEAN_ACTIVITY

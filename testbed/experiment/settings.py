@@ -95,7 +95,10 @@ class RunSettings:
         20, unit="runs", low=1, help="runs of each cell that is a dissemination or stream"
     )
     concurrent: int | None = option(
-        1, unit="runs", low=1, help="runs at once; auto: as many as datagrams_per_s allows"
+        1,
+        unit="runs",
+        low=1,
+        help="runs at once; auto: by datagrams_per_s, or 1 if links have state",
     )
     datagrams_per_s: int = option(6000, low=1, help="load that concurrent = auto aims at")
     payload_bytes: int = option(

@@ -11,14 +11,12 @@ import time
 from collections import deque
 from collections.abc import Callable
 
-from agents._large_messages import MAX_SMALL
 from testbed.emulator.hosts.fault_injector import FaultInjector
 from testbed.emulator.hosts.session import Session
-from testbed.emulator.shaping.backend import has_rates
 from testbed.experiment import Cell
 from testbed.experiment.batches import Batch
 from testbed.experiment.horizon import Horizon
-from testbed.experiment.replicates import Replicate, spacing_s
+from testbed.experiment.replicates import Replicate, _fixed_concurrency, _runs_interfere, spacing_s
 from testbed.progress import Progress
 
 PATIENCE_S = 0.02
@@ -41,10 +39,10 @@ class Dissemination:
         self._horizons = {run: Horizon(cell, round_s) for run in batch.runs}
         self._linger_ns = int(cell.run.linger_rounds * round_s * 1e9)
         self._at_once, self._pause_s = len(batch.replicates), spacing_s(cell)
-        if cell.run.concurrent is not None:
-            self._at_once = min(cell.run.concurrent, self._at_once)
+        if fixed := _fixed_concurrency(cell):
+            self._at_once = min(fixed, self._at_once)
             self._pause_s = round_s / self._at_once
-        self._queues = cell.run.payload_bytes > MAX_SMALL or has_rates(session.graph)
+        self._interfere = _runs_interfere(cell)
         self._waiting = deque(batch.replicates)
         self._active: dict[int, Replicate] = {}
         self._has: dict[int, set[int]] = {}
@@ -77,8 +75,9 @@ class Dissemination:
     def _begin(self, start: Callable[[list[Replicate]], None], count: int) -> None:
         started = [self._waiting.popleft() for _ in range(min(count, len(self._waiting)))]
         if started:
-            if self._queues and not self._active:  # the last run's copies must not delay this run
+            if self._interfere and not self._active:  # the last run must leave no trace on links
                 self._session.wait_until_idle()
+                self._session.shaping.redraw_states()
             start(started)
             self.player.start_ns = self._batch.replicates[0].start_ns
         for replicate in started:

@@ -227,6 +227,7 @@ class Workloads:
             load = self._read(cell)
             reading_s = (time.monotonic_ns() - load.times_ns[0]) / 1e9
             player.begin()
+            self._session.shaping.redraw_states()
             self._start(mine)
             player.start_ns = mine[0].start_ns
             if mine[0].order.warm_up_s:
