@@ -24,6 +24,7 @@ from testbed.emulator import lab
 from testbed.emulator.kernel import namespaces
 from testbed.emulator.shell import scripts
 from testbed.errors import Notice, UsageError
+from tests.network.weather import problem
 from topologies import catalog
 from topologies.graph import GraphError, Impairment
 
@@ -442,3 +443,93 @@ def add(net, cls):
 """
     with pytest.warns(Notice, match="left out: the node class Broken, which a plain one replaces"):
         assert catalog.build(write(script)).nodes == 3
+
+
+SEND = """
+import json
+for node in (h1, h2):
+    node.cmd("sysctl net.ipv6.conf.all.disable_ipv6=1")
+
+def send(datagrams):
+    # In portions, so that no buffer on the way overflows. Each frame has 100 bytes.
+    for _ in range(datagrams // 100):
+        before = counted()
+        h1.cmd("for n in {1..100}; do printf %58s > /dev/udp/10.0.0.2/9; done")
+        while counted() < before + 100:
+            pass
+
+def counted():
+    netem = json.loads(h1.pexec("tc -s -j qdisc show dev h1-eth0")[0])[-1]
+    assert netem["kind"] == "netem"
+    return netem["packets"] + netem["drops"] + netem["qlen"]
+"""
+COUNTERS = r"Sent (\d+) bytes (\d+) pkt \(dropped (\d+),.*\s+backlog (\w+) (\d+)p"
+
+
+def test_tc_has_netem_s_default_limit_and_counters(shell):
+    steps = """
+for command, datagrams in [
+    ("add dev h1-eth0 root netem loss 100%", 100),
+    ("change dev h1-eth0 root netem delay 200s", 1100),
+    ("del dev h1-eth0 root", 0),
+    ("add dev h1-eth0 root netem delay 1ms", 100),
+]:
+    h1.cmd("tc qdisc", command)
+    send(datagrams)
+    while "1ms" in command and " 0p" not in h1.cmd("tc -s qdisc show dev h1-eth0"):
+        pass
+    print(h1.cmd("tc -s qdisc show dev h1-eth0"))
+"""
+    _, output = shell(LAN % "" + SEND + steps)
+    assert re.findall(COUNTERS, output) == [
+        ("0", "0", "100", "0b", "0"),
+        ("0", "0", "200", "100000b", "1000"),
+        ("0", "0", "0", "0b", "0"),
+        ("10000", "100", "0", "0b", "0"),
+    ], output
+
+
+def test_tc_shows_the_queue_of_a_tclink_and_leaves_it_full(shell):
+    steps = """
+link.intf1.config(bw=0.00001, delay="1ms", max_queue_size=50)
+h1.cmd("for n in {1..300}; do printf %58s > /dev/udp/10.0.0.2/9; done")
+print(h1.cmd("tc -s qdisc show dev h1-eth0"))
+link.intf1.config(bw=10, delay="30ms")
+print(h1.cmd("tc qdisc show"))
+h1.cmd("tc qdisc add dev h1-eth0 root netem limit 100")
+"""
+    _, output = shell(LAN % "cls=TCLink" + SEND + steps)
+    assert "qdisc netem 10: parent 5:1 limit 50 delay 1ms" in output
+    htb, netem = re.findall(COUNTERS, output)
+    assert htb == netem and int(netem[2]) > 0 and int(netem[4]) >= 49
+    assert "qdisc netem 10: dev h1-eth0 parent 5:1 limit 1000 delay 30ms" in output
+    assert re.search("limit 100` (failed|replaces htb and netem on h1-eth0)", output)
+
+
+def test_tc_prints_the_options_of_netem(shell):
+    steps = """
+h1.cmd("tc qdisc add dev h1-eth0 root netem rate 1.5mbit reorder 25 loss 50 delay 8000 4ms")
+h2.cmd("tc qdisc add dev h2-eth0 root netem duplicate 1 loss gemodel 10 40 limit 7")
+print(h1.cmd("tc qdisc"), h2.cmd("tc qdisc"), h1.cmd("tc -j qdisc show dev h1-eth0"))
+"""
+    _, output = shell(LAN % "" + steps)
+    output = re.sub(r' seed \d+|"seed":\d+,', "", output)
+    assert "limit 1000 delay 8ms  4ms loss 50% reorder 25% rate 1500Kbit gap 1" in output
+    assert "limit 7 loss gemodel p 10% r 40% 1-h 100% 1-k 0% duplicate 1%" in output
+    assert (
+        '"options":{"limit":1000,"delay":{"delay":0.008,"jitter":0.004,"correlation":0},'
+        '"loss-random":{"loss":0.5,"correlation":0},"reorder":{"reorder":0.25,"correlation":0},'
+        '"rate":{"rate":187500,"packetoverhead":0,"cellsize":0,"celloverhead":0},'
+        '"ecn":false,"gap":1}'
+    ) in output
+
+
+def test_netem_for_one_destination_works_or_is_refused_with_another_way(shell):
+    steps = """
+h1.cmd("tc qdisc add dev h1-eth0 root handle 1: htb default 1")
+h1.cmd("tc class add dev h1-eth0 parent 1: classid 1:3 htb rate 100mbit")
+h1.cmd("tc qdisc add dev h1-eth0 parent 1:3 netem delay 50ms")
+"""
+    status, output = shell(LAN % "" + steps)
+    refused = bool(problem("netem"))
+    assert (bool(status), "a table of regions" in output) == (refused, refused)

@@ -88,7 +88,7 @@ def test_the_tc_of_scripts_acts_on_the_kernel_s_netem(tmp_path: Path) -> None:
     pytest_.append(f"--basetemp={tmp_path}/scripts")  # a lab hides that kernel's TMPDIR, /run
     said = in_uml([*pytest_, "tests/network/test_scripts.py", "-k", "test_tc_"], tmp_path)
     print(said)
-    assert re.search(r"^[5-9] passed, \d+ deselected", said, re.MULTILINE), said
+    assert re.search(r"^([89]|\d\d) passed, \d+ deselected", said, re.MULTILINE), said
 
 
 @pytest.mark.timeout(LOSS_TIMEOUT_S + 20)

@@ -21,7 +21,7 @@ from testbed.emulator.kernel.netlink import NetlinkError, NetlinkSocket
 from testbed.emulator.network import cleanup
 from testbed.emulator.network.links import wait_until_up
 from testbed.emulator.network.nodes import netns_of
-from testbed.emulator.shaping import Port, Shaper
+from testbed.emulator.shaping import Port, Shaper, ShapingCounts
 from testbed.emulator.shaping.backend import nondefault_fields
 from testbed.emulator.shaping.backend_choice import FOR_CABLES, choose_for
 from testbed.emulator.shaping.frame_relay import BRIDGE
@@ -57,6 +57,16 @@ class Plug(NamedTuple):
     """None if the interface is moved to its node later."""
 
 
+class _QueueCounts(NamedTuple):
+    """The frames of one direction of a cable, as a queueing discipline counts them."""
+
+    sent: int = 0
+    sent_bytes: int = 0
+    dropped: int = 0
+    held: int = 0
+    held_bytes: int = 0
+
+
 class Cable:
     """Joins two new interfaces. `Node` and `Nodes` of `testbed.emulator.shaping` at once."""
 
@@ -65,6 +75,10 @@ class Cable:
         self.name = f"{plugs[0].name}-{plugs[1].name}"
         self._plugs = plugs
         self._impairments = [PERFECT, PERFECT]
+        self._limits: list[int | None] = [None, None]
+        self._earlier_drops = [0, 0]
+        """By side, the drops of the backends that the cable had before."""
+        self._zero = [_QueueCounts(), _QueueCounts()]
         self.as_netem: dict[int, list[str]] = {}
         """For each side, the words of `tc` with which Mininet would have applied its options."""
         self._index = next(_indices)
@@ -105,18 +119,20 @@ class Cable:
             if plug.name == name and plug.node in (node, None)
         )
 
-    def impair(self, side: int, impairment: Impairment) -> None:
+    def impair(self, side: int, impairment: Impairment, limit: int | None = None) -> None:
         """Impairs what the interface of one side (0 or 1) sends, from the first `wait_until_up` on.
 
-        Raises ShapingError.
+        `limit` is the most delayed packets if the impairment has no `queue_packets`. An experiment
+        does not take it over. Raises ShapingError.
         """
         with changing:
-            before, self._impairments[side] = self._impairments[side], impairment
-            if self._settled and impairment != before:
+            before = self._impairments[side], self._limits[side]
+            self._impairments[side], self._limits[side] = impairment, limit
+            if self._settled and (impairment, limit) != before:
                 try:
                     self._apply()
                 except ShapingError:
-                    self._impairments[side] = before
+                    self._impairments[side], self._limits[side] = before
                     raise
 
     def impairment(self, side: int) -> Impairment:
@@ -125,12 +141,43 @@ class Cable:
 
     def set_loss(self, side: int, loss_ratio: float) -> None:
         """Changes only the loss of what one side sends."""
-        self.impair(side, replace(self._impairments[side], loss_ratio=loss_ratio))
+        self.impair(
+            side, replace(self._impairments[side], loss_ratio=loss_ratio), self._limits[side]
+        )
+
+    def counts(self, side: int) -> _QueueCounts:
+        """The counts of what one side has sent since `reset_counts`."""
+        shaped, zero = self._shaped()[side], self._zero[side]
+        with namespaces.in_netns(self.netns), open("/proc/thread-self/net/dev") as lines:
+            devices = {name.strip(): row for name, _, row in (at.partition(":") for at in lines)}
+        sent_bytes, sent = map(int, devices[_ENDS[1 - side]].split()[8:10])
+        return _QueueCounts(
+            sent - zero.sent,
+            sent_bytes - zero.sent_bytes,
+            self._earlier_drops[side] + shaped.dropped + shaped.full - zero.dropped,
+            shaped.held,
+            shaped.held_bytes,
+        )
+
+    def reset_counts(self, side: int) -> None:
+        self._zero[side] = _QueueCounts()
+        self._zero[side] = self.counts(side)
+
+    def _shaped(self) -> list[ShapingCounts]:
+        """The backend's counts, by side."""
+        counted = self._shaping.counted()
+        return [counted.get((self.name, end), ShapingCounts(0, 0, 0)) for end in reversed(_ENDS)]
+
+    def _limited(self, side: int) -> Impairment:
+        what = self._impairments[side]
+        if what.queue_packets is None and (what.delay_ms or what.jitter_ms or what.rate_mbit):
+            return replace(what, queue_packets=self._limits[side])
+        return what
 
     def _apply(self) -> None:
         ports = [
             Port(self.name, _ENDS[1 - sender], self._plugs[1 - sender].name, True, each)
-            for sender, each in enumerate(self._impairments)
+            for sender, each in enumerate(map(self._limited, (0, 1)))
         ]
         old = self._shaping
         impaired = any(nondefault_fields(each) for each in self._impairments)
@@ -140,6 +187,8 @@ class Cable:
                 old.change(port.router, port.way, port.impairment)
             old.check()
             return
+        for side, shaped in enumerate(self._shaped()):
+            self._earlier_drops[side] += shaped.dropped + shaped.full
         self._shaping = Shaper(self, backend, ports, random.getrandbits(32))
         self._shaping.apply()
         if old.backend != self._shaping.backend:

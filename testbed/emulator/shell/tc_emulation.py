@@ -1,9 +1,10 @@
 """The `tc` of a script's lab: it acts as in stock Mininet, on kernels with and without netem.
 
-`install` replaces the program, so a thread of the script's process sees every call. A `TCLink`
-first gets the netem queue that Mininet would have given it. Then the real `tc` runs. Without netem,
-a placeholder takes netem's place among the queues, so the kernel still decides what `add`, `change`
-and `del` mean, and the link's cable loses and delays the packets.
+`install` replaces the program, so a thread of the script's process sees every call. Before a
+change, a `TCLink` gets the netem queue that Mininet would have given it. Then the real `tc` runs.
+Without netem, a placeholder takes netem's place among the queues, so the kernel still decides what
+`add`, `change` and `del` mean, and the link's cable loses and delays the packets. A command that
+shows queues changes nothing: `_tc_listing` adds the cable's options and counters to its output.
 
 Left out without netem: netem for only some packets, and what `_netem_options` does not know.
 """
@@ -23,6 +24,7 @@ import threading
 from collections.abc import Callable, Iterable, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, replace
+from itertools import dropwhile
 from pathlib import Path
 from typing import NamedTuple
 
@@ -30,8 +32,8 @@ from testbed.emulator.kernel import namespaces, qdiscs
 from testbed.emulator.kernel.netlink import NetlinkError, NetlinkSocket
 from testbed.emulator.network import bandwidth, impaired_links
 from testbed.emulator.shaping.backend_choice import probed
-from testbed.emulator.shaping.netem import Netem
-from testbed.emulator.shell import _netem_options
+from testbed.emulator.shaping.netem import LIMIT_PACKETS, Netem
+from testbed.emulator.shell import _netem_options, _tc_listing
 from testbed.errors import ShapingError, TestbedError
 from topologies.parts.errors import GraphError
 from topologies.parts.impairments import PERFECT, Impairment, in_series
@@ -41,6 +43,8 @@ _FOLDER = Path("/run/testbed/tc")
 _UNLIMITED_MBIT = 999_000
 _PLACEHOLDER = ("tbf", "rate", f"{_UNLIMITED_MBIT}mbit", "burst", "100m", "limit", "100m")
 """For a netem at the root. Like netem, TBF has one class, below which scripts add other queues."""
+
+_REPLACES = "Warning: this replaces"
 
 Answer = tuple[int, str, str]
 """The exit status, standard output and standard error of a command."""
@@ -75,7 +79,8 @@ def install(
     """Replaces `tc` in this lab, also for callers that give its whole path.
 
     Scripts seldom read the answer of `tc`. So `failed` is told of a command that would also fail in
-    Mininet, and `impossible` of one that cannot be carried out here.
+    Mininet or that adds a queue in place of others, and `impossible` of one that cannot be carried
+    out here.
     """
     if _FOLDER.exists():
         return
@@ -104,6 +109,8 @@ def install(
             return 2, "", f"tc: {error}\n"
         if status and failed and _verb(words) in ("add", "change", "replace"):
             failed(f"{command} failed: {''.join(complaint.strip().splitlines()[:1])}")
+        elif failed and _REPLACES in complaint:
+            failed(f"{command} replaces{complaint.partition(_REPLACES)[2].rstrip()}")
         return status, output, complaint
 
     def serve() -> None:
@@ -122,12 +129,11 @@ def execute(netns: int, words: list[str], flags: Sequence[str] = (), folder: str
     with impaired_links.changing:
         named = [name] if name else impaired_links.interfaces(netns)
         devices = [device for each in named if (device := Device(netns, each, folder)).exists()]
-        for device in devices:
-            device.take_over()
         if name and devices and _verb(words):
+            devices[0].take_over()
             return devices[0].change(words)
         status, output, complaint = _real(netns, [*flags, *words], folder)
-        for device in devices if is_missing() else ():
+        for device in devices if words and "qdisc".startswith(words[0]) else ():
             output = device.without_placeholders(output)
         return status, output, complaint
 
@@ -163,7 +169,7 @@ class Device:
     def take_over(self) -> None:
         """Makes the options of a TCLink the netem queue that they are in Mininet."""
         if self._cable and (queue := self._cable.as_netem.pop(self._side, None)):
-            status, _, complaint = self.change(["qdisc", "replace", "dev", self.name, *queue])
+            status, _, complaint = self._change(["qdisc", "replace", "dev", self.name, *queue])
             if status:
                 raise ShapingError(f"{self.name}: {' '.join(queue)}: {complaint.strip()}")
             if not is_missing():
@@ -171,6 +177,23 @@ class Device:
 
     def change(self, words: list[str]) -> Answer:
         """Carries out a command that adds, changes or deletes a queue, a class or a filter."""
+        queues = self.queues()
+        earlier = self.netems(queues)
+        status, output, complaint = self._change(words)
+        if self._cable and self._made and not self._made.keys() & earlier.keys():
+            self._cable.reset_counts(self._side)
+        # Older kernels refuse an `add` in the place of a queue of another kind.
+        remaining = self.queues().qdiscs
+        lost = [each for each in queues.qdiscs if each not in remaining]
+        if lost and _verb(words) == "add":
+            kinds = " and ".join("netem" if each in earlier else each.kind for each in lost)
+            complaint += (
+                f"{_REPLACES} {kinds} on {self.name}, so their bandwidth, delay and loss are gone; "
+                "`tc qdisc change` keeps a queue\n"
+            )
+        return status, output, complaint
+
+    def _change(self, words: list[str]) -> Answer:
         queues = self.queues()
         before = self.netems(queues)
         if "netem" in words:
@@ -206,9 +229,8 @@ class Device:
                 return 2, "", "Error: Invalid qdisc name.\n"
             if new.problem and verb != "delete":
                 raise _lacking(new.problem)
-            limit = new.impairment.queue_packets or _netem_options.DEFAULT_LIMIT
             at_root = old.parent == qdiscs.ROOT if old else "root" in head
-            words = [*head, *(_PLACEHOLDER if at_root else ("pfifo", "limit", str(limit)))]
+            words = [*head, *(_PLACEHOLDER if at_root else ("pfifo", "limit", str(_limit(new))))]
         answer = _real(self.netns, words, self.folder)
         if not answer[0] and verb != "delete" and (made := _addressed(head, self.queues())):
             self._made[made] = new
@@ -216,24 +238,64 @@ class Device:
 
     def _impair_cable(self, netems: dict[qdiscs.Qdisc, NetemQueue], queues: qdiscs.Queues) -> None:
         if netems.keys() - queues.common:
-            raise ShapingError("netem for only some packets is not supported; make it the root")
+            raise ShapingError(
+                "netem for only some packets is not supported; make it the root, or give each pair "
+                "its delay by a table of regions (see docs/guides/wide-area.md)"
+            )
         if netems and not self._cable:
             raise ShapingError(f"{self.name} is no end of a link; name one")
-        # Below another queue, the placeholder has the limit.
+        # Below another queue, the placeholder has the limit, and the cable has it again.
         parts = (
             replace(each.impairment, queue_packets=None) if qdisc.limit_packets else each.impairment
             for qdisc, each in netems.items()
         )
         if self._cable:
-            self._cable.impair(self._side, in_series(parts))
+            self._cable.impair(
+                self._side, in_series(parts), min(map(_limit, netems.values()), default=None)
+            )
 
     def without_placeholders(self, listing: str) -> str:
         """The output of `tc qdisc show`, with netem in place of its placeholders."""
-        for qdisc, netem in self.netems(self.queues()).items():
-            place = rf"{qdisc.handle >> 16:x}: (?:dev {re.escape(self.name)} )?(?:root|parent \S+)"
-            shown = rf"qdisc netem \1 {' '.join(netem.words)}"
-            listing = re.sub(rf"qdisc {qdisc.kind} ({place}).*", shown, listing)
-        return listing
+        interface = self._emulated()
+        return _tc_listing.with_netems(listing, interface) if interface else listing
+
+    def _emulated(self) -> _tc_listing.Interface | None:
+        """This interface, if its cable stands for netem queues."""
+        if not self._cable:
+            return None
+        queues = self.queues()
+        above = queues.common
+        if words := self._cable.as_netem.get(self._side):
+            parent, what = _after("parent", words) or None, self._cable.impairment(self._side)
+            # Without a bandwidth, nothing limits the packets of a TCLink.
+            unnamed = _netem_options.DEFAULT_LIMIT if parent else LIMIT_PACKETS
+            limit = int(_after("limit", words) or unnamed)
+            shown = [_tc_listing.Netem(_after("handle", words), parent, what, limit)]
+        elif is_missing() and (netems := self.netems(queues)):
+            shown = [
+                _tc_listing.Netem(
+                    _handle(qdisc.handle),
+                    None if qdisc.parent == qdiscs.ROOT else _handle(qdisc.parent),
+                    netem.impairment,
+                    _limit(netem),
+                )
+                for qdisc, netem in netems.items()
+            ]
+            above = [*dropwhile(lambda qdisc: qdisc not in netems, reversed(above))]
+        else:
+            return None
+        handles = {_handle(qdisc.handle) for qdisc in above}
+        return _tc_listing.Interface(self.name, shown, handles, self._cable.counts(self._side))
+
+
+def _limit(netem: NetemQueue) -> int:
+    return netem.impairment.queue_packets or _netem_options.DEFAULT_LIMIT
+
+
+def _handle(number: int) -> str:
+    """As `tc` writes it: 0x50001 is 5:1, and 0x100000 is 10:."""
+    major, minor = divmod(number, 1 << 16)
+    return f"{major:x}:{minor:x}" if minor else f"{major:x}:"
 
 
 def _lacking(problem: str) -> ShapingError:
