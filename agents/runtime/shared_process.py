@@ -45,6 +45,7 @@ from agents import registry
 from agents.address_table import AddressTable
 from agents.api import MessageId
 from agents.runtime._pieces import RETRY_NS, Outgoing
+from agents.runtime._timer import Timer
 from agents.runtime.protocol_run import ProtocolRun, RunSpec, watch
 from agents.runtime.shared_trace import SUFFIX, NodeTrace, SharedTrace
 from agents.runtime.stable_storage import StableStorage
@@ -57,6 +58,7 @@ PR_SET_PDEATHSIG = 1
 MAX_DESCRIPTORS = 253  # SCM_MAX_FD: the most descriptors in one message
 SCHED_SETATTR = {"x86_64": 314, "aarch64": 274, "riscv64": 274}  # glibc has it only since 2.41
 SCHED_ATTR = Struct("IIQiIQQQ")  # size, policy, flags, nice, priority, runtime, deadline, period
+_NEVER = 1 << 60  # nanoseconds; its seconds fit into 32 bits
 
 libc = ctypes.CDLL(None, use_errno=True)
 prctl = libc.prctl
@@ -226,6 +228,8 @@ class SharedProcess:
         self.channel_fd = channel.fileno()
         self.epoll = epoll()
         self.epoll.register(self.channel_fd, EPOLLIN)
+        self._timer = Timer()
+        self.epoll.register(self._timer.descriptor, EPOLLIN)
 
     def serve(self) -> None:
         """Serves until all nodes were told to exit, or the harness closes its end."""
@@ -235,9 +239,8 @@ class SharedProcess:
             if wakes and wakes[0][0] <= now_ns:
                 self.fire(now_ns)
             sent = self.senders and self._send_burst()
-            ready = poll(0, READS)
-            if not (ready or self.openings or sent):
-                self._rest()
+            self._timer.set(self._next_due_ns())
+            ready = poll(0 if self.openings or sent or self.exiting else None, READS)
             for fd, _ in ready:
                 if fd == self.channel_fd:
                     self._obey()
@@ -261,16 +264,15 @@ class SharedProcess:
                 return True
         return False
 
-    def _rest(self) -> None:
-        """Waits for the next timer, report, command or datagram."""
-        due = [self.wakes[0][0]] if self.wakes else []
+    def _next_due_ns(self) -> int:
+        """The time of the next timer, report or attempt to send; 0 if there is none."""
+        due_ns = self.wakes[0][0] if self.wakes else _NEVER
         if self.said:
-            due.append(self.said_ns)
+            due_ns = min(due_ns, self.said_ns)
         if self.senders:
-            due.append(monotonic_ns() + RETRY_NS)
-        patience = max(0.0, (min(due) - monotonic_ns()) / 1e9) if due else None
-        # epoll_wait(2) counts in milliseconds, select(2) in microseconds.
-        select([self.epoll], [], [], patience)
+            due_ns = min(due_ns, monotonic_ns() + RETRY_NS)
+        # A protocol may set a timer for any time, also one before the machine's start.
+        return 0 if due_ns >= _NEVER else due_ns if due_ns > 0 else 1
 
     def fire(self, now_ns: int) -> None:
         """Fires all timers that were due at `now_ns`. Each gets the time at which it really

@@ -41,6 +41,7 @@ from typing import Any
 if __name__ == "__main__":  # started by its path, with -I, so the project is not in sys.path yet
     sys.path.insert(0, str(Path(__file__).resolve().parents[3]))
 
+from agents.runtime._timer import Timer
 from agents.seeds import derive
 from testbed.emulator.kernel import nfqueue, raw_sockets
 from testbed.emulator.kernel.packets import UDP, damaged, fragments, is_fragment
@@ -60,7 +61,6 @@ larger values."""
 NOTED = ("lost", "full", "copies", "stranded")
 """The events that can happen to packets. For each there is also a separate count of UDP packets."""
 
-_CLOCK_MONOTONIC, _NONBLOCK, _CLOEXEC, _ABSOLUTE = 1, 0o4000, 0o2000000, 1
 
 SLICE_NS = 100_000
 """The shortest time slice that kernels from 6.12 on give. A task that asks for a short one runs as
@@ -420,31 +420,6 @@ def arrival(stamp_ns: int) -> tuple[int, int]:
 def as_dict(link: Link) -> dict[str, Any]:
     impairment = link.medium.impairment
     return {name: getattr(impairment, name) for name in impairment.__slots__}
-
-
-class Timer:
-    """A timerfd, since select(2) and epoll wait in whole milliseconds in Python."""
-
-    def __init__(self) -> None:
-        self.descriptor = libc.timerfd_create(_CLOCK_MONOTONIC, _NONBLOCK | _CLOEXEC)
-        if self.descriptor < 0:
-            raise OSError(ctypes.get_errno(), "timerfd_create")
-        self._value = (ctypes.c_long * 4)()
-        self._at_ns = 0
-
-    def set(self, at_ns: int) -> None:
-        """Makes the descriptor readable from a monotonic time on; 0 for never."""
-        if at_ns != self._at_ns:
-            self._at_ns = at_ns
-            self._value[2], self._value[3] = divmod(at_ns, 1_000_000_000)
-            libc.timerfd_settime(self.descriptor, _ABSOLUTE, self._value, None)
-
-    def clear(self) -> None:
-        self._at_ns = 0
-        try:
-            os.read(self.descriptor, 8)
-        except BlockingIOError:
-            pass
 
 
 def ask_for_short_slices() -> None:

@@ -1,0 +1,35 @@
+"""A timer that epoll can wait for. Its own timeout has only whole milliseconds in Python."""
+
+from __future__ import annotations
+
+import ctypes
+import os
+
+_CLOCK_MONOTONIC, _NONBLOCK, _CLOEXEC, _ABSOLUTE = 1, 0o4000, 0o2000000, 1
+
+libc = ctypes.CDLL(None, use_errno=True)
+
+
+class Timer:
+    """See timerfd_create(2). Setting another time also makes the descriptor unreadable."""
+
+    def __init__(self) -> None:
+        self.descriptor = libc.timerfd_create(_CLOCK_MONOTONIC, _NONBLOCK | _CLOEXEC)
+        if self.descriptor < 0:
+            raise OSError(ctypes.get_errno(), "timerfd_create")
+        self._value = (ctypes.c_long * 4)()
+        self._at_ns = 0
+
+    def set(self, at_ns: int) -> None:
+        """Makes the descriptor readable from a monotonic time on; 0 for never."""
+        if at_ns != self._at_ns:
+            self._at_ns = at_ns
+            self._value[2], self._value[3] = divmod(at_ns, 1_000_000_000)
+            libc.timerfd_settime(self.descriptor, _ABSOLUTE, self._value, None)
+
+    def clear(self) -> None:
+        self._at_ns = 0
+        try:
+            os.read(self.descriptor, 8)
+        except BlockingIOError:
+            pass
