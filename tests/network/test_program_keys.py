@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import signal
+import time
 from pathlib import Path
 
 import pytest
@@ -9,9 +11,11 @@ import pytest
 from testbed import experiment
 from testbed.analysis import metrics
 from testbed.analysis.queries import program_runs
+from testbed.emulator.hosts.session import Session
 from testbed.progress import Progress
 from testbed.records import run_directory
 from testbed.runner import emulation
+from topologies import two_subnets
 
 pytestmark = [pytest.mark.network, pytest.mark.in_lab]
 
@@ -86,7 +90,7 @@ kind = "stream"
 messages = 2
 interval_s = 0.2
 round_s = 0.2
-horizon_rounds = 2
+horizon_rounds = 20  # each multicast starts a Python
 repeats = 1
 """
 
@@ -119,3 +123,26 @@ def test_a_program_that_must_be_asked_is_described_without_a_script(tmp_path: Pa
         (host, f"started with {mood} -follow") for mood in moods for host in ("h2", "h3")
     }
     assert all(f"beside {path.stem}" in log for path, log in logs.items())
+
+
+def test_faults_reach_a_program_that_waits_for_its_restart(tmp_path: Path) -> None:
+    (program := tmp_path / "idle.toml").write_text(
+        f'ports = [7000]\ntell = "{{id}}"\n'
+        f'start = ["sh", "-c", "echo {{name}} >>{tmp_path}/starts; sleep 1; echo up; sleep 99"]\n'
+        "[patterns]\nready = 'up'\ndelivered = 'has (?P<id>.*)'\n"
+    )
+    (tmp_path / "trace").mkdir()
+    with Session(two_subnets.build(hosts=4), [str(program)], tmp_path / "trace") as session:
+
+        def starts_until(name: str) -> list[str]:
+            while name not in (starts := (tmp_path / "starts").read_text().split()[4:]):
+                session.wait_until(time.monotonic() + 0.05)
+            return starts
+
+        session.kill(range(4))
+        session.revive(range(4))  # the others wait until the first one is up
+        session.fleet.signal([2], signal.SIGSTOP)
+        session.kill([1])
+        assert starts_until("h4") == ["h1", "h4"]
+        session.fleet.signal([2], signal.SIGCONT)
+        assert starts_until("h3") == ["h1", "h4", "h3"]

@@ -21,7 +21,6 @@ import resource
 import signal
 import socket
 import sys
-from collections import deque
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import replace
 from functools import partial
@@ -92,7 +91,7 @@ class Driver:
                 node.records = self._runs
         self._loop = EventLoop()
         self._commands = Commands(self._loop)
-        self._waiting: deque[tuple[HostProgram, int]] = deque()
+        self._waiting: dict[HostProgram, int] = {}
         """Programs to start, each with the descriptor of its host's network namespace."""
         self._stepping: set[int] = set()
         """Hosts that run their step `once_up`, or wait to try it again."""
@@ -159,10 +158,10 @@ class Driver:
         """Starts waiting programs. The first host's program starts alone, because the others may
         join it."""
         starting = [node for node in self.nodes if node.life is not None and not node.up]
-        while self._waiting and len(starting) < AT_ONCE:
-            if any(node.number == 0 for node in starting):
+        for node in [each for each in self._waiting if each.number not in self._paused]:
+            if len(starting) >= AT_ONCE or any(each.number == 0 for each in starting):
                 return
-            node, namespace = self._waiting.popleft()
+            namespace = self._waiting.pop(node)
             # The program that restarts may be that of the first host.
             first = next((str(other.values["address"]) for other in self.nodes if other.up), "")
             _enter(namespace)
@@ -449,7 +448,7 @@ class Driver:
         mine = self.nodes if nodes is None else [self.nodes[node] for node in nodes]
         do = command["do"]
         if do == "spawn":
-            self._waiting.extend(zip(mine, descriptors, strict=True))
+            self._waiting.update(zip(mine, descriptors, strict=True))
         elif do == "signal":
             for node in mine:
                 self._signal(node, command["number"])
@@ -473,22 +472,28 @@ class Driver:
             self._leave()
 
     def _signal(self, node: HostProgram, number: int) -> None:
-        parting = node.number in self._parting
+        """Kills, pauses or continues a program, also one that still waits for its start."""
         if number == signal.SIGKILL:
-            self._parting.discard(node.number)
-        if node.life is None:
-            if parting and number == signal.SIGKILL:
-                self._report({"is": "died", "node": node.number, "status": -signal.SIGKILL})
+            self._kill(node)
             return
-        if number == signal.SIGKILL:
+        pause = number == signal.SIGSTOP
+        if not pause:
+            self._paused.discard(node.number)
+        elif node.life is not None or node in self._waiting:
+            self._paused.add(node.number)
+        if node.life is not None:
+            os.kill(node.life.pid, _host_sandbox.PAUSE if pause else _host_sandbox.GO_ON)
+
+    def _kill(self, node: HostProgram) -> None:
+        if node.life is not None:
             self._asked.add(node.number)
             self._end(node)
-        elif number == signal.SIGSTOP:
-            self._paused.add(node.number)
-            os.kill(node.life.pid, _host_sandbox.PAUSE)
-        else:
+        elif node in self._waiting or node.number in self._parting:
             self._paused.discard(node.number)
-            os.kill(node.life.pid, _host_sandbox.GO_ON)
+            self._report({"is": "died", "node": node.number, "status": -signal.SIGKILL})
+        if node in self._waiting:
+            os.close(self._waiting.pop(node))
+        self._parting.discard(node.number)
 
     def _leave(self) -> None:
         """Ends all programs, and kills those that do not end in time."""
