@@ -149,6 +149,7 @@ def rounds_to_all(folder: Path, concurrent: int, repeats: int) -> Sequence[float
     return list(times.loc[~times["voided"], "rounds_to_all"])
 
 
+@pytest.mark.quiet
 def test_multicasts_at_once_have_the_times_of_multicasts_alone(tmp_path: Path) -> None:
     """60 against 300 runs: a shift of half a standard deviation is found with probability 0.8."""
     alone = rounds_to_all(tmp_path / "alone", concurrent=1, repeats=60)
