@@ -86,6 +86,8 @@ def test_wait_names_the_missing_hosts_and_can_go_on(start_network) -> None:
 
 def test_switches_count_each_multicast_apart(start_network) -> None:
     net = start_network(TreeTopo(2, 2))
+    for switch in net.switches:  # it forgets at once which hosts it has heard from
+        assert not switch.cmd(f"ip link set {switch} type bridge ageing_time 0")
     gossip = net.start_gossip("centralized", mode="fire_and_forget", core="s1")
     assert net["h1"].cmd("ip -4 neigh").count("PERMANENT") == 3
     assert [gossip.multicast(host).wait().core_packets for host in ("h1", "h2")] == [2, 2]

@@ -27,7 +27,7 @@ from testbed.emulator.counters.forwarded import ForwardCounter
 from testbed.emulator.counters.routers import PROTOCOLS
 from testbed.emulator.kernel import namespaces
 from testbed.emulator.kernel.nft import NftError
-from testbed.emulator.live import _layout
+from testbed.emulator.live import _layout, _switch_tables
 from testbed.emulator.network import _neighbours, net
 from testbed.emulator.network.nodes import netns_of
 from testbed.emulator.network.tclinks import TCLink
@@ -83,7 +83,9 @@ class _Instrumented(net.Network):
         ]
 
     def start_gossip(self, protocol: Any = "push", **settings: Any) -> Gossip:
-        """Starts an agent on every host, on UDP port 9000. Earlier agents stop. ARP becomes static.
+        """Starts an agent on every host, on UDP port 9000. Earlier agents stop. ARP becomes static,
+        and so do the tables of Linux bridges. Open vSwitch and bridges in a loop still flood the
+        packets for a host until they hear from it.
 
         `protocol` is a name, the path of a file, or a class. `settings` are its options, such as
         `fan_out`, and these:
@@ -106,6 +108,7 @@ class _Instrumented(net.Network):
         for earlier in self._gossips:
             earlier.stop()
         _neighbours.fill(self)
+        _switch_tables.fill(self)
         gossip._start()
         self._resources.callback(gossip.stop)
         self._gossips.append(gossip)
