@@ -1,7 +1,7 @@
 """Compares the random receivers of a solution with those of the model answer, by G-tests.
 
-One host holds two multicasts for many rounds. Each message is tested apart, because a solution may
-send all multicasts of a round to the same hosts. It may also draw without replacement.
+One host holds one or two multicasts for many rounds. Each message is tested apart, because a
+solution may send all multicasts of a round to the same hosts. It may also draw without replacement.
 """
 
 from __future__ import annotations
@@ -24,22 +24,29 @@ from testbed.teaching.checker.task import Task
 
 ROUNDS = 1500
 """With two copies a round, a probability of 0.5 is told from 0.6."""
+PATIENCE_S = 20.0
+"""Processor time. A right solution that copies its subnet for each host of each draw takes 6 s."""
 MOST_G = 36.0
-"""Six standard errors: p = 2e-9 for each of some 1,400 shares that are compared."""
+"""Six standard errors: p = 2e-9 for each of some 1,600 shares that are compared."""
 
 
 class Place(NamedTuple):
     me: int
     nodes: int
     subnets: int
+    rounds: int = ROUNDS
+    multicasts: int = 2
 
 
 PLACES = (
-    *(Place(1, 4, 1), Place(0, 4, 2), Place(0, 5, 3)),
+    *(Place(1, 4, 1), Place(0, 4, 2), Place(0, 4, 3), Place(0, 5, 3)),
     *(Place(4, 5, 2), Place(5, 13, 3), Place(9, 32, 2)),
+    Place(150, 202, 2, rounds=2 * ROUNDS, multicasts=1),
 )
-"""One subnet; subnets of one and two hosts, where 1/n is far from 1/(n + 1); unequal and large
-ones."""
+"""One subnet; subnets of one and two hosts, where 1/n is far from 1/(n + 1); unequal ones; and
+ones where 1/n is below 1%. There, about 60 draws leave the subnet, and none would give G = 83."""
+_MOST_FOR_PAIRS = 32
+"""In larger groups, each pair of receivers is too rare to be compared."""
 Draws = list[list[int]]
 """The receivers of one message in each round."""
 
@@ -82,8 +89,9 @@ def _model_draws(answer: str, drawn: str, place: Place) -> dict[tuple[int, ...],
 
 
 def _draws(protocol: Replayer, drawn: str, place: Place, seed: int) -> dict[tuple[int, ...], Draws]:
-    steps = (Step(place.me, MULTICAST),) * 2 + (Step(place.me, ROUND),) * ROUNDS
-    _, _, *rounds = protocol.replay(History(place.nodes, place.subnets, steps, seed))
+    calls = [MULTICAST] * place.multicasts + [ROUND] * place.rounds
+    history = History(place.nodes, place.subnets, (*(Step(place.me, c) for c in calls),), seed)
+    rounds = [*protocol.replay(history)][place.multicasts :]
     found: dict[tuple[int, ...], Draws] = defaultdict(lambda: [[] for _ in rounds])
     for k, effects in enumerate(rounds):
         for each in effects:
@@ -104,7 +112,9 @@ def _differences(mine: Draws, expected: Draws, place: Place) -> Iterator[str]:
         if g_statistic(one, other) > MOST_G:
             ratio, usual_ratio = one.hits / one.trials, other.hits / other.trials
             if ratio > usual_ratio or not one.may_be_lower:
-                yield f"{one.text.format(f'{ratio:.0%}')}; the model answer has {usual_ratio:.0%}"
+                form = ".1%" if max(ratio, usual_ratio) < 0.05 else ".0%"
+                text = one.text.format(format(ratio, form))
+                yield f"{text}; the model answer has {usual_ratio:{form}}"
 
 
 def _shares(draws: Draws, place: Place) -> Iterator[Share]:
@@ -117,11 +127,13 @@ def _shares(draws: Draws, place: Place) -> Iterator[Share]:
     # One copy of each round, and pairs of rounds that do not overlap, make independent trials.
     picked = [*map(Random(0).choice, draws)]
     for first in (0, 1):
-        again = [picked[k] == picked[k + 1] for k in range(first, ROUNDS - 1, 2)]
+        again = [picked[k] == picked[k + 1] for k in range(first, len(draws) - 1, 2)]
         yield Share("repeats a draw of the round before in {} of the cases", sum(again), len(again))
     pairs = Counter((min(hosts), max(hosts)) for hosts in draws if len({*hosts}) == 2)
-    same = ROUNDS - pairs.total()
-    yield Share("sends both copies to one host in {} of its rounds", same, ROUNDS, True)
+    same = len(draws) - pairs.total()
+    yield Share("sends both copies to one host in {} of its rounds", same, len(draws), True)
+    if place.nodes > _MOST_FOR_PAIRS:
+        return
     for one, other in combinations(range(place.nodes), 2):
         text = f"chooses hosts {one} and {other} in {{}} of its rounds with two receivers"
         yield Share(text, pairs[one, other], pairs.total())

@@ -16,6 +16,8 @@ from agents.parts.membership_notes import FAILED
 from agents.seeds import derive
 
 HISTORIES = 36
+LARGE = 300
+"""The hosts of one further history. Their numbers no longer fit into a byte."""
 ROUND, MULTICAST = "round", "multicast"
 
 
@@ -143,6 +145,8 @@ class Scenario:
             turns = [step.host for steps in scripts.values() for step in steps]
             rng.shuffle(turns)
             yield History(nodes, 1 + seed % 3, tuple(scripts[me].pop(0) for me in turns), seed)
+        script = Script(derive(HISTORIES, "history"), LARGE - 2, LARGE, length=12)
+        yield History(LARGE, 2, tuple(self.steps(script)), HISTORIES)
 
 
 SCENARIOS = {

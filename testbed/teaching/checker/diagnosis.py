@@ -86,7 +86,7 @@ def findings(task: Task) -> Iterator[Finding]:
     for test in _tests(task, kinds):
         found: list[Finding] = []
         try:
-            with time_limit():
+            with time_limit(_distributions.PATIENCE_S if test is _distributions.test else None):
                 found.extend(test(task))  # keeps what was found before a call that hangs
             if found and {each.kind for each in found} <= _BY_CHANCE and _matches_model(task):
                 continue
@@ -99,7 +99,7 @@ def findings(task: Task) -> Iterator[Finding]:
 
 
 def _matches_model(task: Task) -> bool:
-    with time_limit():
+    with time_limit(_distributions.PATIENCE_S):
         tests = (_distributions.test, _differences.test)
         return bool(task.question.model) and not any(any(test(task)) for test in tests)
 

@@ -39,6 +39,7 @@ def task(folder: Path, name: str, source: str) -> Task:
         ("rumor", "useless = {}", "useless = globals().setdefault('all', {})", 4, "hosts share"),
         ("failure_detector", "self.dead.remove(host)", "pass", 6, "as back; the model"),
         ("failure_detector", "> 5", ">= 5", 6, "as dead; the model"),
+        ("failure_detector", "> 5", "> 5 and host < 256", 6, "the model answer reports"),
         ("repair", "range(1,", "range(0,", 8, ", 0) to host"),
         ("repair", " if id in self.held else []", "", 8, "KeyError"),
         ("push", "range(2)", "range(3)", 7, "3 times, not twice"),
@@ -70,6 +71,27 @@ def test_the_history_has_only_the_steps_that_the_difference_needs(tmp_path: Path
 def test_random_receivers_must_have_the_same_distribution(tmp_path, name, old, new, said) -> None:
     (finding,) = _distributions.test(task(tmp_path, name, edited(name, old, new)))
     assert said in finding.text
+
+
+@pytest.mark.parametrize(
+    ("leaves", "targets", "text"),
+    [
+        ("self.rng.randint(1, 100) <= 100 / len(own)", "sum(far, [])", "subnet in 0.0% of"),
+        ("self.rng.random() < 1 / len(own)", "self.rng.choice(far)", "4 hosts in 3 subnets"),
+    ],
+)
+def test_large_and_unequal_subnets_are_tried(tmp_path, leaves, targets, text) -> None:
+    code = f"""
+def choose(self):
+    own = self.view.groups[0]
+    far = [[*subnet] for subnet in self.view.subnets if self.view.me not in subnet]
+    if far and {leaves}:
+        return self.rng.choice({targets})
+    return self.rng.choice([host for host in own if host != self.view.me])
+"""
+    source = assignment.completed(assignment.load("topology_aware"), code)
+    (finding,) = _distributions.test(task(tmp_path, "topology_aware", source))
+    assert text in finding.text
 
 
 def test_unlucky_draws_of_a_right_solution_cost_nothing(tmp_path: Path) -> None:
