@@ -2,7 +2,7 @@
 
 bin := .venv/bin
 
-.PHONY: validate test site docs setup setup-all lock clean
+.PHONY: validate check test test-all site docs setup setup-all lock clean
 
 validate: setup
 	$(bin)/testbed validate --quick --registered --sudo
@@ -11,13 +11,26 @@ validate: setup
 # a time, and with them those whose runs were late before. Tests start Python some thousand times, so
 # its compiled files are kept even where the environment forbids that. All processors are busy, so
 # threads of OpenBLAS would only wait for each other.
-test: export PYTHONDONTWRITEBYTECODE =
-test: export OPENBLAS_NUM_THREADS = 1
+check test test-all: export PYTHONDONTWRITEBYTECODE =
+check test test-all: export OPENBLAS_NUM_THREADS = 1
 test: setup-all
 	$(bin)/ruff check .
 	$(bin)/ruff format --check .
-	$(bin)/pytest -q -n auto -m "not quiet"
+	$(bin)/pytest -q -n auto --durations=30 -m "not quiet"
 	$(bin)/pytest -q -m quiet tests/network
+
+# Before a commit: the linter, the types, and tests that need neither hosts nor long simulations.
+check: setup-all
+	$(bin)/ruff check .
+	$(bin)/ruff format --check .
+	$(bin)/pytest -q -n 2 --dist loadfile $(quick_tests)
+
+quick_tests := $(addprefix tests/unit/,test_types.py test_architecture.py test_docs.py topologies \
+	testbed/experiment testbed/analysis/verdicts)
+
+# Before a release. It needs root, and takes hours.
+test-all: test
+	$(bin)/pytest -q -m "daemons or browser or kills or places or vm"
 
 # Writes the lecture as a web page; `make site SITE=folder` chooses another folder.
 SITE = public

@@ -26,6 +26,7 @@ WAITING = {
     "browser": "needs chromium, which the testbed does not: pytest -m browser",
     "vm": "boots a virtual machine; ask for it: pytest -m vm",
     "places": "sets up a dozen systems; ask for it: pytest -m places",
+    "daemons": "runs further daemons, for minutes; ask for it: pytest -m daemons",
     "kills": "kills commands for a minute, and waits in a whole run: pytest -m kills",
 }
 

@@ -16,8 +16,8 @@ PAGE = Path(__file__).parents[2] / "docs" / "internals" / "mutants.md"
 
 HEAD = """# Mutants
 
-A *mutant* is a copy of the code with a deliberate error. `make test` makes each mutant of this
-page, and fails if nothing notices its error. So the page shows which errors the testbed would
+A *mutant* is a copy of the code with a deliberate error. `make test` makes each mutant of the
+first table, and fails if nothing notices its error. So the page shows which errors the testbed would
 find.
 
 The error is in a protocol, in the network, in the harness that records the runs, or in an
@@ -47,7 +47,7 @@ A claim notices a mutant if a part of it is refuted, or cannot be judged for ano
 few runs. The experiments have the seed 1, and their shipped settings unless they are listed below.
 Only the copy runs, and only once, so parts that compare it with another protocol are left out,
 and so is the second look.
-`python -m tests.mutants.trials` judges mutants whose code or experiments are new or changed.
+The tables show stored results, which `python -m tests.mutants.trials` writes.
 
 | claim | mutants | noticed | by these parts |
 |---|---|---|---|

@@ -1,10 +1,8 @@
-"""Each wrong protocol is noticed by the claims about it, or there is a reason why not."""
+"""The stored trials are complete, as data for the page of mutants. One is judged anew."""
 
 from __future__ import annotations
 
 from pathlib import Path
-
-import pytest
 
 from tests.mutants import trials
 
@@ -22,11 +20,14 @@ def test_nothing_is_noticed_about_right_copies() -> None:
     assert not any(parts for key in right & JUDGED.keys() for parts in JUDGED[key].values())
 
 
-@pytest.mark.parametrize("key", [key for key in JUDGED if MUTANTS[key].says])
-def test_a_mutant_is_noticed_or_there_is_a_reason_why_not(key: str) -> None:
-    mutant = MUTANTS[key]
-    missed = {claim for claim, parts in JUDGED[key].items() if not parts}
-    assert missed <= mutant.outside.keys(), f"{mutant.protocol}: {mutant.says}"
+def test_the_page_has_a_reason_for_each_mutant_that_is_not_noticed() -> None:
+    unexplained = [
+        (claim, MUTANTS[key].says)
+        for key, claims in JUDGED.items()
+        for claim, parts in claims.items()
+        if MUTANTS[key].says and not parts and claim not in MUTANTS[key].outside
+    ]
+    assert unexplained == []
 
 
 def test_the_kept_result_can_be_had_again(tmp_path: Path) -> None:

@@ -104,6 +104,7 @@ def test_a_cluster_that_loses_a_worker_gives_the_table_of_one_machine(
     assert table(tmp_path / "hosts")["fan_out"].tolist() == [2, 3]
 
 
+@pytest.mark.daemons
 def test_a_sweep_survives_the_death_and_return_of_every_worker(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -127,6 +128,7 @@ def test_a_sweep_survives_the_death_and_return_of_every_worker(
     assert len(table(tmp_path)) == 6
 
 
+@pytest.mark.daemons
 def test_a_validation_goes_on_without_a_worker_that_dies(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -159,6 +161,7 @@ def test_a_validation_goes_on_without_a_worker_that_dies(
         pd.testing.assert_frame_equal(one[name], three[name])
 
 
+@pytest.mark.daemons
 def test_machines_that_ssh_reaches_are_a_cluster(sshd: Path, tmp_path: Path) -> None:
     machine = Machine(sshd, tmp_path)
     machine.known()

@@ -98,6 +98,7 @@ def frr(tmp_path_factory: pytest.TempPathFactory) -> Path:
 
 
 @pytest.mark.skipif(os.getuid() != 0, reason="frr cannot change its user in a user's lab")
+@pytest.mark.daemons
 def test_routes_by_ospf_follow_a_link_that_fails(
     frr: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

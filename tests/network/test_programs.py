@@ -175,6 +175,7 @@ def test_whoever_leaves_in_order_is_not_taken_for_dead(tmp_path, monkeypatch, se
     assert (rows["false_convictions"] == 0).all() and (rows["seconds_to_return"] < 4).all()
 
 
+@pytest.mark.daemons
 def test_every_article_gets_to_every_news_server_once(tmp_path, monkeypatch, inn) -> None:
     monkeypatch.setenv("PATH", str(inn), prepend=":")
     stream = {"kind": "stream", "sources": "all", "messages": 5, "interval_s": 0.1, "repeats": 1}
@@ -189,6 +190,7 @@ def test_every_article_gets_to_every_news_server_once(tmp_path, monkeypatch, inn
     assert counts["TAKETHIS"] == runs * 2 * 15 <= counts["CHECK"]
 
 
+@pytest.mark.daemons
 def test_a_silence_gets_to_every_alertmanager(tmp_path, monkeypatch, alertmanager) -> None:
     monkeypatch.setenv("PATH", str(alertmanager / "bin"), prepend=":")
     # It looks for its template there. This lab alone sees the package's folder in that place.
@@ -200,6 +202,7 @@ def test_a_silence_gets_to_every_alertmanager(tmp_path, monkeypatch, alertmanage
     assert row["delivery_ratio"] == 1 and math.isnan(row["duplicates_per_message"])
 
 
+@pytest.mark.daemons
 def test_a_transaction_gets_to_every_node_of_litecoin(tmp_path, monkeypatch, litecoin) -> None:
     monkeypatch.setenv("PATH", f"{litecoin}/lib/litecoin:{litecoin}/bin", prepend=":")
     libraries = (litecoin / "lib").glob("*-linux-*")  # those that this machine lacks
@@ -308,6 +311,7 @@ runpy.run_path(sys.argv[0], run_name="__main__")
 """
 
 
+@pytest.mark.daemons
 def test_inn_and_our_news_server_feed_each_other(tmp_path, monkeypatch, inn) -> None:
     """Every second host has the one, the others the other."""
     monkeypatch.setenv("PATH", str(inn), prepend=":")

@@ -62,7 +62,7 @@ def test_the_lecture_can_be_followed_word_by_word(
     for command, lines in followed:
         if command.startswith("testbed run"):  # tests/network/test_lecture.py
             continue
-        if command == "make site":  # it needs Pyodide, see tests/unit/testbed/site
+        if command == "make site":  # it needs Pyodide, see tests/unit/testbed/teaching/site
             continue
         assert main(shlex.split(command)[1:]) == 0, command
         printed = capfd.readouterr().out.splitlines()

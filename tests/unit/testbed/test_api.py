@@ -303,7 +303,7 @@ def test_the_home_folder_is_found_in_each_argument(
     assert not any(here.iterdir())
 
 
-def test_an_interrupted_simulation_goes_on(tmp_path: Path) -> None:
+def test_resume_needs_an_unfinished_simulation(tmp_path: Path) -> None:
     given: dict[str, Any] = {"settings": SMALL, "repeats": 2, "results": tmp_path}
     with pytest.raises(UsageError, match="nothing is unfinished"):
         testbed.simulate("latency", **given, resume=True)

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from math import log10
 from random import Random
 
 import pytest
@@ -145,7 +144,8 @@ def test_repair_windows_grow_with_the_logarithm_of_the_group(timers: str) -> Non
     assert (requests.start, requests.width, repairs.start, repairs.width) == (2, 2, 2, 2)
     _, given = make(SrmOptions, {"log_repair": False}).windows(100)
     assert (given.start, given.width) == (1, 1)
-    assert log10(100) == 2
+    _, larger = make(SrmOptions, {"timers": "fixed"}).windows(1000)
+    assert (larger.start, larger.width) == (3, 3)
 
 
 def test_a_group_of_two_has_adaptive_windows_too() -> None:
