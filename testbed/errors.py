@@ -60,7 +60,7 @@ def warn_plugin_failed(plugins: str, error: Exception, file: str | None) -> str:
 def suggest_names(name: str, known: Iterable[str]) -> str:
     """Suggests names in place of a wrong one. It follows "unknown ...: name; ".
 
-    near("pusj", ["push", "pull"]) = "did you mean push? there are pull, push"
+    suggest_names("pusj", ["push", "pull"]) = "did you mean push? there are pull, push"
     """
     names = sorted(set(known))
     if not names:

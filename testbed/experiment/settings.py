@@ -37,7 +37,9 @@ class Grid:
     protocol: str = option("push", help="name of a protocol, or the path of its file")
     topology: str = option("two_subnets", help="name of a topology")
     nodes: int = option(64, low=2, help="hosts, one agent on each")
-    loss_ratio: float = option(0.0, low=0, high=1, help="loss of every end-to-end path")
+    loss_ratio: float = option(
+        0.0, low=0, high=1, help="loss of every path; with loss = per_link, of every link"
+    )
     timing: str = option("free", choices=MODES, help="when a node's rounds begin")
 
 

@@ -17,8 +17,8 @@ PAGE = Path(__file__).parents[2] / "docs" / "internals" / "mutants.md"
 HEAD = """# Mutants
 
 A *mutant* is a copy of the code with a deliberate error. `make test` makes each mutant of the
-first table, and fails if nothing notices its error. So the page shows which errors the testbed would
-find.
+first table, and fails if nothing notices its error. So the page shows which errors the testbed
+would find.
 
 The error is in a protocol, in the network, in the harness that records the runs, or in an
 estimator of the statistics. It is noticed by a verdict that differs from the verdict on the

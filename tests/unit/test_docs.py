@@ -129,7 +129,7 @@ def test_the_architecture_page_names_every_package(folder: str) -> None:
 
 def test_every_file_that_the_architecture_page_names_exists() -> None:
     there = [f"/{path.relative_to(ROOT)}" for each in FOLDERS for path in (ROOT / each).rglob("*")]
-    there += [f"/{path.name}" for path in ROOT.glob("*.py")]
+    there += [f"/{path.name}" for path in ROOT.iterdir()]
     wanted = {name for name in NAMED if re.search(r"\.(py|md|toml)$", name)}
     wanted = {name for name in wanted if "NAME" not in name and not name.startswith("./")}
     assert len(wanted) > 10
