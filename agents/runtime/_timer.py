@@ -1,4 +1,4 @@
-"""A timer that epoll can wait for. Its own timeout has only whole milliseconds in Python."""
+"""A timer that epoll can wait for. The timeout of epoll has only whole milliseconds in Python."""
 
 from __future__ import annotations
 
@@ -25,7 +25,8 @@ class Timer:
         if at_ns != self._at_ns:
             self._at_ns = at_ns
             self._value[2], self._value[3] = divmod(at_ns, 1_000_000_000)
-            libc.timerfd_settime(self.descriptor, _ABSOLUTE, self._value, None)
+            if libc.timerfd_settime(self.descriptor, _ABSOLUTE, self._value, None):
+                raise OSError(ctypes.get_errno(), "timerfd_settime")
 
     def clear(self) -> None:
         self._at_ns = 0

@@ -126,9 +126,11 @@ def test_a_program_that_must_be_asked_is_described_without_a_script(tmp_path: Pa
 
 
 def test_faults_reach_a_program_that_waits_for_its_restart(tmp_path: Path) -> None:
+    gate = tmp_path / "closed"
+    wait = f"while test -e {gate}; do sleep 0.1; done"
     (program := tmp_path / "idle.toml").write_text(
         f'ports = [7000]\ntell = "{{id}}"\n'
-        f'start = ["sh", "-c", "echo {{name}} >>{tmp_path}/starts; sleep 1; echo up; sleep 99"]\n'
+        f'start = ["sh", "-c", "echo {{name}} >>{tmp_path}/starts; {wait}; echo up; sleep 999"]\n'
         "[patterns]\nready = 'up'\ndelivered = 'has (?P<id>.*)'\n"
     )
     (tmp_path / "trace").mkdir()
@@ -140,9 +142,11 @@ def test_faults_reach_a_program_that_waits_for_its_restart(tmp_path: Path) -> No
             return starts
 
         session.kill(range(4))
+        gate.touch()
         session.revive(range(4))  # the others wait until the first one is up
         session.fleet.signal([2], signal.SIGSTOP)
         session.kill([1])
+        gate.unlink()
         assert starts_until("h4") == ["h1", "h4"]
         session.fleet.signal([2], signal.SIGCONT)
         assert starts_until("h3") == ["h1", "h4", "h3"]

@@ -139,7 +139,7 @@ class Driver:
     def _look(self, due_ns: int) -> None:
         """Checks which programs have become ready, and starts the next ones."""
         self._loop.at(due_ns + LOOK_NS, self._look)
-        others = len(self._waiting) + sum(node.life is not None for node in self.nodes) - 1
+        others = len(self._queued()) + sum(node.life is not None for node in self.nodes) - 1
         patience_s = self.program.ready_s + len(self.nodes)
         for node in self.nodes:
             if node.life is None or node.ready or node.why:
@@ -154,11 +154,15 @@ class Driver:
                 self._rejoin(node, due_ns)
         self._start_next()
 
+    def _queued(self) -> list[HostProgram]:
+        """The programs that are about to start. One that a fault has paused must wait."""
+        return [node for node in self._waiting if node.number not in self._paused]
+
     def _start_next(self) -> None:
         """Starts waiting programs. The first host's program starts alone, because the others may
         join it."""
         starting = [node for node in self.nodes if node.life is not None and not node.up]
-        for node in [each for each in self._waiting if each.number not in self._paused]:
+        for node in self._queued():
             if len(starting) >= AT_ONCE or any(each.number == 0 for each in starting):
                 return
             namespace = self._waiting.pop(node)
@@ -180,7 +184,7 @@ class Driver:
         """Lets a host join again if it does not know all others some time after they are up. The
         reason is that gossip about new members may miss a host, which would then wait long for
         it."""
-        if self._waiting or len(self._commands) >= AT_ONCE:
+        if self._queued() or len(self._commands) >= AT_ONCE:
             return
         started_ns = max(other.since_ns for other in self.nodes if other.life is not None)
         if now_ns - max(started_ns, self._joined_ns.get(node.number, 0)) > REJOIN_NS:
@@ -189,7 +193,7 @@ class Driver:
 
     def _step(self, node: HostProgram) -> None:
         """Runs the next step `once_up` of a host if all programs are up, until it succeeds."""
-        if self._waiting or not all(each.up for each in self.nodes if each.life is not None):
+        if self._queued() or not all(each.up for each in self.nodes if each.life is not None):
             return
         if node.number not in self._stepping:
             self._stepping.add(node.number)
@@ -296,7 +300,7 @@ class Driver:
         step_ns = ASK_NS // turns
         next_ns = max(due_ns + step_ns, now_ns + step_ns // 2)
         self._loop.at(next_ns, partial(self._ask, turn=(turn + 1) % turns))
-        all_up = not self._waiting and all(node.up for node in self.nodes if node.life is not None)
+        all_up = not self._queued() and all(node.up for node in self.nodes if node.life is not None)
         for node in self.nodes[turn::turns]:
             if isinstance(node, MaelstromNode) and node.life is not None:
                 node.ask(now_ns, all_up)

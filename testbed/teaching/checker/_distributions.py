@@ -44,7 +44,7 @@ PLACES = (
     Place(150, 202, 2, rounds=2 * ROUNDS, multicasts=1),
 )
 """One subnet; subnets of one and two hosts, where 1/n is far from 1/(n + 1); unequal ones; and
-ones where 1/n is below 1%. There, about 60 draws leave the subnet, and none would give G = 83."""
+ones where 1/n is below 1%. There, about 60 draws leave the subnet; never to leave gives G = 83."""
 _MOST_FOR_PAIRS = 32
 """In larger groups, each pair of receivers is too rare to be compared."""
 Draws = list[list[int]]

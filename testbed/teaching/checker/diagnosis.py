@@ -9,6 +9,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass, field
+from functools import cache, partial
 
 from agents.runtime.watchdog import Hung
 from testbed.simulator.sandbox.watchdog import describe_hang, time_limit
@@ -83,12 +84,13 @@ def diagnose(task: Task) -> Diagnosis:
 def findings(task: Task) -> Iterator[Finding]:
     """What is wrong, test by test."""
     kinds: set[str] = set()
+    matches_model = cache(partial(_matches_model, task))
     for test in _tests(task, kinds):
         found: list[Finding] = []
         try:
             with time_limit(_distributions.PATIENCE_S if test is _distributions.test else None):
                 found.extend(test(task))  # keeps what was found before a call that hangs
-            if found and {each.kind for each in found} <= _BY_CHANCE and _matches_model(task):
+            if found and {each.kind for each in found} <= _BY_CHANCE and matches_model():
                 continue
         except Hung as error:
             found.append(Finding("hangs", describe_hang(error, str(task.plugin.path))))
