@@ -61,6 +61,8 @@ smaller."""
 STYLE: Any = {
     "font.size": TEXT,
     "axes.titlesize": "medium",
+    "axes.titley": 1.0,  # or each drawing measures all tick labels to place the title
+    "text.hinting": "no_hinting",  # it is slow, and does not show at this resolution
     "pdf.fonttype": 42,  # embedded TrueType; publishers refuse the default, Type 3
     "axes.spines.top": False,
     "axes.spines.right": False,

@@ -18,7 +18,7 @@ from testbed.analysis.queries import _arrivals, cell_conditions
 from testbed.analysis.queries.cell_conditions import Conditions
 from testbed.analysis.summaries import cell_summary
 from testbed.records.tables import RunTables
-from testbed.reports.plots import _captions, _selection, _style
+from testbed.reports.plots import _captions, _general, _selection, _style
 
 TITLE = "when the hosts have a multicast"
 NEEDS = "it needs a protocol that forwards at once, or links with a delay or a rate"
@@ -93,8 +93,9 @@ def _absent(curves: Sequence[Curve]) -> str:
 
 
 def _points(curve: Curve) -> pd.DataFrame:
-    means = (_style.with_interval("share", _style.estimate(each)) for each in curve.shares.T)
-    shares = pd.DataFrame(means).clip(0, 1)
+    steps, step_at = np.unique(curve.shares.T, axis=0, return_inverse=True)
+    means = (_style.with_interval("share", _style.estimate(each)) for each in steps)
+    shares = pd.DataFrame(means).clip(0, 1).iloc[step_at.ravel()].reset_index(drop=True)
     return pd.DataFrame({"protocol": curve.name, "ms": curve.ms, **shares})
 
 
@@ -112,7 +113,7 @@ def _named_curves(tables: Sequence[RunTables]) -> tuple[list[Curve], list[Condit
 def _curves(tables: RunTables) -> list[Curve]:
     if tables.deliveries.empty or not _arrivals.has_sources(tables):
         return []
-    rows = [row for row in cell_summary.rows(tables) if "seconds_to_p95" in row]
+    rows = [cell.row for cell in _general.cells_of([tables]) if "seconds_to_p95" in cell.row]
     rows = [row for row in rows if row["nodes"] == max(each["nodes"] for each in rows)]
     if not any(cell_summary.at_once(row) or _is_slow(tables, row["cell"]) for row in rows):
         return []

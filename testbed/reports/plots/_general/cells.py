@@ -6,6 +6,7 @@ import math
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import Any
+from weakref import WeakKeyDictionary
 
 from testbed.analysis import metrics
 from testbed.analysis.queries import cell_conditions
@@ -40,8 +41,17 @@ class Cell:
         return tuple(map(self.settings.get, settings))
 
 
+_cells: WeakKeyDictionary[RunTables, list[Cell]] = WeakKeyDictionary()
+"""Several plots and their tables need the summary of one directory."""
+
+
 def cells_of(tables: Iterable[RunTables]) -> list[Cell]:
-    return [cell for each in tables for cell in from_rows(each, cell_summary.rows(each))]
+    cells = []
+    for each in tables:
+        if each not in _cells:
+            _cells[each] = from_rows(each, cell_summary.rows(each))
+        cells += _cells[each]
+    return cells
 
 
 def from_rows(tables: RunTables, rows: Sequence[Row]) -> list[Cell]:

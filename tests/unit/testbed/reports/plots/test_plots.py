@@ -11,19 +11,16 @@ import pandas as pd
 import pytest
 from matplotlib.figure import Figure
 
-from testbed import experiment
 from testbed.analysis.summaries.figures import Mean
 from testbed.errors import UsageError
-from testbed.progress import Progress
-from testbed.records import run_directory
 from testbed.records.tables import RunTables
 from testbed.reports import plots
 from testbed.reports.plots import _lines, _style, choice
-from testbed.runner import simulation
 from testbed.simulator.oracles.reference import draw
 from tests import synthetic
 from tests.unit.testbed.analysis.claims import test_naks as naks
 from tests.unit.testbed.reports.plots import legibility
+from tests.unit.testbed.reports.plots.small_runs import Runs, on_hosts
 
 SMALL: dict[str, tuple[str, ...]] = {
     "buffer_policies": ("protocol.buffered_push.packet_limit=10,3", "messages=25", "repeats=2"),
@@ -60,54 +57,47 @@ SMALL: dict[str, tuple[str, ...]] = {
 """Shipped experiments that a plot of their name is tested with, and what makes them small."""
 
 
+OF_LATENCY = {
+    "choice": ("nodes=8", "protocol=push,pull,push_pull"),
+    "arrival_times": ("nodes=8", "protocol=push,gossipsub", "access_delay_ms=20"),
+    "network_map": ("nodes=16", "topology=leaf_spine"),
+}
+"""Plots that are tested with the experiment latency."""
+SYNTHETIC = {
+    "core_traffic": lambda: [synthetic.program(repeats=4)],
+    "news_check": lambda: [synthetic.news()],
+    "news": lambda: [synthetic.news((4,)), synthetic.lossy(synthetic.news((4,)))],
+    "nak_implosion": lambda: [naks.run(naks.srm, losses=5)],
+    "nak_backoff": lambda: [
+        naks.run(naks.srm, (16,), losses=5, d1=60.0),
+        naks.run(naks.stormy, (16,), losses=5, d1=60.0, backoff=False),
+    ],
+}
+
+
+class RunsByPlot(dict[str, list[RunTables]]):
+    """Simulates the runs of a plot when a test first needs them, so that parallel workers do not
+    each simulate all. A plot without runs of its own has an empty list."""
+
+    def __init__(self, folder: Path) -> None:
+        self._runs = Runs(folder)
+
+    def __missing__(self, plot: str) -> list[RunTables]:
+        if plot in OF_LATENCY:
+            return [self._runs("latency", *OF_LATENCY[plot], "repeats=2")]
+        name = {"overview": "fan_out", "beliefs": "membership"}.get(plot, plot)
+        if name not in SMALL:
+            return SYNTHETIC.get(plot, list)()
+        own = self._runs(name, *SMALL[name])
+        if plot == "ack_implosion":
+            asking = ("protocol=tree", "aggregate=true", "repair=nak")
+            return [own, self._runs(name, *SMALL[name], *asking)]
+        return [on_hosts(own), own] if plot == "twins" else [own]
+
+
 @pytest.fixture(scope="module")
 def simulated(tmp_path_factory: pytest.TempPathFactory) -> dict[str, list[RunTables]]:
-    """Runs of the experiments that plots are named after; the same stand for those on hosts."""
-    folder = tmp_path_factory.mktemp("simulated")
-    progress = Progress()
-    paths = {
-        name: simulation.simulate(
-            experiment.load(name, settings=settings), seed=1, folder=folder, progress=progress
-        )
-        for name, settings in SMALL.items()
-    }
-    loaded = {name: run_directory.load(path) for name, path in paths.items()}
-    as_hosts = {**loaded["twins"].manifest, "evidence": "emulated"}
-    hosts = dataclasses.replace(loaded["twins"], manifest=as_hosts)
-    nak = ["nodes=8,16", "repeats=1", "protocol=tree", "aggregate=true", "repair=nak"]
-    asking = simulation.simulate(
-        experiment.load("ack_implosion", settings=nak), seed=1, folder=folder, progress=progress
-    )
-    several = ["nodes=8", "protocol=push,pull,push_pull", "repeats=2"]
-    choosing = simulation.simulate(
-        experiment.load("latency", settings=several), seed=1, folder=folder, progress=progress
-    )
-    slow = ["nodes=8", "protocol=push,gossipsub", "repeats=2", "access_delay_ms=20"]
-    delayed = simulation.simulate(
-        experiment.load("latency", settings=slow), seed=1, folder=folder, progress=progress
-    )
-    fabric = ["nodes=16", "topology=leaf_spine", "repeats=2"]
-    mapped = simulation.simulate(
-        experiment.load("latency", settings=fabric), seed=1, folder=folder, progress=progress
-    )
-    drawn = {
-        "network_map": [run_directory.load(mapped)],
-        "arrival_times": [run_directory.load(delayed)],
-        "overview": [loaded["fan_out"]],
-        "beliefs": [loaded["membership"]],
-        "choice": [run_directory.load(choosing)],
-        "twins": [hosts, loaded["twins"]],
-        "ack_implosion": [loaded["ack_implosion"], run_directory.load(asking)],
-        "core_traffic": [synthetic.program(repeats=4)],
-        "news_check": [synthetic.news()],
-        "news": [synthetic.news((4,)), synthetic.lossy(synthetic.news((4,)))],
-        "nak_implosion": [naks.run(naks.srm, losses=5)],
-        "nak_backoff": [
-            naks.run(naks.srm, (16,), losses=5, d1=60.0),
-            naks.run(naks.stormy, (16,), losses=5, d1=60.0, backoff=False),
-        ],
-    }
-    return {name: [each] for name, each in loaded.items()} | drawn
+    return RunsByPlot(tmp_path_factory.mktemp("simulated"))
 
 
 @pytest.fixture(scope="module")
@@ -141,6 +131,10 @@ def figures_of(name: str, tables: list[RunTables]) -> list[Figure]:
     with _style.style_context():
         found = plots.load(name).draw(tables)
     return list(found.values()) if isinstance(found, dict) else [found]
+
+
+def default_plots(tables: list[RunTables]) -> set[str]:
+    return {plot.name for plot in plots.sketches(tables)}
 
 
 def figure_of(name: str, tables: list[RunTables]) -> Figure:
@@ -193,20 +187,19 @@ def drawn(
 
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr(_style, "save", kept)
-        runs, folder = simulated.get(request.param, tables), tmp_path_factory.mktemp("plots")
+        runs, folder = simulated[request.param] or tables, tmp_path_factory.mktemp("plots")
         files = plots.draw(runs, folder, [request.param]).values()
     return dict(zip(files, figures, strict=True))
 
 
-def test_plots_are_written_as_png_and_svg(drawn: dict[Path, Figure]) -> None:
+def test_plots_are_written_as_png_and_svg_and_all_text_can_be_read(
+    drawn: dict[Path, Figure],
+) -> None:
     for path in drawn:
         assert path.read_bytes().startswith(b"\x89PNG")
         assert b"<svg" in path.with_suffix(".svg").read_bytes()[:500]
     names = {path.stem for path in drawn}
     assert ("third_approach" in names) == ("third_approach_core" in names)
-
-
-def test_no_text_leaves_the_page_or_covers_text_or_data(drawn: dict[Path, Figure]) -> None:
     with _style.style_context():
         assert [fault for figure in drawn.values() for fault in legibility.faults(figure)] == []
 
@@ -294,14 +287,14 @@ def test_runs_that_never_reached_everyone_are_drawn_and_counted(tables: list[Run
 
 
 def test_who_a_dead_node_cuts_off_lies_beside_the_prediction(
-    simulated: dict[str, list[RunTables]], tmp_path: Path
+    simulated: dict[str, list[RunTables]],
 ) -> None:
     numbers = plots.load("interior_node_dies").table(simulated["interior_node_dies"])
     largest = numbers[numbers["nodes"] == 16].set_index("way")
     assert largest["cut off"].to_list() == largest["predicted"].to_list() == [7, 7, 0]
     assert largest["until_s"].isna().to_list() == [True, False, True]
-    assert "sender_dies_midway" not in plots.draw(simulated["interior_node_dies"], tmp_path)
-    assert "interior_node_dies" not in plots.draw(simulated["sender_dies_midway"], tmp_path)
+    assert "sender_dies_midway" not in default_plots(simulated["interior_node_dies"])
+    assert "interior_node_dies" not in default_plots(simulated["sender_dies_midway"])
 
 
 def test_without_a_run_that_counts_there_is_no_curve(tables: list[RunTables]) -> None:
@@ -310,12 +303,11 @@ def test_without_a_run_that_counts_there_is_no_curve(tables: list[RunTables]) ->
 
 
 def test_a_comparison_of_acknowledgements_is_no_comparison_of_protocols(
-    simulated: dict[str, list[RunTables]], tmp_path: Path
+    simulated: dict[str, list[RunTables]],
 ) -> None:
-    drawn = plots.draw(simulated["ack_implosion"], tmp_path)
-    assert {name.partition("_implosion")[0] for name in drawn} == {
+    assert default_plots(simulated["ack_implosion"]) == {
         "overview",
-        "ack",
+        "ack_implosion",
         "arrival_times",
     }
 

@@ -11,14 +11,11 @@ import pytest
 from matplotlib.figure import Figure
 
 from agents.protocols.centralized import CentralizedData
-from testbed import experiment
 from testbed.analysis import metrics
-from testbed.progress import Progress
-from testbed.records import run_directory
 from testbed.records.tables import RunTables
 from testbed.reports import plots
 from testbed.reports.plots import _numbers
-from testbed.runner import simulation
+from tests.unit.testbed.reports.plots.small_runs import Runs, on_hosts
 
 SENDER = ("nodes=8", "protocol=push,tree", "messages=12", "repeats=1")
 INTERIOR = ("nodes=8", "repeats=1")
@@ -32,29 +29,9 @@ FAN_OUT = ("nodes=8", "repeats=2", "fan_out=[2,3]", "loss_ratio=0")
 RELIABILITY = ("nodes=8", "repeats=2", "loss_ratio=0")
 
 
-class Runs:
-    """Simulates each small experiment once."""
-
-    def __init__(self, folder: Path) -> None:
-        self._folder = folder
-        self._made: dict[tuple[str, ...], RunTables] = {}
-
-    def __call__(self, name: str, *settings: str) -> RunTables:
-        key = (name, *settings)
-        if key not in self._made:
-            loaded = experiment.load(name, settings=settings)
-            path = simulation.simulate(loaded, seed=1, folder=self._folder, progress=Progress())
-            self._made[key] = run_directory.load(path)
-        return self._made[key]
-
-
 @pytest.fixture(scope="module")
 def runs(tmp_path_factory: pytest.TempPathFactory) -> Runs:
     return Runs(tmp_path_factory.mktemp("together"))
-
-
-def on_hosts(tables: RunTables) -> RunTables:
-    return dataclasses.replace(tables, manifest={**tables.manifest, "evidence": "emulated"})
 
 
 def drawn(name: str, *tables: RunTables) -> Figure:
@@ -202,8 +179,8 @@ def test_a_plot_of_one_condition_says_how_many_more_there_were(runs: Runs) -> No
 def test_runs_that_a_plot_cannot_show_are_left_out(
     name: str, settings: tuple[str, ...], runs: Runs, tmp_path: Path
 ) -> None:
-    plots.draw([runs(name, *settings)], tmp_path)
-    assert not (tmp_path / f"{name}.png").exists()
+    plots.draw([runs(name, *settings)], tmp_path, formats=["svg"])
+    assert not (tmp_path / f"{name}.svg").exists()
 
 
 def test_a_tree_of_which_nothing_arrives_is_all_cut_off(runs: Runs) -> None:
