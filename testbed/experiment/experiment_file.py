@@ -188,7 +188,8 @@ class Document:
         if len(value) != len(sizes):
             raise UsageError(
                 f"{self.source}: [run] {key} = {value}: {len(value)} values for {len(sizes)}"
-                f" sizes; give one for each of nodes = {sizes}"
+                f" sizes; give one for each of nodes = {sizes}, or vary it with"
+                f" `testbed sweep --over {key}=...`"
             )
         return BySize(zip(sizes, value, strict=True))
 

@@ -85,6 +85,8 @@ class Difference:
         """The metric in words."""
         if self.metric.startswith(("busiest_link", "busiest_router")):  # its head has no unit
             return wording.metric(self.metric.replace("_packets", ""))
+        if self.metric == "core_crossings_per_round":  # as in plots
+            return "core load per round"
         return self.figure.head
 
 
@@ -208,8 +210,15 @@ def _headline(
         clear = sum(row.verdict in (HIGHER, LOWER) for row in found.values())
         tested = sum(row.tested for row in found.values())
         counted = f"{clear} of {tested} figures, in {len(pairs)} pairs of cells"
-        if untested := len(found) - tested:
-            counted += f". {untested} more could not be tested; see the table"
+        if untested := [row for row in found.values() if not row.tested]:
+            widest = max(untested, key=lambda r: abs(r.difference) / (r.first + r.second or 1))
+            both = figures.numbers(
+                [widest.figure.factor * x for x in (widest.first, widest.second)]
+            )
+            counted += (
+                f". {len(untested)} more could not be tested; of these, {widest.label} differs "
+                f"most, with {' against '.join(both)}"
+            )
         return f"There is a clear difference between {names[0]} and {names[1]} in {counted}."
     twins = [{**row, "protocol": name} for name in names for row in ones]
     one = cells.rows[0] if (cells := varied.of(twins)) else twins[0]

@@ -423,7 +423,7 @@ def distinguishing_conditions(
     own, parameters = _flat(mine, taken), _flat({"parameters": mine.get("parameters")}, taken)
     others = [{**parameters, **_flat(each, taken)} for each in all_of_them]
     return ", ".join(
-        str(value) if isinstance(value, str) else f"{SHORT.get(key, key)} = {value}"
+        value if isinstance(value, str) and value[0] != "[" else f"{SHORT.get(key, key)} = {value}"
         for key, value in own.items()
         if value != "" and any(other.get(key) != value for other in others)
     )

@@ -234,7 +234,11 @@ def test_a_bad_setting_is_one_line(mine: Path, setting: str, words: list[str]) -
         ("[grid]", "[gird]", ["[gird]", "did you mean grid?"]),
         ("nodes = [8", "noodles = [8", ["[grid] unknown key noodles", "did you mean nodes?"]),
         ("nodes = [8, 16, 32]", 'nodes = ["8", 16, 32]', ["[grid] nodes = '8'", "whole number"]),
-        ("nodes = [8, 16, 32]", "nodes = 8", ["repeats", "3 values for 1 sizes", "[8]"]),
+        (
+            "nodes = [8, 16, 32]",
+            "nodes = 8",
+            ["repeats", "3 values for 1 sizes", "[8]", "sweep --over"],
+        ),
         ("repeats = [30", 'repeats = ["30"', ["repeats='30'", "whole number"]),
         ("repeats = [30", "repeats = [true", ["repeats=True"]),
         ("push = [1", "pusch = [1", ["unknown protocol pusch", "did you mean push?"]),
