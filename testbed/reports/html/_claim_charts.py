@@ -12,6 +12,7 @@ from dataclasses import dataclass
 from testbed.analysis.summaries import wording
 from testbed.analysis.verdicts.verdict import Curve, Verdict
 from testbed.reports.html import charts
+from testbed.reports.plots import PROTOCOL_ORDER
 
 LEFT, RIGHT, TOP, BOTTOM = 56, 388, 6, 196
 """The edges of the axes in the picture."""
@@ -49,6 +50,8 @@ class Chart:
     x: Axis
     y: Axis
     curves: Sequence[Curve]
+    colours: Sequence[str]
+    """For each curve, the class that gives it the colour which its protocol has in plots."""
 
 
 def origin(row: Verdict) -> str:
@@ -77,8 +80,13 @@ def of(rows: Sequence[Verdict]) -> list[Chart]:
         heights += [end for end in ends if least <= end <= most]
         across = _axis(x, [point["x"] for point in points], "x" in log, LEFT, RIGHT)
         up = _axis(y, heights, "y" in log, BOTTOM, TOP)
-        laid_out.append(Chart(where, across, up, _named(group)))
+        laid_out.append(Chart(where, across, up, _named(group), [_colour(*each) for each in group]))
     return laid_out
+
+
+def _colour(row: Verdict, curve: Curve) -> str:
+    names = curve["name"].partition(",")[0], row.conditions.get("protocol")
+    return next((f"colour{PROTOCOL_ORDER.index(n)}" for n in names if n in PROTOCOL_ORDER), "")
 
 
 def _named(group: Sequence[tuple[Verdict, Curve]]) -> list[Curve]:
@@ -105,7 +113,7 @@ def _axis(label: str, values: Sequence[float], log: bool, start: float, end: flo
     if log and min(values) <= 0:
         low, ticks = low / 2, [0, *ticks]  # room for its label
     labels = {tick: _tick_label(tick) for tick in ticks}
-    return Axis(label + " (logarithmic)" * log, log, low, high, start, end, labels)
+    return Axis(label + " (log scale)" * log, log, low, high, start, end, labels)
 
 
 def _log_ticks(low: float, high: float) -> list[float]:

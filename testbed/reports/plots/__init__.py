@@ -17,6 +17,16 @@ Plots load matplotlib, which takes half a second, so they are imported only when
 """
 
 from testbed.reports.plots._registry import PendingPlot, draw, every, load, names, sketches, write
-from testbed.reports.plots._view import View
+from testbed.reports.plots._view import PROTOCOL_ORDER, View
 
-__all__ = ["PendingPlot", "View", "draw", "every", "load", "names", "sketches", "write"]
+__all__ = [
+    "PROTOCOL_ORDER",
+    "PendingPlot",
+    "View",
+    "draw",
+    "every",
+    "load",
+    "names",
+    "sketches",
+    "write",
+]

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from typing import Any
 
@@ -10,11 +11,12 @@ from matplotlib.figure import Figure
 
 from testbed.analysis.queries.cell_conditions import Conditions, loss_in_words
 from testbed.analysis.verdicts.selection import Arm
+from testbed.experiment.faults import Fault
 from testbed.reports.plots import _frame, _style
 
 _STATED = {
     "topology": "{}",
-    "nodes": "N = {}",
+    "nodes": "N = {:,} hosts",
     "timing": "timing {}",
     "fan_out": "fan-out b = {}",
     "replacement": "targets drawn {} replacement",
@@ -40,7 +42,7 @@ def conditions(drawn: Iterable[Arm | Conditions], but: Collection[str] = ()) -> 
             value = "with" if value else "without"
         if value and not others and name not in but:
             words.append(text.format(value))
-    words.append(loss_in_words(cells))
+    words.append(re.sub("the faults? .*", "faults", loss_in_words(cells)))  # they are named below
     if delay_ms := max(way.delay_ms for cell in cells for way in cell.impairments):
         words.append(f"up to {delay_ms:.4g} ms on a link")
     if any(cell.has_queues for cell in cells):
@@ -50,11 +52,22 @@ def conditions(drawn: Iterable[Arm | Conditions], but: Collection[str] = ()) -> 
     size, *other_sizes = {cell.run.payload_bytes for cell in cells}
     if not other_sizes and (rates or cells[0].packets_a_message > 1):
         words.append(f"payloads of {size:,} bytes")
-    faults = {"; ".join(map(str, cell.faults)) or "none" for cell in cells}
+    faults = {"; ".join(map(_fault, cell.faults)) or "none" for cell in cells}
     if len(faults) > _MOST_FAULTS or any(len(cell.faults) > _MOST_FAULTS for cell in cells):
         faults = {", ".join(sorted({fault.kind for cell in cells for fault in cell.faults}))}
     named = "" if faults == {"none"} else f" Faults: {_style.either(faults)}."
     return f"Conditions: {', '.join(words)}.{named}"
+
+
+def _fault(fault: Fault) -> str:
+    """`kill (50% of the hosts) at round 2`, where a table has `kill 0.5 at_round 2`."""
+    text = str(fault)
+    if isinstance(hosts := fault.nodes, int | float):
+        count = f"{hosts} host{'s' * (hosts != 1)}"
+        words = count if isinstance(hosts, int) else f"{_style.percent(hosts)} of the hosts"
+        text = re.sub(r" [\d.e-]+", f" ({words})", text, count=1)
+    text = re.sub(r"\b(at|for|period)_(s|rounds) (\S+)", r"\1 \3 \2", text)
+    return re.sub(r"\b(at|between|each)_(?=round)", r"\1 ", text)
 
 
 def claims(arms: Iterable[Arm], by_protocol: Mapping[str, str]) -> str:

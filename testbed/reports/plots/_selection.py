@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Sequence
+from collections.abc import Callable, Collection, Iterable, Sequence
 from dataclasses import replace
 
 import pandas as pd
@@ -12,7 +12,8 @@ from testbed.analysis.queries.cell_conditions import Conditions
 from testbed.analysis.summaries import figures
 from testbed.analysis.verdicts.selection import Arm
 from testbed.records.tables import RunTables
-from testbed.reports.plots import _general
+from testbed.reports.plots import _general, _style
+from testbed.reports.plots._general import labels
 
 
 def protocols(tables: Sequence[RunTables]) -> list[str]:
@@ -48,6 +49,15 @@ def with_conditions(runs: pd.DataFrame, tables: RunTables) -> pd.DataFrame:
     of_cell = cell_conditions.of(tables)
     column = pd.Series([of_cell[cell] for cell in runs["cell"]], runs.index, object)
     return runs.assign(conditions=column, evidence=tables.evidence)
+
+
+def left_out(tables: Sequence[RunTables], drawn: Iterable[Conditions]) -> str:
+    """A sentence that names the cells which are not `drawn`; "" if there are none."""
+    shown = {*drawn}
+    every = dict.fromkeys(cell for each in tables for cell in cell_conditions.of(each).values())
+    omitted = [cell.settings for cell in every if cell not in shown]
+    which = labels.set_apart(omitted, [cell.settings for cell in shown])
+    return f" Not drawn: the runs with {which}." if which else _style.left_out(len(omitted))
 
 
 def count_largest(tables: Sequence[RunTables]) -> int:

@@ -39,7 +39,7 @@ from testbed.analysis import metrics
 from testbed.analysis.stats import estimates
 from testbed.analysis.stats.estimates import Estimate
 from testbed.analysis.verdicts.selection import Arm, distinguishing_conditions
-from testbed.reports.plots._view import FORMATS, WIDTHS
+from testbed.reports.plots._view import FORMATS, PROTOCOL_ORDER, WIDTHS
 
 Begun = Callable[[Callable[[], bytes]], AbstractContextManager[Callable[[], bytes]]]
 """Begins a task, perhaps on another processor, as `testbed.runner.background.in_background`
@@ -109,11 +109,6 @@ _LOOKS = (
     SeriesStyle("#999999", "h", "-"),
 )
 STYLES = len(_LOOKS)
-_KNOWN = (
-    *("push", "topology_aware", "pull", "push_pull", "centralized", "tree", "srm", "rmtp"),
-    "pbcast",
-)
-"""Protocols in the order of their looks. Those of the lecture's main claim come first."""
 
 
 def nth_style(place: int) -> SeriesStyle:
@@ -123,10 +118,10 @@ def nth_style(place: int) -> SeriesStyle:
 
 def protocol_style(protocol: str, others: Sequence[str] = ()) -> SeriesStyle:
     """A protocol's look, the same in every plot. A user's own protocol gets one that is free."""
-    if protocol in _KNOWN:
-        return _LOOKS[_KNOWN.index(protocol)]
-    strangers = sorted({*others, protocol} - set(_KNOWN))
-    pairs = list(zip(_KNOWN, _LOOKS, strict=True))
+    if protocol in PROTOCOL_ORDER:
+        return _LOOKS[PROTOCOL_ORDER.index(protocol)]
+    strangers = sorted({*others, protocol} - set(PROTOCOL_ORDER))
+    pairs = list(zip(PROTOCOL_ORDER, _LOOKS, strict=True))
     # The looks of the main claim's two protocols are given away last, because many plots show these
     # protocols one after the other.
     free = [shown for known, shown in (*pairs[2:], *pairs[:2]) if known not in others]
@@ -137,7 +132,7 @@ def protocol_style(protocol: str, others: Sequence[str] = ()) -> SeriesStyle:
 
 def is_shipped(protocol: str) -> bool:
     """Whether it is one of the lecture's protocols, not a user's own."""
-    return protocol in _KNOWN
+    return protocol in PROTOCOL_ORDER
 
 
 def variant_styles(
@@ -158,6 +153,13 @@ def variant_styles(
             other = nth_style(place + further)
             shown[arm] = SeriesStyle(own.colour, other.marker, other.line)
     return shown
+
+
+def line_styles(arms: Sequence[tuple[str, str]]) -> dict[tuple[str, str], SeriesStyle]:
+    """As `variant_styles`, but the variants of a single protocol differ in colour too."""
+    if len({protocol for protocol, _ in arms}) == 1 < len(arms):
+        return {arm: nth_style(place) for place, arm in enumerate(arms)}
+    return variant_styles(arms)
 
 
 def face(evidence: str, look: SeriesStyle) -> str:
@@ -191,7 +193,16 @@ def words(protocol: str) -> str:
 
 def protocol_label(protocol: str, variant: str) -> str:
     """A protocol in words, with its variant if it has one."""
-    return f"{words(protocol)} ({variant})" if variant else words(protocol)
+    return f"{words(protocol)} ({plain_settings(variant)})" if variant else words(protocol)
+
+
+def plain_settings(text: str) -> str:
+    """The settings of a variant in the words of the axes: `fan-out 2, loss 30%, 8 hosts`."""
+    text = re.sub(r"(^|, |\()b = ", r"\1fan-out ", text)
+    text = re.sub(r"(^|, |\()nodes = (\d+)", r"\1\2 hosts", text)
+    return re.sub(
+        r"(^|, |\()loss = (\d[\d.e-]*)", lambda m: f"{m[1]}loss {percent(float(m[2]))}", text
+    )
 
 
 def names(arms: Sequence[Arm]) -> list[str]:
@@ -441,8 +452,8 @@ def size_axis(axes: Axes, sizes: Sequence[int]) -> None:
     axes.set_xlim(min(sizes) / 1.25, max(sizes) * 1.25)
     axes.set_xticks(list(sizes))
     axes.xaxis.set_minor_locator(NullLocator())
-    axes.xaxis.set_major_formatter(FuncFormatter(lambda n, _: f"{n:g}"))
-    axes.set_xlabel("nodes N (logarithmic)")
+    axes.xaxis.set_major_formatter(FuncFormatter(lambda n, _: f"{n:,.0f}"))
+    axes.set_xlabel("number of hosts N (log scale)")
 
 
 def spread_labels(places: Sequence[float], gap: float) -> list[float]:

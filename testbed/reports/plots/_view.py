@@ -14,6 +14,11 @@ FORMATS = ("png", "svg")
 """The formats that are written unless the user names others."""
 WIDTHS = {"column": 3.33, "page": 7.0}
 """The sizes for a paper, in inches. They fit the two-column layouts of ACM, IEEE and USENIX."""
+PROTOCOL_ORDER = (
+    *("push", "topology_aware", "pull", "push_pull", "centralized", "tree", "srm", "rmtp"),
+    "pbcast",
+)
+"""Protocols in the order of their colours, in plots and on pages."""
 
 
 @dataclass(frozen=True)

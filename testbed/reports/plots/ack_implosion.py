@@ -73,15 +73,15 @@ FIGURES = {
     "": Question(
         "How many answers does the sender of a multicast hear?",
         "source_heard_control_per_message",
-        "answers at the sender (logarithmic)",
+        "answers at the sender (log scale)",
     ),
     "_copies": Question(
         "How many copies of a multicast does its sender send?",
         "source_data_per_message",
-        "copies from the sender (logarithmic)",
+        "copies from the sender (log scale)",
     ),
     "_time": Question(
-        "When does the last node have the multicast?", "t_last_ms", "milliseconds (mean)"
+        "When does the last host have the multicast?", "t_last_ms", "milliseconds (mean)"
     ),
 }
 """The figures. Each key is added to the plot's name."""
@@ -214,7 +214,7 @@ def _axes(axes: Axes, sizes: Sequence[int], shown: pd.DataFrame, asked: Question
         axes.set_xlim(0, max(sizes) * 1.05)
         axes.set_ylim(0, highest * 1.15)
         axes.locator_params("x", integer=True)
-        axes.set_xlabel("nodes N")
+        axes.set_xlabel("number of hosts N")
         return
     _style.size_axis(axes, sizes)
     axes.set_yscale("log")
@@ -227,7 +227,7 @@ def _axes(axes: Axes, sizes: Sequence[int], shown: pd.DataFrame, asked: Question
 def _footnote(tables: Sequence[RunTables], numbers: pd.DataFrame) -> str:
     runs = _runs(tables)
     return (
-        "In the tree each node acknowledges to the source, or the answers are gathered on the way "
+        "In the tree each host acknowledges to the source, or the answers are gathered on the way "
         f"up. n = {_style.either(numbers['runs'])} streams a point, of "
         f"{_style.either(runs['messages'])} multicasts each; bars: {LEVEL:.0%} interval of the "
         f"mean, from three streams on. {_captions.conditions(runs['conditions'])}"

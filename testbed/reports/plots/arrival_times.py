@@ -16,15 +16,17 @@ from numpy.typing import NDArray
 
 from testbed.analysis.queries import _arrivals, cell_conditions
 from testbed.analysis.queries.cell_conditions import Conditions
-from testbed.analysis.summaries import cell_summary
+from testbed.analysis.summaries import cell_summary, figures
 from testbed.records.tables import RunTables
-from testbed.reports.plots import _captions, _general, _selection, _style
+from testbed.reports.plots import _captions, _general, _partitions, _selection, _style
 
 TITLE = "when the hosts have a multicast"
 NEEDS = "it needs a protocol that forwards at once, or links with a delay or a rate"
 CLAIMS = ()
 POINTS = 400
 """Times at which the shares are computed; a line has about a pixel for each."""
+_MOST_SHADED = 0.12
+"""The share of the axes that all bands together may cover. More would hide the lines."""
 
 
 class Curve(NamedTuple):
@@ -45,36 +47,51 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
     every, cells = _named_curves(tables)
     if not every:
         return None
-    curves = every[: _style.ROOM]
+    curves, cells = every[: _style.ROOM], cells[: _style.ROOM]
     figure, axes = _style.canvas()
-    entries, dots = [], ""
-    for place, curve in enumerate(curves):
-        look, points = _style.nth_style(place), _points(curve)
-        (line,) = axes.plot(curve.ms, points["share"], look.line, color=look.colour, lw=2)
-        band = points["share_low"], points["share_high"]
-        axes.fill_between(curve.ms, *band, color=look.colour, alpha=0.2, lw=0)
+    looks = _style.line_styles([(curve.row["protocol"], curve.name) for curve in curves])
+    means = [*map(_points, curves)]
+    has_bands = sum((m["share_high"] - m["share_low"]).mean() for m in means) <= _MOST_SHADED
+    end_ms = max(curve.ms[-1] for curve in curves)
+    unit, unit_ms = ("s", 1e3) if end_ms > _general.LONG_MS else ("ms", 1.0)
+    entries, notes = [], []
+    for curve, points in zip(curves, means, strict=True):
+        look, times = looks[curve.row["protocol"], curve.name], curve.ms / unit_ms
+        (line,) = axes.plot(times, points["share"], look.line, color=look.colour, lw=2)
+        if has_bands:
+            band = points["share_low"], points["share_high"]
+            axes.fill_between(times, *band, color=look.colour, alpha=0.2, lw=0)
+        else:
+            notes.append(" The intervals are too wide to draw; the CSV file has them.")
         p95_s = curve.row["seconds_to_p95"]["mean"]
         if p95_s is not None and not _away(curve.row):
-            axes.plot(1e3 * p95_s, 0.95, look.marker, color=look.colour, ms=7, zorder=3)
-            dots = " Dots: the mean time until 95% have it."
-        when = "not reached in every run" if p95_s is None else f"after {1e3 * p95_s:,.0f} ms"
-        whose = " of the others" if _away(curve.row) else ""
-        gone = f"{_away(curve.row):.3g} dead or cut off, " if whose else ""
-        entries.append((line, f"{curve.name}: {gone}95%{whose} {when}"))
+            axes.plot(1e3 * p95_s / unit_ms, 0.95, look.marker, color=look.colour, ms=7, zorder=3)
+            notes.append(" Dots: the mean time until 95% have it.")
+        entries.append((line, _label(curve, unit, unit_ms)))
     axes.axhline(0.95, color=_style.GREY, lw=0.8, ls=":")
-    axes.set(
-        xlim=(0, max(curve.ms[-1] for curve in curves)), ylim=(0, 1.02), yticks=np.linspace(0, 1, 5)
-    )
-    axes.set(xlabel="time since the multicast was sent (ms)", ylabel="hosts that have it")
+    axes.set(xlim=(0, end_ms / unit_ms), ylim=(0, 1.02), yticks=np.linspace(0, 1, 5))
+    axes.set(xlabel=f"time since the multicast was sent ({unit})", ylabel="hosts that have it")
     axes.yaxis.set_major_formatter(_style.percents())
+    healing = _partitions.mark_healing(axes, tables, cells, unit_ms / 1e3)
     _style.title(figure, "", TITLE)
-    runs = _style.means((len(curve.shares) for curve in curves), _style.LEVEL)
-    more = _style.left_out(len(every) - len(curves))
+    runs = _style.means((len(c.shares) for c in curves), _style.LEVEL if has_bands else None)
     _style.footnote(
-        figure, f"{runs}.{dots}{_absent(curves)} {_captions.conditions(cells[: len(curves)])}{more}"
+        figure,
+        f"{runs}.{''.join(dict.fromkeys(notes))}{_absent(curves)} {_captions.conditions(cells)}"
+        f"{_selection.left_out(tables, cells)}",
     )
-    _captions.legend(figure, axes, entries)
+    _captions.legend(figure, axes, [*entries, *((line, text) for text, line in healing.items())])
     return figure
+
+
+def _label(curve: Curve, unit: str, unit_ms: float) -> str:
+    protocol, p95 = curve.row["protocol"], curve.row["seconds_to_p95"]
+    name = _style.words(protocol) + _style.plain_settings(curve.name.removeprefix(protocol))
+    whose = " of the others" if _away(curve.row) else ""
+    gone = f"{_away(curve.row):.3g} dead or cut off, " if whose else ""
+    if p95["mean"] is None:
+        return f"{name}: {gone}{p95['n'] - p95['infinite']} of {p95['n']} runs reach 95%{whose}"
+    return f"{name}: {gone}95%{whose} after {figures.number(1e3 * p95['mean'] / unit_ms)} {unit}"
 
 
 def table(tables: Sequence[RunTables]) -> pd.DataFrame:

@@ -21,7 +21,7 @@ from testbed.records.tables import RunTables
 from testbed.reports.plots import _captions, _frame, _selection, _style
 
 TITLE = "who is taken for dead, and who really is out of reach"
-NEEDS = "it needs runs whose nodes say whom they take for dead: the experiment membership"
+NEEDS = "it needs runs whose hosts say whom they take for dead: the experiment membership"
 CLAIMS = ("membership",)
 
 TRUE, BELIEVED = _style.nth_style(0).colour, _style.nth_style(1).colour
@@ -89,7 +89,7 @@ def _draw(axes: Axes, tables: Sequence[RunTables], arm: Arm, name: str) -> set[s
     axes.set_xlim(0, (row["stop_ns"] - row["start_ns"]) / 1e9)
     axes.set_xlabel("seconds since the first multicast")
     room = 72 * axes.bbox.width / axes.figure.dpi / _style.text_size()
-    axes.set_title(_frame.fold(f"{name}, N = {nodes}: {_told(row.to_dict())}", room), loc="left")
+    axes.set_title(_frame.fold(f"{name}, {nodes} hosts: {_told(row.to_dict())}", room), loc="left")
     return {colour for colour, strips in ((TRUE, truth), (BELIEVED, belief)) if strips}
 
 
@@ -111,11 +111,11 @@ def _strips(said: Iterable[Belief]) -> dict[int, list[tuple[float, float, int]]]
 def _told(row: Mapping[Any, Any]) -> str:
     """The same in numbers, for the run that is drawn."""
     words = {
-        "noticed": "{:.0%} noticed",
-        "seconds_to_last_notice": "after {:.1f} s",
+        "noticed": "{:.0%} of the failures reported",
+        "seconds_to_last_notice": "the last after {:.1f} s",
         "seconds_to_return": "healed after {:.1f} s",
-        "false_convictions": "{:.0f} false",
-        "delivery_while_up": "{:.0%} delivered",
+        "false_convictions": "false convictions: {:.0f}",
+        "delivery_while_up": "{:.0%} of the multicasts delivered",
     }
     known = {name: row.get(name, np.nan) for name in words}
     return ", ".join(words[name].format(known[name]) for name in words if np.isfinite(known[name]))

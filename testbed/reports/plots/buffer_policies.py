@@ -43,7 +43,7 @@ COLUMNS = (
 )
 """The columns of the table that have an interval."""
 FIGURES = {
-    "": ("delivered", TITLE, "delivered, of (node, multicast) pairs"),
+    "": ("delivered", TITLE, "delivered, of (host, multicast) pairs"),
     "_priority": (
         "top_priority",
         "Does the most important news arrive when packets are full?",
@@ -183,7 +183,7 @@ def _footnote(runs: pd.DataFrame, numbers: pd.DataFrame) -> str:
         f"{_captions.conditions(runs['conditions'], ('fan_out', 'retention'))} "
         f"{said('senders', 'g')} sources with a multicast every {said('interval_s', 'g')} s each, "
         f"of {said('priority_levels')} priorities in turn; period P = {said('round_s', 'g')} s, "
-        f"b = {said('fan_out')}, B = {', '.join(limits)} rumors a packet, retention "
+        f"fan-out {said('fan_out')}, B = {', '.join(limits)} rumors a packet, retention "
         f"{said('retention')}; a buffer of M = {said('buffer_limit')} evicts by "
         f"{said('eviction').replace('_', ' ')}. "
         "The last multicasts of a stream have the packets to themselves: short streams lie higher."

@@ -36,13 +36,24 @@ NAMED = 4
 """The most arms, each with two entries in the legend."""
 
 
+def fits(tables: Sequence[RunTables]) -> bool:
+    """Whether it shows more than a panel of the overview."""
+    return _has_curves(_arms(tables)) or len(_general.cells_of(tables)) == 1
+
+
+def _arms(tables: Sequence[RunTables]) -> list[Arm]:
+    arms = [arm for p in _selection.protocols(tables) for arm in saturated(tables, p)]
+    return [arm for arm in arms if arm.rows["core_packets"].notna().all() and len(arm.healthy)]
+
+
+def _has_curves(arms: Sequence[Arm]) -> bool:
+    return len(arms) <= NAMED and all(len(arm.sizes) > 1 for arm in arms)
+
+
 def draw(tables: Sequence[RunTables]) -> Figure | None:
-    protocols = _selection.protocols(tables)
-    arms = [arm for p in protocols for arm in saturated(tables, p)]
-    arms = [arm for arm in arms if arm.rows["core_packets"].notna().all() and len(arm.healthy)]
-    if not arms:
+    if not (arms := _arms(tables)):
         return None
-    if len(arms) > NAMED or any(len(arm.sizes) < 2 for arm in arms):
+    if not _has_curves(arms):
         cells = _selection.cells(tables, lambda cell: cell.run.kind == "saturated")
         view = _general.View(y=_selection.measured(cells, [LOAD]))
         return _general.draw(cells, view) if view.y else None
@@ -52,14 +63,14 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
         [(arm.protocol, name) for arm, name in zip(arms, names, strict=True)]
     )
     fitting = [not _unmet(arm) for arm in arms]
-    for arm, name, fits in zip(arms, names, fitting, strict=True):
-        entries += _draw_arm(axes, arm, name, looks[arm.protocol, name], fits)
+    for arm, name, is_predicted in zip(arms, names, fitting, strict=True):
+        entries += _draw_arm(axes, arm, name, looks[arm.protocol, name], is_predicted)
     _style.size_axis(axes, sorted({n for arm in arms for n in arm.sizes}))
     axes.set_yscale("log", base=2)
     axes.yaxis.set_minor_locator(NullLocator())
     axes.yaxis.set_major_formatter(FuncFormatter(lambda y, _: f"{y:g}"))
     axes.set_ylim(bottom=axes.get_ylim()[0] / 2)
-    axes.set_ylabel("core packets a round and multicast\n(both directions, logarithmic)")
+    axes.set_ylabel("core load\n(packets a round, log scale)")
     title = TITLE if all(fitting) else "packets through the core per round"
     _style.title(
         figure,
@@ -70,7 +81,8 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
     unmet = next(filter(None, map(_unmet, arms)), "")
     _style.footnote(
         figure,
-        f"Every node spreads. n = rounds of a multicast, all sizes together: {counts}. "
+        "Every host spreads; the load is of one multicast, in both directions. "
+        f"n = rounds of a multicast, all sizes together: {counts}. "
         f"Bars and brackets: {LEVEL:.0%} intervals, the bars often inside the marker. "
         f"{unmet and f'Theory {unmet}. '}"
         f"{_captions.conditions(arms)}",

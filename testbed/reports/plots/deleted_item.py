@@ -21,7 +21,7 @@ from testbed.reports.plots import _captions, _lines, _selection, _style
 from testbed.reports.plots._lines import Line
 
 TITLE = "replicas that have an item which was deleted during an outage"
-NEEDS = "it needs runs of clearinghouse in which nodes are cut off: the experiment deleted_item"
+NEEDS = "it needs runs of clearinghouse in which hosts are cut off: the experiment deleted_item"
 CLAIMS = ("clearinghouse",)
 WORDS = {
     "none": "no death certificates",

@@ -24,7 +24,7 @@ from testbed.analysis.verdicts.selection import Arm, dissemination
 from testbed.records.tables import RunTables
 from testbed.reports.plots import _captions, _general, _lines, _selection, _style
 
-TITLE = "rounds until the last node has the multicast"
+TITLE = "rounds until the last host has the multicast"
 NEEDS = "it needs disseminations at three sizes, such as the experiment latency"
 CLAIMS = ("C1", "C12")
 LEVEL = _style.LEVEL
@@ -47,18 +47,17 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
     ]
     if not arms:
         return None
-    if len(arms) > _lines.MOST:
+    shares_colours = 1 < len({arm.protocol for arm in arms}) < len(arms)
+    if len(arms) > _lines.MOST or shares_colours or not any(map(_has_scatter, arms)):
         drawn = {cell for arm in arms for cell in arm.cells}
         view = _general.View(x="nodes", y=("rounds_to_all",))
         return _general.draw(_selection.cells(tables, drawn.__contains__), view)
     figure, axes = _style.canvas()
     entries: list[tuple[Any, str]] = []
     names = _style.differences(arms)
-    looks = _style.variant_styles(
+    looks = _style.line_styles(
         [(arm.protocol, name) for arm, name in zip(arms, names, strict=True)]
     )
-    if len({arm.protocol for arm in arms}) < len(arms):  # only colour tells their dots apart
-        looks = {key: _style.nth_style(place) for place, key in enumerate(looks)}
     for arm, name in zip(arms, names, strict=True):
         called = _style.protocol_label(arm.protocol, name)
         own = _draw_arm(axes, arm, called, looks[arm.protocol, name])
@@ -68,7 +67,9 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
         entries.append((predicted[0], "predicted mean (independent reference)"))
     _style.size_axis(axes, sorted({n for arm in arms for n in arm.sizes}))
     axes.set_ylim(bottom=0)
-    axes.set_ylabel(_style.with_unit("time to the last node", "rounds_to_all"))
+    some_dead = any((arm.healthy["survivors"] < arm.healthy["nodes"]).any() for arm in arms)
+    words = f"time to reach all {'reachable ' * some_dead}hosts"
+    axes.set_ylabel(_style.with_unit(words, "rounds_to_all"))
     calm = [arm for arm in arms if arm.meets(assume.NO_FAULTS)]
     _style.title(figure, _captions.claims(calm, {"push": "C1", "topology_aware": "C12"}), TITLE)
     _style.footnote(figure, _note(arms))
@@ -76,12 +77,16 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
     return figure
 
 
+def _has_scatter(arm: Arm) -> bool:
+    return len(arm.healthy) > len(arm.sizes)
+
+
 def _note(arms: Sequence[Arm]) -> str:
     times = [arm.values("rounds_to_all", n) for arm in arms for n in arm.sizes]
     span = _style.span(map(len, times))
     unreached = sum(int(np.isinf(t).sum()) for t in times)
     never = (
-        f" {unreached} runs left a node unreached and are not drawn; their sizes have no mean, and "
+        f" {unreached} runs left a host unreached and are not drawn; their sizes have no mean, and "
         "their lines no fit."
     ) * bool(unreached)
     return (

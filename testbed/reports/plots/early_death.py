@@ -51,15 +51,14 @@ def _has_ended(tables: Sequence[RunTables], arm: Arm) -> bool:
 
 
 def draw(tables: Sequence[RunTables]) -> Figure | None:
-    every = _arms(tables)
-    arms = every[:_MOST_PANELS]
+    arms = _arms(tables)[:_MOST_PANELS]
     if not arms:
         return None
     figure, axes = _style.canvas(len(arms), width=max(7.4, 3.7 * len(arms)), height=4.4)
     panels = axes if isinstance(axes, list) else [axes]
-    for place, (panel, arm) in enumerate(zip(panels, arms, strict=True)):
+    for panel, arm in zip(panels, arms, strict=True):
         predicted = _predicted(arm) if arm.meets(*_BRANCHING) else None
-        _panel(panel, arm, _style.nth_style(place), predicted)
+        _panel(panel, arm, _style.protocol_style("push"), predicted)
         panel.set_title(_title(arm, arms))
     top = 1.4 * max(panel.dataLim.y1 for panel in panels)  # the words stand above the bars
     panels[0].set_ylim(0, top)
@@ -70,10 +69,10 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
     counts = " and ".join(dict.fromkeys(str(len(arm.healthy)) for arm in arms))
     _style.footnote(
         figure,
-        f"n = {counts} multicasts a panel; the reach counts nodes that "
-        f"failed later, too. Dashed: a tenth of the nodes, below which a multicast has died out; "
+        f"n = {counts} multicasts a panel; the reach counts hosts that "
+        f"failed later, too. Dashed: a tenth of the hosts, below which a multicast has died out; "
         f"in brackets the {LEVEL:.0%} interval [Clopper-Pearson]. "
-        f"{_captions.conditions(arms)}{_style.left_out(len(every) - len(arms))}",
+        f"{_captions.conditions(arms)}{_selection.left_out(tables, (a.cells[0] for a in arms))}",
     )
     return figure
 
@@ -82,10 +81,10 @@ def _words(arm: Arm) -> str:
     """The name of a panel; "" for an arm that is not drawn."""
     c = arm.conditions
     if arm.faults == die_out.CRASHES:
-        return f"b = {c['fan_out']}: a fifth of the nodes\nleft is killed in each round"
+        return f"fan-out {c['fan_out']}: a fifth of the hosts\nleft is killed in each round"
     if c["retention"] == "infect_and_die" and not arm.faults:
         loss = _style.wrap(cell_conditions.loss_in_words(arm.cells), 30)
-        return f"b = {c['fan_out']}: one round each,\n{loss}"
+        return f"fan-out {c['fan_out']}: one round each,\n{loss}"
     return ""
 
 
@@ -116,7 +115,7 @@ def _panel(panel: Axes, arm: Arm, look: _style.SeriesStyle, predicted: float | N
     panel.set_xlim(0, 1)
     panel.set_xticks([0, 0.5, 1])
     panel.xaxis.set_major_formatter(_style.percents())
-    panel.set_xlabel("share of the nodes reached")
+    panel.set_xlabel("share of the hosts reached")
 
 
 def _predicted(arm: Arm) -> float | None:

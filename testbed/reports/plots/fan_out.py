@@ -1,4 +1,4 @@
-"""What a higher fan-out gains and costs: nodes left out, and messages per node.
+"""The hosts missed at each fan-out, beside the goal of reaching 99.9%.
 
 Every node spreads for one round (infect and die), so only the fan-out matters: an infected node
 sends b messages, and a share of the nodes receives none.
@@ -7,6 +7,7 @@ sends b messages, and a share of the nodes receives none.
 from __future__ import annotations
 
 from collections.abc import Sequence
+from itertools import takewhile
 
 import pandas as pd
 from matplotlib.figure import Figure
@@ -15,21 +16,34 @@ from testbed.analysis.queries import cell_conditions
 from testbed.analysis.queries.cell_conditions import Conditions
 from testbed.records.tables import RunTables
 from testbed.reports.plots import _general, _selection
-from testbed.reports.plots._general import predictions
+from testbed.reports.plots._general import points, predictions
 
-TITLE = "what a higher fan-out costs and gains"
+TITLE = "which fan-out reaches 99.9% of the hosts?"
 NEEDS = (
     "it needs disseminations of push with retention infect_and_die at several fan-outs, such as "
     "the experiment fan_out"
 )
 CLAIMS: tuple[str, ...] = ()
+_GOAL = _general.Goal("residue", 0.001, "99.9% reached")
 
 
 def draw(tables: Sequence[RunTables]) -> Figure | None:
     cells = _selection.cells(tables, _gossips_once)
     if not _selection.varies(cells, "fan_out"):
         return None
-    return _general.draw(cells, _general.View(x="fan_out", y=("residue", "traffic")), title=TITLE)
+    view = _general.View(x="fan_out", y=("residue",))
+    return _general.draw(cells, view, title=TITLE, note=_answer(cells), goal=_GOAL)
+
+
+def _answer(cells: Sequence[_general.Cell]) -> str:
+    """The smallest fan-out from which all intervals meet the goal; "" for several lines."""
+    highs = {c.settings["fan_out"]: points.of(c, "residue", None).mean.high for c in cells}
+    if len(highs) < len(cells):
+        return ""
+    enough = [*takewhile(lambda b: highs[b] <= _GOAL.value, sorted(highs, reverse=True))]
+    if not enough:
+        return "To show 99.9%, it takes more runs or a higher fan-out."
+    return f"The intervals show 99.9% from fan-out {enough[-1]} on."
 
 
 def table(tables: Sequence[RunTables]) -> pd.DataFrame:
@@ -42,6 +56,7 @@ def table(tables: Sequence[RunTables]) -> pd.DataFrame:
         if "residue" not in cell.row:  # all its runs are void
             continue
         residue, times = cell.row["residue"], cell.row["rounds_to_all"]
+        missed, traffic = (points.of(cell, name, None).mean for name in ("residue", "traffic"))
         predicted = predictions.of(cell, "residue")
         rows.append(
             {
@@ -50,13 +65,13 @@ def table(tables: Sequence[RunTables]) -> pd.DataFrame:
                 "runs": residue["n"],
                 "messages_per_node": cell.row["traffic"]["mean"],
                 "residue": residue["mean"],
-                "residue_low": residue["low"],
-                "residue_high": residue["high"],
+                "residue_low": missed.low,
+                "residue_high": missed.high,
                 "reached_all": 1 - times["infinite"] / times["n"],
                 "predicted_messages_per_node": cell.settings["fan_out"] * (1 - predicted),
                 "predicted_residue": predicted,
-                "messages_per_node_low": cell.row["traffic"]["low"],
-                "messages_per_node_high": cell.row["traffic"]["high"],
+                "messages_per_node_low": traffic.low,
+                "messages_per_node_high": traffic.high,
             }
         )
     return pd.DataFrame(rows)

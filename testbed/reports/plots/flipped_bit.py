@@ -34,7 +34,7 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
         for arm in proportions.with_fault(tables, PROTOCOL, "flip")
         if len(arm.faults) == 1 and arm.healthy["misled"].notna().all()
     ]
-    every, left_out = _selection.comparable(flipped, ["checksum", "flip bit"])
+    every, _ = _selection.comparable(flipped, ["checksum", "flip bit"])
     for arm in every:
         columns.setdefault(int(arm.faults[0].bit or 0), []).append(arm)
     if not columns:
@@ -70,7 +70,7 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
     _style.footnote(
         figure,
         f"{counts}. A link carries {limit} datagrams with news in a round. "
-        f"{_captions.conditions(every)}{_style.left_out(left_out)}",
+        f"{_captions.conditions(every)}{_selection.left_out(tables, (a.cells[0] for a in every))}",
     )
     _captions.legend(figure, panels, _style.labelled(panels[0], ()))
     return figure

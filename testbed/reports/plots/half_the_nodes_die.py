@@ -23,8 +23,8 @@ from testbed.records.tables import RunTables
 from testbed.reports.plots import _captions, _style
 from testbed.reports.plots.half_the_packets_die import LEVEL, line, measured
 
-TITLE = "time to the last survivor with half of the nodes dead"
-NEEDS = "it needs push with half of the nodes killed, such as the experiment half_the_nodes_die"
+TITLE = "time to the last survivor with half of the hosts dead"
+NEEDS = "it needs push with half of the hosts killed, such as the experiment half_the_nodes_die"
 CLAIMS = ("C6",)
 
 
@@ -45,15 +45,15 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
     figure, axes = _style.canvas(width=7.8)
     entries = []
     if lossy is not None:
-        entries.append((line(axes, lossy, 1, 0), "N nodes, 50% of the packets lost"))
-    entries.append((line(axes, dead, 0, 0), "N nodes, half of them dead"))
+        entries.append((line(axes, lossy, 1, 0), "N hosts, 50% of the packets lost"))
+    entries.append((line(axes, dead, 0, 0), "N hosts, half of them dead"))
     halves = {n // 2 for n in dead.sizes}
     if lossy is not None and halves & set(lossy.sizes):
         half = line(axes, _sizes(lossy, halves), 2, 0.05, at=2.0)
-        entries.append((half, "the lecture's prediction: as runs of N/2 nodes with 50% loss"))
+        entries.append((half, "the lecture's prediction: as runs of N/2 hosts with 50% loss"))
     elif expected := _expected(axes, dead):
         entries.append(
-            (expected, "the lecture's prediction: as N/2 nodes with 50% loss (simulated)")
+            (expected, "the lecture's prediction: as N/2 hosts with 50% loss (simulated)")
         )
     _style.size_axis(axes, sorted({*dead.sizes, *(lossy.sizes if lossy else ())}))
     axes.set_ylabel(_style.with_unit("time to the last survivor", "rounds_to_all"))
@@ -62,7 +62,7 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
     runs = [len(dead.values("rounds_to_all", n)) for n in dead.sizes]
     _style.footnote(
         figure,
-        f"Markers: means, {_style.span(runs)} runs a size with dead nodes; bars: their "
+        f"Markers: means, {_style.span(runs)} runs a size with dead hosts; bars: their "
         f"{LEVEL:.0%} interval. The dead are killed before the start, and nobody knows. "
         f"{_captions.conditions(filter(None, [dead, lossy]))}"
         f"{_style.left_out(len(failed) - 1)}",

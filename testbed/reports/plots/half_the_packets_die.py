@@ -49,15 +49,15 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
     b = int(lossy.conditions["fan_out"])
     doubled = _like(lossy, arms, fan_out=2 * b)
     figure, axes = _style.canvas(width=7.8)
-    entries = [(line(axes, lossy, 1, 0), f"b = {b}, 50% loss")]
+    entries = [(line(axes, lossy, 1, 0), f"fan-out {b}, 50% loss")]
     unmet = assume.unmet(_DOUBLES, clean.cells)
     if not unmet:
         entries.append((_twice(axes, clean), "the lecture's prediction: twice the time"))
     if doubled:
-        entries.append((line(axes, doubled, 2, 0.04), f"b = {2 * b}, 50% loss"))
-    entries.append((line(axes, clean, 0, 0), f"b = {b}, no loss"))
+        entries.append((line(axes, doubled, 2, 0.04), f"fan-out {2 * b}, 50% loss"))
+    entries.append((line(axes, clean, 0, 0), f"fan-out {b}, no loss"))
     _style.size_axis(axes, sorted({*clean.sizes, *lossy.sizes}))
-    axes.set_ylabel(_style.with_unit("time to the last node", "rounds_to_all"))
+    axes.set_ylabel(_style.with_unit("time to reach all hosts", "rounds_to_all"))
     axes.set_ylim(bottom=0)
     ratios = [mean_time(lossy, n).value / mean_time(clean, n).value for n in _sizes(lossy, clean)]
     factor = " to ".join(dict.fromkeys(f"{end(ratios):.1f}" for end in (min, max)))

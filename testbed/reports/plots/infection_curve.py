@@ -24,7 +24,7 @@ from testbed.analysis.verdicts import rules
 from testbed.analysis.verdicts.assumptions import LOSS_RATIO_ONLY, NO_FAULTS
 from testbed.analysis.verdicts.selection import Arm, dissemination
 from testbed.records.tables import RunTables
-from testbed.reports.plots import _captions, _selection, _style
+from testbed.reports.plots import _captions, _partitions, _selection, _style
 
 TITLE = "how a multicast spreads"
 NEEDS = "it needs disseminations, such as those of the experiment latency"
@@ -72,11 +72,13 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
         for label, artist in _draw_panel(panel, arm, curve, nodes, end, look).items():
             artist.set_label(label)
             entries.setdefault(label, artist)
+        round_s = float(arm.values("round_s", nodes)[0])
+        entries |= _partitions.mark_healing(panel, tables, [arm.cell(nodes)], round_s)
         panel.set_title(_style.wrap(name, 36))
         panel.yaxis.set_major_formatter(_style.percents())
     some_dead = any(np.isnan(curve).any() for curve in curves)
     for panel in panels[::across]:
-        panel.set_ylabel(f"{'reachable ' * some_dead}nodes that have it")
+        panel.set_ylabel(f"{'reachable ' * some_dead}hosts that have it")
     calm = [arm for arm in arms if arm.meets(assume.KEEP_GOSSIPING, NO_FAULTS, *LOSS_RATIO_ONLY)]
     claims = _captions.claims(calm, {"push": "C1", "topology_aware": "C12"})
     _style.title(figure, claims + ", C21" * ("lecture's model" in entries), f"{TITLE}, N = {nodes}")
@@ -84,19 +86,19 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
     absences = ""
     if some_dead:
         absent = [int(n) for arm in arms for n in nodes - arm.values("survivors", nodes)]
-        absences = f"Left out: {_style.span(absent)} nodes a run that are dead or cut off. "
+        absences = f"Left out: {_style.span(absent)} hosts a run that are dead or cut off. "
     shown = (
-        f"n = {counts} runs a panel, each a multicast from one node. Band: what "
+        f"n = {counts} runs a panel, each a multicast from one host. Band: what "
         f"{BAND[1] - BAND[0]:.0%} of the runs show at each time, without the slowest and the "
         "fastest tenth."
     )
     if all(len(curve) == 1 for curve in curves):
-        shown = "A single run a panel: a multicast from one node."
+        shown = "A single run a panel: a multicast from one host."
     _style.footnote(
         figure,
         f"{shown} {'Predicted: the independent reference. ' * ('predicted' in entries)}"
         f"{absences}{_captions.conditions(arm.cell(nodes) for arm in arms)}"
-        f"{_style.left_out(len(every) - len(arms))}",
+        f"{_selection.left_out(tables, (arm.cell(nodes) for arm in arms))}",
     )
     _captions.legend(figure, panels, [(artist, label) for label, artist in entries.items()])
     return figure

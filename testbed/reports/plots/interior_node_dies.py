@@ -22,8 +22,8 @@ from testbed.analysis.summaries import variant_names
 from testbed.records.tables import RunTables
 from testbed.reports.plots import _captions, _selection, _style
 
-TITLE = "deliveries when a node of the tree dies"
-NEEDS = "it needs streams of a tree in which a node is killed: the experiment interior_node_dies"
+TITLE = "deliveries when a host of the tree dies"
+NEEDS = "it needs streams of a tree in which a host is killed: the experiment interior_node_dies"
 KIND = "stream"
 CLAIMS = ("C14",)
 BELOW, OTHERS = "#D55E00", "#0072B2"
@@ -71,10 +71,10 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
 def _footnote(shown: pd.DataFrame, numbers: pd.DataFrame) -> str:
     trees = shown[shown["tree"]]
     return (
-        f"A dot: a node delivers a multicast; orange if it is below the dead node in the tree. "
+        f"A dot: a host delivers a multicast; orange if it is below the dead host in the tree. "
         f"N = {_style.either(shown['nodes'])}, K = "
         f"{_style.either(trees['k'])}, one of {_style.either(numbers['runs'])} runs each; "
-        f"predicted: {_style.either(f'{n:.0f}' for n in trees['below'])} nodes cut off. One "
+        f"predicted: {_style.either(f'{n:.0f}' for n in trees['below'])} hosts cut off. One "
         f"source, a multicast every {_style.either(f'{s:g}' for s in shown['interval_s'])} s, "
         f"heartbeats of {_style.either(f'{s:g}' for s in trees['heartbeat_s'])} s. "
         f"{_captions.conditions(shown['conditions'], ['nodes'])}"

@@ -27,8 +27,8 @@ NEEDS = (
 )
 CLAIMS = ("clearinghouse",)
 _NOTE = (
-    "With the distance power a, a node at distance d is chosen with probability Q(d)^-a, where "
-    "Q(d) counts the nodes within that distance."
+    "With the distance power a, a host at distance d is chosen with probability Q(d)^-a, where "
+    "Q(d) counts the hosts within that distance."
 )
 
 

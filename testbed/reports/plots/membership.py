@@ -12,7 +12,7 @@ from testbed.records.tables import RunTables
 from testbed.reports.plots import _general, _selection
 
 TITLE = "failure detection: time, false convictions and load"
-NEEDS = "it needs runs whose nodes say whom they take for dead: the experiment membership"
+NEEDS = "it needs runs whose hosts say whom they take for dead: the experiment membership"
 CLAIMS = ("membership",)
 _METRICS = ("seconds_to_goodbye", "seconds_to_conviction", "false_convictions", LOAD)
 

@@ -10,8 +10,8 @@ from testbed.analysis.queries.cell_conditions import Conditions
 from testbed.records.tables import RunTables
 from testbed.reports.plots import _general, _selection, _style
 
-TITLE = "multicasts after many nodes have died at once"
-NEEDS = "it needs streams that begin with the death of some nodes: the experiment most_nodes_die"
+TITLE = "multicasts after many hosts have died at once"
+NEEDS = "it needs streams that begin with the death of some hosts: the experiment most_nodes_die"
 CLAIMS = ("overlays",)
 _METRICS = ("delivery_ratio", "duplicate_share", "last_hop")
 

@@ -26,7 +26,7 @@ from testbed.analysis.queries.cell_conditions import Conditions
 from testbed.analysis.summaries import variant_names
 from testbed.records.tables import RunTables
 from testbed.reports import _map_layout
-from testbed.reports.plots import _captions, _style
+from testbed.reports.plots import _captions, _selection, _style
 from topologies.graph import Graph
 
 TITLE = "the load of every link"
@@ -55,10 +55,12 @@ class _Panel(NamedTuple):
 
 
 def draw(tables: Sequence[RunTables]) -> dict[str, Figure] | None:
-    groups = [*_panels(tables)]
-    omitted = sum(map(len, groups[MOST_FIGURES:]))
-    figures = (_figure(panels, omitted) for panels in groups[:MOST_FIGURES])
-    return {f"_{at + 1}" if at else "": each for at, each in enumerate(figures)} or None
+    groups = [panels[:MOST_PANELS] for panels in _panels(tables)][:MOST_FIGURES]
+    if not groups:
+        return None
+    left_out = _selection.left_out(tables, (panel.cell for panels in groups for panel in panels))
+    figures = (_figure(panels, left_out) for panels in groups)
+    return {f"_{at + 1}" if at else "": each for at, each in enumerate(figures)}
 
 
 def table(tables: Sequence[RunTables]) -> pd.DataFrame:
@@ -110,8 +112,7 @@ def _legible(graph: Graph) -> Graph:
     return graph if routers == graph.routers else replace(graph, routers=routers)
 
 
-def _figure(every: Sequence[_Panel], omitted: int) -> Figure:
-    panels = every[:MOST_PANELS]
+def _figure(panels: Sequence[_Panel], left_out: str) -> Figure:
     per = "round" if all(panel.in_rounds for panel in panels) else "run"
     packets = [p.links.groupby("link", sort=False)[f"packets_per_{per}"].sum() for p in panels]
     most = max(each.max() for each in packets) or 1.0
@@ -149,7 +150,7 @@ def _figure(every: Sequence[_Panel], omitted: int) -> Figure:
         f"{', on the same scale in all maps' * (len(panels) > 1)}. Dots are routers; filled ones "
         f"have hosts. {_style.means(panel.runs for panel in panels)}. "
         + _captions.conditions((panel.cell for panel in panels), ("topology", "nodes"))
-        + _style.left_out(omitted + len(every) - len(panels)),
+        + left_out,
     )
     return figure
 

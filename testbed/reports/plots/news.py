@@ -36,7 +36,7 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
         axes.step(at, share, where="post", color=look.colour, ls=look.line, label=name)
     axes.set_xscale("log")
     axes.xaxis.set_major_formatter(FuncFormatter(lambda value, _: f"{value:g}"))
-    axes.set_xlabel("seconds since it was posted (logarithmic)")
+    axes.set_xlabel("seconds since it was posted (log scale)")
     axes.set_ylabel("other servers that have it")
     axes.yaxis.set_major_formatter(_style.percents())
     axes.set_ylim(0, 1.02)

@@ -46,7 +46,7 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
     times = np.linspace(0, end, 200)
     figure, axes = _style.canvas(width=7.8)
     entries: list[tuple[Any, str]] = []
-    who = "reachable nodes" if any(np.isnan(curves).any() for _, curves in found) else "nodes"
+    who = "reachable hosts" if any(np.isnan(curves).any() for _, curves in found) else "hosts"
     told = _style.differences(arms)
     for place, (arm, curves) in enumerate(found):
         look, share = _style.nth_style(place), share_of(curves, times)
@@ -86,7 +86,11 @@ def _shown(arm: Arm) -> bool:
 def _name(arm: Arm, told: str) -> str:
     """The name of a line. If lines differ only in their retention, it is the retention."""
     retention = str(arm.conditions["retention"])
-    return WORDS.get(retention, retention) if told in ("", retention) else f"push ({told})"
+    return (
+        WORDS.get(retention, retention)
+        if told in ("", retention)
+        else _style.protocol_label("push", told)
+    )
 
 
 def _length(arm: Arm) -> float:
@@ -132,5 +136,5 @@ def _mark(
         (drawn,) = axes.step(
             [*at, end], [*share, share[-1]], where="post", color=_style.GREY, linewidth=1.2
         )
-        entries.append((drawn, "nodes that are up (first batch)"))
+        entries.append((drawn, "hosts that are up (first batch)"))
     return entries

@@ -23,9 +23,9 @@ from testbed.analysis.verdicts import bimodal
 from testbed.records.tables import RunTables
 from testbed.reports.plots import _captions, _style
 
-TITLE = "how many nodes get a multicast"
+TITLE = "how many hosts get a multicast"
 NEEDS = (
-    "it needs runs of pbcast with synchronous rounds, the same age at all nodes and no limit on "
+    "it needs runs of pbcast with synchronous rounds, the same age at all hosts and no limit on "
     "retransmissions, such as the experiment pbcast_histogram"
 )
 CLAIMS = ("pbcast",)
@@ -46,7 +46,7 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
         _panel(panel, cell, floor)
         if where := _style.evidence_label(cell["evidence"], (each["evidence"] for each in cells)):
             panel.set_title(panel.get_title() + where)
-    panels[0].set_ylabel("share of the multicasts\n(logarithmic)")
+    panels[0].set_ylabel("share of the multicasts\n(log scale)")
     _style.title(figure, "pbcast", TITLE)
 
     def said(name: str, form: str = "") -> str:
@@ -55,7 +55,7 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
     _style.footnote(
         figure,
         f"n = {said('runs')} multicasts a panel. Bars: {LEVEL:.0%} interval [Clopper-Pearson]; "
-        "numbers of nodes that no run has shown have none. p: G-test of all counts against the "
+        "numbers of hosts that no run has shown have none. p: G-test of all counts against the "
         f"exact distribution. Conditions: {said('evidence')}, {said('topology')}, N = "
         f"{said('nodes')}, fan-out b = {said('fan_out')}, loss {said('loss_ratio', '.0%')} at the "
         f"receiver and {said('send_loss_ratio', '.0%')} at the sender."
@@ -140,7 +140,7 @@ def _panel(panel: Axes, cell: dict[str, Any], floor: float) -> None:
     panel.set_ylim(floor, 1.5)
     panel.set_xlim(0, cell["nodes"] + 1)
     panel.xaxis.set_major_locator(MaxNLocator(integer=True))
-    panel.set_xlabel(f"nodes that have it in the end, of {cell['nodes']}")
+    panel.set_xlabel(f"hosts that have it in the end, of {cell['nodes']}")
     rounds = cell["buffer_rounds"]
     name = f"{rounds} round{'s' if rounds > 1 else ''} of gossip (G): p = {cell['p']:.2g}"
     panel.set_title("\n".join(filter(None, (cell["variant"], name))))

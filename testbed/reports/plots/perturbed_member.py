@@ -28,7 +28,7 @@ from testbed.records.tables import RunTables
 from testbed.reports.plots import _captions, _lines, _style
 
 TITLE = "Does a member that sleeps slow down the others?"
-NEEDS = "it needs streams in which a node is slow for a while, such as perturbed_member"
+NEEDS = "it needs streams in which a host is slow for a while, such as perturbed_member"
 CLAIMS: tuple[str, ...] = ()
 BIN_S = 0.5
 """The length of a window. Deliveries per second are counted in windows, and the variance is over

@@ -41,7 +41,7 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
     for panel, ((topology, copies), by_p) in zip(panels, sorted(columns.items()), strict=True):
         _draw(panel, by_p)
         panel.set_title(topology + f", copies = {copies}" * bool(copies))
-    panels[0].set_ylabel("nodes that a run reaches")
+    panels[0].set_ylabel("hosts that a run reaches")
     panels[0].yaxis.set_major_formatter(_style.percents())
     panels[0].set_ylim(-0.02, 1.02)
     _style.title(figure, "radio", TITLE)
@@ -77,7 +77,7 @@ def _draw(panel: Axes, by_p: dict[float, Arm]) -> None:
         marker=other.marker,
         ls=other.line,
         color=other.colour,
-        label="nodes that broadcast",
+        label="hosts that broadcast",
     )
     panel.set_xticks(range(len(chosen)), [f"{p:g}" for p in chosen])
     panel.set_xlim(-0.6, len(chosen) - 0.4)

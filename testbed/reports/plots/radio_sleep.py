@@ -10,7 +10,7 @@ from testbed.analysis.claims.radio import SLEEPING
 from testbed.records.tables import RunTables
 from testbed.reports.plots import _general, _selection
 
-TITLE = "reach, time and energy of radio nodes that sleep"
+TITLE = "reach, time and energy of radio hosts that sleep"
 NEEDS = "it needs multicasts of pbbf with several q: the experiment radio_sleep"
 CLAIMS = ("radio",)
 _METRICS = ("reach", "seconds_to_half", "awake_ratio")

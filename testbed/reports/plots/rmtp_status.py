@@ -27,8 +27,8 @@ NEEDS = "it needs streams of rmtp with one source and several sizes, such as rmt
 CLAIMS = ("C15",)
 LEVEL = _style.LEVEL
 WHO = {
-    "status_per_message": "N-1 nodes",
-    "source_status_per_message": "the source's subnet, and one node of each other",
+    "status_per_message": "N-1 hosts",
+    "source_status_per_message": "the source's subnet, and one host of each other",
 }
 """Who reports."""
 SHOWN = {
@@ -76,7 +76,7 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
     _style.size_axis(axes, sizes)
     axes.set_yscale("log", base=2)
     axes.yaxis.set_major_formatter(lambda value, _: f"{value:g}")
-    axes.set_ylabel("status messages per multicast\n(logarithmic)")
+    axes.set_ylabel("status messages per multicast\n(log scale)")
     entries = _style.labelled(axes, ())
     _style.title(figure, "C15", TITLE)
     arm, *others = _arms(tables)
@@ -84,7 +84,7 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
     _style.footnote(
         figure,
         f"Bars: {LEVEL:.0%} interval of the mean, n = {_style.either(numbers['runs'])} runs a "
-        f"point. Each node reports {'once' if often == 1 else f'{often:g} times'} for each "
+        f"point. Each host reports {'once' if often == 1 else f'{often:g} times'} for each "
         f"multicast. {_captions.conditions([arm])}{_style.left_out(len(others))}",
     )
     _captions.legend(figure, axes, entries)

@@ -53,7 +53,7 @@ GROWTH = {
     "_control": Question(
         "control",
         "How many control packets does one multicast need?",
-        "control packets of all nodes",
+        "control packets of all hosts",
         ("reports", "sessions"),
     ),
     "_core": Question(
@@ -64,8 +64,8 @@ GROWTH = {
     ),
     "_time": Question(
         "t_last_s",
-        "How long does a multicast take to the last node?",
-        "seconds to the last node",
+        "How long does a multicast take to the last host?",
+        "seconds to the last host",
         ("pace", "order"),
     ),
 }
@@ -126,7 +126,7 @@ def _arrival(
     for axis in (axes.xaxis, axes.yaxis):
         axis.set_major_formatter(_style.percents())
     axes.set_xlabel("packet loss (loss_ratio)")
-    axes.set_ylabel("delivered, of all (node, multicast) pairs")
+    axes.set_ylabel("delivered, of all (host, multicast) pairs")
     _style.title(
         figure, "", f"How much arrives when packets are lost? N = {int(rows['nodes'].max())}"
     )
@@ -247,7 +247,7 @@ def _in_order(protocol: str, options: Mapping[str, Any]) -> bool:
 def _unjudged(tables: Sequence[RunTables]) -> str:
     """A text about the cells that have no point because all of their runs were voided."""
     cells = [
-        f"{_style.protocol_label(run['protocol'], run['variant'])} with {run['nodes']} nodes at "
+        f"{_style.protocol_label(run['protocol'], run['variant'])} with {run['nodes']} hosts at "
         f"{_style.percent(run['loss_ratio'])}"
         for _, run in protocol_costs.unjudged(tables).iterrows()
     ]

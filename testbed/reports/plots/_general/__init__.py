@@ -6,7 +6,7 @@ and `censoring`. `drawing` makes the figure from `scales`, `marks` and `labels`.
 """
 
 from testbed.reports.plots._general.cells import Cell, cells_of
-from testbed.reports.plots._general.drawing import draw
+from testbed.reports.plots._general.drawing import LONG_MS, Goal, draw
 from testbed.reports.plots._view import View
 
-__all__ = ["Cell", "View", "cells_of", "draw"]
+__all__ = ["LONG_MS", "Cell", "Goal", "View", "cells_of", "draw"]

@@ -35,6 +35,8 @@ class Cell:
     lower_bounds: Mapping[str, censoring.LowerBound]
     is_users: bool
     """Whether the protocol is from a user's file, whatever its name."""
+    signed: frozenset[str] = frozenset()
+    """The metrics that are negative in some run."""
 
     def key(self, settings: Iterable[str]) -> tuple[Any, ...]:
         """Its values of these settings; None for a setting that it lacks."""
@@ -58,13 +60,15 @@ def from_rows(tables: RunTables, rows: Sequence[Row]) -> list[Cell]:
     """The cells of a run directory whose summary is at hand."""
     conditions, runs = cell_conditions.of(tables), metrics.per_run(tables)
     users = user_protocols.protocols([tables])
+    negative = runs.select_dtypes("number").lt(0).any()
+    signed = frozenset(negative.index[negative])
     cells = []
     for row in rows:
         own = conditions[row["cell"]]
         healthy = (runs["cell"] == row["cell"]) & ~runs["voided"].astype(bool)
         bounds = censoring.lower_bounds(row, runs[healthy])
         settings = {name.replace(" ", "."): value for name, value in own.settings.items()}
-        cells.append(Cell(own, row, settings, bounds, own.protocol in users))
+        cells.append(Cell(own, row, settings, bounds, own.protocol in users, signed))
     return cells
 
 
@@ -105,6 +109,11 @@ def _varied_fields(cells: Sequence[Cell], parameter: str) -> dict[str, list[Any]
     """The values of the fields of an impairment that vary; empty unless all cells name the same
     fields, because a field that is left out need not be 0."""
     parsed = [parse(cell.conditions.parameters.get(parameter) or "") for cell in cells]
+    if parameter.startswith("core") and any(parsed):
+        parsed = [
+            {"loss_ratio": 0.0} if not each and cell.conditions.loses_only_at_receivers else each
+            for cell, each in zip(cells, parsed, strict=True)
+        ]
     if any(each.keys() != parsed[0].keys() or None in each.values() for each in parsed):
         return {}
     fields = {name: [each[name] for each in parsed] for name in parsed[0]}

@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Mapping, Sequence
-from dataclasses import dataclass
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass, replace
 from functools import cached_property
 from itertools import product
 from typing import Any, NamedTuple
@@ -29,6 +29,16 @@ DODGE = 0.25
 """The distance of two series at one value of x, in font sizes: half a marker."""
 MOST_PREDICTED = 200
 """A plot of more cells has no predictions, which would take longer than the plot."""
+LONG_MS = 5000
+"""An axis that goes beyond this is in seconds."""
+
+
+class Goal(NamedTuple):
+    """A level of a metric, which is drawn as a line."""
+
+    metric: str
+    value: float
+    label: str
 
 
 class _Panel(NamedTuple):
@@ -45,11 +55,12 @@ def draw(
     claim: str = "",
     note: str = "",
     predict: predictions.Predict = predictions.of,
+    goal: Goal | None = None,
 ) -> Figure:
     """The plot of some cells. The default title names the metrics and the setting; `note` is added
     to the footnote. Raises `UsageError` if the cells lack a name of the view."""
     cells = comparable(cells)
-    plot = _Plot(cells, layout.of(cells, view), predict)
+    plot = _Plot(cells, layout.of(cells, view), predict, goal)
     with _style.style_context():
         return plot.figure(title or labels.title(cells, plot.layout), claim, note)
 
@@ -59,7 +70,8 @@ class _Plot:
     cells: Sequence[Cell]
     layout: layout.Layout
     predict: predictions.Predict
-    has_counts: bool = False
+    goal: Goal | None = None
+    omitted_counts: int = 0
 
     @property
     def is_dots(self) -> bool:
@@ -142,6 +154,8 @@ class _Plot:
                 words = labels.value_of(name, labels.rounded(value))
                 named.append((marks.shaded(patch, value, among), words))
         entries = [(Line2D([], [], **look), words) for look, words in named]
+        if self.goal:
+            explanations.append((Line2D([], [], **marks.goal()), self.goal.label))
         return entries + explanations
 
     def _room(self, width: float, rows: int, columns: int) -> tuple[float, float]:
@@ -171,6 +185,11 @@ class _Plot:
         words, unit = labels.metric(panel.metric, self.cells)
         every = [self.points[panel.metric, cell] for cell in self.cells]
         scale = scales.of_metric(every, unit == "%")
+        if unit == "ms" and scale.high > LONG_MS:
+            scale, unit = replace(scale, divisor=1e3), "s"
+        if self.goal and self.goal.metric == panel.metric:
+            scale = scale.showing(self.goal.value)
+            axes.axhline(self.goal.value, **marks.goal())
         _set_axis(axes, "x" if sideways else "y", scale, words, unit, room)
         places = (self._name_axis if sideways else self._number_axis)(axes, panel, room)
         by = (*(self.layout.hue or ["protocol"]), *self.layout.shade)
@@ -187,7 +206,7 @@ class _Plot:
             pen.series([at for at, _ in placed], [point for _, point in placed], look, name)
             drawn += placed
         if self.layout.kind != "scatter":
-            self.has_counts |= pen.count_finished(drawn, room, self.looks)
+            self.omitted_counts += pen.write_counts(drawn, room, self.looks)
         if self.layout.col:
             name = labels.group(panel.cells[0], self.layout.col, self.cells)
             axes.set_title(_frame.fold(name, room[0]), fontsize="medium")
@@ -238,6 +257,16 @@ class _Plot:
         if below and (below.metric == panel.metric if self.is_dots else below.x == panel.x):
             axes.set_xlabel("")
 
+    def _unpredicted(self) -> Iterator[str]:
+        """A sentence for each metric that has predictions at only some cells."""
+        for name in self.layout.y:
+            has = {cell: math.isfinite(self.points[name, cell].predicted) for cell in self.cells}
+            having = [cell.settings for cell in has if has[cell]]
+            lacking = [cell.settings for cell in has if not has[cell]]
+            if having and lacking:
+                which = labels.set_apart(lacking, having) or f"{len(lacking)} of the points"
+                yield f"No prediction for {which} (outside the theory, or too slow to compute)."
+
     def _footnote(self, note: str) -> str:
         every = self.points.values()
         runs = [figures.healthy(cell.row) for cell in self.cells]
@@ -251,15 +280,22 @@ class _Plot:
             sentences = [f"Single runs{bars}."]
         if any(point.is_rough for point in every):
             sentences.append("Pale bars: the runs are too few for a useful interval.")
-        if partial := [labels.metric(point.metric)[0] for point in every if point.lacks_runs]:
+        if any(point.is_binomial for point in every):
+            sentences.append("With few or no misses, a bar assumes that misses are independent.")
+        if partial := [labels.metric(p.metric, self.cells)[0] for p in every if p.lacks_runs]:
             sentences.append(f"Not every run has a value for {labels.listed(partial)}.")
         if has_bars and any(
             point.mean.runs == 1 and metrics.load(point.metric).OF == "batch" for point in every
         ):
             sentences.append("A load that was counted once for all runs has no interval.")
         if any(point.unfinished and math.isfinite(point.value) for point in every):
-            counted = "; the numbers say how many did" * self.has_counts
+            has_counts = self.layout.kind != "scatter" and any(
+                point.unfinished and not point.is_stopped for point in every
+            )
+            counted = '; "k of n" says how many did' * has_counts
             sentences.append(f"Arrows: not all runs finished{counted}.")
+            if self.omitted_counts:
+                sentences.append("Counts without room here are in the CSV file.")
             bounds = filter(None, (point.cell.lower_bounds.get(point.metric) for point in every))
             if any(bound.left_out and math.isfinite(bound.value) for bound in bounds):
                 sentences.append("Runs without a time are left out of these points.")
@@ -273,8 +309,8 @@ class _Plot:
             )
         if self.layout.kind == "lines" and (None,) in groups(self.cells, self.layout.x):
             sentences.append(f"Level lines have no setting {self.layout.x[0]}.")
-        sentences += [note, labels.conditions(self.cells, self.layout)]
-        return " ".join(filter(None, sentences))
+        sentences += [*self._unpredicted(), note, labels.conditions(self.cells, self.layout)]
+        return " ".join(filter(None, dict.fromkeys(sentences)))
 
 
 def _set_axis(

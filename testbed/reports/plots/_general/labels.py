@@ -4,14 +4,14 @@ conditions."""
 from __future__ import annotations
 
 import re
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from typing import Any
 
 from testbed.analysis import metrics
 from testbed.analysis.summaries import figures
 from testbed.reports.plots import _captions, _style
 from testbed.reports.plots._general.cells import COPY, Cell, count, is_number, values
-from testbed.reports.plots._general.layout import Layout, varied
+from testbed.reports.plots._general.layout import CROSSINGS, Layout, varied
 
 _SETTINGS = {
     "nodes": "number of hosts",
@@ -78,14 +78,17 @@ _METRICS = {
     "sent_bytes": ("traffic", "kB a host and multicast"),
     "msgs_per_op": ("traffic", "messages an operation"),
     figures.LOAD: ("core load", _A_ROUND),
-    "core_crossings_per_round": ("load between subnets", "sends a round"),
+    CROSSINGS: ("load between subnets", "packets sent a round"),
     "added_core_packets": ("core load", _A_MULTICAST),
     "core_packets_per_message": ("core load", "packets a planned multicast"),
     "core_packets_per_multicast": ("core load", _A_MULTICAST),
+    "busiest_link_packets_per_multicast": ("busiest link", _A_MULTICAST),
     figures.BUSIEST["router"]: ("busiest router", _A_ROUND),
     figures.BUSIEST["link"]: ("busiest link", _A_ROUND),
 }
 """The words of a metric, and its unit where that differs from the metric's own."""
+_MOST_NAMED = 6
+"""More values would fill a footnote."""
 _SELF_EXPLAINING = ("topology", "kind")
 
 
@@ -121,12 +124,16 @@ def metric(name: str, cells: Sequence[Cell] = ()) -> tuple[str, str]:
     plain = name.replace("seconds_to", "time_to").replace("rounds_to", "time_to").replace("_", " ")
     is_share = unit(name).startswith(("ratio", "share"))
     words = _METRICS.get(name, (plain,))[0]
+    if name == CROSSINGS and all(cell.conditions.has_central_core for cell in cells):
+        words = "core load"
     if any(figures.hosts("dead", cell.row) for cell in cells):
         words = re.sub(r"(?<=all )hosts|(?<=the )hosts|^hosts(?= missed)", "live hosts", words)
     return words, "%" if is_share else unit(name)
 
 
 def number(value: float) -> str:
+    if abs(value) >= 1000 and value % 1 == 0:
+        return f"{value:,.0f}"
     return figures.number(value, 6) if not 0 < abs(value) < 1e-5 else f"{value:.3g}"
 
 
@@ -166,6 +173,18 @@ def group(cell: Cell, settings: Sequence[str], among: Sequence[Cell], bare: bool
         )
     ]
     return ", ".join(parts) or ("default" if settings else "")
+
+
+def set_apart(some: Sequence[Mapping[str, Any]], others: Sequence[Mapping[str, Any]]) -> str:
+    """Names some cells by values of their settings that the others lack: `pull and 8 hosts`.
+    "" if no such values name them all."""
+    words = []
+    for name in dict.fromkeys(name for each in some for name in each):
+        taken = {None, *(each.get(name) for each in others)}
+        own = [*dict.fromkeys(each[name] for each in some if each.get(name) not in taken)]
+        words += [value_of(name.replace(" ", "."), value) for value in own]
+        some = [each for each in some if each.get(name) not in own]
+    return "" if some or not 0 < len(words) <= _MOST_NAMED else listed(words)
 
 
 def listed(words: Sequence[str]) -> str:

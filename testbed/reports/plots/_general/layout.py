@@ -32,8 +32,12 @@ _LAST = ("network", "round_s", "concurrent", "horizon_rounds", COPY)
 """Settings that mostly follow from others."""
 _ALWAYS_NAMED = ("evidence", "protocol", "topology", "nodes", "loss_ratio")
 """If one of these varies together with another setting, the lines are named by both."""
-_CORE = (figures.LOAD, "added_core_packets", "core_crossings_per_round")
-"""The load of the core: the router's count, or else the packets that hosts sent across it."""
+CROSSINGS = "core_crossings_per_round"
+_LOADS = (
+    *(figures.LOAD, "added_core_packets", CROSSINGS),
+    *(figures.BUSIEST["link"], "busiest_link_packets_per_multicast"),
+)
+"""The load of the core by the router's count or the senders' traces, or of the busiest link."""
 
 
 @dataclass(frozen=True)
@@ -63,6 +67,9 @@ def of(cells: Sequence[Cell], view: View) -> Layout:
         [_setting(cells, role, name)] if name else []
         for role, name in (("x", view.x), ("hue", view.hue), ("col", view.col))
     )
+    for role, names in (("hue", hue), ("col", col)):
+        if x and names == x and is_numeric(cells, x[0]):
+            raise UsageError(f"--{role} {x[0]}: that is the x axis already; name another setting")
     _check_count(cells, "hue", _unshaded(cells, hue), MOST_LINES)
     _check_count(cells, "col", col, MOST_COLUMNS)
     y, flawless = default_metrics(cells)
@@ -200,8 +207,9 @@ def default_metrics(cells: Sequence[Cell]) -> tuple[list[str], str]:
     shown = [each.metric for each in (time, figures.figure(reach), chosen.cost) if each]
     if any(figures.hosts("cut_off", row) for row in rows) and not figures.is_saturated(rows):
         shown.insert(shown.index(reach) + 1, "hosts_cut_off")  # they do not count as missed
-    elif chosen.topic is figures.SINGLE:
-        shown += [name for name in _CORE if all(_of_all_runs(row, name) for row in rows)][:1]
+    if chosen.topic is figures.SINGLE:
+        load = max(_LOADS, key=lambda name: sum(_of_all_runs(row, name) for row in rows))
+        shown += [load] * any(_of_all_runs(row, load) for row in rows)
     elif figures.is_saturated(rows) and any(row["topology"] != "two_subnets" for row in rows):
         shown += [name for name in figures.BUSIEST.values() if any(name in row for row in rows)]
     names = [*dict.fromkeys(shown)]
@@ -251,7 +259,9 @@ def _setting(cells: Sequence[Cell], role: str, name: str) -> str:
     if matches:
         raise UsageError(f"--{role} {name}: it may mean {' or '.join(matches)}; name one")
     known = {each for cell in cells for each in cell.settings}
-    problem = f"these runs have no such setting;{_guess(name, [*known])}"
+    begun = [each for each in differing if each.startswith(name)]
+    guess = f" did you mean {' or '.join(begun)}?" if begun else _guess(name, [*known])
+    problem = f"these runs have no such setting;{guess}"
     if name in metrics.names():
         problem = "that is a metric, which only --y takes;"
     raise UsageError(

@@ -17,9 +17,10 @@ from matplotlib.axes import Axes
 from matplotlib.colors import to_hex, to_rgb
 from matplotlib.lines import Line2D
 from matplotlib.path import Path
+from matplotlib.text import Text
 from matplotlib.transforms import ScaledTranslation, Transform
 
-from testbed.reports.plots import _style
+from testbed.reports.plots import _frame, _style
 from testbed.reports.plots._general.cells import Cell, groups, values
 from testbed.reports.plots._general.points import Point
 
@@ -27,6 +28,8 @@ _ARROW = [(0, 0), (0, 1), (-0.22, 0.7), (0, 1), (0.22, 0.7)]
 _STROKES = [Path.MOVETO, Path.LINETO, Path.MOVETO, Path.LINETO, Path.LINETO]
 EDGE = 0.97
 """Where a time stands that never came, as a share of the axis."""
+_COUNT_HEIGHTS = (1.8, 2.75, -1.0, -1.95, 3.7, -2.9)
+"""The places for a count above its point, in font sizes, the best first."""
 
 Look = dict[str, Any]
 """The properties of a series' line."""
@@ -108,6 +111,11 @@ class Pen:
     ) -> None:
         """Only a faint line leads to a censored point, and none to a cell without a value."""
         exact = [point.value if point.is_exact else math.nan for point in points]
+        if self.axes.get_yscale() == "symlog" and 0 in exact and points[0].is_share:
+            # A line down to 0 would seem to cross every small share on its way.
+            zeros = [0 if value == 0 else math.nan for value in exact]
+            self._plot(places, zeros, **look | {"ls": "none"}, gid="means", zorder=3)
+            exact = [value or math.nan for value in exact]
         self._plot(places, exact, **look, label=name, gid="means", zorder=3)
         if look["ls"] != "none" and any(point.unfinished for point in points):
             faint = {"color": look["color"], "ls": ":", "lw": look["lw"] / 2, "alpha": 0.7}
@@ -125,15 +133,8 @@ class Pen:
         self.axes.plot(*((numbers, places) if self.sideways else (places, numbers)), **style)
 
     def _intervals(self, places: Sequence[float], points: Sequence[Point], colour: str) -> None:
-        """A bar is cut at 0 unless a mean is negative, and that of a share also at 1."""
-        floor = -math.inf if any(point.value < 0 for point in points) else 0
         bars = [
-            (
-                place,
-                max(p.mean.low, floor),
-                min(p.mean.high, 1 if p.is_share else math.inf),
-                p.is_rough,
-            )
+            (place, p.mean.low, p.mean.high, p.is_rough)
             for place, p in zip(places, points, strict=True)
             if p.is_exact and p.mean.low < p.mean.high
         ]
@@ -151,12 +152,9 @@ class Pen:
             )
 
     def _prediction(self, places: Sequence[float], numbers: Sequence[float], look: Look) -> None:
-        known = np.isfinite([math.nan, *numbers, math.nan])
-        if known.any():
-            joined = look["ls"] != "none"
-            alone = known[1:-1] & ~(joined & (known[:-2] | known[2:]))
-            style = _predicted(look["color"], self.sideways) | {"ls": "-" if joined else "none"}
-            self._plot(places, numbers, **style, markevery=alone.tolist(), gid="predicted")
+        """No line joins the predictions, because theory is not straight between two cells."""
+        if np.isfinite(numbers).any():
+            self._plot(places, numbers, **_predicted(look["color"], self.sideways), gid="predicted")
 
     def _inexact(self, place: float, point: Point, look: Look) -> None:
         style = look | {"ls": "none", "zorder": 4, "clip_on": False}
@@ -171,59 +169,76 @@ class Pen:
             pale = {"mfc": _style.tint(look["mfc"], 0.3)}
             self._plot([place], [point.value], **style | pale, gid="censored")
 
-    def count_finished(
+    def write_counts(
         self,
         placed: Sequence[tuple[float, Point]],
         room: Sequence[float],
         looks: Mapping[Cell, Look],
-    ) -> bool:
-        """Writes "59 of 60" at the arrow of each censored point, where that covers no other point
-        or count. `room` is the width and height of the axes in font sizes. Returns whether any
-        count was written."""
+    ) -> int:
+        """Writes "59 of 60" at each censored point, in its colour, where that covers no other mark.
+        `room` is the width and height of the axes in font sizes. Returns the number of counts that
+        found no room."""
         shown = [(place, point) for place, point in placed if math.isfinite(point.value)]
         data = [(p.value, place) if self.sideways else (place, p.value) for place, p in shown]
         to_axes = self.axes.transData - self.axes.transAxes
         spots = [to_axes.transform(each) * room for each in data]
         taken = [(x, y, 0.3) for x, y in spots]
-        for (_, point), xy, (x, y) in zip(shown, data, spots, strict=True):
-            if not point.unfinished:
+        censored = [each for each in zip(shown, data, spots, strict=True) if each[0][1].unfinished]
+        if not self.sideways:
+            taken += [(x, y + 0.7, 0.3) for *_, (x, y) in censored]  # the arrows
+            dashes = [(place, p.predicted) for place, p in placed if math.isfinite(p.predicted)]
+            taken += [(x, y, 1.0) for x, y in (to_axes.transform(each) * room for each in dashes)]
+        written: dict[tuple[str, float, float], Text] = {}
+        size, omitted = _style.text_size(), 0
+        for (_, point), xy, (x, y) in censored:
+            if shared := written.get((point.count, *xy)):
+                shared.set_color(_style.INK)
                 continue
-            text = f"{point.mean.runs - point.unfinished} of {point.mean.runs}"
-            if any(
-                math.dist(spot, (x, y)) < 0.7 and other.unfinished not in (0, point.unfinished)
-                for (_, other), spot in zip(shown, spots, strict=True)
-            ):
-                continue  # the count would seem to be that of both points
-            half = 0.2 * len(text)
-            inside = float(np.clip(x, half + 0.2, room[0] - half + 1))
-            right, up = (1.6 + half, 0.0) if self.sideways else (inside - x, 1.8)
-            covers = (abs(x + right - a) < half + w and abs(y + up - b) < 0.9 for a, b, w in taken)
-            if x + right + half <= room[0] + 1.01 and not any(covers):
-                taken.append((x + right, y + up, half))
-                size = _style.text_size()
-                style: Any = {
-                    "ha": "center",
-                    "va": "center",
-                    "size": 0.7 * size,
-                    "in_layout": False,
-                    "color": [0.75 * part for part in to_rgb(looks[point.cell]["color"])],
-                }
-                offset = (right * size, up * size)
-                self.axes.annotate(text, xy, offset, textcoords="offset points", **style)
-        return len(taken) > len(spots)
+            half = 0.35 * _frame.text_width(point.count) + 0.1
+            if not (spot := self._free_spot(x, y, half, room, taken)):
+                omitted += 1
+                continue
+            taken.append((*spot, half))
+            style: Any = {"ha": "center", "va": "center", "size": 0.7 * size, "in_layout": False}
+            style["color"] = [0.75 * part for part in to_rgb(looks[point.cell]["color"])]
+            offset = ((spot[0] - x) * size, (spot[1] - y) * size)
+            written[point.count, xy[0], xy[1]] = self.axes.annotate(
+                point.count, xy, offset, textcoords="offset points", **style
+            )
+        return omitted
+
+    def _free_spot(
+        self,
+        x: float,
+        y: float,
+        half: float,
+        room: Sequence[float],
+        taken: Sequence[tuple[float, float, float]],
+    ) -> tuple[float, float] | None:
+        """The centre for a text near (x, y). `taken` has centres with half their widths."""
+        inside = float(np.clip(x, half + 0.2, room[0] - half))
+        spots = [(inside, y + up) for up in _COUNT_HEIGHTS]
+        for a, b in [(x + 1.6 + half, y), (x - 0.7 - half, y)] if self.sideways else spots:
+            is_inside = half <= a <= room[0] - half and 0.4 < b < room[1] + 0.2
+            if is_inside and all(abs(a - c) >= half + w or abs(b - d) >= 0.9 for c, d, w in taken):
+                return a, b
+        return None
 
 
 def _predicted(colour: str, sideways: bool) -> Look:
     size = _style.text_size()
     return {
-        "color": _style.tint(colour, 0.3),
-        "lw": size / 2.6,
-        "solid_capstyle": "round",
+        "color": _style.tint(colour, 0.42),
+        "ls": "none",
         "marker": "|" if sideways else "_",
-        "ms": 1.2 * size,
-        "mew": size / 3,
+        "ms": (1.3 if sideways else 1.9) * size,
+        "mew": size / 3.5,
         "zorder": 1.8,
     }
+
+
+def goal() -> Look:
+    return {"color": _style.INK, "ls": "--", "lw": _style.text_size() / 12}
 
 
 def _arrow(sideways: bool, shift: float = 0.0) -> Look:

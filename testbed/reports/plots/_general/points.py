@@ -1,18 +1,23 @@
 """The numbers of the plot: for each cell and metric, the mean and interval of the terminal's table.
 
 If a run did not finish, the point is censored, and stands at a lower bound.
+
+Student's interval fails for rare misses: without any miss it is [0, 0]. There it is widened to
+the binomial interval [Clopper and Pearson 1934] over all deliveries that were due.
 """
 
 from __future__ import annotations
 
 import math
 from collections.abc import Iterable, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 import pandas as pd
 
 from testbed.analysis import metrics
+from testbed.analysis.stats.estimates import Proportion
 from testbed.analysis.summaries import figures
+from testbed.reports.plots import _style
 from testbed.reports.plots._general import labels, predictions
 from testbed.reports.plots._general.cells import Cell
 
@@ -27,6 +32,10 @@ class Point:
     unfinished: int
     """The runs that make it censored."""
     predicted: float
+    is_rough: bool = False
+    """Whether Student's interval reaches below 0, so that the table writes "~" in its place."""
+    is_binomial: bool = False
+    """Whether the interval was widened to the binomial one."""
 
     @property
     def is_exact(self) -> bool:
@@ -43,9 +52,17 @@ class Point:
         return labels.metric(self.metric)[1] == "%" and 0 <= self.value <= 1
 
     @property
-    def is_rough(self) -> bool:
-        """Whether the interval reaches below 0, so that the table writes "~" in its place."""
-        return self.mean.low < 0 < self.value
+    def is_stopped(self) -> bool:
+        """Whether the horizon alone makes it censored."""
+        died_out = figures.figure("died_out").mean(self.cell.row).value > 0
+        return 0 < self.unfinished <= figures.stopped(self.cell.row) and not died_out
+
+    @property
+    def count(self) -> str:
+        """The runs of a censored point, counted as in the terminal's table."""
+        if self.is_stopped:
+            return f"{self.unfinished}/{self.mean.runs} stopped"
+        return f"{self.mean.runs - self.unfinished} of {self.mean.runs}"
 
 
 def of(cell: Cell, metric: str, predict: predictions.Predict | None) -> Point:
@@ -56,7 +73,33 @@ def of(cell: Cell, metric: str, predict: predictions.Predict | None) -> Point:
         value, unfinished = figure.factor * bound.value, bound.unfinished
         mean = figures.Mean(math.nan, math.nan, math.nan, mean.runs)
     predicted = predict(cell, metric) if predict else math.nan
-    return Point(cell, metric, mean, value, unfinished, figure.factor * predicted)
+    point = Point(cell, metric, mean, value, unfinished, figure.factor * predicted)
+    return _bounded(point) if value >= 0 and metric not in cell.signed else point
+
+
+def _bounded(point: Point) -> Point:
+    """The point with an interval that holds only possible values."""
+    mean, top = point.mean, 1.0 if point.is_share else math.inf
+    if not (mean.low <= 0 or mean.high >= top):
+        return point
+    low, high = max(mean.low, 0.0), min(mean.high, top)
+    if due := _deliveries_due(point):
+        binomial = Proportion(round(mean.value * due), due).interval(_style.LEVEL)
+        point = replace(point, is_binomial=binomial.low < low or binomial.high > high)
+        low, high = min(low, binomial.low), max(high, binomial.high)
+    elif low == high:  # an event that no run had is not impossible
+        low = high = math.nan
+    return replace(point, mean=replace(mean, low=low, high=high), is_rough=mean.low < 0)
+
+
+def _deliveries_due(point: Point) -> int:
+    """In all runs together; 0 unless the metric is a share of deliveries."""
+    row = point.cell.row
+    if point.metric not in ("residue", "reach", "delivery_ratio"):
+        return 0
+    multicasts = row.get("multicasts_sent", {"mean": 1})["mean"]
+    receivers = max(row["nodes"] - figures.removed(row) - 1, 0)
+    return round(float(point.mean.runs * receivers * multicasts))
 
 
 def table(points: Iterable[Point], settings: Sequence[str]) -> pd.DataFrame:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import math
 from collections.abc import Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 import numpy as np
 from matplotlib.axis import Axis
@@ -15,9 +15,11 @@ from testbed.reports.plots._general.points import Point
 
 WIDE = 20
 """Means that span more than this factor get a logarithmic axis."""
+SMALL = 0.01
+"""Shares below this are read in nines, on a logarithmic axis: 1%, 0.1%, 0.01%."""
 MARGIN = 0.05
 """The room at each end of an axis, as a share of its range."""
-HEADROOM = 0.2
+HEADROOM = 0.25
 """The room for the arrows of censored points."""
 
 
@@ -32,6 +34,13 @@ class Scale:
     ticks: Sequence[float] = ()
     """The values of a setting, which are the ticks if they have room."""
     headroom: float = MARGIN
+    divisor: float = 1.0
+    """Converts to the unit of the ticks."""
+
+    def showing(self, value: float) -> Scale:
+        """A logarithmic scale with a place for 0, on which a small value can be read too."""
+        least = _power_below(min(self.linear_below or self.low or value, value))
+        return replace(self, low=0, high=max(self.high, value), log=True, linear_below=least)
 
     def apply(self, axis: Axis, name: str, length: float) -> None:
         """Sets up the axis "x" or "y", whose `length` is given in font sizes."""
@@ -55,7 +64,7 @@ class Scale:
         axis.set_major_formatter(FuncFormatter(self._text))
 
     def _text(self, value: float, _: object = None) -> str:
-        return labels.number(100 * value if self.percent else value)
+        return labels.number(100 * value if self.percent else value / self.divisor)
 
     def _candidates(self, low: float, high: float) -> list[list[float]]:
         """Sets of ticks between the ends of the axis, the most detailed first."""
@@ -111,16 +120,18 @@ def of_metric(points: Sequence[Point], percent: bool) -> Scale:
     high = min(high, 1.0) if percent and max(means, default=0) <= 1 else high
     headroom = HEADROOM if any(point.unfinished for point in points) else MARGIN
     positive = [mean for mean in means if mean > 0]
-    # Small shares are read in nines: 1%, 0.1%, 0.01%.
-    wide = 5 if percent and min(positive, default=1) < 0.002 else WIDE
-    if positive and min(means) >= 0 and max(positive) > wide * min(positive):
+    ends = [point.mean.high for point in points if point.mean.high > 0]
+    if percent and (least := min(positive or ends, default=1)) < SMALL and min(means) >= 0:
+        least = max(min([least, *predicted]), least / 10)
+        return Scale(0, max([high, *ends]), percent, True, _power_below(least), headroom=headroom)
+    if positive and min(means) >= 0 and max(positive) > WIDE * min(positive):
         if min(means) == 0:
             return Scale(0, high, percent, True, _power_below(min(positive)), headroom=headroom)
         low = max(min([*lows, *predicted]), min(positive) / 3)
         return Scale(low, high, percent, log=True, headroom=headroom)
     if percent and 0.8 < min(means, default=0) < 1:
         return Scale(
-            max(min([*lows, *predicted]), 2 * min(means) - 1),
+            min([*lows, *predicted]),
             max(high, 1.0),
             percent,
             headroom=headroom,

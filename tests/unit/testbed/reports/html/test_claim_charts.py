@@ -4,6 +4,7 @@ import json
 import math
 import re
 import shutil
+from pathlib import Path
 
 import pytest
 
@@ -12,6 +13,7 @@ from testbed.analysis.verdicts._curves import curve
 from testbed.analysis.verdicts.verdict import Verdict
 from testbed.reports import html
 from testbed.reports.html import _claim_charts, content
+from testbed.reports.plots import _style
 from tests.unit.testbed.reports.html.test_report import EVIL, STORED, Page
 
 MODEL = {"evidence": "simulated", "from_model": True, "verdict": "verified (model)"}
@@ -70,3 +72,11 @@ def test_a_stored_claim_has_its_curves_or_else_its_numbers_as_a_picture(tmp_path
     curves, strips = re.findall("<figure.*?</figure>", text, re.S)
     assert "17, predicted 16" in curves and "0, predicted 0" in strips
     assert Page(text).elements["script"] == 1
+
+
+def test_a_protocol_has_the_colour_that_it_has_in_plots():
+    curves = through(8, name="k = 2") + through(9, name="push")
+    (chart,) = _claim_charts.of([verdict(curves=curves, conditions={"protocol": "pull"})])
+    css = (Path(html.__file__).parent / "templates" / "page.css").read_text()
+    for name, protocol in zip(chart.colours, ["pull", "push"], strict=True):
+        assert f".{name} {{ --series: {_style.protocol_style(protocol).colour.lower()};" in css

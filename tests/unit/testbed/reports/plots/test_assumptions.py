@@ -68,7 +68,7 @@ def test_no_line_is_fitted_to_the_fast_runs_alone(words, horizon, fitted):
 
 def test_panels_are_in_the_order_of_their_fan_out(words):
     said = words(early_death, "fan_out", nodes=16, loss_ratio=0.3, fan_out=[1, 5, 12], repeats=2)
-    assert said.index("b = 1:") < said.index("b = 5:") < said.index("b = 12:")
+    assert said.index("fan-out 1:") < said.index("fan-out 5:") < said.index("fan-out 12:")
 
 
 @pytest.mark.parametrize(("loss", "drawn"), [(0, True), (0.2, False)])

@@ -23,8 +23,9 @@ from testbed.cli import main
 from testbed.errors import UsageError
 from testbed.experiment.faults import Fault
 from testbed.reports.plots import _general, _numbers, _style
-from testbed.reports.plots._general import Cell, View, labels, layout, predictions, scales
+from testbed.reports.plots._general import Cell, View, labels, layout, points, predictions, scales
 from testbed.reports.plots._general.cells import comparable
+from testbed.reports.plots._general.censoring import LowerBound
 from tests.unit.testbed.reports.plots import legibility
 
 QUIET: dict[str, Any] = {"seed": 1, "progress": False}
@@ -107,7 +108,10 @@ def test_hosts_that_are_dead_or_cut_off_are_not_hidden(tmp_path: Path) -> None:
         '[[faults]]\nkind = "partition"\nsets = [[0, 1, 2]]\nat_round = 0\nfor_rounds = [2, 60]\n'
         '[[faults]]\nkind = "kill"\nnodes = 1\nat_round = 0\n'
     )
-    figure = testbed.simulate(file, results=tmp_path, plots=False, **QUIET).plot("overview")
+    result = testbed.simulate(file, results=tmp_path, plots=False, **QUIET)
+    figure, axes = result.plot("overview"), Figure().subplots()
+    result.plot(y=TIME, ax=axes)
+    assert "all live hosts" in axes.get_ylabel()
     assert "all live hosts, hosts cut off" in figure.get_suptitle()
     assert [x for x, _ in drawn(figure, "censored")] == [60]
 
@@ -182,6 +186,8 @@ def test_a_number_inside_an_impairment_is_an_axis(tmp_path: Path) -> None:
     [
         ({"x": "los_ratio"}, 'x="los_ratio".*did you mean loss_ratio.*vary protocol, loss_ratio'),
         ({"y": "noticed"}, "no such metric.*rounds_to_all"),
+        ({"x": "los"}, r"did you mean loss_ratio\?"),
+        ({"x": "loss_ratio", "hue": "loss_ratio"}, "the x axis already"),
         ({"hue": "traffic"}, "is a metric"),
         ({"name": "core_load", "x": "nodes"}, "fixed axes"),
     ],
@@ -223,3 +229,81 @@ def test_a_sweep_draws_its_trials(tmp_path: Path, over: str, random: int | None,
     assert np.allclose(sorted(set(written["loss_ratio"])), losses)
     (means,) = sweep.plot(y="traffic").axes[0].lines
     assert ([*means.get_xdata()], means.get_linestyle()) == (losses, line)
+
+
+def measuring(cell: Cell, metric: str, mean: float, half: float, **row: Any) -> Cell:
+    summary = {"mean": mean, "low": mean - half, "high": mean + half, "n": 10}
+    return replace(cell, row={**cell.row, metric: summary, **row})
+
+
+@pytest.mark.parametrize(
+    ("metric", "mean", "half", "interval"),
+    [
+        ("residue", 0, 0, (0, 1 - 0.025 ** (1 / 70))),  # 10 runs with 7 receivers
+        ("delivery_ratio", 1, 0, (0.025 ** (1 / 70), 1)),
+        ("residue", 0.1, 0.2, (0, 0.3)),
+        ("residue", 0.3, 0.01, (0.29, 0.31)),
+        ("false_convictions", 0, 0, (math.nan, math.nan)),
+        ("traffic", 1, 2, (0, 3)),
+    ],
+)
+def test_an_interval_is_possible_and_no_miss_is_no_certainty(
+    cell: Cell, metric: str, mean: float, half: float, interval: tuple[float, float]
+) -> None:
+    row = points.table([points.of(measuring(cell, metric, mean, half), metric, None)], []).iloc[0]
+    assert (row["low"], row["high"]) == pytest.approx(interval, nan_ok=True)
+
+
+def test_a_metric_with_negative_values_keeps_its_interval(cell: Cell) -> None:
+    signed = replace(measuring(cell, "traffic", 1, 2), signed=frozenset(["traffic"]))
+    assert points.of(signed, "traffic", None).mean.low == -1
+
+
+@pytest.mark.parametrize("means", [(0, 0), (0.0047, 0.0016, 0)])
+def test_rare_misses_have_a_logarithmic_axis(cell: Cell, means: Sequence[float]) -> None:
+    cells = [measuring(cell, "residue", mean, 2 * mean, nodes=64) for mean in means]
+    axes = _general.draw(cells, View(x="nodes", y=("residue",))).axes[0]
+    assert axes.get_yscale() == "symlog" and 0.001 in axes.get_yticks()
+
+
+@pytest.mark.parametrize("lines", [3, 9])
+def test_counts_at_one_place_are_stacked_or_said_to_be_left_out(cell: Cell, lines: int) -> None:
+    cells = [
+        replace(
+            measuring(cell, TIME, 9, 1, stopped_runs=k), lower_bounds={TIME: LowerBound(9, k, 0)}
+        )
+        for k in range(1, lines + 1)
+    ]
+    figure = _general.draw(cells, View(x="nodes", y=(TIME,)))
+    counts = [text.get_text() for text in figure.axes[0].texts]
+    assert counts[:3] == ["1/10 stopped", "2/10 stopped", "3/10 stopped"]
+    assert ("without room" in _style.captions[figure]) == (len(counts) < lines)
+    assert legibility.faults(figure) == []
+
+
+def test_the_load_of_the_network_stays_when_hosts_are_missed(result: testbed.Result) -> None:
+    cells = _general.cells_of([result.tables])
+    finished = [each for each in cells if not each.lower_bounds]
+    loads = [labels.metric(layout.default_metrics(c)[0][-1], c)[0] for c in (finished, cells)]
+    assert loads[0] == "core load" and loads[1] in ("core load", "busiest link")
+
+
+def test_predictions_are_not_joined_and_missing_ones_are_named(cell: Cell) -> None:
+    cells = [replace(cell, settings={**cell.settings, "nodes": n}) for n in (8, 16, 65536)]
+    theory = {8: 3.0, 16: 4.0, 65536: math.nan}
+    figure = _general.draw(cells, View(y=(TIME,)), predict=lambda c, _: theory[c.settings["nodes"]])
+    (marks,) = (line for line in figure.axes[0].lines if line.get_gid() == "predicted")
+    assert marks.get_linestyle() == "None"
+    assert "No prediction for 65,536 hosts" in _style.captions[figure]
+
+
+def test_a_long_time_is_in_seconds(cell: Cell) -> None:
+    view = View(x="nodes", y=("seconds_to_all",))
+    (axes,) = _general.draw([measuring(cell, "seconds_to_all", 20, 1)], view).axes
+    assert axes.get_ylabel().endswith("(s)") and axes.yaxis.get_major_formatter()(2e4) == "20"
+
+
+def test_a_plain_core_stands_at_a_loss_of_0(cell: Cell) -> None:
+    lossy = replace(cell.conditions, parameters={"core": "loss_ratio=0.3"})
+    cells = comparable([cell, replace(cell, conditions=lossy)])
+    assert [each.settings["core.loss_ratio"] for each in cells] == [0, 0.3]

@@ -262,7 +262,7 @@ def test_every_protocol_of_a_comparison_has_a_look_of_its_own() -> None:
 
 
 def test_a_stranger_beside_all_known_protocols_differs_from_those_in_colour() -> None:
-    arms = [(protocol, "") for protocol in (*_style._KNOWN, "serf", "mine")]
+    arms = [(protocol, "") for protocol in (*_style.PROTOCOL_ORDER, "serf", "mine")]
     looks = _style.variant_styles(arms)
     bright = [looks[arm] for arm in _lines.coloured(arms)]
     assert {("serf", ""), ("mine", "")} < {*_lines.coloured(arms)}
@@ -282,7 +282,7 @@ def test_the_numbers_of_a_plot_are_written_beside_it(
 def test_runs_that_never_reached_everyone_are_drawn_and_counted(tables: list[RunTables]) -> None:
     broken = synthetic.latency((8, 16, 32), 12, protocols={"push": synthetic.push_for_one_round})
     figure = plots.load("dissemination_time").draw([broken])
-    assert "left a node unreached" in words_of(figure)
+    assert "left a host unreached" in words_of(figure)
     assert plots.load("infection_curve").draw([broken]) is not None
 
 
@@ -387,7 +387,7 @@ def test_deliveries_of_pbcast_lie_beside_the_exact_distribution(
         assert cell["multicasts"].sum() == 60
         assert cell["predicted"].sum() == pytest.approx(60)
     words = words_of(figure_of("pbcast_histogram", simulated["pbcast_histogram"]))
-    for text in ("n = 60", "95% interval", "exact", "(logarithmic)", "10% at the sender", "p = "):
+    for text in ("n = 60", "95% interval", "exact", "(log scale)", "10% at the sender", "p = "):
         assert text in words
 
 

@@ -14,7 +14,7 @@ from agents.protocols.centralized import CentralizedData
 from testbed.analysis import metrics
 from testbed.records.tables import RunTables
 from testbed.reports import plots
-from testbed.reports.plots import _numbers
+from testbed.reports.plots import _numbers, _style
 from tests.unit.testbed.reports.plots.small_runs import Runs, on_hosts
 
 SENDER = ("nodes=8", "protocol=push,tree", "messages=12", "repeats=1")
@@ -40,6 +40,10 @@ def drawn(name: str, *tables: RunTables) -> Figure:
     figure = next(iter(found.values())) if isinstance(found, dict) else found
     assert isinstance(figure, Figure)
     return figure
+
+
+def footnote(name: str, *tables: RunTables) -> str:
+    return drawn(name, *tables).get_supxlabel().replace("\n", " ")
 
 
 def table(name: str, *tables: RunTables) -> pd.DataFrame:
@@ -102,7 +106,7 @@ def test_a_bar_is_of_one_time_of_the_kill_and_of_one_loss(runs: Runs) -> None:
     assert len(numbers) == 8 and (numbers["runs"] == 1).all()
     (axes,) = drawn("sender_dies_midway", one).axes
     bars = [text.get_text() for text in axes.get_yticklabels()]
-    assert "uniform push (loss = 0.2, kill at_s = 0.5)" in bars and len(set(bars)) == 8
+    assert "uniform push (loss 20%, kill at_s = 0.5)" in bars and len(set(bars)) == 8
 
 
 def test_the_central_sender_dies_between_its_copies_and_some_deliver_the_last(runs: Runs) -> None:
@@ -207,8 +211,8 @@ def test_nodes_that_sleep_together_are_none_of_the_others(runs: Runs) -> None:
 
 def test_a_plot_without_an_axis_for_size_and_loss_shows_one_cell_and_says_so(runs: Runs) -> None:
     one = runs("meeting_room", "nodes=4,6", "loss_ratio=0,0.1", "repeats=2")
-    footnote = drawn("meeting_room", one).get_supxlabel().replace("\n", " ")
-    assert "Means of 2 runs" in footnote and "N = 6" in footnote and "Not drawn: 3" in footnote
+    text = footnote("meeting_room", one)
+    assert "Means of 2 runs" in text and "N = 6" in text and "Not drawn: 3" in text
 
 
 @pytest.mark.parametrize("name", ["arrival_times", "dissemination_time"])
@@ -240,11 +244,15 @@ def test_the_title_on_half_the_packets_has_the_measured_factor(runs: Runs) -> No
 def test_the_core_load_of_one_size_stands_against_the_setting_that_varies(runs: Runs) -> None:
     one = runs("core_load", "topology=hierarchy", "depth=1,2", "nodes=8", "rounds=4")
     assert "depth" in drawn("core_load", one).axes[0].get_xlabel()
+    assert not plots.load("core_load").fits([one])  # the overview has this panel
+    assert "Not drawn: the runs with depth of the hierarchy 1." in footnote("network_map", one)
 
 
 def test_a_run_that_was_stopped_has_not_died_out(runs: Runs) -> None:
     one = runs("infect_and_die", "nodes=256", "timing=sync", "horizon_rounds=1", "repeats=3")
     assert plots.load("early_death").draw([one]) is None
+    beside = runs("fan_out", *FAN_OUT)
+    assert "Not drawn: the runs with 256 hosts." in footnote("early_death", one, beside)
 
 
 def test_a_cell_whose_runs_are_void_keeps_its_place(runs: Runs) -> None:
@@ -252,3 +260,29 @@ def test_a_cell_whose_runs_are_void_keeps_its_place(runs: Runs) -> None:
     void = dataclasses.replace(one, runs=one.runs.assign(voided=one.runs["fan_out"] == 3))
     assert {*_numbers.of(drawn("fan_out", void))["fan_out"]} == {2, 3}
     assert table("fan_out", void)["fan_out"].to_list() == [2]
+
+
+def test_few_runs_without_a_miss_do_not_show_that_a_fan_out_is_enough(runs: Runs) -> None:
+    one = runs("fan_out", *FAN_OUT, "fan_out=[6,7]", "replacement=false")
+    assert table("fan_out", one)["residue"].to_list() == [0, 0]
+    assert table("fan_out", one)["residue_high"].min() > 0.2
+    assert "it takes more runs" in footnote("fan_out", one)
+
+
+def test_single_runs_are_joined_by_a_line(runs: Runs) -> None:
+    one = runs("latency", "nodes=4,6,8", "repeats=1", "protocol=push")
+    assert len(drawn("dissemination_time", one).axes[0].lines[0].get_xdata()) == 3
+    assert "interval" not in footnote("dissemination_time", one)
+
+
+def test_arrivals_have_their_protocols_colours_the_healing_and_no_flood_of_bands(
+    runs: Runs,
+) -> None:
+    one = runs("partition_heals", "protocol=pull,tree", "nodes=8", "loss_ratio=0.3", "repeats=2")
+    (axes,) = drawn("arrival_times", one).axes
+    lines = {line.get_label().partition(":")[0]: line for line in axes.lines}
+    assert lines["tree"].get_color() == _style.protocol_style("tree").colour
+    ms = lines["the partition heals"].get_xdata()[0] * (1e3 if "(s)" in axes.get_xlabel() else 1)
+    assert ms == pytest.approx(10 * 1e3 * one.runs["round_s"].iloc[0])
+    text = footnote("arrival_times", one)
+    assert not axes.collections and "too wide" in text and "at round 0 for 10 rounds" in text
