@@ -44,8 +44,8 @@ def _cell(row: Mapping[str, Any], varied: set[str], options: set[str]) -> dict[s
             flat["path_loss_low"], flat["path_loss_high"] = value
         elif name in ("fault_kinds", "other_losses"):
             flat[name] = ", ".join(value)
-        elif name in ("runs_before", "runs_between", "runs_delivered_before"):
-            flat[name] = ", ".join(f"{fault}: {runs}" for fault, runs in value.items())
+        elif name == "late_faults":
+            flat[name] = json.dumps(value)
         elif isinstance(value, dict) and value.keys() >= _OF_METRIC:
             flat |= {f"{name}_{part}": _number(each) for part, each in value.items()}
         else:

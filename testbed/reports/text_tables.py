@@ -299,7 +299,8 @@ def _shown(rows: Sequence[Row]) -> list[Figure]:
 
 def _cell(figure: Figure, row: Row) -> str:
     found = figure.mean(row)
-    if math.isnan(found.value):
+    is_alone = figure.metric in _SPREAD and found.value == 0 and not figures.has_receiver(row)
+    if math.isnan(found.value) or is_alone:
         return ""
     if any(figure.metric == each.metric for each in figures.HOSTS):
         return figures.part_of(found.value, row["nodes"])  # no intervals: they add up

@@ -18,14 +18,16 @@ from typing import ClassVar
 from scipy.special import stdtr
 
 from tests.generated import tables
-from tests.generated.recount import LIFTING, Cell, Run
+from tests.generated.recount import CHANCE, LIFTING, Cell, Run
 from tests.generated.screen import NUMBER, Untrue, number, require, shows
 
-RANGE = rf"{NUMBER}(?: to {NUMBER})?"
-SHARES = rf"{NUMBER}%(?: to {NUMBER}%)?"
+RANGE = rf"{NUMBER}(?: (?:and|to) {NUMBER})?"
+SHARES = rf"{NUMBER}%(?: (?:and|to) {NUMBER}%)?"
 COMPLETE = r"\(all in \d+ of \d+ runs\)"
-HOSTS = rf"(?:all {NUMBER} hosts|{RANGE} of {NUMBER} hosts(?: on average(?: {COMPLETE})?)?)"
-AMOUNT = rf"(?:{HOSTS}|{SHARES} of the replicas)"
+UP = "up(?:(?:,| and) forwarding)?(?: and connected)?"
+SOME = rf"{RANGE} of {NUMBER} hosts(?: on average(?: {COMPLETE})?)?"
+HOSTS = rf"(?:all {NUMBER} hosts|{SOME}(?: \(all that were {UP}\))?)"
+AMOUNT = rf"(?:{HOSTS}|{SHARES} of the replicas(?: that were {UP})?)"
 NAME = r"[a-z_]+(?: \([^)]*\))?"
 LOSS = rf"(?:at {NUMBER}% |without )(?:added )?loss(?: per link)?"
 SETTING = rf"(?:{LOSS}|on lossy links|with {NUMBER} hosts|with \w+ = [\w.]+)"
@@ -35,9 +37,11 @@ KIND = "(?:protocols|variants)"
 RESULTS = {
     f"reached {HOSTS}": "residue",
     f"delivered each multicast to {HOSTS}": "delivery_ratio",
-    f"delivered {SHARES} of the multicasts to the average receiver": "delivery_ratio",
+    f"delivered {SHARES} of the multicasts to the average receiver"
+    f"(?: that was {UP})?": "delivery_ratio",
     f"left the right data on {AMOUNT}": "outdated",
     "reported each failure to every host that was up": "noticed",
+    f"had made {SHARES} of the possible failure reports when the runs ended": "noticed",
     f"(?:misled no host|gave wrong data to {SHARES} of the hosts)": "misled",
     f"sent {RANGE} packets? a round through the core router(?:s together)?": (
         "core_packets_per_round"
@@ -68,13 +72,13 @@ COSTS = {
     "false alarms? a run": ("false_convictions", 1),
 }
 DID = f"(?:{'|'.join(RESULTS)})"
-NUMBERS = rf"{NUMBER}(?: (?:and|to) {NUMBER})?"
-DURATION = rf"{NUMBERS} (?:rounds?|ms|seconds?)(?: each)?"
+DURATION = rf"{RANGE} (?:rounds?|ms|seconds?)(?: each)?"
 TIME = rf"in (?:a mean of )?(?:about )?{DURATION}"
-COST = rf"{NUMBERS} (?:{'|'.join(COSTS)})(?: each)?"
-RUNS = rf"({NUMBER}) of ({NUMBER}) runs(?: of ({NAME}(?:(?:, | and ){NAME})*))?({SETTINGS})"
+COST = rf"{RANGE} (?:{'|'.join(COSTS)})(?: each)?"
+NAMES = rf"{NAME}(?:(?:, | and ){NAME})*"
+RUNS = rf"({NUMBER}) of ({NUMBER}) runs?(?: overall| of ({NAMES}))?({SETTINGS})"
 ENDS = rf"({NAME}) and ({NAME}) took ({DURATION}), and ({NAME}) took ({DURATION})"
-SHORT = rf"(?:sent|delivered|left the right data on|gave wrong data to) {NUMBER}%?"
+SHORT = rf"(?:sent|had made|delivered|left the right data on|gave wrong data to) {NUMBER}%?"
 """A second result, whose population is that of the first one."""
 
 
@@ -96,7 +100,10 @@ def _check_numbers(texts: Sequence[str], values: Sequence[float], what: str) -> 
 def _check_range(text: str, values: Sequence[float], what: str, whole: float = math.nan) -> None:
     """A part of a `whole` has at least one decimal. It looks like nothing or all only if it is."""
     ends = _figures(text)
-    texts, extremes = (ends[0], ends[-1]), (min(values), max(values))
+    texts, extremes = (ends[0], ends[-1]), [min(values), max(values)]
+    if re.search(r"[\d%] and \d", text):
+        require(len(values) == 2, f"two figures for {len(values)} cells")
+        extremes = [*values]
     if math.isnan(whole):
         _check_numbers(texts, extremes, what)
         return
@@ -119,8 +126,9 @@ def _has_lossy_links(cell: Cell) -> bool:
     return bool(cell.path_loss[1]) or any(way.corrupt_ratio for way in cell.graph.impairments())
 
 
-def _ended_before(kind: str, run: Run) -> bool:
-    return set(run.starts_s(kind)) == {math.inf}
+def _ended_before(kind: str, run: Run, *, random: bool = False) -> bool:
+    settings = (fault[key] for fault in run.cell.faults if fault["kind"] == kind for key in CHANCE)
+    return set(run.starts_s(kind)) == {math.inf} and random == any(s is not None for s in settings)
 
 
 def _ended_between(kind: str, run: Run) -> bool:
@@ -178,7 +186,10 @@ class Headline:
         self.topic = ""
         """The metric of their result."""
         self.samples: dict[str, dict[Cell, list[float]]] = defaultdict(dict)
-        """The values behind each reach, load, time and cost that was stated."""
+        """The values behind each coverage, load, time and cost that was stated."""
+        self.played: set[str] = set()
+        self.unplayed: set[str] = set()
+        """The kinds of faults that sentences have named."""
         self.said: set[str] = set()
 
     @staticmethod
@@ -218,7 +229,7 @@ class Headline:
         due = {
             "_hosts_left": any(lost) and self.about[0].kind != "saturated",
             "_not_sent": any(not run.sent for run in runs),
-            "_before_fault": any(run.ended_before_fault for run in runs),
+            "_unclear": "_two" in self.said and self._has_noise(),
             "_after_delivery": not any(
                 c.values("noticed") or c.values("misled") for c in self.cells
             )
@@ -226,9 +237,26 @@ class Headline:
         }
         for form, is_due in due.items():
             require(form in self.said or not is_due, f"the headline lacks the remark {form}")
+        kinds = {fault["kind"] for cell in self.cells for fault in cell.faults}
+        unplayed = {kind for kind in kinds if any(math.inf in run.starts_s(kind) for run in runs)}
+        require(unplayed <= self.unplayed, f"the faults {unplayed} did not always take effect")
+        unnamed = kinds - self.played - self.unplayed - set(LIFTING)
+        is_evident = len(kinds) == 1 and "_hosts_left" in self.said
+        require(is_evident or not unnamed, f"the headline lacks the faults {unnamed}")
         of_failures = all(cell.values("noticed") for cell in self.cells)  # and not of multicasts
         if "_stopped" not in self.said and not of_failures:
             tables.check_stopped(0, 0, runs, self.goes_on)
+
+    def _has_noise(self) -> bool:
+        """Whether two stated times, or two shares of one size, differ by no more than chance."""
+        one, other = self.about
+        for noun in ("time", "coverage")[: 1 + (one.nodes == other.nodes)]:
+            pair = [self.samples[noun].get(cell, []) for cell in self.about]
+            if min(map(len, pair)) > 1 and max(map(stdev, pair)) > 1e-6:
+                low, high = sorted(pair, key=fmean)
+                if fmean(low) < 0.99 * fmean(high) and not _is_below(low, high):
+                    return True
+        return False
 
     # Which cells
 
@@ -271,13 +299,17 @@ class Headline:
         require(
             (cells[0].kind == "saturated") == text.startswith("sent"), "a load needs saturation"
         )
-        noun = "load" if text.startswith("sent") else "reach"
+        noun = "load" if text.startswith("sent") else "coverage"
         self.samples[noun] |= {cell: cell.values(metric) for cell in cells}
         if noun == "load":
             _check_range(text, means, metric)
         elif "%" in text:
             shares = [100 * (1 - each if metric == "outdated" else each) for each in means]
             _check_range(text, shares, metric, 100)
+            left_out = metric in ("outdated", "delivery_ratio") and any(
+                r.row.faulty for c in cells for r in c.sending
+            )
+            require(left_out == (" that w" in text), "the share is of other hosts")
         else:
             require(metric == "residue" or all(_is_whole(c, metric) for c in cells), "not at all")
             if hosts := re.search(HOSTS, text):
@@ -292,7 +324,11 @@ class Headline:
 
         text, _, complete = text.partition(" (")
         nodes = number(_figures(text)[-1])
-        if complete:
+        if complete.startswith("all that"):
+            require(all(_is_whole(cell, metric) for cell in cells), "a host that was up was missed")
+            parted = any(_mean(cell, "hosts_cut_off") for cell in cells)
+            require(parted == ("connected" in complete), "hosts that are cut off are up, too")
+        elif complete:
             runs = [count(run) == nodes for cell in cells for run in cell.runs]
             require(complete == f"all in {sum(runs)} of {len(runs)} runs)", f"it was {runs}")
         require(all(cell.nodes == nodes for cell in cells), "the size is another one")
@@ -322,10 +358,7 @@ class Headline:
         if text.startswith("in "):
             require(("a mean of" in text) == (topic in MEANS), "a mean must be called a mean")
             require(all(_is_whole(cell, topic) for cell in cells), "a time, but hosts were missed")
-        if re.search(rf"\d and {NUMBER}", text):
-            _check_numbers(_figures(text), means, text)
-        else:
-            _check_range(text, means, text)
+        _check_range(text, means, text)
         return values
 
     # The forms of the answer
@@ -408,8 +441,12 @@ class Headline:
         mine = samples.pop(self._cell(name))
         require(all(_is_below(mine, each) for each in samples.values()), f"no winner: {samples}")
 
-    def _no_winner(self, *ends: str) -> None:
-        _check_unclear(sorted(self.samples["time"].values(), key=fmean)[:2])
+    def _no_winner(self, few_runs: str, *ends: str) -> None:
+        first, *others = sorted(self.samples["time"].values(), key=fmean)
+        alpha = 0.025 / len(self.group)
+        require(not all(_is_clearly_below(first, each, alpha) for each in others), "one has won")
+        if not few_runs:
+            _check_unclear([first, others[0]])
         require(any(ends) or len(self.group) == 2, "the tie may hide a loser")
         if any(ends):
             self._ends(*ends)
@@ -425,6 +462,9 @@ class Headline:
         ran = {cell.protocol for cell in self.cells}
         named = set(_items(protocols))
         require(named in (ran, {f"{len(ran)} protocols"}), f"the protocols were {ran}")
+        # Faults and idle protocols are the reasons to give no figures; grids share their sizes.
+        has_reason = any(cell.faults or cell.kind == "saturated" for cell in self.cells)
+        require(has_reason, "the headline could give figures")
         self.about = self.scope
         _check_range(sizes, [cell.nodes for cell in self.cells], "the size")
 
@@ -477,10 +517,17 @@ class Headline:
 
     def _before_fault(self, *groups: str) -> None:
         *runs, some, faults = groups
+        self.unplayed |= set(_items(faults))
         for fault in _items(faults):
             self._count(partial(_ended_between if some else _ended_before, fault), *runs)
 
+    def _without_fault(self, faults: str, *runs: str) -> None:
+        for fault in _items(faults):
+            self._count(partial(_ended_before, fault, random=True), *runs)
+        self.unplayed |= set(_items(faults))
+
     def _after_delivery(self, faults: str, *runs: str) -> None:
+        self.played |= set(_items(faults))
         for fault in _items(faults):
             self._count(partial(_delivered_before, fault), *runs)
 
@@ -489,6 +536,9 @@ class Headline:
         topics = (*FAILURES, *MEANS)
         short = (c.values(topic) and not _is_whole(c, topic) for c in others for topic in topics)
         require(any(short), "no other cell fell short")
+
+    def _within_fault(self, *runs: str) -> None:
+        self._count(lambda run: bool(run.hosts["dead"] | run.hosts["cut_off"]), *runs)
 
     def _reports_due(self, count: str, *which: str) -> None:
         runs = [r for r in self._among(*which) if any(s.until_s == math.inf for s in r.spells)]
@@ -516,6 +566,7 @@ class Headline:
     def _faults(self, kinds: str) -> None:
         stated = {fault["kind"] for cell in self.cells for fault in cell.faults}
         require(set(_items(kinds)) <= stated, f"it has {stated}")
+        self.played |= set(_items(kinds))
 
     def _failed_source(self, state: str, *runs: str) -> None:
         tables.check_dead(state, self.scope)
@@ -535,7 +586,7 @@ class Headline:
         rf"({DID})(?: ({TIME}))?"
         rf"(?: \(95% interval ({RANGE})\))?(?:, for ({COST}))?": _group,
         rf"({NAME}) ({DID})(?: ({TIME}))?({SETTINGS}), "
-        rf"and(?: (?!(?:reached|to|on|sent|delivered|left|gave) )({NAME}))??"
+        rf"and(?: (?!(?:reached|to|on|sent|delivered|left|gave|had) )({NAME}))??"
         rf"(?: ({DID}|(?:to |on )?{AMOUNT}|{SHORT}))?"
         rf"(?: ({TIME}))?({SETTINGS})": _two,
         rf"that cost ({COST})": _cost,
@@ -544,8 +595,7 @@ class Headline:
         rf"(?:, for ({COST}))?": _pair,
         rf"about {NUMBER} more runs of each would decide": _more_runs,
         rf"({NAME}) was the (fastest|cheapest)( of these)?": _winner,
-        f"none(?: of these)? was clearly the fastest(?:: {ENDS})?": _no_winner,
-        ENDS: _ends,
+        f"none(?: of these)? was clearly the fastest( in so few runs)?(?:: {ENDS})?": _no_winner,
         "the difference in (.+) may be chance": _unclear,
         "each figure is from one run": _single_runs,
         "some runs between these two fell short": _between,
@@ -554,14 +604,18 @@ class Headline:
         rf"of the ({NUMBER}) hosts,( on average)? (.+) at the end": _hosts_left,
         "the experiment has the faults? (.+)": _faults,
         rf"{RUNS} (?:ended before|(met only some occurrences of)) "
-        "the faults? (.+?)(?: began)?": _before_fault,
-        rf"the faults? (.+) began after the last delivery in {RUNS}": _after_delivery,
+        "the faults? (.+?)(?: took effect)?": _before_fault,
+        rf"the faults? (.+) did not occur in {RUNS}": _without_fault,
+        rf"the faults? (.+) first took effect after the last delivery in {RUNS}": _after_delivery,
         rf"{RUNS} ended at horizon_rounds: "
-        rf"deliveries were missing ({NUMBER}) rounds? after the (?:stream|multicast)": _stopped,
+        rf"({NUMBER}) rounds? after the (?:stream|multicast), "
+        "deliveries were still missing": _stopped,
         rf"a source was ({tables.DEAD})(?: packets)? at the end of {RUNS}": _failed_source,
         rf"only a part of the stream was sent in {RUNS}": _partly_sent,
         rf"no multicast was sent in {RUNS}": _not_sent,
-        rf"{RUNS} ended before all hosts had reported an outage": _reports_due,
+        rf"{RUNS} ended with failure reports outstanding; "
+        "see linger_rounds and horizon_rounds": _reports_due,
+        rf"{RUNS} ended during a temporary fault": _within_fault,
         rf"no host sent after the warm-up in {RUNS}; see retention and warmup_rounds": _silent,
         rf"(?:up to )?({NUMBER}) kB a host still waited for a link at the end": _backlog,
         r"the busiest (?:router|switch) was ([^,;]+)(?:, and the busiest link was (.+))?"

@@ -30,6 +30,8 @@ LIFTING = ("restart", "resume", "link_up", "heal")
 """The kinds of faults that end the effect of all others."""
 TURNING = ("slow", "flap")
 """The kinds of faults whose hosts stay correct."""
+CHANCE = ("between_rounds", "each_round", "leave_ratio")
+"""The settings that give a fault random times."""
 DETECTORS = ("swim", "cassandra")
 
 Multicast = tuple[int, int]
@@ -121,8 +123,7 @@ class Run:
     @property
     def ended_before_fault(self) -> bool:
         """A fault with random times need not happen in every run."""
-        chance = ("between_rounds", "each_round", "leave_ratio")
-        due = {n for n, f in enumerate(self.cell.faults) if all(f[key] is None for key in chance)}
+        due = {n for n, f in enumerate(self.cell.faults) if all(f[key] is None for key in CHANCE)}
         due |= {step["fault"] for step in self.timeline.get("steps", ())}
         return bool(due - {step.fault for step in self.steps})
 

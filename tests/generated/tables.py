@@ -160,7 +160,9 @@ def check_stopped(count: int, rounds: float, runs: Sequence[Run], goes_on: GoesO
 
 def _check_mean(text: str, metric: str, factor: float, cell: Cell, label: str = "") -> None:
     values = [factor * value for value in cell.values(metric, label)]
-    if not values:
+    hosts = fmean(len(run.hosts["reached"] | run.hosts["missed"]) for run in cell.sending)
+    is_spread = re.fullmatch(r"(rounds|seconds)_to_(half|all|p\d+)", metric)
+    if not values or (is_spread and hosts <= 1 and not any(values)):
         require(not text, "no run has a value")
         return
     value = fmean(values)

@@ -76,6 +76,20 @@ FAULTS = {
         "False",
         "headline: .*lacks the remark _after_delivery",
     ),
+    "noise is not named": Fault(
+        PUSH + "grid.loss_ratio = [0, 0.01]",
+        "analysis.summaries.headline._chance",
+        "elif unclear",
+        "elif False",
+        "headline: .*lacks the remark _unclear",
+    ),
+    "a plain answer is withheld": Fault(
+        PUSH,
+        "analysis.summaries.headline._has_plain_answer",
+        "not unfair",
+        "False",
+        "headline: .*could give figures",
+    ),
     "a host sends more than its link carries": Fault(
         PUSH + "run.payload_bytes = 30000\nrun.horizon_rounds = 4\n"
         'topology.default.access_up = "rate_mbit=0.1"',

@@ -122,10 +122,13 @@ def late(tables: RunTables) -> Iterator[tuple[int, str, str]]:
         for place, fault in enumerate(played.cell.faults):
             by_kind.setdefault(fault.kind, []).append(began_s.get(place, math.inf))
         for kind, times_s in by_kind.items():
-            if max(times_s) == math.inf:
-                yield played.run, kind, "before" if min(times_s) == math.inf else "between"
+            if min(times_s) == math.inf:
+                random = any(f.by_chance for f in played.cell.faults if f.kind == kind)
+                yield played.run, kind, "absent" if random else "after_end"
+            elif max(times_s) == math.inf:
+                yield played.run, kind, "partly"
             elif min(times_s) > delivered_s + 1e-9 and not KINDS[kind].lifts:
-                yield played.run, kind, "delivered_before"
+                yield played.run, kind, "after_delivery"
 
 
 @cached_frame

@@ -100,9 +100,8 @@ def by_run(tables: RunTables) -> pd.DataFrame:
 
 @cached_frame
 def late_faults(tables: RunTables) -> pd.DataFrame:
-    """A row for each `run` and kind of `fault` that came too late for it. `when` says that the run
-    ended "before" or "between" the faults of that kind, or that every multicast was
-    "delivered_before" them to all N hosts."""
+    """A row for each `run` and kind of `fault` that came too late for it. The values of `when` are
+    the keys of `late_faults` in docs/reference/json.md."""
     return pd.DataFrame(_played_faults.late(tables), columns=["run", "fault", "when"])
 
 

@@ -12,7 +12,14 @@ from testbed.experiment.faults.kinds import KINDS
 _USUAL_LATE_MS, _LATE_SHARE = 10, 0.02
 """Lateness is named if it exceeds a few turns of the scheduler, and this share of the time. Over
 five hops, that may be a tenth of the time."""
+_LATE = {
+    "after_end": "{runs} ended before {faults} took effect",
+    "after_delivery": "{faults} first took effect after the last delivery in {runs}",
+    "absent": "{faults} did not occur in {runs}",
+    "partly": "{runs} met only some occurrences of {faults}",
+}
 _ENDINGS = {
+    "runs_within_fault": "{runs} ended during a temporary fault",
     "runs_with_failed_source": "a source was {dead} at the end of {runs}",
     "runs_partly_sent": "only a part of the stream was sent in {runs}",
     "runs_without_multicast": "no multicast was sent in {runs}",
@@ -41,16 +48,15 @@ def of(
     return remarks
 
 
-def late_faults(shown: Figures) -> dict[str, str]:
-    """The fields of a row that count runs by fault, with their sentences. Failure reports and
-    flipped bits are measured after the last delivery, too."""
-    fields = {
-        "runs_before": "{runs} ended before {faults} began",
-        "runs_between": "{runs} met only some occurrences of {faults}",
+def late_faults(row: Row, shown: Figures) -> dict[tuple[str, str], int]:
+    """The runs of a row, by key of `_LATE` and kind of fault. Failure reports and flipped bits are
+    measured after the last delivery, too."""
+    return {
+        (when, kind): runs
+        for when, counts in row.get("late_faults", {}).items()
+        for kind, runs in counts.items()
+        if when != "after_delivery" or shown.topic not in (figures.MEMBERS, figures.FLIPS)
     }
-    if shown.topic not in (figures.MEMBERS, figures.FLIPS):
-        fields["runs_delivered_before"] = "{faults} began after the last delivery in {runs}"
-    return fields
 
 
 def _hosts(rows: Sequence[Row], shown: Figures) -> Iterator[str]:
@@ -78,10 +84,10 @@ def _faults(
 ) -> Iterator[str]:
     """Names each fault once. A single fault may be `evident` from the count of hosts."""
     late: dict[tuple[str, str], list[str]] = {}
-    for field, sentence in late_faults(shown).items():
-        for fault in dict.fromkeys(fault for row in rows for fault in row.get(field, ())):
-            runs = _runs(rows, names, [row.get(field, {}).get(fault, 0) for row in rows])
-            late.setdefault((sentence, runs), []).append(fault)
+    counts = [late_faults(row, shown) for row in rows]
+    for when, kind in sorted({key for each in counts for key in each}):
+        runs = _runs(rows, names, [each.get((when, kind), 0) for each in counts])
+        late.setdefault((_LATE[when], runs), []).append(kind)
     kinds = dict.fromkeys(kind for row in rows for kind in row.get("fault_kinds", ()))
     timely = [kind for kind in kinds if not any(kind in faults for faults in late.values())]
     if not all(KINDS[kind].lifts for kind in timely) and not (evident and len(kinds) == 1):
@@ -101,42 +107,46 @@ def _endings(rows: Sequence[Row], names: Sequence[str], shown: Figures) -> Itera
         first = min(compress(rows, stopped), key=lambda row: row["stopped_after_rounds"] or 0)
         rounds = figures.figure("rounds_to_all").say(figures.horizon(first))
         start = "stream" if figures.STREAM.metric in first else "multicast"
-        missing = f"deliveries were missing {rounds} after the {start}"
+        missing = f"{rounds} after the {start}, deliveries were still missing"
         yield f"{_runs(rows, names, stopped)} ended at horizon_rounds: {missing}"
     for field, sentence in _ENDINGS.items():
         if any(counts := [row.get(field, 0) for row in rows]):
             yield sentence.format(runs=_runs(rows, names, counts), dead=_dead(rows))
     due = [row.get("runs_with_reports_due", 0) for row in rows]
     if any(due) and (shown.topic is figures.MEMBERS or figures.STREAM.metric in rows[0]):
-        yield f"{_runs(rows, names, due)} ended before all hosts had reported an outage"
+        keys = "see linger_rounds and horizon_rounds"
+        yield f"{_runs(rows, names, due)} ended with failure reports outstanding; {keys}"
     window = figures.figure("window_rounds")
     silent = [healthy(row) * (window.mean(row).value == 0) for row in rows]
     if figures.is_saturated(rows) and any(silent):
         keys = "see retention and warmup_rounds"
         yield f"no host sent after the warm-up in {_runs(rows, names, silent)}; {keys}"
     if void := [place for place, row in enumerate(rows) if not healthy(row)]:
-        cells = _cell(rows, names, void[0]) if len(void) == 1 else f" of {len(void)} cells"
+        cells = _common(rows, names, void)[0] if len(void) == 1 else f" of {len(void)} cells"
         yield f"no run{cells} can be judged"
 
 
 def _runs(rows: Sequence[Row], names: Sequence[str], counts: Sequence[int]) -> str:
-    """A number of runs, with their cell or their few protocols."""
-    places = [place for place, count in enumerate(counts) if count]
-    some = [*dict.fromkeys(compress(names, counts))]
-    if len(places) == 1:
-        rows, whose = [rows[places[0]]], _cell(rows, names, places[0])
-    elif len(some) < min(len(set(names)), wording.NAMED):
-        rows = [row for name, row in zip(names, rows, strict=True) if name in some]
-        whose = f" of {wording.listed(some)}"
-    else:
-        whose = ""
-    return f"{sum(counts):,} of {sum(map(healthy, rows)):,} runs{whose}"
+    words, cells = _common(rows, names, [place for place, count in enumerate(counts) if count])
+    count, total = sum(counts), sum(map(healthy, cells))
+    of_table = not words and len(rows) > 2 and count < total  # the answer may be about fewer rows
+    return f"{count:,} of {total:,} run{'s' * (total > 1)}{' overall' if of_table else words}"
 
 
-def _cell(rows: Sequence[Row], names: Sequence[str], place: int) -> str:
-    keys = [key for key in ("nodes", "loss_ratio") if len({row[key] for row in rows}) > 1]
-    name = f" of {names[place]}" if len(set(names)) > 1 else ""
-    return name + "".join(f" {varied.words(key, rows[place])}" for key in keys)
+def _common(
+    rows: Sequence[Row], names: Sequence[str], places: Sequence[int]
+) -> tuple[str, Sequence[Row]]:
+    """Words for the few protocols, the size and the loss of some rows; and all rows that fit."""
+    some = [*dict.fromkeys(names[place] for place in places)]
+    words, cells, first = "", rows, rows[places[0]]
+    if len(some) < min(len(set(names)), wording.NAMED):
+        words = f" of {wording.listed(some)}"
+        cells = [row for name, row in zip(names, rows, strict=True) if name in some]
+    for key in ("nodes", "loss_ratio"):
+        if len({row[key] for row in rows}) > 1 and all(rows[p][key] == first[key] for p in places):
+            cells = [row for row in cells if row[key] == first[key]]
+            words += f" {max((varied.words(key, row) for row in cells), key=len)}"
+    return words, cells
 
 
 def _lateness(rows: Sequence[Row], shown: Figures) -> Iterator[str]:

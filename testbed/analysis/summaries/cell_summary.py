@@ -104,6 +104,7 @@ def _endings(tables: RunTables, healthy: pd.DataFrame, cell: Conditions) -> dict
     stopped = outcomes.watched_rounds(tables)[runs.index[runs["ended"] == outcomes.HORIZON]]
     waiting = healthy["run"].isin(membership.seconds_waited(tables, FAILED).index)
     planned = streams.should_send(healthy).max() if cell.run.kind == "stream" else 1
+    temporary = cell.faults and all(fault.for_s or fault.for_rounds for fault in cell.faults)
     late = outcomes.late_faults(tables)
     late = late[late["run"].isin(runs.index)]
     return {
@@ -112,10 +113,10 @@ def _endings(tables: RunTables, healthy: pd.DataFrame, cell: Conditions) -> dict
         "stopped_after_rounds": math.floor(stopped.min() + 1e-6) if stopped.notna().any() else None,
         "runs_without_multicast": int((runs["ended"] == outcomes.NO_MULTICAST).sum()),
         "runs_before_fault": int((runs["faults_unplayed"] > 0).sum()),
-        **{
-            f"runs_{when}": dict(Counter(late["fault"][late["when"] == when]))
-            for when in ("before", "between", "delivered_before")
+        "late_faults": {
+            when: dict(Counter(kinds)) for when, kinds in late.groupby("when")["fault"]
         },
+        "runs_within_fault": int((runs["dead"] + runs["cut_off"] > 0).sum()) if temporary else 0,
         "runs_with_reports_due": int((waiting & (healthy.get("noticed", 1) < 1)).sum()),
         "runs_partly_sent": int(runs["multicasts"].between(0, planned, "neither").sum()),
         "runs_with_failed_source": int(runs.index.isin(_with_failed_source(tables)).sum()),

@@ -156,7 +156,7 @@ MEMBERS = Topic(
     "noticed",
     1,
     "reported each failure to every host that was up",
-    "",
+    "had made {} of the possible failure reports when the runs ended",
     ("seconds_to_last_notice",),
     ("false_convictions",),
     took="in a mean of",
@@ -306,6 +306,11 @@ def removed(row: Row) -> float:
     return hosts("dead", row) + hosts("cut_off", row)
 
 
+def has_receiver(row: Row) -> bool:
+    """Whether faults left more than one host."""
+    return bool(removed(row) < max(1, row["nodes"] - 1))
+
+
 def vary(states: Iterable[str], rows: Sequence[Row]) -> bool:
     """Whether the runs of a row differ in the number of hosts with one of these states."""
     return any(row.get(f"hosts_{state}", {}).get("sd") for state in states for row in rows)
@@ -374,11 +379,14 @@ def numbers(values: Sequence[float]) -> list[str]:
     return next(texts for texts in tried if len(set(texts)) == different)
 
 
-def span(values: Sequence[float], whole: float = 0, unit: str = "") -> str:
-    """From the least value to the greatest one. They may be parts of a `whole`."""
-    ends = [min(values), max(values)]
+def span(
+    values: Sequence[float], whole: float = 0, unit: str = "", *, in_order: bool = False
+) -> str:
+    """The range of the values, or two values `in_order`. They may be parts of a `whole`."""
+    is_pair = in_order and len(values) == 2
+    ends = values if is_pair else [min(values), max(values)]
     texts = [part_of(end, whole) for end in ends] if whole else numbers(ends)
-    return " to ".join(text + unit for text in dict.fromkeys(texts))
+    return (" and " if is_pair else " to ").join(text + unit for text in dict.fromkeys(texts))
 
 
 def part_of(value: float, whole: float) -> str:

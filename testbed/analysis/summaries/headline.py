@@ -23,6 +23,7 @@ from testbed.analysis.summaries import _remarks, figures, varied, wording
 from testbed.analysis.summaries.figures import Figure, Figures, Mean, Row, healthy, span
 from testbed.analysis.summaries.varied import Varied
 from testbed.analysis.verdicts.verdict import BOUND, Verdict
+from testbed.experiment.faults.kinds import KINDS
 
 ALIKE = 0.1
 """Two means are alike if their difference is certainly less than this share of the first one."""
@@ -71,22 +72,26 @@ def _has_plain_answer(rows: Sequence[Row], shown: Figures) -> bool:
     if not rows or shown.topic is None:
         return False
     if shown.topic is figures.MEMBERS:  # a detector is right to ignore short outages
-        return all(map(shown.is_whole, rows))
+        short = (row for row in rows if not shown.is_whole(row))
+        return all(figures.hosts("dead", r) and r.get("runs_with_reports_due") for r in short)
     if shown.topic.best is None:  # a protocol without load had nothing to send, or no path
         return all(map(shown.share, rows))
-    if any(figures.removed(row) and row.get("runs_delivered_before") for row in rows):
-        return False  # hosts that had the multicast would seem to lack it
-    # If faults struck the cells differently, the protocol or the setting would get the blame.
-    spared = {_spared(row, shown) for row in rows}
-    removed = {((row.get("faults"), row["nodes"]), figures.removed(row)) for row in rows}
-    same_faults = len({row.get("faults") for row in rows}) == len(spared) == 1
-    return (same_faults or not any(spared)) and len(removed) == len(dict(removed))
+    unfair = any(_is_unfair(one, other, shown) for one, other in permutations(rows, 2))
+    return not unfair and all(map(figures.has_receiver, rows))
+
+
+def _is_unfair(one: Row, other: Row, shown: Figures) -> bool:
+    """Whether a reader would credit one cell's setting with what the faults did or did not do."""
+    if one.get("faults") != other.get("faults"):
+        return _spared(one, shown) >= 0.5
+    hosts = figures.removed(other) - figures.removed(one) if one["nodes"] == other["nodes"] else 0
+    return _spared(one, shown) - _spared(other, shown) >= 0.5 or hosts > ALIKE * one["nodes"]
 
 
 def _spared(row: Row, shown: Figures) -> float:
     """The mean number of faults that came too late for a run."""
-    counts = (row.get(field, {}).values() for field in _remarks.late_faults(shown))
-    return float(sum(map(sum, counts)) / healthy(row))
+    late = _remarks.late_faults(row, shown).items()
+    return sum(runs for (_, kind), runs in late if not KINDS[kind].lifts) / healthy(row)
 
 
 def _ends(cells: Varied, shown: Figures) -> Varied:
@@ -136,8 +141,7 @@ def _groups(cells: Varied, shown: Figures) -> Iterator[str]:
         yield f"{subject} {_result(stated, [*group.values()])}"
         if len(group) > 1 and _can_be_ranked(shown, [*group.values()]):
             yield from _winners(group, shown, " of these" * is_part)
-    if whole:
-        yield from _chance(cells.rows, replace(shown, time=None, cost=None))
+    yield from _chance(cells.rows, replace(shown, time=None, cost=None))
 
 
 def _winners(rows: Mapping[str, Row], shown: Figures, among: str) -> Iterator[str]:
@@ -150,13 +154,15 @@ def _winners(rows: Mapping[str, Row], shown: Figures, among: str) -> Iterator[st
         if all(means[first].is_below(means[name], alpha) for name in (second, *others)):
             yield f"{first} was the {'cheapest' if figure is cost else 'fastest'}{among}"
         elif figure is not cost:
-            is_tie = _may_be_chance([means[first], means[second]])
-            parts = [f"none{among} was clearly the fastest"] * is_tie
+            text = f"none{among} was clearly the fastest"
+            if not _may_be_chance([means[first], means[second]]):
+                text += " in so few runs"
             for last in others[-1:]:
-                pair = f"{first} and {second} took {_amount(figure, [rows[first], rows[second]])}"
-                parts.append(f"{pair}, and {last} took {_amount(figure, [rows[last]])}")
-            if parts:
-                yield ": ".join(parts)
+                text += (
+                    f": {first} and {second} took {_amount(figure, [rows[first], rows[second]])}"
+                )
+                text += f", and {last} took {_amount(figure, [rows[last]])}"
+            yield text
 
 
 def _two(cells: Varied, shown: Figures) -> Iterator[str]:
@@ -170,7 +176,8 @@ def _two(cells: Varied, shown: Figures) -> Iterator[str]:
     ]
     start = shown.topic.whole.partition("{}")[0]
     if shown.topic is not figures.SINGLE and not any(map(shown.is_whole, cells.rows)):
-        did[1] = re.sub(r"(?<=[\d%]) .*", "", did[1])
+        if figures.removed(cells.rows[0]) == figures.removed(cells.rows[1]):
+            did[1] = re.sub(r"(?<=[\d%]) .*", "", did[1])
     elif cells.setting and did[0] == did[1] and all(times):
         did[1] = ""
     elif cells.setting and "{}" in shown.topic.whole and all(d.startswith(start) for d in did):
@@ -217,10 +224,9 @@ def _chance(rows: Sequence[Row], shown: Figures) -> Iterator[str]:
     assert shown.topic is not None
     # Counts of hosts differ with the size anyway.
     by_size = shown.topic is figures.SINGLE and rows[0]["nodes"] != rows[-1]["nodes"]
+    noun = "coverage" if shown.topic.whole else "load"
     stated = {
-        "reach" if shown.topic.whole else "load": None
-        if by_size
-        else figures.figure(shown.topic.metric),
+        noun: None if by_size else figures.figure(shown.topic.metric),
         "time": shown.time if _time(shown, rows) else None,
         "cost": shown.cost if _cost(shown, rows) else None,
     }
@@ -231,7 +237,7 @@ def _chance(rows: Sequence[Row], shown: Figures) -> Iterator[str]:
         and len({figures.number(figure.mean(row).value, 4) for row in rows}) > 1
         and _may_be_chance([figure.mean(row) for row in rows])
     ]
-    if len(rows) > 1 == max(map(healthy, rows)) and shown.topic.whole:
+    if len(rows) > 1 and max(map(healthy, rows)) == 1 and shown.topic.whole:
         yield "each figure is from one run"
     elif unclear:
         yield f"the difference in {wording.listed(unclear)} may be chance"
@@ -245,8 +251,10 @@ def _may_be_chance(means: Sequence[Mean]) -> bool:
     """A single value fails a test, however large the difference. So do a few without scatter."""
     if any(math.isnan(mean.low) for mean in means):
         return False
-    equal = math.isclose(min(m.value for m in means), max(m.value for m in means), rel_tol=1e-4)
-    return (equal or any(mean.scatters for mean in means)) and not _differ(means)
+    return not _differ(means) and all(
+        one.scatters or other.scatters or math.isclose(one.value, other.value, rel_tol=1e-4)
+        for one, other in permutations(means, 2)
+    )
 
 
 def _result(shown: Figures, rows: Sequence[Row]) -> str:
@@ -255,29 +263,43 @@ def _result(shown: Figures, rows: Sequence[Row]) -> str:
 
 
 def _did(shown: Figures, rows: Sequence[Row]) -> str:
-    """What the rows achieved, and at how many hosts. If they differ, it is a range."""
+    """What the rows achieved, and at how many hosts."""
     topic, nodes = shown.topic, rows[0]["nodes"]
     assert topic is not None
     whole = all(map(shown.is_whole, rows))
     if whole or topic is figures.SINGLE:
         lost = ("dead", "cut_off") if whole else ("dead", "cut_off", "missed")
         counts = [nodes - sum(figures.hosts(state, row) for state in lost) for row in rows]
-        hosts = f"{span(counts, nodes)} of {nodes:,} hosts"
+        hosts = f"{span(counts, nodes, in_order=True)} of {nodes:,} hosts"
         if figures.vary(lost, rows):
             hosts += " on average"
             if len(rows) == 1 and not whole and (complete := rows[0].get("runs_reaching_all")):
                 hosts += f" (all in {complete:,} of {healthy(rows[0]):,} runs)"
+        hosts += f" (all that were {_remaining(rows)})" * whole
         return topic.whole.format(f"all {nodes:,} hosts" if min(counts) == nodes else hosts)
     shares = [*map(shown.share, rows)]
     if topic.best is None:
         return topic.part.format(span(shares), s="s" * (span(shares) != "1"))
     percents = [100 * (1 - share if topic is figures.FLIPS else share) for share in shares]
-    return topic.part.format(span(percents, 100, "%"))
+    text = topic.part.format(span(percents, 100, "%", in_order=True))
+    is_stream = figures.STREAM.metric in rows[0]  # its shares include hosts that are cut off
+    left_out = (figures.hosts("dead", r) if is_stream else figures.removed(r) for r in rows)
+    if topic in (figures.STREAM, figures.REPLICAS) and any(left_out):
+        text += f" that {'was' if topic is figures.STREAM else 'were'} "
+        text += _remaining(rows, with_cut_off=is_stream)
+    return text
+
+
+def _remaining(rows: Sequence[Row], *, with_cut_off: bool = False) -> str:
+    """What the hosts were that count. A host that drops packets is up, but does not count."""
+    states = {"dropping": "forwarding"} | ({} if with_cut_off else {"cut_off": "connected"})
+    words = (word for state, word in states.items() if any(figures.hosts(state, r) for r in rows))
+    return wording.listed(["up", *words])
 
 
 def _time(shown: Figures, rows: Sequence[Row], *, interval: bool = False) -> str:
-    """How long it took; empty if a host was missed, or if the source was alone."""
-    timed = all(shown.is_whole(r) and figures.removed(r) < max(1, r["nodes"] - 1) for r in rows)
+    """How long it took; empty if a host was missed."""
+    timed = all(map(shown.is_whole, rows))
     if not (timed and shown.topic and shown.time and (time := _amount(shown.time, rows))):
         return ""
     mean = shown.time.mean(rows[0])
@@ -302,9 +324,8 @@ def _amount(figure: Figure, rows: Sequence[Row]) -> str:
     values = [figure.mean(row).value for row in rows]
     if not all(map(math.isfinite, values)):
         return ""
-    texts = dict.fromkeys(figures.numbers(values))
-    text = figure.say(span(values) if len(rows) > 2 else " and ".join(texts))
-    return f"{text} each" if len(texts) == 1 < len(rows) else text
+    is_shared = len(rows) > 1 and len(set(figures.numbers(values))) == 1
+    return figure.say(span(values, in_order=True)) + " each" * is_shared
 
 
 def _join(*words: str) -> str:

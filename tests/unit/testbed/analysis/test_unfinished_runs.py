@@ -68,7 +68,7 @@ def test_a_pending_report_breaks_only_a_bound_that_has_passed(
     text = f"{KILL}nodes = 1\nat_s = 1\n[expect]\nseconds_to_conviction = {{ most = {most} }}"
     result = simulate(text, protocols="cassandra", kind="stream", messages=4, interval_s=0.5)
     assert [row.verdict for row in result.verdicts] == [verdict]
-    assert "6 of 6 runs ended before all hosts had reported an outage" in result.headline
+    assert "6 of 6 runs ended with failure reports outstanding; see linger_" in result.headline
 
 
 def test_a_bound_under_a_fault_that_never_came_stays_open(simulate: Simulate) -> None:
@@ -108,7 +108,7 @@ def test_a_model_tells_a_stopped_run_from_a_dead_one(simulate: Simulate) -> None
 
 def test_the_horizon_of_a_stream_counts_from_its_last_multicast(simulate: Simulate) -> None:
     result = simulate(kind="stream", messages=6, interval_s=1.0, horizon_rounds=1)
-    assert "missing 1 round after the stream" in result.headline
+    assert ": 1 round after the stream" in result.headline
 
 
 def test_pull_under_loss_gets_the_time_that_it_needs(simulate: Simulate) -> None:
@@ -118,7 +118,7 @@ def test_pull_under_loss_gets_the_time_that_it_needs(simulate: Simulate) -> None
 
 def test_hosts_that_fall_silent_in_the_warm_up_are_named(simulate: Simulate) -> None:
     result = simulate(kind="saturated", sources="all", retention="infect_and_die", rounds=4)
-    assert "No host sent after the warm-up in 1 of 1 runs; see retention" in result.headline
+    assert "No host sent after the warm-up in 1 of 1 run; see retention" in result.headline
 
 
 def test_the_runs_that_reached_all_hosts_are_counted(simulate: Simulate) -> None:
@@ -146,7 +146,13 @@ def test_the_table_marks_the_loss_of_a_fault(simulate: Simulate) -> None:
 
 def test_a_partition_that_outlasts_its_runs_is_named(simulate: Simulate) -> None:
     result = simulate('[[faults]]\nkind = "partition"\nsets = [0.5]\nat_s = 0\nfor_rounds = 60')
-    assert "Of the 8 hosts, 4 were cut off at the end." in result.headline
+    assert "6 of 6 runs ended during a temporary fault." in result.headline
+
+
+def test_churn_that_drew_no_host_did_not_come_too_late(simulate: Simulate) -> None:
+    churn = "nodes = 1\nat_s = 0\nfor_rounds = 1\nleave_ratio = 1e-9\naway_rounds = 1"
+    result = simulate(f'[[faults]]\nkind = "churn"\n{churn}')
+    assert result.headline.endswith("The fault churn did not occur in 6 of 6 runs.")
 
 
 def test_networks_from_files_are_compared_at_each_size(simulate: Simulate, tmp_path: Path) -> None:

@@ -60,8 +60,8 @@ def growth(tables: RunTables) -> str:
 
 def half_dead(tables: RunTables) -> str:
     assert set(tables.runs["survivors"]) == {32}
-    reached = rf"Push reached 32 of 64 hosts in {rounds(tables):.2g} rounds {INTERVAL}"
-    return rf"{reached}, for .+\. Of the 64 hosts, 32 were dead at the end\."
+    reached = rf"Push reached 32 of 64 hosts \(all that were up\) in {rounds(tables):.2g} rounds"
+    return rf"{reached} {INTERVAL}, for .+\. Of the 64 hosts, 32 were dead at the end\."
 
 
 def loss(tables: RunTables) -> str:
@@ -88,7 +88,8 @@ def choice(tables: RunTables) -> str:
     for (name, options), runs in tables.runs.groupby(["protocol", "options"]):
         if arrived[runs["run"]].min() == 1:
             times[rounds(tables, protocol=name, options=options)] = name
-    whole = rf"{len(times)} of the \d+ variants delivered each multicast to all 16 hosts"
+    cells = tables.runs["cell"].nunique()
+    whole = f"{len(times)} of the {cells} variants delivered each multicast to all 16 hosts"
     took = f"in a mean of {min(times):.2g} to {max(times):.2g} rounds"
     return rf"At 20% loss, {whole} {took}, for .+\. (?i:{times[min(times)]}) was the fastest .+"
 
@@ -260,14 +261,37 @@ def test_equal_figures_are_given_once_and_an_acronym_keeps_its_case() -> None:
 def test_noise_in_delivery_ratios_is_named(other: list[float], is_noise: bool) -> None:
     ratios = {"push": [0.85, 0.9, 1], "pull": other}
     rows = [row(n, 3) | {"delivery_ratio": cell_summary.describe(x)} for n, x in ratios.items()]
-    assert headline.of(rows).endswith("The difference in reach may be chance.") == is_noise
+    assert headline.of(rows).endswith("The difference in coverage may be chance.") == is_noise
 
 
 def test_rivals_that_met_different_faults_are_not_compared() -> None:
-    spared = row("tree", rounds_to_all=1) | {"runs_before": {"loss": 5}}
+    spared = row("tree", rounds_to_all=1) | {"late_faults": {"after_end": {"loss": 5}}}
     assert headline.of([spared, row("push", residue=0.5)]) == (
-        "Tree and push ran with 8 hosts. 5 of 5 runs of tree ended before the fault loss began."
+        "Tree and push ran with 8 hosts. "
+        "5 of 5 runs of tree ended before the fault loss took effect."
     )
+
+
+def test_one_late_fault_takes_only_the_ranking_away() -> None:
+    spared = row("tree", rounds_to_all=1) | {"late_faults": {"partly": {"loss": 1}}}
+    assert headline.of([spared, row("push", rounds_to_all=3)]) == (
+        "Tree reached all 8 hosts in 1 round, and push reached all 8 hosts in 3 rounds. "
+        "1 of 5 runs of tree met only some occurrences of the fault loss."
+    )
+
+
+def test_two_figures_have_the_order_of_their_names() -> None:
+    residues = {"tree": 0, "push": 0.25, "pull": 0.5}
+    rows = [row(name, 1, residue=x) | {"path_loss": [0, 0.1]} for name, x in residues.items()]
+    assert headline.of(rows) == (
+        "On lossy links, tree reached all 8 hosts. Push and pull reached 6 and 4 of 8 hosts. "
+        "Each figure is from one run."
+    )
+
+
+def test_a_source_without_receivers_has_no_time() -> None:
+    rows = [row("push", rounds_to_all=0, hosts_cut_off=7)]
+    assert headline.of(rows).startswith("Push ran with") and "rounds to all" not in table(rows)
 
 
 def test_a_detector_is_not_blamed_for_outages_that_it_may_ignore() -> None:
@@ -307,7 +331,7 @@ FAULT = '[[faults]]\nkind = "{}"\n{}'
 def test_all_means_all(tmp_path: Path, fault: str, state: str, count: int) -> None:
     rows = simulated(tmp_path, SMALL.format("", fault))
     said = headline.of(rows)
-    assert said.startswith(f"Push reached {16 - count} of 16 hosts in ")
+    assert said.startswith(f"Push reached {16 - count} of 16 hosts (all that were up")
     assert said.endswith(f"Of the 16 hosts, {count} were {state} at the end.")
     assert table(rows)[f"hosts {state}"] == [str(count)]
     assert table(rows)["hosts reached"] == [str(16 - count)]
@@ -315,7 +339,7 @@ def test_all_means_all(tmp_path: Path, fault: str, state: str, count: int) -> No
 
 def test_a_stopped_run_took_more_than_the_horizon(tmp_path: Path) -> None:
     rows = simulated(tmp_path, SMALL.format("loss_ratio = [0, 0.95]", FOR_TEN_ROUNDS))
-    stopped = "3 of 3 runs at 95% loss ended at horizon_rounds: deliveries were missing 10 rounds"
+    stopped = "3 of 3 runs at 95% loss ended at horizon_rounds: 10 rounds after the multicast"
     assert stopped in headline.of(rows) and "cost" not in headline.of(rows)
     assert table(rows)["rounds to all"][1] == ">10"
 
@@ -330,5 +354,6 @@ def test_runs_that_end_before_their_fault_say_so(tmp_path: Path) -> None:
     fault = FAULT.format("kill", "nodes = 8\nat_round = 1")
     said = headline.of(simulated(tmp_path, SMALL.format('protocol = "gossipsub"', fault)))
     assert (
-        "reached all 16 hosts" in said and "3 of 3 runs ended before the fault kill began" in said
+        "reached all 16 hosts" in said
+        and "3 of 3 runs ended before the fault kill took effect" in said
     )
