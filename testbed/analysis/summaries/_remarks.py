@@ -145,7 +145,7 @@ def _common(
     for key in ("nodes", "loss_ratio"):
         if len({row[key] for row in rows}) > 1 and all(rows[p][key] == first[key] for p in places):
             cells = [row for row in cells if row[key] == first[key]]
-            words += f" {max((varied.words(key, row) for row in cells), key=len)}"
+            words += f" {varied.words(key, *cells)}"
     return words, cells
 
 

@@ -51,8 +51,7 @@ def of(rows: Sequence[Row], swept: Sequence[str] = ()) -> Varied | None:
     kept = [row for _, row in named]
     differ = [key for key in _HELD if len({row[key] for row in kept}) > 1]
     lossy = "loss_ratio" not in differ and any(row["loss_ratio"] for row in rows)
-    # The loss is "added" if it is that in any row.
-    loss = max((words("loss_ratio", row) for row in kept), key=len) if lossy else ""
+    loss = words("loss_ratio", *kept) if lossy else ""
     if not any(row["loss_ratio"] for row in rows) and all(map(_has_lossy_links, kept)):
         loss = "on lossy links"
     settings = [_settings(row, swept) for row in kept]
@@ -97,17 +96,18 @@ def labels(rows: Sequence[Row], swept: Sequence[str] = ()) -> list[str]:
     ]
 
 
-def words(key: str, row: Row) -> str:
-    """The value that a row has for a numeric setting."""
+def words(key: str, *rows: Row) -> str:
+    """The value that these rows share for a numeric setting."""
+    row = rows[0]
     if key == "nodes":
         return f"with {row[key]:,} hosts"
     if key != "loss_ratio":
         return f"with {key.split('.')[-1]} = {row[key]}"
-    ends = row.get("path_loss") or ()
+    ends = (end for each in rows for end in each.get("path_loss") or ())
     # Links and faults may lose packets of their own.
-    own = row.get("other_losses") or any(abs(end - row[key]) > 1e-9 for end in ends)
+    own = any(r.get("other_losses") for r in rows) or any(abs(e - row[key]) > 1e-9 for e in ends)
     noun = "added loss" if own else "loss"
-    if row[key] and row.get("parameters", {}).get("loss") == "per_link":
+    if row[key] and all(each.get("parameters", {}).get("loss") == "per_link" for each in rows):
         noun = "loss per link"
     return f"at {100 * row[key]:.4g}% {noun}" if row[key] else f"without {noun}"
 
