@@ -22,9 +22,9 @@ from testbed.errors import Notice, PluginWarning, UsageError
 from testbed.experiment import (
     _defaults,
     _large_payloads,
-    _link_state,
     experiment_file,
     faults,
+    link_state,
     plugin_index,
 )
 from testbed.experiment.cells import Cell, Experiment, build_graph
@@ -101,7 +101,7 @@ def load(
         _warn_of_unused_length(tables.name, cells, asked)
         if network:
             _warn_of_unused(cells, tables.names("topology"))
-            _link_state.warn(cells)
+            link_state.warn(cells)
             _large_payloads.warn(cells)
     except (OptionError, GraphError) as error:
         raise UsageError(f"{name}: {error}{_decimal(tables, settings, error)}") from error

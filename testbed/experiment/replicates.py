@@ -13,11 +13,10 @@ from math import inf, log
 from random import Random
 from typing import Any
 
-from agents._large_messages import MAX_SMALL
 from agents.options import make
 from agents.seeds import derive_seed as derive_seed
 from testbed.errors import UsageError
-from testbed.experiment import _link_state, faults, void_reasons
+from testbed.experiment import faults, link_state, void_reasons
 from testbed.experiment.cells import Cell
 from testbed.experiment.orders import Order
 from testbed.experiment.programs import catalog
@@ -96,21 +95,10 @@ def cell_columns(cell: Cell, subnets: int | None = None) -> dict[str, Any]:
     }
 
 
-def _runs_interfere(cell: Cell) -> bool:
-    """Whether runs on hosts would change each other's result, by the state of a link or by waiting
-    behind each other's large messages."""
-    return cell.run.payload_bytes > MAX_SMALL or bool(_link_state.states(cell))
-
-
-def _fixed_concurrency(cell: Cell) -> int | None:
-    """The number of runs at the same time; None if only the machine's load limits it."""
-    return cell.run.concurrent or (1 if _runs_interfere(cell) else None)
-
-
 def concurrency(cell: Cell, round_s: float) -> int:
     """How many multicasts can spread at the same time without more than `datagrams_per_s`; at least
     one."""
-    if fixed := _fixed_concurrency(cell):
+    if fixed := link_state.fixed_concurrency(cell):
         return fixed
     if cell.run.kind == "stream" or catalog.find(cell.protocol_source) is not None:
         return 1

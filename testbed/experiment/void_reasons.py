@@ -52,7 +52,7 @@ def remedy(causes: str, *, program: bool = False) -> str:
     return next((remedies[cause] for cause in remedies if cause in known), remedies[LATE])
 
 
-def _once(complaints: Iterable[object]) -> list[str]:
-    """The first of some complaints that have one cause, with the number of the others."""
+def first_with_count(complaints: Iterable[object]) -> list[str]:
+    """The first of some similar complaints, with the number of the others."""
     texts = [*map(str, complaints)]
-    return [f"{texts[0]} (and {len(texts) - 1} more of this kind)"] if texts[1:] else texts
+    return [f"{texts[0]} (and {len(texts) - 1} more in other counts)"] if texts[1:] else texts

@@ -26,7 +26,9 @@ def gossip(session: Session) -> list[str]:
     """Lets all hosts send 100 datagrams or more. Returns the complaints."""
     options = {"fan_out": 4, "retention": "forever"}
     session.start([Order(1, 1, "push", options, "free", 0.1, "all", payload_bytes=1000)])
+    deadline = time.monotonic() + 60
     while sum(host.sent for host in session._accounting.kernel_counts().hosts.values()) < 100:
+        assert time.monotonic() < deadline
         session.wait_until(time.monotonic() + 0.1)
     session.stop([1])
     return session.finish().complaints
@@ -43,6 +45,8 @@ def gossip(session: Session) -> list[str]:
 def test_losses_that_the_experiment_asks_for_void_no_run(links: dict, tmp_path: Path) -> None:
     with Session(two_subnets.build(hosts=6, **links), ["push"], tmp_path) as session:
         assert gossip(session) == []
+        hosts = session._accounting.kernel_counts().hosts.values()
+    assert sum(host.read for host in hosts) < sum(host.sent for host in hosts)
 
 
 def test_a_switched_lan_needs_neither_arp_nor_flooding(tmp_path: Path) -> None:
@@ -65,10 +69,10 @@ def test_a_loss_at_many_places_is_one_complaint(tmp_path: Path) -> None:
     with Session(two_subnets.build(hosts=5), ["push"], tmp_path) as session:
         drop_at_all_hosts(session)
         (complaint,) = gossip(session)
-    assert "datagrams vanished" in complaint and complaint.endswith("more of this kind)")
+    assert "datagrams vanished" in complaint and complaint.endswith("more in other counts)")
 
 
-def test_a_lan_that_keeps_arp_is_named_as_the_cause(
+def test_a_lan_that_keeps_arp_is_named_as_a_likely_cause(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(_neighbours, "_MOST", 2)
@@ -76,7 +80,7 @@ def test_a_lan_that_keeps_arp_is_named_as_the_cause(
     with pytest.warns(Notice, match="keeps ARP"), Session(graph, ["push"], tmp_path) as session:
         drop_at_all_hosts(session)
         (complaint,) = gossip(session)
-    assert "gc_thresh3" in complaint
+    assert "arriving: the counts differ" in complaint and "gc_thresh3" in complaint
 
 
 def test_with_bursts_each_run_has_the_links_to_itself(

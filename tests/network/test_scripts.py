@@ -455,8 +455,12 @@ def send(datagrams):
     for _ in range(datagrams // 100):
         before = counted()
         h1.cmd("for n in {1..100}; do printf %58s > /dev/udp/10.0.0.2/9; done")
-        while counted() < before + 100:
-            pass
+        wait_for(lambda: counted() >= before + 100)
+
+def wait_for(condition):
+    deadline = time.monotonic() + 60
+    while not condition():
+        assert time.monotonic() < deadline, h1.cmd("tc -s qdisc")
 
 def counted():
     netem = json.loads(h1.pexec("tc -s -j qdisc show dev h1-eth0")[0])[-1]
@@ -476,8 +480,7 @@ for command, datagrams in [
 ]:
     h1.cmd("tc qdisc", command)
     send(datagrams)
-    while "1ms" in command and " 0p" not in h1.cmd("tc -s qdisc show dev h1-eth0"):
-        pass
+    wait_for(lambda: "1ms" not in command or " 100 pkt" in h1.cmd("tc -s qdisc show dev h1-eth0"))
     print(h1.cmd("tc -s qdisc show dev h1-eth0"))
 """
     _, output = shell(LAN % "" + SEND + steps)
@@ -493,7 +496,7 @@ def test_tc_shows_the_queue_of_a_tclink_and_leaves_it_full(shell):
     steps = """
 link.intf1.config(bw=0.00001, delay="1ms", max_queue_size=50)
 h1.cmd("for n in {1..300}; do printf %58s > /dev/udp/10.0.0.2/9; done")
-print(h1.cmd("tc -s qdisc show dev h1-eth0"))
+print(h1.cmd("tc qdisc show; tc -s qdisc show dev h1-eth0"))
 link.intf1.config(bw=10, delay="30ms")
 print(h1.cmd("tc qdisc show"))
 h1.cmd("tc qdisc add dev h1-eth0 root netem limit 100")

@@ -464,8 +464,9 @@ def test_a_redrawn_link_is_in_a_bad_spell_as_often_as_in_the_long_run(
         for sent in range(1, 201):
             applied.redraw_states()
             sockets.send_one(graph.hosts[0], graph.hosts[1], b"payload")
+            deadline = time.monotonic() + 20
             while applied.by_ratio()[0.25][1] < sent:
-                pass
+                assert time.monotonic() < deadline
             if sent <= 20:
                 applied.check()
         lost, offered = applied.by_ratio()[0.25]

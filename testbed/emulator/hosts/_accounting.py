@@ -22,7 +22,7 @@ from testbed.emulator.hosts._quiescence import QuiescenceWait
 from testbed.emulator.network import Network, _neighbours
 from testbed.emulator.network.multicast import Multicast
 from testbed.emulator.shaping import Shaper
-from testbed.experiment.void_reasons import _once
+from testbed.experiment.void_reasons import first_with_count
 from testbed.records.collector import agent_counts
 from testbed.records.fidelity import achieved_loss, conservation
 from testbed.records.fidelity.packet_counts import KernelCounts
@@ -40,7 +40,7 @@ LARGER_BUFFERS = (
 )
 
 DAMAGED_HEADERS = (
-    "corrupt_ratio: netem also damages headers, so datagrams go astray; let the backend nfqueue "
+    "netem's corruption also hits headers; let the backend nfqueue "
     "do it: `sudo modprobe -a nfnetlink_queue nft_queue`"
 )
 
@@ -144,13 +144,17 @@ class Accounting:
             sent = sum(agent.sent for agent in agents.values())
             found = conservation.imbalances(self._graph, stood, agents)
         self._reckoning.mark_losses(stood, self._kills)
-        differences = _once(each for each in found if each.packets > 0)
-        differences += _once(each for each in found if each.packets < 0)
+        differences = first_with_count(each for each in found if each.packets > 0)
+        differences += first_with_count(each for each in found if each.packets < 0)
         # Each of these causes upsets the balances, whose differences would only mislead.
-        causes = _once(self._shaping.complaints()) + _once(self._counters.complaints())
+        causes = first_with_count(self._shaping.complaints()) + first_with_count(
+            self._counters.complaints()
+        )
         causes += [self._restless] if self._restless else []
         if differences and not causes:
-            causes = self._uncounted_losses() or differences
+            likely = self._uncounted_losses()
+            counted = f"{found[0].place}: the counts differ by {abs(found[0].packets)} datagrams"
+            causes = [f"{counted}, probably because {why}" for why in likely] or differences
         wrong_loss = achieved_loss.complaints(self._shaping.by_ratio(independent=True))
         return causes + self._reckoning.complaints + wrong_loss, sent
 

@@ -57,7 +57,7 @@ class Plug(NamedTuple):
     """None if the interface is moved to its node later."""
 
 
-class _QueueCounts(NamedTuple):
+class QueueCounts(NamedTuple):
     """The frames of one direction of a cable, as a queueing discipline counts them."""
 
     sent: int = 0
@@ -78,7 +78,7 @@ class Cable:
         self._limits: list[int | None] = [None, None]
         self._earlier_drops = [0, 0]
         """By side, the drops of the backends that the cable had before."""
-        self._zero = [_QueueCounts(), _QueueCounts()]
+        self._zero = [QueueCounts(), QueueCounts()]
         self.as_netem: dict[int, list[str]] = {}
         """For each side, the words of `tc` with which Mininet would have applied its options."""
         self._index = next(_indices)
@@ -145,13 +145,13 @@ class Cable:
             side, replace(self._impairments[side], loss_ratio=loss_ratio), self._limits[side]
         )
 
-    def counts(self, side: int) -> _QueueCounts:
+    def counts(self, side: int) -> QueueCounts:
         """The counts of what one side has sent since `reset_counts`."""
         shaped, zero = self._shaped()[side], self._zero[side]
         with namespaces.in_netns(self.netns), open("/proc/thread-self/net/dev") as lines:
             devices = {name.strip(): row for name, _, row in (at.partition(":") for at in lines)}
         sent_bytes, sent = map(int, devices[_ENDS[1 - side]].split()[8:10])
-        return _QueueCounts(
+        return QueueCounts(
             sent - zero.sent,
             sent_bytes - zero.sent_bytes,
             self._earlier_drops[side] + shaped.dropped + shaped.full - zero.dropped,
@@ -160,7 +160,7 @@ class Cable:
         )
 
     def reset_counts(self, side: int) -> None:
-        self._zero[side] = _QueueCounts()
+        self._zero[side] = QueueCounts()
         self._zero[side] = self.counts(side)
 
     def _shaped(self) -> list[ShapingCounts]:

@@ -96,7 +96,7 @@ class Backend(abc.ABC):
     unlisted: ClassVar[frozenset[str]] = frozenset()
     """Supported fields that cannot be read back."""
     inexact: ClassVar[frozenset[str]] = frozenset()
-    """Supported fields that act otherwise than in the simulator. Other backends are preferred."""
+    """Supported fields whose effect differs from the simulator's. Other backends are preferred."""
 
     @abc.abstractmethod
     def probe(self, netns: int) -> str | None:

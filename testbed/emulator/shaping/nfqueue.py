@@ -338,6 +338,7 @@ def _copies(nodes: Nodes, port: Port) -> socket.socket:
         raw.setsockopt(socket.SOL_SOCKET, socket.SO_BINDTODEVICE, port.device.encode())
         raw.setsockopt(socket.IPPROTO_IP, socket.IP_MULTICAST_LOOP, 0)
         raw.setsockopt(socket.SOL_SOCKET, socket.SO_BROADCAST, 1)
+        raw.setblocking(False)  # packets that wait for ARP must not stop the process
     return raw
 
 

@@ -92,7 +92,7 @@ class Shaper:
             self._backend.redraw_states(stateful)
 
     def inexact_fields(self) -> set[str]:
-        """The wanted fields that act otherwise than in the simulator."""
+        """The wanted fields whose effect differs from the simulator's."""
         return _inexact_fields(self._backend, [*self._wanted.values()]) if self._backend else set()
 
     @contextmanager

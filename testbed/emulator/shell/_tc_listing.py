@@ -1,7 +1,7 @@
 """Puts netem queues that a cable stands for into the output of `tc qdisc show`, as text or JSON.
 
-The format is that of iproute2 6.1 (tc/q_netem.c). Left out: the counters of classes, and the `seed`
-that later versions print.
+The format is that of iproute2 6.1 (tc/q_netem.c). Left out: the counters of classes, the `seed`
+that later versions print, and the rounding of some backlogs to `Kb`.
 """
 
 from __future__ import annotations
@@ -11,7 +11,7 @@ import re
 from collections.abc import Sequence
 from typing import Any, NamedTuple
 
-from testbed.emulator.network.impaired_links import _QueueCounts
+from testbed.emulator.network.impaired_links import QueueCounts
 from topologies.parts.impairments import Impairment
 
 _HEAD = re.compile(
@@ -42,7 +42,7 @@ class Interface(NamedTuple):
     above: set[str]
     """The handles of the queues above the lowest netem. As in the kernel, their counters include
     those of the queues below them."""
-    counts: _QueueCounts
+    counts: QueueCounts
 
 
 def with_netems(listing: str, interface: Interface) -> str:
@@ -103,7 +103,7 @@ def _insert(entries: list[Entry], device: str, netem: Netem) -> None:
         entry["text"] = f"qdisc netem {netem.handle} {' '.join(place)} {words}\n{''.join(counters)}"
 
 
-def _add_counts(entry: Entry, counts: _QueueCounts) -> None:
+def _add_counts(entry: Entry, counts: QueueCounts) -> None:
     entry |= {"bytes": counts.sent_bytes, "packets": counts.sent}
     entry["drops"] += counts.dropped
     entry["backlog"] += counts.held_bytes

@@ -188,7 +188,7 @@ class Device:
         if lost and _verb(words) == "add":
             kinds = " and ".join("netem" if each in earlier else each.kind for each in lost)
             complaint += (
-                f"{_REPLACES} {kinds} on {self.name}, so their bandwidth, delay and loss are gone; "
+                f"{_REPLACES} {kinds} on {self.name}, whose options no longer hold; "
                 "`tc qdisc change` keeps a queue\n"
             )
         return status, output, complaint

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
-from testbed.experiment.void_reasons import _once
+from testbed.experiment.void_reasons import first_with_count
 from testbed.records.fidelity import conservation
 from testbed.records.fidelity.packet_counts import KernelCounts
 from topologies.graph import Graph
@@ -35,7 +35,9 @@ class UnplannedLoss:
     def found(self, stood: KernelCounts, kills: Mapping[int, int]) -> list[str]:
         """Complaints about losses since the last count. `kills` has the number of kills by node."""
         added = stood if self._stood is None else stood.since(self._stood)
-        found = _once(conservation.unplanned_losses(self._graph, added, kills, self.unplugged))
+        found = first_with_count(
+            conservation.unplanned_losses(self._graph, added, kills, self.unplugged)
+        )
         overflows = sum(host.overflows for host in added.hosts.values()) - self.excused
         if overflows:
             found.append(

@@ -16,7 +16,8 @@ from testbed.emulator.hosts.session import Session
 from testbed.experiment import Cell
 from testbed.experiment.batches import Batch
 from testbed.experiment.horizon import Horizon
-from testbed.experiment.replicates import Replicate, _fixed_concurrency, _runs_interfere, spacing_s
+from testbed.experiment.link_state import fixed_concurrency, runs_interfere
+from testbed.experiment.replicates import Replicate, spacing_s
 from testbed.progress import Progress
 
 PATIENCE_S = 0.02
@@ -39,10 +40,10 @@ class Dissemination:
         self._horizons = {run: Horizon(cell, round_s) for run in batch.runs}
         self._linger_ns = int(cell.run.linger_rounds * round_s * 1e9)
         self._at_once, self._pause_s = len(batch.replicates), spacing_s(cell)
-        if fixed := _fixed_concurrency(cell):
+        if fixed := fixed_concurrency(cell):
             self._at_once = min(fixed, self._at_once)
             self._pause_s = round_s / self._at_once
-        self._interfere = _runs_interfere(cell)
+        self._interfere = runs_interfere(cell)
         self._waiting = deque(batch.replicates)
         self._active: dict[int, Replicate] = {}
         self._has: dict[int, set[int]] = {}

@@ -13,7 +13,8 @@ import pandas as pd
 
 from testbed.emulator.hosts.session import Session
 from testbed.experiment import Cell, Experiment
-from testbed.experiment.replicates import Replicate, _fixed_concurrency, concurrency
+from testbed.experiment.link_state import fixed_concurrency
+from testbed.experiment.replicates import Replicate, concurrency
 from testbed.progress import Progress
 from testbed.records.fidelity import health
 from testbed.records.fidelity.expected_lateness import without_expected_lateness
@@ -161,7 +162,7 @@ class Retries:
                 if mine:
                     paced = self._pace.set(cell)
                 else:
-                    at_once = 1 if _fixed_concurrency(cell) else 2
+                    at_once = 1 if fixed_concurrency(cell) else 2
                     paced = replace(cell, run=replace(cell.run, concurrent=at_once))
             else:
                 break

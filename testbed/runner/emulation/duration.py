@@ -6,7 +6,8 @@ from dataclasses import replace
 from math import inf, log, log1p
 
 from testbed.experiment import Cell, Experiment
-from testbed.experiment.replicates import _fixed_concurrency, concurrency, spacing_s, warm_up_s
+from testbed.experiment.link_state import fixed_concurrency
+from testbed.experiment.replicates import concurrency, spacing_s, warm_up_s
 
 EXPECTED_ROUNDS = 7
 """Rounds that a dissemination takes, to estimate the time left."""
@@ -34,7 +35,7 @@ def playing_s(cell: Cell) -> float:
         each_s = warm_up_s(cell) + run.sending_s() + rounds * round_s
         return -(-run.repeats // at_once) * each_s
     rounds = min(_rounds_to_all(cell) + run.linger_rounds, run.horizon_rounds)
-    if not (_fixed_concurrency(cell) or cell.faults):
+    if not (fixed_concurrency(cell) or cell.faults):
         return run.repeats * spacing_s(cell) + rounds * round_s
     return run.repeats / min(at_once, run.repeats) * rounds * round_s
 

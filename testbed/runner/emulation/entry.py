@@ -9,7 +9,7 @@ from pathlib import Path
 
 from testbed.emulator import lab
 from testbed.errors import TestbedError
-from testbed.experiment import Experiment
+from testbed.experiment import Experiment, link_state
 from testbed.experiment.programs import catalog as programs
 from testbed.experiment.programs.description import check_commands
 from testbed.progress import Progress
@@ -107,6 +107,7 @@ def run(
         seed = unfinished.seed_of(folder, plan, seed)
     seed = secrets.randbits(32) if seed is None else seed
     preflight_check(experiment.cells)
+    link_state.announce(experiment.cells)
     progress.expect(sum(map(expected_s, experiment.cells)))
     final = emulate(
         experiment, seed=seed, folder=folder, progress=progress, pcap=pcap, resume=resume

@@ -21,7 +21,8 @@ from math import ceil, inf
 import pandas as pd
 
 from testbed.experiment import Cell
-from testbed.experiment.replicates import _fixed_concurrency, spacing_s
+from testbed.experiment.link_state import fixed_concurrency
+from testbed.experiment.replicates import spacing_s
 from testbed.records.fidelity import health
 from testbed.records.fidelity.health import MAX_LATE_SHARE
 
@@ -105,7 +106,7 @@ class LoadController:
             return cell.run.round_s
         a_round = cell.nodes * int(cell.options.get("fan_out", 1))
         round_s = max(self.round_s, CALM * a_round / min(cell.run.datagrams_per_s, START))
-        if cell.run.kind != "saturated" or _fixed_concurrency(cell):
+        if cell.run.kind != "saturated" or fixed_concurrency(cell):
             return round_s
         # With room for 2.9 multicasts at once, only 2 would run. So the round grows to hold 3.
         each_s = a_round / cell.run.datagrams_per_s
@@ -123,7 +124,7 @@ class LoadController:
 
         Lateness gives no warning of that: it stays low until the processors are nearly full.
         """
-        if _fixed_concurrency(cell) or cell.faults or cell.run.kind == "stream":
+        if fixed_concurrency(cell) or cell.faults or cell.run.kind == "stream":
             return  # the pace was not their load
         sending_s = float(runs["stop_ns"].max() - runs["start_ns"].min()) / 1e9
         if cell.run.kind == "dissemination":  # few nodes send at its start and at its end

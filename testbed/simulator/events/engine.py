@@ -514,7 +514,8 @@ class Simulation:
             self._count(node, -1)
 
     def exempt(self, me: NodeId) -> None:
-        """Lets a stream end although this node has not settled its multicasts."""
+        """Lets a stream end although this node has not settled its multicasts. It is for nodes
+        that the run still waits for, so not after `crash(returns=False)`."""
         if me not in self._exempt and len(self.nodes[me].settled or ()) < self._expected:
             self._exempt.add(me)
             self.unsettled -= 1

@@ -8,6 +8,7 @@ import pytest
 
 from testbed import experiment
 from testbed.errors import Notice
+from testbed.experiment import link_state
 from testbed.experiment.replicates import concurrency
 
 
@@ -29,6 +30,13 @@ def test_auto_is_one_run_and_a_larger_number_gets_a_warning(setting: str, state:
     assert at_once(setting) == 1
     with pytest.warns(Notice, match=f"concurrent = 5: .* share the {state} on hosts"):
         assert at_once(setting, "concurrent=5") == 5
+
+
+def test_a_line_says_why_runs_take_place_one_at_a_time() -> None:
+    settings = ["nodes=8", "loss_ratio=0.3", "access=burst_packets=9,rate_mbit=1,queue_packets=9"]
+    cells = experiment.load("latency", settings=settings).cells
+    with pytest.warns(Notice, match="links have bursts of loss, rates and queues, so runs take"):
+        link_state.announce(cells)
 
 
 def test_runs_share_links_without_state() -> None:

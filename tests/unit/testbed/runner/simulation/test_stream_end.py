@@ -26,11 +26,16 @@ interval_s = 1.0
 """
 PAUSE = '{ kind = "pause", nodes = "source+1", at_s = 0.5 }'
 KILL = '{ kind = "kill", nodes = "source+1", at_s = 0.5 }'
+DEAF_DROPPER = [
+    '{ kind = "drop", nodes = "source+1", at_s = 0.5 }',
+    '{ kind = "loss", nodes = "source+1", at_s = 0.5, loss_ratio = 1.0 }',
+]
 SHORT_PAUSE = '{ kind = "pause", nodes = "source+2", at_s = 0.5, for_s = 4.5 }'
 
 
 @pytest.mark.parametrize(
-    ("faults", "end_s"), [([PAUSE], 2), ([KILL], 2), ([SHORT_PAUSE], 5), ([KILL, SHORT_PAUSE], 5)]
+    ("faults", "end_s"),
+    [([PAUSE], 2), ([KILL], 2), (DEAF_DROPPER, 2), ([SHORT_PAUSE], 5), ([KILL, SHORT_PAUSE], 5)],
 )
 def test_a_stream_ends_without_nodes_that_stay_away(
     faults: list[str], end_s: float, tmp_path: Path

@@ -10,6 +10,7 @@ from __future__ import annotations
 import warnings
 from collections.abc import Sequence
 
+from agents._large_messages import MAX_SMALL
 from testbed.errors import Notice
 from testbed.experiment.cells import Cell
 
@@ -30,13 +31,42 @@ def states(cell: Cell) -> list[str]:
     return [words for name, words in STATES.items() if name in fields]
 
 
+def runs_interfere(cell: Cell) -> bool:
+    """Whether runs on hosts would change each other's result, by the state of a link or by waiting
+    behind each other's large messages."""
+    return cell.run.payload_bytes > MAX_SMALL or bool(states(cell))
+
+
+def fixed_concurrency(cell: Cell) -> int | None:
+    """The number of runs at the same time; None if only the machine's load limits it."""
+    return cell.run.concurrent or (1 if runs_interfere(cell) else None)
+
+
+def announce(cells: Sequence[Cell]) -> None:
+    """Says once why "auto" makes an experiment on hosts slow."""
+    for cell in cells:
+        if cell.run.concurrent is None and cell.run.kind != "stream" and (shared := states(cell)):
+            warnings.warn(
+                f"links have {_listed(shared)}, so runs take place one at a time; concurrent = N "
+                "is faster, but lets them change each other's result",
+                Notice,
+                stacklevel=2,
+            )
+            return
+
+
+def _listed(names: Sequence[str]) -> str:
+    return " and ".join(filter(None, (", ".join(names[:-1]), names[-1])))
+
+
 def warn(cells: Sequence[Cell]) -> None:
     """Warns once if a chosen `concurrent` lets runs change each other's result."""
     for cell in reversed(cells):
-        if (cell.run.concurrent or 1) > 1 and (shared := states(cell)):
+        several = cell.run.repeats > 1 or cell.run.kind == "saturated"
+        if several and (cell.run.concurrent or 1) > 1 and (shared := states(cell)):
             warnings.warn(
                 f"warning: concurrent = {cell.run.concurrent}: runs at the same time share the "
-                f"{' and '.join(shared)} on hosts, but not in the simulator; set concurrent = 1",
+                f"{_listed(shared)} on hosts, but not in the simulator; set concurrent = 1",
                 Notice,
                 stacklevel=2,
             )
