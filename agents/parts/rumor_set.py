@@ -46,6 +46,8 @@ class Rumours:
     ) -> None:
         self.kind = kind
         self.retention = Retention.of(options, nodes)
+        self._by_age = options.retention == "age"
+        self._by_copies = options.retention in ("counter", "coin")
         self.rng = rng
         self.draw = draw
         self.known: set[MessageId] = set()
@@ -65,6 +67,8 @@ class Rumours:
         body = message.body
         if len(body) < AGE.size:
             return [Note("short_body", len(body))]
+        if not self._by_age and (message.origin, message.sequence) in self.known:  # most copies
+            return ()
         (age,) = AGE.unpack_from(body)
         id = message.id
         if id in self.known:
@@ -85,7 +89,7 @@ class Rumours:
             copy = self.kind(id.origin, id.sequence, held.hop, k, body)
             for target in self.draw():
                 sends.append(Send(target, copy))
-                if not held.hold.sent(self.rng):
+                if self._by_copies and not held.hold.sent(self.rng):
                     break
             self._cool(id, held)
         return sends

@@ -138,7 +138,7 @@ class SharedNode(UdpDriver):
         if self.unopened:  # a start comes before its messages
             for run in list(self.unopened):
                 self.open(run)
-        super().receive()
+        UdpDriver.receive(self)  # super() would be made anew for each datagram
 
     def _reads(self) -> bool:
         # While timers fire, a command may pause or kill the node, or order a run.
@@ -246,12 +246,15 @@ class SharedProcess:
                     self._obey()
                 elif fd in readers:  # a command may have just ended or paused the node
                     readers[fd].receive()
-            openings = max(OPENINGS, len(ready) // DATAGRAMS)
-            for _ in range(min(openings, len(self.openings))):
-                member, run = self.openings.popleft()
-                member.open(run)
+            if self.openings:
+                self._open_runs(max(OPENINGS, len(ready) // DATAGRAMS))
             if self.said and monotonic_ns() >= self.said_ns:
                 self._flush()
+
+    def _open_runs(self, most: int) -> None:
+        for _ in range(min(most, len(self.openings))):
+            member, run = self.openings.popleft()
+            member.open(run)
 
     def _send_burst(self) -> bool:
         """Lets the next node send whose socket has room. Returns whether there is one."""

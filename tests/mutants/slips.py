@@ -817,9 +817,14 @@ UNCOUNTED = dict.fromkeys(("C8", "C19"), "only the option `median_counter` uses 
 HARMLESS: Mapping[str, Mapping[str, str]] = {
     "`medians.met()` is left out": UNCOUNTED,
     "`done.append(Send(target, PushPullPoll(self.view.me, UNNAM...` is left out": UNCOUNTED,
-    "`0` became `1`": dict.fromkeys(("C8", "C19"), "the first round replaces this initial value"),
+    "`0` became `1`": {"C19": "the first round replaces this initial value"}
+    | dict.fromkeys(("C1", "C3", "C11"), "no claim judges the count of hops")
+    | {"C8": "this initial value changes no time"},
     "`self._cool(id, held)` is left out": dict.fromkeys(("C1", "C3", "C8", "C11", "C12"), NOTHING),
-    "`len(body) < AGE.size` is negated": {"C11": SENDS},
+    "`held.hold.heard(age)` is left out": dict.fromkeys(
+        ("C1", "C3", "C8", "C11"), 'only `retention = "age"` uses this code'
+    ),
+    "`len(payload) > MAX_PAYLOAD` became `len(payload) >= MAX_PAYLOAD`": {"C12": NOTHING},
     "`now + self.options.session_s * self.rng.random()` became "
     "`now - self.options.session_s * self.rng.random()`": {
         "C15": "the first session message is early"
