@@ -409,7 +409,7 @@ class Run:
         def is_right(witness: int, host: int, at_s: float) -> bool:
             now = [s for s in self.spells if s.from_s <= at_s <= s.until_s]
             if any(s.effect == "leave" and s.host == host for s in now):
-                return False
+                return any(self.parts(s, host, witness) for s in now)  # it could hear no goodbye
             return any(self.hides(s, host, witness) or self.parts(s, host, witness) for s in now)
 
         notes = [note for note in self.notes["failed"] if note.host in self.correct]
