@@ -32,7 +32,7 @@ NAME = r"[a-z_]+(?: \([^)]*\))?"
 LOSS = rf"(?:at {NUMBER}% |without )(?:added )?loss(?: per link)?"
 SETTING = rf"(?:{LOSS}|on lossy links|with {NUMBER} hosts|with \w+ = [\w.]+)"
 SETTINGS = rf"(?: {SETTING})*"
-KIND = "(?:protocols|variants)"
+KIND = "(?:protocols|variants(?: of [a-z_]+)?)"
 
 RESULTS = {
     f"reached {HOSTS}": "residue",
@@ -42,7 +42,7 @@ RESULTS = {
     f"left the right data on {AMOUNT}": "outdated",
     "reported each failure to every host that was up": "noticed",
     f"had made {SHARES} of the possible failure reports when the runs ended": "noticed",
-    f"(?:misled no host|gave wrong data to {SHARES} of the hosts)": "misled",
+    f"gave wrong data to (?:no host|{SHARES} of the hosts)": "misled",
     f"sent {RANGE} packets? a round through the core router(?:s together)?": (
         "core_packets_per_round"
     ),
@@ -462,8 +462,10 @@ class Headline:
         ran = {cell.protocol for cell in self.cells}
         named = set(_items(protocols))
         require(named in (ran, {f"{len(ran)} protocols"}), f"the protocols were {ran}")
-        # Faults and idle protocols are the reasons to give no figures; grids share their sizes.
+        # Faults, idle protocols and unfinished replicas are the reasons to give no figures.
         has_reason = any(cell.faults or cell.kind == "saturated" for cell in self.cells)
+        replicas = (run for cell in self.cells if cell.values("outdated") for run in cell.runs)
+        has_reason |= any(run.outdated is None or run.hosts["missed"] for run in replicas)
         require(has_reason, "the headline could give figures")
         self.about = self.scope
         _check_range(sizes, [cell.nodes for cell in self.cells], "the size")

@@ -104,7 +104,8 @@ def _endings(tables: RunTables, healthy: pd.DataFrame, cell: Conditions) -> dict
     stopped = outcomes.watched_rounds(tables)[runs.index[runs["ended"] == outcomes.HORIZON]]
     waiting = healthy["run"].isin(membership.seconds_waited(tables, FAILED).index)
     planned = streams.should_send(healthy).max() if cell.run.kind == "stream" else 1
-    temporary = cell.faults and all(fault.for_s or fault.for_rounds for fault in cell.faults)
+    harmful = [fault for fault in cell.faults if not fault.record.lifts]
+    temporary = harmful and all(fault.for_s or fault.for_rounds for fault in harmful)
     late = outcomes.late_faults(tables)
     late = late[late["run"].isin(runs.index)]
     return {

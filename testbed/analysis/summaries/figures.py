@@ -161,7 +161,7 @@ MEMBERS = Topic(
     ("false_convictions",),
     took="in a mean of",
 )
-FLIPS = Topic("misled", 0, "misled no host", "gave wrong data to {} of the hosts")
+FLIPS = Topic("misled", 0, "gave wrong data to no host", "gave wrong data to {} of the hosts")
 REPLICAS = Topic(
     "outdated",
     0,

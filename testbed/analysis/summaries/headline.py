@@ -76,6 +76,12 @@ def _has_plain_answer(rows: Sequence[Row], shown: Figures) -> bool:
         return all(figures.hosts("dead", r) and r.get("runs_with_reports_due") for r in short)
     if shown.topic.best is None:  # a protocol without load had nothing to send, or no path
         return all(map(shown.share, rows))
+    share = figures.figure(shown.topic.metric)
+    for row in rows if shown.topic is not figures.SINGLE else ():
+        if 2 * share.mean(row).runs <= healthy(row):
+            return False  # the share is of a minority of the runs
+        if shown.is_whole(row) and figures.stopped(row):
+            return False  # replicas have the last update, but lack earlier ones
     unfair = any(_is_unfair(one, other, shown) for one, other in permutations(rows, 2))
     return not unfair and all(map(figures.has_receiver, rows))
 
@@ -130,7 +136,9 @@ def _answer(series: Varied, shown: Figures, gaps: _Gaps) -> list[str]:
 def _groups(cells: Varied, shown: Figures) -> Iterator[str]:
     """One result for the cells that missed no host, with their winners, and one for the others."""
     rows = dict(zip(cells.names, cells.rows, strict=True))
-    kind = "protocols" if len({row["protocol"] for row in cells.rows}) == len(rows) else "variants"
+    protocols = {row["protocol"] for row in cells.rows}
+    kind = "protocols" if len(protocols) == len(rows) else "variants"
+    kind += f" of {min(protocols)}" * (len(protocols) == 1)
     whole = {name: row for name, row in rows.items() if shown.is_whole(row)}
     for group in filter(None, [whole, {name: rows[name] for name in rows if name not in whole}]):
         is_part = len(group) < len(rows)

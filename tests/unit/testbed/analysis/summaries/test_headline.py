@@ -294,6 +294,13 @@ def test_a_source_without_receivers_has_no_time() -> None:
     assert headline.of(rows).startswith("Push ran with") and "rounds to all" not in table(rows)
 
 
+@pytest.mark.parametrize(
+    "fields", [{"misled": {"mean": 1, "n": 1}}, {"stopped_runs": 5, "stopped_after_rounds": 1}]
+)
+def test_unfinished_replicas_get_no_share(fields: dict) -> None:
+    assert headline.of([row("bayou", outdated=0) | fields]).startswith("Bayou ran with 8 hosts.")
+
+
 def test_a_detector_is_not_blamed_for_outages_that_it_may_ignore() -> None:
     assert headline.of([row("swim", noticed=0)]) == "Swim ran with 8 hosts."
 
