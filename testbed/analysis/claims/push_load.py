@@ -56,7 +56,7 @@ CLAIM = Claim(
         WITHIN: Part(
             requires=(assume.FREE_TIMING, assume.KEEP_GOSSIPING, assume.ONE_PACKET),
             summary="in the first ln N rounds, no host sent more than b messages a round",
-            says="in the first ln N rounds, the busiest host sent {note}",
+            says="in the first ln N rounds, the busiest host sent {note} that it may send",
             margin=Interval(-math.inf, 1.0 + 1e-9),
             reason="most messages of any host over the bound. The bound always holds, so one "
             "message too many at any host in any run refutes it",
@@ -132,6 +132,6 @@ def assess(part: str, arm: Arm, c: float) -> Finding:
         measured=Estimate(sent[worst] / allowed[worst], 0.0),
         unit=f"most messages of a host over b ceil(c ln n) (the worst size, {worst} nodes)",
         blocks=arm.blocks(),
-        notes=(f"{sent[worst]:g} of the {allowed[worst]} messages allowed with {worst} hosts",),
+        notes=(f"{sent[worst]:g} of the {allowed[worst]} messages (at N = {worst})",),
         curves=(busiest,),
     )

@@ -207,19 +207,7 @@ def _headline(
     ones = [row for row in cell_summary.rows(first.tables) if row["cell"] in pairs]
     others = {row["cell"]: row for row in cell_summary.rows(second.tables)}
     if len(set(cell_summary.names(ones))) != 1:
-        clear = sum(row.verdict in (HIGHER, LOWER) for row in found.values())
-        tested = sum(row.tested for row in found.values())
-        counted = f"{clear} of {tested} figures, in {len(pairs)} pairs of cells"
-        if untested := [row for row in found.values() if not row.tested]:
-            widest = max(untested, key=lambda r: abs(r.difference) / (r.first + r.second or 1))
-            both = figures.numbers(
-                [widest.figure.factor * x for x in (widest.first, widest.second)]
-            )
-            counted += (
-                f". {len(untested)} more could not be tested; of these, {widest.label} differs "
-                f"most, with {' against '.join(both)}"
-            )
-        return f"There is a clear difference between {names[0]} and {names[1]} in {counted}."
+        return _counted(names, [*found.values()], len(pairs), figures.is_saturated(ones))
     twins = [{**row, "protocol": name} for name in names for row in ones]
     one = cells.rows[0] if (cells := varied.of(twins)) else twins[0]
     other = {**others[pairs[one["cell"]]], "protocol": names[1]}
@@ -229,6 +217,31 @@ def _headline(
         if cell == one["cell"] and row.tested
     }
     return headline.of([one, other], gaps=gaps)
+
+
+def _counted(
+    names: tuple[str, str], rows: Sequence[Difference], pairs: int, is_saturated: bool
+) -> str:
+    """Counts the clear differences. The widest gap without a test comes first, or the count would
+    seem to deny it."""
+    untested = [row for row in rows if not row.tested]
+    clear = sum(row.verdict in (HIGHER, LOWER) for row in rows)
+    count = (
+        f"There is a clear difference between {names[0]} and {names[1]} in {clear} of "
+        f"{len(rows) - len(untested)} {'other ' * bool(untested)}figures, "
+        f"in {pairs} pairs of cells."
+    )
+    if not untested:
+        return count
+    gap = max(untested, key=lambda r: round(abs(r.difference) / (r.first + r.second or 1), 1))
+    one, other = figures.numbers([gap.figure.factor * mean for mean in (gap.first, gap.second)])
+    remedy = "A lower `concurrent` gives several counts. " * is_saturated
+    cell = ", ".join(filter(None, [f"{gap.nodes:,} hosts", gap.conditions]))
+    return (
+        f"{gap.label.capitalize()} ({cell}): {one} for {names[0]}, {other} for {names[1]}. "
+        f"{len(untested)} of {len(rows)} figures, this one too, are single counts without a test. "
+        f"{remedy}{count}"
+    )
 
 
 def _cells(*groups: Group) -> list[dict[int, Cell]]:

@@ -80,13 +80,19 @@ def of(rows: Sequence[Verdict]) -> list[Chart]:
         heights += [end for end in ends if least <= end <= most]
         across = _axis(x, [point["x"] for point in points], "x" in log, LEFT, RIGHT)
         up = _axis(y, heights, "y" in log, BOTTOM, TOP)
-        laid_out.append(Chart(where, across, up, _named(group), [_colour(*each) for each in group]))
+        laid_out.append(Chart(where, across, up, _named(group), _colours(group)))
     return laid_out
 
 
-def _colour(row: Verdict, curve: Curve) -> str:
-    names = curve["name"].partition(",")[0], row.conditions.get("protocol")
-    return next((f"colour{PROTOCOL_ORDER.index(n)}" for n in names if n in PROTOCOL_ORDER), "")
+def _colours(group: Sequence[tuple[Verdict, Curve]]) -> list[str]:
+    """As in plots, the variants of a single protocol get the colours in turn."""
+    protocols = [
+        curve["name"] if curve["name"] in PROTOCOL_ORDER else row.conditions.get("protocol", "")
+        for row, curve in group
+    ]
+    if len({*protocols}) == 1 < len(group) or not {*protocols} <= {*PROTOCOL_ORDER}:
+        return [f"colour{place % len(PROTOCOL_ORDER)}" for place in range(len(group))]
+    return [f"colour{PROTOCOL_ORDER.index(protocol)}" for protocol in protocols]
 
 
 def _named(group: Sequence[tuple[Verdict, Curve]]) -> list[Curve]:

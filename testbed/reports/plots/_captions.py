@@ -66,7 +66,9 @@ def _fault(fault: Fault) -> str:
         count = f"{hosts} host{'s' * (hosts != 1)}"
         words = count if isinstance(hosts, int) else f"{_style.percent(hosts)} of the hosts"
         text = re.sub(r" [\d.e-]+", f" ({words})", text, count=1)
-    text = re.sub(r"\b(at|for|period)_(s|rounds) (\S+)", r"\1 \3 \2", text)
+    text = re.sub(r"\b(at|for|period)_(s|rounds) (\S+)", r"\1 \3 \2", text).replace(
+        " 1 rounds", " 1 round"
+    )
     return re.sub(r"\b(at|between|each)_(?=round)", r"\1 ", text)
 
 

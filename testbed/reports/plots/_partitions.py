@@ -18,7 +18,8 @@ def mark_healing(
 ) -> dict[str, Any]:
     """Draws a line at each time at which a partition heals in all runs of these cells. `unit_s` is
     the unit of the x axis, whose limits are set. Returns the legend's entry by its label."""
-    if not all(cell.faults and cell.run.kind == "dissemination" for cell in cells):
+    is_parted = all(any(fault.kind == "partition" for fault in cell.faults) for cell in cells)
+    if not is_parted or any(cell.run.kind != "dissemination" for cell in cells):
         return {}
     joins = []
     for each in tables:

@@ -118,7 +118,7 @@ def _told(row: Mapping[Any, Any]) -> str:
         "delivery_while_up": "{:.0%} of the multicasts delivered",
     }
     known = {name: row.get(name, np.nan) for name in words}
-    return ", ".join(words[name].format(known[name]) for name in words if np.isfinite(known[name]))
+    return "; ".join(words[name].format(known[name]) for name in words if np.isfinite(known[name]))
 
 
 def table(tables: Sequence[RunTables]) -> pd.DataFrame:

@@ -170,7 +170,7 @@ def _load_axis(axes: Axes, loads: Sequence[float]) -> None:
     )
     axes.axvline(1.0, color=_style.GREY, lw=0.8)
     axes.tick_params("x", labelsize="small")
-    axes.set_xlabel("load: rate P / (B b), logarithmic")
+    axes.set_xlabel("load: rate P / (B b), log scale")
 
 
 def _footnote(runs: pd.DataFrame, numbers: pd.DataFrame) -> str:

@@ -31,7 +31,7 @@ COPIES = "duplicates_per_message"
 WIDE = 5
 """An axis is logarithmic if its largest value is more than this many times the smallest one."""
 SMALL = 9.5
-GAP, ASIDE, LETTER = 0.04, 0.02, 0.0017
+GAP, ASIDE, LETTER = 0.05, 0.02, 0.0017
 """Distance of two names, of a name from its point, and the width of a letter for each point of its
 size, as shares of the axes."""
 
@@ -74,12 +74,13 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
     axes[0].set_ylabel(f"{said.time.plural} until the last host has it")
     where = f"{ways[0].row['nodes']:,} hosts {cells.loss}".strip()
     _style.title(figure, "", f"{TITLE} of {len(ways)}? Best is down and left. {where}")
-    grey = f"Grey: another one is at least as good in time, {said.cost.plural} and reach. "
+    grey = f"Small marks: another one is at least as good in time, {said.cost.plural} and reach. "
     drawn = [cell_conditions.of(tables[0])[way.row["cell"]] for way in ways]
     runs = {way.time.runs for way in ways}
     _style.footnote(
         figure,
-        f"{grey * (len(best) < len(ways))}{_style.means(runs)}. {_captions.conditions(drawn)}",
+        f"{grey * (len(best) < len(ways))}{_style.means(runs, _style.LEVEL)}. "
+        f"{_captions.conditions(drawn)}",
     )
     return figure
 
@@ -108,6 +109,10 @@ def _draw(axes: Axes, best: Sequence[_Way], ways: Sequence[_Way], costs: Sequenc
         colour = look.colour if chosen else _style.GREY
         points_across = (10 if chosen else 5) * (0.55 if _style.paper_size() else 1)
         axes.plot(costs[place], times[place], look.marker, color=colour, ms=points_across)
+        bar: Any = {"color": colour, "lw": 1, "alpha": 0.35, "zorder": 1}
+        axes.vlines(costs[place], max(way.time.low, 0), way.time.high, **bar)
+        if costs[place] == way.cost.value:
+            axes.hlines(times[place], max(way.cost.low, 0), way.cost.high, **bar)
         name = way.name if way.share == 1 else f"{way.name}, {100 * way.share:.3g}% arrives"
         left, size = x + ASIDE, _style.TEXT if chosen else SMALL
         right = left + len(name) * size * LETTER
@@ -115,7 +120,7 @@ def _draw(axes: Axes, best: Sequence[_Way], ways: Sequence[_Way], costs: Sequenc
             y + step * GAP
             for step in (0, 1, -1, 2, -2, 3, -3, 4, -4)
             if not any(
-                a < right and left < b and abs(y + step * GAP - c) < GAP for a, b, c in taken
+                a < right and left < b and abs(y + step * GAP - c) < 0.99 * GAP for a, b, c in taken
             )
         )
         if (height := next(free, None)) is None:

@@ -47,7 +47,11 @@ def _arms(tables: Sequence[RunTables]) -> list[Arm]:
 
 
 def _has_curves(arms: Sequence[Arm]) -> bool:
-    return len(arms) <= NAMED and all(len(arm.sizes) > 1 for arm in arms)
+    """A load of 0 has no place on the logarithmic axis."""
+    return len(arms) <= NAMED and all(
+        len(arm.sizes) > 1 and arm.healthy.groupby("nodes")["core_packets"].sum().all()
+        for arm in arms
+    )
 
 
 def draw(tables: Sequence[RunTables]) -> Figure | None:

@@ -47,8 +47,7 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
     ]
     if not arms:
         return None
-    shares_colours = 1 < len({arm.protocol for arm in arms}) < len(arms)
-    if len(arms) > _lines.MOST or shares_colours or not any(map(_has_scatter, arms)):
+    if len(arms) > _lines.MOST or not any(map(_has_scatter, arms)):
         drawn = {cell for arm in arms for cell in arm.cells}
         view = _general.View(x="nodes", y=("rounds_to_all",))
         return _general.draw(_selection.cells(tables, drawn.__contains__), view)
@@ -104,7 +103,14 @@ def _draw_arm(axes: Axes, arm: Arm, name: str, look: _style.SeriesStyle) -> list
         times = _finite(arm, nodes)
         jitter = nodes * aside**2 * np.exp(rng.uniform(-0.03, 0.03, len(times)))
         (dots,) = axes.plot(
-            jitter, times, ".", color=look.colour, alpha=0.25, ms=4, zorder=1, label=f"{name}, runs"
+            jitter,
+            times,
+            look.marker,
+            color=look.colour,
+            alpha=0.25,
+            ms=2,
+            zorder=1,
+            label=f"{name}, runs",
         )
     if not (means := _complete_means(arm)):
         return [(dots, f"{name}, runs")]

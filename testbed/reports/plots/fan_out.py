@@ -7,16 +7,17 @@ sends b messages, and a share of the nodes receives none.
 from __future__ import annotations
 
 from collections.abc import Sequence
-from itertools import takewhile
 
 import pandas as pd
 from matplotlib.figure import Figure
 
 from testbed.analysis.queries import cell_conditions
 from testbed.analysis.queries.cell_conditions import Conditions
+from testbed.analysis.summaries import figures
 from testbed.records.tables import RunTables
 from testbed.reports.plots import _general, _selection
-from testbed.reports.plots._general import points, predictions
+from testbed.reports.plots._general import labels, layout, points, predictions
+from testbed.reports.plots._general.cells import comparable, groups
 
 TITLE = "which fan-out reaches 99.9% of the hosts?"
 NEEDS = (
@@ -25,6 +26,8 @@ NEEDS = (
 )
 CLAIMS: tuple[str, ...] = ()
 _GOAL = _general.Goal("residue", 0.001, "99.9% reached")
+_MOST_ANSWERS = 4
+"""More would not fit into a footnote."""
 
 
 def draw(tables: Sequence[RunTables]) -> Figure | None:
@@ -36,14 +39,36 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
 
 
 def _answer(cells: Sequence[_general.Cell]) -> str:
-    """The smallest fan-out from which all intervals meet the goal; "" for several lines."""
-    highs = {c.settings["fan_out"]: points.of(c, "residue", None).mean.high for c in cells}
-    if len(highs) < len(cells):
+    """For each line, which fan-outs meet the goal."""
+    cells = comparable(cells)
+    others = [name for name in layout.varied(cells) if name != "fan_out"]
+    others = [
+        n for n in others if n not in ("concurrent", "round_s") or cells[0].conditions.counts(n)
+    ]
+    lines = groups(cells, others).values()
+    if len(lines) > _MOST_ANSWERS:
         return ""
-    enough = [*takewhile(lambda b: highs[b] <= _GOAL.value, sorted(highs, reverse=True))]
-    if not enough:
-        return "To show 99.9%, it takes more runs or a higher fan-out."
-    return f"The intervals show 99.9% from fan-out {enough[-1]} on."
+    names = (f" with {labels.group(line[0], others, cells)}" * bool(others) for line in lines)
+    return " ".join(
+        f"Fan-outs{name}: {_verdicts(line)}." for name, line in zip(names, lines, strict=True)
+    )
+
+
+def _verdicts(line: Sequence[_general.Cell]) -> str:
+    fan_outs: dict[str, list[str]] = {}
+    predicted = []
+    for cell in sorted(line, key=lambda cell: cell.settings["fan_out"]):
+        point, fan_out = points.of(cell, "residue", predictions.of), cell.settings["fan_out"]
+        if point.mean.high <= _GOAL.value:
+            verdict = "enough"
+        elif figures.stopped(cell.row):
+            verdict = "undecided (raise horizon_rounds)"
+        else:
+            verdict = "too small" if point.mean.low > _GOAL.value else "undecided (too few runs)"
+        fan_outs.setdefault(verdict, []).append(str(fan_out))
+        predicted += [f"in theory {fan_out} is enough"] * bool(point.predicted <= _GOAL.value)
+    measured = [f"{labels.listed(own)} {verdict}" for verdict, own in fan_outs.items()]
+    return "; ".join([*measured, *predicted[:1]])
 
 
 def table(tables: Sequence[RunTables]) -> pd.DataFrame:

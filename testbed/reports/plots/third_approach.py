@@ -100,7 +100,7 @@ def draw(tables: Sequence[RunTables]) -> dict[str, Figure] | None:
         grey = _lines.draw(axes, lines, looks)
         if zeros := mine.loc[mine[asked.column] == 0, "protocol"].map(_style.words).tolist():
             grey = f"{grey} Points at 0 are not drawn: {_style.either(zeros, 'and')}.".lstrip()
-        axes.set_ylabel(f"{asked.label}\n(logarithmic)")
+        axes.set_ylabel(f"{asked.label}\n(log scale)")
         _style.title(figure, "", asked.title)
         _style.footnote(figure, _footnote(shown, mine, grey, said, asked.about))
         figures[ending] = figure

@@ -28,7 +28,7 @@ CLAIMS = ("twins",)
 SHOWN = {
     "rounds_to_all": "time to the last infection",
     "sends_to_last_infection": "sends until then",
-    "core_crossings_per_round": "core load",
+    "core_crossings_per_round": "core crossings",
 }
 
 

@@ -107,7 +107,8 @@ def _mark_shares(settings: Sequence[dict[str, Any]], name: str) -> None:
 
 def _varied_fields(cells: Sequence[Cell], parameter: str) -> dict[str, list[Any]]:
     """The values of the fields of an impairment that vary; empty unless all cells name the same
-    fields, because a field that is left out need not be 0."""
+    fields, because a field that is left out need not be 0. Only a plain core is known to lose
+    nothing."""
     parsed = [parse(cell.conditions.parameters.get(parameter) or "") for cell in cells]
     if parameter.startswith("core") and any(parsed):
         parsed = [

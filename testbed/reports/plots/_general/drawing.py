@@ -230,7 +230,7 @@ class _Plot:
         names = self._names(panel.x)
         axes.set_yticks(range(len(names)), [*names.values()])
         axes.set_ylim(len(names) - 0.5, -0.5)
-        axes.tick_params(axis="y", length=0)
+        axes.tick_params(axis="y", length=0, pad=0.6 * _style.text_size())
         axes.grid(False, axis="y")
         for row in range(1, len(names), 2):
             axes.axhspan(row - 0.5, row + 0.5, color="#f5f5f5", lw=0, zorder=0)
@@ -265,7 +265,7 @@ class _Plot:
             lacking = [cell.settings for cell in has if not has[cell]]
             if having and lacking:
                 which = labels.set_apart(lacking, having) or f"{len(lacking)} of the points"
-                yield f"No prediction for {which} (outside the theory, or too slow to compute)."
+                yield f"No prediction of {labels.metric(name, self.cells)[0]} for {which}."
 
     def _footnote(self, note: str) -> str:
         every = self.points.values()
@@ -281,7 +281,13 @@ class _Plot:
         if any(point.is_rough for point in every):
             sentences.append("Pale bars: the runs are too few for a useful interval.")
         if any(point.is_binomial for point in every):
-            sentences.append("With few or no misses, a bar assumes that misses are independent.")
+            sentences.append("Bars near 0% or 100% assume that misses are independent.")
+        if any(p.is_exact and p.mean.runs > 1 and math.isnan(p.mean.low) for p in every):
+            sentences.append(
+                "A point without a bar was the same in all runs, which gives no interval."
+            )
+        if layout.CROSSINGS in self.layout.y:
+            sentences.append("The load is the mean until the last host is reached.")
         if partial := [labels.metric(p.metric, self.cells)[0] for p in every if p.lacks_runs]:
             sentences.append(f"Not every run has a value for {labels.listed(partial)}.")
         if has_bars and any(

@@ -5,6 +5,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Mapping, Sequence
+from itertools import combinations
 from typing import Any
 
 from testbed.analysis import metrics
@@ -125,7 +126,8 @@ def metric(name: str, cells: Sequence[Cell] = ()) -> tuple[str, str]:
     is_share = unit(name).startswith(("ratio", "share"))
     words = _METRICS.get(name, (plain,))[0]
     if name == CROSSINGS and all(cell.conditions.has_central_core for cell in cells):
-        words = "core load"
+        arrives = all(cell.conditions.loses_only_at_receivers for cell in cells)
+        words = "core load" if arrives else "offered core load"
     if any(figures.hosts("dead", cell.row) for cell in cells):
         words = re.sub(r"(?<=all )hosts|(?<=the )hosts|^hosts(?= missed)", "live hosts", words)
     return words, "%" if is_share else unit(name)
@@ -176,14 +178,19 @@ def group(cell: Cell, settings: Sequence[str], among: Sequence[Cell], bare: bool
 
 
 def set_apart(some: Sequence[Mapping[str, Any]], others: Sequence[Mapping[str, Any]]) -> str:
-    """Names some cells by values of their settings that the others lack: `pull and 8 hosts`.
-    "" if no such values name them all."""
+    """Names some cells by values of their settings, or pairs of them, that the others lack:
+    `pull and 8 hosts`. "" if that does not name them all."""
+    names = dict.fromkeys(name for each in some for name in each)
+    differing = [name for name in names if len({each.get(name) for each in (*some, *others)}) > 1]
     words = []
-    for name in dict.fromkeys(name for each in some for name in each):
-        taken = {None, *(each.get(name) for each in others)}
-        own = [*dict.fromkeys(each[name] for each in some if each.get(name) not in taken)]
-        words += [value_of(name.replace(" ", "."), value) for value in own]
-        some = [each for each in some if each.get(name) not in own]
+    for chosen in (*combinations(differing, 1), *combinations(differing, 2)):
+        taken = {tuple(map(each.get, chosen)) for each in others}
+        keys = [tuple(map(each.get, chosen)) for each in some]
+        own = dict.fromkeys(key for key in keys if key not in taken and None not in key)
+        for key in own:
+            first, *second = map(value_of, (name.replace(" ", ".") for name in chosen), key)
+            words.append(f"{first} ({second[0]})" if second else first)
+        some = [each for each, key in zip(some, keys, strict=True) if key not in own]
     return "" if some or not 0 < len(words) <= _MOST_NAMED else listed(words)
 
 

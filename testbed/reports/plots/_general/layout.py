@@ -208,7 +208,10 @@ def default_metrics(cells: Sequence[Cell]) -> tuple[list[str], str]:
     if any(figures.hosts("cut_off", row) for row in rows) and not figures.is_saturated(rows):
         shown.insert(shown.index(reach) + 1, "hosts_cut_off")  # they do not count as missed
     if chosen.topic is figures.SINGLE:
-        load = max(_LOADS, key=lambda name: sum(_of_all_runs(row, name) for row in rows))
+        # After a multicast has died out, idle rounds would thin out a load per round.
+        idles = any(figures.figure("died_out").mean(row).value > 0 for row in rows)
+        loads = [name for name in _LOADS if not (idles and name.endswith("_per_round"))]
+        load = max(loads, key=lambda name: sum(_of_all_runs(row, name) for row in rows))
         shown += [load] * any(_of_all_runs(row, load) for row in rows)
     elif figures.is_saturated(rows) and any(row["topology"] != "two_subnets" for row in rows):
         shown += [name for name in figures.BUSIEST.values() if any(name in row for row in rows)]

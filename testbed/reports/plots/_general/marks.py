@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import math
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from itertools import pairwise, product
 from typing import Any
 
@@ -28,7 +28,7 @@ _ARROW = [(0, 0), (0, 1), (-0.22, 0.7), (0, 1), (0.22, 0.7)]
 _STROKES = [Path.MOVETO, Path.LINETO, Path.MOVETO, Path.LINETO, Path.LINETO]
 EDGE = 0.97
 """Where a time stands that never came, as a share of the axis."""
-_COUNT_HEIGHTS = (1.8, 2.75, -1.0, -1.95, 3.7, -2.9)
+_COUNT_HEIGHTS = (1.8, -1.0, 2.75, -1.95, 3.7, -2.9)
 """The places for a count above its point, in font sizes, the best first."""
 
 Look = dict[str, Any]
@@ -163,7 +163,8 @@ class Pen:
         if math.isnan(point.value):
             self._plot([place], [0], **style | {"marker": "x"}, transform=edge, gid="missing")
         elif math.isinf(point.value):
-            self._plot([place], [EDGE], **style | _never(), transform=edge, gid="never")
+            wider = replace(self, dodge=4 * self.dodge)  # the sign is as wide as four steps
+            wider._plot([place], [EDGE], **style | _never(), transform=edge, gid="never")
         else:
             self._plot([place], [point.value], **style | _arrow(self.sideways))
             pale = {"mfc": _style.tint(look["mfc"], 0.3)}
@@ -190,7 +191,8 @@ class Pen:
             taken += [(x, y, 1.0) for x, y in (to_axes.transform(each) * room for each in dashes)]
         written: dict[tuple[str, float, float], Text] = {}
         size, omitted = _style.text_size(), 0
-        for (_, point), xy, (x, y) in censored:
+        # The highest point goes first, so that the counts stand in the order of their points.
+        for (_, point), xy, (x, y) in sorted(censored, key=lambda each: -each[2][1]):
             if shared := written.get((point.count, *xy)):
                 shared.set_color(_style.INK)
                 continue

@@ -21,6 +21,9 @@ from testbed.reports.plots import _style
 from testbed.reports.plots._general import labels, predictions
 from testbed.reports.plots._general.cells import Cell
 
+RARE = 0.05
+"""Shares this near to 0 or 1 have a skewed distribution."""
+
 
 @dataclass(frozen=True)
 class Point:
@@ -54,8 +57,7 @@ class Point:
     @property
     def is_stopped(self) -> bool:
         """Whether the horizon alone makes it censored."""
-        died_out = figures.figure("died_out").mean(self.cell.row).value > 0
-        return 0 < self.unfinished <= figures.stopped(self.cell.row) and not died_out
+        return 0 < self.unfinished <= figures.stopped(self.cell.row)
 
     @property
     def count(self) -> str:
@@ -79,22 +81,29 @@ def of(cell: Cell, metric: str, predict: predictions.Predict | None) -> Point:
 
 def _bounded(point: Point) -> Point:
     """The point with an interval that holds only possible values."""
-    mean, top = point.mean, 1.0 if point.is_share else math.inf
-    if not (mean.low <= 0 or mean.high >= top):
+    mean, top = point.mean, 1.0 if point.is_share or point.metric == "died_out" else math.inf
+    if metrics.load(point.metric).UNIT == "nodes" and mean.value <= point.cell.row["nodes"]:
+        top = point.cell.row["nodes"]
+    due = _trials(point)
+    is_rare = due and math.isfinite(mean.low) and not RARE < mean.value < 1 - RARE
+    if not (is_rare or mean.low <= 0 or mean.high >= top):
         return point
     low, high = max(mean.low, 0.0), min(mean.high, top)
-    if due := _deliveries_due(point):
+    if due:
         binomial = Proportion(round(mean.value * due), due).interval(_style.LEVEL)
         point = replace(point, is_binomial=binomial.low < low or binomial.high > high)
         low, high = min(low, binomial.low), max(high, binomial.high)
     elif low == high:  # an event that no run had is not impossible
         low = high = math.nan
-    return replace(point, mean=replace(mean, low=low, high=high), is_rough=mean.low < 0)
+    is_rough = mean.low < 0 and not point.is_binomial
+    return replace(point, mean=replace(mean, low=low, high=high), is_rough=is_rough)
 
 
-def _deliveries_due(point: Point) -> int:
-    """In all runs together; 0 unless the metric is a share of deliveries."""
+def _trials(point: Point) -> int:
+    """In all runs together; 0 unless the metric is a share of deliveries or of runs."""
     row = point.cell.row
+    if point.metric == "died_out":
+        return point.mean.runs
     if point.metric not in ("residue", "reach", "delivery_ratio"):
         return 0
     multicasts = row.get("multicasts_sent", {"mean": 1})["mean"]

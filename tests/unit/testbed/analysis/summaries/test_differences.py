@@ -128,3 +128,10 @@ def test_one_count_for_all_runs_is_shown_without_a_test(tmp_path: Path) -> None:
     assert link.first > link.second and link.verdict == differences.OPEN
     assert text_tables.of_differences(comparison)[-1].cells[-1] == "no test"
     assert "one count for all runs" in text_tables.not_compared(comparison)[-1]
+
+
+def test_a_gap_without_a_test_leads_the_headline_and_names_its_cell(tmp_path: Path) -> None:
+    tables = simulated(tmp_path, hosts_per_subnet=[[16, 16], [24, 8]])
+    together = tables.batches.drop_duplicates("cell").assign(runs=6).reset_index(drop=True)
+    headline = of_protocols(dataclasses.replace(tables, batches=together)).headline
+    assert headline.startswith("Busiest link per round (32 hosts, hosts_per_subnet = [")

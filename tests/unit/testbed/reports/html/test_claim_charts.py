@@ -47,7 +47,7 @@ def test_hosts_and_models_have_charts_of_their_own_and_conditions_name_the_curve
     rows = [verdict(curves=through(8, 16), conditions={"fan_out": b}) for b in (2, 3)]
     hosts, model = _claim_charts.of([*rows, verdict(curves=through(8, 16), **MODEL)])
     assert [each["name"] for each in hosts.curves] == ["measured (b = 2)", "measured (b = 3)"]
-    assert len(model.curves) == 1
+    assert len(model.curves) == 1 and len({*hosts.colours}) == 2
 
 
 @pytest.mark.parametrize("means", [(8,), (1e-9, 1e9), (math.inf, 4), (math.nan, 0.5, 2)])
@@ -75,8 +75,9 @@ def test_a_stored_claim_has_its_curves_or_else_its_numbers_as_a_picture(tmp_path
 
 
 def test_a_protocol_has_the_colour_that_it_has_in_plots():
-    curves = through(8, name="k = 2") + through(9, name="push")
+    curves = [*through(8, name="k = 2"), *(through(9, name=p)[0] for p in _style.PROTOCOL_ORDER)]
     (chart,) = _claim_charts.of([verdict(curves=curves, conditions={"protocol": "pull"})])
     css = (Path(html.__file__).parent / "templates" / "page.css").read_text()
-    for name, protocol in zip(chart.colours, ["pull", "push"], strict=True):
+    css = css.replace("var(--ink)", _style.INK)  # it turns light on a dark page
+    for name, protocol in zip(chart.colours, ["pull", *_style.PROTOCOL_ORDER], strict=True):
         assert f".{name} {{ --series: {_style.protocol_style(protocol).colour.lower()};" in css

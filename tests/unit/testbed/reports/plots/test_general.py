@@ -18,11 +18,12 @@ import pytest
 from matplotlib.figure import Figure
 
 import testbed
+from testbed.analysis.summaries.cell_summary import describe
 from testbed.analysis.theory.final_size import infect_and_die_residue
 from testbed.cli import main
 from testbed.errors import UsageError
 from testbed.experiment.faults import Fault
-from testbed.reports.plots import _general, _numbers, _style
+from testbed.reports.plots import _general, _numbers, _style, fan_out
 from testbed.reports.plots._general import Cell, View, labels, layout, points, predictions, scales
 from testbed.reports.plots._general.cells import comparable
 from testbed.reports.plots._general.censoring import LowerBound
@@ -111,6 +112,7 @@ def test_hosts_that_are_dead_or_cut_off_are_not_hidden(tmp_path: Path) -> None:
     result = testbed.simulate(file, results=tmp_path, plots=False, **QUIET)
     figure, axes = result.plot("overview"), Figure().subplots()
     result.plot(y=TIME, ax=axes)
+    assert "kill (1 host) at round 0" in _style.captions[figure]
     assert "all live hosts" in axes.get_ylabel()
     assert "all live hosts, hosts cut off" in figure.get_suptitle()
     assert [x for x, _ in drawn(figure, "censored")] == [60]
@@ -244,6 +246,8 @@ def measuring(cell: Cell, metric: str, mean: float, half: float, **row: Any) -> 
         ("residue", 0.1, 0.2, (0, 0.3)),
         ("residue", 0.3, 0.01, (0.29, 0.31)),
         ("false_convictions", 0, 0, (math.nan, math.nan)),
+        ("died_out", 1, 0, (0.025 ** (1 / 10), 1)),
+        ("hosts_missed", 7, 2, (5, 8)),
         ("traffic", 1, 2, (0, 3)),
     ],
 )
@@ -288,13 +292,23 @@ def test_the_load_of_the_network_stays_when_hosts_are_missed(result: testbed.Res
     assert loads[0] == "core load" and loads[1] in ("core load", "busiest link")
 
 
+def test_the_load_is_of_a_whole_multicast_if_some_died_out(cell: Cell) -> None:
+    metrics, _ = layout.default_metrics([measuring(cell, "died_out", 0.5, 0.1)])
+    assert metrics[-1] in ("added_core_packets", "busiest_link_packets_per_multicast")
+
+
 def test_predictions_are_not_joined_and_missing_ones_are_named(cell: Cell) -> None:
     cells = [replace(cell, settings={**cell.settings, "nodes": n}) for n in (8, 16, 65536)]
     theory = {8: 3.0, 16: 4.0, 65536: math.nan}
     figure = _general.draw(cells, View(y=(TIME,)), predict=lambda c, _: theory[c.settings["nodes"]])
     (marks,) = (line for line in figure.axes[0].lines if line.get_gid() == "predicted")
     assert marks.get_linestyle() == "None"
-    assert "No prediction for 65,536 hosts" in _style.captions[figure]
+    assert "No prediction of time to reach all hosts for 65,536 hosts" in _style.captions[figure]
+
+
+def test_one_cell_of_a_grid_is_named_by_two_settings() -> None:
+    *others, last = ({"protocol": p, "nodes": n} for p, n in product(["push", "pull"], [4, 8]))
+    assert labels.set_apart([last], others) == "pull (8 hosts)"
 
 
 def test_a_long_time_is_in_seconds(cell: Cell) -> None:
@@ -307,3 +321,23 @@ def test_a_plain_core_stands_at_a_loss_of_0(cell: Cell) -> None:
     lossy = replace(cell.conditions, parameters={"core": "loss_ratio=0.3"})
     cells = comparable([cell, replace(cell, conditions=lossy)])
     assert [each.settings["core.loss_ratio"] for each in cells] == [0, 0.3]
+
+
+def missing(cell: Cell, misses: int, **settings: Any) -> Cell:
+    """130 runs of 64 hosts, of which some miss one host."""
+    residue = describe([1 / 64] * misses + [0] * (130 - misses)) | {"n": 130}
+    row = {**cell.row, "nodes": 64, "residue": residue}
+    return replace(cell, row=row, settings={**cell.settings, **settings})
+
+
+def test_one_more_miss_never_lowers_the_upper_bound(cell: Cell) -> None:
+    highs = [points.of(missing(cell, misses), "residue", None).mean.high for misses in range(131)]
+    assert highs == sorted(highs)
+
+
+def test_each_line_of_fan_outs_has_its_own_answer(cell: Cell) -> None:
+    lossy = [missing(cell, k, fan_out=b, loss_ratio=0.3) for b, k in {9: 40, 10: 4, 11: 1}.items()]
+    assert fan_out._answer([missing(cell, 0, fan_out=8), *lossy]) == (
+        "Fan-outs with packet loss 0%: 8 enough. "
+        "Fan-outs with packet loss 30%: 9 too small; 10 undecided (too few runs); 11 enough."
+    )

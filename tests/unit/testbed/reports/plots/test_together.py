@@ -266,7 +266,7 @@ def test_few_runs_without_a_miss_do_not_show_that_a_fan_out_is_enough(runs: Runs
     one = runs("fan_out", *FAN_OUT, "fan_out=[6,7]", "replacement=false")
     assert table("fan_out", one)["residue"].to_list() == [0, 0]
     assert table("fan_out", one)["residue_high"].min() > 0.2
-    assert "it takes more runs" in footnote("fan_out", one)
+    assert "6 and 7 undecided" in footnote("fan_out", one)
 
 
 def test_single_runs_are_joined_by_a_line(runs: Runs) -> None:
@@ -286,3 +286,9 @@ def test_arrivals_have_their_protocols_colours_the_healing_and_no_flood_of_bands
     assert ms == pytest.approx(10 * 1e3 * one.runs["round_s"].iloc[0])
     text = footnote("arrival_times", one)
     assert not axes.collections and "too wide" in text and "at round 0 for 10 rounds" in text
+    assert "the partition heals" in labels(drawn("infection_curve", one))
+
+
+def test_a_core_without_load_gets_no_logarithmic_axis(runs: Runs) -> None:
+    one = runs("core_load", "nodes=4,6", "rounds=4", "protocol=push", "core=loss_ratio=1")
+    assert drawn("core_load", one).axes[0].get_yscale() == "linear"
