@@ -329,15 +329,22 @@ def beliefs(tables: RunTables, run: int) -> list[Belief]:
     changes = []
     for name in (FAILED, LEFT, JOINED):
         said = opinions(tables, name)
-        mine = said.loc[said["run"] == run, ["time_ns", "host", "other"]].to_numpy()
-        changes += [(float(at), name == FAILED, int(host), int(other)) for at, host, other in mine]
+        mine = said.loc[said["run"] == run, ["time_ns", "host", "other"]]
+        # Notes of one instant count in the order of the trace.
+        changes += [
+            (float(at), order, name == FAILED, int(host), int(other))
+            for order, at, host, other in mine.itertuples()
+        ]
     nodes = int(tables.runs.set_index("run")["nodes"][run])
     for each in away(tables):
         if each.run == run and each.how == "kill":
-            changes += [(each.from_ns, False, each.node, other) for other in range(nodes)]
+            changes += [
+                (each.from_ns, len(tables.events), False, each.node, other)
+                for other in range(nodes)
+            ]
     since: dict[tuple[int, int], float] = {}
     found = []
-    for at_ns, dead, host, other in sorted(changes):
+    for at_ns, _, dead, host, other in sorted(changes):
         if dead:
             since.setdefault((host, other), at_ns)
         elif (host, other) in since:

@@ -25,6 +25,8 @@ NEEDS = "it needs a protocol that forwards at once, or links with a delay or a r
 CLAIMS = ()
 POINTS = 400
 """Times at which the shares are computed; a line has about a pixel for each."""
+_PATTERNS = 4
+"""Solid, dashed, dash-dotted and dotted."""
 _MOST_SHADED = 0.12
 """The share of the axes that all bands together may cover. More would hide the lines."""
 
@@ -49,7 +51,7 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
         return None
     curves, cells = every[: _style.ROOM], cells[: _style.ROOM]
     figure, axes = _style.canvas()
-    looks = _style.line_styles([(curve.row["protocol"], curve.name) for curve in curves])
+    looks = _looks(curves)
     means = [*map(_points, curves)]
     has_bands = sum((m["share_high"] - m["share_low"]).mean() for m in means) <= _MOST_SHADED
     end_ms = max(curve.ms[-1] for curve in curves)
@@ -58,6 +60,8 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
     for curve, points in zip(curves, means, strict=True):
         look, times = looks[curve.row["protocol"], curve.name], curve.ms / unit_ms
         (line,) = axes.plot(times, points["share"], look.line, color=look.colour, lw=2)
+        if sum(other.line == look.line for other in looks.values()) > 1:  # to differ in grey
+            line.set(marker=look.marker, markevery=0.15, mfc="white", ms=5)
         if has_bands:
             band = points["share_low"], points["share_high"]
             axes.fill_between(times, *band, color=look.colour, alpha=0.2, lw=0)
@@ -66,7 +70,7 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
         p95_s = curve.row["seconds_to_p95"]["mean"]
         if p95_s is not None and not _away(curve.row):
             axes.plot(1e3 * p95_s / unit_ms, 0.95, look.marker, color=look.colour, ms=7, zorder=3)
-            notes.append(" Dots: the mean time until 95% have it.")
+            notes.append(" Filled dots: the mean time until 95% have it.")
         entries.append((line, _label(curve, unit, unit_ms)))
     axes.axhline(0.95, color=_style.GREY, lw=0.8, ls=":")
     axes.set(xlim=(0, end_ms / unit_ms), ylim=(0, 1.02), yticks=np.linspace(0, 1, 5))
@@ -82,6 +86,20 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
     )
     _captions.legend(figure, axes, [*entries, *((line, text) for text, line in healing.items())])
     return figure
+
+
+def _looks(curves: Sequence[Curve]) -> _style.Looks:
+    """If several protocols have variants, a pattern of dashes stands for one variant."""
+    variants = {(c.row["protocol"], c.name): c.name.removeprefix(c.row["protocol"]) for c in curves}
+    protocols, different = [name for name, _ in variants], [*dict.fromkeys(variants.values())]
+    if not (1 < len({*protocols}) < len(curves) and len(different) <= _PATTERNS):
+        return _style.line_styles([*variants])
+    return {
+        arm: _style.protocol_style(arm[0], protocols)._replace(
+            line=_style.nth_style(different.index(variant)).line
+        )
+        for arm, variant in variants.items()
+    }
 
 
 def _label(curve: Curve, unit: str, unit_ms: float) -> str:

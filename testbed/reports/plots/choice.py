@@ -114,6 +114,7 @@ def _draw(axes: Axes, best: Sequence[_Way], ways: Sequence[_Way], costs: Sequenc
         if costs[place] == way.cost.value:
             axes.hlines(times[place], max(way.cost.low, 0), way.cost.high, **bar)
         name = way.name if way.share == 1 else f"{way.name}, {100 * way.share:.3g}% arrives"
+        name = _style.plain_settings(name)
         left, size = x + ASIDE, _style.TEXT if chosen else SMALL
         right = left + len(name) * size * LETTER
         free = (
@@ -134,7 +135,7 @@ def _draw(axes: Axes, best: Sequence[_Way], ways: Sequence[_Way], costs: Sequenc
             "color": colour,
             "fontsize": "medium" if chosen else "small",
             "fontweight": weight,
-            "va": "center",
+            "va": "bottom",  # above its bar
         }
         axes.text(left, height, name, transform=axes.transAxes, **style)
 

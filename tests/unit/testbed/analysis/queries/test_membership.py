@@ -172,6 +172,13 @@ def test_delivery_counts_the_nodes_that_the_source_could_reach() -> None:
     assert row["delivery_while_up"] == 1 and row["delivery_ratio"] == pytest.approx(1 / 3)
 
 
+@pytest.mark.parametrize(("notes", "until_s"), [((FAILED, JOINED), 3), ((JOINED, FAILED), 10)])
+def test_of_two_notes_in_one_instant_the_later_one_holds(notes, until_s) -> None:
+    tables = synthetic.members([(3.0, 0, name, 1) for name in notes])
+    tables.runs["stop_ns"] = tables.runs["start_ns"] + 10 * 10**9
+    assert membership.beliefs(tables, 1) == [(0, 1, 3, until_s)]
+
+
 def test_a_node_believes_another_dead_until_it_is_back_or_itself_dies() -> None:
     """Node 3 dies after 1 s, and is back after 8 s."""
     said = [(0.5, 3, FAILED, 1), (3.0, 0, FAILED, 3), (4.0, 0, FAILED, 3), (8.5, 0, JOINED, 3)]

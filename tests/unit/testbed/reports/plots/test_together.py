@@ -289,6 +289,17 @@ def test_arrivals_have_their_protocols_colours_the_healing_and_no_flood_of_bands
     assert "the partition heals" in labels(drawn("infection_curve", one))
 
 
+def test_dashes_stand_for_a_setting_and_markers_for_a_protocol(runs: Runs) -> None:
+    one = runs("latency", "nodes=4", "repeats=2", "core_delay_ms=5,50")
+    lines = drawn("arrival_times", one).axes[0].get_legend().get_lines()
+    assert [line.get_marker() + line.get_linestyle() for line in lines] == [
+        "o-",
+        "o--",
+        "s-",
+        "s--",
+    ]
+
+
 def test_a_core_without_load_gets_no_logarithmic_axis(runs: Runs) -> None:
     one = runs("core_load", "nodes=4,6", "rounds=4", "protocol=push", "core=loss_ratio=1")
     assert drawn("core_load", one).axes[0].get_yscale() == "linear"
