@@ -70,6 +70,8 @@ class Sockets:
             for source, target in pairs:
                 if (left_s := start + sent * self._gap_s - time.monotonic()) > 0:
                     time.sleep(left_s)
+                elif -left_s > BURST * self._gap_s:  # to catch up would exceed the rate
+                    start -= left_s
                 self.send_one(self._hosts[source], self._hosts[target], payloads[turn % types])
                 sent += 1
                 if sent % BURST == 0:

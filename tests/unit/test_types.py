@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 
-@pytest.mark.timeout(1200)  # without its cache, on a busy machine
+@pytest.mark.timeout(3600)  # without its cache, on a busy machine
 def test_the_type_checker_finds_nothing() -> None:
     command = [sys.executable, "-m", "mypy", "--no-error-summary"]
     done = subprocess.run(command, cwd=Path(__file__).parents[2], stdout=subprocess.PIPE, text=True)
