@@ -70,8 +70,8 @@ def test_arms_of_several_protocols_say_what_their_conditions_do_not_share(
     (push,) = dissemination([tables], "push")
     (aware,) = dissemination([with_runs(tables, loss_ratio=0.1)], "topology_aware")
     assert _style.names([push, aware]) == [
-        "uniform push (loss = 0.0)",
-        "topology-aware (loss = 0.1)",
+        "uniform push (loss 0%)",
+        "topology-aware (loss 10%)",
     ]
 
 
