@@ -7,7 +7,7 @@ protocols and classes. `api` has the functions for Python programs, which this p
 
 from typing import TYPE_CHECKING
 
-from testbed import _startup  # noqa: F401
+from testbed._compat import startup as _startup  # noqa: F401
 from testbed.api import (
     Comparison,
     Result,
@@ -25,7 +25,7 @@ from testbed.api import (
 from testbed.errors import LabError, TestbedError, UsageError
 
 if TYPE_CHECKING:  # `_startup` loads them on first use
-    from testbed._startup import __version__
+    from testbed._compat.startup import __version__
     from testbed.emulator.live.gossip import Gossip, Spread
     from testbed.emulator.live.network import Network
 

@@ -29,13 +29,9 @@ KNOWS_MININET = re.compile(
     r"topologies/mn\.py|testbed/emulator/((network|shaping|shell)/.*|live/network|topology_files)\.py"
 )
 PURE_FOLDERS = r"testbed/(analysis/(queries|metrics|theory|claims)|reports/plots)/.*\.py"
-ABOVE = ("__main__", "_retired", "_retired_headline", "_startup")
-LIBRARY = ("api", "_results", "_arguments", "_class_source")
-BELOW = (
-    *("_live_hooks", "_wheel_imports", "commit", "_install_venv"),
-    *("progress", "machine", "errors", "moved"),
-)
-"""The modules beside the nine packages, from top to bottom."""
+ABOVE = ("__main__", "_compat")
+BELOW = ("_live_hooks", "commit", "_install_venv", "progress", "machine", "errors")
+"""The modules beside the packages of the architecture page's table, from top to bottom."""
 APART = {
     "analysis": {"emulator"},
     "reports": {"emulator"},
@@ -216,7 +212,7 @@ def _across(files: Files) -> Iterator[tuple[str, list[str], list[str]]]:
 
 def packages_import_downwards(files: Files) -> list[str]:
     """So each package can be read after those below it."""
-    order = [*ABOVE, "cli", *LIBRARY, *packages()[1:], *BELOW]
+    order = [*ABOVE, *packages(), *BELOW]
     return [
         text
         for text, (here, *_), (there, *rest) in _across(files)
@@ -402,8 +398,8 @@ def test_a_rule_fails_if_it_sees_no_file(rule: Rule) -> None:
 
 def test_the_page_lists_the_packages_that_there_are() -> None:
     there = {path.parent.name for path in (ROOT / "testbed").glob("*/__init__.py")}
-    assert there == set(packages())
-    assert len(there) <= 9
+    assert there == {*packages(), "_compat"}
+    assert len(there - {"api", "_compat"}) <= 9
 
 
 def test_the_packages_that_the_rules_name_exist() -> None:

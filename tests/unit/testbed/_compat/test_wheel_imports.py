@@ -10,7 +10,7 @@ import pytest
 
 from testbed import commit
 
-ROOT = Path(__file__).parents[3]
+ROOT = Path(__file__).parents[4]
 OURS = "from agents.api import Protocol; from topologies import graph; print(graph.__file__)"
 
 

@@ -21,13 +21,13 @@ import testbed
 from agents import registry
 from agents.protocols.push import Push
 from testbed import experiment
-from testbed._arguments import in_python_terms
+from testbed.api._arguments import in_python_terms
 from testbed.emulator import lab
 from testbed.errors import UsageError
 from testbed.records.checkpoints import Checkpoints
 from testbed.runner import emulation, simulation
 
-ROOT = Path(__file__).parents[3]
+ROOT = Path(__file__).parents[4]
 SMALL = ("nodes=8", "protocol=push")
 
 

@@ -9,7 +9,7 @@ import pytest
 import testbed
 from agents.api import Deliver, Send
 from agents.protocols.push import Push
-from testbed import _class_source
+from testbed.api import _class_source
 
 MESSAGES = """
 from dataclasses import dataclass

@@ -1,12 +1,5 @@
-"""The testbed as a Python library: the commands that run and read experiments, as functions.
-
-    import testbed
-    result = testbed.simulate("latency", nodes=[16, 64], loss_ratio=0.5, protocols=[Mine, "push"])
-    result.cells, result.verdict_table, result.plot()
-
-The functions convert their arguments and call `testbed.runner.tasks`, as the command does. Call
-them from the main thread. pandas is loaded by the first call, not by the import.
-"""
+"""The functions of the library. Each converts its arguments and calls `testbed.runner.tasks`, as
+the command does."""
 
 from __future__ import annotations
 
@@ -16,27 +9,14 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any, Literal, TypeAlias, TypeVar, cast
 
 from agents._imports import also_a_module
-from testbed import _results, machine
-from testbed._results import Comparison, Result, Sweep, Validation
+from testbed import machine
+from testbed.api import _results
+from testbed.api._results import Comparison, Result, Sweep, Validation
 
 if TYPE_CHECKING:
     from agents.api import Protocol
     from testbed.reports.outcome import Outcome
     from testbed.runner.tasks import Task
-
-__all__ = [
-    "Comparison",
-    "Result",
-    "Sweep",
-    "Validation",
-    "compare",
-    "in_lab",
-    "load",
-    "run",
-    "simulate",
-    "sweep",
-    "validate",
-]
 
 _T = TypeVar("_T")
 _Protocol: TypeAlias = "str | Path | type[Protocol]"
@@ -72,7 +52,7 @@ def run(
     built, and `LabError` if no network can be made.
     """
     machine.refuse_windows()
-    from testbed._arguments import Arguments, flag, whole, worded
+    from testbed.api._arguments import Arguments, flag, whole, worded
     from testbed.runner import tasks
 
     with worded():
@@ -110,7 +90,7 @@ def simulate(
     and "counts" are simpler models for many nodes.
     """
     machine.refuse_windows()
-    from testbed._arguments import Arguments, choice, flag, whole, worded
+    from testbed.api._arguments import Arguments, choice, flag, whole, worded
     from testbed.runner import simulation, tasks
 
     with worded():
@@ -152,8 +132,17 @@ def validate(
     3 minutes with `variant="quick"`.
     """
     machine.refuse_windows()
-    from testbed import _arguments
-    from testbed._arguments import Arguments, choice, flag, machines, texts, whole, worded, wrong
+    from testbed.api import _arguments
+    from testbed.api._arguments import (
+        Arguments,
+        choice,
+        flag,
+        machines,
+        texts,
+        whole,
+        worded,
+        wrong,
+    )
     from testbed.experiment.experiment_file import VARIANTS
     from testbed.runner import tasks
 
@@ -221,7 +210,7 @@ def sweep(
     begin a new one. The other arguments are those of `run` and `validate`.
     """
     machine.refuse_windows()
-    from testbed._arguments import Arguments, flag, machines, whole, worded, wrong
+    from testbed.api._arguments import Arguments, flag, machines, whole, worded, wrong
     from testbed.runner import tasks
 
     with worded():
@@ -257,7 +246,7 @@ def load(run: str | Path = "latest", *, results: str | Path = "results") -> Any:
     run, it reads the finished cells. No code of the run is executed.
     """
     machine.refuse_windows()
-    from testbed._arguments import name_or_path, path, worded
+    from testbed.api._arguments import name_or_path, path, worded
     from testbed.records import run_directory
 
     with worded():
@@ -280,7 +269,7 @@ def compare(
     those of a result's table.
     """
     machine.refuse_windows()
-    from testbed._arguments import name_or_path, path, texts, worded, wrong
+    from testbed.api._arguments import name_or_path, path, texts, worded, wrong
     from testbed.runner import tasks
 
     def stored(argument: str, value: Any) -> str:
@@ -313,7 +302,7 @@ def in_lab(function: Callable[[], _T]) -> _T:
     no such namespaces.
     """
     machine.refuse_windows()
-    from testbed._arguments import wrong
+    from testbed.api._arguments import wrong
     from testbed.emulator import lab
 
     if not callable(function):
@@ -325,7 +314,7 @@ def in_lab(function: Callable[[], _T]) -> _T:
 def output_folder(path: str | Path = "results") -> Iterator[Path]:
     """Makes a folder for a script's own files, in a `with` statement. Under sudo, the files that
     the statement makes there belong to the user who called sudo."""
-    from testbed import _arguments
+    from testbed.api import _arguments
     from testbed.records import atomic_files
 
     folder = _arguments.path("path", path)

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
+from testbed._compat import answer_sentences
 from testbed.analysis.summaries import cell_summary
-from testbed.reports.html import answer_sentences
 from tests import synthetic
 
 

@@ -16,7 +16,7 @@ from agents import _moved as of_agents
 from testbed import moved
 from topologies import _moved as of_topologies
 
-ROOT = Path(__file__).parents[3]
+ROOT = Path(__file__).parents[4]
 ONCE = ROOT / "tests" / "recorded" / "modules.txt"
 """Every public module of the released versions."""
 TABLES = {"agents": of_agents.MOVED, "testbed": moved.MOVED, "topologies": of_topologies.MOVED}

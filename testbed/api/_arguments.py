@@ -20,7 +20,7 @@ from typing import Any
 
 from agents.api import Protocol
 from agents.options import OptionError
-from testbed import _class_source
+from testbed.api import _class_source
 from testbed.errors import TestbedError, UsageError, suggest_names
 from testbed.experiment import experiment_file, loader, plugin_index
 from testbed.experiment.files import text

@@ -24,13 +24,13 @@ if TYPE_CHECKING:
 
 
 def _worded() -> AbstractContextManager[None]:
-    from testbed import _arguments
+    from testbed.api import _arguments
 
     return _arguments.worded()
 
 
 def _in_python_terms(lines: Iterable[str]) -> list[str]:
-    from testbed import _arguments
+    from testbed.api import _arguments
 
     return [*map(_arguments.in_python_terms, lines)]
 
@@ -45,7 +45,7 @@ class _Stored:
 
         The default is `report.html` in `run_dir`. A file `NAME.gif` gets an animation instead.
         """
-        from testbed import _arguments
+        from testbed.api import _arguments
         from testbed.reports import html
 
         with _worded():
@@ -86,7 +86,7 @@ class _Stored:
         and footnote; a plot of several panels needs as many axes. No file is written, and
         matplotlib's backend and `rcParams` stay as they are.
         """
-        from testbed import _arguments
+        from testbed.api import _arguments
         from testbed.reports import figures, plots, redraw
 
         with _worded():
@@ -344,7 +344,7 @@ class Comparison:
 
     def report(self, file: str | Path) -> Path:
         """Writes the comparison as an HTML page, and returns its path."""
-        from testbed import _arguments
+        from testbed.api import _arguments
         from testbed.reports import html
 
         with _worded():

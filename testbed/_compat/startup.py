@@ -7,7 +7,8 @@ from collections.abc import Callable
 from types import ModuleType
 from typing import Any
 
-from testbed import _wheel_imports, commit
+from testbed import commit
+from testbed._compat import wheel_imports
 
 __version__: str
 """The version of the package, such as "0.1.0"."""
@@ -62,7 +63,7 @@ def _find_topology_file(name: str) -> Callable[..., Any]:
 
 def _protocol_source(protocol: Any, folder: Any) -> str:
     from agents.api import Protocol
-    from testbed import _arguments, _class_source
+    from testbed.api import _arguments, _class_source
 
     if isinstance(protocol, type) and issubclass(protocol, Protocol):
         return _class_source.write(protocol, folder)
@@ -77,8 +78,9 @@ def _draw_spreads(gossips: Any) -> Any:
 
 
 def _prepare() -> None:
-    _wheel_imports.install()  # first, because the rest imports the packages that it finds
-    from testbed import _live_hooks, moved
+    wheel_imports.install()  # first, because the rest imports the packages that it finds
+    from testbed import _live_hooks
+    from testbed._compat import moved
     from topologies import _hooks
 
     moved.install()

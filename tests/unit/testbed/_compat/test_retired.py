@@ -1,10 +1,10 @@
-"""Tests of testbed._retired."""
+"""Tests of testbed._compat.retired."""
 
 from __future__ import annotations
 
 from types import SimpleNamespace
 
-from testbed._retired import Sampler
+from testbed._compat.retired import Sampler
 
 
 def test_a_sampler_keeps_a_row_for_each_count_and_time() -> None:
