@@ -2,7 +2,7 @@
 
 Protocol objects, seeds, timing modes and records are the same as in the UDP driver
 (`agents.runtime.protocol_run`). So a node draws the same targets and phases here as on a host, if
-the run has the same seed. `testbed.simulator.events.unicast_paths` has the links of the graph. The
+the run has the same seed. A transport carries the messages over the links of the graph. The
 promises of `agents.api` hold here too.
 
 At one instant, wake-ups come before messages, as in the UDP driver. So with `timing = "sync"` all
@@ -26,7 +26,7 @@ from math import inf
 from random import Random
 from typing import Any, cast
 
-from agents import _edge_list, _large_messages, groups, streams
+from agents import _edge_list, streams
 from agents.api import (
     Action,
     Actions,
@@ -52,20 +52,19 @@ from agents.runtime import error_location, protocol_run
 from agents.runtime.protocol_run import EVERYBODYS, ProtocolError
 from agents.seeds import derive
 from agents.timing import Timing
-from agents.wire import HEADER_BYTES, MAX_BODY, Reason, encode
+from agents.wire import Reason
 from testbed.errors import TestbedError
 from testbed.experiment.void_reasons import FAILED, VoidReason
 from testbed.simulator.events import trace_recorder
+from testbed.simulator.events._datagrams import DatagramTransport
 from testbed.simulator.events.hops import Crossing
 from testbed.simulator.events.multicast_paths import Forwards
 from testbed.simulator.events.node import (
     ClockOffsetWrapper,
-    Flight,
     SimulatedNode,
     SynchronousWrapper,
     Wake,
 )
-from testbed.simulator.events.queues import Queues, Transfer
 from testbed.simulator.events.trace_recorder import (
     BLOCK,
     DELIVER,
@@ -76,7 +75,6 @@ from testbed.simulator.events.trace_recorder import (
     NOTE,
     NOTHING,
     RECEIVE,
-    SEND,
     START,
     STOP,
     TICK,
@@ -84,7 +82,7 @@ from testbed.simulator.events.trace_recorder import (
     EventFields,
     Recorder,
 )
-from testbed.simulator.events.unicast_paths import Network, Paths, UnicastPath
+from testbed.simulator.events.unicast_paths import Network, Paths
 
 Reach = Callable[[NodeId, NodeId], bool]
 """Whether a datagram from one node can reach another."""
@@ -107,10 +105,6 @@ class StandstillError(TestbedError):
     """Virtual time stands still, because the protocol causes events without end at one instant."""
 
 
-def _wire_bytes(payload_bytes: int, encodes: bool, message: Message) -> int:
-    return _large_messages.wire_bytes(_large_messages.body_bytes(message, payload_bytes, encodes))
-
-
 class Simulation:
     """One run. Times are nanoseconds since its start; `advance` moves them.
 
@@ -120,10 +114,8 @@ class Simulation:
     protocols. `overlay` is the text of an edge list. A received payload waits for `check_ms`.
     `checked` says whether a delivery needs its payload.
 
-    Faults set these functions: `reaches` says whether a datagram can reach a node; otherwise it is
-    lost at the last hop. `forwards` says whether a router forwards a datagram, or one copy of a
-    multicast. `watch` is called at each node's first delivery, and may set `missing`, the number of
-    nodes that `until_all` waits for.
+    Faults set `reaches`, `forwards`, `unplugged` and `watch`. `watch` is called at each node's
+    first delivery, and may set `missing`, the number of nodes that `until_all` waits for.
     """
 
     def __init__(
@@ -151,50 +143,67 @@ class Simulation:
         self.network = network
         self.recorder = record or Recorder()
         self._write = self.recorder.flat.extend
-        self._home = network.home
         self.now_ns = 0
         self.infected = 0
         self.failures: list[str] = []
         self.paths = Paths(network, seed)
-        self._queues = Queues(self)
-        self._size_of = partial(_wire_bytes, payload_bytes, plugin.protocol.ENCODES)
-        if payload_bytes > _large_messages.MAX_SMALL:
-            self.paths.queued, self.recorder.size_of = True, self._size_of
+        self._transport = DatagramTransport(self, self.paths, plugin, payload_bytes, self.recorder)
+        self._arrived, self._steps = self._transport.arrived, self._transport.steps
         self._check_ns = round(check_ms * 1e6)
-        self.reaches: Reach | None = None
-        self.forwards: Forwards | None = None
-        self.unplugged: set[NodeId] = set()
-        """The nodes whose link is down, so that their datagrams reach no router."""
         self.watch: Callable[[NodeId], None] | None = None
         self._plugin = plugin
         self._seed = seed
         self._timing = timing, round_s
-        self._everybody = sources == "all"
-        self._mine = {} if isinstance(sources, str) else dict.fromkeys(sources, messages)
+        self._all_are_sources = sources == "all"
+        self._multicasts_of = {} if isinstance(sources, str) else dict.fromkeys(sources, messages)
         """The number of multicasts of each source."""
-        self._expected = sum(self._mine.values())
-        self._sought = self._expected if checked else 0
+        self._expected = sum(self._multicasts_of.values())
+        self._payloads_to_verify = self._expected if checked else 0
         self._interval_s = interval_s
         self._warm_up_s = warm_up_s
         self._payload = partial(streams.payload, payloads, payload_bytes)
         self._fixed_parts = streams.fixed_parts(payloads, payload_bytes)
-        self._listed = _edge_list.parse(overlay, network.nodes) if overlay else None
+        self._overlay = _edge_list.parse(overlay, network.nodes) if overlay else None
         self._started = False
         self._now = 0.0
         self._serials = count()
         self._calls: list[tuple[int, int, Callable[[], None]]] = []
-        self._kept: dict[NodeId, dict[str, bytes]] = {}
+        self._stored: dict[NodeId, dict[str, bytes]] = {}
         self._ahead_s: dict[NodeId, float] = {}
         """Seconds by which the clock of a node is ahead, if a fault has changed it."""
-        self._parting: dict[NodeId, bool] = {}
+        self._will_return: dict[NodeId, bool] = {}
         self._exempt: set[NodeId] = set()
         self._wakes: list[Wake] = []
-        self._flights: list[Flight] = []
-        self._arrived: deque[tuple[NodeId, NodeId, Message]] = deque()
-        self._checked: Message | None = None
         self._limit = STANDSTILL * (network.nodes + 1000)
-        self.nodes = [self._born(me, 0) for me in range(network.nodes)]
+        self.nodes = [self._create_node(me, 0) for me in range(network.nodes)]
         self.missing = self.unsettled = network.nodes
+
+    @property
+    def reaches(self) -> Reach | None:
+        """Says whether a packet can reach a node; otherwise it is lost at the last hop."""
+        return self._transport.reaches
+
+    @reaches.setter
+    def reaches(self, reaches: Reach | None) -> None:
+        self._transport.reaches = reaches
+
+    @property
+    def forwards(self) -> Forwards | None:
+        """Says whether a router forwards a packet, or one copy of a multicast."""
+        return self._transport.forwards
+
+    @forwards.setter
+    def forwards(self, forwards: Forwards | None) -> None:
+        self._transport.forwards = forwards
+
+    @property
+    def unplugged(self) -> set[NodeId]:
+        """The nodes whose link is down, so that their packets reach no router."""
+        return self._transport.unplugged
+
+    @unplugged.setter
+    def unplugged(self, unplugged: set[NodeId]) -> None:
+        self._transport.unplugged = unplugged
 
     def at(self, time_ns: int, call: Callable[[], None]) -> None:
         """Schedules a call. It comes before all other events of that instant. Calls of one instant
@@ -228,18 +237,18 @@ class Simulation:
 
     def _advance(self, until_ns: int, until_all: bool, until_settled: bool) -> bool:
         """Runs up to a time. Returns true if one of the two conditions ended it before."""
-        wakes, flights, arrived = self._wakes, self._flights, self._arrived
-        flat, full, steps = self.recorder.flat, BLOCK * WIDTH, self._queues.steps
+        wakes, flights, arrived = self._wakes, self._transport.flights, self._arrived
+        flat, full, steps = self.recorder.flat, BLOCK * WIDTH, self._steps
         if until_ns >= self.now_ns:
-            self._instant()
+            self._run_instant()
         while not ((until_all and not self.missing) or (until_settled and not self.unsettled)):
             next_ns = wakes[0][0] if wakes else until_ns + 1
             if flights and flights[0][0] < next_ns:
                 next_ns = flights[0][0]
             if steps and steps[0][0] <= next_ns and steps[0][0] <= until_ns:
-                self._queues.step()
+                self._transport.step()
                 if arrived:  # over links that take no time
-                    self._instant()
+                    self._run_instant()
                 continue
             if next_ns > until_ns:
                 self.now_ns = max(self.now_ns, until_ns)
@@ -252,7 +261,7 @@ class Simulation:
             if not arrived:
                 self._wake(wakes[0])  # mostly a round is the only event of its instant
             if arrived or (wakes and wakes[0][0] <= next_ns):
-                self._instant()
+                self._run_instant()
             if len(flat) > full:
                 self.recorder.pack()
         return True
@@ -261,7 +270,7 @@ class Simulation:
         """What could still make a node act: "events" (a packet or a timer), only its "rounds" or a
         fault, or "nothing"."""
         running = [node for node in self.nodes if not node.over]
-        if self._flights or self._arrived or self._queues.steps or any(n.timers for n in running):
+        if self._transport.busy or any(node.timers for node in running):
             return "events"
         handlers = (getattr(node.protocol.on_round, "__func__", None) for node in running)
         gossips = any(handler is not Protocol.on_round for handler in handlers)
@@ -271,9 +280,7 @@ class Simulation:
         """Lets the packets in queues cross their routers, so that they are counted like datagrams
         that meet no queue. Call it only at the end of a run; no node receives them.
         Packets that still wait after `within_s` are not counted."""
-        steps, until_ns = self._queues.steps, self.now_ns + within_s * 1e9
-        while steps and steps[0][0] <= until_ns:
-            self._queues.step()
+        self._transport.drain(self.now_ns + within_s * 1e9)
 
     def stop(self) -> None:
         """Ends the run at every node that is up. Paused nodes continue first."""
@@ -292,19 +299,19 @@ class Simulation:
         self._started = True
         for node in self.nodes:
             if not node.down:
-                self._open(node)
+                self._start_node(node)
 
-    def _instant(self) -> None:
+    def _run_instant(self) -> None:
         """Handles all events of this instant, including events that they cause without delay."""
         wakes, arrived, now_ns = self._wakes, self._arrived, self.now_ns
         for _ in range(self._limit):
             if wakes and wakes[0][0] <= now_ns:
                 self._wake(wakes[0])
             elif arrived:
-                self._take(*arrived.popleft())
-            elif (steps := self._queues.steps) and steps[0][0] <= now_ns:
+                self._receive(*arrived.popleft())
+            elif (steps := self._steps) and steps[0][0] <= now_ns:
                 while steps and steps[0][0] <= now_ns:
-                    self._queues.step()
+                    self._transport.step()
             else:
                 return
         raise StandstillError(
@@ -326,8 +333,8 @@ class Simulation:
                 k = timing.begin()
                 heapreplace(self._wakes, (round(timing.due * 1e9), next(self._serials), node, None))
                 late_ns = self.now_ns - due_ns  # only after a pause
-                what = EventFields(value=float(late_ns)) if late_ns else NOTHING
-                self._write((self.now_ns, node.me, TICK, -1, k, what))
+                fields = EventFields(value=float(late_ns)) if late_ns else NOTHING
+                self._write((self.now_ns, node.me, TICK, -1, k, fields))
                 actions = node.protocol.on_round(k, self._now)
             else:
                 heappop(self._wakes)
@@ -348,7 +355,7 @@ class Simulation:
         except Exception as error:
             self._fail(node, error)
 
-    def _take(self, to: NodeId, sender: NodeId, message: Message, checked: bool = False) -> None:
+    def _receive(self, to: NodeId, sender: NodeId, message: Message, checked: bool = False) -> None:
         node = self.nodes[to]
         if node.over or not (node.listening or checked):
             if node.held is not None:
@@ -356,9 +363,11 @@ class Simulation:
             if node.held is not None or node.down:
                 return
             reason = Reason.other_run if node.over else Reason.radio_off
-            what = EventFields(message.TYPE, bytes=self._size_of(message), reason=int(reason))
+            fields = EventFields(
+                message.TYPE, bytes=self._transport.size_of(message), reason=int(reason)
+            )
             peer = -1 if node.over else sender
-            self._write((self.now_ns, to, DROP, peer, 0, what))
+            self._write((self.now_ns, to, DROP, peer, 0, fields))
             return
         if self._check_ns and not checked and sender != to and node.receipts.has_payload(message):
             self._begin_check(node, sender, message)
@@ -391,7 +400,7 @@ class Simulation:
         _, sender, message = node.checking.popleft()
         if node.checking:
             self._set_timer(node, _CHECKED, node.checking[0][0])
-        self._take(node.me, sender, message, checked=True)
+        self._receive(node.me, sender, message, checked=True)
 
     def _act(
         self,
@@ -403,9 +412,9 @@ class Simulation:
         for action in node.receipts.withhold(actions) if node.drops else actions:
             if isinstance(action, Send):
                 if isinstance(action.to, int):
-                    self._send(node, action.to, action.message)
+                    self._transport.send(node, action.to, action.message, self.now_ns)
                 else:
-                    self._cast(node, action)
+                    self._transport.send_to_group(node, action, self.now_ns)
             elif isinstance(action, Deliver):
                 self._deliver(node, action, sender, cause)
             else:
@@ -426,9 +435,9 @@ class Simulation:
         elif isinstance(action, Radio):
             node.listening = action.on
         elif isinstance(action, Broadcast):
-            self._cast(node, action)
+            self._transport.send_to_group(node, action, self.now_ns)
         elif isinstance(action, Store):
-            self._kept.setdefault(node.me, {})[action.key] = action.value
+            self._stored.setdefault(node.me, {})[action.key] = action.value
         else:
             raise ProtocolError(f"{type(action).__name__} is not an action")
 
@@ -449,8 +458,8 @@ class Simulation:
         if hop is None and cause is not None and cause.id == id:
             hop = cause.hop + 1
         parent = -1 if hop is None else sender  # -1, too, where no message was the cause
-        what = EventFields(origin=id.origin, sequence=id.sequence, hop=hop or 0, parent=parent)
-        self._record(node, DELIVER, what)
+        fields = EventFields(origin=id.origin, sequence=id.sequence, hop=hop or 0, parent=parent)
+        self._record(node, DELIVER, fields)
         self._settle(node, id)
         if isinstance(node.delivered, set):
             node.delivered.add(id)
@@ -494,10 +503,10 @@ class Simulation:
             heappush(self._wakes, (due_ns, next(self._serials), node, None))
 
     def _record(
-        self, node: SimulatedNode, kind: int, what: EventFields = NOTHING, k: int | None = None
+        self, node: SimulatedNode, kind: int, fields: EventFields = NOTHING, k: int | None = None
     ) -> None:
         own_round = node.timing.k if k is None else k
-        self._write((self.now_ns, node.me, kind, -1, own_round, what))
+        self._write((self.now_ns, node.me, kind, -1, own_round, fields))
 
     # The life of a node
 
@@ -506,12 +515,12 @@ class Simulation:
 
         Raises `TestbedError` if the node is down.
         """
-        node = self._living(me, "crash")
+        node = self._require_up(me, "crash")
         node.over = node.down = True
         node.held = None
-        self._parting[me] = returns
+        self._will_return[me] = returns
         if not returns:
-            self._count(node, -1)
+            self._adjust_awaited(node, -1)
 
     def exempt(self, me: NodeId) -> None:
         """Lets a stream end although this node has not settled its multicasts. It is for nodes
@@ -528,20 +537,20 @@ class Simulation:
         old = self.nodes[me]
         if not old.down:
             raise TestbedError(f"node {me} is up; crash it before it can restart")
-        node = self.nodes[me] = self._born(me, old.life + 1)
+        node = self.nodes[me] = self._create_node(me, old.life + 1)
         node.reached, node.settled, node.drops = old.reached, old.settled, old.drops
-        if not self._parting.pop(me):
-            self._count(node, 1)
+        if not self._will_return.pop(me):
+            self._adjust_awaited(node, 1)
         self._set_clock(node)
         node.timing.resume(self._now)
         node.begun = streams.due_by(
-            self.now_ns, self._interval_s, self._mine.get(me, 0), self._warm_up_s
+            self.now_ns, self._interval_s, self._multicasts_of.get(me, 0), self._warm_up_s
         )
-        self._open(node)
+        self._start_node(node)
 
     def pause(self, me: NodeId) -> None:
         """Stops a node like SIGSTOP. Raises `TestbedError` if it is down or paused."""
-        node = self._living(me, "pause")
+        node = self._require_up(me, "pause")
         if node.held is not None:
             raise TestbedError(f"node {me} is paused; resume it first")
         if not node.over:
@@ -592,24 +601,24 @@ class Simulation:
             inner = protocol.inner if isinstance(protocol, ClockOffsetWrapper) else protocol
             node.protocol = cast(Protocol, ClockOffsetWrapper(inner, self._ahead_s[node.me]))
 
-    def _living(self, me: NodeId, what: str) -> SimulatedNode:
+    def _require_up(self, me: NodeId, verb: str) -> SimulatedNode:
         node = self.nodes[me]
         if node.down:
-            raise TestbedError(f"node {me} is down; restart it before you {what} it")
+            raise TestbedError(f"node {me} is down; restart it before you {verb} it")
         return node
 
-    def _count(self, node: SimulatedNode, number: int) -> None:
+    def _adjust_awaited(self, node: SimulatedNode, number: int) -> None:
         """Adds a node to the nodes that the run waits for (1), or removes it (-1)."""
         if not node.reached:
             self.missing += number
         if len(node.settled or ()) < self._expected:
             self.unsettled += number
 
-    def _born(self, me: NodeId, life: int) -> SimulatedNode:
+    def _create_node(self, me: NodeId, life: int) -> SimulatedNode:
         timing, round_s = self._timing
         drawn = timing in ("free", "poisson")
         name = f" {life}" if life else ""
-        known, listed = self.network.views[me], self._listed[me] if self._listed else None
+        known, listed = self.network.views[me], self._overlay[me] if self._overlay else None
         view = View(me, known.groups, known.subnets, self._seed, listed)
         node = SimulatedNode(
             me,
@@ -618,26 +627,28 @@ class Simulation:
             Timing(timing, round_s, derive(self._seed, me, "phase" + name) if drawn else UNUSED),
         )
         node.life = life
-        node.receipts = Receipts(self._plugin.protocol, me, self._fixed_parts, self._sought)
+        node.receipts = Receipts(
+            self._plugin.protocol, me, self._fixed_parts, self._payloads_to_verify
+        )
         if (self.network.slow or self._check_ns) and node.timing.stands_still(node.protocol):
             node.protocol = cast(Protocol, SynchronousWrapper(node.protocol, node.timing))
         return node
 
-    def _open(self, node: SimulatedNode) -> None:
+    def _start_node(self, node: SimulatedNode) -> None:
         """Calls the protocol at the start or restart of a node."""
         self._record(node, START, k=node.life)
         self._schedule_round(node)
         protocol, now = node.protocol, self._now
         try:
             if node.life:
-                stored = self._kept.get(node.me, {}).items()
+                stored = self._stored.get(node.me, {}).items()
                 node.receipts.restore(stored)
                 for key, value in stored:
                     protocol.on_stored(key, value)
             actions = [*protocol.on_start(now)]
-            if not node.life and self._everybody:
+            if not node.life and self._all_are_sources:
                 actions += protocol.hold(EVERYBODYS, self._payload(0, EVERYBODYS.origin), now)
-            elif not node.life and node.me in self._mine and not self._warm_up_s:
+            elif not node.life and node.me in self._multicasts_of and not self._warm_up_s:
                 actions += self._multicast(node)
             self._act(node, actions)
             self._schedule_multicast(node)
@@ -652,96 +663,6 @@ class Simulation:
         return actions
 
     def _schedule_multicast(self, node: SimulatedNode) -> None:
-        if node.begun < self._mine.get(node.me, 0):
+        if node.begun < self._multicasts_of.get(node.me, 0):
             due_ns = streams.due_ns(node.begun, self._interval_s, self._warm_up_s)
             self._set_timer(node, protocol_run.MULTICAST, due_ns)
-
-    # Sending
-
-    def _send(self, node: SimulatedNode, to: NodeId, message: Message) -> None:
-        if not 0 <= to < len(self._home):
-            raise ProtocolError(f"Send to {to!r}; there are 0..{len(self._home) - 1}")
-        if message is not self._checked:
-            self._check(node, message)
-        me = node.me
-        self._write((self.now_ns, me, SEND, to, 0, message))
-        if to != me:
-            if me in self.unplugged:
-                return
-            if self.paths.queued:
-                chain, size = self.paths.chain(me, to), self._size_of(message)
-                self._queues.send(Transfer(chain, me, message, size, (to,)), self.now_ns, None)
-                return
-            paths = self.paths
-            path = paths[node.row + paths.column[to]]
-            if self.reaches is not None or self.forwards is not None:
-                path = self._under_faults(path, me, to)
-            if path.still:  # most datagrams: two calls less
-                key, traffic = (
-                    (path.way, message.TYPE, HEADER_BYTES + len(message.body)),
-                    paths.traffic,
-                )
-                traffic[key] = traffic.get(key, 0) + 1
-            else:
-                size = HEADER_BYTES + len(message.body)
-                for late_ns in path.carry(me, to, message.TYPE, size):
-                    if late_ns:
-                        arrival_ns = self.now_ns + late_ns
-                        heappush(self._flights, (arrival_ns, next(self._serials), to, me, message))
-                    else:
-                        self._arrived.append((to, me, message))
-                return
-        self._arrived.append((to, me, message))
-
-    def _under_faults(self, path: UnicastPath, me: NodeId, to: NodeId) -> UnicastPath:
-        """The path of one datagram, up to the router at which a fault drops it."""
-        routers = path.way.stops[1:-1]
-        if self.forwards is not None:
-            for number, router in enumerate(routers, 1):
-                if not self.forwards(router):
-                    return path.cut_after(number)
-        reached = self.reaches is None or self.reaches(me, to)
-        return path if reached else path.cut_after(len(routers))
-
-    def _cast(self, node: SimulatedNode, action: Send | Broadcast) -> None:
-        """Sends to a group, or to the neighbours."""
-        group, ttl = groups.resolve_destination(action, node.protocol)
-        message, me = action.message, node.me
-        if message is not self._checked:
-            self._check(node, message)
-        peer = groups.peer(group) if isinstance(action, Send) else groups.NEIGHBOURS
-        self._write((self.now_ns, me, SEND, peer, 0, message))
-        if me in self.unplugged:
-            return
-        tree = self.paths.tree(self._home[me], group)
-        size, near = self._size_of(message), self.network.graph.near
-        if self.paths.queued:
-            transfer = Transfer(tree, me, message, size, near[me] if near else None)
-            self._queues.send(transfer, self.now_ns, ttl)
-            return
-        for to, late_ns in tree.carry(me, message.TYPE, size, ttl, self.forwards):
-            if near and to not in near[me]:
-                continue
-            if self.reaches is not None and not self.reaches(me, to):
-                continue
-            if late_ns:
-                self._land(self.now_ns + late_ns, to, me, message)
-            else:
-                self._arrived.append((to, me, message))
-
-    def _land(self, time_ns: int, to: NodeId, sender: NodeId, message: Message) -> None:
-        if time_ns > self.now_ns:
-            heappush(self._flights, (time_ns, next(self._serials), to, sender, message))
-        else:
-            self._arrived.append((to, sender, message))
-
-    def _check(self, node: SimulatedNode, message: Message) -> None:
-        """Refuses the same messages as the UDP driver. A message is often sent several times in a
-        row, so the last one is remembered."""
-        if self._plugin.messages.get(message.TYPE) is not type(message):
-            raise ProtocolError(f"{type(message).__name__} is not listed in MESSAGES")
-        fits = 0 <= message.hop <= 0xFFFF and 0 <= message.round <= 0xFFFFFFFF
-        named = 0 <= message.origin <= 0xFFFFFFFF and 0 <= message.sequence <= 0xFFFFFFFF
-        if not (fits and named and len(message.body) <= MAX_BODY):
-            encode(message, run=0, protocol=0, sender=node.me, sent_ns=0)  # words the error
-        self._checked = message

@@ -37,7 +37,7 @@ heap for 10,000 nodes outgrows the processor's cache."""
 
 
 class Surroundings(Protocol):
-    """What the queues need of a simulation."""
+    """What the queues need of a transport."""
 
     reaches: Callable[[NodeId, NodeId], bool] | None
     forwards: Forwards | None
