@@ -28,7 +28,7 @@ SILENT_S = 60.0
 
 PACE_S = 0.5
 PACE_A_NODE_S = 0.005
-"""Seconds between two looks at all agents. A look at one agent takes 35 us."""
+"""Seconds between two polls of all agents. A poll of one agent takes 35 us."""
 
 EXIT = 0
 """The number for the end of the session, which agents also confirm. Runs count from 1."""
@@ -38,7 +38,7 @@ class Stop(NamedTuple):
     """An agent that is stopped, and when that was first seen."""
 
     since_s: float
-    said: str
+    stat: str
     overflows: int
 
 
@@ -47,7 +47,7 @@ class HangDetector:
 
     def __init__(self, overflows: Callable[[int], int]) -> None:
         """`overflows` gives the number of datagrams so far that found the socket of a node full."""
-        self.spoilt: dict[int, str] = {}
+        self.void_runs: dict[int, str] = {}
         """Runs that an agent did not finish, each with the reason."""
         self.ended: dict[int, str] = {}
         """Agents that must be ended, each with the way in which it does not answer."""
@@ -71,44 +71,44 @@ class HangDetector:
         self._heard_s[node] = now_s
 
     def gone(self, node: int, why: str = "") -> int:
-        """Notes that an agent is dead. Without a reason, a fault has killed it, which spoils no
+        """Notes that an agent is dead. Without a reason, a fault has killed it, which voids no
         run.
 
         Returns the number of datagrams that found its socket full while it was stopped.
         """
         for run in self._owed.pop(node, set()) - {EXIT}:
             if why:
-                self.spoilt.setdefault(run, why)
+                self.void_runs.setdefault(run, why)
         self.ended.pop(node, None)
         stopped = self._stopped.pop(node, None)
         return 0 if stopped is None else self._overflows(node) - stopped.overflows
 
-    def look(self, fleet: Fleet, now_s: float) -> list[int]:
+    def poll(self, fleet: Fleet, now_s: float) -> list[int]:
         """Nodes whose agents must be ended. The agents are checked only from time to time."""
         if now_s < self._next_s:
             return []
         self._next_s = now_s + PACE_S + PACE_A_NODE_S * len(fleet.pids)
-        found = []
+        hung = []
         for node, pid in fleet.pids.items():
             if node in fleet.paused:  # a fault has paused it
                 self._heard_s[node] = now_s
             elif node not in self.ended and (how := self._how(node, pid, now_s)):
                 self.ended[node] = how
-                found.append(node)
-        return found
+                hung.append(node)
+        return hung
 
     def _how(self, node: int, pid: int, now_s: float) -> str:
         """The way in which an agent does not answer; empty if it may still answer."""
-        state, said = _state(pid)
+        state, stat = _state(pid)
         if state not in STATES:
             self._stopped.pop(node, None)
             silent = self._owed.get(node) and now_s - self._heard_s[node] > SILENT_S
             return f"did not answer for {SILENT_S:.0f} s (state {state})" if silent else ""
         known = self._stopped.get(node)
         if known is None:
-            self._stopped[node] = Stop(now_s, said, self._overflows(node))
-        elif said != known.said:  # a debugger runs it step by step
-            self._stopped[node] = Stop(now_s, said, known.overflows)
+            self._stopped[node] = Stop(now_s, stat, self._overflows(node))
+        elif stat != known.stat:  # a debugger runs it step by step
+            self._stopped[node] = Stop(now_s, stat, known.overflows)
         elif now_s - known.since_s > STILL_S:
             return STATES[state]
         return ""

@@ -66,7 +66,7 @@ class LiveSession(Session):
         else:
             self.counters = PortCounters(nodes, graph, self.program.ports, sides)
         stack.callback(self.counters.close)
-        if self._casts and self._routers:  # switches flood multicasts by themselves
+        if self._uses_ip_multicast and self._routers:  # switches flood multicasts by themselves
             if len(self._routers) < len(graph.routers):
                 raise UsageError(
                     f"{self._protocols[0]} needs IP multicast, which is not routed over a switch "

@@ -21,7 +21,7 @@ def process() -> Iterator[subprocess.Popen[bytes]]:
         found.kill()
 
 
-def zygote(process: subprocess.Popen[bytes], *paused: int) -> Any:
+def fleet(process: subprocess.Popen[bytes], *paused: int) -> Any:
     return SimpleNamespace(pids={3: process.pid}, paused={*paused})
 
 
@@ -33,12 +33,12 @@ def stop(process: subprocess.Popen[bytes]) -> None:
 def test_an_agent_is_ended_when_it_has_been_stopped_for_long(process: Any) -> None:
     overflows = iter([5, 12])
     watch = HangDetector(lambda node: next(overflows))
-    assert watch.look(zygote(process), 0.0) == []
+    assert watch.poll(fleet(process), 0.0) == []
     stop(process)
-    assert watch.look(zygote(process), 10.0) == []  # it may go on at once
-    assert watch.look(zygote(process), 10.0 + STILL_S + 0.1) == [3]
+    assert watch.poll(fleet(process), 10.0) == []  # it may go on at once
+    assert watch.poll(fleet(process), 10.0 + STILL_S + 0.1) == [3]
     assert watch.ended == {3: "was stopped by a signal (SIGSTOP?)"}
-    assert watch.look(zygote(process), 20.0) == []  # once is enough
+    assert watch.poll(fleet(process), 20.0) == []  # once is enough
     assert watch.gone(3) == 12 - 5
 
 
@@ -47,21 +47,21 @@ def test_an_agent_that_goes_on_in_time_or_that_a_fault_has_stopped_is_left_alone
 ) -> None:
     watch = HangDetector(lambda node: 0)
     stop(process)
-    assert watch.look(zygote(process), 10.0) == []
+    assert watch.poll(fleet(process), 10.0) == []
     process.send_signal(signal.SIGCONT)
     os.waitid(os.P_PID, process.pid, os.WCONTINUED)
-    assert watch.look(zygote(process), 20.0) == []
+    assert watch.poll(fleet(process), 20.0) == []
     stop(process)
-    assert [watch.look(zygote(process, 3), at_s) for at_s in (30.0, 40.0)] == [[], []]
-    assert watch.look(zygote(process), 50.0) == []
+    assert [watch.poll(fleet(process, 3), at_s) for at_s in (30.0, 40.0)] == [[], []]
+    assert watch.poll(fleet(process), 50.0) == []
 
 
 def test_an_agent_that_owes_an_answer_for_long_is_ended_in_whatever_state(process: Any) -> None:
     watch = HangDetector(lambda node: 0)
     watch.ask([3], [7, 8], 100.0)
     watch.answered(3, 7, 110.0)
-    assert watch.look(zygote(process), 109.0 + SILENT_S) == []
-    assert watch.look(zygote(process), 111.0 + SILENT_S) == [3]
+    assert watch.poll(fleet(process), 109.0 + SILENT_S) == []
+    assert watch.poll(fleet(process), 111.0 + SILENT_S) == [3]
     assert watch.ended[3].startswith("did not answer for 60 s (state ")
 
 
@@ -72,4 +72,4 @@ def test_a_death_spoils_the_runs_whose_end_the_agent_has_not_confirmed() -> None
     watch.ask([1], [EXIT], 0.2)
     watch.gone(1, "the agent of h2 died")
     watch.gone(2)  # by a fault
-    assert watch.spoilt == {8: "the agent of h2 died"}
+    assert watch.void_runs == {8: "the agent of h2 died"}

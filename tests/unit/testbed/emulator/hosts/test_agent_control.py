@@ -6,22 +6,21 @@ from pathlib import Path
 
 import pytest
 
-from testbed.emulator.hosts import session as session_module
-from testbed.emulator.hosts.session import Session, SessionError
-from topologies import two_subnets
+from testbed.emulator.hosts import _agent_control
+from testbed.emulator.hosts._agent_control import AgentControl, SessionError
 
 
 @pytest.fixture
-def deaf(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Session:
+def deaf(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> AgentControl:
     """A session whose agents say nothing, and whose patience is over at once."""
     (tmp_path / "agents.log").write_text("starting\nMemoryError\n")
-    monkeypatch.setattr(session_module, "READY_S", -1.0)
-    monkeypatch.setattr(Session, "_listen", lambda self, timeout_s: None)
-    return Session(two_subnets.build(hosts=4), ["push"], tmp_path)
+    monkeypatch.setattr(_agent_control, "READY_S", -1.0)
+    monkeypatch.setattr(AgentControl, "listen", lambda self, timeout_s: None)
+    return AgentControl(None, ["h1", "h2", "h3", "h4"], [], tmp_path, None, on_infection=print)
 
 
 def test_agents_that_do_not_start_again_are_named_with_a_remedy_and_their_log(
-    deaf: Session,
+    deaf: AgentControl,
 ) -> None:
     with pytest.raises(SessionError) as refusal:
         deaf.await_ready([1, 2])
@@ -32,7 +31,7 @@ def test_agents_that_do_not_start_again_are_named_with_a_remedy_and_their_log(
     assert said.endswith("their log ends with 'MemoryError'")
 
 
-def test_a_longer_round_is_no_remedy_for_agents_that_never_began(deaf: Session) -> None:
+def test_a_longer_round_is_no_remedy_for_agents_that_never_began(deaf: AgentControl) -> None:
     said = str(deaf._overdue({0}, "start"))
     assert "use fewer nodes" in said
     assert "round_s" not in said

@@ -1,0 +1,292 @@
+"""The dialogue of a session with its agents: commands, reports, deaths and restarts.
+
+Where `Session` has a method of the same name, its docstring applies.
+"""
+
+from __future__ import annotations
+
+import json
+import select
+import signal
+import time
+from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
+from pathlib import Path
+from typing import Any
+
+from testbed.emulator.hosts import _kernel_counts
+from testbed.emulator.hosts._fleet import Death, Fleet, check_room, last_log_line
+from testbed.emulator.hosts._hang_detector import EXIT, HangDetector
+from testbed.errors import TestbedError
+from testbed.experiment import void_reasons
+from testbed.experiment.programs.description import Program
+from testbed.experiment.void_reasons import VoidReason
+from testbed.records.fidelity.unplanned_loss import UnplannedLoss
+
+ORDER_BYTES = 50_000
+"""The most bytes for orders in one message. The socket can hold four times as much."""
+
+READY_S = 60.0
+
+
+class SessionError(TestbedError):
+    """Agents cannot be started, or do not answer any more. The message names the host."""
+
+
+class AgentControl:
+    """Knows the state of each agent, and restarts agents that die without a fault."""
+
+    def __init__(
+        self,
+        fleet: Fleet,
+        names: Sequence[str],
+        namespaces: Sequence[int],
+        trace: Path,
+        losses: UnplannedLoss,
+        *,
+        on_infection: Callable[[dict[str, Any]], None],
+        program: Program | None = None,
+        nice: int = 0,
+    ) -> None:
+        """`names` and `namespaces` are those of the hosts, by node."""
+        self._fleet = fleet
+        self._names = names
+        self._namespaces = namespaces
+        self._trace = trace
+        self._losses = losses
+        self._on_infection = on_infection
+        self._program = program
+        self._nice = nice
+        self._hangs = HangDetector(self._overflows)
+
+        self.ready: set[int] = set()
+        self.kills: dict[int, int] = {}
+        """How often each node's agent has died."""
+        self._killed_by_fault: set[int] = set()
+        self._failed_to_start: set[int] = set()
+        """Nodes whose program has ended before it was ready: nobody starts it again."""
+        self._exited: set[int] = set()
+        self._leaving = False
+
+        # The state that a restarted agent must be sent.
+        self.running: dict[int, dict[str, Any]] = {}
+        """The orders of the runs in progress."""
+        self._missed: dict[int, set[int]] = {}  # by node, the runs that began before its agent
+        self._ahead_s: dict[int, float] = {}
+        self._dropping: set[int] = set()
+
+        # Reports that the session has not fetched yet.
+        self._settled: list[tuple[int, int]] = []
+        self._deaths: list[str] = []
+        self._errors: list[tuple[int, str]] = []
+        self._late_errors: dict[int, str] = {}
+
+    def start_agents(self) -> None:
+        """Starts all agents, and waits until they are ready."""
+        self._spawn(everyone := range(len(self._names)))
+        self._await("start", lambda: set(everyone) - self.ready)
+
+    def await_ready(self, nodes: Collection[int]) -> None:
+        self._await("start again", lambda: set(nodes) - self.ready)
+
+    def await_restarts(self) -> None:
+        """Waits until all agents are ready that are meant to be up."""
+        self.await_ready({*range(len(self._names))} - self._failed_to_start - self._killed_by_fault)
+
+    def start_runs(self, runs: Sequence[dict[str, Any]], at_ns: int) -> None:
+        self.running |= {run["run"]: {**run, "at_ns": at_ns} for run in runs}
+        for part in _parts(runs):
+            self.send({"do": "start", "at_ns": at_ns, "runs": part})
+
+    def stop_runs(self, runs: Sequence[int]) -> None:
+        for run in runs:
+            self.running.pop(run, None)
+        self._hangs.ask(self._fleet.pids, runs, time.monotonic())
+        self.send({"do": "stop", "runs": list(runs)})
+
+    def settlements(self, timeout_s: float) -> list[tuple[int, int]]:
+        self.listen(timeout_s)
+        settled, self._settled = self._settled, []
+        return settled
+
+    def deaths(self) -> list[str]:
+        self.listen(0)
+        deaths, self._deaths = self._deaths, []
+        errors, self._errors = self._errors, []
+        for run, reason in errors:
+            if run in self.running:
+                deaths.append(reason)
+            else:
+                self._late_errors.setdefault(run, reason)
+        if deaths:
+            check_room(self._trace)
+        return deaths
+
+    def void_runs(self) -> dict[int, str]:
+        """The runs that an agent's error or death makes void, each with the reason."""
+        return dict(self._errors) | self._late_errors | self._hangs.void_runs
+
+    def kill(self, nodes: Sequence[int]) -> None:
+        self._killed_by_fault |= set(nodes)
+        before = {node: self.kills.get(node, 0) for node in nodes}
+        self._fleet.signal(nodes, signal.SIGKILL)
+        self._await(
+            "end", lambda: {node for node in nodes if self.kills.get(node, 0) == before[node]}
+        )
+
+    def revive(self, nodes: Sequence[int]) -> None:
+        self._killed_by_fault -= set(nodes)
+        self._spawn(nodes)
+
+    def set_clocks(self, ahead_s: Mapping[int, float]) -> None:
+        self._ahead_s |= ahead_s
+        for node, seconds in ahead_s.items():
+            self.send({"do": "clock", "ahead_s": seconds}, [node])
+
+    def set_dropping(self, nodes: Sequence[int], on: bool) -> None:
+        self._dropping = self._dropping.union(nodes) if on else self._dropping.difference(nodes)
+        if nodes:
+            self.send({"do": "drop", "on": on}, nodes)
+
+    def end_agents(self) -> None:
+        """Has all agents exit, and waits until they have."""
+        self._leaving = True
+        everyone = set(range(len(self._names)))
+        self._hangs.ask(self._fleet.pids, [EXIT], time.monotonic())
+        self.send({"do": "exit"})
+        self._await("exit", lambda: everyone - self._exited)
+
+    def _spawn(self, nodes: Sequence[int]) -> None:
+        self._missed |= {node: set(self.running) for node in nodes}
+        self._fleet.spawn([(node, self._namespaces[node]) for node in nodes], self._nice)
+
+    def _await(self, action: str, missing: Callable[[], set[int]]) -> None:
+        """Waits until `missing` returns no more nodes, and receives reports meanwhile."""
+        # Twice as long for the end: `HangDetector` ends an agent that does not exit.
+        patience_s = READY_S * (1 + (action == "exit"))
+        if self._program is not None:  # the driver reports and ends programs that do not get ready
+            patience_s += 3 * (self._program.ready_s + len(self._names))
+        deadline = time.monotonic() + patience_s
+        while left := missing():
+            self.listen(0.05)
+            check_room(self._trace)
+            if action == "start" and self._deaths:
+                if self._program is not None:
+                    raise SessionError(self._deaths[0])
+                message = last_log_line(self._trace)
+                raise SessionError(f"{self._deaths[0]} before it was ready; {message}")
+            if time.monotonic() > deadline:
+                raise self._overdue(left, action)
+
+    def _overdue(self, missing: set[int], action: str) -> SessionError:
+        """The error about agents that do not answer."""
+        rounds = "" if action == "start" else "lengthen round_s, or "
+        return SessionError(
+            f"{len(missing)} of {len(self._names)} agents did not {action} within {READY_S:.0f} s, "
+            f"{self._names[min(missing)]} first; {rounds}use fewer nodes or a machine "
+            f"with less to do; {last_log_line(self._trace)}"
+        )
+
+    def send(self, command: dict[str, Any], nodes: Sequence[int] | None = None) -> None:
+        """Sends a command to some agents, or to all if `nodes` is None."""
+        # If the queue is full, the agent is busy, or waits until we read its reports.
+        self._fleet.tell(command, nodes, lambda: self.listen(0.001))
+
+    def listen(self, timeout_s: float) -> None:
+        """Reads the reports of agents. Waits for the first one, at most for this time."""
+        for process in self._hangs.poll(self._fleet, time.monotonic()):
+            self._fleet.end(process)
+        poll = select.poll()
+        for source in self._fleet.sources():
+            poll.register(source, select.POLLIN)
+        if not poll.poll(timeout_s * 1e3):
+            return
+        for report in self._fleet.reports():
+            kind = report["is"]
+            if kind == "infected":
+                self._on_infection(report)
+            elif kind == "settled":
+                self._settled.append((report["run"], report["node"]))
+            elif kind == "ready":
+                self.ready.add(report["node"])
+                self._restore_state(report["node"])
+            elif kind == "stopped":
+                process = self._fleet.process_of(report["node"])
+                self._hangs.answered(process, report["run"], time.monotonic())
+            elif kind == "exited":
+                self._exited.add(report["node"])
+            elif kind == "error":
+                name = self._names[report["node"]]
+                message = report["text"]
+                if self._program is None:
+                    message = f"the agent of {name} failed: {message}"
+                reason = VoidReason(message, void_reasons.FAILED)
+                if report.get("run") is None:
+                    self._deaths.append(reason)
+                else:
+                    self._errors.append((report["run"], reason))
+        for death in self._fleet.deaths():
+            if self._leaving and death.status == 0:
+                self._exited |= {*death.nodes}
+            elif not self._exited.issuperset(death.nodes):
+                self._handle_death(death)
+
+    def _handle_death(self, death: Death) -> None:
+        """Notes the death of agents. If no fault killed them and more runs will follow, starts them
+        again."""
+        process = self._fleet.process_of(death.nodes[0])
+        for node in death.nodes:
+            self.kills[node] = self.kills.get(node, 0) + 1
+        ready = self.ready.intersection(death.nodes)
+        self.ready -= ready
+        crashed = [node for node in death.nodes if node not in self._killed_by_fault]
+        if not crashed:
+            if death.process:
+                self._hangs.gone(process)
+            return
+        status = death.status
+        how = f"exit status {status}" if status >= 0 else signal.Signals(-status).name
+        how = self._hangs.ended.get(process, f"died ({how})")
+        others = f" and {len(crashed) - 1} others" if len(crashed) > 1 else ""
+        message = f"the agent of {self._names[crashed[0]]}{others} {how}"
+        if self._program is not None and death.process:  # the driver itself died: a bug
+            message += f"; {last_log_line(self._trace)}"
+        cause = void_reasons.FAILED if death.said else void_reasons.of(how)
+        self._deaths.append(VoidReason(death.said or message, cause))
+        if death.process:
+            self._losses.excused += self._hangs.gone(process, self._deaths[-1])
+        if self._leaving:
+            self._exited |= {*crashed}
+        elif again := sorted(ready.intersection(crashed)):
+            self._spawn(again)
+        else:
+            self._failed_to_start |= {*crashed}
+
+    def _overflows(self, process: int) -> int:
+        """The number of datagrams so far that found the socket of an agent full, for all agents of
+        a process."""
+        nodes = self._fleet.nodes_of(process)
+        return sum(_kernel_counts.overflows(self._namespaces[node]) for node in nodes)
+
+    def _restore_state(self, node: int) -> None:
+        """Sends a restarted agent its host's clock and the runs in progress."""
+        if node in self._ahead_s:
+            self.send({"do": "clock", "ahead_s": self._ahead_s[node]}, [node])
+        if node in self._dropping:
+            self.send({"do": "drop", "on": True}, [node])
+        if missed := self._missed.pop(node, set()) & self.running.keys():
+            runs = [{**self.running[run], "again": self.kills[node]} for run in sorted(missed)]
+            self.send({"do": "start", "runs": runs}, [node])
+
+
+def _parts(runs: Sequence[dict[str, Any]]) -> Iterator[list[dict[str, Any]]]:
+    """Splits runs into parts whose orders fit into one message each."""
+    part: list[dict[str, Any]] = []
+    size = 0
+    for run in runs:
+        own = len(json.dumps(run))
+        if part and size + own > ORDER_BYTES:
+            yield part
+            part, size = [], 0
+        part.append(run)
+        size += own
+    yield part
