@@ -2,11 +2,12 @@
 
 The command line, the experiment files and the documentation are made from the same fields, so an
 option is described once. Values are int, float, bool or str; the default gives the type.
+`OptionInfo` also checks the settings of runs, topologies, links, faults and programs.
 """
 
 from __future__ import annotations
 
-from collections.abc import Hashable, Mapping, Sequence
+from collections.abc import Hashable, Iterable, Mapping, Sequence
 from dataclasses import MISSING, dataclass, field, fields
 from functools import cache
 from math import isnan
@@ -17,6 +18,17 @@ T = TypeVar("T")
 TRUE = ("true", "yes", "on", "1")
 FALSE = ("false", "no", "off", "0")
 
+TYPE_WORDS = {
+    int: "a whole number",
+    float: "a number",
+    bool: "true or false",
+    str: "a string",
+    tuple: "whole numbers",
+}
+
+LISTED = 12
+"""The most names in an error message. With more, nobody would see the end of the line."""
+
 
 class OptionError(ValueError):
     """A name or value that does not fit; the message is one line and names the remedy."""
@@ -24,28 +36,59 @@ class OptionError(ValueError):
 
 @dataclass(frozen=True, slots=True)
 class OptionInfo:
-    """The description of one option. `low` and `high` are inclusive; None means no bound."""
+    """The description of one setting. `low` and `high` are inclusive; None means no bound."""
 
     name: str
     kind: type
-    default: Any
-    unit: str
-    low: float | None
-    high: float | None
-    choices: tuple[str, ...]
-    help: str
+    default: Any = None
+    unit: str = ""
+    low: float | None = None
+    high: float | None = None
+    choices: tuple[str, ...] = ()
+    help: str = ""
+
+    def accepts(self, value: Any) -> bool:
+        """Whether a value has the right type and is in the domain. Strings are not converted."""
+        if self.choices:
+            return value in self.choices
+        if isinstance(value, bool):
+            return self.kind is bool
+        has_type = isinstance(value, (int, float) if self.kind is float else self.kind)
+        return (
+            has_type
+            and value == value  # not nan
+            and (self.low is None or self.low <= value)
+            and (self.high is None or value <= self.high)
+        )
+
+    def refusal(self, value: Any) -> str:
+        """The message for a wrong value: `share = 2: give a number from 0 to 1 (default 0.5)`."""
+        notes = [] if self.unit in ("", *self.name.split("_")) else [f"unit: {self.unit}"]
+        notes += [] if self.default in (None, "") else [f"default {self.default_words}"]
+        remedy = f"{_guess(str(value), map(str, self.choices))}give {self.domain_words}"
+        return f"{self.name} = {value!r}: {remedy}" + (f" ({', '.join(notes)})" if notes else "")
+
+    @property
+    def domain_words(self) -> str:
+        """The values allowed, for messages: `a whole number from 1` or `with or without`."""
+        if self.choices:
+            *others, last = map(str, self.choices)
+            return f"{', '.join(others)} or {last}" if others else last
+        low = "" if self.low is None else f" from {self.low:.12g}"
+        high = "" if self.high is None else f" {'to' if low else 'up to'} {self.high:.12g}"
+        return f"{TYPE_WORDS.get(self.kind, self.kind.__name__)}{low}{high}"
 
     @property
     def domain(self) -> str:
-        """The values allowed, in words: `1..` or `with|without`."""
+        """The values allowed, for tables: `int 1..` or `with|without`."""
         if self.choices:
             return "|".join(self.choices)
         if self.kind is bool:
             return "true|false"
         if self.low is None and self.high is None:
             return self.kind.__name__
-        low = "" if self.low is None else f"{self.low:g}"
-        high = "" if self.high is None else f"{self.high:g}"
+        low = "" if self.low is None else f"{self.low:.12g}"
+        high = "" if self.high is None else f"{self.high:.12g}"
         return f"{self.kind.__name__} {low}..{high}"
 
     @property
@@ -102,7 +145,7 @@ def make(cls: type[T], values: Mapping[str, Any]) -> T:
     known = _known(cast(Hashable, cls))
     for name in values:
         if name not in known:
-            raise OptionError(f"no option {name!r}; {suggest_names(name, known)}")
+            raise OptionError(f"no option {name!r}; {suggest_names(name, known, None)}")
     return cls(**{name: parse(known[name], value) for name, value in values.items()})
 
 
@@ -111,34 +154,30 @@ def parse(info: OptionInfo, value: Any) -> Any:
     try:
         converted = _convert(info.kind, value)
     except (TypeError, ValueError, OverflowError):
-        raise _outside(info, value) from None
-    if info.choices and converted not in info.choices:
-        remedy = suggest_names(str(value), info.choices)
-        raise OptionError(f"{info.name}={value!r}: {remedy} (default {info.default_words})")
-    too_low = info.low is not None and converted < info.low
-    too_high = info.high is not None and converted > info.high
-    if too_low or too_high:
-        raise _outside(info, value)
+        raise OptionError(info.refusal(value)) from None
+    if not info.accepts(converted):
+        raise OptionError(info.refusal(value))
     return converted
 
 
-def suggest_names(name: str, known: Mapping[str, Any] | Sequence[str]) -> str:
-    """The remedy for a misspelt name: the most similar known name, if there is one, and a list of
-    all names."""
+def suggest_names(name: str, known: Iterable[str], most: int | None = LISTED) -> str:
+    """The remedy for a wrong name. It lists the first `most` known names, or all for None.
+
+    suggest_names("pusj", ["push", "pull"]) = "did you mean push? there are pull, push"
+    """
+    names = sorted(set(known))
+    listed = names[:most]
+    more = f" and {len(names) - len(listed)} more" if listed != names else ""
+    return f"{_guess(name, names)}there are {', '.join(listed) or 'none'}{more}"
+
+
+def _guess(name: str, known: Iterable[str]) -> str:
     from difflib import get_close_matches  # takes memory in every agent, so only on this path
 
-    names = sorted(known)
-    close = get_close_matches(name, names, n=1)
-    guess = f"did you mean {close[0]!r}? " if close else ""
-    return f"{guess}choose one of: {', '.join(names) or '(none)'}"
-
-
-def _outside(info: OptionInfo, value: Any) -> OptionError:
-    """The error for a value outside its domain. It names the domain and the default."""
-    unit = f" {info.unit}" if info.unit else ""
-    return OptionError(
-        f"{info.name}={value!r}: choose {info.domain}{unit} (default {info.default_words})"
-    )
+    # Wrong capitals are the most common mistake, and difflib would count each as a difference.
+    folded = {each.casefold(): each for each in known}
+    matches = [folded[match] for match in get_close_matches(name.casefold(), folded)]
+    return f"did you mean {' or '.join(matches)}? " if matches else ""
 
 
 def _convert(kind: type, value: Any) -> Any:

@@ -87,7 +87,7 @@ def _find(name: str) -> Plugin:
             raise OptionError(f"protocol {name!r}: {what}; give the path of a protocol")
         return _inspect(path, _execute(path))
     if name not in names():
-        raise OptionError(f"protocol {name!r}: not found; {suggest_names(name, names())}")
+        raise OptionError(f"protocol {name!r}: not found; {suggest_names(name, names(), None)}")
     path = FOLDER / f"{name}.py"
     return _inspect(path, _execute(path))
 

@@ -6,14 +6,10 @@ without a traceback. Any other exception is a bug, and keeps its traceback.
 
 from __future__ import annotations
 
-import difflib
 import warnings
-from collections.abc import Iterable
 
+from agents.options import suggest_names as suggest_names
 from agents.runtime import error_location
-
-# With more names than this, nobody would see the remedy at the end of the line.
-_LISTED = 12
 
 
 class TestbedError(Exception):
@@ -55,23 +51,3 @@ def warn_plugin_failed(plugins: str, error: Exception, file: str | None) -> str:
     reason = error_location.describe_error_in(error, file)
     warnings.warn(f"{plugins} left out: {reason}", PluginWarning, stacklevel=2)
     return reason
-
-
-def suggest_names(name: str, known: Iterable[str]) -> str:
-    """Suggests names in place of a wrong one. It follows "unknown ...: name; ".
-
-    suggest_names("pusj", ["push", "pull"]) = "did you mean push? there are pull, push"
-    """
-    names = sorted(set(known))
-    if not names:
-        return "there are none"
-    listed = ", ".join(names[:_LISTED])
-    if len(names) > _LISTED:
-        listed += f" and {len(names) - _LISTED} more"
-    # Wrong capitals are the most common mistake, and difflib would count each letter as a
-    # difference.
-    folded = {known_name.casefold(): known_name for known_name in names}
-    matches = difflib.get_close_matches(name.casefold(), folded, n=3)
-    if not matches:
-        return f"there are {listed}"
-    return f"did you mean {' or '.join(folded[match] for match in matches)}? there are {listed}"

@@ -18,7 +18,7 @@ from math import log
 from pathlib import Path
 from typing import Any
 
-from agents.options import OptionInfo, describe
+from agents.options import TYPE_WORDS, OptionInfo, describe
 from testbed.errors import Notice, UsageError, suggest_names
 from testbed.experiment import expectations, faults
 from testbed.experiment.expectations import Bound
@@ -26,9 +26,8 @@ from testbed.experiment.faults import Fault
 from testbed.experiment.files import text, toml
 from testbed.experiment.programs import catalog
 from testbed.experiment.programs.description import MAELSTROM
-from testbed.experiment.settings import WORDS, Grid, RunSettings, check_type
+from testbed.experiment.settings import Grid, RunSettings, check_type
 from topologies import catalog as topologies
-from topologies.parts.parameters import Parameter
 
 FOLDER = Path(__file__).parent / "shipped"
 VARIANTS = ("quick", "default", "full")
@@ -142,7 +141,7 @@ class Document:
         option = rest.rpartition(".")[2]
         if table == "faults":
             return float if faults.number(option) else str
-        infos: list[OptionInfo | Parameter] = []
+        infos: list[OptionInfo] = []
         if table in ("grid", "run"):
             infos += describe(Grid if table == "grid" else RunSettings)
         else:
@@ -184,7 +183,9 @@ class Document:
             return value
         sizes = as_list(self.grid.get("nodes", Grid().nodes))
         if wrong := [size for size in sizes if type(size) is not int or size < 1]:
-            raise UsageError(f"{self.source}: [grid] nodes = {wrong[0]!r}: choose a whole number")
+            raise UsageError(
+                f"{self.source}: [grid] nodes = {wrong[0]!r}: give a whole number from 2"
+            )
         if len(value) != len(sizes):
             raise UsageError(
                 f"{self.source}: [run] {key} = {value}: {len(value)} values for {len(sizes)}"
@@ -274,14 +275,14 @@ def left_out(document: Document, protocol: str, nodes: int) -> bool:
 
 def word(kind: type) -> str:
     """The word for a value of that kind."""
-    return WORDS.get(kind, kind.__name__)
+    return TYPE_WORDS.get(kind, kind.__name__)
 
 
 def as_list(value: Any) -> list[Any]:
     return list(value) if isinstance(value, list | tuple) else [value]
 
 
-def describe_owner(kind: str, name: str) -> Sequence[OptionInfo] | Sequence[Parameter]:
+def describe_owner(kind: str, name: str) -> Sequence[OptionInfo]:
     """The options of a protocol, or the parameters of a topology."""
     if kind == "protocol":
         return describe(catalog.load(name).protocol.Options)
@@ -361,7 +362,7 @@ def _head(source: str, path: Path, table: Mapping[str, Any]) -> Document:
     claims = table.get("claims", [])
     for key in ("name", "description"):
         if not isinstance(table.get(key, ""), str):
-            raise UsageError(f"{source}: [experiment] {key} = {table[key]!r}: write a text")
+            raise UsageError(f"{source}: [experiment] {key} = {table[key]!r}: give a string")
     if not isinstance(claims, list) or not all(isinstance(claim, str) for claim in claims):
         raise UsageError(f'{source}: [experiment] claims = {claims!r}: write a list, ["C1"]')
     name = table.get("name", path.stem)

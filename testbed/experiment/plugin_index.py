@@ -17,7 +17,6 @@ from typing import Any
 
 from agents.options import OptionInfo
 from testbed.errors import UsageError, suggest_names
-from topologies.parts.parameters import Parameter
 
 _TESTBED = Path(__file__).parents[1]
 FOLDERS = {
@@ -150,7 +149,7 @@ def _topology(name: str) -> dict[str, Any]:
     }
 
 
-def _options(infos: Iterable[OptionInfo | Parameter]) -> list[dict[str, Any]]:
+def _options(infos: Iterable[OptionInfo]) -> list[dict[str, Any]]:
     return [
         {
             "name": info.name,

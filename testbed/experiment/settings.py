@@ -201,8 +201,6 @@ class RunSettings:
 AUTO = ("round_s", "concurrent")
 """Settings of a run that may be "auto". They are then None, and the harness finds the value."""
 
-WORDS = {int: "a whole number", float: "a number", bool: "true or false", str: "a text"}
-
 
 def make_settings(cls: type[T], values: Mapping[str, Any]) -> T:
     """Makes a `Grid` or a `RunSettings`. Raises `OptionError` for a wrong value."""
@@ -229,15 +227,11 @@ def gossips_forever(protocol: str, options: Mapping[str, Any]) -> bool:
 
 
 def check_type(info: OptionInfo, value: Any) -> None:
-    """Refuses a text in place of a number: in a file, a quoted number is a mistake."""
+    """Refuses a string in place of a number: in a file, a quoted number is a mistake."""
     if info.kind in (int, float):
         fits = isinstance(value, int | float) and not isinstance(value, bool)
     else:
         fits = isinstance(value, info.kind)
     if not fits:
-        also = ' or "auto"' if info.name in AUTO else ""
-        kind = WORDS.get(info.kind, info.kind.__name__)
-        raise OptionError(
-            f"{info.name}={value!r}: wrong type; choose {kind}{also}: {info.domain}"
-            f"{info.unit and ' ' + info.unit} (default {info.default_words})"
-        )
+        also = '; or write "auto"' if info.name in AUTO else ""
+        raise OptionError(info.refusal(value) + also)

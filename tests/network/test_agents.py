@@ -274,7 +274,7 @@ def test_a_protocol_that_does_not_load_is_named(tmp_path: Path) -> None:
         while not (deaths := [*fleet.reports(), *fleet.deaths()]):
             assert time.monotonic() < deadline
         fleet.close()
-        assert deaths[0].nodes == [0] and "did you mean 'push'" in last_log_line(tmp_path)
+        assert deaths[0].nodes == [0] and "did you mean push" in last_log_line(tmp_path)
 
 
 def test_a_node_that_lives_is_not_started_twice(tmp_path: Path) -> None:

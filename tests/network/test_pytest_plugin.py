@@ -234,7 +234,7 @@ def test_a_topo_without_routers_has_its_loss_and_wrong_arguments_are_named(start
     net.set_loss(0)
     assert arrivals(net, 10) == 10
     for call, message in [
-        (lambda: net.set_loss(30), "outside 0..1"),
+        (lambda: net.set_loss(30), "give a number from 0 to 1"),
         (lambda: net.set_loss(0.1, "h9"), "unknown node h9"),
         (lambda: net.set_link_loss(0.1, "h1", "h2"), "h1 and h2: there is no such link"),
         (net.forwarded, "no single core router"),

@@ -138,7 +138,7 @@ def topologies_are_data(files: Files) -> list[str]:
                 allowed = part or name.startswith("topologies.graph")
             elif top(name) == "mininet":
                 allowed = path == "topologies/mn.py"
-            elif top(name) == "networkx":
+            elif top(name) == "networkx" or name.startswith("agents.options."):
                 allowed = part
             elif top(name) == "testbed":
                 allowed = path == "topologies/script.py"

@@ -41,6 +41,8 @@ def test_released_fields_keep_their_places() -> None:
     lines = (ROOT / "tests/recorded/fields.txt").read_text(encoding="utf-8").splitlines()
     released = {name: own for name, *own in map(str.split, lines)}
     today = public_fields(ROOT)
+    # It inherits all its fields.
+    today["topologies/parts/parameters.py:Parameter"][:0] = today["agents/options.py:OptionInfo"]
     moved = []
     for name, order in released.items():
         suffix = name[name.index(":") :]  # a class may move to another file

@@ -14,6 +14,7 @@ from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass, fields
 from typing import Any, Literal, get_args
 
+from agents.options import OptionInfo
 from topologies.parts.errors import GraphError, suggest_names
 
 Distribution = Literal["uniform", "normal", "pareto"]
@@ -62,31 +63,19 @@ class Impairment:
     means no limit."""
 
     def __post_init__(self) -> None:
-        for field in fields(self):
-            name, value = field.name, getattr(self, field.name)
-            if value is None and field.default is None:
+        for info in _DOMAINS:
+            value = getattr(self, info.name)
+            if value is None and info.name in _MAY_LACK:
                 continue
-            if name == "jitter_distribution":
-                if value not in get_args(Distribution):
-                    raise GraphError(
-                        f"{name} = {value!r}: {suggest_names(str(value), _DISTRIBUTIONS)}"
-                    )
-                continue
-            if isinstance(value, bool) or not isinstance(value, int | float):
-                raise GraphError(f"{name} = {value!r}: not a number; give one")
-            # Written so that nan fails too.
-            if name.endswith("_ratio") and not 0 <= value <= 1:
-                raise GraphError(f"{name} = {value}: outside 0..1; 0.5 is half of the packets")
-            if name.endswith("_ms") and not 0 <= value < math.inf:
-                raise GraphError(f"{name} = {value}: give a finite number of milliseconds from 0")
-        if self.rate_mbit is not None and not 0 < self.rate_mbit < math.inf:
+            if not info.accepts(value):
+                hint = "; 0.5 is half of the packets" if info.name.endswith("_ratio") else ""
+                raise GraphError(info.refusal(value) + hint)
+            if value == math.inf:
+                raise GraphError(f"{info.name} = inf: give a finite number")
+        if self.rate_mbit is not None and self.rate_mbit <= 0:
             raise GraphError(f"rate_mbit = {self.rate_mbit}: give a rate over 0, or none")
         if not 0 <= self.jitter_correlation < 1:
             raise GraphError(f"jitter_correlation = {self.jitter_correlation}: give 0 to below 1")
-        if self.queue_packets is not None and not (
-            isinstance(self.queue_packets, int) and self.queue_packets >= 1
-        ):
-            raise GraphError(f"queue_packets = {self.queue_packets}: give a whole number from 1")
         self._check_company()
         if self.burst_packets is not None:
             self._check_burst(self.burst_packets)
@@ -108,8 +97,6 @@ class Impairment:
             )
 
     def _check_burst(self, burst_packets: float) -> None:
-        if not 1 <= burst_packets < math.inf:
-            raise GraphError(f"burst_packets = {burst_packets}: give a number of packets from 1")
         if not self.good_loss_ratio <= self.loss_ratio < self.bad_loss_ratio:
             raise GraphError(
                 f"loss_ratio = {self.loss_ratio}: is the mean of good and bad spells; choose a "
@@ -143,21 +130,28 @@ class Impairment:
         return self == PERFECT
 
 
-_DISTRIBUTIONS = get_args(Distribution)
-PERFECT = Impairment()
 FIELDS = frozenset(field.name for field in fields(Impairment))
 _MAY_LACK = frozenset(field.name for field in fields(Impairment) if field.default is None)
+_DOMAINS = (
+    *(OptionInfo(name, float, low=0, high=1) for name in sorted(FIELDS) if name.endswith("_ratio")),
+    *(OptionInfo(name, float, low=0) for name in ("delay_ms", "jitter_ms")),
+    *(OptionInfo(name, float) for name in ("rate_mbit", "jitter_correlation")),  # open intervals
+    OptionInfo("burst_packets", float, low=1),
+    OptionInfo("queue_packets", int, low=1),
+    OptionInfo("jitter_distribution", str, choices=get_args(Distribution)),
+)
+PERFECT = Impairment()
 
 
 def parse(text: str) -> dict[str, Any]:
     """The fields that a text like `delay_ms=20,rate_mbit=none` names. Raises GraphError."""
-    found: dict[str, Any] = {}
+    values: dict[str, Any] = {}
     for part in filter(None, (each.strip() for each in text.split(","))):
         name, equals, value = (each.strip() for each in part.partition("="))
         if not equals:
             raise GraphError(f"{part!r}: write name=value, joined by commas")
-        found[name] = field_value(name, value)
-    return found
+        values[name] = field_value(name, value)
+    return values
 
 
 def field_value(name: str, value: str) -> Any:
@@ -177,8 +171,8 @@ def _number(name: str, value: str) -> float | int | None:
         # Programs write whole numbers as 10.0 in a column where some are missing.
         return int(number) if name == "queue_packets" and number.is_integer() else number
     except ValueError as error:
-        remedy = "give one, or none" if may_lack else "give one"
-        raise GraphError(f"{name} = {value!r}: not a number; {remedy}") from error
+        remedy = "give a number, or none" if may_lack else "give a number"
+        raise GraphError(f"{name} = {value!r}: {remedy}") from error
 
 
 _MS = {"s": 1e3, "ms": 1.0, "us": 1e-3, "": 1e-3}
@@ -221,15 +215,15 @@ def in_series(parts: Iterable[Impairment]) -> Impairment:
     Two losses of 0.5 are one of 0.75, delays add up, and the lowest rate and the shortest queue
     count. Raises GraphError if two parts set one of the other fields.
     """
-    found: dict[str, Any] = {}
+    values: dict[str, Any] = {}
     for part in parts:
         for name in FIELDS:
             if (value := getattr(part, name)) == getattr(PERFECT, name):
                 continue
-            if name in found and name not in _IN_SERIES:
+            if name in values and name not in _IN_SERIES:
                 raise GraphError(f"{name}: set by two queues of one interface; set it only once")
-            found[name] = _IN_SERIES[name](found[name], value) if name in found else value
-    return Impairment(**found)
+            values[name] = _IN_SERIES[name](values[name], value) if name in values else value
+    return Impairment(**values)
 
 
 _IN_SERIES: dict[str, Callable[[float, float], float]] = {

@@ -9,13 +9,13 @@ from __future__ import annotations
 
 import functools
 import inspect
-import math
 import re
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from contextlib import contextmanager
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Annotated, Any, Literal, ParamSpec, TypeVar, get_args, get_origin, get_type_hints
 
+from agents.options import OptionInfo
 from topologies.parts.elements import GraphError, suggest_names
 from topologies.parts.impairments import LossKind
 
@@ -102,70 +102,38 @@ LanKind = Annotated[
 
 
 @dataclass(frozen=True, slots=True)
-class Parameter:
+class Parameter(OptionInfo):
     """One parameter of a `build`. `kind` is int, float, str, or tuple for a list of sizes."""
-
-    name: str
-    kind: type
-    default: Any
-    unit: str
-    low: float | None
-    high: float | None
-    choices: tuple[str, ...]
-    help: str
 
     @property
     def domain(self) -> str:
         """The values allowed, in words."""
-        if self.choices:
-            return " or ".join(self.choices)
-        words = {int: "a whole number", float: "a number", tuple: "whole numbers"}
-        low = "" if self.low is None else f" from {self.low:g}"
-        high = "" if self.high is None else f" to {self.high:.12g}"
-        return f"{words.get(self.kind, 'a text')}{low}{high}"
+        return self.domain_words
+
+    def accepts(self, value: Any) -> bool:
+        if self.kind in (int, float, str) or isinstance(value, bool):
+            return OptionInfo.accepts(self, value)
+        numbers = value if self.kind is tuple and isinstance(value, list | tuple) else [value]
+        return bool(numbers) and all(map(replace(self, kind=int).accepts, numbers))
 
     def check(self, value: Any) -> Any:
         """Returns the value in the parameter's type; raises GraphError. Text is not converted."""
         if value is None and self.default is None:
             return None
-        if self.kind is tuple and isinstance(value, list | tuple):
-            return tuple(self._number(item, value) for item in value) or self._refuse(value)
-        if self.choices:
-            return value if value in self.choices else self._refuse(value)
-        if self.kind is str:
-            return value if isinstance(value, str) else self._refuse(value)
-        return self._number(value, value)
+        if not self.accepts(value):
+            raise GraphError(self.refusal(value))
+        return self.kind(value) if self.kind is float or isinstance(value, list) else value
 
     def parse(self, text: str) -> Any:
-        """Like `check`, for a text. The numbers of a list are joined by `,` or `+`."""
+        """Like `check`, for a string. The numbers of a list are joined by `,` or `+`."""
+        if self.kind is str:
+            return self.check(text)
+        parts = re.split("[,+]", text) if self.kind is tuple else [text]
         try:
-            if self.kind is str:
-                return self.check(text)
-            if self.kind is float:
-                return self.check(float(text))
-            numbers = [int(part) for part in text.replace("+", ",").split(",")]
-        except ValueError as error:
-            if isinstance(error, GraphError):
-                raise
-            self._refuse(text)
-        if len(numbers) > 1 and self.kind is not tuple:
-            self._refuse(text)
+            numbers = [float(part) if self.kind is float else int(part) for part in parts]
+        except ValueError:
+            raise GraphError(self.refusal(text)) from None
         return self.check(numbers if len(numbers) > 1 else numbers[0])
-
-    def _number(self, value: Any, whole: Any) -> Any:
-        if isinstance(value, bool) or not isinstance(value, int | float):
-            self._refuse(whole)
-        if self.kind is not float and not isinstance(value, int):
-            self._refuse(whole)
-        low = -math.inf if self.low is None else self.low
-        high = math.inf if self.high is None else self.high
-        if not low <= value <= high:  # nan is refused, too
-            self._refuse(whole)
-        return float(value) if self.kind is float else value
-
-    def _refuse(self, value: Any) -> Any:
-        default = "" if self.default in (None, "") else f" (default {self.default})"
-        raise GraphError(f"{self.name} = {value!r}: give {self.domain}{default}")
 
 
 @functools.cache

@@ -140,7 +140,7 @@ def _examine(path: Path) -> ScriptTopology | None:
     for each in _topos.signature(makers[name]).parameters.values() if name else ():
         if (kind := type(each.default)) in (int, float, str, tuple) and each.name not in known:
             default = None if is_script else each.default
-            known[each.name] = Parameter(each.name, kind, default, "", None, None, (), "")
+            known[each.name] = Parameter(each.name, kind, default)
     stored = found.get("wiring")
     return ScriptTopology(
         path, (*known.values(),), name, stored if type(stored) is Wiring else None

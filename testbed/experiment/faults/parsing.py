@@ -11,6 +11,7 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Any
 
+from agents.options import OptionInfo
 from testbed.errors import UsageError, suggest_names
 from testbed.experiment.faults import weather
 from testbed.experiment.faults.kinds import (
@@ -35,13 +36,13 @@ def describe(faults: Sequence[Fault]) -> str:
 def alternatives(tables: Sequence[Mapping[str, Any]]) -> list[list[dict[str, Any]]]:
     """The `[[faults]]` of each cell. If a field should be a number and is a list, it is an axis."""
     axes = _axes(tables)
-    found = []
+    fault_sets = []
     for values in itertools.product(*axes.values()):
         chosen = [dict(table) for table in tables]
         for (place, name), value in zip(axes, values, strict=True):
             chosen[place][name] = value
-        found.append(chosen)
-    return found
+        fault_sets.append(chosen)
+    return fault_sets
 
 
 def number_of(tables: Sequence[Mapping[str, Any]]) -> int:
@@ -129,19 +130,18 @@ def _value(where: str, name: str, value: Any) -> Any:
                 "give it alone"
             )
         return sides
-    if name == "source" and value not in SOURCE:
-        raise UsageError(f"{where}: source = {value!r}; {suggest_names(str(value), SOURCE)}")
-    if not isinstance(value, str):
-        raise UsageError(f"{where}: {name} = {value!r}: write a text")
-    return value
+    return _checked(where, OptionInfo(name, str, choices=SOURCE if name == "source" else ()), value)
 
 
 def _number(where: str, name: str, value: Any) -> float:
     low, high = DOMAINS[name]
-    good = isinstance(value, int | float) and not isinstance(value, bool)
-    if not good or not low <= value <= high:
-        raise UsageError(f"{where}: {name} = {value!r}: give a number {low:g}..{high:g}")
-    return float(value)
+    return float(_checked(where, OptionInfo(name, float, low=low, high=high), value))
+
+
+def _checked(where: str, info: OptionInfo, value: Any) -> Any:
+    if not info.accepts(value):
+        raise UsageError(f"{where}: {info.refusal(value)}")
+    return value
 
 
 def _selector(where: str, name: str, value: Any) -> Selector:
@@ -162,8 +162,8 @@ def _check_times(where: str, kind: Kind, values: Mapping[str, Any]) -> None:
     given = [name for name in WHEN if name in values]
     choices = [name for name in WHEN if name in kind.fields]
     if len(given) > 1 or (kind.needs_time and not given):
-        said = " and ".join(given) or "no time"
-        raise UsageError(f"{where}: has {said}; give one of {', '.join(choices)}")
+        times = " and ".join(given) or "no time"
+        raise UsageError(f"{where}: has {times}; give one of {', '.join(choices)}")
     if "for_s" in values and "for_rounds" in values:
         raise UsageError(f"{where}: has for_s and for_rounds; leave one out")
 

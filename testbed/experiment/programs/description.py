@@ -27,6 +27,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
 
+from agents.options import OptionInfo
 from testbed.errors import UsageError, suggest_names
 from testbed.experiment.files import text, toml
 
@@ -114,6 +115,17 @@ KINDS: Mapping[str, tuple[str, str]] = {
     "patterns": ("texts", "[patterns] delivered = 'got (?P<id>\\S+)'"),
 }
 """The type of each key, and an example."""
+
+_DOMAINS = (
+    OptionInfo("speaks", str, "", choices=(MAELSTROM,)),
+    OptionInfo("wires", str, choices=WIRES),
+    OptionInfo("period_s", float, low=0.01, high=3600),
+    OptionInfo("ready_s", float, low=1, high=1e6),
+    OptionInfo("settle_s", float, low=0, high=1e6),
+    OptionInfo("apart_s", float, low=0.01, high=1e6),
+    OptionInfo("ask_s", float, low=0.01, high=1e6),
+    OptionInfo("memory_mb", float, low=1, high=1e6),
+)
 
 
 @dataclass(frozen=True, slots=True)
@@ -276,11 +288,13 @@ def read(path: Path, source: str = "") -> Program:
     values = {key: _frozen(value) for key, value in tables.items()}
     if values.get("speaks"):
         values["options"] = {NEIGHBOURS: SHAPES[0], **values.get("options", {})}
-        _check_words(source, NEIGHBOURS, str(values["options"][NEIGHBOURS]), SHAPES)
+        shape = values["options"][NEIGHBOURS]
+        _check_domain(source, OptionInfo(NEIGHBOURS, str, choices=SHAPES), shape)
     program = Program(path=path.resolve(), **values)
     _check_placeholders(source, program)
-    _check_words(source, "speaks", program.speaks, ("", MAELSTROM))
-    _check_words(source, "wires", program.wires, WIRES)
+    for info in _DOMAINS:
+        if (value := getattr(program, info.name)) not in (None, info.default):
+            _check_domain(source, info, value)
     for key in program.patterns:
         if key not in GROUPS:
             raise UsageError(
@@ -370,9 +384,9 @@ def _check_kind(source: str, key: str, value: Any) -> None:
         raise UsageError(f"{source}: {key} = {value!r}: write {example}")
 
 
-def _check_words(source: str, key: str, word: str, known: Iterable[str]) -> None:
-    if word not in known:
-        raise UsageError(f"{source}: {key} = {word!r}: {suggest_names(word, filter(None, known))}")
+def _check_domain(source: str, info: OptionInfo, value: Any) -> None:
+    if not info.accepts(value):
+        raise UsageError(f"{source}: {info.refusal(value)}")
 
 
 def _check_placeholders(source: str, program: Program) -> None:
@@ -453,17 +467,9 @@ def _check_hosts(source: str, program: Program) -> None:
 
 def _check_numbers(source: str, program: Program) -> None:
     if not program.ports or not all(0 < port < 1 << 16 for port in program.ports):
-        raise UsageError(f"{source}: ports = {list(program.ports)}: give ports of 1..65535")
-    period_s = program.period_s
-    if period_s is not None and not 0.01 <= period_s <= 3600:
-        raise UsageError(f"{source}: period_s = {period_s}: give 0.01..3600 s")
-    for key, low in (
-        *(("ready_s", 1), ("settle_s", 0), ("apart_s", 0.01), ("memory_mb", 1)),
-        ("ask_s", 0.01),
-    ):
-        value = getattr(program, key)
-        if value is not None and not low <= value <= 1e6:
-            raise UsageError(f"{source}: {key} = {value}: give {low} or more")
+        raise UsageError(
+            f"{source}: ports = {list(program.ports)}: give whole numbers from 1 to 65535"
+        )
     if program.stop not in signal.Signals.__members__:
         known = [name for name in signal.Signals.__members__ if name in _ENDING]
         raise UsageError(

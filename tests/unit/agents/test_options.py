@@ -48,10 +48,10 @@ def test_what_is_outside_the_domain_is_refused_in_one_line(name: str, value: Any
     with pytest.raises(OptionError) as caught:
         make(Sample, {name: value})
     text = str(caught.value)
-    assert name in text and repr(value) in text and "choose" in text
+    assert name in text and repr(value) in text and "give" in text
     (info,) = (info for info in describe(Sample) if info.name == name)
-    assert all(choice in text for choice in info.choices or (info.domain,))
-    assert f"(default {str(info.default).lower()})" in text
+    assert all(choice in text for choice in info.choices or (info.domain_words,))
+    assert f"default {str(info.default).lower()})" in text
     assert "\n" not in text
 
 
@@ -60,7 +60,7 @@ def test_a_whole_number_that_no_float_can_hold_is_refused_where_there_is_no_boun
     class Unbounded:
         count: int = option(1, low=1)
 
-    with pytest.raises(OptionError, match="count=9999"):
+    with pytest.raises(OptionError, match="count = 9999"):
         make(Unbounded, {"count": 10**400 - 1})
 
 
@@ -69,7 +69,7 @@ def test_bounds_are_inside_the_domain() -> None:
 
 
 def test_a_misspelt_name_finds_the_near_one() -> None:
-    with pytest.raises(OptionError, match="did you mean 'fan_out'"):
+    with pytest.raises(OptionError, match="did you mean fan_out"):
         make(Sample, {"fanout": 2})
 
 

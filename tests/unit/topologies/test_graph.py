@@ -191,12 +191,12 @@ def test_subnets_may_hang_on_inner_routers_and_on_the_core() -> None:
 @pytest.mark.parametrize(
     ("impairment", "message"),
     [
-        ({"loss_ratio": 1.5}, r"loss_ratio = 1\.5: outside 0\.\.1"),
-        ({"loss_ratio": -0.1}, r"loss_ratio = -0\.1: outside"),
-        ({"loss_ratio": float("nan")}, "loss_ratio = nan: outside"),
-        ({"loss_ratio": "half"}, "loss_ratio = 'half': not a number"),
-        ({"loss_ratio": True}, "loss_ratio = True: not a number"),
-        ({"loss_ratio": None}, "loss_ratio = None: not a number"),
+        ({"loss_ratio": 1.5}, r"loss_ratio = 1\.5: give a number from 0 to 1"),
+        ({"loss_ratio": -0.1}, r"loss_ratio = -0\.1: give a number from 0 to 1"),
+        ({"loss_ratio": float("nan")}, "loss_ratio = nan: give a number from 0 to 1"),
+        ({"loss_ratio": "half"}, "loss_ratio = 'half': give a number"),
+        ({"loss_ratio": True}, "loss_ratio = True: give a number"),
+        ({"loss_ratio": None}, "loss_ratio = None: give a number"),
         ({"delay_ms": -1}, "delay_ms = -1: "),
         ({"jitter_ms": float("inf")}, "jitter_ms = inf: "),
         ({"rate_mbit": 0}, "rate_mbit = 0: "),

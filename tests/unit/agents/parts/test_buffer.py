@@ -235,14 +235,14 @@ def test_a_payload_too_long_is_refused() -> None:
 @pytest.mark.parametrize(
     ("option", "value", "says"),
     [
-        ("packet_limit", 0, r"choose int 1\.\. rumors \(default 10\)"),
-        ("buffer_limit", 0, r"choose int 1\.\. rumors \(default 100\)"),
-        ("priority_levels", "high", r"choose int 1\.\.256 levels \(default 4\)"),
-        ("priority_levels", 0, r"choose int 1\.\.256 levels \(default 4\)"),
+        ("packet_limit", 0, r"give a whole number from 1 \(unit: rumors, default 10\)"),
+        ("buffer_limit", 0, r"give a whole number from 1 \(unit: rumors, default 100\)"),
+        ("priority_levels", "high", r"give a whole number from 1 to 256 \(default 4\)"),
+        ("priority_levels", 0, r"give a whole number from 1 to 256 \(default 4\)"),
         ("policy", "newest", "random_subset"),
         ("eviction", "newest", r"\(default least_sent\)"),
     ],
 )
 def test_what_is_outside_its_domain_is_refused(option: str, value: object, says: str) -> None:
-    with pytest.raises(OptionError, match=f"{option}=.*{says}"):
+    with pytest.raises(OptionError, match=f"{option} = .*{says}"):
         make(BufferOptions, {option: value})

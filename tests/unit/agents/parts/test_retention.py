@@ -88,7 +88,7 @@ def test_a_round_makes_a_rumour_one_older() -> None:
 
 @pytest.mark.parametrize(("fan_out", "nodes"), [(2, 2), (64, 64), (1, 1), (1, 0)])
 def test_fan_out_over_the_others_there_are_is_refused(fan_out: int, nodes: int) -> None:
-    with pytest.raises(OptionError, match=f"fan_out={fan_out}.*choose"):
+    with pytest.raises(OptionError, match=f"fan_out ?= ?{fan_out}: .*(choose|give)"):
         make(RumourOptions, {"fan_out": fan_out}).check(nodes)
 
 

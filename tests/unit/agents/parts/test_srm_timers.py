@@ -194,5 +194,5 @@ def test_defaults_are_never_refused(log_repair: bool, nodes: int) -> None:
 
 
 def test_a_negative_window_is_refused_by_name() -> None:
-    with pytest.raises(OptionError, match=r"c2=-1: choose float 0\.\."):
+    with pytest.raises(OptionError, match=r"c2 = -1: give a number from 0"):
         make(SrmOptions, {"c2": -1})

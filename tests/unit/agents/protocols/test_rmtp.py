@@ -227,5 +227,5 @@ def test_a_held_multicast_is_delivered_and_not_reported() -> None:
 
 
 def test_a_window_of_nothing_is_refused_by_name() -> None:
-    with pytest.raises(OptionError, match=r"window=0: choose int 1\.\."):
+    with pytest.raises(OptionError, match=r"window = 0: give a whole number from 1"):
         make(Rmtp.Options, {"window": 0})

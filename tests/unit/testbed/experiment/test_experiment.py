@@ -197,26 +197,26 @@ def test_a_cell_is_frozen_and_builds_its_network_once(mine: Path) -> None:
 @pytest.mark.parametrize(
     ("setting", "words"),
     [
-        ("nodes=0", ["nodes=0", "2.."]),
-        ("nodes=1", ["nodes=1", "2.."]),
-        ("nodes=-5", ["nodes=-5", "2.."]),
-        ("nodes=many", ["nodes='many'", "whole number"]),
-        ("nodes=2.5", ["nodes=2.5"]),
+        ("nodes=0", ["nodes = 0", "from 2"]),
+        ("nodes=1", ["nodes = 1", "from 2"]),
+        ("nodes=-5", ["nodes = -5", "from 2"]),
+        ("nodes=many", ["nodes = 'many'", "whole number"]),
+        ("nodes=2.5", ["nodes = 2.5"]),
         ("nodes=[]", ["nodes = []"]),
         ("nodes=9999999", ["hosts"]),
         ("fan_out=8", ["fan_out=8", "8 nodes"]),
-        ("fan_out=0", ["fan_out=0", "1.."]),
-        ("loss_ratio=1.5", ["loss_ratio=1.5", "0..1"]),
-        ("loss_ratio=-0.1", ["loss_ratio=-0.1", "0..1"]),
-        ("loss_ratio=nan", ["loss_ratio=nan", "0..1"]),
-        ("timing=fre", ["timing='fre'", "did you mean 'free'?"]),
-        ("protocol=pusj", ["pusj", "did you mean 'push'?"]),
+        ("fan_out=0", ["fan_out = 0", "from 1"]),
+        ("loss_ratio=1.5", ["loss_ratio = 1.5", "from 0 to 1"]),
+        ("loss_ratio=-0.1", ["loss_ratio = -0.1", "from 0 to 1"]),
+        ("loss_ratio=nan", ["loss_ratio = nan", "from 0 to 1"]),
+        ("timing=fre", ["timing = 'fre'", "did you mean free?"]),
+        ("protocol=pusj", ["pusj", "did you mean push?"]),
         ("topology=two_subnet", ["two_subnet", "did you mean"]),
         ("repeets=3", ["unknown key repeets", "did you mean repeats"]),
         ("run.repeets=3", ["unknown key run.repeets", "did you mean run.repeats"]),
         ("protocol.push.fanout=3", ["protocol.push.fanout", "protocol.push.fan_out"]),
-        ("repeats=0", ["repeats=0", "1.."]),
-        ("round_s=soon", ["round_s='soon'", '"auto"']),
+        ("repeats=0", ["repeats = 0", "from 1"]),
+        ("round_s=soon", ["round_s = 'soon'", '"auto"']),
         ("kind=dissemnation", ["dissemnation", "dissemination"]),
         ("nodes", ["--set nodes", "key=value"]),
     ],
@@ -239,14 +239,14 @@ def test_a_bad_setting_is_one_line(mine: Path, setting: str, words: list[str]) -
             "nodes = 8",
             ["repeats", "3 values for 1 sizes", "[8]", "sweep --over"],
         ),
-        ("repeats = [30", 'repeats = ["30"', ["repeats='30'", "whole number"]),
-        ("repeats = [30", "repeats = [true", ["repeats=True"]),
+        ("repeats = [30", 'repeats = ["30"', ["repeats = '30'", "whole number"]),
+        ("repeats = [30", "repeats = [true", ["repeats = True"]),
         ("push = [1", "pusch = [1", ["unknown protocol pusch", "did you mean push?"]),
         ("rounds = {", "round = {", ["unknown key round", "rounds"]),
         (", default = 9", "", ["rounds", "no value for topology_aware", "default"]),
         ("[protocol.topology_aware]", "[protocol.pull]", ["[protocol.pull]", "grid"]),
         ("fan_out = 3", "fan_oud = 3", ["fan_oud", "did you mean fan_out?"]),
-        ("fan_out = 3", "fan_out = '3'", ["fan_out='3'", "whole number"]),
+        ("fan_out = 3", "fan_out = '3'", ["fan_out = '3'", "whole number"]),
         ('claims = ["C1"]', 'claims = ["C0"]', ["unknown claim C0"]),
         ('claims = ["C1"]', 'claims = "C1"', ["claims", "list"]),
         ("description = ", "descriptoin = ", ["descriptoin", "did you mean description?"]),
@@ -274,7 +274,11 @@ def test_a_bad_option_of_any_protocol_is_refused_with_its_domain_and_default(
 ) -> None:
     file = tmp_path / "bad.toml"
     for info in describe(registry.load(protocol).protocol.Options):
-        words = [info.name, *(info.choices or [info.domain]), f"(default {info.default_words})"]
+        words = [
+            info.name,
+            *(info.choices or [info.domain_words]),
+            f"default {info.default_words})",
+        ]
         for value in bad_values(info):
             file.write_text(f'grid.protocol = "{protocol}"\nprotocol.{info.name} = {value}\n')
             line = refusal(file)
@@ -285,10 +289,19 @@ def test_a_bad_option_of_any_protocol_is_refused_with_its_domain_and_default(
 @pytest.mark.parametrize(
     ("setting", "says"),
     [
-        ("protocol.srm.c2=-1", "c2=-1: choose float 0..1e+06 distances (default 2.0)"),
-        ("protocol.srm.c2=two", "c2='two': wrong type; choose a number: float 0..1e+06 distances"),
-        ("protocol.rmtp.window=0", "window=0: choose int 1..4096 multicasts (default 64)"),
-        ("protocol.tree.k=1", "k=1: choose int 2..1000 children (default 2)"),
+        (
+            "protocol.srm.c2=-1",
+            "c2 = -1: give a number from 0 to 1000000 (unit: distances, default 2.0)",
+        ),
+        ("protocol.srm.c2=two", "c2 = 'two': give a number from 0 to 1000000"),
+        (
+            "protocol.rmtp.window=0",
+            "window = 0: give a whole number from 1 to 4096 (unit: multicasts, default 64)",
+        ),
+        (
+            "protocol.tree.k=1",
+            "k = 1: give a whole number from 2 to 1000 (unit: children, default 2)",
+        ),
         ("protocol.srm.c2=[]", "protocol.srm.c2 = []: name at least one"),
         ("topology.two_subnets.loss=[]", "topology.two_subnets.loss = []: name at least one"),
     ],
@@ -321,8 +334,8 @@ def test_quick_sets_a_figure_of_a_fault() -> None:
     [
         ("faults.0.shar=0.5", "unknown key faults.0.shar; did you mean faults.0.share"),
         ("faults.1.share=0.5", "unknown key faults.1.share"),
-        ("faults.0.share=0.5,2", "number 1, slow: share = 2: give a number 0.01..0.99"),
-        ("faults.0.share=[]", "number 1, slow: share = []: give a number 0.01..0.99"),
+        ("faults.0.share=0.5,2", "number 1, slow: share = 2: give a number from 0.01 to 0.99"),
+        ("faults.0.share=[]", "number 1, slow: share = []: give a number from 0.01 to 0.99"),
     ],
 )
 def test_a_bad_figure_of_a_fault_is_refused(setting: str, says: str) -> None:

@@ -16,13 +16,13 @@ from topologies.parts.impairments import PERFECT, Impairment, of_tclink, parse
 @pytest.mark.parametrize(
     ("impairment", "message"),
     [
-        ({"jitter_distribution": "gauss", "jitter_ms": 1}, "unknown|there are normal"),
+        ({"jitter_distribution": "gauss", "jitter_ms": 1}, "give uniform, normal or pareto"),
         ({"jitter_distribution": "normal"}, "have no effect without jitter_ms"),
         ({"jitter_correlation": 0.5}, "have no effect without jitter_ms"),
         ({"jitter_ms": 1, "jitter_correlation": 1.0}, "give 0 to below 1"),
         ({"reorder_ratio": 0.1}, "nothing to overtake; give a delay"),
         ({"bad_loss_ratio": 0.5}, "without burst_packets"),
-        ({"loss_ratio": 0.1, "burst_packets": 0.5}, "give a number of packets from 1"),
+        ({"loss_ratio": 0.1, "burst_packets": 0.5}, "give a number from 1"),
         (
             {"loss_ratio": 0.5, "burst_packets": 2, "bad_loss_ratio": 0.5},
             "is the mean of good and bad",
@@ -70,7 +70,7 @@ def test_a_text_is_read_into_fields() -> None:
     [
         ("delay_ms", "'delay_ms': write name=value"),
         ("delay=20", "unknown impairment 'delay'; did you mean delay_ms"),
-        ("delay_ms=soon", "delay_ms = 'soon': not a number"),
+        ("delay_ms=soon", "delay_ms = 'soon': give a number"),
     ],
 )
 def test_a_text_that_is_no_impairment_is_refused(text: str, message: str) -> None:

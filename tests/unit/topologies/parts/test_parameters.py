@@ -23,7 +23,11 @@ WRONG: list[tuple[str, Any]] = [
 def test_a_value_outside_the_domain_is_refused_with_the_domain(name: str, value: Any) -> None:
     with pytest.raises(GraphError) as caught:
         KNOWN[name].check(value)
-    default = {"loss_ratio": " (default 0.0)", "lan": " (default routed)", "depth": " (default 2)"}
+    default = {
+        "loss_ratio": " (default 0.0)",
+        "lan": " (default routed)",
+        "depth": " (unit: levels, default 2)",
+    }
     words = f"{name} = {value!r}: give {KNOWN[name].domain}{default.get(name, '')}"
     assert str(caught.value) == words
 

@@ -57,14 +57,14 @@ def test_csv_and_toml_say_the_same_in_the_order_of_time(tmp_path: Path) -> None:
         (" time_s,link,delay_ms\nsoon,core,20\n", r"time_s = 'soon': give seconds from 0"),
         ("time_s,link,delay\n0,core,20\n", r"unknown impairment 'delay'; did you mean delay_ms"),
         ("time_s,link,delay_ms\n0,core,\n", "changes nothing; add a field"),
-        ("time_s,link,delay_ms\n0,core,none\n", r"delay_ms = 'none': not a number; give one$"),
+        ("time_s,link,delay_ms\n0,core,none\n", r"delay_ms = 'none': give a number$"),
         (
             "time,link,delay_ms\n0,core,20\n",
             r"row 1: time_s is missing, and 'time' is unknown; add it",
         ),
         ("time_s,link,delay_ms\n0,core,20,0.9\n", r"day.csv: row 1: '0.9' is in column 4"),
-        ('time_s,link,delay_ms\n0,core,"20,loss_ratio=1"\n', "delay_ms = .*: not a number"),
-        ("time_s,link,rate_mbit\n0,core,no\n", r"rate_mbit = 'no': .*; give one, or none$"),
+        ('time_s,link,delay_ms\n0,core,"20,loss_ratio=1"\n', "delay_ms = .*: give a number"),
+        ("time_s,link,rate_mbit\n0,core,no\n", r"rate_mbit = 'no': give a number, or none$"),
     ],
 )
 def test_a_trace_that_makes_no_sense_is_refused(tmp_path: Path, text: str, message: str) -> None:

@@ -136,7 +136,7 @@ def test_two_commands_are_not_at_one_sweep(tmp_path: Path) -> None:
 
 
 def test_every_trial_is_checked_before_the_first() -> None:
-    with pytest.raises(UsageError, match=r"loss_ratio=1\.5"):
+    with pytest.raises(UsageError, match=r"loss_ratio = 1\.5"):
         planned("loss_ratio=0,1.5")
 
 
