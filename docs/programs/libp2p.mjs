@@ -23,11 +23,11 @@ const node = await createLibp2p({
 })
 const pubsub = node.services.pubsub
 pubsub.addEventListener('message', event => {
-  console.log(JSON.stringify({ deliver: new TextDecoder().decode(event.detail.data) }))
+  console.log(JSON.stringify({ deliver: new TextDecoder().decode(event.detail.data).split(' ', 1)[0] }))
 })
 pubsub.subscribe('testbed')
-createInterface({ input: process.stdin }).on('line', id => {
-  pubsub.publish('testbed', new TextEncoder().encode(id)).catch(error => console.error(`${error}`))
+createInterface({ input: process.stdin }).on('line', line => {
+  pubsub.publish('testbed', new TextEncoder().encode(line)).catch(error => console.error(`${error}`))
 })
 for (const peer of peers.split(',')) {
   const target = multiaddr(`/ip4/${peer.replace(':', '/tcp/')}`)

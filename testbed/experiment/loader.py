@@ -22,6 +22,7 @@ from testbed.errors import Notice, PluginWarning, UsageError
 from testbed.experiment import (
     _defaults,
     _large_payloads,
+    _program_settings,
     experiment_file,
     faults,
     link_state,
@@ -33,8 +34,8 @@ from testbed.experiment.faults import Fault, sampling
 from testbed.experiment.faults.weather import _with_added_loss
 from testbed.experiment.files import _overlays, text
 from testbed.experiment.programs import catalog as programs
-from testbed.experiment.programs.description import Program, check_commands
-from testbed.experiment.settings import MOST_PAYLOAD, Grid, RunSettings, check_type, make_settings
+from testbed.experiment.programs.description import check_commands
+from testbed.experiment.settings import Grid, RunSettings, check_type, make_settings
 from topologies import catalog
 from topologies.formats import manifest_json
 from topologies.graph import GraphError
@@ -99,10 +100,12 @@ def load(
         _check_names(cells)
         _check_topologies(tables.names("topology"))
         _warn_of_unused_length(tables.name, cells, asked)
+        grid = {key: value for key, value in tables.grid.items() if not tables.is_default(key)}
+        _program_settings.warn_of_unused(cells, asked | grid)
         if network:
             _warn_of_unused(cells, tables.names("topology"))
             link_state.warn(cells)
-            _large_payloads.warn(cells)
+            _large_payloads.warn([c for c in cells if not programs.find(c.protocol_source)])
     except (OptionError, GraphError) as error:
         raise UsageError(f"{name}: {error}{_decimal(tables, settings, error)}") from error
     return Experiment(
@@ -409,7 +412,7 @@ def _cell(
         _defaults.warn_of_lowering("sources", int(settings.sources), grid.nodes, grid)
         settings = replace(settings, sources=str(grid.nodes))
     if program is not None:
-        settings = _of_program(program, settings, faults)
+        settings = _program_settings.fitted(program, settings, faults)
     name, filled = grid.topology, catalog.fill(grid.topology, parameters)
     own, sized = catalog.is_file(name), (grid.nodes, grid.loss_ratio)
     added_loss = grid.loss_ratio, filled.get("loss") == "per_link"
@@ -486,34 +489,3 @@ def _overlay(path: Path, nodes: int) -> str:
             f"node an edge, or set nodes = {overlay.nodes}"
         )
     return overlay.edges
-
-
-def _of_program(program: Program, run: RunSettings, faults: Sequence[Fault]) -> RunSettings:
-    """The settings of a run with a program, which has its own gossip period.
-
-    Raises `UsageError` for settings that do not work with programs.
-    """
-    if run.kind == "saturated":
-        raise UsageError(
-            f'program {program.name}: kind = "saturated" is only for protocols, because every node '
-            "has a multicast from the start; `testbed run latency` also counts packets at the core"
-        )
-    inside = [fault.kind for fault in faults if fault.kind in ("clock_step", "flip", "drop")]
-    if inside:
-        raise UsageError(
-            f"program {program.name}: leave out the fault of the kind {inside[0]}; the testbed can "
-            "change the clock, data and sends of protocols, but not of programs"
-        )
-    if run.check_ms:
-        raise UsageError(
-            f"program {program.name}: leave out check_ms = {run.check_ms:g}; the testbed can hold "
-            "back the messages of protocols, but not of programs"
-        )
-    if run.payload_bytes > MOST_PAYLOAD:
-        raise UsageError(
-            f"program {program.name}: payload_bytes = {run.payload_bytes}; choose at most "
-            f"{MOST_PAYLOAD}, because a program gets its payload in a command"
-        )
-    alone = program.apart_s is None or run.kind == "stream" or faults
-    at_once = run.concurrent or (1 if alone else None)
-    return replace(run, round_s=program.period_s or programs.SECOND, concurrent=at_once)

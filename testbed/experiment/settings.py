@@ -18,7 +18,7 @@ from agents.timing import MODES
 T = TypeVar("T")
 
 MOST_PAYLOAD = MAX_SMALL
-"""Bytes of the longest text in `payloads`, and of the largest payload of a program."""
+"""Bytes of the longest text in `payloads`."""
 
 AUTO_ROUND_S = 0.5
 """Stands for `round_s = "auto"` until hosts have shown what they keep up with."""

@@ -302,6 +302,20 @@ for id in sys.stdin: print(json.dumps({"deliver": id.strip()}))
     assert any(line.endswith("node: said by syslog") for line in lines)
 
 
+def test_a_large_payload_reaches_a_program_as_line_size_and_file(tmp_path: Path) -> None:
+    source = """
+bind()
+for id, payload, size, file in map(str.split, sys.stdin):
+    if len(payload) == int(size) == len(open(file).read()) == 300_000:
+        print(json.dumps({"deliver": id}))
+"""
+    file = node(tmp_path, source)
+    file.write_text(file.read_text() + 'tell = "{id} {payload} {payload_bytes} {payload_file}"')
+    stream = {"kind": "stream", "messages": 3, "repeats": 1, "horizon_rounds": 2}
+    tables = play(tmp_path, file, nodes=2, payload_bytes=300_000, **stream)
+    assert (tables.events["event"] == "deliver").sum() == 3
+
+
 MIXED = """
 import os, runpy, sys
 programs = sys.argv.pop(1)

@@ -31,6 +31,7 @@ class Programs(SharedProcesses):
         protocols: Sequence[str],
         seed: int,
         options: Mapping[str, Any],
+        payload_bytes: int = 0,
     ) -> None:
         """`protocols` holds the name or path of one program, and `options` has its options. `trace`
         also gets a log for each host."""
@@ -44,5 +45,6 @@ class Programs(SharedProcesses):
         driver = str(Path(testbed.emulator.programs.__file__).with_name("driver.py"))
         self._command = [sys.executable, "-I", "-S", "-B", driver, "--program", program.source]
         self._command += ["--hosts", str(table), "--control", str(control), "--trace", str(trace)]
+        self._command += ["--payload-bytes", str(payload_bytes)]
         self._command += ["--options", json.dumps(dict(options)), "--seed", str(seed), "--number"]
         self._begin(1)

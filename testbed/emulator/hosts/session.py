@@ -62,12 +62,14 @@ class Session:
         later: Mapping[str, Sequence[Impairment]] | None = None,
         options: Mapping[str, Any] | None = None,
         whole_paths: bool = False,
+        payload_bytes: int = 0,
     ) -> None:
         """`protocols` are names or paths of files. Agents write their traces below `trace`.
 
         `agents` is "process" for one process for each host. With "crew", a process drives the
         agents of many hosts, and each core gets `crews_per_core` of them. A program is the only one
-        of its session: it runs from the first order to the last, with these `options`.
+        of its session: it runs from the first order to the last, with these `options` and
+        `payload_bytes`.
 
         `seed` is for the random loss, delay and so on of links, if the testbed draws them and not
         the kernel. `later` has the impairments that `impair` may set later, see
@@ -87,7 +89,9 @@ class Session:
         self._processes_per_core = crews_per_core
         self._nice = nice
         self._seed = seed
-        self._options = options or {}
+        self._programs = partial(
+            Programs, seed=seed, options=options or {}, payload_bytes=payload_bytes
+        )
         self._later = places(graph, later or {})
         self._uses_ip_multicast = any(catalog.load(each).protocol.GROUPS for each in protocols)
         self.program = catalog.find(protocols[0]) if len(protocols) == 1 else None
@@ -113,7 +117,7 @@ class Session:
             )
             make = AGENTS[self._agents]
             if self.program is not None:
-                make = partial(Programs, seed=self._seed, options=self._options)
+                make = self._programs
             elif self._agents == "crew":
                 make = partial(SharedProcesses, per_core=self._processes_per_core)
             self.fleet: Fleet = make(

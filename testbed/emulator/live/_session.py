@@ -30,7 +30,14 @@ from testbed.records.fidelity.packet_counts import Count
 class LiveSession(Session):
     def __init__(self, net: Network, layout: Layout, order: Order, trace: Path) -> None:
         graph = layout.graph
-        super().__init__(graph, [order.protocol], trace, seed=order.seed, options=order.options)
+        super().__init__(
+            graph,
+            [order.protocol],
+            trace,
+            seed=order.seed,
+            options=order.options,
+            payload_bytes=order.payload_bytes,
+        )
         self.net, self._layout = net, layout
         self._names = [host.name for host in layout.hosts]
         self._addresses = layout.addresses

@@ -13,7 +13,7 @@ from testbed.errors import Notice, UsageError, suggest_names
 from testbed.experiment.orders import Order
 from testbed.experiment.programs import catalog
 from testbed.experiment.programs.description import check_commands
-from testbed.experiment.settings import MOST_PAYLOAD, Grid, RunSettings
+from testbed.experiment.settings import Grid, RunSettings
 
 COMMON = ("round_s", "timing", "payload_bytes", "seed", "core")
 """The settings of every protocol."""
@@ -66,11 +66,14 @@ def order(protocol: str, nodes: int, settings: Mapping[str, Any]) -> Order:
     round_s, source = own.round_s, str(plugin.path)
     if program is not None:
         check_commands(program)
-        if given("round_s", "timing") or run.payload_bytes > MOST_PAYLOAD:
+        if given("round_s", "timing"):
             raise UsageError(
-                f"program {program.name}: has its own rounds, and payloads up to {MOST_PAYLOAD} "
-                "bytes; leave round_s, timing and payload_bytes out"
+                f"program {program.name}: has its own rounds; leave round_s and timing out"
             )
+        program._check_payload(run.payload_bytes)
+        unused = program._unused_payload(run.payload_bytes) if given("payload_bytes") else ()
+        for remark in (*unused, *program._unused_options(asdict(checked))):
+            warnings.warn(f"program {program.name}: {remark}", Notice, stacklevel=4)
         round_s, source = program.period_s or catalog.SECOND, program.source
     return Order(
         run=0,

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from heapq import heappop, heappush
 from itertools import count
-from select import EPOLLIN, epoll
+from select import EPOLLIN, EPOLLOUT, epoll
 from time import monotonic_ns
 
 Work = Callable[[int], None]
@@ -13,21 +13,26 @@ Work = Callable[[int], None]
 
 
 class EventLoop:
-    """Calls work when a descriptor can be read, or when its time has come."""
+    """Calls work when a descriptor is ready, or when its time has come."""
 
     def __init__(self) -> None:
         self._epoll = epoll()
-        self._readers: dict[int, Work] = {}
+        self._handlers: dict[int, Work] = {}
         self._timers: list[tuple[int, int, Work]] = []
         self._serials = count()
 
     def read(self, source: int, reader: Work) -> None:
         """Calls `reader` whenever the descriptor can be read, until `forget`."""
-        self._readers[source] = reader
+        self._handlers[source] = reader
         self._epoll.register(source, EPOLLIN)
 
+    def write(self, sink: int, writer: Work) -> None:
+        """Calls `writer` whenever the descriptor has room, until `forget`."""
+        self._handlers[sink] = writer
+        self._epoll.register(sink, EPOLLOUT)
+
     def forget(self, source: int) -> None:
-        if self._readers.pop(source, None) is not None:
+        if self._handlers.pop(source, None) is not None:
             self._epoll.unregister(source)
 
     def at(self, due_ns: int, work: Work) -> None:
@@ -40,5 +45,5 @@ class EventLoop:
             work(due_ns)
         patience_s = max(0.0, (self._timers[0][0] - monotonic_ns()) / 1e9)
         for source, _ in self._epoll.poll(patience_s):
-            if source in self._readers:  # the previous reader may have ended this one
-                self._readers[source](monotonic_ns())
+            if source in self._handlers:  # the previous reader may have ended this one
+                self._handlers[source](monotonic_ns())

@@ -39,6 +39,9 @@ LINKS = {
 LOG = "syslog"
 """The socket in a host's control folder that stands for /dev/log."""
 
+PAYLOAD = Path("/run/testbed/payload")
+"""Where a program finds the file of that name in its host's control folder."""
+
 NOT_STARTED = 127
 """The exit status of a command that cannot be run, as in shells."""
 
@@ -54,6 +57,8 @@ class HostSandbox:
     """The folder of the testbed. It holds `hosts` (for /etc/hosts), `resolv.conf` and, for each
     host, a folder with `LOG`."""
     user: str = ""
+    hostname: str = ""
+    """The name that the program sees, if not `name`."""
 
 
 class RunningProgram(NamedTuple):
@@ -223,7 +228,7 @@ def _only(descriptors: Sequence[int]) -> None:
 
 def _make_world(place: HostSandbox) -> None:
     """Mounts the host's own files over those of the machine, visible only on this host."""
-    socket.sethostname(place.name)
+    socket.sethostname(place.hostname or place.name)
     ns.mount("proc", "/proc", "proc")
     init_process.mount_sys()
     for name in ("hosts", "resolv.conf"):

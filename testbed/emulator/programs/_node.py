@@ -9,7 +9,7 @@ import random
 import re
 import signal
 import socket
-from collections import deque
+from collections import Counter, deque
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from itertools import chain
 from pathlib import Path
@@ -30,6 +30,9 @@ AT_ONCE = 1000
 MOST_LINES, MOST_MB = 10_000, 10
 """The most that a program may print in a second. More would delay the lines of the other hosts."""
 
+MOST_UNSENT = 1 << 25
+"""The most bytes that wait for a program's standard input: two of the largest payloads."""
+
 USUAL = {"PYTHONUNBUFFERED": "1", "GOMAXPROCS": "1"}
 """Python would hold back its output until it has 8 kB. Go would start threads for all processors of
 the machine, which costs a fifth more processor time with many hosts."""
@@ -38,21 +41,33 @@ the machine, which costs a fifth more processor time with many hosts."""
 class Group:
     """The names and addresses of all hosts."""
 
-    def __init__(self, names: Sequence[str], addresses: Sequence[str]) -> None:
+    def __init__(
+        self, names: Sequence[str], addresses: Sequence[str], hostnames: Sequence[str] = ()
+    ) -> None:
+        """`hostnames` are the names that the program has built in. They also work without their
+        domain, where that is unambiguous."""
         self.names = names
         self.addresses = addresses
-        self._numbers: dict[str, int] = {}
-        for number, (name, address) in enumerate(zip(names, addresses, strict=True)):
-            self._numbers |= {name: number, f"{name}.test": number, address: number}
+        self.hostnames = hostnames or names
+        short = [hostname.partition(".")[0] for hostname in self.hostnames]
+        uses = Counter(name.lower() for name in (*short, *names))
+        self._rows = []
+        for address, name, hostname, alias in zip(
+            addresses, names, self.hostnames, short, strict=True
+        ):
+            own = [hostname, alias if uses[alias.lower()] == 1 else hostname]
+            words = (address, *(own if hostname != name else ()), f"{name}.test", name)
+            self._rows.append([*dict.fromkeys(words)])
+        self._numbers = {word.lower(): n for n, row in enumerate(self._rows) for word in row}
 
     def number(self, word: str) -> int | None:
-        """Returns the number of the host with this name or address, with or without a port."""
-        return self._numbers.get(word, self._numbers.get(word.rpartition(":")[0]))
+        """Returns the number of the host with this name or address. A port or an incarnation may
+        follow after a colon."""
+        return self._numbers.get(word.partition(":")[0].lower())
 
     def table(self) -> str:
         """Returns the text of /etc/hosts."""
-        rows = [f"{a} {n}.test {n}" for n, a in zip(self.names, self.addresses, strict=True)]
-        return "\n".join(["127.0.0.1 localhost", *rows, ""])
+        return "\n".join(["127.0.0.1 localhost", *map(" ".join, self._rows), ""])
 
 
 class HostProgram:
@@ -67,7 +82,9 @@ class HostProgram:
         self.program = program
         self.number = number
         self.name = group.names[number]
-        self.place = HostSandbox(self.name, control / "own" / self.name, control, program.user)
+        self.place = HostSandbox(
+            self.name, control / "own" / self.name, control, program.user, group.hostnames[number]
+        )
         self.values = _values(program, group, number, self.place.folder, seed)
         self.life: RunningProgram | None = None
         self.up = False
@@ -86,6 +103,8 @@ class HostProgram:
         """The commands that the host still has to run when all programs are up."""
         self.stumbled = ""
         """How the first of them ended, if it failed the last time."""
+        self.unsent = bytearray()
+        """The bytes for which its standard input has no room yet."""
         self._group = group
         self._lines, self._beside = Lines(), Lines()
         self.answers = Answers()
@@ -118,6 +137,7 @@ class HostProgram:
         self.answers = Answers()
         self.up = self.ready = False
         self.known = set()
+        self.unsent.clear()
         self.why = self.gone = ""
         self.since_ns = now_ns
 
@@ -134,15 +154,22 @@ class HostProgram:
     def tell(self, values: Mapping[str, object]) -> str:
         """Has the program multicast by a line to its standard input. `values` are those of its
         placeholders. Returns why that was not possible, or ""."""
+        if len(self.unsent) > MOST_UNSENT:
+            return "does not read its standard input, which is full"
+        self.unsent += f"{self.program.tell.format_map(values)}\n".encode()
+        return "" if self.feed() else "has closed its standard input, where ids come"
+
+    def feed(self) -> bool:
+        """Writes as much of `unsent` as the standard input takes. Returns whether that is open."""
         assert self.life is not None
-        line = f"{self.program.tell.format_map(values)}\n".encode()
         try:
-            whole = os.write(self.life.stdin, line) == len(line)
+            del self.unsent[: os.write(self.life.stdin, self.unsent)]
         except BlockingIOError:
-            whole = False
+            pass
         except BrokenPipeError:
-            return "has closed its standard input, where ids come"
-        return "" if whole else "does not read its standard input, which is full"
+            self.unsent.clear()
+            return False
+        return True
 
     def environment(self) -> dict[str, str]:
         """The environment of the program: the harness's own, with `TESTBED_NAME` and so on. Its
@@ -318,7 +345,7 @@ def _values(
     port = program.ports[0]
     others = [address for other, address in enumerate(group.addresses) if other != number]
     return {
-        "name": group.names[number],
+        "name": group.hostnames[number],
         "number": number,
         "nodes": len(group.names),
         "address": group.addresses[number],

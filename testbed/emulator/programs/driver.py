@@ -20,11 +20,13 @@ import os
 import resource
 import signal
 import socket
+import string
 import sys
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import replace
 from functools import partial
 from pathlib import Path
+from random import Random
 from time import monotonic_ns
 from typing import Any
 
@@ -44,6 +46,7 @@ from testbed.emulator.programs._maelstrom import Cluster, MaelstromNode
 from testbed.emulator.programs._node import Group, HostProgram
 from testbed.emulator.programs._output_parser import ProgramEvent
 from testbed.emulator.programs._polling import Get
+from testbed.emulator.programs._start_order import StartOrder
 from testbed.experiment.programs import description
 from testbed.experiment.programs.note_names import EXCHANGED, MEMORY, PROCESSOR
 
@@ -91,6 +94,7 @@ class Driver:
                 node.records = self._runs
         self._loop = EventLoop()
         self._commands = Commands(self._loop)
+        self._order = StartOrder(nodes, AT_ONCE)
         self._waiting: dict[HostProgram, int] = {}
         """Programs to start, each with the descriptor of its host's network namespace."""
         self._stepping: set[int] = set()
@@ -159,15 +163,12 @@ class Driver:
         return [node for node in self._waiting if node.number not in self._paused]
 
     def _start_next(self) -> None:
-        """Starts waiting programs. The first host's program starts alone, because the others may
-        join it."""
-        starting = [node for node in self.nodes if node.life is not None and not node.up]
+        """Starts the waiting programs whose turn has come."""
         for node in self._queued():
-            if len(starting) >= AT_ONCE or any(each.number == 0 for each in starting):
+            if not self._order.has_room(monotonic_ns()):
                 return
             namespace = self._waiting.pop(node)
-            # The program that restarts may be that of the first host.
-            first = next((str(other.values["address"]) for other in self.nodes if other.up), "")
+            first = self._order.first(monotonic_ns())
             _enter(namespace)
             try:
                 node.start(monotonic_ns(), first)
@@ -178,7 +179,6 @@ class Driver:
                 self._loop.read(source, partial(self._hear, node, hear))
             if self.program.beside:
                 self._stand_by(node)
-            starting.append(node)
 
     def _rejoin(self, node: HostProgram, now_ns: int) -> None:
         """Lets a host join again if it does not know all others some time after they are up. The
@@ -246,7 +246,7 @@ class Driver:
 
     def _gone(self, node: HostProgram, now_ns: int) -> None:
         assert node.life is not None
-        for source in node.sources():
+        for source in (*node.sources(), node.life.stdin):
             self._loop.forget(source)
         self._paused.discard(node.number)
         self._hear_syslog(node, now_ns)  # its last lines may still be unread
@@ -398,6 +398,15 @@ class Driver:
             self._spoil(node, multicast, why)
         else:
             self._runs.accept(multicast, now_ns)
+            if node.unsent:
+                self._loop.forget(node.life.stdin)
+                self._loop.write(node.life.stdin, partial(self._feed, node))
+
+    def _feed(self, node: HostProgram, _now_ns: int) -> None:
+        assert node.life is not None
+        node.feed()
+        if not node.unsent:
+            self._loop.forget(node.life.stdin)
 
     def _told(self, node: HostProgram, multicast: Multicast, result: Result) -> None:
         """Checks whether a command that multicasts has succeeded."""
@@ -526,12 +535,26 @@ def _enter(namespace: int) -> None:
     ns.setns(namespace, ns.CLONE_NEWNET)
 
 
+def _provide_payload(nodes: Sequence[HostProgram], size: int, control: Path) -> None:
+    """Gives all hosts one file with the payload. Its letters are random, because programs may
+    compress their messages."""
+    file = control / _host_sandbox.PAYLOAD.name
+    file.unlink(missing_ok=True)
+    file.write_bytes(Random(0).randbytes(size).translate((string.ascii_letters * 5).encode()[:256]))
+    file.chmod(0o444)
+    for node in nodes:
+        link = control / node.name / file.name
+        link.unlink(missing_ok=True)
+        link.hardlink_to(file)
+
+
 def main(arguments: list[str]) -> int:
     parser = argparse.ArgumentParser(prog="driver", description="Runs a program on every host.")
     parser.add_argument("--program", required=True)
     for name in ("hosts", "control", "trace"):
         parser.add_argument(f"--{name}", type=Path, required=True)
     parser.add_argument("--seed", type=int, default=0)
+    parser.add_argument("--payload-bytes", type=int, default=0)
     parser.add_argument("--options", type=json.loads, default={})
     parser.add_argument("--number", type=int, required=True)
     options = parser.parse_args(arguments)
@@ -540,10 +563,12 @@ def main(arguments: list[str]) -> int:
     _, most = resource.getrlimit(resource.RLIMIT_NOFILE)
     resource.setrlimit(resource.RLIMIT_NOFILE, (most, most))
     program = description.parse(options.program)
-    program = replace(program, options={**program.options, **options.options})
+    payload = {"payload_bytes": options.payload_bytes, "payload_file": str(_host_sandbox.PAYLOAD)}
+    program = replace(program, options={**payload, **program.options, **options.options})
     hosts = AddressTable.load(options.hosts)
     addresses = [hosts.address(node) for node in range(len(hosts))]
-    group = Group([f"h{node + 1}" for node in range(len(hosts))], addresses)
+    hostnames = [program._hostname(node) for node in range(len(hosts))]
+    group = Group([f"h{node + 1}" for node in range(len(hosts))], addresses, hostnames)
     (options.control / "hosts").write_text(group.table())
     (options.control / "resolv.conf").write_text("")
     make: Callable[..., HostProgram] = HostProgram
@@ -555,6 +580,7 @@ def main(arguments: list[str]) -> int:
         make(program, group, node, options.control, options.trace, options.seed)
         for node in range(len(hosts))
     ]
+    _provide_payload(nodes, options.payload_bytes, options.control)
     channel = socket.socket(fileno=0)
     channel.setblocking(False)
     journal = SharedTrace(f"{options.trace}/{options.number}{SUFFIX}")

@@ -105,12 +105,7 @@ def files(name: str) -> list[str]:
     if program is None:
         shipped = name in registry.names()
         return [name, *(() if shipped else _user_modules.files(Path(name).expanduser()))]
-    words = (*program.start, *program.multicast, *program.beside, *program.questions)
-    paths = (word.replace("{here}", str(program.path.parent)) for word in words)
-    return [
-        str(program.path),
-        *(each for each in paths if each[:1] == "/" and os.path.isfile(each)),
-    ]
+    return [str(program.path), *program._code_files()]
 
 
 def known() -> list[str]:

@@ -43,6 +43,11 @@ PLACEHOLDERS = {
     "here": "the folder of the TOML file",
     "seed": "a whole number that differs between hosts",
 }
+_OF_THE_PAYLOAD = {
+    "payload_bytes": "the size of a multicast's payload",
+    "payload_file": "the path of a file with that many random letters",
+}
+"""Further placeholders for all words. A program's option of the same name replaces one."""
 OF_A_MULTICAST = {
     "id": "the name of the multicast, letters and digits",
     "payload": "as many letters as payload_bytes in the experiment",
@@ -69,6 +74,13 @@ HOSTS = re.compile(r"h([1-9]\d*)(?:(-)(?:h([1-9]\d*))?)?")
 ADDRESS = re.compile(r"http://(\{address\}|127\.0\.0\.1)(:(\d+|\{port\}))?(/\S*)?")
 """An address at which a program can be asked: on its own host."""
 
+_LONGEST_WORD = 130_000
+"""Linux starts no command with a word of 128 KiB. This leaves room for the other placeholders."""
+
+_HOSTNAME = re.compile(r"(?=.{1,64}\Z)(?=.*[A-Za-z])\w[\w-]*(\.[\w-]+)*", re.ASCII)
+_COUNTER = re.compile(r"\{(\d{1,9})\.\.\}")
+"""In `hostnames`, {01..} stands for 01, 02 and so on."""
+
 DEFAULT_PORT = 7000
 MAELSTROM = "maelstrom"
 """The protocol that a program may speak instead of printing its deliveries. Before a colon and a
@@ -90,6 +102,7 @@ KINDS: Mapping[str, tuple[str, str]] = {
     "folders": ("words", 'folders = ["/usr/lib/news/bin"]'),
     "start": ("words", 'start = ["program", "--name={name}"]'),
     "join": ("words", 'join = ["--join={first}"]'),
+    "hostnames": ("question", 'hostnames = "vm{01..}.example.edu", or a list of names'),
     "roles": ("commands", '[roles] h1-h3 = ["--server"]'),
     "once_up": ("commands", '[once_up] h1 = ["program", "init"]'),
     "beside": ("words", 'beside = ["program", "subscribe"]'),
@@ -184,6 +197,8 @@ class Program:
     """Further placeholders, which an experiment may set: each with its default."""
     events: Mapping[str, str] = field(default_factory=dict)
     """Patterns for events that are counted and timed, by their name."""
+    hostnames: str | tuple[str, ...] = ()
+    """The names of the first hosts, or one name with a counter for all hosts."""
 
     @property
     def name(self) -> str:
@@ -227,6 +242,67 @@ class Program:
     def filled(self, words: Iterable[str], values: Mapping[str, object]) -> list[str]:
         """Returns the words of a command with the placeholders filled in."""
         return [word.format_map(values) for word in words]
+
+    def _hostname(self, number: int) -> str:
+        """The name by which programs know the host with this number, from 0."""
+        if isinstance(self.hostnames, str):
+            return _COUNTER.sub(
+                lambda first: str(int(first[1]) + number).zfill(len(first[1])), self.hostnames
+            )
+        return self.hostnames[number] if number < len(self.hostnames) else f"h{number + 1}"
+
+    def _templates(self) -> Iterator[tuple[str, str]]:
+        """Each text that may have placeholders, after its key."""
+        for key in ("start", "join", "rejoin", "beside", "multicast"):
+            yield from ((key, word) for word in getattr(self, key))
+        yield from (("ask", word) for word in self.questions)
+        for key, table in (("roles", self.roles), ("once_up", self.once_up)):
+            yield from ((f"{key}.{hosts}", word) for hosts in table for word in table[hosts])
+        yield from ((f"files.{name}", content) for name, content in self.files.items())
+        yield "tell", self.tell
+
+    def _code_files(self) -> list[str]:
+        """The files that its commands name by a whole path."""
+        words = (*self.start, *self.multicast, *self.beside, *self.questions)
+        paths = (word.replace("{here}", str(self.path.parent)) for word in words)
+        return [path for path in paths if path[:1] == "/" and os.path.isfile(path)]
+
+    def _uses(self, placeholder: str) -> bool:
+        """Whether the description has a placeholder, or its code names the matching variable."""
+        variable = f"TESTBED_{placeholder.upper()}"
+        if any(f"{{{placeholder}}}" in each or variable in each for _, each in self._templates()):
+            return True
+        readable = (Path(file) for file in self._code_files() if os.access(file, os.R_OK))
+        return any(variable.encode() in file.read_bytes() for file in readable)
+
+    def _check_payload(self, size: int) -> None:
+        """Raises `UsageError` if the command `multicast` cannot hold a payload."""
+        if any(size * word.count("{payload}") > _LONGEST_WORD for word in self.multicast):
+            raise UsageError(
+                f"program {self.name}: payload_bytes = {size}, but a word of a command holds at "
+                f"most {_LONGEST_WORD} bytes; choose fewer, or replace {{payload}} by "
+                f"{{payload_file}} or {{payload_bytes}} in {self.path}"
+            )
+
+    def _unused_payload(self, size: int) -> Iterator[str]:
+        """A remark if the payload does not reach the program."""
+        unused = f"payload_bytes = {size} is unused, because"
+        if any(map(self._uses, {"payload", *_OF_THE_PAYLOAD} - self.options.keys())):
+            return
+        if self.speaks:
+            yield f"{unused} Maelstrom broadcasts numbers"
+        else:
+            yield unused + " the description has no {payload}, {payload_bytes} or {payload_file}"
+
+    def _unused_options(self, options: Mapping[str, object]) -> Iterator[str]:
+        """A remark for each changed option that may not reach the program."""
+        for name, value in options.items():
+            is_ours = self.speaks and name == NEIGHBOURS
+            if value != self.options[name] and not is_ours and not self._uses(name):
+                yield (
+                    f"the description has no {{{name}}}, so that option is unused unless the "
+                    f"program reads TESTBED_{name.upper()}"
+                )
 
 
 def _chooses(key: str, number: int) -> bool:
@@ -314,6 +390,7 @@ def read(path: Path, source: str = "") -> Program:
         group = "more" if "(?P<more>" in pattern else "count"
         _check_pattern(source, f"[counts] {key}", pattern, group)
     _check_hosts(source, program)
+    _check_hostnames(source, program)
     _check_numbers(source, program)
     return program
 
@@ -395,19 +472,10 @@ def _check_placeholders(source: str, program: Program) -> None:
             raise UsageError(
                 f"{source}: [options] {name}: give another name, of small letters, digits and _"
             )
-    known = {**PLACEHOLDERS, **program.options}
-    texts = [("start", each) for each in program.start]
-    texts += [("join", each) for each in program.join]
-    texts += [("rejoin", each) for each in program.rejoin]
-    texts += [("beside", each) for each in program.beside]
-    texts += [("ask", each) for each in program.questions]
-    for key, table in (("roles", program.roles), ("once_up", program.once_up)):
-        texts += [(f"{key}.{hosts}", each) for hosts, words in table.items() for each in words]
-    texts += [(f"files.{name}", each) for name, each in program.files.items()]
-    for key, each in texts:
-        _check_text(source, key, each, known)
-    for key, each in (("tell", program.tell), *(("multicast", w) for w in program.multicast)):
-        _check_text(source, key, each, {**known, **OF_A_MULTICAST})
+    known = {**PLACEHOLDERS, **_OF_THE_PAYLOAD, **program.options}
+    for key, each in program._templates():
+        sends = key in ("multicast", "tell")
+        _check_text(source, key, each, {**known, **OF_A_MULTICAST} if sends else known)
     names = any("{id}" in each for each in program.multicast or (program.tell,))
     if not names and "sent" not in program.patterns:
         key = "multicast" if program.multicast else "tell"
@@ -463,6 +531,28 @@ def _check_hosts(source: str, program: Program) -> None:
             f"{source}: ask = {program.ask!r}: write an address of the host itself, such as "
             "http://{address}:8080/members, or the words of a command"
         )
+
+
+def _check_hostnames(source: str, program: Program) -> None:
+    given = program.hostnames
+    if isinstance(given, str) and not _COUNTER.search(given):
+        raise UsageError(
+            f"{source}: hostnames = {given!r}: no counter; write {KINDS['hostnames'][1]}"
+        )
+    taken = {"localhost"}
+    for number, name in enumerate([program._hostname(0)] if isinstance(given, str) else given):
+        if not _HOSTNAME.fullmatch(name):
+            raise UsageError(
+                f"{source}: hostnames: {name!r} is no host name; use up to 64 letters, digits, "
+                "dashes and dots"
+            )
+        ours = re.fullmatch(r"h(0|[1-9]\d*)(\.test)?", name.lower())
+        if name.lower() in taken or (ours and int(ours[1]) != number + 1):
+            raise UsageError(
+                f"{source}: hostnames: {name!r} cannot name h{number + 1}; give each host a name "
+                "of its own, other than localhost, h1, h2 and so on"
+            )
+        taken.add(name.lower())
 
 
 def _check_numbers(source: str, program: Program) -> None:

@@ -206,6 +206,7 @@ class Emulation(EmulationTables):
                 seed=seed,
                 later=later,
                 options=cells[0].options,
+                payload_bytes=cells[0].run.payload_bytes,
                 whole_paths=self.captures is None and not _needs_router_times(graph, cells),
             ) as session:
                 self.progress.advance(sum(map(start_s, cells)))
@@ -306,11 +307,11 @@ def _trace_folder(logs: dict[str, bytes]) -> Iterator[Path]:
 
 def _session(cell: Cell) -> tuple[int, tuple[str, str, float], tuple[str, str]]:
     """The key by which cells are grouped into sessions. Each program has a session of its own, and
-    another one for other options."""
+    another one for other options or payloads."""
     network = cell.topology, repr(sorted(cell.parameters.items())), cell.loss_ratio
     own = "", ""
     if programs.find(cell.protocol_source):
-        own = cell.protocol_source, repr(sorted(cell.options.items()))
+        own = cell.protocol_source, repr((sorted(cell.options.items()), cell.run.payload_bytes))
     return cell.nodes, network, own
 
 

@@ -86,3 +86,40 @@ def test_a_program_that_is_missing_is_left_out_of_a_shipped_experiment(monkeypat
 def test_a_claim_that_only_simulations_judge_cannot_judge_a_program() -> None:
     with pytest.raises(UsageError, match="C9: judged by simulations alone"):
         _plans.make(["C9"], "quick", (), {"push": "serf"})
+
+
+@pytest.mark.parametrize(
+    ("line", "setting", "warning"),
+    [
+        ("", "payload_bytes=131072", "payload_bytes = 131072 is unused"),
+        ('speaks = "maelstrom"', "payload_bytes=8", "Maelstrom broadcasts numbers"),
+        ('tell = "{id} {payload}"', "payload_bytes=131072", ""),
+        ('join = ["{payload_file}"]', "payload_bytes=131072", ""),
+        ("options = { pace = 1 }", "pace=2,3", "has no {pace}"),
+        ("options = { mood = 1 }", "mood=2", ""),
+        ('speaks = "maelstrom"', "neighbours=line", ""),
+        ("", "payloads=put a=1", "payloads is unused"),
+        ("", "round_s=2", "round_s = 2 is unused"),
+        ("period_s = 2", "round_s=2", ""),
+        ("", "timing=free", "timing is unused"),
+    ],
+)
+def test_a_setting_that_misses_a_program_is_named(
+    tmp_path, recwarn, line, setting, warning
+) -> None:
+    (tmp_path / "node.sh").write_text("echo $TESTBED_MOOD")
+    (file := tmp_path / "mine.toml").write_text(f'start = ["sh", "{{here}}/node.sh"]\n{line}')
+    experiment.load("latency", settings=[f"protocol={file}", "nodes=4", "loss_ratio=0.1", setting])
+    assert [warning in str(each.message) for each in recwarn] == [True] * bool(warning)
+
+
+def test_a_payload_that_no_command_holds_is_refused() -> None:
+    with pytest.raises(UsageError, match=r"at most 130000 bytes; .* \{payload_file\}"):
+        experiment.load("latency", protocols=["serf"], settings=["payload_bytes=131072"])
+
+
+@pytest.mark.parametrize("names", ['"vm"', '"h{0..}"', '["a", "A"]', '["a b"]', '["10.0.0.9"]'])
+def test_host_names_that_cannot_work_are_refused(tmp_path, names: str) -> None:
+    (file := tmp_path / "mine.toml").write_text(f'start = ["true"]\nhostnames = {names}')
+    with pytest.raises(UsageError, match=r"mine\.toml: hostnames"):
+        protocols(str(file))

@@ -1,0 +1,74 @@
+"""Fits the settings of a run to a program: refuses impossible ones, and names unused ones."""
+
+from __future__ import annotations
+
+import warnings
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import replace
+from typing import Any
+
+from testbed.errors import Notice, UsageError
+from testbed.experiment.cells import Cell
+from testbed.experiment.faults import Fault
+from testbed.experiment.programs import catalog
+from testbed.experiment.programs.description import Program
+from testbed.experiment.settings import RunSettings
+
+
+def fitted(program: Program, run: RunSettings, faults: Sequence[Fault]) -> RunSettings:
+    """The settings of a run with a program, which has its own gossip period.
+
+    Raises `UsageError` for settings that do not work with programs.
+    """
+    if run.kind == "saturated":
+        raise UsageError(
+            f'program {program.name}: kind = "saturated" is only for protocols, because every node '
+            "has a multicast from the start; `testbed run latency` also counts packets at the core"
+        )
+    inside = [fault.kind for fault in faults if fault.kind in ("clock_step", "flip", "drop")]
+    if inside:
+        raise UsageError(
+            f"program {program.name}: leave out the fault of the kind {inside[0]}; the testbed can "
+            "change the clock, data and sends of protocols, but not of programs"
+        )
+    if run.check_ms:
+        raise UsageError(
+            f"program {program.name}: leave out check_ms = {run.check_ms:g}; the testbed can hold "
+            "back the messages of protocols, but not of programs"
+        )
+    program._check_payload(run.payload_bytes)
+    alone = program.apart_s is None or run.kind == "stream" or faults
+    at_once = run.concurrent or (1 if alone else None)
+    return replace(run, round_s=program.period_s or catalog.SECOND, concurrent=at_once)
+
+
+def warn_of_unused(cells: Sequence[Cell], asked: Mapping[str, Any]) -> None:
+    """Names each setting that does not reach a program. `asked` are the user's own values."""
+    programs = [catalog.find(cell.protocol_source) for cell in cells]
+    # Beside a protocol, the settings of agents are meant for that protocol.
+    of_agents = asked if all(programs) else {}
+    remarks = (
+        f"warning: program {program.name}: {remark}"
+        for cell, program in zip(cells, programs, strict=True)
+        if program
+        for remark in _unused(program, cell, of_agents)
+    )
+    for remark in dict.fromkeys(remarks):
+        warnings.warn(remark, Notice, stacklevel=2)
+
+
+def _unused(program: Program, cell: Cell, asked: Mapping[str, Any]) -> Iterator[str]:
+    run = cell.run
+    if run.payload_bytes != RunSettings().payload_bytes:
+        yield from program._unused_payload(run.payload_bytes)
+    yield from program._unused_options(cell.options)
+    if run.payloads:
+        yield "payloads is unused, because only protocols take texts"
+    if asked.get("round_s", "auto") not in ("auto", run.round_s):
+        yield (
+            f"round_s = {asked['round_s']} is unused, and a round counts as {run.round_s:g} s; "
+            "a program's period is period_s in its description"
+        )
+    for key in ("timing", "agents"):
+        if key in asked:
+            yield f"{key} is unused, because only protocols have that choice"
