@@ -9,35 +9,30 @@ error, and the command ends.
 
 from __future__ import annotations
 
-import multiprocessing
-import os
 import signal
 import time
 import traceback
 from abc import ABC, abstractmethod
 from collections import deque
 from collections.abc import Callable, Iterator, Mapping
-from contextlib import suppress
 from dataclasses import dataclass
-from multiprocessing.connection import Connection, wait
+from functools import partial
+from multiprocessing.connection import wait
 from typing import Any, Generic, Self, TypeVar
 
 from testbed import machine
-from testbed.emulator.kernel import namespaces
 from testbed.emulator.lab import GRACE_S
 from testbed.errors import TestbedError
 from testbed.records import atomic_files
+from testbed.runner._child_process import ChildProcess, NoAnswer
 
 Task = TypeVar("Task")
-
-_fork = multiprocessing.get_context("fork")
 
 
 @dataclass
 class _Worker(Generic[Task]):
     task: Task
-    process: Any
-    answers: Connection
+    process: ChildProcess[tuple[TestbedError | None, Any]]
     began: float
     crowd: int
     """The largest number of workers that ran at the same time as this one, including itself."""
@@ -101,19 +96,14 @@ class Workers(Pool[Task]):
             worker.process.terminate()
         deadline = time.monotonic() + GRACE_S
         for worker in self._busy:
-            worker.process.join(max(0.0, deadline - time.monotonic()))
-            worker.process.kill()
-            worker.process.join()
+            worker.process.end(deadline - time.monotonic())
 
     def __len__(self) -> int:
         return len(self._busy)
 
     def start(self, task: Task) -> None:
-        answers, end = _fork.Pipe(duplex=False)
-        process = _fork.Process(target=_serve, args=(self._work, task, end, os.getpid()))
-        process.start()
-        end.close()
-        self._busy.append(_Worker(task, process, answers, time.monotonic(), 0))
+        process = ChildProcess(partial(_attempt, self._work, task))
+        self._busy.append(_Worker(task, process, time.monotonic(), 0))
         for worker in self._busy:
             worker.crowd = max(worker.crowd, len(self._busy))
 
@@ -122,16 +112,14 @@ class Workers(Pool[Task]):
 
         Raises the error of a failed task, or a `TestbedError` if a bug or a signal ended it.
         """
-        ready = wait([worker.answers for worker in self._busy])
-        for worker in [each for each in self._busy if each.answers in ready]:
-            failure, value = None, None
+        ready = wait([worker.process.fileno() for worker in self._busy])
+        for worker in [each for each in self._busy if each.process.fileno() in ready]:
             try:
-                failure, value = worker.answers.recv()
-                worker.process.join()
-            except (EOFError, OSError):  # it ended before or during its answer
-                worker.process.join()
-                failure = TestbedError(f"{worker.task}: {_ended(worker.process.exitcode)}")
-            worker.answers.close()
+                failure, value = worker.process.answer()
+                worker.process.end()
+            except NoAnswer:
+                how = _ended(worker.process.end(GRACE_S))
+                failure, value = TestbedError(f"{worker.task}: {how}"), None
             self._busy.remove(worker)
             if failure is not None:
                 raise failure
@@ -165,24 +153,15 @@ def _ended(status: int) -> str:
     return f"its process was ended by {name};{short} run the command again"
 
 
-def _serve(work: Callable[[Task], Any], task: Task, answers: Connection, parent: int) -> None:
-    # The command forks with its only thread. So the kernel ends this process together with the
-    # command.
-    namespaces.die_with_parent(signal.SIGKILL)
-    if os.getppid() != parent:
-        return
-    answer: tuple[TestbedError | None, Any]
+def _attempt(work: Callable[[Task], Any], task: Task) -> tuple[TestbedError | None, Any]:
+    """The error of a task, or its result."""
     try:
-        answer = None, work(task)
-    except KeyboardInterrupt:
-        return
+        return None, work(task)
     except TestbedError as error:
-        answer = error, None
+        return error, None
     except Exception as error:
         words = atomic_files.shortage(error)
         if not words:
             traceback.print_exc()
             words = f"{type(error).__name__}: {error}; a bug, with its traceback above"
-        answer = TestbedError(f"{task}: {words}"), None
-    with suppress(BrokenPipeError):
-        answers.send(answer)
+        return TestbedError(f"{task}: {words}"), None

@@ -53,13 +53,22 @@ class RunTableBuffer:
     ) -> None:
         """Adds a part with these tables, and forgets its runs. `run` is the last number that was
         given to a run, and `cells` are finished."""
+        self.parts.add(tables, **facts, **self._take_facts(run, cells))
+
+    def _take_facts(self, run: int, cells: Iterable[Cell]) -> dict[str, Any]:
+        """Returns the facts of a part with the latest runs, and forgets these runs."""
         self._batch = self._last_batch()
-        facts |= {"boots": self.facts, "timelines": self.timelines}
-        finished = [cell.index for cell in cells]
-        self.parts.add(tables, run=run, batch=self._batch, cells=finished, **facts)
-        self._kept |= {facts["boot"] for facts in self.facts}
+        facts = {
+            "run": run,
+            "batch": self._batch,
+            "cells": [cell.index for cell in cells],
+            "boots": self.facts,
+            "timelines": self.timelines,
+        }
+        self._kept |= {network["boot"] for network in self.facts}
         self.replicates, self.timelines, self.samples, self.batches = [], [], [], []
         self.facts, self.hosts, self._loads = [], [], []
+        return facts
 
     def _last_batch(self) -> int:
         return int(self.batches[-1]["batch"]) if self.batches else self._batch

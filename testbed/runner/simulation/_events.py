@@ -2,14 +2,20 @@
 
 On hosts, several multicasts spread at the same time. Here they are simulated one after the other,
 because they do not affect each other, and their counts at the routers are added.
+
+Batches of runs do not depend on each other either, so several processes may simulate them. The
+results are written in the order of the batches, and the tables are the same with any number of
+processes.
 """
 
 from __future__ import annotations
 
+import sys
 import time
 from collections import Counter
 from collections.abc import Iterator, Sequence
-from dataclasses import asdict
+from contextlib import closing
+from dataclasses import asdict, dataclass, replace
 from itertools import count, islice, pairwise
 from typing import Any
 
@@ -22,6 +28,7 @@ from testbed.analysis import metrics
 from testbed.experiment import Cell, Experiment
 from testbed.experiment.batches import Batch, batches, of_saturation
 from testbed.experiment.horizon import Horizon
+from testbed.experiment.programs import catalog
 from testbed.experiment.replicates import Replicate, concurrency, replicates, warm_up_s
 from testbed.progress import Progress
 from testbed.records import collector, loads
@@ -30,14 +37,19 @@ from testbed.records.fidelity import health, unsent_deliveries
 from testbed.records.fidelity.packet_counts import Count
 from testbed.records.tables import RunTables
 from testbed.runner import _finish, _message_types
+from testbed.runner._child_process import NoAnswer
 from testbed.runner._run_tables import RunTableBuffer, flight_s
+from testbed.runner.simulation import _shared_state
+from testbed.runner.simulation._parallel import OrderedWork
 from testbed.simulator.events.engine import Simulation
 from testbed.simulator.events.fault_injector import SimulatedFaultInjector
 from testbed.simulator.events.queues import TRAINS
 from testbed.simulator.events.trace_recorder import Recorder
 from testbed.simulator.events.traffic import Traffic
 from testbed.simulator.events.unicast_paths import Network
-from testbed.simulator.memory_limit import check_memory
+from testbed.simulator.memory_limit import check_memory, free_bytes
+from testbed.simulator.sandbox import captured_output
+from testbed.simulator.sandbox.watchdog import call_time_limit
 
 IP_AND_UDP_BYTES = 28
 """Headers that the kernel's counters include."""
@@ -59,7 +71,7 @@ TYPICAL_ROUNDS = 12
 """Rounds of a typical dissemination, to estimate its time and memory."""
 
 EVENT_S = 1e-5
-"""For the progress bar only."""
+"""The time of an event, for the progress bar and to divide the work."""
 
 PART_EVENTS = 500_000
 """So many events are written to the disk at a time. With their tables they take 100 MB."""
@@ -70,6 +82,42 @@ written to the disk."""
 
 PART_S = 5.0
 """Finished runs are written after so many seconds, even if their cell is not finished."""
+
+_SMALL_S = 1.5
+"""A simulation that is shorter than this stays in one process."""
+
+_CHUNK_S = 1.0
+"""The expected work of a forked process. Its start and its tables take some 50 ms."""
+
+
+@dataclass(frozen=True)
+class _PlannedBatch:
+    """Runs whose load is measured together. Each comes with the runs that share its faults."""
+
+    number: int
+    cell: Cell
+    runs: Sequence[tuple[Replicate, Batch | None]]
+    expected_s: float
+    new_network: bool
+    ends_cell: bool
+
+    @property
+    def shared(self) -> Batch:
+        """The faults of streams or saturated runs, which are the same for all of them."""
+        _, batch = self.runs[0]
+        assert batch is not None
+        return batch
+
+
+@dataclass(frozen=True)
+class _Part:
+    """The results of some batches of a cell."""
+
+    tables: dict[str, pd.DataFrame]
+    facts: dict[str, Any]
+    title: str
+    expected_s: float
+    printed: str = ""
 
 
 class EventSimulation(RunTableBuffer):
@@ -83,14 +131,16 @@ class EventSimulation(RunTableBuffer):
         *,
         thin: bool = False,
         parts: Checkpoints | None = None,
+        processes: int = 1,
     ) -> None:
         """With `thin`, only the metrics of each run are kept, not its events. Runs that `parts`
-        has are not simulated again."""
+        has are not simulated again. `processes` may simulate at once, if the memory allows it."""
         super().__init__(parts)
         self.experiment = experiment
         self.seed = seed
         self.progress = progress
         self.thin = thin
+        self._processes = processes
         self._done = self.parts.last("run", 0)
         self._records: list[npt.NDArray[Any]] = []
         self._at: list[npt.NDArray[np.int32]] = []
@@ -98,32 +148,108 @@ class EventSimulation(RunTableBuffer):
         self._runs = count(1)
         self._counted_s = np.inf
         """For how long after a run of the present cell its packets are counted."""
-        self._since_s = time.monotonic()
 
     def run(self) -> None:
+        cells = self.experiment.cells
+        processes = min(self._processes, _fitting_processes(cells)) if self._processes > 1 else 1
+        work: OrderedWork[_PlannedBatch, _Part]
+        work = OrderedWork(self._chunks(_CHUNK_S if processes > 1 else PART_S))
+        if sum(map(expected_s, cells)) < _SMALL_S:
+            began_s = time.process_time()
+            for part in work.here(self._simulate):
+                self.parts.add(part.tables, **part.facts)
+                if time.process_time() - began_s > _SMALL_S:  # the protocol is slower than most
+                    break
+        if processes > 1:
+            self.progress.note(f"simulating on {processes} processors")
+            with closing(work.forked(self._simulate_forked, processes)) as parts:
+                for part in parts:
+                    self.progress.note(part.title)
+                    self.parts.add(part.tables, **part.facts)
+                    self.progress.advance(part.expected_s)
+                    sys.stdout.write(part.printed)
+        for part in work.here(self._simulate):
+            self.parts.add(part.tables, **part.facts)
+
+    def _chunks(self, length_s: float) -> Iterator[list[_PlannedBatch]]:
+        """The batches that are not done yet, in chunks of one cell and of about this time."""
+        numbers = count()
         for cell in self.experiment.cells:
-            self.progress.note(f"{cell.protocol}, {cell.nodes} nodes, loss {cell.loss_ratio}")
-            boot, network = self._network(cell)
-            rated = any(way.rate_mbit for way in network.graph.impairments())
-            self._counted_s = flight_s(cell) if rated else np.inf
-            if cell.run.kind == "saturated":
-                self._saturate(boot, network, cell)
-            elif cell.run.kind == "stream":
-                self._stream(boot, network, cell)
-            else:
-                self._disseminate(boot, network, cell)
-            if self.replicates:
-                self._write(network, [cell])
+            known = len(self._networks)
+            boot, _ = self._network(cell)
+            total = _saturated_runs(cell) if cell.run.kind == "saturated" else cell.run.repeats
+            run_s, left, chunk = expected_s(cell) / total, total, []
+            for runs, number in zip(self._batches(boot, cell), numbers, strict=False):
+                new_network, batch_s = boot == known and left == total, run_s * len(runs)
+                left -= len(runs)
+                if runs[0][0].order.run <= self._done:
+                    self.progress.advance(batch_s)
+                    continue
+                chunk.append(_PlannedBatch(number, cell, runs, batch_s, new_network, not left))
+                if not left or batch_s * len(chunk) >= length_s:
+                    yield chunk
+                    chunk = []
+
+    def _batches(self, boot: int, cell: Cell) -> Iterator[list[tuple[Replicate, Batch | None]]]:
+        """The runs of a cell by batch. Streams and saturated runs share a batch if they would run
+        at the same time on hosts."""
+        known, round_s = (self.seed, self._runs, boot, cell), cell.run.planned_round_s
+        if cell.run.kind == "saturated":
+            batch = of_saturation(cell, [*replicates(*known, _saturated_runs(cell), round_s)])
+            yield [(run, batch) for run in batch.replicates]
+        elif cell.run.kind == "stream":
+            for batch in batches(*known, round_s):
+                yield [(run, batch) for run in batch.replicates]
+        else:
+            fitting = int(BATCH_EVENTS * cell.run.repeats / max(1, expected_events(cell)))
+            size = max(1, min(cell.run.repeats // loads.MEASUREMENTS, fitting))
+            planned = self._planned(boot, cell)
+            while together := list(islice(planned, size)):
+                yield together
+
+    def _simulate(self, chunk: Sequence[_PlannedBatch]) -> tuple[int, _Part]:
+        """Simulates batches until a checkpoint is due. Returns their number and their results."""
+        cell, began_s = chunk[0].cell, time.monotonic()
+        title = f"{cell.protocol}, {cell.nodes} nodes, loss {cell.loss_ratio}"
+        self.progress.note(title)
+        boot, network = self._network(cell)
+        if chunk[0].new_network:
+            classes = {f"{a}->{b}": loss for (a, b), loss in network.graph.loss_classes().items()}
+            self.add_network(boot, network.graph, composed_loss=classes)
+        rated = any(direction.rate_mbit for direction in network.graph.impairments())
+        self._counted_s = flight_s(cell) if rated else np.inf
+        self._batch, done = chunk[0].number - 1, []
+        workloads = {"saturated": self._saturate, "stream": self._stream}
+        for batch in chunk:
+            workloads.get(cell.run.kind, self._disseminate)(network, batch)
+            done.append(batch)
+            if time.monotonic() - began_s > PART_S or sum(map(len, self._records)) > PART_EVENTS:
+                break
+        tables = self._thin_tables(network) if self.thin else self._tables()
+        finished = [cell] if done[-1].ends_cell else []
+        facts = self._take_facts(self.replicates[-1].order.run, finished)
+        self._records, self._at = [], []
+        return len(done), _Part(tables, facts, title, sum(batch.expected_s for batch in done))
+
+    def _simulate_forked(self, chunk: Sequence[_PlannedBatch]) -> tuple[int, _Part]:
+        """The same in a forked process, which inherits no timer, and cannot show progress."""
+        self.progress = Progress()
+        source = chunk[0].cell.protocol_source
+        if not source.endswith(".py"):
+            return self._simulate(chunk)
+        registry.load(source)
+        before = _shared_state.snapshot(catalog.files(source))
+        with captured_output.capture_output() as log, call_time_limit({source}):
+            done, part = self._simulate(chunk)
+        if _shared_state.snapshot(catalog.files(source)) != before:
+            raise NoAnswer
+        return done, replace(part, printed=log.text)
 
     def _network(self, cell: Cell) -> tuple[int, Network]:
         """The network of a cell and its number; cells with equal ones share it."""
         key = repr((cell.topology, cell.nodes, cell.loss_ratio, sorted(cell.parameters.items())))
         if key not in self._networks:
-            graph = cell.graph()
-            boot = len(self._networks)
-            self._networks[key] = boot, Network(graph)
-            classes = {f"{a}->{b}": loss for (a, b), loss in graph.loss_classes().items()}
-            self.add_network(boot, graph, composed_loss=classes)
+            self._networks[key] = len(self._networks), Network(cell.graph())
         return self._networks[key]
 
     def _start(self, network: Network, replicate: Replicate) -> Simulation:
@@ -156,44 +282,26 @@ class EventSimulation(RunTableBuffer):
         self._at.append(hosts)
         self.replicates.append(replicate)
 
-    def _write_if_due(self, network: Network) -> None:
-        """Writes the finished runs of a long cell before the next one begins."""
-        due = time.monotonic() - self._since_s > PART_S
-        if self.replicates and (due or sum(map(len, self._records)) > PART_EVENTS):
-            self._write(network)
-
-    def _write(self, network: Network, cells: Sequence[Cell] = ()) -> None:
-        """Adds the latest runs to the parts. `cells` are finished with them."""
+    def _thin_tables(self, network: Network) -> dict[str, pd.DataFrame]:
+        """The tables of the latest runs, with their metrics in place of their events."""
         last, tables = self.replicates[-1], self._tables()
-        if self.thin:
-            hosts = collector.host_rows(network.graph).assign(boot=last.boot)
-            known = {"experiment": {"cells": [asdict(last.cell)]}, "timelines": self.timelines}
-            known |= _finish.message_types(self.experiment)
-            whole = RunTables(manifest=known, health={}, **{**tables, "hosts": hosts})
-            del tables["events"], tables["deliveries"]
-            tables["runs"] = metrics.per_run(whole)
-        self._add_part(tables, last.order.run, cells)
-        self._records, self._at, self._since_s = [], [], time.monotonic()
+        hosts = collector.host_rows(network.graph).assign(boot=last.boot)
+        known = {"experiment": {"cells": [asdict(last.cell)]}, "timelines": self.timelines}
+        known |= _finish.message_types(self.experiment)
+        whole = RunTables(manifest=known, health={}, **{**tables, "hosts": hosts})
+        del tables["events"], tables["deliveries"]
+        return tables | {"runs": metrics.per_run(whole)}
 
-    def _disseminate(self, boot: int, network: Network, cell: Cell) -> None:
-        """Runs single multicasts. A batch has the runs whose load is measured together."""
-        repeats = cell.run.repeats
-        fitting = int(BATCH_EVENTS * repeats / max(1, expected_events(cell)))
-        size = max(1, min(repeats // loads.MEASUREMENTS, fitting))
-        planned = self._planned(boot, cell)
-        while together := list(islice(planned, size)):
-            mine = [replicate for replicate, _ in together]
-            if mine[0].order.run <= self._done:
-                continue
-            self._write_if_due(network)
-            traffic = Traffic()
-            for replicate, faults in together:
-                traffic.take(self._spread(network, replicate, faults).paths.traffic)
-                self.progress.advance(expected_s(cell) / repeats)
-            self.add_batch(mine, [(0, []), (sum(each.stop_ns for each in mine) // len(mine), [])])
-            # The core is sampled only in saturated runs and streams. `routers` has its load.
-            self.batches[-1] |= {"core_packets": np.nan, "core_bytes": np.nan}
-            self.add_load(mine, traffic.amounts(network.graph, loads.data_types(cell)))
+    def _disseminate(self, network: Network, planned: _PlannedBatch) -> None:
+        """Runs single multicasts."""
+        runs, traffic = [replicate for replicate, _ in planned.runs], Traffic()
+        for replicate, faults in planned.runs:
+            traffic.take(self._spread(network, replicate, faults).paths.traffic)
+            self.progress.advance(planned.expected_s / len(runs))
+        self.add_batch(runs, [(0, []), (sum(each.stop_ns for each in runs) // len(runs), [])])
+        # The core is sampled only in saturated runs and streams. `routers` has its load.
+        self.batches[-1] |= {"core_packets": np.nan, "core_bytes": np.nan}
+        self.add_load(runs, traffic.amounts(network.graph, loads.data_types(planned.cell)))
 
     def _planned(self, boot: int, cell: Cell) -> Iterator[tuple[Replicate, Batch | None]]:
         """The runs of a cell, each with the runs that share its faults, if it has any."""
@@ -229,56 +337,47 @@ class EventSimulation(RunTableBuffer):
         simulation.drain(self._counted_s)
         return simulation
 
-    def _stream(self, boot: int, network: Network, cell: Cell) -> None:
-        """Runs streams. A batch has the streams that would run at the same time on hosts."""
-        run, round_s = cell.run, cell.run.planned_round_s
-        linger_ns = int(run.linger_rounds * round_s * 1e9)
-        for together in batches(self.seed, self._runs, boot, cell, round_s):
-            mine = together.replicates
-            if mine[0].order.run <= self._done:
-                continue
-            self._write_if_due(network)
-            start_ns = mine[0].order.first_ns
-            if cell.faults:
-                self.timelines.append(together.facts())
-            before, after = Traffic(), Traffic()
-            for replicate in mine:
-                simulation = self._start(network, replicate)
-                replicate.start_ns = start_ns
-                player = _injector(simulation, together, replicate)
-                player.begin()
-                if start_ns:  # messages sent while the protocol warms up do not count
-                    simulation.advance(start_ns - 1)
-                    before.take(simulation.paths.traffic)
-                until_ns = _follow(simulation, Horizon(cell, round_s), player, start_ns)
-                simulation.advance(min(until_ns, simulation.now_ns + linger_ns))
-                replicate.faulty = frozenset(player.state.failed)
-                replicate.pending = simulation.pending()
-                simulation.drain(self._counted_s)
-                after.take(simulation.paths.traffic)
-                last_ns = simulation.now_ns - start_ns
-                self._end(replicate, simulation)
-                self.progress.advance(expected_s(cell) / run.repeats)
-            self.add_batch(mine, _at_core([0, last_ns], [before, after]))
-            self.add_load(mine, after.amounts(network.graph, loads.data_types(cell)))
+    def _stream(self, network: Network, planned: _PlannedBatch) -> None:
+        cell, together = planned.cell, planned.shared
+        runs, round_s = together.replicates, cell.run.planned_round_s
+        linger_ns = int(cell.run.linger_rounds * round_s * 1e9)
+        start_ns = runs[0].order.first_ns
+        if cell.faults:
+            self.timelines.append(together.facts())
+        before, after = Traffic(), Traffic()
+        for replicate in runs:
+            simulation = self._start(network, replicate)
+            replicate.start_ns = start_ns
+            player = _injector(simulation, together, replicate)
+            player.begin()
+            if start_ns:  # messages sent while the protocol warms up do not count
+                simulation.advance(start_ns - 1)
+                before.take(simulation.paths.traffic)
+            until_ns = _follow(simulation, Horizon(cell, round_s), player, start_ns)
+            simulation.advance(min(until_ns, simulation.now_ns + linger_ns))
+            replicate.faulty = frozenset(player.state.failed)
+            replicate.pending = simulation.pending()
+            simulation.drain(self._counted_s)
+            after.take(simulation.paths.traffic)
+            last_ns = simulation.now_ns - start_ns
+            self._end(replicate, simulation)
+            self.progress.advance(planned.expected_s / len(runs))
+        self.add_batch(runs, _at_core([0, last_ns], [before, after]))
+        self.add_load(runs, after.amounts(network.graph, loads.data_types(cell)))
 
-    def _saturate(self, boot: int, network: Network, cell: Cell) -> None:
+    def _saturate(self, network: Network, planned: _PlannedBatch) -> None:
         """Samples the core's counts at the end of the warm-up and of each period after it."""
-        round_s = cell.run.planned_round_s
-        at_once = min(concurrency(cell, round_s), cell.run.rounds)
-        periods = -(-cell.run.rounds // at_once)
+        cell, batch = planned.cell, planned.shared
+        runs, round_s = batch.replicates, cell.run.planned_round_s
+        periods = -(-cell.run.rounds // len(runs))
         times_ns = [
             round((cell.run.warmup_rounds + period) * round_s * 1e9)
             for period in range(periods + 1)
         ]
         traffics = [Traffic() for _ in times_ns]
-        mine = list(replicates(self.seed, self._runs, boot, cell, at_once, round_s))
-        if mine[0].order.run <= self._done:
-            return
-        batch = of_saturation(cell, mine)
         if cell.faults:
             self.timelines.append(batch.facts())
-        for replicate in mine:
+        for replicate in runs:
             simulation = self._start(network, replicate)
             if cell.faults:
                 _injector(simulation, batch, replicate).begin()
@@ -286,13 +385,13 @@ class EventSimulation(RunTableBuffer):
                 simulation.advance(time_ns)
                 traffic.take(simulation.paths.traffic)
             self._end(replicate, simulation)
-            self.progress.advance(expected_s(cell) / at_once)
-        self.add_batch(mine, _at_core(times_ns, traffics))
+            self.progress.advance(planned.expected_s / len(runs))
+        self.add_batch(runs, _at_core(times_ns, traffics))
         for first, last in pairwise(loads.boundaries(periods)):
             for traffic in traffics[first + 1 : last]:
                 traffics[last].take(traffic)
             amounts = traffics[last].amounts(network.graph, loads.data_types(cell))
-            self.add_load(mine, amounts, times_ns[last] - times_ns[first], last - 1)
+            self.add_load(runs, amounts, times_ns[last] - times_ns[first], last - 1)
 
     def _tables(self) -> dict[str, pd.DataFrame]:
         start_ns = pd.Series({each.order.run: each.start_ns for each in self.replicates})
@@ -368,13 +467,16 @@ def _at_core(times_ns: Sequence[int], traffics: Sequence[Traffic]) -> list[tuple
     return samples
 
 
+def _saturated_runs(cell: Cell) -> int:
+    return min(concurrency(cell, cell.run.planned_round_s), cell.run.rounds)
+
+
 def expected_events(cell: Cell) -> float:
     """A rough number of events of a cell: each round, and the send and the receipt of each
     datagram."""
     a_round = cell.nodes * (1 + 2 * int(cell.options.get("fan_out", 1)))
     if cell.run.kind == "saturated":
-        at_once = min(concurrency(cell, cell.run.planned_round_s), cell.run.rounds)
-        return a_round * (cell.run.rounds + at_once * cell.run.warmup_rounds)
+        return a_round * (cell.run.rounds + _saturated_runs(cell) * cell.run.warmup_rounds)
     if cell.run.kind == "stream":
         run, round_s = cell.run, cell.run.planned_round_s
         rounds = (warm_up_s(cell) + run.sending_s()) / round_s
@@ -398,6 +500,14 @@ def expected_s(cell: Cell) -> float:
     multicasts = cell.run.repeats * cell.run.messages
     steps = 3 * multicasts * cell.nodes * _queued_per_node(cell)
     return (expected_events(cell) + steps) * EVENT_S
+
+
+def _fitting_processes(cells: Sequence[Cell]) -> int:
+    """How many processes fit into half of the free memory. The other half is for protocols that
+    need more than push, and for finished parts that wait for earlier ones."""
+    nodes = max(cell.nodes * (HOST_BYTES + _STEP_BYTES * _queued_per_node(cell)) for cell in cells)
+    events = PART_EVENTS + max(expected_events(cell) / cell.run.repeats for cell in cells)
+    return free_bytes() // 2 // int(nodes + events * EVENT_BYTES)
 
 
 def check_size(cells: Sequence[Cell], *, thin: bool = False) -> None:

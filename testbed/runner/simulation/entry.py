@@ -11,6 +11,7 @@ import secrets
 from pathlib import Path
 
 from agents.runtime.watchdog import Hung
+from testbed import machine
 from testbed.errors import UsageError, suggest_names
 from testbed.experiment import Experiment, without
 from testbed.experiment.programs import catalog as programs
@@ -36,11 +37,13 @@ def simulate(
     progress: Progress,
     thin: bool = False,
     resume: bool = False,
+    processes: int = 1,
 ) -> Path:
     """Simulates a whole experiment into a run directory below `folder`; returns its path.
 
     A `thin` directory has no events. Its table of runs has the metrics instead. With `resume`, runs
-    that an interrupted command has finished are not simulated again.
+    that an interrupted command has finished are not simulated again. The tables are the same for
+    any number of `processes`.
     """
     experiment = without_programs(experiment)
     check_size(experiment.cells, thin=thin)
@@ -48,7 +51,9 @@ def simulate(
     plan = _finish.plan(experiment, seed, "simulated", EVENT, thin=thin)
     with unfinished.open_checkpoints(folder, plan, resume=resume) as parts:
         _finish.keep_sources(parts, experiment)
-        _watched(EventSimulation(experiment, seed, progress, thin=thin, parts=parts))
+        _watched(
+            EventSimulation(experiment, seed, progress, thin=thin, parts=parts, processes=processes)
+        )
         return _finish.write(parts, folder)
 
 
@@ -117,6 +122,13 @@ def run(
     else:
         preflight_check(experiment.cells)
         progress.expect(sum(map(expected_s, experiment.cells)))
-        final = simulate(experiment, seed=seed, folder=folder, progress=progress, resume=resume)
+        final = simulate(
+            experiment,
+            seed=seed,
+            folder=folder,
+            progress=progress,
+            resume=resume,
+            processes=machine.processors(),
+        )
     progress.note("judging and drawing plots" if plots else "judging")
     return _finish.conclude(final, engine, draws=plots)

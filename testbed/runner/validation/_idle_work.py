@@ -7,21 +7,14 @@ are done, and does the rest itself. A task that failed is part of the rest, and 
 
 from __future__ import annotations
 
-import multiprocessing
-import os
 import pickle
-import signal
 import tempfile
 from collections.abc import Callable, Mapping
 from contextlib import suppress
 from pathlib import Path
 from typing import Any, Self
 
-from testbed.emulator.kernel import namespaces
-
-AUTOGROUP = Path("/proc/self/autogroup")
-
-_fork = multiprocessing.get_context("fork")
+from testbed.runner._child_process import ChildProcess
 
 
 class IdleWork:
@@ -29,7 +22,7 @@ class IdleWork:
 
     def __init__(self) -> None:
         self._folder = tempfile.TemporaryDirectory(prefix="testbed-ahead-")
-        self._processes: list[Any] = []
+        self._processes: list[ChildProcess[None]] = []
 
     def __enter__(self) -> Self:
         return self
@@ -41,9 +34,7 @@ class IdleWork:
     def begin(self, tasks: Mapping[str, Callable[[], Any]]) -> None:
         """Starts a process that does these tasks one after the other. Their results must be
         picklable."""
-        process = _fork.Process(target=self._work, args=(tasks, os.getpid()))
-        process.start()
-        self._processes.append(process)
+        self._processes.append(ChildProcess(lambda: self._work(tasks), idle=True))
 
     def answers(self) -> dict[str, Any]:
         """Ends the work. Returns the results of the finished tasks by their names."""
@@ -57,23 +48,10 @@ class IdleWork:
 
     def _end(self) -> None:
         for process in self._processes:
-            process.kill()
-            process.join()
+            process.end()
         self._processes.clear()
 
-    def _work(self, tasks: Mapping[str, Callable[[], Any]], parent: int) -> None:
-        namespaces.die_with_parent(signal.SIGKILL)
-        if os.getppid() != parent:
-            return
-        if hasattr(os, "SCHED_IDLE"):
-            os.sched_setscheduler(0, os.SCHED_IDLE, os.sched_param(0))
-        else:  # macOS
-            os.nice(19)
-        # Many kernels divide the processors among sessions first, so this one gets a session of its
-        # own, with the lowest weight.
-        os.setsid()
-        with suppress(OSError):
-            AUTOGROUP.write_text("19")
+    def _work(self, tasks: Mapping[str, Callable[[], Any]]) -> None:
         for name, task in tasks.items():
             with suppress(Exception, KeyboardInterrupt):
                 partial = Path(self._folder.name, f"{name}.partial")

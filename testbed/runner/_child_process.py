@@ -1,0 +1,142 @@
+"""A forked process that does one task, and sends its answer through a pipe.
+
+The process has the modules and data of its parent, so only the answer must be picklable. The kernel
+ends it together with its parent.
+"""
+
+from __future__ import annotations
+
+import os
+import pickle
+import signal
+import sys
+import time
+import traceback
+import warnings
+from collections.abc import Callable
+from contextlib import suppress
+from pathlib import Path
+from typing import Generic, NoReturn, TypeVar, cast
+
+from testbed.emulator.kernel import namespaces
+
+T = TypeVar("T")
+
+_AUTOGROUP = Path("/proc/self/autogroup")
+_POLL_S = 0.01
+
+
+class NoAnswer(Exception):
+    """The process has ended without an answer. A task may raise this to end silently."""
+
+
+class ChildProcess(Generic[T]):
+    """Begins a task. Call `end` in any case."""
+
+    def __init__(self, task: Callable[[], T], *, idle: bool = False) -> None:
+        """An `idle` process gets only processor time that no other one wants. Raises `OSError` if
+        the machine allows no further process."""
+        self._status: int | None = None
+        _flush()  # or both processes would print the buffered text
+        parent, (read, write) = os.getpid(), os.pipe()
+        self._pipe = open(read, "rb")
+        try:
+            # Python 3.12 warns of threads. Those of Arrow and OpenBLAS are prepared for a fork.
+            with warnings.catch_warnings(action="ignore", category=DeprecationWarning):
+                self._pid = os.fork()
+            if self._pid == 0:
+                _serve(task, write, parent, idle)
+        except OSError:
+            self._pipe.close()
+            raise
+        finally:
+            os.close(write)
+
+    def fileno(self) -> int:
+        """A descriptor that is readable when the task has ended."""
+        return self._pipe.fileno()
+
+    def answer(self) -> T:
+        """Waits for the result of the task. Raises `NoAnswer`."""
+        try:
+            return cast(T, pickle.load(self._pipe))
+        except (EOFError, pickle.UnpicklingError):
+            raise NoAnswer from None
+
+    def terminate(self) -> None:
+        """Asks the process to end."""
+        if self._status is None:
+            os.kill(self._pid, signal.SIGTERM)
+
+    def end(self, grace_s: float = 0.0) -> int:
+        """Kills the process unless it ends within this time. Returns its exit status, which is
+        negative for a signal."""
+        deadline = time.monotonic() + grace_s
+        while self._status is None:
+            overdue = time.monotonic() >= deadline
+            try:
+                if overdue:
+                    os.kill(self._pid, signal.SIGKILL)
+                ended, status = os.waitpid(self._pid, 0 if overdue else os.WNOHANG)
+            except (ProcessLookupError, ChildProcessError):  # the program ignores SIGCHLD
+                ended, status = self._pid, 0
+            if ended:
+                self._status = os.waitstatus_to_exitcode(status)
+            else:
+                time.sleep(_POLL_S)
+        self._pipe.close()
+        return self._status
+
+
+def silently(task: Callable[[], T]) -> Callable[[], T]:
+    """For a task that the parent does itself if there is no answer. An error or a warning gives no
+    answer, so the parent meets it as if there were only one process."""
+
+    def attempt() -> T:
+        with suppress(BaseException), warnings.catch_warnings(record=True) as warned:
+            answer = task()
+            if not warned:
+                return answer
+        raise NoAnswer
+
+    return attempt
+
+
+def _serve(task: Callable[[], object], write: int, parent: int, idle: bool) -> NoReturn:
+    status = 1
+    try:
+        namespaces.die_with_parent(signal.SIGKILL)
+        if os.getppid() == parent:
+            if idle:
+                _lower_priority()
+            answer = task()
+            _flush()
+            with open(write, "wb") as pipe:
+                pickle.dump(answer, pipe, pickle.HIGHEST_PROTOCOL)
+            status = 0
+    except SystemExit as error:
+        status = error.code if isinstance(error.code, int) else 1
+    except (NoAnswer, BrokenPipeError, MemoryError):
+        pass
+    except Exception:
+        traceback.print_exc()
+    finally:
+        os._exit(status)
+
+
+def _lower_priority() -> None:
+    if hasattr(os, "SCHED_IDLE"):
+        os.sched_setscheduler(0, os.SCHED_IDLE, os.sched_param(0))
+    else:  # macOS
+        os.nice(19)
+    # Many kernels divide the processors among sessions first, so this process gets a session of its
+    # own, with the lowest weight.
+    os.setsid()
+    with suppress(OSError):
+        _AUTOGROUP.write_text("19")
+
+
+def _flush() -> None:
+    for stream in (sys.stdout, sys.stderr):
+        with suppress(AttributeError, OSError, ValueError):  # it is missing or closed
+            stream.flush()
