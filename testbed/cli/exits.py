@@ -71,6 +71,10 @@ def present(
         print_json(outcome.document())
     else:
         outcome.show()
+    return _status(outcome, junit, registered)
+
+
+def _status(outcome: Outcome, junit: Path | None, registered: bool | None = None) -> int:
     validates = registered is not None
     deciding = outcome.verdicts if validates else outcome.bounds
     # If there are bounds, a protocol that only runs for comparison does not count.

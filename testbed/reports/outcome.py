@@ -74,15 +74,23 @@ class Outcome:
     def show(self) -> None:
         """Prints the answer, the tables, and the reasons below them. A validation has a line for
         each claim in place of the tables, unless `details` are asked for."""
+        self._show_answer()
+        self._show_rest()
+
+    def _show_answer(self) -> None:
+        """The headline and the table of cells. For an experiment, they depend on no claim."""
         console = Terminal()
         console.say(self.headline, style="bold")
+        if not self.brief:
+            self._show_summary(console)
+
+    def _show_rest(self) -> None:
+        console = Terminal()
         one_screen = self.brief and not self.details
         if one_screen:
             for line in _validation_screen.lines(self.verdicts, explain_not_run=not self.notes):
                 console.say(line.text, style=line.style, indent=line.indent)
         else:
-            if not self.brief:
-                self._show_summary(console)
             self._show_verdicts(console)
         if not one_screen or len({row.claim for row in self.verdicts}) <= wording.NAMED:
             for title, (head, *rows) in self.tables.items():

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 import textwrap
 
 from rich.console import Console
@@ -13,6 +14,11 @@ class Terminal(Console):
 
     def __init__(self, *, stderr: bool = False) -> None:
         super().__init__(stderr=stderr, markup=False, emoji=False, highlight=False)
+
+    def on_broken_pipe(self) -> None:
+        """A reader such as `head` has left. The command goes on, and keeps its exit status."""
+        with open(os.devnull, "wb") as nowhere:
+            os.dup2(nowhere.fileno(), self.file.fileno())
 
     def say(self, text: str, *, style: str = "", indent: int = 0) -> None:
         """Prints paragraphs. `indent` is for all but the first line of each. A word that is wider

@@ -3,13 +3,13 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Collection, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from dataclasses import asdict, replace
 from functools import partial
 from pathlib import Path
 from typing import Any
 
-from testbed.analysis import claims, metrics
+from testbed.analysis import claims
 from testbed.analysis.queries import loads, networks, notes, program_runs
 from testbed.analysis.summaries import cell_summary, network_line
 from testbed.analysis.verdicts import bounds, user_protocols
@@ -24,6 +24,9 @@ from testbed.reports import plots
 from testbed.reports.outcome import Outcome
 from testbed.runner import _message_types, background, fast_imports
 from testbed.simulator.sandbox import captured_output
+
+Answer = Callable[[Outcome], None]
+"""Gets the figures and bounds of an experiment, before claims are judged and plots are drawn."""
 
 
 def plan(
@@ -118,7 +121,9 @@ def message_types(experiment: Experiment) -> dict[str, Any]:
     }
 
 
-def conclude(final: Path, engine: str = "", *, draws: bool = True) -> Outcome:
+def conclude(
+    final: Path, engine: str = "", *, draws: bool = True, answer: Answer | None = None
+) -> Outcome:
     """Judges the claims that an experiment names and `draws` its plots, from a complete run
     directory.
 
@@ -127,7 +132,7 @@ def conclude(final: Path, engine: str = "", *, draws: bool = True) -> Outcome:
     """
     complete = f"the run itself is complete: testbed plot {final}"
     try:
-        return _concluded(final, engine, draws)
+        return _concluded(final, engine, draws, answer)
     except ResultsError as error:
         raise error.keeping(complete) from error
     except (KeyboardInterrupt, MemoryError) as error:
@@ -135,11 +140,21 @@ def conclude(final: Path, engine: str = "", *, draws: bool = True) -> Outcome:
         raise
 
 
-def _concluded(final: Path, engine: str, draws: bool) -> Outcome:
+def _concluded(final: Path, engine: str, draws: bool, answer: Answer | None) -> Outcome:
     tables = run_directory.load(final)
-    metrics.per_run(tables)  # once, for both processes
+    measured = Outcome(
+        run_dir=final,
+        experiment=tables.manifest["experiment"]["name"],
+        seed=tables.manifest["seed"],
+        health=dict(tables.health),
+        summary=cell_summary.rows(tables),
+        verdicts=[row for row in bounds.judge(tables) if row.runs or row.assumption],
+        engine=engine,
+    )
+    if answer:
+        answer(measured)
     sketched: list[plots.PendingPlot] = []
-    with background.in_background(partial(_judged, final, tables, engine)) as judged:
+    with background.in_background(partial(_judged, measured, tables)) as judged:
         if draws:
             fast_imports.import_matplotlib()
             sketched += plots.sketches([tables])
@@ -154,24 +169,19 @@ def _concluded(final: Path, engine: str, draws: bool) -> Outcome:
     return outcome
 
 
-def _judged(final: Path, tables: RunTables, engine: str) -> Outcome:
-    """The outcome without its plots."""
-    experiment = tables.manifest["experiment"]
+def _judged(measured: Outcome, tables: RunTables) -> Outcome:
+    """Adds the verdicts on claims, and the notes."""
+    final, experiment = measured.run_dir, tables.manifest["experiment"]
     named = experiment.get("claims", [])
     chosen = claims.files(named) if named else []
     found = [finding for name in chosen for finding in claims.on_experiment(name, tables)]
-    judged = claims.decide_claims([*found, *claims.of_programs([tables])]) + bounds.judge(tables)
+    judged = claims.decide_claims([*found, *claims.of_programs([tables])]) + measured.bounds
     verdicts = [row for row in judged if row.runs or row.assumption]
     unfit = unjudged(experiment["cells"], chosen, {row.claim for row in verdicts})
-    return Outcome(
-        run_dir=final,
-        experiment=experiment["name"],
-        seed=tables.manifest["seed"],
-        health=dict(tables.health),
-        summary=cell_summary.rows(tables),
+    return replace(
+        measured,
         verdicts=verdicts,
         tables=claims.tables(verdicts),
-        engine=engine,
         notes=(
             *network_line.of_runs([tables]),
             *unfit,

@@ -11,8 +11,7 @@ from contextlib import contextmanager
 from testbed.runner import background
 
 WRITES_HELP = "_update_set_signature_and_docstring"
-"""The method by which matplotlib writes `help(figure.set)`, and the same for every other artist.
-That takes a third of its import. The method is private: a version without it is only slower."""
+"""Unused: a private method of matplotlib, which earlier versions turned off."""
 
 
 @contextmanager
@@ -31,10 +30,6 @@ def imports(library: str) -> Iterator[None]:
 
 
 def import_matplotlib() -> None:
-    """Imports matplotlib's figures. A program that calls the testbed keeps their help."""
-    if background.allowed:
-        with imports("matplotlib"):
-            from matplotlib.artist import Artist
-
-            setattr(Artist, WRITES_HELP, classmethod(lambda _: None))
-            importlib.import_module("matplotlib.figure")
+    """Imports matplotlib's figures."""
+    with imports("matplotlib"):
+        importlib.import_module("matplotlib.figure")

@@ -42,7 +42,14 @@ class Task(Generic[T]):
 
 
 def run(
-    *, results: Path, seed: int | None, resume: bool, pcap: bool, plots: bool, **asked: Any
+    *,
+    results: Path,
+    seed: int | None,
+    resume: bool,
+    pcap: bool,
+    plots: bool,
+    _answer: Callable[[Outcome], None] | None = None,
+    **asked: Any,
 ) -> Task[Outcome]:
     """An experiment on emulated hosts."""
     loaded = experiment.load(**asked)
@@ -62,13 +69,21 @@ def run(
             pcap=pcap,
             resume=resume,
             plots=plots,
+            _answer=_answer,
         )
 
     return Task(loaded.name, work, needs_lab=True)
 
 
 def simulate(
-    *, results: Path, seed: int | None, resume: bool, engine: str, plots: bool, **asked: Any
+    *,
+    results: Path,
+    seed: int | None,
+    resume: bool,
+    engine: str,
+    plots: bool,
+    _answer: Callable[[Outcome], None] | None = None,
+    **asked: Any,
 ) -> Task[Outcome]:
     """An experiment in virtual time."""
     loaded = experiment.load(**asked, network=engine == "event")
@@ -86,6 +101,7 @@ def simulate(
             engine=engine,
             resume=resume,
             plots=plots,
+            _answer=_answer,
         )
 
     return Task(loaded.name, work, needs_lab=False)

@@ -7,7 +7,8 @@ from typing import Any
 
 import click
 
-from testbed.cli.exits import in_lab, present
+from testbed.cli._screen import Screen
+from testbed.cli.exits import in_lab
 from testbed.cli.options import (
     experiment_options,
     junit_option,
@@ -47,16 +48,21 @@ def run(
     """
     from testbed.runner import tasks
 
+    screen = Screen(as_json=as_json, plots=not no_plots, junit=junit)
     task = tasks.run(
-        results=results, seed=seed, resume=resume, pcap=pcap, plots=not no_plots, **asked
+        results=results,
+        seed=seed,
+        resume=resume,
+        pcap=pcap,
+        plots=not no_plots,
+        _answer=screen.answer,
+        **asked,
     )
 
     def emulate() -> int:
         from testbed import progress
         from testbed.reports import live as picture
 
-        with picture.shown() if live else progress.progress_bar() as bar:
-            outcome = task.work(bar)
-        return present(outcome, as_json, junit)
+        return screen.present(task.work, picture.shown() if live else progress.progress_bar())
 
     return in_lab(emulate, results / task.name)

@@ -9,7 +9,8 @@ from typing import Any
 
 import click
 
-from testbed.cli.exits import in_lab, present
+from testbed.cli._screen import Screen
+from testbed.cli.exits import in_lab
 from testbed.cli.options import (
     experiment_options,
     junit_option,
@@ -64,8 +65,15 @@ def simulate(
     """
     from testbed.runner import tasks
 
+    screen = Screen(as_json=as_json, plots=not no_plots, junit=junit)
     task = tasks.simulate(
-        results=results, seed=seed, resume=resume, engine=engine, plots=not no_plots, **asked
+        results=results,
+        seed=seed,
+        resume=resume,
+        engine=engine,
+        plots=not no_plots,
+        _answer=screen.answer,
+        **asked,
     )
 
     def work() -> int:
@@ -74,9 +82,7 @@ def simulate(
         if "numpy" not in sys.modules:
             os.environ.update(LEAN | os.environ)
 
-        with progress.progress_bar() as bar:
-            outcome = task.work(bar)
-        return present(outcome, as_json, junit)
+        return screen.present(task.work, progress.progress_bar())
 
     # A simulation needs no network. It runs in a lab so that it ends with the `make` or `sudo` that
     # started it.

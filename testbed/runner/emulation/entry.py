@@ -98,6 +98,7 @@ def run(
     pcap: bool = False,
     resume: bool = False,
     plots: bool = True,
+    _answer: _finish.Answer | None = None,
 ) -> Outcome:
     """Emulates an experiment, judges the claims that it names, and draws its `plots`. With
     `resume`, continues the newest run of the same experiment that was interrupted."""
@@ -113,4 +114,4 @@ def run(
         experiment, seed=seed, folder=folder, progress=progress, pcap=pcap, resume=resume
     )
     progress.note("judging and drawing plots" if plots else "judging")
-    return _finish.conclude(final, draws=plots)
+    return _finish.conclude(final, draws=plots, answer=_answer)

@@ -101,6 +101,7 @@ def run(
     engine: str = EVENT,
     resume: bool = False,
     plots: bool = True,
+    _answer: _finish.Answer | None = None,
 ) -> Outcome:
     """Simulates an experiment, judges the claims that it names, and draws its `plots`.
 
@@ -131,4 +132,4 @@ def run(
             processes=machine.processors(),
         )
     progress.note("judging and drawing plots" if plots else "judging")
-    return _finish.conclude(final, engine, draws=plots)
+    return _finish.conclude(final, engine, draws=plots, answer=_answer)

@@ -1,0 +1,43 @@
+"""What `run` and `simulate` show, in this order: progress, the answer, verdicts and plots."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from contextlib import AbstractContextManager, ExitStack
+from dataclasses import dataclass, field
+from pathlib import Path
+from typing import TYPE_CHECKING
+
+from testbed.cli import exits
+from testbed.progress import Progress, progress_bar
+
+if TYPE_CHECKING:
+    from testbed.reports.outcome import Outcome
+
+
+@dataclass
+class Screen:
+    """Claims and plots may take longer than the runs, so the answer does not wait for them."""
+
+    as_json: bool
+    plots: bool
+    junit: Path | None
+    _display: ExitStack = field(default_factory=ExitStack)
+
+    def present(
+        self, work: Callable[[Progress], Outcome], display: AbstractContextManager[Progress]
+    ) -> int:
+        """Does the work, which calls `answer`, and prints the rest. Returns the exit status."""
+        with self._display:
+            outcome = work(self._display.enter_context(display))
+        if self.as_json:
+            return exits.present(outcome, True, self.junit)
+        outcome._show_rest()
+        return exits._status(outcome, self.junit)
+
+    def answer(self, outcome: Outcome) -> None:
+        if not self.as_json:
+            self._display.close()
+            outcome._show_answer()
+            bar = self._display.enter_context(progress_bar())
+            bar.note("judging and drawing plots" if self.plots else "judging")
