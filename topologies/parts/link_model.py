@@ -52,6 +52,7 @@ class LinkModel:
     __slots__ = (
         "_bad",
         "_correlated",
+        "_fixed_ns",
         "_gauss",
         "_random",
         "_released_ns",
@@ -89,6 +90,16 @@ class LinkModel:
         )
         """Whether each packet becomes one copy or none, independently of the others. Then `pass_ns`
         is enough."""
+        draws = (
+            impairment.loss_ratio
+            or impairment.burst_packets is not None
+            or impairment.jitter_ms
+            or impairment.reorder_ratio
+            or impairment.duplicate_ratio
+            or impairment.corrupt_ratio
+        )
+        self._fixed_ns = None if draws or impairment.queue_packets else self._wait_ns()
+        """The delay, if the link has nothing but a delay and a rate."""
 
     def pass_ns(self) -> int:
         """For a `plain` link: the delay of a packet, or `LOST`."""
@@ -121,12 +132,16 @@ class LinkModel:
         # It comes before the rate, because a dropped packet takes no time on the link.
         if what.queue_packets is not None and held >= what.queue_packets:
             return Copy(FULL, corrupt)
-        if what.rate_mbit:
-            # 1 Mbit/s is 1 bit in a microsecond.
-            takes_ns = round((size + FRAME_BYTES) * 8e3 / what.rate_mbit)
-            release_ns = max(release_ns, self._released_ns) + takes_ns
-            self._released_ns = release_ns
-        return Copy(release_ns, corrupt)
+        return Copy(self._transmit(release_ns, size + FRAME_BYTES), corrupt)
+
+    def _transmit(self, ready_ns: int, frame_bytes: int) -> int:
+        """When the link has sent a frame at its rate."""
+        if not (rate_mbit := self.impairment.rate_mbit):
+            return ready_ns
+        if ready_ns > self._released_ns:
+            self._released_ns = ready_ns
+        self._released_ns += round(frame_bytes * 8e3 / rate_mbit)  # 1 Mbit/s is 1 bit a microsecond
+        return self._released_ns
 
     def _loses(self) -> bool:
         what = self.impairment

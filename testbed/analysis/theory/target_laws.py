@@ -15,7 +15,7 @@ only a known share of the pairs is equal.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 
 import numpy as np
@@ -47,10 +47,8 @@ def chances(law: str, me: int, groups: Sequence[range]) -> Floats:
         leaves = 0.0 if group is shells[-1] else 1 / len(group)
         size = len(group) - len(inner)
         if size:
-            shell = np.zeros(len(found), dtype=bool)
-            shell[group.start : group.stop] = True
-            shell[inner.start : inner.stop] = False
-            found[shell] = (outside - leaves) / size
+            each = (outside - leaves) / size
+            found[group.start : inner.start] = found[inner.stop : group.stop] = each
             inner, outside = group, leaves
     return found
 
@@ -84,21 +82,49 @@ def fits(
     """
     nodes = len(law(0))
     drawn, pairs = (np.bincount(s, minlength=nodes) for s in (senders, senders[following]))
-    wanted, distances, spectrum = np.zeros((3, nodes))
-    impossible = 0
-    by_sender = np.split(targets[np.argsort(senders, kind="stable")], np.cumsum(drawn)[:-1])
-    for sender, mine in enumerate(by_sender):
-        chance = law(sender)
-        wanted += drawn[sender] * chance
-        distances += drawn[sender] * np.roll(chance, -sender)
-        spectrum += pairs[sender] * np.abs(np.fft.fft(chance)) ** 2
-        impossible += int((chance[mine] == 0).sum())
-    steps = np.fft.ifft(spectrum).real
+    wanted, impossible = np.zeros(nodes), 0
+    of_distances, of_steps = np.zeros((2, nodes // 2 + 1), complex)
+    by_sender, ends = targets[np.argsort(senders, kind="stable")], np.append(0, np.cumsum(drawn))
+    sorted_senders = np.repeat(np.arange(nodes), drawn)
+    for group, shared, own in _alike_senders(law, nodes):
+        draws, steps = np.zeros((2, nodes))
+        draws[group], steps[group] = drawn[group], pairs[group]
+        wanted += draws.sum() * shared + own * draws
+        # Distances and steps are correlations, so their Fourier transforms are products.
+        spectrum = np.fft.rfft(shared)
+        of_distances += spectrum * np.fft.rfft(draws).conj() + own * draws.sum()
+        of_steps += steps.sum() * (np.abs(spectrum) ** 2 + own**2)
+        of_steps += 2 * own * (spectrum * np.fft.rfft(steps).conj()).real
+        rows = slice(ends[group.start], ends[group.stop])
+        chosen = by_sender[rows]
+        impossible += int((shared[chosen] + own * (chosen == sorted_senders[rows]) == 0).sum())
+    distances, steps = np.fft.irfft([of_distances, of_steps], nodes)
     return {
         "targets": replace(_fit(targets, wanted), impossible=impossible),
         "distances": _fit((targets - senders) % nodes, distances),
         "steps": _fit((targets[following] - targets[following - 1]) % nodes, steps),
     }
+
+
+def _alike_senders(
+    law: Callable[[int], Floats], nodes: int
+) -> Iterator[tuple[slice, Floats, float]]:
+    """Ranges of nodes whose laws differ only in the node's own place, as in one subnet. Each comes
+    with their shared law, and with the amount that a node adds at its own place."""
+    first = 0
+    while first < nodes:
+        shared = law(first).copy()
+        own = shared[first] - shared[(first + 1) % nodes]
+        shared[first] -= own
+        end = first + 1
+        while end < nodes:
+            expected = shared.copy()
+            expected[end] += own
+            if not np.array_equal(expected, law(end)):
+                break
+            end += 1
+        yield slice(first, end), shared, own
+        first = end
 
 
 def equal_pairs(groups: Ints, values: Ints, choices: Floats, own: Ints | None = None) -> Fit:
@@ -148,7 +174,7 @@ def _draws_later(groups: Ints, values: Ints, own: Ints) -> NDArray[np.bool_]:
 def _fit(drawn: Ints, expected: Floats) -> Fit:
     counts = np.bincount(drawn, minlength=len(expected)).astype(float)
     possible = expected > 1e-9 * max(1, len(drawn))
-    rare = possible & (expected < LEAST)
+    rare = possible & (expected < LEAST - 1e-9)  # rounding must not decide
     usual = possible & ~rare
     o, e = counts[usual], expected[usual]
     if rare.any():

@@ -10,6 +10,7 @@ processes.
 
 from __future__ import annotations
 
+import gc
 import sys
 import time
 from collections import Counter
@@ -88,6 +89,10 @@ _SMALL_S = 1.5
 
 _CHUNK_S = 1.0
 """The expected work of a forked process. Its start and its tables take some 50 ms."""
+
+_FORKED_GARBAGE = 1_000_000
+"""New objects after which a forked process looks for garbage. It ends soon anyway, and the usual
+searches take a tenth of a run of 10,000 nodes."""
 
 
 @dataclass(frozen=True)
@@ -234,6 +239,8 @@ class EventSimulation(RunTableBuffer):
     def _simulate_forked(self, chunk: Sequence[_PlannedBatch]) -> tuple[int, _Part]:
         """The same in a forked process, which inherits no timer, and cannot show progress."""
         self.progress = Progress()
+        gc.freeze()
+        gc.set_threshold(_FORKED_GARBAGE)
         source = chunk[0].cell.protocol_source
         if not source.endswith(".py"):
             return self._simulate(chunk)

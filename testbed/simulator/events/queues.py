@@ -35,6 +35,9 @@ _SLOT_NS = 250_000
 """Later steps wait unsorted in slots of this length, as in a calendar queue [Brown 1988]. A single
 heap for 10,000 nodes outgrows the processor's cache."""
 
+_new = tuple.__new__
+"""Makes a named tuple in half the time of its constructor."""
+
 
 class Surroundings(Protocol):
     """What the queues need of a transport."""
@@ -125,7 +128,8 @@ class Queues:
         port = tree.sender(transfer.sender)
         onward = Onward(tree.nodes, tree.branches, NO_LIMIT if ttl is None else ttl)
         for first, size, packets in _cut(transfer.size):
-            self._enter(Train(transfer, first, size, packets, now_ns, now_ns), port, onward)
+            train = _new(Train, (transfer, first, size, packets, now_ns, now_ns, True))
+            self._enter(train, port, onward)
         if not self.steps:
             self._open_slot()
 
@@ -155,7 +159,9 @@ class Queues:
     def _enter(self, train: Train, port: LinkModel | None, behind: Onward | NodeId) -> None:
         if not train.packets:
             return
-        if port is None or port.plain:
+        if port is None and not isinstance(behind, int):
+            self._forward(train, behind)
+        elif port is None or port.plain:
             self._cross(train, port, behind)
         elif port.impairment.queue_packets or port.impairment.duplicate_ratio:
             for first, time_ns in enumerate(train.times_ns(), train.first):
@@ -175,18 +181,26 @@ class Queues:
 
     def _forward(self, train: Train, onward: Onward) -> None:
         run, transfer, (nodes, branches, ttl) = self._run, train.transfer, onward
-        for to in nodes if transfer.only is None else transfer.only:
+        for to in nodes if transfer.only is None or not nodes else transfer.only:
             if to in nodes and to != transfer.sender:
                 left = train.thinned(run.reaches, transfer.sender, to) if run.reaches else train
                 self._enter(left, transfer.tree.receiver(to), to)
         for branch in branches if ttl > 1 else ():
             branch.crossing(transfer.message.TYPE, train.size, train.packets)
             left = train.thinned(run.forwards, branch.router) if run.forwards else train
-            self._enter(left, branch.port, Onward(branch.nodes, branch.branches, ttl - 1))
+            self._enter(left, branch.port, _new(Onward, (branch.nodes, branch.branches, ttl - 1)))
 
     def _pass(self, train: Train, port: LinkModel) -> Sequence[Train]:
         """What leaves a link: nothing, the train, or a packet and its duplicate."""
-        transfer, first, size, packets, now_ns, _, intact = train
+        transfer, first, size, packets, now_ns, ended_ns, intact = train
+        if (delay_ns := port._fixed_ns) is not None:  # the train passes as one long frame
+            frame_bytes, rate_mbit = size + HEADERS_BYTES + FRAME_BYTES, port.impairment.rate_mbit
+            head_ns = tail_ns = port._transmit(now_ns + delay_ns, packets * frame_bytes)
+            if packets > 1:
+                each_ns = round(frame_bytes * 8e3 / rate_mbit) if rate_mbit else 0
+                head_ns -= (packets - 1) * each_ns
+                tail_ns = max(tail_ns, ended_ns + delay_ns + each_ns)
+            return (_new(Train, (transfer, first, size, packets, head_ns, tail_ns, intact)),)
         if packets > 1:
             return _pass_train(train, port)
         held = self._held.setdefault(port, []) if port.impairment.queue_packets else []

@@ -57,7 +57,8 @@ class Traffic(dict[tuple[Way, int, int], int]):
     """Datagrams by way, message type and size."""
 
     def count(self, way: Way, kind: int, size: int, datagrams: int) -> None:
-        self[way, kind, size] = self.get((way, kind, size), 0) + datagrams
+        key = way, kind, size
+        self[key] = self.get(key, 0) + datagrams
 
     def take(self, other: Traffic) -> None:
         """Moves the datagrams of another count into this one."""

@@ -1,0 +1,136 @@
+"""Several processes simulate the same tables as one."""
+
+from __future__ import annotations
+
+import os
+import signal
+
+import pytest
+
+from testbed import experiment
+from testbed.progress import Progress
+from testbed.runner import simulation
+from testbed.runner.simulation import _events
+from testbed.runner.simulation._parallel import OrderedWork
+
+OWN = """
+import itertools, random
+import numpy
+from agents.protocols import push
+
+{top}
+
+class Own(push.Push):
+    calls = []
+
+    def on_round(self, k, now, earlier=[]):
+        return super().on_round(k, now) if {condition} else []
+"""
+
+
+@pytest.fixture(autouse=True)
+def simulated_here(monkeypatch):
+    """Makes tiny experiments fork. Gives the runs that this process has simulated itself."""
+    monkeypatch.setattr(_events, "_SMALL_S", 0)
+    monkeypatch.setattr(_events, "PART_EVENTS", 300)
+    runs, end = [], _events.EventSimulation._end
+
+    def noted(self, replicate, simulation):
+        runs.append(replicate.order.run)
+        end(self, replicate, simulation)
+
+    monkeypatch.setattr(_events.EventSimulation, "_end", noted)
+    return runs
+
+
+def files(loaded, folder, processes, progress=None, **more):
+    path = simulation.simulate(
+        loaded, seed=3, folder=folder, progress=progress or Progress(), processes=processes, **more
+    )
+    return {
+        file.name: file.read_bytes() for file in (*path.glob("*.parquet"), *path.glob("logs/*"))
+    }
+
+
+def small(name="latency", *settings):
+    return experiment.load(name, settings=["nodes=8", "repeats=4", *settings])
+
+
+def own(folder, top, condition):
+    (folder / "own.py").write_text(OWN.format(top=top, condition=condition))
+    return small("latency", f"protocol={folder}/own.py")
+
+
+@pytest.mark.parametrize(
+    "asked",
+    [
+        ["latency", "loss_ratio=0,0.2"],
+        ["half_the_nodes_die"],
+        ["latency", "protocol=push", "kind=stream", "messages=2", "interval_s=0.5"],
+        ["core_load"],
+    ],
+    ids=["cells", "faults", "streams", "saturated"],
+)
+def test_the_tables_are_the_same_bit_for_bit(asked, tmp_path, simulated_here):
+    saturated = asked == ["core_load"]
+    loaded = (
+        experiment.load(*asked, settings=["nodes=8", "rounds=9"]) if saturated else small(*asked)
+    )
+    forked = files(loaded, tmp_path, 3)
+    assert not simulated_here
+    assert forked == files(loaded, tmp_path, 1)
+
+
+def test_an_interrupted_simulation_goes_on_in_several_processes(tmp_path):
+    class Interrupted(Progress):
+        def advance(self, seconds):
+            raise KeyboardInterrupt
+
+    with pytest.raises(KeyboardInterrupt) as stop:
+        files(small(), tmp_path, 2, Interrupted())
+    assert "--resume" in stop.value.__notes__[0]
+    assert files(small(), tmp_path, 3, resume=True) == files(small(), tmp_path, 1)
+
+
+def test_printed_lines_keep_their_order(tmp_path, simulated_here):
+    loaded = own(tmp_path, "", "not print(now)")
+    forked = files(loaded, tmp_path, 2)
+    assert forked["printed.txt"]
+    assert not simulated_here
+    assert forked == files(loaded, tmp_path, 1)
+
+
+@pytest.mark.parametrize(
+    ("top", "condition"),
+    [
+        ("coin = random.Random(1)", "coin.random() < 0.8"),
+        ("", "numpy.random.random() < 0.8"),
+        ("numbers = (n for n in itertools.count())", "next(numbers) % 5"),
+        ("", "not self.calls.append(k)"),
+        ("", "not earlier.append(k)"),
+    ],
+)
+def test_a_protocol_with_state_between_runs_gets_one_process(
+    top, condition, tmp_path, simulated_here
+):
+    files(own(tmp_path, top, condition), tmp_path, 2)
+    assert simulated_here == [1, 2, 3, 4]
+
+
+def test_little_memory_means_one_process(tmp_path, monkeypatch, simulated_here):
+    monkeypatch.setattr(_events, "free_bytes", lambda: 300_000)
+    files(small(), tmp_path, 2)
+    assert simulated_here == [*range(1, 9)]
+
+
+def test_the_work_of_a_killed_process_is_done_by_its_parent():
+    parent = os.getpid()
+
+    def first_two(items):
+        if 4 in items[:2] and os.getpid() != parent:
+            os.kill(os.getpid(), signal.SIGKILL)
+        return len(items[:2]), items[:2]
+
+    work = OrderedWork(iter([range(7), range(7, 8), range(8, 20)]))
+    results = [*work.forked(first_two, 3), *work.here(first_two)]
+    assert [item for result in results for item in result] == [*range(20)]
