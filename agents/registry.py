@@ -16,6 +16,7 @@ from pathlib import Path
 from types import ModuleType
 from zlib import crc32
 
+from agents._user_code import run_as_module
 from agents.api import LAWS, Message, Protocol
 from agents.options import OptionError, suggest_names
 
@@ -119,12 +120,10 @@ def check_among_shipped(plugin: Plugin) -> None:
 def _execute(path: Path) -> ModuleType:
     """Imports a shipped protocol; runs any other file as a module of its own, on no search path."""
     module = ModuleType(f"protocol:{path}")
-    module.__file__ = str(path)
     try:
         if path.parent == FOLDER:
             return import_module(f"agents.protocols.{path.stem}")
-        sys.modules[module.__name__] = module  # dataclasses look their module up by name
-        exec(compile(path.read_bytes(), str(path), "exec"), module.__dict__)
+        return run_as_module(module, path.read_bytes(), str(path))
     except Exception as error:
         sys.modules.pop(module.__name__, None)
         if isinstance(error, MemoryError):  # callers have their own words for that
@@ -135,11 +134,10 @@ def _execute(path: Path) -> ModuleType:
         raise OptionError(
             f"protocol {path}: {type(error).__name__}: {reason[0]}; make the file importable"
         ) from error
-    return module
 
 
 def _inspect(path: Path, module: ModuleType) -> Plugin:
-    found = [
+    classes = [
         value
         for value in vars(module).values()
         if isinstance(value, type)
@@ -147,12 +145,12 @@ def _inspect(path: Path, module: ModuleType) -> Plugin:
         and value.__module__ == module.__name__
     ]
     if "__protocol__" in vars(module):  # the others are its base classes
-        found = [module.__protocol__]
-    if len(found) != 1:
+        classes = [module.__protocol__]
+    if len(classes) != 1:
         raise OptionError(
-            f"protocol {path}: {len(found)} subclasses of Protocol; define exactly one"
+            f"protocol {path}: {len(classes)} subclasses of Protocol; define exactly one"
         )
-    protocol = found[0]
+    protocol = classes[0]
     if not hasattr(protocol, "Options"):
         raise OptionError(f"protocol {path}: {protocol.__name__} has no Options; define them")
     if not is_dataclass(protocol.Options):

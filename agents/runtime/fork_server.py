@@ -1,6 +1,6 @@
 """A crew that gives each node a process of its own, which it forks from itself.
 
-    python -I -S -B agents/runtime/fork_server.py --hosts FILE --trace DIR --number 0 [NAME...]
+    python -m agents.runtime.fork_server --hosts FILE --trace DIR --number 0 [NAME...]
     0<>SOCKET
 
 The harness speaks to it as to any crew, see `agents.runtime.shared_process`. It passes commands on
@@ -18,12 +18,8 @@ import socket
 import sys
 from collections import deque
 from collections.abc import Sequence
-from pathlib import Path
 from select import EPOLLIN, EPOLLOUT
 from typing import Any, NoReturn
-
-if __name__ == "__main__":  # the process is started by its path and with -I
-    sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
 
 from agents.runtime.protocol_run import watch
 from agents.runtime.shared_process import PR_SET_PDEATHSIG, SharedProcess, main, prctl

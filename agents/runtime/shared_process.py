@@ -1,6 +1,6 @@
 """Runs the agents of many nodes in one process. Each has a socket in its own host's namespace.
 
-    python -I -S -B agents/runtime/shared_process.py --hosts FILE --trace DIR --number 0 [NAME...]
+    python -m agents.runtime.shared_process --hosts FILE --trace DIR --number 0 [NAME...]
     0<>SOCKET
 
 A process for each host costs more than the protocol that runs in it. So all nodes of a crew share
@@ -37,9 +37,6 @@ from select import EPOLLIN, epoll, select
 from struct import Struct
 from time import monotonic_ns, sleep
 from typing import Any, Protocol
-
-if __name__ == "__main__":  # the process is started by its path and with -I
-    sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
 
 from agents import registry
 from agents.address_table import AddressTable

@@ -25,6 +25,7 @@ from types import FunctionType, ModuleType
 from typing import Any
 
 from agents import registry
+from agents._user_code import run_as_module
 from agents.api import Protocol
 from testbed.errors import UsageError
 from testbed.records import atomic_files
@@ -147,7 +148,7 @@ def _import(name: str, value: Any) -> str:
                 return f"from {module} import {known}" + f" as {name}" * (name != known)
     raise UsageError(
         f"it uses {name}, of the type {type(value).__name__}, which cannot be written as source; "
-        "make it inside the class, use numbers, texts, lists and dicts"
+        "make it inside the class, use numbers, strings, lists and dicts"
     )
 
 
@@ -284,9 +285,8 @@ def _first_line(node: _Statement) -> int:
 def _compare(text: str, live: Mapping[str, Any]) -> None:
     """Raises `UsageError` if the text defines other classes and functions than the live ones."""
     module = ModuleType("protocol:source")
-    sys.modules[module.__name__] = module  # dataclasses look their module up by name
     try:
-        exec(compile(text, "<source>", "exec"), vars(module))
+        run_as_module(module, text, "<source>")
     except Exception as error:
         raise UsageError(
             f"its source does not run by itself ({type(error).__name__}: {error}); "

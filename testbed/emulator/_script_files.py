@@ -15,6 +15,7 @@ from types import ModuleType, SimpleNamespace
 from typing import Any
 
 import topologies
+from agents._user_code import run_as_module
 from testbed.errors import TestbedError, UsageError
 from topologies import catalog
 from topologies.parts.errors import GraphError
@@ -67,13 +68,11 @@ def execute(path: Path, module: ModuleType, arguments: Sequence[str] = ()) -> di
     source = path.read_bytes()
     if source.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE)) or b"\0" in source[:2]:
         raise UsageError("is UTF-16, which Python cannot run; save it as UTF-8")
-    module.__file__ = str(path)
-    sys.modules[module.__name__] = module  # dataclasses look their module up by name
     sys.argv = _Argv([str(path), *arguments])
     sys.path.insert(0, str(path.resolve().parent))
     sys.dont_write_bytecode = True  # bytecode hides an edit of the same size within one second
-    exec(compile(source, str(path), "exec", dont_inherit=True), vars(module))
-    return vars(module)
+    code = compile(source, str(path), "exec", dont_inherit=True)
+    return vars(run_as_module(module, code, str(path)))
 
 
 def is_build(found: Any) -> bool:

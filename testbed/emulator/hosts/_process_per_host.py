@@ -4,11 +4,9 @@ program."""
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
-from pathlib import Path
 from signal import SIGKILL, SIGSTOP
 from typing import Any
 
-import agents.runtime
 from testbed.emulator.hosts._fleet import Death
 from testbed.emulator.hosts._shared_processes import SharedProcesses
 
@@ -23,7 +21,7 @@ class ProcessPerHost(SharedProcesses):
     """Processor time for each run of an order. The first one takes an agent about 0.6 ms, each
     further one 0.2 ms."""
 
-    program = Path(agents.runtime.__file__).with_name("fork_server.py")
+    module = "agents.runtime.fork_server"
     apart = True
 
     def _begin(self, crews: int) -> None:

@@ -6,13 +6,12 @@ That process is `testbed.emulator.programs.driver`, which accepts the same order
 from __future__ import annotations
 
 import json
-import sys
 from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Any
 
-import testbed.emulator.programs
 from agents.address_table import AddressTable
+from agents.runtime import _launcher
 from testbed.emulator.hosts._shared_processes import SharedProcesses
 from testbed.experiment.programs import catalog
 
@@ -42,8 +41,8 @@ class Programs(SharedProcesses):
         self._protocols = []
         (program,) = map(catalog.find, protocols)
         assert program is not None
-        driver = str(Path(testbed.emulator.programs.__file__).with_name("driver.py"))
-        self._command = [sys.executable, "-I", "-S", "-B", driver, "--program", program.source]
+        self._command = _launcher.command("testbed.emulator.programs.driver")
+        self._command += ["--program", program.source]
         self._command += ["--hosts", str(table), "--control", str(control), "--trace", str(trace)]
         self._command += ["--payload-bytes", str(payload_bytes)]
         self._command += ["--options", json.dumps(dict(options)), "--seed", str(seed), "--number"]

@@ -10,7 +10,6 @@ import json
 import os
 import socket
 import subprocess
-import sys
 import time
 from collections.abc import Callable, Iterator, Sequence, Set
 from itertools import count
@@ -18,8 +17,8 @@ from pathlib import Path
 from signal import SIGKILL
 from typing import Any
 
-import agents.runtime
 from agents.address_table import AddressTable
+from agents.runtime import _launcher
 from testbed.emulator.hosts._fleet import BATCH, Death
 from testbed.errors import TestbedError
 
@@ -93,8 +92,7 @@ class SharedProcesses:
     """Processor time that a crew needs to prepare a run, for each of its nodes, with a margin."""
 
     rests = True
-    # It is not imported: it needs Linux, and validations on a Mac load this module.
-    program = Path(agents.runtime.__file__).with_name("shared_process.py")
+    module = "agents.runtime.shared_process"
     apart = False
     """Whether each node has a process of its own."""
     paused: Set[int] = frozenset()
@@ -115,7 +113,7 @@ class SharedProcesses:
         hosts.save(table)
         self._nodes = len(hosts)
         self._log = trace / "agents.log"
-        self._command = [sys.executable, "-I", "-S", "-B", str(self.program)]
+        self._command = _launcher.command(self.module)
         self._command += ["--hosts", str(table), "--trace", str(trace), "--number"]
         self._protocols = list(protocols)
         self._begin(min(per_core * processors(), len(hosts)))

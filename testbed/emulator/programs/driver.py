@@ -1,6 +1,6 @@
 """Runs a program on every host: starts it, tells it to multicast, reads its output, and ends it.
 
-    python -I -S -B testbed/emulator/programs/driver.py --program SOURCE --hosts FILE --control DIR
+    python -m testbed.emulator.programs.driver --program SOURCE --hosts FILE --control DIR
         --trace DIR --seed 1 --number 0 0<>SOCKET
 
 It replaces `agents.runtime.shared_process` if the nodes are programs. The harness sends it the same
@@ -29,9 +29,6 @@ from pathlib import Path
 from random import Random
 from time import monotonic_ns
 from typing import Any
-
-if __name__ == "__main__":  # python -I does not put the package on the path
-    sys.path.insert(0, str(Path(__file__).resolve().parents[3]))
 
 from agents.address_table import AddressTable
 from agents.parts.membership_notes import JOINED

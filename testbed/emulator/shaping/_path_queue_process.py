@@ -1,6 +1,6 @@
 """The process that holds each packet once, for the time that all links of its path take together.
 
-    python -I -S -B testbed/emulator/shaping/_path_queue_process.py 0<>SOCKET
+    python -m testbed.emulator.shaping._path_queue_process 0<>SOCKET
 
 `_path_queues` is the harness's side. Orders arrive as in `queue_process`:
 
@@ -19,17 +19,12 @@ import pickle
 import select
 import signal
 import socket
-import sys
 import time
 from collections import defaultdict
 from collections.abc import Iterator
 from heapq import heappop, heappush
 from itertools import count, pairwise
-from pathlib import Path
 from typing import Any, NamedTuple
-
-if __name__ == "__main__":  # started by its path, with -I, so the project is not in sys.path yet
-    sys.path.insert(0, str(Path(__file__).resolve().parents[3]))
 
 from agents.seeds import derive
 from testbed.emulator.kernel import nfqueue

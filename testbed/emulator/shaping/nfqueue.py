@@ -20,13 +20,13 @@ import json
 import os
 import socket
 import subprocess
-import sys
 from collections.abc import Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from threading import Lock
 from typing import Any
 
+from agents.runtime import _launcher
 from testbed.emulator.kernel import bridge_hooks, nfqueue, rtnetlink
 from testbed.emulator.kernel.namespaces import in_netns
 from testbed.emulator.kernel.netlink import NetlinkError, NetlinkSocket
@@ -251,12 +251,9 @@ class QueueProcess:
 
     def __init__(self, script: str = "queue_process.py") -> None:
         self._socket, theirs = socket.socketpair(socket.AF_UNIX, socket.SOCK_SEQPACKET)
-        path = Path(__file__).with_name(script)
+        command = _launcher.command(f"{__package__}.{Path(script).stem}")
         with theirs:
-            # -I -S: no site-packages and no user's settings: 10 MB, and started in 50 ms.
-            self._process = subprocess.Popen(
-                [sys.executable, "-I", "-S", "-B", str(path)], stdin=theirs.fileno()
-            )
+            self._process = subprocess.Popen(command, stdin=theirs.fileno())
         self.pid = self._process.pid
         self._turn = Lock()
 

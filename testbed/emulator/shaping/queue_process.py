@@ -1,6 +1,6 @@
 """Delays packets that the kernel has queued. There is one such process for each processor.
 
-    python -I -S -B testbed/emulator/shaping/queue_process.py 0<>SOCKET
+    python -m testbed.emulator.shaping.queue_process 0<>SOCKET
 
 It is a separate process, so that work of the harness does not make packets late. It uses only the
 standard library. `topologies.parts.link_model` decides what happens to a packet. The harness opens
@@ -31,15 +31,10 @@ import select
 import signal
 import socket
 import struct
-import sys
 import time
 from heapq import heappop, heappush
 from itertools import count
-from pathlib import Path
 from typing import Any
-
-if __name__ == "__main__":  # started by its path, with -I, so the project is not in sys.path yet
-    sys.path.insert(0, str(Path(__file__).resolve().parents[3]))
 
 from agents.runtime._timer import Timer
 from agents.seeds import derive

@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
-import sys
 from collections import Counter
 from collections.abc import Iterator
 from functools import cache
 from types import ModuleType
 from typing import Any, NamedTuple
 
+from agents._user_code import run_as_module
 from agents.api import Action, Broadcast, Deliver, Note, Protocol, Send
 from agents.parts.membership_notes import FAILED, JOINED
 from agents.seeds import derive
@@ -42,10 +42,7 @@ class Replayer:
         self.data = [each.DATA for each in messages]
 
     def _protocol(self) -> type[Protocol]:
-        module = ModuleType(name := f"replay:{self.file}")
-        module.__file__ = self.file
-        sys.modules[name] = module  # dataclasses look their module up by name
-        exec(self._code, vars(module))
+        module = run_as_module(ModuleType(name := f"replay:{self.file}"), self._code, self.file)
         classes = [each for each in vars(module).values() if isinstance(each, type)]
         return [c for c in classes if issubclass(c, Protocol) and c.__module__ == name][-1]
 
