@@ -1,8 +1,8 @@
 """Turns the arguments of the Python functions into those of `testbed.runner.tasks`, and words the
 errors for Python.
 
-The layers below know settings as texts `key=value` and files by their paths, as the command line
-has them. Their messages name the command's options.
+Settings become strings `key=value`, and objects become files: the form in which a validation stores
+its request, and in which a sweep reads ranges.
 """
 
 from __future__ import annotations
@@ -20,6 +20,7 @@ from typing import Any
 
 from agents.api import Protocol
 from agents.options import OptionError
+from testbed import _spelling
 from testbed.api import _class_source
 from testbed.errors import TestbedError, UsageError, suggest_names
 from testbed.experiment import experiment_file, loader, plugin_index
@@ -28,39 +29,21 @@ from testbed.records import run_directory
 from topologies import catalog
 from topologies.graph import GraphError
 
-_WORDS = (
-    (r"--set ([\w.]+)=true\b", r"\1=True"),
-    (r"--set ([\w.]+)=([a-z_]+)\b", r'\1="\2"'),
-    (r"--set (?:run\.)?([\w.]+=)", r"\1"),
-    (r"--set\b", "settings"),
-    (r" \(--[\w-]+ \S+\)", ""),
-    (r"--over KEY=1,2,4( or \S+)?", 'over={"fan_out": [1, 2, 4]}'),
-    (r"--over ([\w.]+)=(\S+):", r'over={"\1": "\2"}:'),
-    (r"--over ([\w.]+):", r'over["\1"]:'),
-    (r"--replace (\w+)=(\S+):", r'replace={"\1": "\2"}:'),
-    (r"--resume --results (\S+)", r'resume=True, results="\1"'),
-    (r"--(x|y|hue|col) (?!takes|names)([\w.]+)", r'\1="\2"'),
-    (r"--(x|y|hue|col)\b", r"\1"),
-    (r"--engine (\w+)", r'engine="\1"'),
-    (r"--(seed|workers) (\d+)", r"\1=\2"),
-    (r"--quick or --full", "variant"),
-    (r"--(quick|full)\b", r'variant="\1"'),
-    (r"--(resume|simulate|pcap)\b", r"\1=True"),
-    (r"--output FILE", "file=..."),
-    (r"--details\b", "verdict_table"),
-    (r"--(results|run|random) [A-Z]+\b", r"\1=..."),
-    (r"--(seed|engine|over|results|replace|workers|cluster|remote)\b", r"\1"),
-    (r"(?<!`)testbed plot (\S+)", r'testbed.load("\1")'),
-    (r"`testbed (run|simulate|validate)`", r"testbed.\1"),
-    (r'`testbed validate (variant="full")`', r"testbed.validate(\1)"),
-    (r"`testbed run (\w+) --protocol (\w+)`", r'testbed.run("\1", protocols="\2")'),
-    (r"`testbed run (\w+)`", r'testbed.run("\1")'),
-    (r"\b(same|repeat the|run the) command\b", r"\1 call"),
-    (r"\[(?:grid|run)\] (\w+) = ", r"\1="),
-    (r"\btrue or false\b", "True or False"),
-    (rf"/\S*/{re.escape(_class_source.FOLDER)}/\w+/(\w+)\.py", r"\1"),
-)
-"""Patterns in the messages of the command, and their words in Python, in the order of use."""
+_PHRASES = {
+    "(--set run.round_s=...)": "(round_s=...)",
+    "(--set run.interval_s=...)": "(interval_s=...)",
+    "runs than --quick makes": 'runs than variant="quick" makes',
+    "Without --quick, more": 'Without variant="quick", more',
+    "With --full, more": 'With variant="full", more',
+    "a metric that --y names": "a metric that y names",
+    "`--set topology=ring`": 'topology="ring"',
+    "use `testbed run`": "use testbed.run",
+    "use `testbed simulate`": "use testbed.simulate",
+    ": give true or false": ": give True or False",
+}
+"""Phrases that are fixed before their reader is known, in constants or in stored results."""
+
+_CLASS_FILE = re.compile(rf"/\S*/{re.escape(_class_source.FOLDER)}/\w+/(\w+)\.py")
 
 _NO_SETTINGS = {
     "quick": 'write variant="quick"',
@@ -73,10 +56,10 @@ _NO_SETTINGS = {
 
 
 def in_python_terms(message: str) -> str:
-    """`start without --resume` becomes `start without resume=True`."""
-    for pattern, words in _WORDS:
-        message = re.sub(pattern, words, message)
-    return message
+    """Replaces `_PHRASES`, and names a class in place of the file that was written for it."""
+    for phrase, words in _PHRASES.items():
+        message = message.replace(phrase, words)
+    return _CLASS_FILE.sub(r"\1", message)
 
 
 @contextmanager
@@ -93,7 +76,8 @@ def worded() -> Iterator[None]:
 
     warnings.showwarning = reworded  # type: ignore[assignment]
     try:
-        yield
+        with _spelling.in_python():
+            yield
     except (TestbedError, OptionError, GraphError, KeyboardInterrupt) as error:
         notes = [note for note in getattr(error, "__notes__", ()) if "Traceback" not in note]
         # A new object, because contextlib would give the old one its traceback back.
@@ -161,7 +145,7 @@ def several(value: Any) -> list[Any]:
 def texts(name: str, value: Any) -> list[str]:
     found = several(value)
     if not all(isinstance(each, str) for each in found):
-        raise wrong(name, value, "give a text, or a list of texts")
+        raise wrong(name, value, "give a string, or a list of strings")
     return found
 
 
@@ -342,7 +326,7 @@ def _toml(key: str, value: Any) -> str:
         names = (_toml(key, getattr(name, "__name__", str(name))) for name in value)
         pairs = zip(names, value.values(), strict=True)
         return f"{{{', '.join(f'{name} = {_toml(key, each)}' for name, each in pairs)}}}"
-    remedy = "leave it out" if value is None else "give a number, a text or a list of them"
+    remedy = "leave it out" if value is None else "give a number, a string or a list of them"
     raise wrong(key, value, remedy)
 
 

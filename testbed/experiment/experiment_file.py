@@ -19,6 +19,7 @@ from pathlib import Path
 from typing import Any
 
 from agents.options import TYPE_WORDS, OptionInfo, describe
+from testbed import _spelling
 from testbed.errors import Notice, UsageError, suggest_names
 from testbed.experiment import expectations, faults
 from testbed.experiment.expectations import Bound
@@ -187,10 +188,11 @@ class Document:
                 f"{self.source}: [grid] nodes = {wrong[0]!r}: give a whole number from 2"
             )
         if len(value) != len(sizes):
+            sweep = _spelling.either(f"`testbed sweep --over {key}=...`", "testbed.sweep")
             raise UsageError(
                 f"{self.source}: [run] {key} = {value}: {len(value)} values for {len(sizes)}"
                 f" sizes; give one for each of nodes = {sizes}, or vary it with"
-                f" `testbed sweep --over {key}=...`"
+                f" {sweep}"
             )
         return BySize(zip(sizes, value, strict=True))
 

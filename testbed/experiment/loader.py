@@ -18,6 +18,7 @@ from typing import Any
 
 from agents.api import Protocol
 from agents.options import OptionError, describe, make
+from testbed import _spelling
 from testbed.errors import Notice, PluginWarning, UsageError
 from testbed.experiment import (
     _defaults,
@@ -49,7 +50,7 @@ def load(
     name: str,
     *,
     variant: str = "default",
-    settings: Sequence[str] = (),
+    settings: Sequence[str] | Mapping[str, Any] = (),
     protocols: Sequence[str] = (),
     stand_ins: Mapping[str, str] = MappingProxyType({}),
     repeats: int | None = None,
@@ -58,7 +59,8 @@ def load(
 ) -> Experiment:
     """Loads an experiment by its name, or from the path of a TOML file.
 
-    `settings` are texts `key=value`. `protocols` replace those of the grid, and may be paths of
+    `settings` are values by their keys, or strings `key=value` as on the command line.
+    `protocols` replace those of the grid, and may be paths of
     files. If all of them are programs, the first protocol of the grid stays beside them, for
     comparison. Then `stand_ins` replaces single protocols by others, which keep the options that
     both have. Without `network`, no network is made or checked. That is for engines without a
@@ -77,14 +79,10 @@ def load(
         if compared:
             _use_protocols(tables, compared)
         for setting in settings:
-            key, equals, value = setting.partition("=")
-            if not equals or not key.strip():
-                raise UsageError(f"--set {setting}: write --set key=value")
-            name_of_key, value = key.strip().rpartition(".")[2], value.strip()
-            # A script's arguments are one text, also `5` and `star,5`.
-            is_text = name_of_key == "arguments" and tables.kind(key.strip()) is str
-            plain = is_text and not value.startswith(("[", '"'))
-            tables._choose(key.strip(), value if plain else experiment_file.from_text(value))
+            if isinstance(settings, Mapping):
+                tables._choose(setting, settings[setting])
+            else:
+                tables._choose(*_parse_setting(tables, setting))
         if repeats is not None:
             tables.assign("run.repeats", repeats)
         asked = {key: value for key, value in tables.run.items() if value != shipped.get(key)}
@@ -120,13 +118,23 @@ def load(
     )
 
 
+def _parse_setting(tables: Document, setting: str) -> tuple[str, Any]:
+    key, equals, value = (part.strip() for part in setting.partition("="))
+    if not equals or not key:
+        raise UsageError(f"--set {setting}: write --set key=value")
+    # A script's arguments are one string, also `5` and `star,5`.
+    is_string = key.rpartition(".")[2] == "arguments" and tables.kind(key) is str
+    plain = is_string and not value.startswith(("[", '"'))
+    return key, value if plain else experiment_file.from_text(value)
+
+
 def forget_files() -> None:
     """Has users' protocols, programs and topologies read again, because they may be edited."""
     programs.forget_edited()
     catalog.forget_files()
 
 
-def _decimal(tables: Document, settings: Sequence[str], error: Exception) -> str:
+def _decimal(tables: Document, settings: Collection[str], error: Exception) -> str:
     """For an error about a setting such as 0,5: says that this is a list."""
     for setting in settings:
         key, _, value = (part.strip() for part in setting.partition("="))
@@ -162,9 +170,11 @@ def _warn_of_unused_length(name: str, cells: Sequence[Cell], asked: Mapping[str,
     """Warns if the user gave `repeats` to saturated runs, or `rounds` to other runs."""
     saturated = {cell.run.kind == "saturated" for cell in cells}
     if saturated == {True}:
-        key, why = "repeats", "saturated runs are measured in rounds; give --set run.rounds=N"
+        option = _spelling.either("--set run.rounds=N", "rounds=N")
+        key, why = "repeats", f"saturated runs are measured in rounds; give {option}"
     else:
-        key, why = "rounds", "its runs are not saturated; give --repeats N or set horizon_rounds"
+        option = _spelling.either("--repeats N", "repeats=N")
+        key, why = "rounds", f"its runs are not saturated; give {option} or set horizon_rounds"
     # A table of repeats has an effect: a 0 in it leaves cells out.
     if len(saturated) == 1 and isinstance(asked.get(key), int | list):
         said = f"warning: {key} = {asked[key]} is left out of {name}, because {why}"
@@ -207,9 +217,10 @@ def _warn_of_repeated_field(key: str, value: str) -> None:
         name, head, tail = repeated[1], value[: repeated.start()], value[repeated.end() :]
         entries = re.split(rf", *(?={name} *=)", repeated[0])
         cells = ",".join(f'"{head}{entry}{tail}"' for entry in entries)
+        option = _spelling.either(f"--set '{key}=[{cells}]'", f"{key}=[{cells}]")
         warnings.warn(
             f"warning: {key} = {value!r}: sets {name} more than once, and only {entries[-1]} "
-            f"counts; for a cell of each, give a list: --set '{key}=[{cells}]'",
+            f"counts; for a cell of each, give a list: {option}",
             Notice,
             stacklevel=2,
         )
@@ -260,7 +271,7 @@ def _compared(protocols: Sequence[str], first: str) -> Sequence[str]:
     return protocols if ours or programs.find(first) else [first, *protocols]
 
 
-def _keep_sizes(tables: Document, settings: Sequence[str]) -> None:
+def _keep_sizes(tables: Document, settings: Collection[str]) -> None:
     """Drops the sizes of the experiment if `settings` chose topologies with sizes of their own."""
     chosen = {setting.partition("=")[0].strip().removeprefix("grid.") for setting in settings}
     replaced = "topology" in chosen and "nodes" not in chosen

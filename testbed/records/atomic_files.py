@@ -19,6 +19,7 @@ from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
 from pathlib import Path
 
+from testbed import _spelling
 from testbed.errors import TestbedError
 from testbed.records import lab_boundary
 
@@ -34,8 +35,6 @@ SHORTAGES = {
     errno.ENOMEM: "end programs that hold much memory",
 }
 """Resources that a machine may be short of, each with the remedy."""
-
-_ELSEWHERE = "name another folder with --results DIR"
 
 _BAD_NAMES = (errno.EINVAL, errno.EILSEQ, errno.ENOENT)
 """The errors by which a file system refuses a folder's name. vfat, for example, refuses a colon."""
@@ -91,10 +90,11 @@ def catch_write_errors(path: Path) -> Iterator[None]:
         yield
     except OSError as error:
         text, remedy = f"{path}: {error.strerror or error}", SHORTAGES.get(error.errno or 0)
-        elsewhere = f"; {_ELSEWHERE}"
+        other_folder = f"name another folder with {_spelling.results()}"
+        elsewhere = f"; {other_folder}"
         if remedy is not None:
             text = f"{text}; {remedy}"
-            elsewhere = f", or {_ELSEWHERE}" if remedy == _ROOM else ""
+            elsewhere = f", or {other_folder}" if remedy == _ROOM else ""
         raise ResultsError(text, elsewhere) from error
 
 

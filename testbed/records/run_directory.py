@@ -22,6 +22,7 @@ from operator import itemgetter
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
+from testbed import _spelling
 from testbed.errors import TestbedError, UsageError, suggest_names
 from testbed.experiment.files import text
 from testbed.records import atomic_files, lab_boundary, schema_checks, unfinished
@@ -176,7 +177,7 @@ def check_writable(results: Path) -> None:
     if lab_boundary.is_private_path(results):
         raise UsageError(
             f"results folder {results}: each run has its own /run, which ends with it; name "
-            "another one with --results DIR"
+            f"another one with {_spelling.results()}"
         )
     try:
         atomic_files.make(results)
@@ -184,7 +185,8 @@ def check_writable(results: Path) -> None:
             pass
     except OSError as error:
         raise UsageError(
-            f"results folder {results}: {error.strerror}; name another one with --results DIR"
+            f"results folder {results}: {error.strerror}; "
+            f"name another one with {_spelling.results()}"
         ) from error
 
 

@@ -21,6 +21,7 @@ from itertools import filterfalse
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
+from testbed import _spelling
 from testbed.errors import UsageError
 from testbed.records import atomic_files, schema_checks
 from testbed.records.checkpoints import LINES, Checkpoints
@@ -36,7 +37,7 @@ ASKED = "asked"
 SAME = {
     "experiment": "experiment or setting",
     "evidence": "command",
-    "engine": "--engine",
+    "engine": "engine",
     ASKED: "option",
     "format": "format",
     "code": "code",
@@ -101,10 +102,12 @@ def seed_of(folder: Path, plan: Mapping[str, Any], seed: int | None) -> int:
         with may_end(path), _opened(path) as run:
             if not (other := _differences(run.header, plan)) and seed in (None, run.header["seed"]):
                 return int(run.header["seed"])
-            others.append(f"{path} was started with another {', '.join(other) or '--seed'}")
+            differences = ", ".join(other) or _spelling.option("seed")
+            others.append(f"{path} was started with another {differences}")
+    resume = _spelling.option("resume", True)
     if others:
-        raise UsageError(f"--resume: {others[0]}; use the same, or start without --resume")
-    raise UsageError(f"--resume: nothing is unfinished in {place}; start without --resume")
+        raise UsageError(f"{resume}: {others[0]}; use the same, or start without {resume}")
+    raise UsageError(f"{resume}: nothing is unfinished in {place}; start without {resume}")
 
 
 def is_unfinished(path: Path) -> bool:
@@ -188,9 +191,11 @@ def _cells(run: Checkpoints) -> tuple[int, int]:
 def resume_hint(path: Path, moved: Path | None = None) -> str:
     """Says what is kept of an interrupted run, and how it goes on. If its disk was full, it has
     `moved` to another results folder."""
-    option = f" --results {moved}" if moved else ""
+    options = _spelling.option("resume", True)
+    if moved:
+        options += _spelling.either(" ", ", ") + _spelling.option("results", moved)
     with _opened(path) as run:
-        return f"{progress(run)}; the same command with --resume{option} continues"
+        return f"{progress(run)}; the same {_spelling.command()} with {options} continues"
 
 
 @contextmanager
@@ -227,4 +232,5 @@ def _taken(folder: Path, plan: Mapping[str, Any]) -> tuple[Checkpoints, int] | N
 def _differences(header: Mapping[str, Any], plan: Mapping[str, Any]) -> list[str]:
     """What differs between two plans, in words. Simulated runs do not depend on the kernel."""
     names = [name for name in SAME if name != "kernel" or plan["evidence"] == "emulated"]
-    return [SAME[name] for name in names if header.get(name) != plan.get(name)]
+    words = SAME | {"engine": _spelling.option("engine")}
+    return [words[name] for name in names if header.get(name) != plan.get(name)]

@@ -9,6 +9,7 @@ from functools import partial
 from pathlib import Path
 from typing import Any
 
+from testbed import _spelling
 from testbed.analysis import claims
 from testbed.analysis.queries import loads, networks, notes, program_runs
 from testbed.analysis.summaries import cell_summary, network_line
@@ -130,7 +131,8 @@ def conclude(
     A claim that also needs runs of other experiments gets no verdict here. If this is interrupted,
     or lacks memory or room on the disk, the error says that the run itself is complete.
     """
-    complete = f"the run itself is complete: testbed plot {final}"
+    reader = _spelling.either(f"testbed plot {final}", f'testbed.load("{final}")')
+    complete = f"the run itself is complete: {reader}"
     try:
         return _concluded(final, engine, draws, answer)
     except ResultsError as error:

@@ -14,7 +14,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Generic, TypeVar
 
-from testbed import experiment, machine
+from testbed import _spelling, experiment, machine
 from testbed.errors import Notice, UsageError, suggest_names
 from testbed.experiment import plugin_index
 from testbed.progress import Progress
@@ -126,8 +126,9 @@ def validate(
     from testbed.emulator import abilities
 
     if hosts is False and (cluster or remote):
-        other = "--cluster" if cluster else "--remote"
-        raise UsageError(f"--simulate judges without hosts, on this machine; leave out {other}")
+        flag = _spelling.option("simulate", True)
+        other = _spelling.option("cluster" if cluster else "remote")
+        raise UsageError(f"{flag} judges without hosts, on this machine; leave out {other}")
     names = plugin_index.check_claims(claims, checks=variant == "full")
     run_directory.check_writable(results)
     if hosts is None and not (cluster or remote) and (obstacle := abilities.obstacle()):
@@ -177,9 +178,11 @@ def sweep(
     plan = sweeps.prepare(simulated=simulated, **asked)
     run_directory.check_writable(results)
     if resume and not (folder := plan.folder(results)).is_dir():
-        raise UsageError(f"--resume: there is no {folder}; start without --resume")
+        flag = _spelling.option("resume", True)
+        raise UsageError(f"{flag}: there is no {folder}; start without {flag}")
     if workers and (cluster or remote):
-        raise UsageError("--workers: the other machines have their own; leave it out")
+        option = _spelling.option("workers")
+        raise UsageError(f"{option}: the other machines have their own; leave it out")
     at_once = workers or (machine.processors() if simulated else 1)
 
     def work(progress: Progress) -> Sweep:
@@ -213,7 +216,8 @@ def compare(
         try:
             paths = [run_directory.find(name, results) for name in (first, second)]
         except UsageError as error:
-            raise UsageError(f"{error}; for protocols of one run add --run RUN") from error
+            option = _spelling.either("--run RUN", "run=...")
+            raise UsageError(f"{error}; for protocols of one run add {option}") from error
         one, other = (
             Group(f"{path.parent.name}/{path.name}", run_directory.load(path)) for path in paths
         )

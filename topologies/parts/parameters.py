@@ -181,10 +181,9 @@ def suggest_ratio_name(name: str, value: Any, known: Collection[str]) -> Iterato
             raise
         number = float(str(value).rstrip("%"))
         number = number / 100 if number > 1 else number
-        option = share.replace("_", "-")
-        raise GraphError(
-            f"{error}; for a share, {share} = {number:g} (--{option} {number:g})"
-        ) from None
+        # The command line of a script gives the number as a string.
+        option = f" (--{share.replace('_', '-')} {number:g})" if isinstance(value, str) else ""
+        raise GraphError(f"{error}; for a share, {share} = {number:g}{option}") from None
 
 
 def checked(build: Callable[_P, _T]) -> Callable[_P, _T]:

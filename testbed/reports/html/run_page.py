@@ -10,6 +10,8 @@ import tempfile
 from pathlib import Path
 from typing import TYPE_CHECKING
 
+from testbed import _spelling
+
 if TYPE_CHECKING:
     from testbed.analysis.summaries.differences import Comparison
 
@@ -111,5 +113,6 @@ def _put(file: Path, page: str | bytes) -> Path:
         data = page if isinstance(page, bytes) else page.encode()
         atomic_files.write_atomically_by(file, lambda partial: partial.write_bytes(data))
     except atomic_files.ResultsError as error:
-        raise error.keeping("name another file with --output FILE") from error
+        option = _spelling.either("--output FILE", "file=...")
+        raise error.keeping(f"name another file with {option}") from error
     return file

@@ -22,6 +22,7 @@ from pathlib import Path
 from time import monotonic, sleep
 from typing import Any
 
+from testbed import _spelling
 from testbed.errors import TestbedError, UsageError
 from testbed.records import provenance
 from testbed.runner._process_pool import Answer, Pool, Task
@@ -111,9 +112,10 @@ def connect_workers(
     it yields None.
     """
     if cluster and remote:
-        raise UsageError("--cluster --remote: use only one of them")
+        both = _spelling.either("--cluster --remote", "cluster and remote")
+        raise UsageError(f"{both}: use only one of them")
     if cluster:
-        with _connected(cluster, f"--cluster {cluster}", simulated) as crew:
+        with _connected(cluster, _spelling.option("cluster", cluster), simulated) as crew:
             yield crew
     elif remote:
         with _hired(remote.split(","), simulated) as crew:
@@ -129,7 +131,7 @@ def _hired(names: Sequence[str], simulated: bool) -> Iterator[ClusterWorkers]:
     from testbed.runner.remote import machines, tunnel
     from testbed.runner.remote.connection import connect
 
-    option = f"--remote {','.join(names)}"
+    option = _spelling.option("remote", ",".join(names))
     dask = _dask(option)
     found = [machines.find(name) for name in names]
     with ExitStack() as stack:
@@ -330,7 +332,7 @@ class Cluster(Pool[Task]):
             raise
         except Exception as error:  # Dask gives up a job after several workers have died
             reason = str(error).partition("\n")[0]
-            raise ClusterError(f"{task}: {reason}; run the command again") from error
+            raise ClusterError(f"{task}: {reason}; run the {_spelling.command()} again") from error
         if ended is None:
             return None
         if "error" in ended:
@@ -361,5 +363,5 @@ class Cluster(Pool[Task]):
                 self._start(task, began)
 
     def _lost(self) -> ClusterError:
-        again = "start them again, and repeat the command to continue"
+        again = f"start them again, and repeat the {_spelling.command()} to continue"
         return ClusterError(f"{self._crew.option}: no scheduler or no worker is left; {again}")

@@ -22,6 +22,7 @@ import pandas as pd
 
 from agents.parts.retention import round_limit
 from testbed import machine
+from testbed._spelling import option, setting
 from testbed.analysis import metrics
 from testbed.analysis.queries import outcomes
 from testbed.errors import UsageError
@@ -102,9 +103,9 @@ def check(cell: Cell, engine: str) -> None:
     exchange, ends = (cell.options.get(name) for name in ("exchange", "termination"))
     wrong = (
         (source not in known, f"protocol {source}", f"choose {', '.join(known)}"),
-        (cell.timing != "sync", f"timing {cell.timing}", "write --set timing=sync"),
+        (cell.timing != "sync", f"timing {cell.timing}", _write("timing", "sync")),
         (cell.run.kind != "dissemination", f"kind {cell.run.kind}", "choose a dissemination"),
-        (cell.run.sources != "one", f"sources {cell.run.sources}", "write --set sources=one"),
+        (cell.run.sources != "one", f"sources {cell.run.sources}", _write("sources", "one")),
         (cell.run.check_ms > 0, "check_ms", "leave it out"),
         (cell.run.payload_bytes > MOST_PAYLOAD, "large messages", "leave payload_bytes out"),
         (bool(cell.faults), "faults", "leave them out"),
@@ -116,10 +117,10 @@ def check(cell: Cell, engine: str) -> None:
         (
             retention not in ("forever", *silent),
             f"retention {retention} of {cell.protocol}",
-            "write --set retention=forever",
+            _write("retention", "forever"),
         ),
-        (exchange == "three_way", "exchange three_way", "write --set exchange=two_way"),
-        (ends == "median_counter", "termination median_counter", "write --set termination=none"),
+        (exchange == "three_way", "exchange three_way", _write("exchange", "two_way")),
+        (ends == "median_counter", "termination median_counter", _write("termination", "none")),
         (
             own and cell.topology != TWO_SUBNETS,
             f"topology {cell.topology}",
@@ -129,13 +130,19 @@ def check(cell: Cell, engine: str) -> None:
         (
             own and not cell.options["replacement"],
             "topology_aware without replacement",
-            "write --set replacement=true",
+            _write("replacement", True),
         ),
     )
     for is_wrong, what, remedy in wrong:
         if is_wrong:
-            other = "or choose --engine event"
-            raise UsageError(f"--engine {engine}: does not model {what}; {remedy}, {other}")
+            other = f"or choose {option('engine', 'event')}"
+            raise UsageError(
+                f"{option('engine', engine)}: does not model {what}; {remedy}, {other}"
+            )
+
+
+def _write(key: str, value: str | bool) -> str:
+    return f"write {setting(key, value)}"
 
 
 def _runs(cell: Cell, engine: str, seed: int, numbers: count[int]) -> pd.DataFrame:

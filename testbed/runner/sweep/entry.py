@@ -22,7 +22,7 @@ from typing import TYPE_CHECKING, Any
 
 import pandas as pd
 
-from testbed import experiment
+from testbed import _spelling, experiment
 from testbed.analysis.summaries import cell_summary, headline, network_line
 from testbed.errors import TestbedError, UsageError
 from testbed.experiment import Cell, experiment_file
@@ -150,7 +150,7 @@ def run(
     disk is full.
     """
     if workers < 1:
-        raise UsageError(f"--workers {workers}: choose 1 or more")
+        raise UsageError(f"{_spelling.option('workers', workers)}: choose 1 or more")
     if crew is not None:
         plan = replace(plan, elsewhere=crew.facts())
         workers = crew.slots
@@ -168,7 +168,7 @@ def run(
         except ResultsError as error:
             if not run_directory.complete_runs(place):
                 raise
-            kept = "finished trials are kept; the same command continues the sweep"
+            kept = f"finished trials are kept; the same {_spelling.command()} continues the sweep"
             raise error.keeping(kept) from error
         return Sweep(
             folder=place,

@@ -20,6 +20,7 @@ from pathlib import Path
 from random import Random
 from typing import Any
 
+from testbed import _spelling
 from testbed.errors import UsageError
 from testbed.experiment import Experiment
 from testbed.experiment.programs import catalog
@@ -161,13 +162,13 @@ def check(document: Mapping[str, Any], code: str, place: Path) -> None:
     if document.get("format") != run_directory.FORMAT:
         raise UsageError(
             f"{place}: format {repr(document.get('format'))[:20]}, this version writes "
-            f"{run_directory.FORMAT}; remove it, or name another --results DIR"
+            f"{run_directory.FORMAT}; remove it, or name another {_spelling.results()}"
         )
     if document.get("code") != code:
         commit = str(document.get("commit"))[:12]
         raise UsageError(
             f"{place}: started by other code (commit {commit}, or changed since); "
-            "use that code, remove the folder, or name another --results DIR"
+            f"use that code, remove the folder, or name another {_spelling.results()}"
         )
 
 
@@ -176,7 +177,7 @@ def _check_machine(document: Mapping[str, Any], machine: Mapping[str, Any], plac
     if other:
         raise UsageError(
             f"{place} was started with another {', '.join(other)}; use the same, remove it, or "
-            "name another --results DIR"
+            f"name another {_spelling.results()}"
         )
 
 

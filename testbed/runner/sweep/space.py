@@ -19,6 +19,7 @@ from typing import Any
 import numpy as np
 import scipy
 
+from testbed import _spelling
 from testbed.errors import UsageError
 from testbed.experiment import experiment_file
 from testbed.experiment.experiment_file import Document
@@ -58,9 +59,10 @@ class Axis:
         if self.values:
             return list(self.values)
         if not self.steps:
+            random = _spelling.either("--random N", "random=...")
             raise UsageError(
-                f"--over {self.key}: give the number of points in the range, such as "
-                f"{self.low:g}..{self.high:g}/5, or add --random N"
+                f"{_axis_name(self.key)}: give the number of points in the range, such as "
+                f"{self.low:g}..{self.high:g}/5, or add {random}"
             )
         space = np.geomspace if self.log else np.linspace
         return list(dict.fromkeys(map(self._number, space(self.low, self.high, self.steps))))
@@ -87,9 +89,9 @@ def axes(texts: Sequence[str], tables: Document) -> list[Axis]:
     for text in texts:
         key, equals, values = (part.strip() for part in text.partition("="))
         if not (key and equals and values):
-            raise UsageError(f"--over {text}: write --over KEY=1,2,4 or KEY=0..0.5/6")
+            raise UsageError(f"{_spelling.option('over', text)}: write {_example()}")
         if key in given:
-            raise UsageError(f"--over {key}: named twice; give all its values at once")
+            raise UsageError(f"{_axis_name(key)}: named twice; give all its values at once")
         given[key] = values
     for kind in ("protocol", "topology"):  # these keys decide which others exist
         for key in (kind, f"grid.{kind}"):
@@ -115,14 +117,22 @@ def _axis(key: str, text: str, tables: Document) -> Axis:
     elif steps and axis.steps < 2:
         wrong = "give 2 points or more"
     if wrong:
-        raise UsageError(f"--over {key}={text}: {wrong}")
+        raise UsageError(f"{_spelling.entry('over', key, text)}: {wrong}")
     return axis
+
+
+def _axis_name(key: str) -> str:
+    return _spelling.either(f"--over {key}", f'over["{key}"]')
+
+
+def _example() -> str:
+    return _spelling.either("--over KEY=1,2,4 or KEY=0..0.5/6", 'over={"fan_out": [1, 2, 4]}')
 
 
 def _listed(text: str) -> tuple[Any, ...]:
     values = tuple(experiment_file.as_list(experiment_file.from_text(text)))
     if not values:
-        raise UsageError(f"--over ...={text}: name at least one value")
+        raise UsageError(f"{_spelling.entry('over', '...', text)}: name at least one value")
     return tuple(json.loads(each) for each in dict.fromkeys(map(json.dumps, values)))
 
 
@@ -132,7 +142,7 @@ def points(axes: Sequence[Axis], number: int | None, seed: int) -> list[Point]:
     Raises `UsageError` if there are none, or more than `MOST`.
     """
     if not axes:
-        raise UsageError("sweep: no setting to vary; add one, --over KEY=1,2,4")
+        raise UsageError(f"sweep: no setting to vary; add one, {_example()}")
     keys = [axis.key for axis in axes]
     rows: Iterable[Iterable[Any]]
     size = math.prod(axis.size() for axis in axes) if number is None else number

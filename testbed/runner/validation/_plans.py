@@ -14,7 +14,7 @@ from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import Any
 
-from testbed import experiment
+from testbed import _spelling, experiment
 from testbed.analysis import claims as claimed
 from testbed.analysis.stats.alpha_spending import EARLY, POWER, portion, spending
 from testbed.analysis.verdicts import target_check
@@ -158,7 +158,8 @@ def make(
     protocols = {protocol for name in [*run, *instead] for protocol in needed[name]}
     if unknown := [old for old in stand_ins if old not in protocols]:
         if any(unknown[0] in each for each in needed.values()):
-            raise UsageError(f"{unknown[0]}: only a longer validation runs it; give --full")
+            full = _spelling.either("--full", 'variant="full"')
+            raise UsageError(f"{unknown[0]}: only a longer validation runs it; give {full}")
         raise UsageError(
             f"{unknown[0]}: no claim is about this protocol; {suggest_names(unknown[0], protocols)}"
         )
@@ -226,15 +227,16 @@ def _check_used(
             running.setdefault(cell.protocol, set()).add(step.experiment.name)
     for old, new in stand_ins.items():
         experiments = running.get(programs.load(new).name)
+        option = _spelling.entry("replace", old, new)
         if not experiments:
             raise UsageError(
-                f"--replace {old}={new}: no run would use it, because this validation runs "
+                f"{option}: no run would use it, because this validation runs "
                 f"{', '.join(sorted(running)) or 'nothing'}; choose a claim and settings with {old}"
             )
         users = [claim for claim in wanted if not experiments.isdisjoint(claim.experiments)]
         if all(old in claim.shown_only for claim in users):
             raise UsageError(
-                f"--replace {old}={new}: no verdict would be about it, because {old} runs only for "
+                f"{option}: no verdict would be about it, because {old} runs only for "
                 f"comparison in {', '.join(claim.id for claim in users)}; choose another claim"
             )
 

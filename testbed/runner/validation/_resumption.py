@@ -23,6 +23,7 @@ from io import FileIO
 from pathlib import Path
 from typing import Any
 
+from testbed import _spelling
 from testbed.errors import UsageError
 from testbed.records import atomic_files, provenance, run_directory
 from testbed.records.atomic_files import PARTIAL
@@ -88,9 +89,10 @@ def begin(folder: Path, request: Mapping[str, Any], seed: int) -> ResumeLog:
                     if _is_left_by(request, other, file):
                         other.unlink()
             elif other == path:
+                option = _spelling.option("seed")
                 raise UsageError(
-                    f"--seed {seed}: the same validation is running in {folder}; wait for it, or "
-                    "name another --seed or --results DIR"
+                    f"{option} {seed}: the same validation is running in {folder}; wait for it, "
+                    f"or name another {option} or {_spelling.results()}"
                 )
         # Left by a validation that was killed at this point.
         for rest in place.glob(f"{PARTIAL}*.jsonl"):
@@ -127,13 +129,14 @@ def resume(folder: Path, request: Mapping[str, Any], seed: int | None) -> Resume
             others.append((path, header))
     if damaged:
         raise damaged[0]
+    resume = _spelling.option("resume", True)
     if not others:
-        raise UsageError(f"--resume: nothing is unfinished in {folder}; start without --resume")
+        raise UsageError(f"{resume}: nothing is unfinished in {folder}; start without {resume}")
     path, header = others[0]
     other = ", ".join(_differences(header, request)) or f"seed {header['seed']}"
     raise UsageError(
-        f"--resume: {path} was started with another {other}; use the same, or start without "
-        "--resume"
+        f"{resume}: {path} was started with another {other}; use the same, or start without "
+        f"{resume}"
     )
 
 
@@ -154,12 +157,13 @@ def request_of(
     }
 
 
-OPTIONS = {"variant": "--quick or --full", "settings": "--set", "stand_ins": "--replace"}
-"""Parts of a request that have another name on the command line."""
-
-
 def _differences(header: Mapping[str, Any], request: Mapping[str, Any]) -> list[str]:
-    return [OPTIONS.get(name, name) for name in request if header.get(name) != request[name]]
+    options = {
+        "variant": _spelling.either("--quick or --full", "variant"),
+        "settings": _spelling.either("--set", "settings"),
+        "stand_ins": _spelling.option("replace"),
+    }
+    return [options.get(name, name) for name in request if header.get(name) != request[name]]
 
 
 @contextmanager
@@ -220,7 +224,7 @@ def _read(path: Path, file: FileIO) -> tuple[dict[str, Any], list[dict[str, str]
         ):
             raise RunError(
                 f"{path}: line {number + 1} is damaged; restore it, or remove the file and start "
-                "without --resume"
+                f"without {_spelling.option('resume', True)}"
             )
         lines.append(known)
     return lines[0], lines[1:], data.rfind(b"\n") + 1

@@ -13,7 +13,7 @@ from functools import partial
 from pathlib import Path
 from typing import Any
 
-from testbed import machine
+from testbed import _spelling, machine
 from testbed.analysis import claims as claimed
 from testbed.analysis.summaries import cell_summary
 from testbed.analysis.verdicts import user_protocols
@@ -85,7 +85,8 @@ def validate(
         except ResultsError as error:
             if not ledger.whole:
                 raise
-            raise error.keeping("finished experiments are kept: --resume") from error
+            option = _spelling.option("resume", True)
+            raise error.keeping(f"finished experiments are kept: {option}") from error
         except KeyboardInterrupt as error:
             error.args = (*ledger.whole,)
             raise
@@ -320,9 +321,9 @@ def _notes(plan: Plan, ledger: ResumeLog) -> tuple[str, ...]:
     if not plan.left_out:
         return tuple(notes)
     found = (claimed.load(name).CLAIM for name in plan.claims)
-    longer = "Without --quick" if plan.variant == "quick" else "With --full"
+    longer = "Without --quick, more" if plan.variant == "quick" else "With --full, more"
     without = [claim.id for claim in found if set(claim.experiments) & set(plan.left_out)]
     return (
         *notes,
-        f"{longer}, more experiments judge {', '.join(without)}.",
+        f"{longer} experiments judge {', '.join(without)}.",
     )

@@ -12,6 +12,7 @@ from dataclasses import dataclass
 from difflib import get_close_matches
 from typing import Literal
 
+from testbed._spelling import option
 from testbed.analysis import metrics
 from testbed.analysis.summaries import figures
 from testbed.errors import UsageError
@@ -69,7 +70,9 @@ def of(cells: Sequence[Cell], view: View) -> Layout:
     )
     for role, names in (("hue", hue), ("col", col)):
         if x and names == x and is_numeric(cells, x[0]):
-            raise UsageError(f"--{role} {x[0]}: that is the x axis already; name another setting")
+            raise UsageError(
+                f"{option(role, x[0])}: that is the x axis already; name another setting"
+            )
     _check_count(cells, "hue", _unshaded(cells, hue), MOST_LINES)
     _check_count(cells, "col", col, MOST_COLUMNS)
     y, flawless = default_metrics(cells)
@@ -260,15 +263,15 @@ def _setting(cells: Sequence[Cell], role: str, name: str) -> str:
     if len(matches) == 1:
         return matches[0]
     if matches:
-        raise UsageError(f"--{role} {name}: it may mean {' or '.join(matches)}; name one")
+        raise UsageError(f"{option(role, name)}: it may mean {' or '.join(matches)}; name one")
     known = {each for cell in cells for each in cell.settings}
     begun = [each for each in differing if each.startswith(name)]
     guess = f" did you mean {' or '.join(begun)}?" if begun else _guess(name, [*known])
     problem = f"these runs have no such setting;{guess}"
     if name in metrics.names():
-        problem = "that is a metric, which only --y takes;"
+        problem = f"that is a metric, which only {option('y')} takes;"
     raise UsageError(
-        f"--{role} {name}: {problem} the runs vary {', '.join(differing) or 'nothing'}"
+        f"{option(role, name)}: {problem} the runs vary {', '.join(differing) or 'nothing'}"
     )
 
 
@@ -279,8 +282,8 @@ def _metric(cells: Sequence[Cell], name: str) -> str:
     if not measured:
         raise UsageError("all runs are void, so there is nothing to draw; run the experiment again")
     raise UsageError(
-        f"--y {name}: these runs have no such metric;{_guess(name, measured)} they have "
-        f"{', '.join(measured)}"
+        f"{option('y', name)}: these runs have no such metric;{_guess(name, measured)} "
+        f"they have {', '.join(measured)}"
     )
 
 
@@ -292,6 +295,6 @@ def _guess(name: str, known: Sequence[str]) -> str:
 def _check_count(cells: Sequence[Cell], role: str, settings: Sequence[str], most: int) -> None:
     if (number := count(cells, settings)) > most:
         raise UsageError(
-            f"--{role} {settings[0]}: it has {number} values, and a plot has room for {most}; "
-            f"try --x {settings[0]}"
+            f"{option(role, settings[0])}: it has {number} values, and a plot has room for "
+            f"{most}; try {option('x', settings[0])}"
         )

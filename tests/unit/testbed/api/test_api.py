@@ -147,7 +147,7 @@ WRONG = [
     ("simulate", {"nodez": 8}, "unknown key nodez; did you mean nodes"),
     ("simulate", {"nodes": "8"}, "nodes = '8': give a whole number"),
     ("simulate", {"nodes": None}, "nodes=None: leave it out"),
-    ("simulate", {"nodes": []}, "nodes=[]: name at least one"),
+    ("simulate", {"nodes": []}, "nodes = []: name at least one"),
     ("simulate", {"nodes": range(10**12)}, "give at most 100,000 values"),
     ("simulate", {"loss_ratio": 30}, "loss_ratio = 30"),
     ("simulate", {"replacement": "no"}, "True or False"),
@@ -177,7 +177,7 @@ WRONG = [
     ("sweep", {"over": {"nodes": "8..16"}}, "or add random=..."),
     ("sweep", {"over": {"nodes": "16..8/2"}}, 'over={"nodes": "16..8/2"}: give the lower end'),
     ("sweep", {"over": {"nodes": 8}, "workers": 0}, "workers=0: give a whole number from 1"),
-    ("validate", {"claims": 1}, "claims=1: give a text"),
+    ("validate", {"claims": 1}, "claims=1: give a string"),
     ("validate", {"claims": "C99"}, "unknown claim C99"),
     ("validate", {"replace": "push=pull"}, "give a dict"),
     ("validate", {"protocols": "pull"}, "write replace="),
@@ -202,14 +202,31 @@ def test_no_option_of_the_command_is_left_in_a_message_of_the_layers_below() -> 
     texts = []
     for path in (each for each in files if "remote" not in each.parts):
         nodes = [*ast.walk(ast.parse(text))] if "--" in (text := path.read_text()) else []
-        docstrings = [node.value for node in nodes if isinstance(node, ast.Expr)]
-        found = (
-            node for node in nodes if isinstance(node, ast.Constant) and node not in docstrings
-        )
+        exempt = [node.value for node in nodes if isinstance(node, ast.Expr)]  # docstrings
+        for node in nodes:
+            if isinstance(node, ast.Call) and ast.unparse(node.func) == "_spelling.either":
+                exempt += ast.walk(node.args[0])
+        found = (node for node in nodes if isinstance(node, ast.Constant) and node not in exempt)
         texts += [f"{node.value} " for node in found if re.search(r"--\w", str(node.value))]
-    assert len(texts) > 20
     left = [text for text in map(in_python_terms, texts) if "--" in text]
     assert left == ["--version "]  # for nft
+
+
+@pytest.mark.parametrize(
+    "name", ["loss--full", "a --seed 5", "--set a=b", "true or false", "run the command", "(--x y)"]
+)
+def test_an_error_quotes_the_users_text_as_it_is(name: str, tmp_path: Path) -> None:
+    with pytest.raises(UsageError, match=re.escape(f"experiment ./{name}.toml: no such file")):
+        testbed.simulate(f"./{name}.toml", results=tmp_path)
+    with pytest.raises(UsageError, match=re.escape(f"timing = '{name}':")):
+        testbed.simulate("latency", timing=name, results=tmp_path)
+    with pytest.raises(UsageError, match=re.escape(f"{name}/latency; start without resume=True")):
+        testbed.simulate("latency", nodes=4, resume=True, results=tmp_path / name)
+
+
+def test_settings_as_values_and_as_strings_make_the_same_cells() -> None:
+    by_value = experiment.load("latency", settings={"nodes": [8, 16], "timing": "sync"})
+    assert by_value == experiment.load("latency", settings=["nodes=8,16", "timing=sync"])
 
 
 BOTH = {

@@ -1,0 +1,55 @@
+"""Spells an option in a message as its reader types it: `--seed 5`, or `seed=5` in Python.
+
+A message asks for the spelling when it is made, so users' own text in it is never rewritten.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from contextlib import contextmanager
+
+_in_python = False
+
+
+@contextmanager
+def in_python() -> Iterator[None]:
+    """Messages of the body, and of processes that it forks, are for a caller of the library."""
+    global _in_python
+    before, _in_python = _in_python, True
+    try:
+        yield
+    finally:
+        _in_python = before
+
+
+def either(for_command: str, for_python: str) -> str:
+    return for_python if _in_python else for_command
+
+
+def option(name: str, value: object = None) -> str:
+    """`--engine event`, or `engine="event"`. A flag has the value True; None gives the name."""
+    if value is None:
+        return either(f"--{name}", name)
+    return either(f"--{name}" if value is True else f"--{name} {value}", _keyword(name, value))
+
+
+def entry(name: str, key: str, value: str) -> str:
+    """`--replace push=pull`, or `replace={"push": "pull"}`."""
+    return either(f"--{name} {key}={value}", f'{name}={{"{key}": "{value}"}}')
+
+
+def setting(key: str, value: str | bool) -> str:
+    """`--set timing=sync`, or `timing="sync"`."""
+    return either(f"--set {key}={'true' if value is True else value}", _keyword(key, value))
+
+
+def results() -> str:
+    return either("--results DIR", "results=...")
+
+
+def command() -> str:
+    return either("command", "call")
+
+
+def _keyword(name: str, value: object) -> str:
+    return f"{name}={value}" if isinstance(value, int) else f'{name}="{value}"'
