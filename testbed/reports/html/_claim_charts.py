@@ -12,7 +12,7 @@ from dataclasses import dataclass
 from testbed.analysis.summaries import wording
 from testbed.analysis.verdicts.verdict import Curve, Verdict
 from testbed.reports.html import charts
-from testbed.reports.plots import PROTOCOL_ORDER
+from testbed.reports.plots._view import COLOURS, INK, PROTOCOL_ORDER
 
 LEFT, RIGHT, TOP, BOTTOM = 56, 388, 6, 196
 """The edges of the axes in the picture."""
@@ -51,7 +51,7 @@ class Chart:
     y: Axis
     curves: Sequence[Curve]
     colours: Sequence[str]
-    """For each curve, the class that gives it the colour which its protocol has in plots."""
+    """For each curve, the colour that its protocol has in plots."""
 
 
 def origin(row: Verdict) -> str:
@@ -86,13 +86,14 @@ def of(rows: Sequence[Verdict]) -> list[Chart]:
 
 def _colours(group: Sequence[tuple[Verdict, Curve]]) -> list[str]:
     """As in plots, the variants of a single protocol get the colours in turn."""
+    palette = ["var(--ink)" if each == INK else each for each in COLOURS]  # light on a dark page
     protocols = [
         curve["name"] if curve["name"] in PROTOCOL_ORDER else row.conditions.get("protocol", "")
         for row, curve in group
     ]
     if len({*protocols}) == 1 < len(group) or not {*protocols} <= {*PROTOCOL_ORDER}:
-        return [f"colour{place % len(PROTOCOL_ORDER)}" for place in range(len(group))]
-    return [f"colour{PROTOCOL_ORDER.index(protocol)}" for protocol in protocols]
+        return [palette[place % len(palette)] for place in range(len(group))]
+    return [palette[PROTOCOL_ORDER.index(protocol)] for protocol in protocols]
 
 
 def _named(group: Sequence[tuple[Verdict, Curve]]) -> list[Curve]:

@@ -15,6 +15,7 @@ from contextlib import AbstractContextManager, contextmanager, nullcontext
 from contextvars import ContextVar
 from functools import partial
 from io import BytesIO
+from itertools import cycle
 from pathlib import Path
 from typing import Any, NamedTuple
 from weakref import WeakKeyDictionary
@@ -39,7 +40,8 @@ from testbed.analysis import metrics
 from testbed.analysis.stats import estimates
 from testbed.analysis.stats.estimates import Estimate
 from testbed.analysis.verdicts.selection import Arm, distinguishing_conditions
-from testbed.reports.plots._view import FORMATS, PROTOCOL_ORDER, WIDTHS
+from testbed.reports.plots._view import COLOURS, FORMATS, PROTOCOL_ORDER, WIDTHS
+from testbed.reports.plots._view import INK as INK
 
 Begun = Callable[[Callable[[], bytes]], AbstractContextManager[Callable[[], bytes]]]
 """Begins a task, perhaps on another processor, as `testbed.runner.background.in_background`
@@ -50,7 +52,7 @@ ROOM = 8
 """The most curves in one panel."""
 LEVEL = 0.95
 """Of the intervals of means."""
-INK, GREY = "#1a1a1a", "#5f5f5f"
+GREY = "#5f5f5f"
 DPI = 160
 COMPRESSION = 3
 """zlib's level for PNG. The usual 6 takes twice as long, and saves next to nothing."""
@@ -97,17 +99,7 @@ class SeriesStyle(NamedTuple):
 Looks = Mapping[tuple[str, str], SeriesStyle]
 """By (protocol, variant), or by other pairs if a plot is not about protocols."""
 
-_LOOKS = (
-    SeriesStyle("#0072B2", "o", "-"),
-    SeriesStyle("#D55E00", "s", "--"),
-    SeriesStyle("#009E73", "^", "-."),
-    SeriesStyle("#CC79A7", "D", ":"),
-    SeriesStyle("#56B4E9", "v", "-"),
-    SeriesStyle("#E69F00", "P", "--"),
-    SeriesStyle("#1a1a1a", "X", "-."),
-    SeriesStyle("#8c6d1f", "*", ":"),
-    SeriesStyle("#999999", "h", "-"),
-)
+_LOOKS = tuple(map(SeriesStyle, COLOURS, "os^DvPX*h", cycle(("-", "--", "-.", ":"))))
 STYLES = len(_LOOKS)
 
 

@@ -19,6 +19,8 @@ PROTOCOL_ORDER = (
     "pbcast",
 )
 """Protocols in the order of their colours, in plots and on pages."""
+BLUE, RED, ORANGE, INK = "#0072B2", "#D55E00", "#E69F00", "#1a1a1a"
+COLOURS = (BLUE, RED, "#009E73", "#CC79A7", "#56B4E9", ORANGE, INK, "#8c6d1f", "#999999")
 
 
 @dataclass(frozen=True)

@@ -21,12 +21,13 @@ from testbed.analysis.queries import cut_off_nodes, streams
 from testbed.analysis.summaries import variant_names
 from testbed.records.tables import RunTables
 from testbed.reports.plots import _captions, _selection, _style
+from testbed.reports.plots._view import BLUE, RED
 
 TITLE = "deliveries when a host of the tree dies"
 NEEDS = "it needs streams of a tree in which a host is killed: the experiment interior_node_dies"
 KIND = "stream"
 CLAIMS = ("C14",)
-BELOW, OTHERS = "#D55E00", "#0072B2"
+BELOW, OTHERS = RED, BLUE
 WORDS = {"none": "tree, not mended", "ack": "tree that mends itself (ACK)", "nak": "tree (NAK)"}
 
 

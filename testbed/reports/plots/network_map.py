@@ -27,6 +27,7 @@ from testbed.analysis.summaries import variant_names
 from testbed.records.tables import RunTables
 from testbed.reports import _map_layout
 from testbed.reports.plots import _captions, _selection, _style
+from testbed.reports.plots._view import RED
 from topologies.graph import Graph
 
 TITLE = "the load of every link"
@@ -38,7 +39,7 @@ PANEL_INCHES = 5.8
 POINTS = 72 * PANEL_INCHES / _map_layout.WIDTH
 """The points of a unit of the layout."""
 SHADES = LinearSegmentedColormap.from_list("load", ["#b4c6d4", "#3d8fc4", "#0b4f80"])
-BUSIEST = "#D55E00"
+BUSIEST = RED
 ALIKE = 0.05
 """Links that are within this share of the busiest are counted, because chance may order them."""
 

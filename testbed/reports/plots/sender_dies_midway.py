@@ -18,12 +18,13 @@ from testbed.analysis.queries import cut_off_nodes, streams
 from testbed.analysis.summaries import variant_names
 from testbed.records.tables import RunTables
 from testbed.reports.plots import _captions, _selection, _style
+from testbed.reports.plots._view import BLUE, ORANGE
 
 TITLE = "Who gets a dead sender's multicasts?"
 NEEDS = "it needs streams whose source is killed, such as the experiment sender_dies_midway"
 KIND = "stream"
 CLAIMS: tuple[str, ...] = ()
-FATES = {"all survivors": "#0072B2", "some of them": "#E69F00", "nobody": "#bdbdbd"}
+FATES = {"all survivors": BLUE, "some of them": ORANGE, "nobody": "#bdbdbd"}
 
 
 ARM = [*variant_names.VARIANT, "nodes", "evidence"]

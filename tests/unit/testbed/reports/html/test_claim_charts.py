@@ -4,7 +4,6 @@ import json
 import math
 import re
 import shutil
-from pathlib import Path
 
 import pytest
 
@@ -77,7 +76,5 @@ def test_a_stored_claim_has_its_curves_or_else_its_numbers_as_a_picture(tmp_path
 def test_a_protocol_has_the_colour_that_it_has_in_plots():
     curves = [*through(8, name="k = 2"), *(through(9, name=p)[0] for p in _style.PROTOCOL_ORDER)]
     (chart,) = _claim_charts.of([verdict(curves=curves, conditions={"protocol": "pull"})])
-    css = (Path(html.__file__).parent / "templates" / "page.css").read_text()
-    css = css.replace("var(--ink)", _style.INK)  # it turns light on a dark page
-    for name, protocol in zip(chart.colours, ["pull", *_style.PROTOCOL_ORDER], strict=True):
-        assert f".{name} {{ --series: {_style.protocol_style(protocol).colour.lower()};" in css
+    for colour, protocol in zip(chart.colours, ["pull", *_style.PROTOCOL_ORDER], strict=True):
+        assert colour.replace("var(--ink)", _style.INK) == _style.protocol_style(protocol).colour
