@@ -27,7 +27,7 @@ from testbed.emulator.counters.forwarded import ForwardCounter
 from testbed.emulator.counters.routers import PROTOCOLS
 from testbed.emulator.kernel import namespaces
 from testbed.emulator.kernel.nft import NftError
-from testbed.emulator.live import _layout, _switch_tables
+from testbed.emulator.live import _layout
 from testbed.emulator.network import _neighbours, net
 from testbed.emulator.network.nodes import netns_of
 from testbed.emulator.network.tclinks import TCLink
@@ -108,7 +108,6 @@ class _Instrumented(net.Network):
         for earlier in self._gossips:
             earlier.stop()
         _neighbours.fill(self)
-        _switch_tables.fill(self)
         gossip._start()
         self._resources.callback(gossip.stop)
         self._gossips.append(gossip)

@@ -1,18 +1,22 @@
-"""Static ARP within each LAN, for experiments and live gossip.
+"""Static entries for ARP and in Linux bridges, for experiments and live gossip.
 
 Otherwise the first packet between two hosts waits for a round trip, so the first rumors are slow.
-And above some 30 hosts in a LAN, the kernel's table of neighbours overflows.
+And above some 30 hosts in a LAN, the kernel's table of neighbours overflows. With static ARP,
+a bridge may never hear from a host, and would flood the frames for it, which count as load.
 """
 
 from __future__ import annotations
 
 import warnings
+from collections import defaultdict
 from collections.abc import Iterator
 from typing import Any
 
 from testbed.emulator.kernel import rtnetlink
+from testbed.emulator.network import addressing
 from testbed.emulator.network.links import channel_of
 from testbed.emulator.network.net import Network
+from testbed.emulator.network.switches import Bridge
 from testbed.errors import Notice
 from topologies.parts.elements import bridge_device
 
@@ -21,6 +25,8 @@ _MOST = 513
 
 
 def fill(net: Network) -> None:
+    if not net.graph:  # the bridges of a graph got their entries when they were built
+        _fill_bridges(net)
     for problem in problems(net):
         warnings.warn(problem, Notice, stacklevel=3)
     for lan in (lan for lan in _lans(net) if len(lan) <= _MOST):
@@ -56,10 +62,48 @@ def _lans(net: Network) -> Iterator[list[Any]]:
             hosts = (net[host.name].intf() for host in graph.hosts_of(subnet.name))
             yield [net[subnet.router].intf(bridge_device(subnet)), *hosts]
         return
-    import networkx as nx  # it takes 0.2 s
+    links = {intf.link for node in net.values() for intf in node.intfList() if intf.link}
+    yield from (subnet.interfaces for subnet in addressing.subnets(links, net.switches))
 
-    switches, wires = {*net.switches}, nx.Graph()
-    for link in {intf.link for node in net.values() for intf in node.intfList() if intf.link}:
-        ends = (link.intf1, link.intf2)
-        wires.add_edge(*(end.node if end.node in switches else end for end in ends))
-    yield from ([*part - switches] for part in nx.connected_components(wires))
+
+def _fill_bridges(net: Network) -> None:
+    for bridge, ports in _ports_by_address(net).items():
+        with channel_of(bridge) as channel:
+            devices = {device.name: device for device in rtnetlink.links(channel)}
+            channel.ask(
+                [
+                    rtnetlink.forward(devices[port].index, mac, port)
+                    for mac, port in ports.items()
+                    if devices[port].master and devices[port].running
+                ]
+            )
+
+
+def _ports_by_address(net: Network) -> dict[Bridge, dict[str, str]]:
+    """Leaves out LANs with a loop, because their spanning tree may change."""
+    tables: defaultdict[Bridge, dict[str, str]] = defaultdict(dict)
+    switches = {*net.switches}
+    for node in {*net.values()} - switches:
+        for intf in node.intfList():
+            if ports := _ports_towards(intf, switches):
+                with channel_of(node) as channel:
+                    mac = rtnetlink.link(channel, intf.name).mac
+                for switch, port in ports.items():
+                    if isinstance(switch, Bridge):
+                        tables[switch][mac] = port
+    return tables
+
+
+def _ports_towards(intf: Any, switches: set[Any]) -> dict[Any, str]:
+    """The port at which a broadcast from an interface enters each switch; empty for a loop."""
+    ports: dict[Any, str] = {}
+    exits = [intf]
+    for near in exits:
+        if link := near.link:
+            far = link.intf2 if link.intf1 is near else link.intf1
+            if far.node in ports:
+                return {}
+            if far.node in switches:
+                ports[far.node] = far.name
+                exits += [port for port in far.node.intfList() if port is not far]
+    return ports
