@@ -163,7 +163,7 @@ def _noted(words: str, error: BaseException) -> str:
     a text, says that, too."""
     notes = [*getattr(error, "__notes__", ())]
     if dashed := re.search(r"(?<!\w)[\u2010-\u2015\u2212]+(\w[\w-]*)", words):
-        notes.append(f"{dashed[0]} begins with the dash of a text; type --{dashed[1]}")
+        notes.append(f"{dashed[0]} begins with a typographic dash; type --{dashed[1]}")
     return "; ".join([words, *notes])
 
 

@@ -122,8 +122,8 @@ class RunSettings:
     )
     agents: str = option(
         "crew",
-        choices=("crew", "process"),
-        help="crew: one process a processor drives the agents of many hosts; "
+        choices=("shared", "process", "crew"),
+        help="shared (stored as crew): one process a processor drives the agents of many hosts; "
         "process: each host has its own process",
     )
     check_ms: float = option(
@@ -208,6 +208,8 @@ def make_settings(cls: type[T], values: Mapping[str, Any]) -> T:
     given = {name: value for name, value in values.items() if name not in auto}
     if isinstance(given.get("sources"), int) and not isinstance(given["sources"], bool):
         given["sources"] = str(given["sources"])  # a number of sources
+    if given.get("agents") == "shared":
+        given["agents"] = "crew"  # as in stored runs, whose conditions must compare equal
     if cls is RunSettings and "horizon_rounds" not in given:
         given.setdefault("max_horizon_rounds", MAX_HORIZON_ROUNDS)
     for info in describe(cls):

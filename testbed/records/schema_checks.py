@@ -31,7 +31,7 @@ THREADS_BYTES = 2**20
 """A smaller table is read and written faster without Arrow's threads."""
 
 
-NUMBER, WHOLE, TEXT, TABLE = "a number", "a whole number", "a text", "a JSON object"
+NUMBER, WHOLE, TEXT, TABLE = "a number", "a whole number", "a string", "a JSON object"
 OPTIONAL, PAIR = "a number or null", "two numbers or null"
 EITHER = "a number, two of them, or null"
 TRUTH = "true or false"

@@ -150,7 +150,7 @@ class Outcome:
         cells = text_tables.of_cells(rows, self.summary)
         columns, shared = text_tables.common(cells, console.width)
         if shared:
-            console.say(f"\nof all: {shared}")
+            console.say(f"\nin all rows: {shared}")
         console.print(text_tables.table(columns, console.width))
         if note := text_tables.explained(cells):
             console.say(note)

@@ -62,8 +62,8 @@ def read(output: str) -> Screen:
         rule = next((place for place, line in enumerate(block) if RULE in line), None)
         if rule is not None:
             _add_table(screen, block[:rule], block[rule + 1 :])
-        elif block[0].startswith("of all: "):
-            screen.shared = _joined(block).removeprefix("of all: ")
+        elif block[0].startswith("in all rows: "):
+            screen.shared = _joined(block).removeprefix("in all rows: ")
         else:
             screen.below = _joined([screen.below, *block])
     return screen

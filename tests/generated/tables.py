@@ -80,7 +80,7 @@ def _with_shared(printed: dict[str, str], shared: str) -> dict[str, str]:
     for part in shared.split(", ") if shared else ():
         found = re.fullmatch(rf"(hosts {DEAD}|{heads}) ?(.*)", part)
         if not found:
-            raise Untrue(f"not understood: of all: {part}")
+            raise Untrue(f"not understood: in all rows: {part}")
         head, text = found.groups()
         row[head] = (
             row[text.removeprefix("the same as ")] if text.startswith("the same as ") else text

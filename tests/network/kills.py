@@ -48,7 +48,7 @@ _CHAIN = ("shell", "sudo", "make", "recipe", "command")
 PHASES = {
     **dict.fromkeys(_CHAIN, ("start", "build", "run", "stop")),
     **dict.fromkeys(("lab", "payload"), ("build", "run", "stop")),
-    **dict.fromkeys(("zygote", "queue"), ("build", "run")),
+    **dict.fromkeys(("fork server", "queue"), ("build", "run")),
     "agent": ("run",),
 }
 """When there is a process to play each role."""
@@ -65,6 +65,7 @@ nodes = 4
 access_delay_ms = 1
 [run]
 round_s = 0.05
+agents = "process"
 """
 
 
@@ -220,12 +221,12 @@ def _find(role: str, top: int) -> int:
     inits = [pid for pid in _children(chain[4]) if _name(pid) == init_process.NAME]
     payloads = [pid for init in inits for pid in _children(init)]
     helpers = [pid for payload in payloads for pid in _children(payload)]
-    zygotes = [pid for pid in helpers if _runs(pid, b"zygote.py")]
+    servers = [pid for pid in helpers if _runs(pid, b"agents.runtime.fork_server")]
     found = {
         "lab": inits,
         "payload": payloads,
-        "zygote": zygotes,
-        "agent": [pid for zygote in zygotes for pid in _children(zygote)],
+        "fork server": servers,
+        "agent": [pid for server in servers for pid in _children(server)],
         "queue": [pid for pid in helpers if _runs(pid, b"queue_process")],
     }[role]
     return found[-1] if found else 0

@@ -25,6 +25,6 @@ def test_the_protocol_of_the_lecture_runs_on_hosts(
     (command,) = re.findall(r"^    testbed (run .*)$", PAGE, re.M)
     assert main(shlex.split(command)) == 0
     said = capfd.readouterr().out
-    assert "of all: nodes 16, loss 0, runs 5" in said
+    assert "in all rows: nodes 16, loss 0, runs 5" in said
     # Whisper takes milliseconds. One slow run makes their mean rough.
     assert re.search(rf"^ whisper +{ABOUT}?\d", said, re.M)

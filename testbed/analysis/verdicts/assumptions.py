@@ -172,6 +172,11 @@ def _subnets(cell: Conditions) -> str:
     return f"{cell.topology}, subnets of {hosts} hosts"
 
 
+def _number_of_subnets(cell: Conditions) -> str:
+    number = len(cell.subnet_sizes)
+    return f"{cell.topology}, {number} subnet{'s' * (number != 1)}"
+
+
 NEGLIGIBLE = 0.02
 """The longest negligible delay, as a share of a round. A multicast takes about one hop a round, so
 its time grows by about this share. The narrowest margin of a time is several times as wide."""
@@ -254,7 +259,7 @@ EQUAL_SUBNETS = Assumption(
 TWO_SUBNETS = Assumption(
     "one core router joins two subnets",
     lambda cell: len(cell.subnet_sizes) == 2 and cell.has_central_core,
-    lambda cell: f"{cell.topology}, {len(cell.subnet_sizes)} subnets",
+    _number_of_subnets,
 )
 
 INSTANT = (NO_QUEUES, NEGLIGIBLE_DELAY)

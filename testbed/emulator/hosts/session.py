@@ -42,7 +42,11 @@ from testbed.records.fidelity.packet_counts import Count
 from testbed.records.fidelity.unplanned_loss import UnplannedLoss
 from topologies.graph import Graph, Impairment
 
-AGENTS: Mapping[str, Callable[..., Fleet]] = {"crew": SharedProcesses, "process": ProcessPerHost}
+AGENTS: Mapping[str, Callable[..., Fleet]] = {
+    "shared": SharedProcesses,
+    "crew": SharedProcesses,
+    "process": ProcessPerHost,
+}
 """By `run.agents`."""
 
 
@@ -55,7 +59,7 @@ class Session:
         protocols: Sequence[str],
         trace: Path,
         *,
-        agents: str = "crew",
+        agents: str = "shared",
         crews_per_core: int = 1,
         nice: int = 0,
         seed: int = 0,
@@ -66,7 +70,7 @@ class Session:
     ) -> None:
         """`protocols` are names or paths of files. Agents write their traces below `trace`.
 
-        `agents` is "process" for one process for each host. With "crew", a process drives the
+        `agents` is "process" for one process for each host. With "shared", a process drives the
         agents of many hosts, and each core gets `crews_per_core` of them. A program is the only one
         of its session: it runs from the first order to the last, with these `options` and
         `payload_bytes`.
@@ -118,7 +122,7 @@ class Session:
             make = AGENTS[self._agents]
             if self.program is not None:
                 make = self._programs
-            elif self._agents == "crew":
+            elif make is SharedProcesses:
                 make = partial(SharedProcesses, per_core=self._processes_per_core)
             self.fleet: Fleet = make(
                 hosts, control=Path(folder), trace=self.trace, protocols=self._protocols

@@ -454,3 +454,10 @@ def test_a_list_of_sizes_is_not_taken_for_a_decimal_number() -> None:
     with pytest.raises(UsageError) as caught:
         experiment.load("latency", settings=["nodes=1,16"])
     assert "1.16" not in str(caught.value)
+
+
+def test_shared_agents_have_the_conditions_of_runs_under_their_old_name() -> None:
+    old, new = (
+        experiment.load("latency", settings={"agents": kind}) for kind in ("crew", "shared")
+    )
+    assert new == old
