@@ -1,4 +1,4 @@
-"""Runs one node by hand, on any machine with Python 3.11: no harness, no namespaces.
+"""Runs one node by hand, on any machine with Python 3.11: no runner, no namespaces.
 
 python -m agents --node 0 --peers 127.0.0.1,127.0.0.2 --protocol push --multicast 64
 python -m agents --node 1 --peers 127.0.0.1,127.0.0.2 --protocol push
@@ -30,7 +30,7 @@ group."""
 
 
 class Console(UdpDriver):
-    """A runner that reports to the terminal instead of a harness."""
+    """A driver that reports to the terminal instead of a runner."""
 
     def report(self, message: dict[str, Any]) -> None:
         print(json.dumps(message), flush=True)

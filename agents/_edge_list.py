@@ -15,7 +15,7 @@ def parse(text: str, nodes: int) -> tuple[tuple[NodeId, ...], ...]:
     An edge goes both ways. `#` begins a comment, and `{}` is NetworkX's edge without data.
     `parse("0 1\\n1 2", 3) = ((1,), (0, 2), (1,))`.
     """
-    found: list[set[NodeId]] = [set() for _ in range(nodes)]
+    neighbours: list[set[NodeId]] = [set() for _ in range(nodes)]
     for number, line in enumerate(text.splitlines(), 1):
         words = line.partition("#")[0].replace(",", " ").strip().removesuffix("{}").split()
         if not words:
@@ -30,6 +30,6 @@ def parse(text: str, nodes: int) -> tuple[tuple[NodeId, ...], ...]:
             )
         if one == other:
             raise OptionError(f"{where}: joins a node to itself; leave it out")
-        found[one].add(other)
-        found[other].add(one)
-    return tuple(tuple(sorted(each)) for each in found)
+        neighbours[one].add(other)
+        neighbours[other].add(one)
+    return tuple(tuple(sorted(each)) for each in neighbours)

@@ -129,13 +129,13 @@ class Finder:
         if new := new_name(name):
             from importlib.util import find_spec
 
-            found = find_spec(new)
-            return found and ModuleSpec(name, cast(Any, Loader(found)), origin=found.origin)
+            spec = find_spec(new)
+            return spec and ModuleSpec(name, cast(Any, Loader(spec)), origin=spec.origin)
         if name in _NAMES:
             for finder in sys.meta_path:
-                if finder is not Finder and (found := finder.find_spec(name, path, target)):
-                    found.loader = cast(Any, _LoaderOfNames(found.loader))
-                    return found
+                if finder is not Finder and (spec := finder.find_spec(name, path, target)):
+                    spec.loader = cast(Any, _LoaderOfNames(spec.loader))
+                    return spec
         return None
 
 

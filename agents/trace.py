@@ -16,7 +16,7 @@ file.
     drop       peer or -1  errno (send_error)  -               reason; if known: run type bytes
     note       -           the protocol's      -               `name` fills sequence..round
     error      -           -                   own round k     an exception ended the run here
-    stop       -           -                   own round k     the harness ended the run here
+    stop       -           -                   own round k     the runner ended the run here
     exit       -           datagrams read      -               sequence: read too late to be used;
                                                                round: socket overflows
 

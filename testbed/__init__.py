@@ -1,4 +1,4 @@
-"""The harness: builds networks, runs agents on them, counts packets, and judges claims.
+"""Builds networks, runs agents on them, counts packets, and judges claims.
 
 A run passes through `experiment`, `emulator` or `simulator`, `records`, `analysis` and `reports`.
 `runner` leads it through these stages, `cli` is the command, and `teaching` serves authors of

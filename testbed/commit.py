@@ -32,13 +32,13 @@ BESIDE = ("agents", "topologies")
 
 def commit(repository: Path = REPOSITORY) -> str:
     """The commit's hash, or "unknown"."""
-    found = ""
+    digest = ""
     with suppress(OSError):
         if (repository / ".git").exists():  # otherwise git might find a clone in a folder above
-            found = _git(repository, "rev-parse", "HEAD") or _head(repository / ".git")
+            digest = _git(repository, "rev-parse", "HEAD") or _head(repository / ".git")
         else:
-            found = next(iter(_recorded(repository)), "")
-    return found if re.fullmatch("[0-9a-f]{40,64}", found) else UNKNOWN
+            digest = next(iter(_recorded(repository)), "")
+    return digest if re.fullmatch("[0-9a-f]{40,64}", digest) else UNKNOWN
 
 
 def modified(repository: Path = REPOSITORY) -> bool | None:

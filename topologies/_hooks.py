@@ -1,4 +1,4 @@
-"""Lets the harness read users' files for `catalog`, which may not import the harness."""
+"""Lets the testbed read users' files for `catalog`, which may not import the testbed."""
 
 from __future__ import annotations
 

@@ -21,7 +21,7 @@ PARTS = {"catalog", "graph", "mn", "script"}
 """Files in this folder that are not topologies."""
 
 COMMON = ("hosts", "loss_ratio")
-"""Parameters that every topology has. The harness sets them to `nodes` and `loss_ratio` of its
+"""Parameters that every topology has. The testbed sets them to `nodes` and `loss_ratio` of its
 grid."""
 
 
@@ -114,11 +114,11 @@ def parse(name: str, texts: Mapping[str, str]) -> dict[str, Any]:
             raise GraphError(
                 f"topology {name} has no parameter {key!r}; {suggest_names(key, known)}"
             )
-    found = {}
+    values = {}
     for key, text in texts.items():
         with signature.suggest_ratio_name(key, text, known):
-            found[key] = known[key].parse(text)
-    return found
+            values[key] = known[key].parse(text)
+    return values
 
 
 def build(name: str, /, **parameters: Any) -> Graph:

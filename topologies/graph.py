@@ -179,8 +179,8 @@ class Graph(Tree):
 
     def impairments(self) -> set[Impairment]:
         """The different impairments of all links, those of the hosts included."""
-        of_hosts = {way for host in self.hosts for way in (host.send, host.receive)}
-        return of_hosts | {way for link in self.links for way in (link.up, link.down)}
+        of_hosts = {each for host in self.hosts for each in (host.send, host.receive)}
+        return of_hosts | {each for link in self.links for each in (link.up, link.down)}
 
     def uniform_load(self, fan_out: float = 1) -> Load:
         """The packets a round at each router, and on each direction (from, to) of each link between
@@ -231,7 +231,7 @@ def topology(shape: Callable[..., Shape | RadioShape | Mesh]) -> Callable[..., G
     The function takes only the parameters of this topology. `build` also takes the parameters that
     all topologies have, such as `hosts` and `loss_ratio`.
     """
-    hosts, *common = list(inspect.signature(_grown).parameters.values())[2:]
+    hosts, *common = list(inspect.signature(_build_graph).parameters.values())[2:]
     own = inspect.signature(shape).parameters
     signature = inspect.Signature([hosts, *own.values(), *common])
 
@@ -241,13 +241,13 @@ def topology(shape: Callable[..., Shape | RadioShape | Mesh]) -> Callable[..., G
         made = shape(**{name: values.pop(name) for name in own})
         stem = shape.__module__.rpartition(".")[2]
         if isinstance(made, Mesh):
-            return _grown(made.name or stem, made, **values)
-        graph = _grown(stem, made[:2], **values)
+            return _build_graph(made.name or stem, made, **values)
+        graph = _build_graph(stem, made[:2], **values)
         return replace(graph, near=made[2](graph.nodes)) if len(made) > 2 else graph
 
     build.__signature__ = signature  # type: ignore[attr-defined]
     hints = {
-        **get_type_hints(_grown, include_extras=True),
+        **get_type_hints(_build_graph, include_extras=True),
         **get_type_hints(shape, include_extras=True),
         "return": Graph,
     }
@@ -257,7 +257,7 @@ def topology(shape: Callable[..., Shape | RadioShape | Mesh]) -> Callable[..., G
     return build
 
 
-def _grown(
+def _build_graph(
     name: str,
     shape: Shape | Mesh,
     hosts: Hosts = None,

@@ -1,10 +1,10 @@
-"""A crew that gives each node a process of its own, which it forks from itself.
+"""A server that gives each node a process of its own, which it forks from itself.
 
     python -m agents.runtime.fork_server --hosts FILE --trace DIR --number 0 [NAME...]
     0<>SOCKET
 
-The harness speaks to it as to any crew, see `agents.runtime.shared_process`. It passes commands on
-to its nodes, and their reports to the harness. The nodes share the memory of the protocols and
+The runner speaks to it as to `agents.runtime.shared_process`. It passes commands on
+to its nodes, and their reports to the runner. The nodes share the memory of the protocols and
 modules that it has loaded. When it ends, they end with it.
 """
 
@@ -29,7 +29,7 @@ from agents.trace import Trace
 
 
 class Child:
-    """The process of one node, as the crew sees it."""
+    """The process of one node, as the server sees it."""
 
     def __init__(self, crew: ForkServer, node: int, pid: int, channel: socket.socket) -> None:
         self.crew = crew
@@ -121,7 +121,7 @@ class ForkServer(SharedProcess):
                 else:
                     child.order(data)
 
-    def _become(self, runner: UdpDriver, parent: int) -> NoReturn:
+    def _become(self, driver: UdpDriver, parent: int) -> NoReturn:
         """The life of a forked node. It never returns."""
         status = 1
         try:
@@ -132,11 +132,11 @@ class ForkServer(SharedProcess):
             gc.enable()
             watch().start()
             self.stage.play(rounds=3)
-            runner.kept = StableStorage(f"{self.folder}/{runner.node}.kept")
-            runner.loop(Trace(f"{self.folder}/{runner.node}.trace"))
+            driver.kept = StableStorage(f"{self.folder}/{driver.node}.kept")
+            driver.loop(Trace(f"{self.folder}/{driver.node}.trace"))
             status = 0
         except BaseException as error:
-            text = f"agent {runner.node}: {type(error).__name__}: {error}"
+            text = f"agent {driver.node}: {type(error).__name__}: {error}"
             print(text, file=sys.stderr, flush=True)
         finally:
             os._exit(status)

@@ -83,11 +83,11 @@ class DriverIO(Protocol):
         """Asks for `run.fire(serial, name, ...)` at a time."""
 
     def report(self, message: dict[str, Any]) -> None:
-        """Sends a report to the harness."""
+        """Sends a report to the runner."""
 
 
 class RunSpec(NamedTuple):
-    """The harness's order to start a run. `at_ns` is monotonic.
+    """The runner's order to start a run. `at_ns` is monotonic.
 
     Each of `sources` sends `messages` multicasts, the first one `warm_up_s` after the start, and
     the others `interval_s` apart. With "all", every node holds one multicast from the start.

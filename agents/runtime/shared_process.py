@@ -3,10 +3,10 @@
     python -m agents.runtime.shared_process --hosts FILE --trace DIR --number 0 [NAME...]
     0<>SOCKET
 
-A process for each host costs more than the protocol that runs in it. So all nodes of a crew share
-one loop and one heap of timers, but no state. To kill a node, its socket is closed and its protocol
-object is discarded. The socket of a paused node is not read, so it fills. The harness side is
-`testbed.emulator.hosts._shared_processes`. On the socket (SOCK_SEQPACKET, the standard input) go
+A process for each host costs more than the protocol that runs in it. So here many nodes
+share one loop and one heap of timers, but no state. To kill a node, its socket is closed and its
+protocol object is discarded. The socket of a paused node is not read, so it fills. The other side
+is `testbed.emulator.hosts._shared_processes`. On the socket (SOCK_SEQPACKET, the standard input) go
 JSON messages:
 
     {"do": "spawn", "nodes": [3, 4], "nice": 0}   with one network namespace descriptor a node
@@ -14,8 +14,8 @@ JSON messages:
     {"do": "start", "nodes": null, ...}           as in `agents.runtime.udp_driver`, for some nodes
     or for all
 
-The crew answers with lists of the reports in `agents.runtime.udp_driver`, and with {"is": "died",
-"node": 3, "status": -9}. It ends when the harness closes its socket.
+The process answers with lists of the reports in `agents.runtime.udp_driver`, and with
+{"is": "died", "node": 3, "status": -9}. It ends when the runner closes its socket.
 """
 
 from __future__ import annotations
@@ -64,11 +64,11 @@ prctl.argtypes = [ctypes.c_int, ctypes.c_ulong]
 SLICE_NS = 700_000
 """A process that wakes may interrupt one with longer turns (Linux's sched-eevdf.rst). Otherwise it
 may wait for the next tick of the kernel, up to 4 ms, even behind work of the lowest priority. Usual
-turns take 1.4 ms or more. With 0.1 ms, crews interrupt each other, and receipts are later."""
+turns take 1.4 ms or more. With 0.1 ms, processes interrupt each other, and receipts are later."""
 
 FIRINGS = 64
-"""The most timers that fire before the crew looks at the harness's socket again. They take 2 ms, so
-an order to kill or pause a node does not wait for the rounds of a thousand others."""
+"""The most timers that fire before the process looks at the runner's socket again. They take 2 ms,
+so an order to kill or pause a node does not wait for the rounds of a thousand others."""
 
 READS = 256
 """The most sockets that one look returns."""
@@ -80,10 +80,10 @@ Otherwise a backlog would delay the start of runs."""
 DATAGRAMS = 4
 
 PATIENCE = 50
-"""How often a crew tries to set its niceness."""
+"""How often a process tries to set its niceness."""
 
 REPORT_NS = 5_000_000
-"""Reports within this time are sent together, so that the harness reads one message instead of a
+"""Reports within this time are sent together, so that the runner reads one message instead of a
 thousand."""
 
 REPORTS = 500
@@ -92,13 +92,13 @@ holds."""
 
 
 class Reader(Protocol):
-    """What a crew calls when there is something to read."""
+    """What a process calls when there is something to read."""
 
     def receive(self) -> None: ...
 
 
 class SharedNode(UdpDriver):
-    """One node of a crew: a runner whose timers, trace and reports go through the crew."""
+    """One node of a process: a driver whose timers, trace and reports go through the process."""
 
     def __init__(self, crew: SharedProcess, node: int, udp: socket.socket) -> None:
         super().__init__(node, crew.hosts, udp)
@@ -116,7 +116,7 @@ class SharedNode(UdpDriver):
         """Timers that were due while it was paused."""
 
     def report(self, message: dict[str, Any]) -> None:
-        if message["is"] != "stopped":  # the crew reports this once for all its nodes
+        if message["is"] != "stopped":  # the process reports this once for all its nodes
             self.crew.report(message)
 
     def enqueue(self, message: Outgoing) -> None:
@@ -128,7 +128,7 @@ class SharedNode(UdpDriver):
         return self.crew.settled.get((self.node, run), set())
 
     def fire(self, now_ns: int) -> None:
-        """Fires all timers of the crew that are due."""
+        """Fires all timers of the process that are due."""
         self.crew.fire(now_ns)
 
     def receive(self) -> None:
@@ -142,7 +142,7 @@ class SharedNode(UdpDriver):
         return self.crew.readers.get(self.udp_fd) is self and not self.unopened
 
     def order(self, command: dict[str, Any]) -> None:
-        """Carries out a command of the harness. If the node is paused, the command waits."""
+        """Carries out a command of the runner. If the node is paused, the command waits."""
         if self.paused:
             self.inbox.append(command)
         elif command["do"] == "start":
@@ -196,7 +196,7 @@ class SharedNode(UdpDriver):
 
 
 class SharedProcess:
-    """The process: its nodes, their common timers, and the connection to the harness."""
+    """The process: its nodes, their common timers, and the connection to the runner."""
 
     def __init__(
         self, channel: socket.socket, hosts: AddressTable, folder: str, number: int, stage: Stage
@@ -229,7 +229,7 @@ class SharedProcess:
         self.epoll.register(self._timer.descriptor, EPOLLIN)
 
     def serve(self) -> None:
-        """Serves until all nodes were told to exit, or the harness closes its end."""
+        """Serves until all nodes were told to exit, or the runner closes its end."""
         poll, readers, wakes = self.epoll.poll, self.readers, self.wakes
         while not self.exiting:
             now_ns = monotonic_ns()
@@ -293,7 +293,7 @@ class SharedProcess:
             if not number % FIRINGS and select([self.channel_fd], [], [], 0)[0]:
                 self._obey()
 
-    # The harness
+    # The runner
 
     def report(self, message: dict[str, Any]) -> None:
         """Queues a report. It is sent with all others of the next milliseconds."""
@@ -309,18 +309,18 @@ class SharedProcess:
             except (BlockingIOError, TimeoutError):
                 self.said_ns = monotonic_ns() + REPORT_NS
                 return
-            except ConnectionError:  # the harness is gone, which the next read will show
+            except ConnectionError:  # the runner is gone, which the next read will show
                 self.said.clear()
                 return
             del self.said[:REPORTS]
 
     def _obey(self) -> None:
-        """Carries out one command of the harness. Ends if the harness is gone."""
+        """Carries out one command of the runner. Ends if the runner is gone."""
         try:
             data, descriptors, _, _ = socket.recv_fds(self.channel, COMMAND_BYTES, MAX_DESCRIPTORS)
         except BlockingIOError:  # `fire` has already read it
             return
-        except ConnectionResetError:  # the harness closed the socket before it read our reports
+        except ConnectionResetError:  # the runner closed the socket before it read our reports
             data = b""
         if not data:
             self.exiting = True
@@ -361,7 +361,7 @@ class SharedProcess:
             self.exiting = True
 
     def _spawn(self, nodes: Sequence[int], namespaces: Sequence[int], nice: int) -> None:
-        if nice > self.niced:  # added once to the niceness with which the crew was started
+        if nice > self.niced:  # added once to the niceness with which the process was started
             set_autogroup_nice(os.nice(nice - self.niced))
             self.niced = nice
         try:
@@ -411,7 +411,7 @@ class SharedProcess:
         member.udp.close()
 
     def close(self) -> None:
-        """Sends the last reports, and closes the journal."""
+        """Sends the last reports, and closes the shared trace."""
         self.channel.settimeout(GOODBYE_S)
         self._flush()
         self.journal.close()
@@ -447,14 +447,16 @@ def enter(namespace: int) -> None:
 
 
 def main(arguments: list[str], kind: type[SharedProcess] = SharedProcess) -> int:
-    parser = argparse.ArgumentParser(prog="crew", description="Drives agents in one process.")
+    parser = argparse.ArgumentParser(
+        prog="shared_process", description="Drives agents in one process."
+    )
     parser.add_argument("--hosts", type=Path, required=True)
     parser.add_argument("--trace", required=True)
     parser.add_argument("--number", type=int, required=True)
     parser.add_argument("protocols", nargs="*")
     options = parser.parse_args(arguments)
     prctl(PR_SET_PDEATHSIG, signal.SIGKILL)
-    signal.signal(signal.SIGINT, signal.SIG_IGN)  # Ctrl-C is for the harness, which ends us
+    signal.signal(signal.SIGINT, signal.SIG_IGN)  # Ctrl-C is for the runner, which ends us
     set_autogroup_nice(os.nice(0))
     ask_for_short_turns()
     _, most = resource.getrlimit(resource.RLIMIT_NOFILE)
@@ -467,12 +469,12 @@ def main(arguments: list[str], kind: type[SharedProcess] = SharedProcess) -> int
     channel = socket.socket(fileno=0)
     channel.setblocking(False)
     hosts = AddressTable.load(options.hosts)
-    crew = kind(channel, hosts, options.trace, options.number, stage)
+    process = kind(channel, hosts, options.trace, options.number, stage)
     gc.collect()
     gc.freeze()
     gc.disable()  # a collection halts a thousand nodes for 0.1 s; see `SharedNode.stop`
-    crew.serve()
-    crew.close()
+    process.serve()
+    process.close()
     return 0
 
 

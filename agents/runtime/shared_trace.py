@@ -22,7 +22,7 @@ SUFFIX = ".journal"
 
 CHUNK_BYTES = RECORD.size * mmap.PAGESIZE * 20
 """Bytes by which the file grows, about 4 MB: whole pages and whole records. Only the last part is
-mapped. It holds 80,000 records, which a crew writes in a few seconds."""
+mapped. It holds 80,000 records, which a process writes in a few seconds."""
 
 POPULATE = getattr(mmap, "MAP_POPULATE", 0)
 """Has Linux map all pages at once. If it mapped each page at the first write, that would take twice
@@ -60,7 +60,7 @@ class SharedTrace:
 
 
 class NodeTrace(trace.Trace):
-    """The trace of one node in the journal of its process."""
+    """The trace of one node in the shared trace of its process."""
 
     def __init__(self, journal: SharedTrace, node: int) -> None:
         self._journal = journal
@@ -101,7 +101,7 @@ class NodeTrace(trace.Trace):
         trace.NAME.pack_into(self._journal.map, start, name.encode()[: trace.NAME.size])
 
     def close(self) -> None:
-        """Does nothing, because the journal belongs to all nodes."""
+        """Does nothing, because the shared trace belongs to all nodes."""
 
 
 PACK_INTO = RECORD.pack_into

@@ -75,7 +75,7 @@ class StableStorage:
         return dict(self._found.get(run, {}))
 
     def _read(self) -> dict[int, dict[str, bytes]]:
-        found: dict[int, dict[str, bytes]] = {}
+        stored: dict[int, dict[str, bytes]] = {}
         for line in lines(self._mend()):
             if line.damage:
                 raise StorageError(
@@ -83,8 +83,8 @@ class StableStorage:
                     "with a copy without that value: "
                     f"python -m agents.runtime.stable_storage {self._path} COPY"
                 )
-            found.setdefault(line.run, {})[line.key] = line.value
-        return found
+            stored.setdefault(line.run, {})[line.key] = line.value
+        return stored
 
     def _mend(self) -> bytes:
         """Cuts off the last line if it is incomplete. Returns the rest of the file."""
@@ -114,15 +114,15 @@ def lines(data: bytes) -> Iterator[Line]:
 
 
 def _encode(run: int, key: str, value: bytes) -> bytes:
-    said = json.dumps([run, key, value.hex()]).encode()
-    return said[:-1] + b", %d]\n" % crc32(said)
+    record = json.dumps([run, key, value.hex()]).encode()
+    return record[:-1] + b", %d]\n" % crc32(record)
 
 
 def _decode(at: int, text: bytes) -> Line:
     try:
         run, key, value, *checksum = json.loads(text)
-        said, _, _ = text.rpartition(b", ")
-        if checksum and checksum != [crc32(said + b"]")]:
+        record, _, _ = text.rpartition(b", ")
+        if checksum and checksum != [crc32(record + b"]")]:
             return Line(at, text, 0, "", b"", f"the checksum of {key!r} is wrong")
         return Line(at, text, int(run), str(key), bytes.fromhex(value), "")
     except (ValueError, TypeError):

@@ -1,6 +1,6 @@
 """The UDP driver: one process, one node, any number of runs. The only place with I/O.
 
-The harness sends JSON messages through a unix socket, and the agent answers:
+The runner sends JSON messages through a unix socket, and the agent answers:
 
     {"do": "start", run, seed, protocol, options, timing, round_s, at_ns, sources, payload_bytes}
     {"do": "start", <common fields>, "runs": [{<fields of one run>}, ...]}
@@ -15,7 +15,7 @@ The harness sends JSON messages through a unix socket, and the agent answers:
     {"is": "error", node, run, text}        one line
     {"is": "exited", node, read, unread, overflows}
 
-An agent never waits for the harness. If the harness's queue is full, reports are sent later.
+An agent never waits for the runner. If the runner's queue is full, reports are sent later.
 """
 
 from __future__ import annotations
@@ -49,7 +49,7 @@ DROPS = Struct("I")
 ANCILLARY_BYTES = socket.CMSG_SPACE(STAMP.size) + socket.CMSG_SPACE(DROPS.size)
 FIRINGS = 4096  # the most wake-ups in a row, so that a timer in the past blocks nothing
 GOODBYE_S = (
-    5.0  # how long the last report may wait for room in the harness's queue; no other report waits
+    5.0  # how long the last report may wait for room in the runner's queue; no other report waits
 )
 COMMAND_BYTES = 1 << 18
 IN_A_ROW = 4 * _pieces.BURST  # the most datagrams read at once; reading must outpace sending
@@ -164,10 +164,10 @@ class UdpDriver:
 
     def stored(self, run: int) -> Mapping[str, bytes]:
         """The values that an earlier process of this node stored."""
-        found = self.kept.of(run)
+        values = self.kept.of(run)
         if self.kept.torn_bytes:
             self.trace.note(run, monotonic_ns(), "torn value", self.kept.torn_bytes)
-        return found
+        return values
 
     def settled(self, run: int) -> set[MessageId]:
         """The multicasts that an earlier process of this node delivered or declared lost, from its
@@ -182,14 +182,14 @@ class UdpDriver:
         heappush(self.wakes, (due_ns, serial, run, name))
 
     def report(self, message: dict[str, Any]) -> None:
-        """Sends a report to the harness, later if its queue is full."""
+        """Sends a report to the runner, later if its queue is full."""
         self.outbox.append(json.dumps(message).encode())
         self._flush()
 
     # The loop
 
     def loop(self, trace: Trace) -> None:
-        """Serves until the harness says exit, or Ctrl-C."""
+        """Serves until the runner says exit, or Ctrl-C."""
         self.trace = trace
         self.report({"is": "ready", "node": self.node})
         try:
@@ -340,7 +340,7 @@ class UdpDriver:
         return lag_ns
 
     def _obey(self) -> None:
-        """Carries out the harness's commands. If one fails, it reports an error."""
+        """Carries out the runner's commands. If one fails, it reports an error."""
         assert self.control is not None
         while not self.exiting:
             try:
@@ -387,7 +387,7 @@ class UdpDriver:
                 self.control.send(self.outbox[0])
             except BlockingIOError:
                 return
-            except OSError:  # the harness is gone, and cannot read this
+            except OSError:  # the runner is gone, and cannot read this
                 self.outbox.clear()
                 return
             self.outbox.popleft()

@@ -1,10 +1,10 @@
 """Runs every protocol once before the first run, so that the first run is as fast as later ones.
 
 When Python runs code for the first time, it specialises bytecode, fills caches and interns strings.
-If that happens in the zygote, the agents share these pages of memory. Then each agent rehearses
-once more. Python's reference counts change many of the shared pages, and the kernel copies each
-changed page for the agent. If a thousand agents caused these copies together at the start of a run,
-they would delay each other's rounds.
+If that happens in the fork server, the agents share these pages of memory. Then each agent
+rehearses once more. Python's reference counts change many of the shared pages, and the kernel
+copies each changed page for the agent. If a thousand agents caused these copies together at the
+start of a run, they would delay each other's rounds.
 """
 
 from __future__ import annotations

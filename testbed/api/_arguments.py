@@ -143,10 +143,10 @@ def several(value: Any) -> list[Any]:
 
 
 def texts(name: str, value: Any) -> list[str]:
-    found = several(value)
-    if not all(isinstance(each, str) for each in found):
+    values = several(value)
+    if not all(isinstance(each, str) for each in values):
         raise wrong(name, value, "give a string, or a list of strings")
-    return found
+    return values
 
 
 def _plain(value: Any) -> Any:
@@ -333,11 +333,11 @@ def _toml(key: str, value: Any) -> str:
 def check_for_claims(claims: list[str], **asked: Any) -> None:
     """Refuses settings that fit no experiment of these claims. A validation without hosts would
     only leave these experiments out. `asked` are arguments of `testbed.experiment.load`."""
-    from testbed.analysis import claims as claimed
+    from testbed.analysis import claims as claim_registry
 
     error = UsageError(f"{', '.join(claims)}: judged without experiments; leave the settings out")
     for claim in plugin_index.check_claims(claims):
-        for name in claimed.load(claim).CLAIM.experiments:
+        for name in claim_registry.load(claim).CLAIM.experiments:
             try:
                 loader.load(name, **asked)
             except UsageError as refusal:

@@ -197,10 +197,10 @@ def _functions(value: Any) -> list[FunctionType]:
     """A function itself, or the methods that stand in a class's source."""
     if not isinstance(value, type):
         return [inspect.unwrap(value)]
-    found = (inspect.unwrap(each) for each in _members(value) if not isinstance(each, type))
+    members = (inspect.unwrap(each) for each in _members(value) if not isinstance(each, type))
     return [
         each
-        for each in found
+        for each in members
         if isinstance(each, FunctionType)
         and each.__code__.co_qualname.startswith(f"{value.__qualname__}.")
     ]
@@ -233,14 +233,14 @@ def _definition(value: Any) -> str:
             tree = ast.parse(text)
         except SyntaxError:  # a cell that never ran
             continue
-        found = [
+        definitions = [
             node
             for node, name in _statements(tree)
             if name == value.__qualname__
             and (line is None or _first_line(node) <= line <= (node.end_lineno or 0))
         ]
-        if found:
-            node = found[-1]
+        if definitions:
+            node = definitions[-1]
             if node.col_offset:  # taking the indentation off would change texts of several lines
                 return ast.unparse(node)
             return "\n".join(re.split("\r?\n", text)[_first_line(node) - 1 : node.end_lineno])

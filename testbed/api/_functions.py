@@ -231,11 +231,11 @@ def sweep(
             **machines(cluster, remote),
         ) as task:
             try:
-                found = _carry_out(task, shown)
+                outcome = _carry_out(task, shown)
             except KeyboardInterrupt as stop:
                 stop.__notes__ = ["finished trials are kept; the same call continues the sweep"]
                 raise
-        return cast(Sweep, _results.read(found.folder, found.notes))
+        return cast(Sweep, _results.read(outcome.folder, outcome.notes))
 
 
 def load(run: str | Path = "latest", *, results: str | Path = "results") -> Any:

@@ -23,10 +23,10 @@ class UserPathType(click.Path):
     """A path in which ~ is the home folder. No shell replaces the ~ in --results=~/results."""
 
     def convert(self, value: Any, param: click.Parameter | None, ctx: click.Context | None) -> Any:
-        found = text.user_path(value)
-        if str(value).startswith("~") and str(found).startswith("~"):
+        path = text.user_path(value)
+        if str(value).startswith("~") and str(path).startswith("~"):
             self.fail(f"{value}: there is no such user; write ./{value}", param, ctx)
-        return super().convert(found, param, ctx)
+        return super().convert(path, param, ctx)
 
 
 def names_of(kind: str) -> Complete:

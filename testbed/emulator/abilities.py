@@ -140,10 +140,10 @@ def _shaping() -> list[Check]:
 
     def by(name: str, purpose: str, backends: Sequence[str], remedy: str, cost: str) -> Check:
         able = [each for each in backends if not problems[each]]
-        found = f"by {' or '.join(able)}"
+        detail = f"by {' or '.join(able)}"
         if not able:
-            found = "; ".join(problems[each] for each in backends)
-        return Check(name, purpose, name == BY_LOSS, bool(able), found, remedy, cost)
+            detail = "; ".join(problems[each] for each in backends)
+        return Check(name, purpose, name == BY_LOSS, bool(able), detail, remedy, cost)
 
     queue = "sudo modprobe nfnetlink_queue nft_queue (or xt_NFQUEUE, with CONFIG_NFT_COMPAT)"
     netem = MODULE("sch_netem")
@@ -182,15 +182,15 @@ def _tried(
     except (NetlinkError, NftError, OSError) as error:
         return Check(name, purpose, needed, False, str(error), remedy, cost)
     except TestbedError as error:
-        found, own = split_remedy(str(error))
-        return Check(name, purpose, needed, False, found, own or remedy, cost)
+        problem, own = split_remedy(str(error))
+        return Check(name, purpose, needed, False, problem, own or remedy, cost)
     except Exception as error:  # the doctor must report unexpected errors too
-        found = f"{type(error).__name__}: {error}"
-        return Check(name, purpose, needed, False, found, remedy, cost)
+        problem = f"{type(error).__name__}: {error}"
+        return Check(name, purpose, needed, False, problem, remedy, cost)
     return Check(name, purpose, needed, True, "works", cost=cost)
 
 
 def split_remedy(problem: str) -> tuple[str, str]:
     """The details and the remedy in the text of an error."""
-    found, _, remedy = problem.rpartition("; ")
-    return (found, remedy) if found else (remedy, "")
+    cause, _, remedy = problem.rpartition("; ")
+    return (cause, remedy) if cause else (remedy, "")

@@ -83,8 +83,8 @@ def script(name: str) -> Path | None:
 def _read(path: Path, _changed_ns: int, _reading: int) -> Callable[..., Graph]:
     from testbed.emulator.shell import script_topology  # it loads Mininet
 
-    if script(str(path)) and (found := script_topology.examine(path)):
-        return found
+    if script(str(path)) and (topology := script_topology.examine(path)):
+        return topology
     parameters = partial(_parameters, path)
     return FileTopology(path, _without_lab.call(parameters, parameters), False)
 

@@ -12,7 +12,7 @@ from testbed.experiment.cells import Cell
 
 def warn(cells: Sequence[Cell]) -> None:
     """Gives each kind of warning once, for the last cell that earns it."""
-    for text in dict(found for cell in cells for found in _surprises(cell)).values():
+    for text in dict(surprise for cell in cells for surprise in _surprises(cell)).values():
         warnings.warn(f"warning: {text}", Notice, stacklevel=2)
 
 
@@ -28,5 +28,5 @@ def _surprises(cell: Cell) -> Iterator[tuple[str, str]]:
         by_fault = loss in (fault.loss_ratio for fault in cell.faults)
         cause = f"a {'fault' if by_fault else 'link'} that loses {100 * loss:.3g}% of the packets"
         yield "loss", f"{large}: {cause} loses {lost}"
-    if (limit := min(way.queue_packets or number for way in ways)) < number:
+    if (limit := min(impairment.queue_packets or number for impairment in ways)) < number:
         yield "limit", f"{large}: one message can overflow queue_packets = {limit}; raise the limit"

@@ -61,8 +61,8 @@ class Cell:
                 weather = Weather(self.graph(), fault.profile)
                 for row in range(len(fault.profile)):
                     ways |= {*weather.take(row).values()}
-        found = {w.loss_ratio + (1 - w.loss_ratio) * w.corrupt_ratio for w in ways}
-        return (found | {fault.loss_ratio or 0.0 for fault in self.faults}) - {0.0}
+        ratios = {w.loss_ratio + (1 - w.loss_ratio) * w.corrupt_ratio for w in ways}
+        return (ratios | {fault.loss_ratio or 0.0 for fault in self.faults}) - {0.0}
 
 
 @dataclass(frozen=True, slots=True)

@@ -50,8 +50,8 @@ class Bound:
         if self.least == self.most:
             return f"{self.metric} = {self.most:g}"
         bounds = {"at least": self.least, "at most": self.most}
-        told = [f"{word} {value:g}" for word, value in bounds.items() if value is not None]
-        return f"{self.metric} {' and '.join(told)}"
+        limits = [f"{word} {value:g}" for word, value in bounds.items() if value is not None]
+        return f"{self.metric} {' and '.join(limits)}"
 
 
 def read(source: str, table: Mapping[str, Any]) -> tuple[Bound, ...]:

@@ -227,8 +227,8 @@ class Document:
         for kind in ("protocol", "topology") if key not in _FIRST_SETTINGS else ():
             if owner := self._users_owner(kind, key):
                 others = " or ".join(home for home in homes if home != f"{kind}.{key}")
-                said = f"{key} means the option of {owner}; for the testbed's, write {others}"
-                warnings.warn(said, Notice, stacklevel=1)
+                message = f"{key} means the option of {owner}; for the testbed's, write {others}"
+                warnings.warn(message, Notice, stacklevel=1)
                 return f"{kind}.{key}"
         if homes:
             raise UsageError(f"{self.source}: {key}: could be {' or '.join(homes)}; write which")

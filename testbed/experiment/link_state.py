@@ -25,7 +25,7 @@ STATES = {
 
 def states(cell: Cell) -> list[str]:
     """The names of the states that the cell's links have, in any weather."""
-    fields = {name for way in cell.graph().impairments() for name in STATES if getattr(way, name)}
+    fields = {name for each in cell.graph().impairments() for name in STATES if getattr(each, name)}
     rows = (row for fault in cell.faults for row in fault.profile or ())
     fields |= {name for row in rows for name, value in row.fields if value}
     return [words for name, words in STATES.items() if name in fields]

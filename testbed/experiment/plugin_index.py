@@ -193,8 +193,8 @@ def _claim(path: Path) -> dict[str, Any]:
 
 def _id(path: Path) -> str:
     """The number of a claim. Most files begin with it, and need not be parsed."""
-    found = re.match(rb'"""(\w+):', path.read_bytes())
-    return found[1].decode() if found else str(_claim(path)["id"])
+    match = re.match(rb'"""(\w+):', path.read_bytes())
+    return match[1].decode() if match else str(_claim(path)["id"])
 
 
 def _number(claim: str) -> tuple[int, str]:

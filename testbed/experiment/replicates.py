@@ -129,10 +129,10 @@ def warm_up_s(cell: Cell) -> float:
     if cell.run.kind != "stream":
         return 0.0
     protocol = catalog.load(cell.protocol_source).protocol
-    found = protocol.warm_up_s(make(protocol.Options, cell.options), cell.nodes)
-    if not 0 <= found < inf:
-        raise UsageError(f"{cell.protocol}: warm_up_s is {found!r}; return seconds, 0 or more")
-    return found
+    seconds = protocol.warm_up_s(make(protocol.Options, cell.options), cell.nodes)
+    if not 0 <= seconds < inf:
+        raise UsageError(f"{cell.protocol}: warm_up_s is {seconds!r}; return seconds, 0 or more")
+    return seconds
 
 
 def replicates(

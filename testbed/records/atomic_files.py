@@ -175,11 +175,11 @@ def handing_over(folder: Path) -> Iterator[None]:
 def _entries(folder: Path) -> set[tuple[Path, int]]:
     """All files with their inodes. A file that is written again keeps its name and gets another
     inode."""
-    found = set()
+    entries = set()
     for path in (folder, *folder.rglob("*")):
         with suppress(FileNotFoundError):
-            found.add((path, path.lstat().st_ino))
-    return found
+            entries.add((path, path.lstat().st_ino))
+    return entries
 
 
 def write_atomically(path: Path, text: str) -> None:

@@ -108,15 +108,15 @@ class Checkpoints:
 
     def last(self, fact: str, default: int) -> int:
         """The number of the last part under that name."""
-        found = (part["facts"][fact] for part in reversed(self._parts) if fact in part["facts"])
-        return int(next(found, default))
+        values = (part["facts"][fact] for part in reversed(self._parts) if fact in part["facts"])
+        return int(next(values, default))
 
     def table(self, name: str) -> pd.DataFrame:
         """A whole table, in memory."""
         import pyarrow as pa
 
-        found: pd.DataFrame = pa.concat_tables(self._chunks(name)).to_pandas()
-        return found
+        frame: pd.DataFrame = pa.concat_tables(self._chunks(name)).to_pandas()
+        return frame
 
     def save(self, folder: Path) -> None:
         """Writes the tables as Parquet files into a folder, and copies further files."""
@@ -298,10 +298,10 @@ def _stream(table: pd.DataFrame) -> Any:
 
     # `Table.from_pandas` would also describe each column, which takes as long for a small table.
     columns = {name: pa.array(column.values, from_pandas=True) for name, column in table.items()}
-    found = pa.table(columns)
-    size = found.get_total_buffer_size()
+    arrow_table = pa.table(columns)
+    size = arrow_table.get_total_buffer_size()
     out = pa.BufferOutputStream()
     options = pa.ipc.IpcWriteOptions(compression="lz4", use_threads=size > THREADS_BYTES)
-    with pa.ipc.new_stream(out, found.schema, options=options) as stream:
-        stream.write_table(found)
+    with pa.ipc.new_stream(out, arrow_table.schema, options=options) as stream:
+        stream.write_table(arrow_table)
     return out.getvalue()

@@ -42,7 +42,7 @@ Piece: TypeAlias = tuple[npt.NDArray[Any], npt.NDArray[np.int32], int]
 """Records, the host of each, and how many others were torn or of an unknown event."""
 
 PIECE = 1_000_000
-"""Records of a journal that are read at a time: 50 MB."""
+"""Records of a shared trace that are read at a time: 50 MB."""
 
 
 def read_traces(folder: Path) -> Piece:
@@ -79,7 +79,7 @@ def pieces(folder: Path, read: dict[Path, int] | None = None, most: int = 0) -> 
 
 
 def _journal(path: Path, start: int, most: int) -> tuple[npt.NDArray[Any], npt.NDArray[np.int32]]:
-    """The next records in the journal of a crew, and the node of each."""
+    """The next records in the shared trace of a process, and the node of each."""
     whole = np.fromfile(path, JOURNAL, most, offset=start)
     whole = whole[: np.count_nonzero(whole["event"])]  # the rest is not written yet
     table = whole.view(np.uint8).reshape(len(whole), JOURNAL.itemsize)
@@ -182,7 +182,9 @@ def sample_rows(samples: Sequence[tuple[int, Sequence[Count]]], batch: int) -> l
     key = attrgetter("router", "input", "output", "type")
     known = set(map(key, first))
     new = {key(count): count for _, counts in later for count in counts}
-    zeros = [replace(count, packets=0, bytes=0) for way, count in new.items() if way not in known]
+    zeros = [
+        replace(count, packets=0, bytes=0) for counter, count in new.items() if counter not in known
+    ]
     return [
         {
             "batch": batch,

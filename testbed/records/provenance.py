@@ -124,10 +124,10 @@ def _own_digest(files: tuple[str, ...], _states: Hashable) -> hashlib._Hash:
 
 def _state(path: str) -> Hashable:
     try:
-        found = os.stat(path)
+        status = os.stat(path)
     except OSError:
         return None
-    return found.st_ino, found.st_size, found.st_ctime_ns
+    return status.st_ino, status.st_size, status.st_ctime_ns
 
 
 def _add(digest: hashlib._Hash, files: Iterable[str | Path]) -> None:

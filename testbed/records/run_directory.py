@@ -216,11 +216,11 @@ def find(name: str, results: Path) -> Path:
     for path in (text.user_path(name), results / name):
         whole = is_complete_run(path) or unfinished.is_unfinished(path)
         if path.name == LATEST and (whole or name != LATEST):
-            found = _newest(path.parent)
+            newest = _newest(path.parent)
         else:
-            found = path if whole else _newest(path)
-        if found is not None:
-            return found.resolve()
+            newest = path if whole else _newest(path)
+        if newest is not None:
+            return newest.resolve()
     runs = complete_runs(results)
     if name == LATEST and runs:
         return runs[-1].parent.resolve()
@@ -265,10 +265,10 @@ def complete_runs(results: Path) -> list[Path]:
 
 
 def _oldest_first(manifests: Iterable[Path]) -> list[Path]:
-    found = [path for path in manifests if not path.parent.name.startswith(PARTIAL)]
+    complete = [path for path in manifests if not path.parent.name.startswith(PARTIAL)]
     # A folder `latest` is a copy that followed the link. Its name does not tell the age of its run.
     return sorted(
-        (path for path in found if not path.parent.is_symlink()),
+        (path for path in complete if not path.parent.is_symlink()),
         key=lambda path: (path.parent.name != LATEST, path.parent.name),
     )
 

@@ -123,17 +123,17 @@ class RunError(UsageError):
 def document(path: Path) -> dict[str, Any]:
     """The JSON object in a file."""
     try:
-        found = json.loads(path.read_bytes())
-        json.dumps(found, ensure_ascii=False).encode()  # a lone surrogate cannot be encoded
+        content = json.loads(path.read_bytes())
+        json.dumps(content, ensure_ascii=False).encode()  # a lone surrogate cannot be encoded
     except FileNotFoundError:
         raise RunError(f"{path}: missing; name another run, or run it again") from None
     except OSError as error:
         raise RunError(f"{path}: {error.strerror}; give a run that can be read") from error
     except (ValueError, RecursionError) as error:
         raise RunError(f"{path}: not JSON ({error}); restore it or run again") from error
-    if not isinstance(found, dict):
+    if not isinstance(content, dict):
         raise RunError(f"{path}: not a JSON object; restore it or run again")
-    return found
+    return content
 
 
 def table(path: Path, name: str) -> pd.DataFrame:
@@ -145,14 +145,14 @@ def table(path: Path, name: str) -> pd.DataFrame:
         with path.open("rb") as file:
             threads = path.stat().st_size > THREADS_BYTES
             read = pq.ParquetFile(file).read(use_threads=threads)
-            found: pd.DataFrame = read.to_pandas(use_threads=threads)
+            frame: pd.DataFrame = read.to_pandas(use_threads=threads)
     except FileNotFoundError:
         raise RunError(f"{path}: missing; name another run, or run it again") from None
     except Exception as error:  # for a damaged file, Arrow and pandas may raise any exception
         reason = f"{type(error).__name__}: {error}".splitlines()[0]
         raise RunError(f"{path}: not a whole Parquet file ({reason}); run again") from error
-    columns(found, name, path)
-    return found
+    columns(frame, name, path)
+    return frame
 
 
 def columns(found: pd.DataFrame, name: str, path: Path) -> None:

@@ -157,11 +157,11 @@ def cached_frame(compute: Callable[P, Rows]) -> Callable[P, Rows]:
 
     Each caller gets a frame to which it may add columns.
     """
-    found: WeakKeyDictionary[Any, dict[Any, Rows]] = WeakKeyDictionary()
+    by_tables: WeakKeyDictionary[Any, dict[Any, Rows]] = WeakKeyDictionary()
 
     @wraps(compute)
     def known(*given: P.args, **named: P.kwargs) -> Rows:
-        mine = found.setdefault(given[0], {})
+        mine = by_tables.setdefault(given[0], {})
         key = given[1:], tuple(named.items())
         if key not in mine:
             mine[key] = compute(*given, **named)

@@ -59,7 +59,7 @@ def open_checkpoints(
     """
     plan = _as_read(plan)
     name = plan["experiment"]["name"]
-    taken = _taken(folder, plan) if resume else None
+    taken = _lock_matching_run(folder, plan) if resume else None
     if taken is None:
         begun = datetime.now(UTC).strftime("%Y%m%dT%H%M%S.%fZ")
         place = folder / name / f"{PREFIX}{begun}-{plan['seed']}"
@@ -216,7 +216,7 @@ def newest_first(place: Path) -> list[Path]:
     return sorted(filterfalse(is_obsolete, place.glob(f"{PREFIX}*")), reverse=True)
 
 
-def _taken(folder: Path, plan: Mapping[str, Any]) -> tuple[Checkpoints, int] | None:
+def _lock_matching_run(folder: Path, plan: Mapping[str, Any]) -> tuple[Checkpoints, int] | None:
     """The newest unfinished run with the same plan and seed, and its lock. Runs that are still
     going on are locked."""
     for path in newest_first(folder / plan["experiment"]["name"]):

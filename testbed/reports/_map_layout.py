@@ -164,7 +164,7 @@ def labels(
     most = len(centres)
     if most > MOST_NAMES:
         most = FEW_NAMES if any(router.position for router in graph.routers) else 2
-    found: list[tuple[str, Point]] = []
+    placed: list[tuple[str, Point]] = []
     for name in dict.fromkeys(chain(*busy, drawn.routers)):
         title = short(graph.router(name).title)
         half = np.array([0.32 * len(title) + 0.15, 0.55]) * size
@@ -172,7 +172,7 @@ def labels(
         spots[4:] -= around[4:] * 0.15 * radii[name]
         hits = (abs(spots[:, None] - centres) < half + halves).all(axis=2)
         # On a crowded map, the first names matter more than the routers that they cover.
-        forced = len(found) < 2
+        forced = len(placed) < 2
         free = ~hits[:, len(radii) * forced :].any(axis=1)
         free &= ((spots >= half) & (spots <= page - half)).all(axis=1)
         if free.any():
@@ -181,11 +181,11 @@ def labels(
             near = abs(spots[:, None] - centres[: len(radii)]) < half + radii[name] + size
             cost = covered + 100 * (hits.sum(axis=1) + near.all(axis=2).sum(axis=1))
             x, y = spots[free][cost[free].argmin()]
-            found.append((title, (float(x), float(y))))
+            placed.append((title, (float(x), float(y))))
             centres, halves = np.vstack([centres, (x, y)]), np.vstack([halves, half])
-        if len(found) == most:
+        if len(placed) == most:
             break
-    return found
+    return placed
 
 
 def short(title: str) -> str:

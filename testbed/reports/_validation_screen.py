@@ -104,16 +104,16 @@ def lines(verdicts: Sequence[Verdict], *, explain_not_run: bool) -> list[Line]:
     if any(each.partly for each in judged):
         last.insert(0, Line("* This validation judged only some parts of the claim."))
     for only_named in range(4):
-        found = [
+        screen = [
             *_held(_ON_HOSTS, on_hosts, named=only_named >= 2),
             *_held(_SIMULATED, simulated, named=only_named >= 1),
             *_held(_MODELLED, modelled, named=only_named >= 1),
             *_failed(failed, named=only_named >= 3),
             *([BLANK, *last] if last else []),
         ]
-        if not failed or sum(map(_height, found)) <= HEIGHT:
+        if not failed or sum(map(_height, screen)) <= HEIGHT:
             break
-    return found
+    return screen
 
 
 def outside_assumptions(verdicts: Sequence[Verdict]) -> Iterator[str]:
@@ -155,12 +155,12 @@ def _held(heading: str, held: Sequence[Judged], *, named: bool) -> Iterator[Line
     tables: dict[tuple[str, ...], list[str]] = {}
     others = []
     for each in held:
-        said = _summaries(each)
+        summaries = _summaries(each)
         if own := each.rows[0].own:  # a summary names the lecture's protocol
             others.append(each.label(f"{wording.of_own(each.rows)}: {each.claim.title}"))
-        elif not said:
+        elif not summaries:
             others.append(each.label(each.title))
-        for text, row in said.items():
+        for text, row in summaries.items():
             quantity, means = each.claim.parts[row.part].by_size, wording.by_size(row)
             if quantity and means:
                 line = _columns(each.label(own or text), [*means.values()])
@@ -231,16 +231,16 @@ def _status(judged: Judged) -> str:
 
 
 def _reasons(judged: Judged) -> tuple[str, ...]:
-    found: dict[str, str] = {}
+    reasons: dict[str, str] = {}
     for row in judged.failed:
         where = "on hosts" if row.evidence == "emulated" else "in simulation"
         where = "in a model" if row.from_model else where
         number = f"{row.unit}, {where}: {wording.measured(row)}; " if row.low <= row.high else ""
         for reason in row.reasons:
-            found.setdefault(reason, f"{number}{reason}")
+            reasons.setdefault(reason, f"{number}{reason}")
             number = ""
-    more = len(found) - REASONS
-    return (*[*found.values()][:REASONS], *([f"{more} more: see --details"] if more > 0 else []))
+    more = len(reasons) - REASONS
+    return (*[*reasons.values()][:REASONS], *([f"{more} more: see --details"] if more > 0 else []))
 
 
 def _remedy(row: Verdict) -> str:
@@ -259,7 +259,7 @@ def _not_run(rows: Sequence[Verdict], *, explain: bool) -> Iterator[Line]:
         for claim in dict.fromkeys(row.claim for row in rows)
     }
     if explain:
-        said = (f"{names[row.claim]}: {reason}" for row in rows for reason in row.reasons)
-        yield from map(Line, dict.fromkeys(said))
+        reasons = (f"{names[row.claim]}: {reason}" for row in rows for reason in row.reasons)
+        yield from map(Line, dict.fromkeys(reasons))
     elif names:
         yield Line(f"Not run: {', '.join(names.values())}.")

@@ -86,10 +86,10 @@ def draw(
         raise UsageError(f"ax={ax!r:.60}: give axes, as plt.subplots() returns them")
     view = replace(view or View(), panels=len(given))
     with _style.canvases() as made, _style.sized(size):
-        found = _figures(tables, [plot], view) if plot else {}
-    if name not in found:
+        figures = _figures(tables, [plot], view) if plot else {}
+    if name not in figures:
         raise UsageError(f"no plot {name!r} for these runs; {suggest_names(name, fitting())}")
-    figure = found[name]
+    figure = figures[name]
     if ax is None:
         _style.plain_powers(figure.axes)
         # A notebook shows figures only after pyplot was used, unless they can show themselves.

@@ -26,7 +26,7 @@ def cells(rows: Sequence[Mapping[str, Any]]) -> pd.DataFrame:
     for row in rows:
         for name, value in row["parameters"].items():
             values.setdefault(name, set()).add(repr(value))
-    varied = {name for name, found in values.items() if len(found) > 1}
+    varied = {name for name, distinct in values.items() if len(distinct) > 1}
     options = {name for row in rows for name in row["options"]}
     return pd.DataFrame([_cell(row, varied, options) for row in rows])
 

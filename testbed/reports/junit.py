@@ -68,11 +68,11 @@ def write(
         figures = {"measured": wording.measured(row), "holds if": wording.rule(row)}
         if row.claim != BOUND:
             figures = {"predicted": wording.number(row.predicted), **figures}
-        said = ", ".join(f"{name} {text}" for name, text in figures.items() if text)
-        said = ": ".join(filter(None, [row.unit, said]))
+        summary = ", ".join(f"{name} {text}" for name, text in figures.items() if text)
+        summary = ": ".join(filter(None, [row.unit, summary]))
         if element == "failure" and row.claim == BOUND:  # the notes may have the cause
-            said = "\n".join([said, *outcome.notes])
-        cases.append(_Case(wording.name(row, rows), element, reasons, said))
+            summary = "\n".join([summary, *outcome.notes])
+        cases.append(_Case(wording.name(row, rows), element, reasons, summary))
     if error:
         cases.append(_Case("the runs", "error", error))
     _write(path, outcome.experiment, cases)
@@ -99,10 +99,12 @@ def _write(path: Path, name: str, cases: Sequence[_Case]) -> None:
         seen[case.name] += 1  # CI systems take cases of the same name for one test
         unique = case.name if seen[case.name] == 1 else f"{case.name} ({seen[case.name]})"
         test = ElementTree.SubElement(suite, "testcase", times, classname=name, name=unique)
-        found = ElementTree.SubElement(test, case.element)
+        element = ElementTree.SubElement(test, case.element)
         if case.element != _PASSED:
-            found.set("message", case.message)
-        found.text = "\n".join(filter(None, [case.message, case.details]))  # GitLab shows only this
+            element.set("message", case.message)
+        element.text = "\n".join(
+            filter(None, [case.message, case.details])
+        )  # GitLab shows only this
     ElementTree.indent(suite)
     text = ElementTree.tostring(suite, encoding="unicode", xml_declaration=True)
     with atomic_files.catch_write_errors(path):

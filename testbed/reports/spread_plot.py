@@ -37,18 +37,23 @@ def draw(gossips: Sequence[Any]) -> Figure:
                 label = ", ".join([name, *spread._remarks()])
                 place = [*lines, label].index(label)
             style = _style.nth_style(place)
-            look: Any = {"color": style.colour, "linestyle": style.line, "linewidth": 1.8}
+            series_style: Any = {"color": style.colour, "linestyle": style.line, "linewidth": 1.8}
             end = spread._round_of(spread._last().time_ns) if spread.missing else spread.rounds
             hosts = [*range(len(rounds) + 1), len(rounds)]
             (lines[label],) = reach.step(
-                [0, *rounds, min(end, last_round + _ROUNDS_AFTER)], hosts, where="post", **look
+                [0, *rounds, min(end, last_round + _ROUNDS_AFTER)],
+                hosts,
+                where="post",
+                **series_style,
             )
             if spread.core_packets is not None:
                 counts = np.array(spread._core_counts())
                 if len(counts) == 1:  # it was over within its first round
                     counts = np.array([(0, 0), (1, spread.core_packets)])
                 edges, packets = counts[counts[:, 0] <= last_round + _ROUNDS_AFTER].T
-                load.plot(edges, [0, *np.diff(packets) / np.diff(edges)], marker=".", **look)
+                load.plot(
+                    edges, [0, *np.diff(packets) / np.diff(edges)], marker=".", **series_style
+                )
         labels = ("live hosts with the rumor", "core packets a round")
         for axes, label in zip(figure.axes, labels, strict=False):
             axes.set(xlabel="rounds since the multicast", ylabel=label, xlim=0, ylim=0)

@@ -224,7 +224,7 @@ def test_agents_die_with_their_zygote(tmp_path: Path) -> None:
     with harness(tmp_path) as lab:
         pids = lab.spawn()
         assert all(alive(pid) for pid in pids.values())
-        lab.fleet._crews[0].process.kill()
+        lab.fleet._drivers[0].process.kill()
         deadline = time.monotonic() + DEADLINE_S
         while any(alive(pid) for pid in pids.values()):
             assert time.monotonic() < deadline

@@ -75,7 +75,7 @@ def test_wait_names_the_missing_hosts_and_can_go_on(start_network) -> None:
         (lambda: spread.wait(-1), "timeout_s=-1"),
         (lambda: net.start_gossip("pusj"), "did you mean"),
         (lambda: net.start_gossip("push", fanout=3), "did you mean fan_out"),
-        (lambda: net.start_gossip("push", round_s=0), "round_s=0"),
+        (lambda: net.start_gossip("push", round_s=0), "round_s = 0"),
     ]:
         with pytest.raises(testbed.UsageError, match=message):
             call()

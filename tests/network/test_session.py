@@ -292,7 +292,7 @@ def test_a_crew_that_dies_while_its_queue_is_full_is_reported_and_replaced(
     tmp_path: Path, agents: str
 ) -> None:
     with Session(two_subnets.build(hosts=4), ["push"], tmp_path, agents=agents) as session:
-        pid = session.fleet._crews[0].process.pid
+        pid = session.fleet._drivers[0].process.pid
         os.kill(pid, signal.SIGSTOP)
         deaths: list[str] = []
 

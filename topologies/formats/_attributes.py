@@ -94,16 +94,16 @@ def number(name: str, value: Any) -> float:
 
 def impairment(edge: Attributes) -> dict[str, Any]:
     """The fields of an `Impairment` that an edge sets, checked one by one."""
-    found = {}
+    fields = {}
     for key, value in edge.items():
         if (name := _ALIASES.get(key, key)) in FIELDS:
-            found[name] = field_value(name, str(value))
+            fields[name] = field_value(name, str(value))
     for key in _DELAYS:
-        if key in edge and "delay_ms" not in found:
+        if key in edge and "delay_ms" not in fields:
             # A bare number means seconds to Shadow, microseconds to Mininet, and ms to most people.
             remedy = 'give a time with its unit, such as "10 ms", or call the attribute delay_ms'
-            found["delay_ms"] = amount(key, edge[key], MS | _LONG_MS, remedy)
-    return found
+            fields["delay_ms"] = amount(key, edge[key], MS | _LONG_MS, remedy)
+    return fields
 
 
 def coordinates(node: Attributes) -> tuple[float, float] | None:
@@ -128,7 +128,7 @@ def routers(nodes: Mapping[Any, Attributes], notes: list[str]) -> dict[Any, Rout
         for key, node in nodes.items()
     }
     stems = {key: _name(labels[key]) or f"r{at}" for at, key in enumerate(nodes)}
-    taken, found, renamed = {*stems.values()}, {}, []
+    taken, names, renamed = {*stems.values()}, {}, []
     seen: Counter[str] = Counter()
     for key, stem in stems.items():
         name, label = stem, "" if labels[key].isdecimal() else labels[key]
@@ -141,12 +141,12 @@ def routers(nodes: Mapping[Any, Attributes], notes: list[str]) -> dict[Any, Rout
             label = label and f"{label} {seen[stem]}"
         with within(f"node {label or name}"):
             place = coordinates(nodes[key])
-        found[key] = Router(name, label="" if label == name else label, position=place)
+        names[key] = Router(name, label="" if label == name else label, position=place)
     if like_hosts := [label for label in labels.values() if re.fullmatch(r"h\d+", label)]:
         notes.append(f"each node is a router with hosts of its own, also {some(like_hosts)}")
     if renamed:
         notes.append(f"repeated labels are numbered: {some(renamed)}")
-    return found
+    return names
 
 
 def _name(label: str) -> str:
@@ -159,12 +159,12 @@ def sites(nodes: Mapping[str, Attributes]) -> tuple[list[Site], int | None]:
     """A site at each router, and the sum of the attribute `hosts` if there is one."""
     counted = any("hosts" in node for node in nodes.values())
     key, default = ("hosts", 0) if counted else ("weight", 1)
-    found = []
+    placed = []
     for name, node in nodes.items():
         with within(f"node {name}"):
             site = Site(name, number(key, node.get(key, default)))
-            found.append(replace(site, receive=_rate(node, "down"), send=_rate(node, "up")))
-    return found, round(sum(site.weight for site in found)) if counted else None
+            placed.append(replace(site, receive=_rate(node, "down"), send=_rate(node, "up")))
+    return placed, round(sum(site.weight for site in placed)) if counted else None
 
 
 def _rate(node: Attributes, direction: str) -> Impairment | None:

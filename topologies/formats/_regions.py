@@ -34,8 +34,8 @@ def join(mesh: Mesh, ways: Ways, notes: list[str], *, shortest: bool) -> Mesh:
     paths = _between(names, ways, notes, shortest)
     inner = _within(names, ways, notes)
     # A path to another region has a host's link at each end, so it cannot be better than those.
-    half_ms = {name: way.delay_ms / 2 for name, way in inner.items()}
-    lost = {name: way.loss_ratio for name, way in inner.items()}
+    half_ms = {name: impairment.delay_ms / 2 for name, impairment in inner.items()}
+    lost = {name: impairment.loss_ratio for name, impairment in inner.items()}
     for (a, b), path in paths.items():
         both_ms = inner[a].delay_ms + inner[b].delay_ms
         for end in (a, b) if 2 * path.delay_ms < both_ms else ():
@@ -70,29 +70,31 @@ def join(mesh: Mesh, ways: Ways, notes: list[str], *, shortest: bool) -> Mesh:
 
 def _between(names: list[str], ways: Ways, notes: list[str], shortest: bool) -> Ways:
     graph = nx.DiGraph()
-    graph.add_weighted_edges_from((*ends, round(way.delay_ms * 1e6)) for ends, way in ways.items())
+    graph.add_weighted_edges_from(
+        (*ends, round(each.delay_ms * 1e6)) for ends, each in ways.items()
+    )
     pairs = [*permutations(names, 2)]
     sources = {a for a, b in pairs if shortest or (a, b) not in ways}
     routes = {a: nx.single_source_dijkstra_path(graph, a) for a in sources}
-    found, detours = {}, []
+    links, detours = {}, []
     for a, b in pairs:
         route = routes[a][b] if shortest or (a, b) not in ways else (a, b)
-        found[a, b], *further = steps = [ways[step] for step in pairwise(route)]
+        links[a, b], *further = steps = [ways[step] for step in pairwise(route)]
         if further:
             arrive = math.prod(1 - step.loss_ratio for step in steps)
             delay_ms = sum(step.delay_ms for step in steps)
-            found[a, b] = Impairment(round(1 - arrive, 12), delay_ms=delay_ms)
+            links[a, b] = Impairment(round(1 - arrive, 12), delay_ms=delay_ms)
             detours.append("-".join(sorted((a, b))))
     if detours:
         notes.append(
             "these links stand for the shortest path through other regions, with its delay and "
             f"loss: {some(dict.fromkeys(detours))}"
         )
-    return found
+    return links
 
 
 def _within(names: list[str], ways: Ways, notes: list[str]) -> dict[str, Impairment]:
-    known = [way.delay_ms for (a, b), way in ways.items() if a == b]
+    known = [each.delay_ms for (a, b), each in ways.items() if a == b]
     usual = Impairment(delay_ms=median(known or [WITHIN_MS]))
     if missing := [name for name in names if (name, name) not in ways]:
         notes.append(

@@ -23,14 +23,14 @@ _IMPAIRMENTS = ("receive", "send", "down", "up", "link")
 
 def to_text(graph: Graph) -> str:
     """The JSON text of a Graph."""
-    found: dict[str, Any] = {"name": graph.name, "lan": graph.lan}
+    document: dict[str, Any] = {"name": graph.name, "lan": graph.lan}
     if graph.core_routers is not None or graph.has_cycles:
         core = sorted(graph.cores) if graph.core_routers is None else graph.core_routers
-        found |= {"core_routers": core, "routing": graph.routing}
+        document |= {"core_routers": core, "routing": graph.routing}
     if graph.static_paths:
-        found["static_paths"] = graph.static_paths
-    found |= {kind: [_plain(part) for part in getattr(graph, kind)] for kind in _PARTS}
-    return json.dumps(found | {"near": [sorted(nodes) for nodes in graph.near]})
+        document["static_paths"] = graph.static_paths
+    document |= {kind: [_plain(part) for part in getattr(graph, kind)] for kind in _PARTS}
+    return json.dumps(document | {"near": [sorted(nodes) for nodes in graph.near]})
 
 
 def _plain(part: Any) -> dict[str, Any]:
@@ -49,15 +49,15 @@ def _plain(part: Any) -> dict[str, Any]:
 @lru_cache(maxsize=64)
 def from_text(text: str) -> Graph:
     """The Graph of a JSON text. Equal texts share one object. Raises GraphError for wrong parts."""
-    found = json.loads(text)
+    document = json.loads(text)
     parts: dict[str, Any] = {
-        kind: tuple(_made(cls, each) for each in found[kind]) for kind, cls in _PARTS.items()
+        kind: tuple(_made(cls, each) for each in document[kind]) for kind, cls in _PARTS.items()
     }
-    near = tuple(map(frozenset, found["near"]))
-    if "core_routers" in found:
-        parts |= {"core_routers": tuple(found["core_routers"]), "routing": found["routing"]}
-    paths = tuple(StaticPath._make(map(tuple, path)) for path in found.get("static_paths", ()))
-    return Graph(found["name"], **parts, lan=found["lan"], near=near, static_paths=paths)
+    near = tuple(map(frozenset, document["near"]))
+    if "core_routers" in document:
+        parts |= {"core_routers": tuple(document["core_routers"]), "routing": document["routing"]}
+    paths = tuple(StaticPath._make(map(tuple, path)) for path in document.get("static_paths", ()))
+    return Graph(document["name"], **parts, lan=document["lan"], near=near, static_paths=paths)
 
 
 def _made(cls: type, values: dict[str, Any]) -> Any:

@@ -163,7 +163,7 @@ def _impairments(known: _Places, arcs: list[_Arc], notes: list[str]) -> list[Imp
     """Of each arc. Its delay is its own, or that of its length, or that of its ends' distance."""
     joined = nx.from_edgelist(arc[:2] for arc in arcs)
     points = _geography.locate(joined, known) if len(known) > 1 else {}
-    found, located, unknown, by_km = [], set(), [], False
+    impairments, located, unknown, by_km = [], set(), [], False
     for a, b, edge in arcs:
         with within(f"edge {a}-{b}"):
             fields = _attributes.impairment(edge)
@@ -176,7 +176,7 @@ def _impairments(known: _Places, arcs: list[_Arc], notes: list[str]) -> list[Imp
                     unknown.append(f"{a}-{b}")
                 else:
                     fields["delay_ms"], by_km = _geography.delay_ms(km), True
-            found.append(Impairment(**fields))
+            impairments.append(Impairment(**fields))
     if by_km:
         notes.append(f"delays come from distances, at {_geography.KM_PER_MS} km a millisecond")
     if guessed := sorted(located - known.keys()):
@@ -185,7 +185,7 @@ def _impairments(known: _Places, arcs: list[_Arc], notes: list[str]) -> list[Imp
         notes.append(
             f"links of unknown length and delay get core_delay_ms, by default 0: {some(unknown)}"
         )
-    return found
+    return impairments
 
 
 def _ways(
@@ -194,15 +194,15 @@ def _ways(
     """Both directions of every link."""
     ways: dict[tuple[str, str], Impairment] = {}
     parallel = []
-    for (a, b, _), way in zip(arcs, impairments, strict=True):
+    for (a, b, _), impairment in zip(arcs, impairments, strict=True):
         if (a, b) in ways:
             parallel.append(f"{a}-{b}")
-        ways[a, b] = min(ways.get((a, b), way), way, key=lambda each: each.delay_ms)
+        ways[a, b] = min(ways.get((a, b), impairment), impairment, key=lambda each: each.delay_ms)
     if parallel:
         notes.append(
             f"of parallel edges, one with the least delay is kept: {some(dict.fromkeys(parallel))}"
         )
-    back = {(b, a): way for (a, b), way in ways.items() if (b, a) not in ways}
+    back = {(b, a): impairment for (a, b), impairment in ways.items() if (b, a) not in ways}
     if back and directed:
         missing = some(f"{a} to {b}" for a, b in back)
         notes.append(f"missing directions are like the opposite ones: {missing}")

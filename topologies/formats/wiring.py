@@ -63,9 +63,9 @@ class Wiring:
 
 
 def listed(names: Iterable[str]) -> str:
-    found = [*dict.fromkeys(names)]
-    more = f" and {len(found) - _NAMED} more" if len(found) > _NAMED else ""
-    return ", ".join(found[:_NAMED]) + more
+    distinct = [*dict.fromkeys(names)]
+    more = f" and {len(distinct) - _NAMED} more" if len(distinct) > _NAMED else ""
+    return ", ".join(distinct[:_NAMED]) + more
 
 
 def blocked(switches: Sequence[str], links: Sequence[tuple[str, str]]) -> list[int]:

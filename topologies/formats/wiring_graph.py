@@ -57,7 +57,9 @@ def convert(wiring: Wiring, name: str, core: str = "", spanning_tree: bool = Tru
     if unfit:
         left_out.append(f"its routes ({listed(unfit)}: the experiment takes shortest paths)")
     node = layout.numbers(graph)
-    gaps = (pair for pair, way in wiring.routes.items() if way is None and node.keys() >= {*pair})
+    gaps = (
+        pair for pair, route in wiring.routes.items() if route is None and node.keys() >= {*pair}
+    )
     if cut := [(a, b) for a, b in gaps if graph.path_loss(node[a], node[b]) < 1]:
         pairs = listed(map(" to ".join, cut))
         left_out.append(f"the lack of a route from {pairs} (the experiment takes the fewest hops)")

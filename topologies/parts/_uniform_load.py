@@ -27,6 +27,6 @@ def uniform_load(graph: Tree, fan_out: float) -> Load:
             path, packets = graph.path(sender, receiver), pairs * fan_out / (graph.nodes - 1)
             for router in path:
                 routers[router] += packets
-            for way in pairwise(path):
-                links[way] += packets
+            for hop in pairwise(path):
+                links[hop] += packets
     return routers, links

@@ -25,13 +25,13 @@ def in_grid(nodes: int) -> Near:
     """Fills a square grid with the nodes, row by row. A node hears its four neighbours, or fewer at
     the edges."""
     row = ceil(sqrt(nodes))
-    found: list[set[int]] = [set() for _ in range(nodes)]
+    neighbours: list[set[int]] = [set() for _ in range(nodes)]
     for node in range(nodes):
         for other in (node + 1, node + row):
             if other < nodes and (other == node + row or other % row):
-                found[node].add(other)
-                found[other].add(node)
-    return tuple(map(frozenset, found))
+                neighbours[node].add(other)
+                neighbours[other].add(node)
+    return tuple(map(frozenset, neighbours))
 
 
 def scattered(nodes: int, neighbours: int) -> Near:
@@ -56,21 +56,21 @@ def scattered(nodes: int, neighbours: int) -> Near:
 def _within(places: Sequence[tuple[float, float]], radius: float) -> Near:
     """Finds the nodes within the radius of each node. `places` are sorted, so the search stops at
     the first place that is too far away in x."""
-    found: list[set[int]] = [set() for _ in places]
+    neighbours: list[set[int]] = [set() for _ in places]
     for node, (x, y) in enumerate(places):
         for other in range(node + 1, len(places)):
             across, along = places[other]
             if across - x > radius:
                 break
             if hypot(across - x, along - y) <= radius:
-                found[node].add(other)
-                found[other].add(node)
-    return tuple(map(frozenset, found))
+                neighbours[node].add(other)
+                neighbours[other].add(node)
+    return tuple(map(frozenset, neighbours))
 
 
 def _connected(near: Near) -> bool:
-    found, edge = {0}, {0}
+    reached, edge = {0}, {0}
     while edge:
-        edge = {other for node in edge for other in near[node]} - found
-        found |= edge
-    return len(found) == len(near)
+        edge = {other for node in edge for other in near[node]} - reached
+        reached |= edge
+    return len(reached) == len(near)

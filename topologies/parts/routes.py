@@ -36,20 +36,20 @@ def routes(graph: Tree, router: str) -> list[Route]:
     The core of `two_subnets` with 8 hosts has 10.0.0.0/29 and 10.0.0.8/29; the other two routers
     have the default route.
     """
-    found = []
+    table = []
     for child in graph.children(router):
         link = graph.link_above(child.name)
         assert link is not None
         for network in _blocks_below(graph, child):
             if network != link.prefix:
-                found.append(Route(network, link.lower_address, link_device(link, "upper")))
+                table.append(Route(network, link.lower_address, link_device(link, "upper")))
     above = graph.link_above(router)
     if above:
-        found.append(Route(DEFAULT, above.upper_address, link_device(above, "lower")))
+        table.append(Route(DEFAULT, above.upper_address, link_device(above, "lower")))
     for network, link in _off_the_tree(graph, router).items():
         via = link.lower_address if router == link.upper else link.upper_address
-        found.append(Route(network, via, link.device(router)))
-    return list({route.network: route for route in found}.values())
+        table.append(Route(network, via, link.device(router)))
+    return list({route.network: route for route in table}.values())
 
 
 def unreachable(graph: Tree, router: str) -> list[IPv4Network]:
@@ -63,10 +63,12 @@ def unreachable(graph: Tree, router: str) -> list[IPv4Network]:
     The routes that leave the spanning tree are here too. If their link is down, their packets must
     not take a wider route.
     """
-    found = list(_off_the_tree(graph, router))
+    prefixes = list(_off_the_tree(graph, router))
     if link := graph.link_above(router):
-        found += [net for net in _blocks_below(graph, graph.router(router)) if net != link.prefix]
-    return list(dict.fromkeys(found))
+        prefixes += [
+            net for net in _blocks_below(graph, graph.router(router)) if net != link.prefix
+        ]
+    return list(dict.fromkeys(prefixes))
 
 
 def _off_the_tree(graph: Tree, router: str) -> dict[IPv4Network, Link]:
@@ -77,7 +79,7 @@ def _off_the_tree(graph: Tree, router: str) -> dict[IPv4Network, Link]:
     here, links = graph.numbers[router], graph.adjacent(router)
     children = [(graph.below(child.name), child.name) for child in graph.children(router)]
     parent = graph.router(router).parent
-    found, of_subnet = {}, {}
+    entries, of_subnet = {}, {}
     for target in graph.next_hops().targets:
         subnet, first = graph.subnets[target.subnet], target.nodes[0]
         if subnet.router == router:
@@ -87,10 +89,10 @@ def _off_the_tree(graph: Tree, router: str) -> dict[IPv4Network, Link]:
             if target.subnet not in of_subnet:
                 of_subnet[target.subnet] = hop
                 if hop != next((name for below, name in children if first in below), parent):
-                    found[subnet.prefix] = links[hop]
+                    entries[subnet.prefix] = links[hop]
             elif hop != of_subnet[target.subnet]:
-                found[IPv4Network(int(graph.hosts[node].address))] = links[hop]
-    return found
+                entries[IPv4Network(int(graph.hosts[node].address))] = links[hop]
+    return entries
 
 
 def _blocks_below(graph: Tree, router: Router) -> list[IPv4Network]:
@@ -120,17 +122,17 @@ def _cover(wanted: Sequence[IPv4Network], starts: list[int]) -> list[IPv4Network
 
 
 def _prefixes_below(graph: Tree, router: Router) -> list[IPv4Network]:
-    found = [subnet.prefix for subnet in graph.subnets_of(router.name)]
+    prefixes = [subnet.prefix for subnet in graph.subnets_of(router.name)]
     for child in graph.children(router.name):
-        found += _prefixes_below(graph, child)
-    return found
+        prefixes += _prefixes_below(graph, child)
+    return prefixes
 
 
 def _links_below(graph: Tree, router: Router) -> list[IPv4Network]:
     links = graph.adjacent(router.name).values()
-    found = [link.prefix for link in links if link.upper == router.name and not link.in_tree]
+    prefixes = [link.prefix for link in links if link.upper == router.name and not link.in_tree]
     for child in graph.children(router.name):
         link = graph.link_above(child.name)
         assert link is not None
-        found += [link.prefix, *_links_below(graph, child)]
-    return found
+        prefixes += [link.prefix, *_links_below(graph, child)]
+    return prefixes

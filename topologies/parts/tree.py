@@ -257,14 +257,14 @@ class Tree:
     def _classes(self, loss: Callable[[Host], object]) -> list[tuple[str, Sequence[int]]]:
         """The nodes of each subnet, by its name. If their losses differ, each node by its own
         name."""
-        found: list[tuple[str, Sequence[int]]] = []
+        classes: list[tuple[str, Sequence[int]]] = []
         for subnet in self.subnets:
             hosts = self.hosts_of(subnet.name)
             if len({loss(host) for host in hosts}) == 1:
-                found.append((subnet.name, self._spans[subnet.name]))
+                classes.append((subnet.name, self._spans[subnet.name]))
             else:
-                found += [(host.name, (host.node,)) for host in hosts]
-        return found
+                classes += [(host.name, (host.node,)) for host in hosts]
+        return classes
 
     def link_above(self, router: str) -> Link | None:
         """The link that joins a router to the one above it; None for the core."""
@@ -339,10 +339,10 @@ class Tree:
 
     @cached_property
     def _adjacent(self) -> dict[str, dict[str, Link]]:
-        found: dict[str, dict[str, Link]] = {router.name: {} for router in self.routers}
+        adjacent: dict[str, dict[str, Link]] = {router.name: {} for router in self.routers}
         for link in self.links:
-            found[link.upper][link.lower] = found[link.lower][link.upper] = link
-        return found
+            adjacent[link.upper][link.lower] = adjacent[link.lower][link.upper] = link
+        return adjacent
 
     @cached_property
     def _next_hops(self) -> dict[frozenset[Link], NextHops]:
@@ -368,34 +368,34 @@ class Tree:
 
     @cached_property
     def _children(self) -> dict[str, tuple[Router, ...]]:
-        found: dict[str, list[Router]] = {router.name: [] for router in self.routers}
+        by_parent: dict[str, list[Router]] = {router.name: [] for router in self.routers}
         for router in self.routers:
             if router.parent is not None:
-                found[router.parent].append(router)
-        return {name: tuple(children) for name, children in found.items()}
+                by_parent[router.parent].append(router)
+        return {name: tuple(children) for name, children in by_parent.items()}
 
     @cached_property
     def _subnets_of(self) -> dict[str, tuple[Subnet, ...]]:
-        found: dict[str, list[Subnet]] = {router.name: [] for router in self.routers}
+        by_router: dict[str, list[Subnet]] = {router.name: [] for router in self.routers}
         for subnet in self.subnets:
-            found[subnet.router].append(subnet)
-        return {name: tuple(subnets) for name, subnets in found.items()}
+            by_router[subnet.router].append(subnet)
+        return {name: tuple(subnets) for name, subnets in by_router.items()}
 
     @cached_property
     def _spans(self) -> dict[str, range]:
         """The nodes of each subnet and below each router; `check` has seen that they are ranges."""
-        found: dict[str, range] = {}
+        by_name: dict[str, range] = {}
         for host in self.hosts:
-            first = found[host.subnet].start if host.subnet in found else host.node
-            found[host.subnet] = range(first, host.node + 1)
+            first = by_name[host.subnet].start if host.subnet in by_name else host.node
+            by_name[host.subnet] = range(first, host.node + 1)
         # The deepest first: a router's span is made of those below it.
         for router in sorted(self.routers, key=lambda router: -router.level):
-            spans = [found[subnet.name] for subnet in self._subnets_of[router.name]]
-            spans += [found[child.name] for child in self._children[router.name]]
+            spans = [by_name[subnet.name] for subnet in self._subnets_of[router.name]]
+            spans += [by_name[child.name] for child in self._children[router.name]]
             starts = [span.start for span in spans if span]
             stops = [span.stop for span in spans if span]
-            found[router.name] = range(min(starts, default=0), max(stops, default=0))
-        return found
+            by_name[router.name] = range(min(starts, default=0), max(stops, default=0))
+        return by_name
 
 
 _Part = TypeVar("_Part")

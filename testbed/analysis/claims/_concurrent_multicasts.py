@@ -45,5 +45,5 @@ def _rounds_to(tables: RunTables, share: float) -> pd.Series[float]:
     rank = delays.groupby(streams.NAME).cumcount() + 2  # its source has it already
     needed = (share * delays["run"].map(nodes)).map(math.ceil)
     reached = delays[rank == needed].set_index(streams.NAME)["delay"]
-    found: pd.Series[float] = reached.reindex(sent.index, fill_value=math.inf)
-    return found.groupby("run").mean()
+    times: pd.Series[float] = reached.reindex(sent.index, fill_value=math.inf)
+    return times.groupby("run").mean()

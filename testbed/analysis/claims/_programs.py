@@ -51,7 +51,7 @@ def _for_programs(claim: Claim, *requires: assume.Assumption) -> Claim:
 
 def _latency(tables: Sequence[RunTables], program: str) -> list[Finding]:
     calm = [arm for arm in _arms(tables, program) if not arm.faults]
-    found = []
+    findings = []
     for arm in calm:
         half_lost = arm.meets(assume.setting("loss_ratio", packet_loss.LOSS), assume.UNIFORM_LOSS)
         claim = _for_programs(
@@ -61,9 +61,9 @@ def _latency(tables: Sequence[RunTables], program: str) -> list[Finding]:
         )
         grown = rules.log_growth(arm).report(math.nan)
         words = f"A multicast of {program} reaches all N hosts in a time that grows like log N."
-        found.append(replace(claim.finding("form", arm, **grown), statement=words))
-        found += _left_out(claim, arm)
-    return found
+        findings.append(replace(claim.finding("form", arm, **grown), statement=words))
+        findings += _left_out(claim, arm)
+    return findings
 
 
 def _reliability(tables: Sequence[RunTables], program: str) -> list[Finding]:
@@ -94,14 +94,14 @@ def _whole(claim: Claim, part: str, arm: Arm, words: str) -> Finding:
 
 
 def _load(tables: Sequence[RunTables], program: str) -> list[Finding]:
-    claim, found = _for_programs(uniform_core_load.CLAIM, assume.NO_FAULTS, assume.NO_QUEUES), []
+    claim, findings = _for_programs(uniform_core_load.CLAIM, assume.NO_FAULTS, assume.NO_QUEUES), []
     for whole in selection.spreading(tables, program):
         arm = replace(whole, rows=whole.rows[whole.rows["core_packets_per_round"].notna()])
         blocks = list(arm.blocks(least=2))
         if len(arm.sizes) < rules.LEAST_SIZES:
             blocks.append(f"sizes {arm.sizes}: needs {rules.LEAST_SIZES} or more")
         if blocks:
-            found.append(claim.finding("form", arm, blocks=tuple(blocks)))
+            findings.append(claim.finding("form", arm, blocks=tuple(blocks)))
             continue
         loads = {n: estimates.mean(arm.values("core_packets_per_round", n)) for n in arm.sizes}
         measured = estimates.exponent(list(loads), list(loads.values()))
@@ -114,8 +114,8 @@ def _load(tables: Sequence[RunTables], program: str) -> list[Finding]:
             notes=(", ".join(f"N={n}: {load.value:.1f}" for n, load in loads.items()),),
         )
         words = f"The packets of {program} that cross the core in a period grow in proportion to N."
-        found.append(replace(finding, statement=words, plot="core_traffic"))
-    return found
+        findings.append(replace(finding, statement=words, plot="core_traffic"))
+    return findings
 
 
 JUDGES: Mapping[str, Judge] = {"C1": _latency, "C6": _survival, "C11": _load, "C20": _reliability}

@@ -33,12 +33,12 @@ def names() -> list[str]:
 
 def load(name: str) -> ModuleType:
     """The claim of that file name or number (`C1`, `c1`); raises `UsageError`."""
-    found = _known()
-    if name.lower() not in found:
+    known = _known()
+    if name.lower() not in known:
         raise UsageError(
             f"unknown claim {name!r}; {suggest_names(name, [*map(_id, names()), *names()])}"
         )
-    return _module(found[name.lower()])
+    return _module(known[name.lower()])
 
 
 def registered() -> dict[str, int]:
@@ -75,11 +75,11 @@ def judge(
     `alphas` are the error rates of families that are judged more than once. The other arguments are
     those of `on_runs` and `on_samples`.
     """
-    found: list[verdict.Finding] = []
+    findings: list[verdict.Finding] = []
     for name in files(chosen):
-        found += on_runs(name, tables, stand_in, left_out=left_out)
-        found += on_samples(name, engines, stand_in)
-    return decide_claims(found, alphas)
+        findings += on_runs(name, tables, stand_in, left_out=left_out)
+        findings += on_samples(name, engines, stand_in)
+    return decide_claims(findings, alphas)
 
 
 def files(chosen: Sequence[str]) -> list[str]:
@@ -118,18 +118,18 @@ def on_runs(
         return _judge_programs(own, program, claim.id) or claim.skipped(because=unfit)
     try:
         with np.errstate(invalid="ignore"):  # a run that never finishes has infinite times
-            found: list[verdict.Finding] = module.judge(own, stand_in or {})
+            findings: list[verdict.Finding] = module.judge(own, stand_in or {})
     except Exception as error:
         return _failed(module, error)
-    found = _with_assumptions_once(found)
-    if target_check.CHECK in claim.parts and any(each.runs for each in found):
+    findings = _with_assumptions_once(findings)
+    if target_check.CHECK in claim.parts and any(each.runs for each in findings):
         if claim.parts[target_check.CHECK].choices:
             checked = target_check.target_findings(claim, own, stand_in or {}, checks)
         else:
-            protocols = [str(each.conditions["protocol"]) for each in found if each.runs]
+            protocols = [str(each.conditions["protocol"]) for each in findings if each.runs]
             checked = target_check.assess(claim, own, protocols)
-        found = target_check.with_target_checks(found, checked)
-    if mine := [each for each in found if each.conditions.get("protocol") in users(own)]:
+        findings = target_check.with_target_checks(findings, checked)
+    if mine := [each for each in findings if each.conditions.get("protocol") in users(own)]:
         # All other checks compare agents and network with a model of the claim's own protocol.
         asked = [each for each in mine if not each.check or each.part == target_check.CHECK]
         named = [replace(each, own=each.conditions["protocol"]) for each in asked]
@@ -143,24 +143,25 @@ def on_runs(
             for each in named
         ]
     if missing:
-        found = [
-            f if f.runs or f.assumption else replace(f, blocks=(), skipped=because) for f in found
+        findings = [
+            f if f.runs or f.assumption else replace(f, blocks=(), skipped=because)
+            for f in findings
         ]
-    return found
+    return findings
 
 
-def _with_assumptions_once(found: list[verdict.Finding]) -> list[verdict.Finding]:
+def _with_assumptions_once(findings: list[verdict.Finding]) -> list[verdict.Finding]:
     """Names each assumption that fails once for a part. A part that lacks runs for that reason is
     not left open, because more runs would not decide it."""
     outside: dict[tuple[str, str, object], verdict.Finding] = {}
-    for each in found:
+    for each in findings:
         if each.assumption:
             outside.setdefault((each.part, each.assumption, each.conditions.get("protocol")), each)
     parts = {each.part for each in outside.values()}
     return [
         *(
             each
-            for each in found
+            for each in findings
             if not each.assumption and (each.runs or parts.isdisjoint((each.part, ALL)))
         ),
         *outside.values(),
@@ -172,10 +173,10 @@ def on_experiment(name: str, tables: RunTables) -> list[verdict.Finding]:
     also judges the protocols that a user wrote, whatever their names."""
     own = users([tables])
     about = load(name).CLAIM.protocols.get(_experiment(tables), ())
-    found = [] if {*about} & {*own} else on_runs(name, [tables])
+    findings = [] if {*about} & {*own} else on_runs(name, [tables])
     if len(about) == 1:
-        found += [each for new in own for each in on_runs(name, [tables], {about[0]: new})]
-    return found
+        findings += [each for new in own for each in on_runs(name, [tables], {about[0]: new})]
+    return findings
 
 
 def programs(tables: Sequence[RunTables]) -> list[str]:
@@ -209,10 +210,10 @@ def on_samples(
     if stand_in:
         return claim.skipped(because=f"the engines do not know {', '.join(stand_in.values())}")
     try:
-        found: list[verdict.Finding] = module.model(engines)
+        findings: list[verdict.Finding] = module.model(engines)
     except Exception as error:
         return _failed(module, error)
-    return [replace(each, from_model=True) for each in found]
+    return [replace(each, from_model=True) for each in findings]
 
 
 def _failed(module: ModuleType, error: Exception) -> list[verdict.Finding]:

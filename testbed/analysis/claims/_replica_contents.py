@@ -48,7 +48,7 @@ def findings(
 
     def right(runs: pd.DataFrame) -> pd.Series[bool]:
         nonlocal known
-        found = []
+        results = []
         for place, run, cell in zip(runs["directory"], runs["run"], runs["cell"], strict=True):
             one = tables[place]
             states, last = (frame[frame["run"] == run] for frame in _states(one))
@@ -59,8 +59,8 @@ def findings(
             key = tuple(written.items())
             if key not in wanted:  # runs with the same writes share the answer
                 wanted[key] = set(map(float, possible(written)))
-            found.append(set(last["state"]) <= wanted[key])
-        return pd.Series(found, index=runs.index, dtype=bool)
+            results.append(set(last["state"]) <= wanted[key])
+        return pd.Series(results, index=runs.index, dtype=bool)
 
     unit = "share of runs that end with all that was written"
     judged = proportions.findings(claim, part, arms, right, predicted=1.0, unit=unit)

@@ -77,18 +77,18 @@ def predict(conditions: Mapping[str, Any]) -> dict[str, float]:
 
 def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Finding]:
     arms = dissemination(tables, stand_in.get(PROTOCOL, PROTOCOL))
-    found = CLAIM.each([arm for arm in arms if arm.conditions["retention"] == "rounds"], assess)
+    findings = CLAIM.each([arm for arm in arms if arm.conditions["retention"] == "rounds"], assess)
     because = "no runs of push that stops after some rounds"
-    return found or CLAIM.not_run(WHOLE, because=because)
+    return findings or CLAIM.not_run(WHOLE, because=because)
 
 
 def model(engines: ModelSampler) -> list[Finding]:
-    found = []
+    findings = []
     for nodes, runs in RUNS.items():
         rounds = round_limit(C, nodes)
         drawn = engines.rounds(runs, nodes=nodes, fan_out=FAN_OUT, own_rounds=rounds)
         whole = Proportion(int(np.isfinite(drawn.rounds_to_all).sum()), drawn.runs)
-        found.append(
+        findings.append(
             CLAIM.modelled(
                 ALL,
                 conditions(fan_out=FAN_OUT, retention="rounds", c=C, sizes=[nodes]),
@@ -98,7 +98,7 @@ def model(engines: ModelSampler) -> list[Finding]:
                 runs=drawn.runs,
             )
         )
-    return found
+    return findings
 
 
 def assess(arm: Arm) -> Finding:

@@ -99,30 +99,30 @@ def predict(conditions: Mapping[str, Any]) -> dict[str, float]:
 
 def expected_load(graph: Graph, choice: str, fan_out: int) -> dict[tuple[str, str], float]:
     """Packets a round on each direction (from, to) that has any."""
-    found: defaultdict[tuple[str, str], float] = defaultdict(float)
+    loads: defaultdict[tuple[str, str], float] = defaultdict(float)
     for senders in graph.sender_groups:
         subnet = graph.subnet(graph.hosts[senders[0]].subnet)
         near = sum(len(graph.span(each.name)) for each in graph.subnets_of(subnet.router))
         pairs = graph.nodes - 1 if choice == UNIFORM else near * (graph.nodes - near)
         for receivers in graph.receiver_groups:
             for ends in pairwise(graph.path(senders[0], receivers[0])):
-                found[ends] += fan_out * len(senders) * len(receivers) / pairs
-    return dict(found)
+                loads[ends] += fan_out * len(senders) * len(receivers) / pairs
+    return dict(loads)
 
 
 def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Finding]:
-    found = []
+    findings = []
     for choice, protocol in PROTOCOLS.items():
         arms = saturated(tables, stand_in.get(protocol, protocol))
         counted = [arm for arm in arms if not tables[arm.rows["directory"].iloc[0]].links.empty]
         arms, outside = CLAIM.split(counted)
-        found += outside
+        findings += outside
         for arm in arms:
-            found += assess(arm, choice, _counts(arm, choice, tables))
+            findings += assess(arm, choice, _counts(arm, choice, tables))
         if not arms:
             because = f"no saturated run of {protocol} with the counts of its links"
-            found += CLAIM.not_run(LINKS, choice, because=because)
-    return found
+            findings += CLAIM.not_run(LINKS, choice, because=because)
+    return findings
 
 
 def _counts(arm: Arm, choice: str, tables: Sequence[RunTables]) -> pd.DataFrame:
@@ -156,7 +156,7 @@ def _every_link(arm: Arm, counts: pd.DataFrame) -> Finding:
     }
     margin = CLAIM.parts[LINKS].margin
     worst = max(ratios, key=lambda name: abs(ratios[name].value - 1))
-    found = CLAIM.finding(
+    finding = CLAIM.finding(
         LINKS,
         arm,
         predicted=1.0,
@@ -167,9 +167,9 @@ def _every_link(arm: Arm, counts: pd.DataFrame) -> Finding:
     )
     stray = counts[(counts["rate"] == 0) & (counts["packets"] > 0)]
     if stray.empty:
-        return found
+        return finding
     why = f"{stray['link'].iloc[0]} carried packets in a direction that no route takes"
-    return replace(found, p_support=1.0, p_refute=0.0, refutation=why)
+    return replace(finding, p_support=1.0, p_refute=0.0, refutation=why)
 
 
 def _ratio(rows: pd.DataFrame) -> Estimate:

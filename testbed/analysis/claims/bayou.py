@@ -85,7 +85,7 @@ def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Find
         return runs["tentative_writes"] == 0
 
     asked = {PARTED: differ, AGREED: agree, COMMITTED: are_committed}
-    found = [
+    findings = [
         finding
         for part, happened in asked.items()
         for finding in proportions.findings(
@@ -93,9 +93,9 @@ def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Find
         )
     ]
     if arms:
-        found += _replica_contents.findings(CLAIM, BOOKED, tables, arms, calendars, _booking)
+        findings += _replica_contents.findings(CLAIM, BOOKED, tables, arms, calendars, _booking)
     because = f"no run of {protocol} with a partition"
-    return found + outside or CLAIM.not_run(*CLAIM.parts, because=because)
+    return findings + outside or CLAIM.not_run(*CLAIM.parts, because=because)
 
 
 def calendars(writes: _replica_contents.Writes) -> Iterable[int]:

@@ -36,7 +36,7 @@ LEAST_RUNS = 4
 def _round_trip_ms(cell: Conditions) -> float:
     """At most this long until the last copy of a multicast is acknowledged. The slowest link takes
     the copies one after the other, and an interval may hold several multicasts."""
-    slowest = min(way.rate_mbit or math.inf for way in cell.impairments)
+    slowest = min(impairment.rate_mbit or math.inf for impairment in cell.impairments)
     copies_ms = (cell.nodes - 1) * 8 * (cell.run.payload_bytes + _HEADERS) / (1000 * slowest)
     backlog_ms = (cell.run.messages - 1) * max(0.0, copies_ms - 1000 * cell.run.interval_s)
     return 2 * cell.longest_delay_ms + cell.run.check_ms + copies_ms + backlog_ms
@@ -45,10 +45,12 @@ def _round_trip_ms(cell: Conditions) -> float:
 def _has_one_bottleneck(cell: Conditions) -> bool:
     graph = cell.graph
     others = [host.receive for host in graph.hosts]
-    others += [way for link in graph.links for way in (link.up, link.down)]
+    others += [impairment for link in graph.links for impairment in (link.up, link.down)]
     uplinks = {host.send for host in graph.hosts}
-    steady = not any(way.jitter_ms or way.reorder_ratio for way in cell.impairments)
-    return steady and len(uplinks) == 1 and not any(way.rate_mbit for way in others)
+    steady = not any(
+        impairment.jitter_ms or impairment.reorder_ratio for impairment in cell.impairments
+    )
+    return steady and len(uplinks) == 1 and not any(impairment.rate_mbit for impairment in others)
 
 
 _HEADERS = 80
@@ -137,9 +139,9 @@ def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Find
         rows = rows.assign(link_mbit=rows["cell"].map(_rates(one)))
         streams.append(rows[rows["kind"] == "stream"])
     protocol = stand_in.get(PROTOCOL, PROTOCOL)
-    found = CLAIM.each(selection.arms(streams, protocol), assess)
+    findings = CLAIM.each(selection.arms(streams, protocol), assess)
     because = f"no stream of {protocol}"
-    return found or CLAIM.not_run(*CLAIM.parts, because=because)
+    return findings or CLAIM.not_run(*CLAIM.parts, because=because)
 
 
 def _rates(tables: RunTables) -> dict[int, float]:
@@ -156,7 +158,7 @@ def assess(arm: Arm) -> list[Finding]:
         blocks += (f"sizes {arm.sizes}: needs {SIZES}, the largest {SPAN} times the smallest",)
     if blocks:
         return [CLAIM.finding(part, arm, blocks=blocks) for part in CLAIM.parts]
-    found = [
+    findings = [
         _ratio(arm, LOAD, "source_data_per_message", "copies the source sends"),
         _ratio(arm, IMPLOSION, "source_heard_control_per_message", "acknowledgements it hears"),
         CLAIM.finding(
@@ -168,9 +170,9 @@ def assess(arm: Arm) -> list[Finding]:
         ),
     ]
     if math.isfinite(arm.rows["link_mbit"].iloc[0]) and not arm.options.get("rate_mbit"):
-        return [*found, _slope(arm)]
+        return [*findings, _slope(arm)]
     because = "the sender's link has no rate, or the sender a pace of its own"
-    return found + CLAIM.not_run(LATENCY, because=because)
+    return findings + CLAIM.not_run(LATENCY, because=because)
 
 
 def _ratio(arm: Arm, part: str, column: str, words: str) -> Finding:

@@ -138,19 +138,19 @@ def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Find
                 backed.append(arm)
             elif arm.options.get("spread") == "mail":
                 mailed.append(arm)
-    found = [
+    findings = [
         *_mail(mailed),
         *_share(BACKUP, backed, "residue"),
         *_share(RETURNS, deleted, "outdated"),
         *_share(DELETED, kept, "outdated"),
         *_link(tables, protocol),
     ]
-    missing = [part for part in CLAIM.parts if part not in {finding.part for finding in found}]
-    return [*found, *CLAIM.not_run(*missing, because=f"no such runs of {protocol}")]
+    missing = [part for part in CLAIM.parts if part not in {finding.part for finding in findings}]
+    return [*findings, *CLAIM.not_run(*missing, because=f"no such runs of {protocol}")]
 
 
 def _mail(arms: Sequence[Arm]) -> list[Finding]:
-    arms, found = CLAIM.split(arms, MAIL)
+    arms, findings = CLAIM.split(arms, MAIL)
     for arm in arms:
         if len(arm.healthy) < 2:
             continue
@@ -159,8 +159,8 @@ def _mail(arms: Sequence[Arm]) -> list[Finding]:
         others = (nodes - 1) / nodes * float(arm.conditions["loss_ratio"])
         unit = "nodes left out over the loss"
         share = left_out.scaled(1 / others)
-        found.append(_held(MAIL, arm, share, unit))
-    return found
+        findings.append(_held(MAIL, arm, share, unit))
+    return findings
 
 
 def _share(part: str, arms: Sequence[Arm], metric: str) -> list[Finding]:
@@ -174,7 +174,7 @@ def _share(part: str, arms: Sequence[Arm], metric: str) -> list[Finding]:
 
 
 def _link(tables: Sequence[RunTables], protocol: str) -> list[Finding]:
-    fit, found = CLAIM.split(comparing(tables, protocol), LINK)
+    fit, findings = CLAIM.split(comparing(tables, protocol), LINK)
     for arms in selection.alike(fit, but=("distance_power",)):
         powers = {distance_power(arm): arm for arm in arms}
         if not {0.0, 2.0} <= powers.keys():
@@ -185,8 +185,8 @@ def _link(tables: Sequence[RunTables], protocol: str) -> list[Finding]:
         words = ", ".join(f"a = {a:g}: {load(arm).value:.1f}" for a, arm in powers.items())
         unit = "factor over the formula's"
         notes = (f"packets a round: {words}",)
-        found.append(_held(LINK, near, ratio, unit, *notes))
-    return found
+        findings.append(_held(LINK, near, ratio, unit, *notes))
+    return findings
 
 
 def comparing(tables: Sequence[RunTables], protocol: str) -> list[Arm]:

@@ -255,13 +255,13 @@ def _left_out(arm: Arm) -> Proportion:
 def _never(arms: Sequence[Arm]) -> list[Finding]:
     """The finding for loss alone, over all fan-outs and sizes. Hosts and simulation are
     separate."""
-    found = []
+    findings = []
     for mine in selection.alike(arms, but=("fan_out",)):
         share = _together([_left_out(arm) for arm in mine])
         blocks = tuple(dict.fromkeys(text for arm in mine for text in arm.blocks()))
         finding = _share(NEVER, mine[0], share, "share of runs that left any node out", blocks)
-        found.append(replace(finding, runs=sum(arm.runs for arm in mine)))
-    return found
+        findings.append(replace(finding, runs=sum(arm.runs for arm in mine)))
+    return findings
 
 
 def _share(part: str, arm: Arm, share: Proportion, unit: str, blocks: tuple[str, ...]) -> Finding:

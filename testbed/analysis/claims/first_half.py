@@ -119,17 +119,17 @@ def predict(conditions: Mapping[str, Any]) -> dict[str, float]:
 
 
 def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Finding]:
-    found, several = [], []
+    findings, several = [], []
     for form in CHAINS:
         protocol = stand_in.get(form, form)
-        found += CLAIM.each(dissemination(tables, protocol), partial(assess, form))
+        findings += CLAIM.each(dissemination(tables, protocol), partial(assess, form))
         arms = _concurrent_multicasts.arms(tables, protocol)
         several += CLAIM.each(arms, partial(_exactly, _concurrent_multicasts.PART, form))
-    found += several
-    missing = [part for part in CLAIM.parts if part not in {each.part for each in found}]
-    missing = [part for part in missing if part not in (BOUND, target_check.CHECK) or not found]
+    findings += several
+    missing = [part for part in CLAIM.parts if part not in {each.part for each in findings}]
+    missing = [part for part in missing if part not in (BOUND, target_check.CHECK) or not findings]
     because = "no runs in synchronous rounds, with one contact a round"
-    return found + CLAIM.not_run(*missing, because=because)
+    return findings + CLAIM.not_run(*missing, because=because)
 
 
 def assess(form: str, arm: Arm) -> list[Finding]:
@@ -137,7 +137,7 @@ def assess(form: str, arm: Arm) -> list[Finding]:
     predicted = predict({"protocol": form, "sizes": arm.sizes})
     grown = rules.log_growth(arm, HALF)
     times = {n: arm.values(HALF, n) for n in arm.sizes}
-    found = [
+    findings = [
         CLAIM.finding(
             FORM, arm, **grown.report(predicted[FORM], "exponent of the rounds to half in N")
         ),
@@ -146,7 +146,7 @@ def assess(form: str, arm: Arm) -> list[Finding]:
     ]
     if form == "push":
         fast = sum(int((t < math.log2(n / 2) - LATE).sum()) for n, t in times.items())
-        found.append(
+        findings.append(
             CLAIM.finding(
                 BOUND,
                 arm,
@@ -156,7 +156,7 @@ def assess(form: str, arm: Arm) -> list[Finding]:
                 blocks=arm.blocks(),
             )
         )
-    return found
+    return findings
 
 
 def _exactly(part: str, form: str, arm: Arm) -> Finding:

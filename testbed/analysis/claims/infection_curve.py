@@ -78,18 +78,18 @@ def predict(conditions: Mapping[str, Any]) -> dict[str, float]:
 
 def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Finding]:
     arms = dissemination(tables, stand_in.get(PROTOCOL, PROTOCOL))
-    found = CLAIM.each([arm for arm in arms if max(arm.sizes) >= FROM], assess)
+    findings = CLAIM.each([arm for arm in arms if max(arm.sizes) >= FROM], assess)
     because = f"no runs of push in free timing, with {FROM} nodes or more"
-    return found or CLAIM.not_run(RISE, FALL, because=because)
+    return findings or CLAIM.not_run(RISE, FALL, because=because)
 
 
 def assess(arm: Arm) -> list[Finding]:
-    found = []
+    findings = []
     for part, span in SPANS.items():
         ratios = {f"N={n}": _took(arm, n, span) for n in arm.sizes if n >= FROM}
         unit = f"periods from {span[0]:.0%} to {span[1]:.0%} of the nodes, over ln 9 / b"
-        found.append(CLAIM.compared(part, [arm], ratios, predicted=1.0, unit=unit))
-    return found
+        findings.append(CLAIM.compared(part, [arm], ratios, predicted=1.0, unit=unit))
+    return findings
 
 
 def _took(arm: Arm, nodes: int, span: tuple[float, float]) -> Estimate:

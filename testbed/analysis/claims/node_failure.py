@@ -114,13 +114,13 @@ def predict(conditions: Mapping[str, Any]) -> dict[str, float]:
 def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Finding]:
     arms = dissemination(tables, stand_in.get(PROTOCOL, PROTOCOL))
     failed, outside = CLAIM.split([arm for arm in arms if arm.faults], also=(assume.NO_LOSS,))
-    found = [
+    findings = [
         finding
         for arm in failed
         for finding in assess(arm, unharmed(arm, arms, loss_ratio=0.5), unharmed(arm, arms))
     ]
     because = "no run of push with half of the nodes killed before the start"
-    return found + outside or CLAIM.not_run(HALVED, RELIABILITY, because=because)
+    return findings + outside or CLAIM.not_run(HALVED, RELIABILITY, because=because)
 
 
 def unharmed(failed: Arm, arms: Sequence[Arm], loss_ratio: float = 0.0) -> Arm | None:
@@ -139,7 +139,7 @@ def assess(failed: Arm, lossy: Arm | None, clean: Arm | None) -> list[Finding]:
     """
     times = failed.healthy["rounds_to_all"].to_numpy(dtype=float)
     whole = estimates.Proportion(int(np.isfinite(times).sum()), len(times))
-    found = [
+    findings = [
         CLAIM.finding(
             REACH,
             failed,
@@ -151,8 +151,8 @@ def assess(failed: Arm, lossy: Arm | None, clean: Arm | None) -> list[Finding]:
     ]
     if lossy is None or clean is None:
         because = "no runs without dead nodes, with and without 50% loss"
-        return found + CLAIM.not_run(HALVED, RELIABILITY, because=because)
-    return [*found, _halved(failed, lossy), _reliability(failed, clean)]
+        return findings + CLAIM.not_run(HALVED, RELIABILITY, because=because)
+    return [*findings, _halved(failed, lossy), _reliability(failed, clean)]
 
 
 def _halved(failed: Arm, lossy: Arm) -> Finding:

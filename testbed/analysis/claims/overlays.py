@@ -111,7 +111,7 @@ def predict(conditions: Mapping[str, Any]) -> dict[str, float]:
 
 
 def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Finding]:
-    found = []
+    findings = []
     for part, protocol, measure, unit in (
         (REPAIR, FLOOD, _late, "share of the survivors that get the last multicasts"),
         (TREE, PLUMTREE, copies, "copies of a multicast that a node gets"),
@@ -123,11 +123,11 @@ def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Find
             if deaths(arm) is not None
         ]
         arms, outside = CLAIM.split(arms, part)
-        found += outside
+        findings += outside
         for mine in selection.alike(arms, but=("kill nodes",)):
             arm = _together(mine)
             if len(arm.healthy) > 1:
-                found.append(
+                findings.append(
                     CLAIM.finding(
                         part,
                         arm,
@@ -138,27 +138,29 @@ def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Find
                         notes=(_each(mine, measure),),
                     )
                 )
-    missing = [part for part in (REPAIR, TREE, ARRIVES) if all(f.part != part for f in found)]
+    missing = [part for part in (REPAIR, TREE, ARRIVES) if all(f.part != part for f in findings)]
     because = "no runs in which a share of the nodes dies before the first multicast"
-    found += CLAIM.not_run(*missing, because=because)
+    findings += CLAIM.not_run(*missing, because=because)
     for part, (protocol, loss) in UNDER_LOSS.items():
-        found += _under_loss(part, proportions.arms(tables, stand_in.get(protocol, protocol)), loss)
-    return found
+        findings += _under_loss(
+            part, proportions.arms(tables, stand_in.get(protocol, protocol)), loss
+        )
+    return findings
 
 
 def _under_loss(part: str, arms: Sequence[Arm], loss: float) -> list[Finding]:
     """The share of the deliveries in streams with this loss ratio and no faults."""
-    found = []
+    findings = []
     for arm in arms:
         if arm.meets(assume.NO_LOSS_ON_LINKS) or arm.rows["kind"].iloc[0] != "stream":
             continue
         finding = partial(CLAIM.finding, part, arm, predicted=1.0, blocks=arm.blocks())
         if len(arm.healthy) < 2:
-            found.append(finding())
+            findings.append(finding())
             continue
         unit = f"share of the nodes that get a multicast at {loss:.0%} loss"
-        found.append(finding(measured=estimates.mean(arm.healthy["delivery_ratio"]), unit=unit))
-    return found or CLAIM.not_run(part, because=f"no streams with {loss:.0%} loss and no faults")
+        findings.append(finding(measured=estimates.mean(arm.healthy["delivery_ratio"]), unit=unit))
+    return findings or CLAIM.not_run(part, because=f"no streams with {loss:.0%} loss and no faults")
 
 
 def deaths(arm: Arm) -> float | None:

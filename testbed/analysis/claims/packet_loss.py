@@ -137,13 +137,13 @@ def predict(conditions: Mapping[str, Any]) -> dict[str, float]:
 def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Finding]:
     arms, outside = CLAIM.split(dissemination(tables, stand_in.get(PROTOCOL, PROTOCOL)))
     quick = all(each.manifest.get("experiment", {}).get("variant") == "quick" for each in tables)
-    found = [
+    findings = [
         finding
         for alike in selection.alike(arms, but=("fan_out", "loss_ratio"))
         for finding in _with_achieved_loss(assess(alike, quick=quick), tables, alike)
     ]
     because = "no runs of push that spread for ever, with and without 50% loss on every path"
-    return found + outside or CLAIM.not_run(RELIABILITY, because=because)
+    return findings + outside or CLAIM.not_run(RELIABILITY, because=because)
 
 
 def model(engines: ModelSampler) -> list[Finding]:
@@ -171,20 +171,20 @@ def assess(arms: Sequence[Arm], *, quick: bool = False) -> list[Finding]:
     b = both[0]
     pair = lossy[b], clean[b]
     predicted = predict({**lossy[b].conditions, "sizes": lossy[b].sizes})[FORM]
-    found = [
+    findings = [
         CLAIM.finding(FORM, lossy[b], **rules.log_growth(lossy[b]).report(predicted)),
         _factor(RELIABILITY, "rounds until one node is missing, over those without", pair),
         _factor(TIME, "mean T over that without loss, over theory's factor", pair),
     ]
     if 2 * b in lossy:
         unit = "mean T at 2b and 50% loss over that at b without"
-        found.append(_factor(HALVED, unit, (lossy[2 * b], clean[b])))
+        findings.append(_factor(HALVED, unit, (lossy[2 * b], clean[b])))
     if quick:
-        found += CLAIM.skipped(MESSAGES, because="its margin needs more runs than --quick makes")
+        findings += CLAIM.skipped(MESSAGES, because="its margin needs more runs than --quick makes")
     elif "sends_to_last_infection" in lossy[b].rows:
         unit = "messages to the last infection, over those without"
-        found.append(_factor(MESSAGES, unit, *((lossy[each], clean[each]) for each in both)))
-    return found
+        findings.append(_factor(MESSAGES, unit, *((lossy[each], clean[each]) for each in both)))
+    return findings
 
 
 def _with_achieved_loss(

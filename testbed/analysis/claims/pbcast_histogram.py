@@ -122,7 +122,7 @@ def between(by_number: Floats) -> float:
 
 
 def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Finding]:
-    found: list[Finding] = []
+    findings: list[Finding] = []
     protocol = stand_in.get(PROTOCOL, PROTOCOL)
     for evidence in dict.fromkeys(one.evidence for one in tables):
         alike = [one for one in tables if one.evidence == evidence]
@@ -133,21 +133,21 @@ def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Find
             for each in histograms(one, protocol)
             if assume.hold(CLAIM.requires, [cell_conditions.of(one)[each.cell["index"]]])
         ]
-        found += outside
+        findings += outside
         if mine:
-            found += _findings(protocol, evidence, mine)
+            findings += _findings(protocol, evidence, mine)
     because = f"no runs of {protocol} in step; `testbed validate {CLAIM.id}` makes them"
-    return found or CLAIM.not_run(*CLAIM.parts, because=because)
+    return findings or CLAIM.not_run(*CLAIM.parts, because=because)
 
 
 def _findings(
-    protocol: str, evidence: str, found: Sequence[tuple[RunTables, Histogram]]
+    protocol: str, evidence: str, histograms: Sequence[tuple[RunTables, Histogram]]
 ) -> list[Finding]:
     """Both findings, for cells on hosts or for simulated ones."""
-    cells = [cell for _, cell in found]
+    cells = [cell for _, cell in histograms]
     blocks = {
         text: None
-        for one, cell in found
+        for one, cell in histograms
         for text in Arm(protocol, {}, arm_rows(cell.runs, one, 0)).blocks()
     }
     frame: dict[str, Any] = {

@@ -84,9 +84,9 @@ def predict(conditions: Mapping[str, Any]) -> dict[str, float]:
 
 
 def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Finding]:
-    found = CLAIM.each(dissemination(tables, stand_in.get(PROTOCOL, PROTOCOL)), assess)
+    findings = CLAIM.each(dissemination(tables, stand_in.get(PROTOCOL, PROTOCOL)), assess)
     because = "no runs of pull in synchronous rounds"
-    return found or CLAIM.not_run(RECURRENCE, because=because)
+    return findings or CLAIM.not_run(RECURRENCE, because=because)
 
 
 def model(engines: ModelSampler) -> list[Finding]:

@@ -109,10 +109,10 @@ def predict(conditions: Mapping[str, Any]) -> dict[str, float]:
 def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Finding]:
     pulls, pushes = (dissemination(tables, stand_in.get(name, name)) for name in PROTOCOLS)
     pulls, outside = CLAIM.split(pulls)
-    found = [assess(pull, push) for pull in pulls for push in pushes if _comparable(pull, push)]
-    found += CLAIM.each(pulls, assess_form, RUNS_FORM) + outside
+    findings = [assess(pull, push) for pull in pulls for push in pushes if _comparable(pull, push)]
+    findings += CLAIM.each(pulls, assess_form, RUNS_FORM) + outside
     because = "no runs of pull and push in synchronous rounds"
-    return found or CLAIM.not_run(FASTER, RUNS_FORM, because=because)
+    return findings or CLAIM.not_run(FASTER, RUNS_FORM, because=because)
 
 
 def _comparable(pull: Arm, push: Arm) -> bool:

@@ -92,14 +92,14 @@ def predict(conditions: Mapping[str, Any]) -> dict[str, float]:
 
 
 def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Finding]:
-    found = []
+    findings = []
     for arm in dissemination(tables, stand_in.get(PROTOCOL, PROTOCOL)):
         if arm.conditions["retention"] == "rounds":
-            found.append(assess(ALTOGETHER, arm, float(arm.options["c"])))
+            findings.append(assess(ALTOGETHER, arm, float(arm.options["c"])))
         else:
-            found += [*CLAIM.each([arm], assess_enough, ENOUGH), assess(WITHIN, arm, 1.0)]
-    missing = [part for part in COLUMNS if part not in {each.part for each in found}]
-    return found + CLAIM.not_run(*missing, because="no such runs of push")
+            findings += [*CLAIM.each([arm], assess_enough, ENOUGH), assess(WITHIN, arm, 1.0)]
+    missing = [part for part in COLUMNS if part not in {each.part for each in findings}]
+    return findings + CLAIM.not_run(*missing, because="no such runs of push")
 
 
 def assess_enough(arm: Arm) -> Finding:

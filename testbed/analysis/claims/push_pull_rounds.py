@@ -100,15 +100,15 @@ def predict(conditions: Mapping[str, Any]) -> dict[str, float]:
 
 def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Finding]:
     protocol = stand_in.get(PROTOCOL, PROTOCOL)
-    found = []
+    findings = []
     for part, arms in (
         (CONSTANT, dissemination(tables, protocol)),
         (_concurrent_multicasts.PART, _concurrent_multicasts.arms(tables, protocol)),
     ):
         judged = CLAIM.each(arms, partial(assess, part=part), part)
         because = "no runs of push_pull in synchronous rounds"
-        found += judged or CLAIM.not_run(part, because=because)
-    return found
+        findings += judged or CLAIM.not_run(part, because=because)
+    return findings
 
 
 def assess(arm: Arm, part: str = CONSTANT) -> Finding:
@@ -153,16 +153,16 @@ def _form(engines: ModelSampler) -> Finding:
 def _terminated(engines: ModelSampler) -> Finding:
     """The number of transmissions until the median counter has stopped all nodes. Calls do not
     count."""
-    told = {n: engines.median(MEDIAN_RUNS, nodes=n) for n in MEDIAN_SIZES}
-    logs = [estimates.mean(np.log(each.transmissions / n)) for n, each in told.items()]
+    outcomes = {n: engines.median(MEDIAN_RUNS, nodes=n) for n in MEDIAN_SIZES}
+    logs = [estimates.mean(np.log(each.transmissions / n)) for n, each in outcomes.items()]
     growth = estimates.slope([math.log(math.log(math.log(n))) for n in MEDIAN_SIZES], logs)
-    runs = sum(len(each.missed) for each in told.values())
-    whole = Proportion(sum(int((each.missed == 0).sum()) for each in told.values()), runs)
+    runs = sum(len(each.missed) for each in outcomes.values())
+    whole = Proportion(sum(int((each.missed == 0).sum()) for each in outcomes.values()), runs)
     words = ", ".join(
         f"N=2^{round(math.log2(n))}: {each.transmissions.mean() / n:.1f}"
-        for n, each in told.items()
+        for n, each in outcomes.items()
     )
-    found = CLAIM.modelled(
+    finding = CLAIM.modelled(
         SENDS,
         conditions("push_pull", termination="median_counter", sizes=list(MEDIAN_SIZES)),
         growth,
@@ -173,10 +173,10 @@ def _terminated(engines: ModelSampler) -> Finding:
     )
     left_out = whole.p_below(rules.COMPLETE)
     return replace(
-        found,
-        p_support=max(found.p_support, whole.p_above(rules.COMPLETE)),
-        p_refute=min(1.0, 2 * min(found.p_refute, left_out)),
+        finding,
+        p_support=max(finding.p_support, whole.p_above(rules.COMPLETE)),
+        p_refute=min(1.0, 2 * min(finding.p_refute, left_out)),
         refutation=f"{runs - whole.successes} of {runs} runs left a node out"
-        if left_out < found.p_refute
+        if left_out < finding.p_refute
         else "",
     )

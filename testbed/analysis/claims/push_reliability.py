@@ -135,11 +135,11 @@ def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Find
         [arm for arm in arms if arm.meets(timing) and max(arm.sizes) >= FROM]
         for timing in (assume.FREE_TIMING, assume.SYNC_TIMING)
     )
-    found = [finding for arm in free for finding in assess(arm)]
-    found = found or CLAIM.not_run(FORM, CONSTANT, because="no runs of push in free timing")
+    findings = [finding for arm in free for finding in assess(arm)]
+    findings = findings or CLAIM.not_run(FORM, CONSTANT, because="no runs of push in free timing")
     steps = [assess_synchronous(arm) for arm in synchronous]
     because = "no runs of push in synchronous rounds"
-    return [*found, *(steps or CLAIM.not_run(SYNCHRONOUS, because=because)), *outside]
+    return [*findings, *(steps or CLAIM.not_run(SYNCHRONOUS, because=because)), *outside]
 
 
 def assess(arm: Arm) -> list[Finding]:

@@ -103,7 +103,7 @@ def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Find
     arms = proportions.arms(tables, stand_in.get(GOSSIP, GOSSIP))
     gossip, outside = CLAIM.split(arms, also=(assume.at_least("nodes", 100),))
     high = _with(gossip, p=HIGH, copies=0)
-    found = [
+    findings = [
         *_almost_all(ALMOST, high),
         *proportions.findings(
             *(CLAIM, HUMPS, _with(gossip, p=MIDDLE, copies=0), _between),
@@ -118,14 +118,14 @@ def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Find
     ]
     arms = proportions.arms(tables, stand_in.get(SLEEPING, SLEEPING))
     sleeping, cut_off = CLAIM.split(arms, also=(assume.watched(seconds=20),))
-    found += _compared(
+    findings += _compared(
         *(AWAKE, _with(sleeping, p=0.75, q=0.75), _with(sleeping, p=0.75, q=0.25), "reach"),
         "further nodes reached, as a share of all",
     )
-    found += _almost_all(PATIENT, _with(sleeping, p=0.0))
-    missing = [part for part in CLAIM.parts if part not in {finding.part for finding in found}]
+    findings += _almost_all(PATIENT, _with(sleeping, p=0.0))
+    missing = [part for part in CLAIM.parts if part not in {finding.part for finding in findings}]
     because = "no runs with these probabilities; see the experiments radio_flood and radio_sleep"
-    return [*found, *outside, *cut_off, *CLAIM.not_run(*missing, because=because)]
+    return [*findings, *outside, *cut_off, *CLAIM.not_run(*missing, because=because)]
 
 
 def _with(arms: Sequence[Arm], **options: float) -> list[Arm]:
@@ -159,7 +159,7 @@ def _compared(
     sign: int = 1,
 ) -> list[Finding]:
     """By how much a mean over all runs is higher in the first arms; `sign` -1: in the others."""
-    found = []
+    findings = []
     for mine in proportions.by_conditions(ones):
         alike = [a for a in others if len(proportions.by_conditions([mine[0], a])) == 1]
         samples = [
@@ -169,7 +169,7 @@ def _compared(
             difference = estimates.combine(
                 [sign, -sign], [estimates.mean(each) for each in samples]
             )
-            found.append(
+            findings.append(
                 CLAIM.finding(
                     part,
                     mine[0],
@@ -179,4 +179,4 @@ def _compared(
                     **proportions.pooled([*mine, *alike]),
                 )
             )
-    return found
+    return findings

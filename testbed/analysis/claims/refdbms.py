@@ -101,14 +101,14 @@ def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Find
     def in_one_order(runs: pd.DataFrame) -> pd.Series[bool]:
         return runs["different_orders"] == 1
 
-    found = proportions.findings(
+    findings = proportions.findings(
         *(CLAIM, ORDER, arms, in_one_order),
         predicted=1.0,
         unit="share of runs in which all replicas apply one order",
     )
     back = [arm for arm in arms if not arm.healthy["faulty"].map(len).any()]
     if back:
-        found += _replica_contents.findings(
+        findings += _replica_contents.findings(
             CLAIM,
             APPLIED,
             tables,
@@ -121,12 +121,12 @@ def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Find
         kept = estimates.mean(arm.healthy["log_length"]).scaled(1 / since_failure(tables, arm))
         unit = "updates in a log at the end, over those since the failure"
         expected, blocks = predict({})[part], arm.blocks()
-        found.append(
+        findings.append(
             CLAIM.finding(part, arm, predicted=expected, measured=kept, unit=unit, blocks=blocks)
         )
-    missing = [part for part in CLAIM.parts if part not in {finding.part for finding in found}]
+    missing = [part for part in CLAIM.parts if part not in {finding.part for finding in findings}]
     because = f"no run of {PROTOCOL} in which a replica is killed"
-    return [*found, *outside, *CLAIM.not_run(*missing, because=because)]
+    return [*findings, *outside, *CLAIM.not_run(*missing, because=because)]
 
 
 def _item(id: MessageId, payload: bytes) -> tuple[bytes, bytes]:

@@ -123,12 +123,12 @@ def predict(conditions: Mapping[str, Any]) -> dict[str, float]:
 def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Finding]:
     """Judges the parts for free timing, from runs on hosts of push with feedback and coin."""
     every = dissemination(tables, stand_in.get(PROTOCOL, PROTOCOL))
-    fit, found = CLAIM.split([arm for arm in every if _is_of_the_claim(arm)])
+    fit, findings = CLAIM.split([arm for arm in every if _is_of_the_claim(arm)])
     for alike in selection.alike(fit, but=("k_counter",)):
         arms = {int(arm.options["k_counter"]): arm for arm in alike}
-        found += _assess(arms) if set(arms) == set(PATIENCE) else []
+        findings += _assess(arms) if set(arms) == set(PATIENCE) else []
     because = f"no runs of push, feedback and coin for k {PATIENCE}"
-    return found or CLAIM.not_run(FREE_FORM, FREE_CONSTANT, FREE_TRAFFIC, because=because)
+    return findings or CLAIM.not_run(FREE_FORM, FREE_CONSTANT, FREE_TRAFFIC, because=because)
 
 
 def _assess(arms: Mapping[int, Arm]) -> list[Finding]:

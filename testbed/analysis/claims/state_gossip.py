@@ -108,7 +108,7 @@ def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Find
     def any_misled(runs: pd.DataFrame) -> pd.Series[bool]:
         return runs["misled"] > 0
 
-    found = [
+    findings = [
         *proportions.findings(
             *(CLAIM, MISLED, bare, all_misled),
             predicted=1.0,
@@ -121,23 +121,23 @@ def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Find
             unit="share of runs in which any server is misled",
         ),
     ]
-    missing = [part for part in CLAIM.parts if part not in {finding.part for finding in found}]
+    missing = [part for part in CLAIM.parts if part not in {finding.part for finding in findings}]
     return [
-        *found,
+        *findings,
         *outside,
         *CLAIM.not_run(*missing, because="no run of state_gossip in which a bit flips"),
     ]
 
 
 def _busy(arms: Sequence[Arm]) -> list[Finding]:
-    found = []
+    findings = []
     for arm in arms:
         limit = arm.options["news_limit"]
         if limit and len(arm.healthy) > 1:
             sent = estimates.mean(arm.healthy["data_after_flip"]).scaled(1 / limit)
             unit = "news sent after the flip, over the limit"
             blocks = arm.blocks(least=1)
-            found.append(
+            findings.append(
                 CLAIM.finding(BUSY, arm, predicted=1.0, measured=sent, unit=unit, blocks=blocks)
             )
-    return found
+    return findings

@@ -119,11 +119,11 @@ def predict(conditions: Mapping[str, Any]) -> dict[str, float]:
 
 def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Finding]:
     protocol = stand_in.get(PROTOCOL, PROTOCOL)
-    found = CLAIM.each(
+    findings = CLAIM.each(
         selection.arms([_rows(t, i) for i, t in enumerate(tables)], protocol), assess
     )
     because = f"no stream of {protocol} as a K-ary tree in which a node is killed"
-    return found or CLAIM.not_run(*RUNS, because=because)
+    return findings or CLAIM.not_run(*RUNS, because=because)
 
 
 def _rows(tables: RunTables, place: int) -> pd.DataFrame:

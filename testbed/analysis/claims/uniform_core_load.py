@@ -83,8 +83,8 @@ def predict(conditions: Mapping[str, Any]) -> dict[str, float]:
 
 
 def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Finding]:
-    found = CLAIM.each(saturated(tables, stand_in.get(PROTOCOL, PROTOCOL)), assess)
-    return found or CLAIM.not_run(FORM, CONSTANT, because="no saturated run of push")
+    findings = CLAIM.each(saturated(tables, stand_in.get(PROTOCOL, PROTOCOL)), assess)
+    return findings or CLAIM.not_run(FORM, CONSTANT, because="no saturated run of push")
 
 
 def assess(arm: Arm) -> list[Finding]:

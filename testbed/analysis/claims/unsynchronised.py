@@ -103,9 +103,9 @@ def predict(conditions: Mapping[str, Any]) -> dict[str, float]:
 
 
 def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Finding]:
-    found = CLAIM.each(dissemination(tables, stand_in.get(PROTOCOL, PROTOCOL)), assess)
+    findings = CLAIM.each(dissemination(tables, stand_in.get(PROTOCOL, PROTOCOL)), assess)
     because = "no runs of push in free timing that spread for ever"
-    return found or CLAIM.not_run(FORM, PERIODS, MESSAGES, because=because)
+    return findings or CLAIM.not_run(FORM, PERIODS, MESSAGES, because=because)
 
 
 def assess(arm: Arm) -> list[Finding]:

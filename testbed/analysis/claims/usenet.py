@@ -86,7 +86,7 @@ def predict(conditions: Mapping[str, Any]) -> dict[str, float]:
 
 def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Finding]:
     inn, asking, blind = (stand_in.get(name, name) for name in (INN, ASKING, BLIND))
-    found = [
+    findings = [
         finding
         for name in (inn, asking)
         for finding in proportions.findings(
@@ -108,10 +108,10 @@ def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Find
         }
         if ratios:
             unit = "bytes through the core for each article, over those without CHECK"
-            found.append(CLAIM.compared(SAVED, [one, other], ratios, predicted=0.5, unit=unit))
-    missing = [part for part in CLAIM.parts if part not in {finding.part for finding in found}]
+            findings.append(CLAIM.compared(SAVED, [one, other], ratios, predicted=0.5, unit=unit))
+    missing = [part for part in CLAIM.parts if part not in {finding.part for finding in findings}]
     because = "no runs of news servers with and without CHECK; `testbed run news_check` makes them"
-    return [*found, *CLAIM.not_run(*missing, because=because)]
+    return [*findings, *CLAIM.not_run(*missing, because=because)]
 
 
 def loads(tables: Sequence[RunTables], protocol: str) -> list[Arm]:

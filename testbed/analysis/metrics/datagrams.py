@@ -141,5 +141,5 @@ def duplicates_per_message(tables: RunTables) -> pd.Series[float]:
     """
     sent = streams.multicasts(tables).groupby("run").size()
     bundled = (notes.total(tables, DUPLICATES) / sent).reindex(tables.runs["run"]).fillna(0.0)
-    found = streams.per_message(tables, "duplicate", data=True) + bundled
-    return found.where((found > 0) | ~program_runs.runs(tables))
+    duplicates = streams.per_message(tables, "duplicate", data=True) + bundled
+    return duplicates.where((duplicates > 0) | ~program_runs.runs(tables))

@@ -69,8 +69,8 @@ def residue(tables: RunTables) -> pd.Series[float]:
 
     [Demers et al. 1987, 1.4]. Missing for a stream, which has `delivery_ratio`.
     """
-    found = 1.0 - reached(tables) / of_run(tables, "survivors")
-    return found.where(no_stream(tables) & outcomes.has_multicast(tables))
+    shares = 1.0 - reached(tables) / of_run(tables, "survivors")
+    return shares.where(no_stream(tables) & outcomes.has_multicast(tables))
 
 
 @metric(unit="ratio of nodes")
@@ -80,8 +80,8 @@ def reach(tables: RunTables) -> pd.Series[float]:
     An epidemic that dies out early has reached almost nobody [Harris 1963]. Under faults this is
     not 1 - `residue`, which looks at correct nodes only. Missing for a stream.
     """
-    found = ever_reached(tables) / of_run(tables, "nodes")
-    return found.where(no_stream(tables) & outcomes.has_multicast(tables))
+    shares = ever_reached(tables) / of_run(tables, "nodes")
+    return shares.where(no_stream(tables) & outcomes.has_multicast(tables))
 
 
 @metric(unit="periods")
@@ -91,10 +91,10 @@ def t_ave(tables: RunTables) -> pd.Series[float]:
     [Demers et al. 1987, 1.4]. The source counts with a delay of 0. In a stream, this is the mean
     over all its multicasts without their senders.
     """
-    found = delays(tables).groupby("run")["delay"].mean()
+    means = delays(tables).groupby("run")["delay"].mean()
     if streams.has_streams(tables):
-        found = pd.concat([found, streams.delays(tables).groupby("run")["delay"].mean()])
-    return in_periods(tables, found.reindex(tables.runs["run"]))
+        means = pd.concat([means, streams.delays(tables).groupby("run")["delay"].mean()])
+    return in_periods(tables, means.reindex(tables.runs["run"]))
 
 
 @metric(unit="periods")
@@ -104,11 +104,11 @@ def t_last(tables: RunTables) -> pd.Series[float]:
     [Demers et al. 1987, 1.4]. Unlike `rounds_to_all` it is finite if some nodes are never reached.
     In a stream, this is the mean over the multicasts that reached any node.
     """
-    found = delays(tables).groupby("run")["delay"].max()
+    longest = delays(tables).groupby("run")["delay"].max()
     if streams.has_streams(tables):
         last = streams.delays(tables).groupby(streams.NAME)["delay"].max()
-        found = pd.concat([found, last.groupby("run").mean()])
-    return in_periods(tables, found.reindex(tables.runs["run"]))
+        longest = pd.concat([longest, last.groupby("run").mean()])
+    return in_periods(tables, longest.reindex(tables.runs["run"]))
 
 
 @metric(unit="messages", traced=True, needs=spread.has_single_multicast)
@@ -132,8 +132,8 @@ def sends_to_last_infection(tables: RunTables) -> pd.Series[float]:
     receiver, sender = _last_receipts(tables, last)
     infecting = np.flatnonzero((peer == by_row(receiver, run)) & (host == by_row(sender, run)))
     nth = infecting - np.searchsorted(run, run[infecting]) + 1.0
-    found = _latest(nth, run[infecting]).reindex(last.index).fillna(count_per_run(tables, run))
-    return found.where(last.notna())
+    counts = _latest(nth, run[infecting]).reindex(last.index).fillna(count_per_run(tables, run))
+    return counts.where(last.notna())
 
 
 def _last_receipts(
@@ -148,5 +148,5 @@ def _last_receipts(
 
 def _latest(values: NDArray[Any], runs: NDArray[Any]) -> pd.Series[float]:
     """The last of the values that each run has."""
-    found, places = np.unique(runs[::-1], return_index=True)
-    return pd.Series(values[::-1][places], found, float)
+    distinct, places = np.unique(runs[::-1], return_index=True)
+    return pd.Series(values[::-1][places], distinct, float)

@@ -153,10 +153,10 @@ def most_hops(tables: RunTables) -> pd.Series[float]:
 
     A node that hears the source itself is one hop away. In a tree, this is the depth.
     """
-    found = cut_off_nodes.before(tables, tables.deliveries)
-    if found.empty:
+    deliveries = cut_off_nodes.before(tables, tables.deliveries)
+    if deliveries.empty:
         return pd.Series(float("nan"), index=tables.runs["run"])
-    return found.groupby("run")["hop"].max().reindex(tables.runs["run"]).astype(float)
+    return deliveries.groupby("run")["hop"].max().reindex(tables.runs["run"]).astype(float)
 
 
 @metric(unit="nodes", traced=True, needs=streams.has_streams)

@@ -53,8 +53,8 @@ def times(tables: RunTables) -> pd.DataFrame:
 
 def by_run(tables: RunTables) -> Iterator[tuple[int, NDArray[np.float64], int]]:
     """Each run with a multicast, its sorted `times`, and the number of arrivals that were due."""
-    found = times(tables)
-    run, seconds = found["run"].to_numpy(), found["seconds"].to_numpy()
+    arrivals = times(tables)
+    run, seconds = arrivals["run"].to_numpy(), arrivals["seconds"].to_numpy()
     due = (multicasts(tables) * of_run(tables, "survivors")).dropna()
     first, end = (np.searchsorted(run, due.index, side) for side in ("left", "right"))
     for number, low, high, wanted in zip(due.index, first, end, due, strict=True):
@@ -64,9 +64,9 @@ def by_run(tables: RunTables) -> Iterator[tuple[int, NDArray[np.float64], int]]:
 def seconds_to(tables: RunTables, percent: int) -> pd.Series[float]:
     """The time by which this share of the due arrivals has happened, their number rounded up;
     infinite if fewer happened, and missing if none was due."""
-    found = {}
+    of_runs = {}
     for run, seconds, due in by_run(tables):
         place = -(-percent * due // 100)
         if place:
-            found[run] = seconds[place - 1] if place <= len(seconds) else math.inf
-    return pd.Series(found, dtype=float).reindex(of_run(tables, "run").index)
+            of_runs[run] = seconds[place - 1] if place <= len(seconds) else math.inf
+    return pd.Series(of_runs, dtype=float).reindex(of_run(tables, "run").index)

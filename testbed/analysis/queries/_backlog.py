@@ -23,7 +23,7 @@ ETHERNET_BYTES = 14
 
 def has_fixed_rates(cell: Conditions) -> bool:
     """Whether a link has a rate, and no fault changes the rates during a run."""
-    rated = any(way.rate_mbit for way in cell.impairments)
+    rated = any(impairment.rate_mbit for impairment in cell.impairments)
     rows = [row for fault in cell.faults for row in fault.profile or ()]
     return rated and not any("rate_mbit" in dict(row.fields) for row in rows)
 
@@ -55,18 +55,18 @@ def by_host(tables: RunTables) -> pd.DataFrame:
     backlog = waiting.groupby([sends["run"], sends["host"]]).transform("max")
     # It consists of the latest messages, and of a part of the message before them.
     share = (1 - (since["frames"] - backlog) / sends["frames"]).clip(upper=1)
-    found: pd.DataFrame = sends[["run", "host"]].assign(
+    frame: pd.DataFrame = sends[["run", "host"]].assign(
         bytes=sends["bytes"] * share, packets=sends["packets"] * share
     )
-    found = found[share > 0].groupby(["run", "host"], as_index=False).sum()
-    return found
+    frame = frame[share > 0].groupby(["run", "host"], as_index=False).sum()
+    return frame
 
 
 @cached_frame
 def by_run(tables: RunTables) -> pd.Series[float]:
     """The bytes of all hosts together; NaN for runs without traces on links with a rate."""
-    found = by_host(tables)
-    total = count_per_run(tables, found["run"], found["bytes"])
+    backlog = by_host(tables)
+    total = count_per_run(tables, backlog["run"], backlog["bytes"])
     rated = [index for index, cell in cell_conditions.of(tables).items() if cell.has_queues]
     if not rated:
         return total

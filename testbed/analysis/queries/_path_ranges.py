@@ -30,7 +30,7 @@ RATE_MBIT = Quantity(lambda link: link.rate_mbit or np.inf, np.minimum)
 
 def over_paths(graph: Graph, quantity: Quantity) -> tuple[float, float]:
     of_link = quantity.of_link
-    amounts = {of_link(way) for link in graph.links for way in (link.up, link.down)}
+    amounts = {of_link(direction) for link in graph.links for direction in (link.up, link.down)}
     if graph.follows_tree or amounts <= {of_link(PERFECT)}:
         candidates = _Extremes.along_the_tree
     else:

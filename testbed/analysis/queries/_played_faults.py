@@ -87,12 +87,12 @@ def _steps(
     tables: RunTables, run: int, cell: Conditions, timeline: Mapping[str, Any]
 ) -> list[Step]:
     """The steps in the order of time."""
-    found = []
+    steps = []
     for step in timeline["steps"]:
         at_s = time_s(tables, run, step)
         lifts = cell.faults[step["fault"]].record.lifts
-        found.append(Step(at_s, step["do"], tuple(step["nodes"]), step["fault"], lifts=lifts))
-    return sorted(found, key=lambda step: step.at_s)
+        steps.append(Step(at_s, step["do"], tuple(step["nodes"]), step["fault"], lifts=lifts))
+    return sorted(steps, key=lambda step: step.at_s)
 
 
 @cached_frame
@@ -101,7 +101,7 @@ def by_run(tables: RunTables) -> pd.DataFrame:
     its faults are `unplayed`. The other faulty hosts are dead."""
     faulty, kind = _column(tables, "faulty"), _column(tables, "kind")
     runs = of_run(tables, "run").index
-    found = np.zeros((len(faulty), 4))
+    counts = np.zeros((len(faulty), 4))
     for played in _played(tables):
         place, state = runs.get_loc(played.run), played.agents()
         mine, failed = set(faulty[played.run]), state.failed
@@ -109,8 +109,8 @@ def by_run(tables: RunTables) -> pd.DataFrame:
         cut_off = mine - failed if parts and kind[played.run] != "stream" else set()
         paused = (mine & failed & state.paused) - state.dead
         dropping = (mine & state.dropping) - state.dead - paused
-        found[place] = len(cut_off), len(paused), len(dropping), played.unplayed()
-    return pd.DataFrame(found, runs, ["cut_off", "paused", "dropping", "unplayed"])
+        counts[place] = len(cut_off), len(paused), len(dropping), played.unplayed()
+    return pd.DataFrame(counts, runs, ["cut_off", "paused", "dropping", "unplayed"])
 
 
 def late(tables: RunTables) -> Iterator[tuple[int, str, str]]:
@@ -146,26 +146,26 @@ def cut_off_in_streams(tables: RunTables, whole: pd.DataFrame) -> pd.Series[floa
     """How many correct hosts of each stream are not among the hosts that have the `whole` stream,
     and have no path from one of its sources at the end."""
     faulty, sent = _column(tables, "faulty"), streams.multicasts(tables)
-    found = pd.Series(0.0, of_run(tables, "run").index)
+    counts = pd.Series(0.0, of_run(tables, "run").index)
     for played in _played(tables):
         sources = set(sent["origin"][sent["run"] == played.run])
         if sources and any(step.do in ("down", "cut") for step in played.steps):
             state, everybody = played.paths(), set(range(played.cell.nodes))
             joined = everybody.intersection(*(state.correct(int(each)) for each in sources))
             having = whole["host"][whole["run"] == played.run]
-            found[played.run] = len(everybody.difference(joined, having, faulty[played.run]))
-    return found
+            counts[played.run] = len(everybody.difference(joined, having, faulty[played.run]))
+    return counts
 
 
 def may_return(tables: RunTables) -> pd.Series[bool]:
     """Whether a fault holds up a host at the end of each run, and might let it go later."""
-    found = pd.Series(False, of_run(tables, "run").index)
+    returns = pd.Series(False, of_run(tables, "run").index)
     for played in _played(tables):
         faults, state = played.cell.faults, played.agents()
         ends = any(f.for_s or f.for_rounds or f.away_rounds or f.record.lifts for f in faults)
         turns = any(fault.record.turns for fault in faults)
-        found[played.run] = turns or (ends and bool(state.failed))
-    return found
+        returns[played.run] = turns or (ends and bool(state.failed))
+    return returns
 
 
 def of_living(tables: RunTables, frame: pd.DataFrame) -> pd.DataFrame:

@@ -20,7 +20,7 @@ from testbed.records.tables import RunTables, cached_frame
 def times_ns(tables: RunTables) -> pd.Series[float]:
     """When the first bit flipped, by run. Runs without a flip are left out."""
     ends_ns = (of_run(tables, "stop_ns") - of_run(tables, "start_ns")).to_dict()
-    found = {
+    flips = {
         run: at_ns
         for timeline in tables.manifest.get("timelines", ())
         for step in reversed(timeline["steps"])
@@ -29,7 +29,7 @@ def times_ns(tables: RunTables) -> pd.Series[float]:
         if run in ends_ns
         if (at_ns := 1e9 * _played_faults.time_s(tables, run, step)) <= ends_ns[run] + 1
     }
-    return pd.Series(found, dtype=float)
+    return pd.Series(flips, dtype=float)
 
 
 def has_flips(tables: RunTables) -> bool:
@@ -48,7 +48,7 @@ def right(tables: RunTables, run: int) -> float:
 def misled(tables: RunTables) -> pd.DataFrame:
     """Columns run, misled: the share of the nodes that ever had other data after the flip."""
     rows, nodes = states(tables), tables.runs.set_index("run")["nodes"].to_dict()
-    found = []
+    frames = []
     flips_ns = times_ns(tables)
     sent_in, sent_ns = events_of(tables, "multicast", "run", "time_ns")
     for run, flipped_ns in zip(flips_ns.index, flips_ns, strict=True):
@@ -58,8 +58,8 @@ def misled(tables: RunTables) -> pd.DataFrame:
             continue
         after = rows[(rows["run"] == run) & (rows["time_ns"] > flipped_ns)]
         wrong = after[after["state"] != right(tables, run)]["host"].nunique()
-        found.append((run, wrong / nodes[run]))
-    return pd.DataFrame(found, columns=["run", "misled"])
+        frames.append((run, wrong / nodes[run]))
+    return pd.DataFrame(frames, columns=["run", "misled"])
 
 
 def data_sent(tables: RunTables) -> pd.Series[float]:

@@ -23,14 +23,14 @@ from testbed.records.tables import RunTables
 def kills(tables: RunTables) -> dict[int, tuple[int, tuple[int, ...]]]:
     """The time of the first kill of each run, in nanoseconds from its start, and the nodes that it
     hit."""
-    found = {}
+    victims = {}
     for timeline in tables.manifest.get("timelines", ()):
         steps = [s for s in timeline.get("played") or timeline["steps"] if s["do"] == "kill"]
         for run in timeline["runs"] if steps else ():
             step = steps[0]
             at_ns = step["at_ns"] if "at_ns" in step else round(step["at_s"] * 1e9)
-            found[run] = (int(at_ns), tuple(step["nodes"]))
-    return found
+            victims[run] = (int(at_ns), tuple(step["nodes"]))
+    return victims
 
 
 def of_source(tables: RunTables, runs: pd.DataFrame) -> pd.Series[bool]:
@@ -122,9 +122,9 @@ def _tree(
 
 def below_victims(nodes: int, arity: int, origin: int, victims: tuple[int, ...]) -> set[int]:
     """The nodes below the victims in the tree of an origin, without the victims."""
-    found = {
+    subtree = {
         (origin + place) % nodes
         for victim in victims
         for place in k_ary_tree.below(nodes, arity, (victim - origin) % nodes)
     }
-    return found - set(victims)
+    return subtree - set(victims)

@@ -64,14 +64,14 @@ class CellLoad:
 
     def values(self, column: str) -> Floats:
         """A number for each measurement and place."""
-        found: Floats = self.table[column].to_numpy()[self.rows].astype(float)
-        return found * self.carried if column in AMOUNTS else found
+        numbers: Floats = self.table[column].to_numpy()[self.rows].astype(float)
+        return numbers * self.carried if column in AMOUNTS else numbers
 
     def backlog_bytes(self) -> Floats:
         """For each place, the bytes a run that still waited at the end."""
         waiting = self.table["bytes"].to_numpy()[self.rows] - self.values("bytes")
-        found: Floats = waiting.sum(axis=0) / self.runs
-        return found
+        means: Floats = waiting.sum(axis=0) / self.runs
+        return means
 
     def per_multicast(self, column: str) -> Floats:
         """`values` for each multicast. NaN if none was sent, and in saturated runs."""
@@ -222,7 +222,7 @@ def busiest(tables: RunTables, kind: Kind) -> pd.DataFrame:
     `among` is the number of routers or links. `rates` has the packets a round of each measurement,
     by its row of `batches`, and `per_multicast` its packets a multicast.
     """
-    found = {}
+    rows = {}
     step = 1 if kind == "router" else 2  # the two directions of a link follow one another
     for load in by_cell(tables, kind):
         rates, packets, costs = (
@@ -231,7 +231,7 @@ def busiest(tables: RunTables, kind: Kind) -> pd.DataFrame:
         )
         means, sums = _mean(rates), packets.sum(axis=0)
         most = int(np.argmax(sums if np.isnan(means).any() else means))
-        found[load.cell] = [
+        rows[load.cell] = [
             *(load.table[name].array[load.rows[0, most * step]] for name in (kind, "label")),
             *(means[most], sums[most] / load.runs, len(sums)),
             dict(zip(load.batches, rates[:, most], strict=True)),
@@ -240,7 +240,7 @@ def busiest(tables: RunTables, kind: Kind) -> pd.DataFrame:
         ]
     columns = ["name", "label", "packets_per_round", "packets_per_run", "among", "rates"]
     columns += ["packets_per_multicast", "per_multicast"]
-    return pd.DataFrame([*found.values()], pd.Index([*found], name="cell"), columns)
+    return pd.DataFrame([*rows.values()], pd.Index([*rows], name="cell"), columns)
 
 
 def _mean(rates: Floats) -> Floats:

@@ -78,7 +78,7 @@ def reaching_core(network: Graph) -> tuple[float, ...]:
         path = network.path(firsts[place], firsts[place - 1])
         ways = _between(network, path[: path.index(core) + 1])
         sent = fmean(1 - host.send.loss_ratio for host in network.hosts_of(subnet.name))
-        shares.append(sent * prod(1 - way.loss_ratio for way in ways))
+        shares.append(sent * prod(1 - impairment.loss_ratio for impairment in ways))
     return tuple(shares)
 
 

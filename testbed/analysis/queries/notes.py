@@ -34,14 +34,14 @@ def fields(name: str) -> dict[str, int]:
 
 def mean(tables: RunTables, name: str) -> pd.Series[float]:
     """The mean value of the notes of that name in each run; NaN if a run has none."""
-    found = _values(tables, name).groupby("run")["value"].mean()
-    return found.reindex(tables.runs["run"]).astype(float)
+    means = _values(tables, name).groupby("run")["value"].mean()
+    return means.reindex(tables.runs["run"]).astype(float)
 
 
 def total(tables: RunTables, name: str) -> pd.Series[float]:
     """The sum of the notes of that name in each run; 0 if a run has none."""
-    found = _values(tables, name).groupby("run")["value"].sum()
-    return found.reindex(tables.runs["run"], fill_value=0).astype(float)
+    totals = _values(tables, name).groupby("run")["value"].sum()
+    return totals.reindex(tables.runs["run"], fill_value=0).astype(float)
 
 
 def _values(tables: RunTables, name: str) -> pd.DataFrame:

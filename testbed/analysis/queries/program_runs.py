@@ -15,8 +15,8 @@ from testbed.records.tables import RunTables
 
 def programs(tables: RunTables) -> Mapping[str, Any]:
     """Returns the programs that these runs used, with their descriptions."""
-    found: Mapping[str, Any] = tables.manifest.get("programs", {})
-    return found
+    by_name: Mapping[str, Any] = tables.manifest.get("programs", {})
+    return by_name
 
 
 def runs(tables: RunTables) -> pd.Series[bool]:
@@ -56,22 +56,22 @@ def own_events(tables: RunTables) -> pd.DataFrame:
     """The events that descriptions of programs name, with the columns cell, name, run, host and
     seconds since the start of the run. Voided runs are left out."""
     runs = tables.runs[~tables.runs["voided"].astype(bool)].set_index("run")
-    found = []
+    frames = []
     for program, described in programs(tables).items():
         mine = runs.index[runs["protocol"] == program]
         for name in described.get("events", ()):
-            said = notes.named(tables.events, name)
-            said = said[said["run"].isin(mine)]
-            found.append(
+            events = notes.named(tables.events, name)
+            events = events[events["run"].isin(mine)]
+            frames.append(
                 pd.DataFrame(
                     {
-                        "cell": said["run"].map(runs["cell"]),
+                        "cell": events["run"].map(runs["cell"]),
                         "name": name,
-                        "run": said["run"],
-                        "host": said["host"],
-                        "seconds": said["time_ns"] / 1e9,
+                        "run": events["run"],
+                        "host": events["host"],
+                        "seconds": events["time_ns"] / 1e9,
                     }
                 )
             )
     columns = ["cell", "name", "run", "host", "seconds"]
-    return pd.concat(found, ignore_index=True) if found else pd.DataFrame(columns=columns)
+    return pd.concat(frames, ignore_index=True) if frames else pd.DataFrame(columns=columns)

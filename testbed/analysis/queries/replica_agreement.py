@@ -25,8 +25,8 @@ _AT_ONCE_NS = 50e6
 @cached_frame
 def states(tables: RunTables) -> pd.DataFrame:
     """Columns run, host, time_ns, state: a row for each change at a node, in order of time."""
-    found = notes.named(tables.events, STATE).reindex(columns=["run", "host", "time_ns", "value"])
-    return found.rename(columns={"value": "state"}).sort_values("time_ns", kind="stable")
+    rows = notes.named(tables.events, STATE).reindex(columns=["run", "host", "time_ns", "value"])
+    return rows.rename(columns={"value": "state"}).sort_values("time_ns", kind="stable")
 
 
 def latest(tables: RunTables) -> pd.DataFrame:
@@ -59,8 +59,8 @@ def intended(tables: RunTables) -> pd.Series[float]:
 def differing(tables: RunTables) -> pd.Series[float]:
     """The number of different states of correct nodes at the end of each run; NaN if no state is
     known."""
-    found = latest(tables).groupby("run")["state"].nunique()
-    return found.astype(float).reindex(tables.runs["run"])
+    distinct = latest(tables).groupby("run")["state"].nunique()
+    return distinct.astype(float).reindex(tables.runs["run"])
 
 
 def outdated(tables: RunTables) -> pd.Series[float]:
@@ -79,9 +79,9 @@ def periods(tables: RunTables) -> pd.Series[float]:
     sent = own.groupby("run")["time_ns"].max()
     runs = tables.runs.set_index("run")
     since = (changed - sent).clip(lower=0) / (runs["round_s"] * 1e9)
-    found = since.where(differing(tables) == 1, math.inf)
+    rounds = since.where(differing(tables) == 1, math.inf)
     applied = (states(tables).groupby("run")["state"].nunique() > 1) | (since > 0)
-    return found.where(since.notna() & applied).reindex(runs.index)
+    return rounds.where(since.notna() & applied).reindex(runs.index)
 
 
 def orders(tables: RunTables) -> pd.Series[float]:
@@ -97,8 +97,8 @@ def last_note(tables: RunTables, name: str) -> pd.Series[float]:
     """The mean over the correct nodes of each run of their last note of that name."""
     rows = notes.named(tables.events, name).reindex(columns=["run", "host", "time_ns", "value"])
     last = rows.sort_values("time_ns").drop_duplicates(["run", "host"], keep="last")
-    found = of_correct(tables, last).groupby("run")["value"].mean()
-    return found.reindex(tables.runs["run"]).astype(float)
+    means = of_correct(tables, last).groupby("run")["value"].mean()
+    return means.reindex(tables.runs["run"]).astype(float)
 
 
 def counts(tables: RunTables, run: int, times_ns: Times) -> Times:
@@ -106,20 +106,20 @@ def counts(tables: RunTables, run: int, times_ns: Times) -> Times:
     rows = states(tables)
     rows = rows[rows["run"] == run]
     last = rows.pivot_table(index="time_ns", columns="host", values="state", aggfunc="last")
-    found = np.concatenate([[0], last.ffill().nunique(axis=1).to_numpy()])
-    return found[np.searchsorted(last.index.to_numpy(), times_ns, side="right")]
+    distinct = np.concatenate([[0], last.ffill().nunique(axis=1).to_numpy()])
+    return distinct[np.searchsorted(last.index.to_numpy(), times_ns, side="right")]
 
 
 def while_parted(tables: RunTables) -> pd.Series[float]:
     """How many different states there are when a partition ends; NaN for runs without one."""
-    found = {
+    distinct = {
         run: counts(tables, run, np.array([step["at_s"] * 1e9]))[0]
         for timeline in tables.manifest.get("timelines", ())
         for step in reversed(timeline["steps"])
         if step["do"] == "join"
         for run in timeline["runs"]
     }
-    return pd.Series(found, dtype=float).reindex(tables.runs["run"])
+    return pd.Series(distinct, dtype=float).reindex(tables.runs["run"])
 
 
 def curve(tables: RunTables, run: int, times_ns: Times, right: float) -> Times:

@@ -32,8 +32,8 @@ def designated_share(tables: RunTables) -> pd.Series[float]:
         law = dict(_nearest(networks.graph(cell))) if len(mine) else {}
         expected = [law.get(pair) for pair in zip(mine["host"], mine["origin"], strict=True)]
         shares.append((mine["peer"] == expected).groupby(mine["run"]).mean())
-    found: pd.Series[float] = pd.concat(shares).reindex(tables.runs["run"]).astype(float)
-    return found
+    by_run: pd.Series[float] = pd.concat(shares).reindex(tables.runs["run"]).astype(float)
+    return by_run
 
 
 def _nearest(graph: Graph) -> Iterator[tuple[tuple[int, int], int]]:

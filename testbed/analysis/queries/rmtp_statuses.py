@@ -1,7 +1,7 @@
 """RMTP's status messages while a source multicasts: in the whole network, and at the source.
 
 Only messages between the first multicast of a run and its last one count. The number before and
-after depends on how long the harness waits.
+after depends on how long the runner waits.
 """
 
 from __future__ import annotations
@@ -41,5 +41,5 @@ def per_multicast(tables: RunTables, *, at_source: bool) -> pd.Series[float]:
     began, ended = status["run"].map(first), status["run"].map(last)
     inside = status[(status["time_ns"] >= began) & (status["time_ns"] < ended)]
     counts = inside.groupby("run").size().reindex(sent.index, fill_value=0)
-    found = (counts / (sent - 1)).where((sources == 1) & (sent > 1))
-    return found.reindex(tables.runs["run"]).astype(float)
+    rates = (counts / (sent - 1)).where((sources == 1) & (sent > 1))
+    return rates.reindex(tables.runs["run"]).astype(float)

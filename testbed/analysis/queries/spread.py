@@ -84,10 +84,10 @@ def curves(tables: RunTables) -> pd.DataFrame:
 
     Runs of which no delivery was recorded have no row.
     """
-    found = of_correct(tables, delays(tables)).sort_values(["run", "delay"])
-    runs, first = np.unique(found["run"].to_numpy(), return_index=True)
+    arrivals = of_correct(tables, delays(tables)).sort_values(["run", "delay"])
+    runs, first = np.unique(arrivals["run"].to_numpy(), return_index=True)
     survivors = of_run(tables, "survivors").reindex(runs).astype(int)
-    times = np.split(found["delay"].to_numpy(), first[1:]) if len(runs) else []
+    times = np.split(arrivals["delay"].to_numpy(), first[1:]) if len(runs) else []
     filled = [
         np.append(each, np.full(nodes - len(each), math.inf))
         for each, nodes in zip(times, survivors, strict=True)
@@ -141,9 +141,9 @@ def _nth(
     order = np.lexsort((values, run))
     first, end = (np.searchsorted(run[order], from_one.index, side) for side in ("left", "right"))
     there = (places >= 1) & (places <= end - first)
-    found = np.full(len(places), math.inf)
-    found[there] = values[order[first[there] + places[there].astype(int) - 1]]
-    return pd.Series(np.where(from_one, found, np.nan), from_one.index)
+    times = np.full(len(places), math.inf)
+    times[there] = values[order[first[there] + places[there].astype(int) - 1]]
+    return pd.Series(np.where(from_one, times, np.nan), from_one.index)
 
 
 def seconds_to(tables: RunTables, share: float) -> pd.Series[float]:

@@ -142,6 +142,6 @@ def _first_copies(events: pd.DataFrame, sent: pd.DataFrame, kinds: Sequence[int]
 
 def _delays(events: pd.DataFrame) -> dict[tuple[int, int, int], float]:
     """The delay of each first request, which SRM notes, by run, host and time."""
-    found = notes.named(events, DELAY)
-    keys = zip(found["run"], found["host"], found["time_ns"], strict=True)
-    return dict(zip(keys, found["value"].astype(float), strict=True))
+    delays = notes.named(events, DELAY)
+    keys = zip(delays["run"], delays["host"], delays["time_ns"], strict=True)
+    return dict(zip(keys, delays["value"].astype(float), strict=True))

@@ -36,8 +36,8 @@ def fits(tables: RunTables) -> pd.DataFrame:
     sent = events.loc[events["type"].isin(laws) & (events["event"] == "send"), ["run", "type"]]
     known = sent.drop_duplicates().merge(tables.runs[["run", "protocol"]], on="run")
     declared = {str(protocol): laws[int(kind)] for _, kind, protocol in known.to_numpy()}
-    found = [fits_of(tables, *each) for each in sorted(declared.items())]
-    return pd.concat([pd.DataFrame(columns=COLUMNS), *found], ignore_index=True)
+    results = [fits_of(tables, *each) for each in sorted(declared.items())]
+    return pd.concat([pd.DataFrame(columns=COLUMNS), *results], ignore_index=True)
 
 
 @cached_frame
@@ -64,12 +64,12 @@ def fits_of(tables: RunTables, protocol: str, law: str, steady: bool = True) -> 
         chances = _chances(law, cell)
         if chances is not None:
             senders, targets = (alike[name].to_numpy(np.int64) for name in ("host", "peer"))
-            found = dict(target_laws.fits(chances, senders, targets, _following(alike)))
-            found |= _pairs(alike, _pool(law, cell)) | _rounds(alike, steady)
+            fit_by_name = dict(target_laws.fits(chances, senders, targets, _following(alike)))
+            fit_by_name |= _pairs(alike, _pool(law, cell)) | _rounds(alike, steady)
             frame = (protocol, law, int(cell["nodes"]), alike["run"].nunique())
             rows += [
                 (*frame, name, fit.chi_square, fit.freedom, fit.draws, fit.impossible, fit.p)
-                for name, fit in found.items()
+                for name, fit in fit_by_name.items()
             ]
     return pd.DataFrame(rows, columns=COLUMNS)
 
@@ -115,11 +115,11 @@ def _contacts(tables: RunTables) -> pd.DataFrame:
     k = ticks - (ticks - tick)[begun][which] - 1
     last = k[np.append(begun[1:], len(node)) - 1]
     chosen = np.flatnonzero(made)
-    found = pd.DataFrame({name: values[chosen] for name, values in table.items()})
-    found = found.assign(k=k[chosen], last=last[which][chosen], call=cause[chosen])
-    again = (found["call"].diff() == 0) & (found["peer"].diff() == 0)
-    other = found[["type", "origin", "sequence"]].diff().ne(0).any(axis=1)
-    kept: pd.DataFrame = found.loc[~(again & other)]
+    contacts = pd.DataFrame({name: values[chosen] for name, values in table.items()})
+    contacts = contacts.assign(k=k[chosen], last=last[which][chosen], call=cause[chosen])
+    again = (contacts["call"].diff() == 0) & (contacts["peer"].diff() == 0)
+    other = contacts[["type", "origin", "sequence"]].diff().ne(0).any(axis=1)
+    kept: pd.DataFrame = contacts.loc[~(again & other)]
     kept = kept.join(_about(runs.set_index("run"), kept), on="run")
     return kept.assign(nth=kept.groupby(["run", "host"]).cumcount())
 

@@ -283,7 +283,7 @@ def bootstrap_mean(sample: ArrayLike, level: float = 0.95, seed: int = 1) -> Int
     x = np.asarray(sample, dtype=float)
     if len(x) < 2 or np.ptp(x) == 0:
         return Interval(float(x.mean()), float(x.mean()))
-    found = scipy.stats.bootstrap(
+    result = scipy.stats.bootstrap(
         (x,),
         np.mean,
         confidence_level=level,
@@ -291,7 +291,7 @@ def bootstrap_mean(sample: ArrayLike, level: float = 0.95, seed: int = 1) -> Int
         method="BCa",
         random_state=np.random.default_rng(seed),
     ).confidence_interval
-    return Interval(float(found.low), float(found.high))
+    return Interval(float(result.low), float(result.high))
 
 
 class Step(NamedTuple):

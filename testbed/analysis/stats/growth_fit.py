@@ -58,11 +58,11 @@ def fit(sizes: Sequence[int], means: Sequence[estimates.Estimate]) -> dict[str, 
     # even so. A mean of 0 has no scale of its own, and takes that of the largest mean.
     scale = np.where(y == 0, np.abs(y).max() or 1.0, np.abs(y))
     sd = np.maximum([m.se for m in means], 1e-3 * scale)
-    found = {CONSTANT: _affine(CONSTANT, _ONE, n, y, sd)}
-    found |= {law: _affine(law, shape, n, y, sd) for law, shape in AFFINE.items()}
-    found[POWER] = _power(n, y, sd)
-    best = min(f.aic for f in found.values())
-    total = sum(math.exp((best - f.aic) / 2) for f in found.values())
+    fits = {CONSTANT: _affine(CONSTANT, _ONE, n, y, sd)}
+    fits |= {law: _affine(law, shape, n, y, sd) for law, shape in AFFINE.items()}
+    fits[POWER] = _power(n, y, sd)
+    best = min(f.aic for f in fits.values())
+    total = sum(math.exp((best - f.aic) / 2) for f in fits.values())
     return {
         law: Fit(
             law,
@@ -72,7 +72,7 @@ def fit(sizes: Sequence[int], means: Sequence[estimates.Estimate]) -> dict[str, 
             math.exp((best - f.aic) / 2) / total,
             f.predict,
         )
-        for law, f in found.items()
+        for law, f in fits.items()
     }
 
 

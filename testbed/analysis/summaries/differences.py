@@ -119,15 +119,15 @@ class Comparison:
     def sentence(self) -> str:
         """The result in a sentence: `b against a: rounds to all higher in 6 of 8 cells, residue
         alike.`"""
-        said = []
+        clauses = []
         for metric in dict.fromkeys(row.label for row in self.rows):
             verdicts = [row.verdict for row in self.rows if row.label == metric]
             shown = [word for word in (HIGHER, LOWER, SAME) if word in verdicts] or [OPEN]
             counts = [f"{verdicts.count(word)} of {len(verdicts)} cells" for word in shown]
             words = [f"{word} in {count}" for word, count in zip(shown, counts, strict=True)]
             alike = len(set(verdicts)) == 1
-            said.append(f"{metric} {shown[0] if alike else ' and '.join(words)}")
-        return f"{self.names[1]} against {self.names[0]}: {', '.join(said)}."
+            clauses.append(f"{metric} {shown[0] if alike else ' and '.join(words)}")
+        return f"{self.names[1]} against {self.names[0]}: {', '.join(clauses)}."
 
 
 def compare(first: Group, second: Group, wanted: Sequence[str]) -> Comparison:
@@ -142,16 +142,16 @@ def compare(first: Group, second: Group, wanted: Sequence[str]) -> Comparison:
     pairs = list(_pairs(one, other, changed))
     shared = [{k: v for k, v in one[a].items() if k not in (*changed, "network")} for a, _ in pairs]
     samples = _samples(first, wanted), _samples(second, wanted)
-    found = []
+    table_rows = []
     for (a, b), mine in zip(pairs, shared, strict=True):
-        told = distinguishing_conditions(
+        label = distinguishing_conditions(
             {**mine, "nodes": ""}, [{**each, "nodes": ""} for each in shared]
         )
         for name in wanted:
             if (a, name) in samples[0] and (b, name) in samples[1]:
                 values = samples[0][a, name], samples[1][b, name]
-                found.append((a, name, int(one[a]["nodes"]), told, *values))
-    differences = [_difference(a, b) for *_, a, b in found]
+                table_rows.append((a, name, int(one[a]["nodes"]), label, *values))
+    differences = [_difference(a, b) for *_, a, b in table_rows]
     tested = [each.p_outside(0, 0) for each in differences if not math.isnan(each.se)]
     holm, untested = (
         iter(estimates.holm(tested, len(tested), ALPHA)),
@@ -159,17 +159,17 @@ def compare(first: Group, second: Group, wanted: Sequence[str]) -> Comparison:
     )
     steps = [untested if math.isnan(each.se) else next(holm) for each in differences]
     by_cell = {
-        (cell, name): _row(name, nodes, told, a, b, *judged)
-        for (cell, name, nodes, told, a, b), judged in zip(
-            found, zip(differences, steps, strict=True), strict=True
+        (cell, name): _row(name, nodes, label, a, b, *judged)
+        for (cell, name, nodes, label, a, b), judged in zip(
+            table_rows, zip(differences, steps, strict=True), strict=True
         )
     }
     rows = sorted(by_cell.values(), key=lambda r: (wanted.index(r.metric), r.conditions, r.nodes))
     alone = len(one) + len(other) - 2 * len(pairs)
     never = [name for name in wanted if _never(first, name) or _never(second, name)]
     names = (first.name, second.name)
-    said = _headline(first, second, dict(pairs), by_cell)
-    return Comparison(names, changed, rows, alone, tuple(never), said)
+    answer = _headline(first, second, dict(pairs), by_cell)
+    return Comparison(names, changed, rows, alone, tuple(never), answer)
 
 
 def load_metrics(groups: Sequence[Group], rows: Sequence[figures.Row]) -> list[str]:
@@ -199,7 +199,7 @@ def _headline(
     first: Group,
     second: Group,
     pairs: Mapping[int, int],
-    found: Mapping[tuple[int, str], Difference],
+    differences: Mapping[tuple[int, str], Difference],
 ) -> str:
     """The sentence of one run with both, on one pair of cells. If the groups compare something
     themselves, it only counts the differences."""
@@ -207,13 +207,13 @@ def _headline(
     ones = [row for row in cell_summary.rows(first.tables) if row["cell"] in pairs]
     others = {row["cell"]: row for row in cell_summary.rows(second.tables)}
     if len(set(cell_summary.names(ones))) != 1:
-        return _counted(names, [*found.values()], len(pairs), figures.is_saturated(ones))
+        return _counted(names, [*differences.values()], len(pairs), figures.is_saturated(ones))
     twins = [{**row, "protocol": name} for name in names for row in ones]
     one = cells.rows[0] if (cells := varied.of(twins)) else twins[0]
     other = {**others[pairs[one["cell"]]], "protocol": names[1]}
     gaps = {
         (row.metric, row.nodes): Mean(row.difference, row.low, row.high, min(row.runs))
-        for (cell, _), row in found.items()
+        for (cell, _), row in differences.items()
         if cell == one["cell"] and row.tested
     }
     return headline.of([one, other], gaps=gaps)
@@ -267,12 +267,12 @@ def _cells(*groups: Group) -> list[dict[int, Cell]]:
 
 def _changed(one: Sequence[Cell], other: Sequence[Cell]) -> dict[str, tuple[Any, Any]]:
     """The conditions that have one value in each group, and not the same one."""
-    found = {}
+    changes = {}
     for name in dict.fromkeys(name for cell in (*one, *other) for name in cell):
         values = [{str(cell.get(name)): cell.get(name) for cell in side} for side in (one, other)]
         if len(values[0]) == len(values[1]) == 1 and values[0].keys() != values[1].keys():
-            found[name] = (next(iter(values[0].values())), next(iter(values[1].values())))
-    return found
+            changes[name] = (next(iter(values[0].values())), next(iter(values[1].values())))
+    return changes
 
 
 def _pairs(
@@ -292,7 +292,7 @@ def _pairs(
 def _samples(group: Group, wanted: Sequence[str]) -> dict[tuple[int, str], estimates.Floats]:
     """The values of healthy runs or batches, by cell and metric. Metrics with an infinite value are
     left out."""
-    found = {}
+    samples = {}
     for frame, of in (
         (metrics.per_run(group.tables), "run"),
         (metrics.per_batch(group.tables), "batch"),
@@ -303,8 +303,8 @@ def _samples(group: Group, wanted: Sequence[str]) -> dict[tuple[int, str], estim
                 values = rows[name].dropna().to_numpy(float)
                 runs = rows.loc[rows[name].notna(), "runs"].sum() if of == "batch" else len(values)
                 if max(runs, len(values)) >= FEWEST and np.isfinite(values).all():
-                    found[int(str(cell)), name] = values
-    return found
+                    samples[int(str(cell)), name] = values
+    return samples
 
 
 def _never(group: Group, name: str) -> bool:
@@ -325,7 +325,7 @@ def _difference(one: estimates.Floats, other: estimates.Floats) -> Estimate:
 def _row(
     name: str,
     nodes: int,
-    told: str,
+    label: str,
     one: estimates.Floats,
     other: estimates.Floats,
     estimate: Estimate,
@@ -339,7 +339,7 @@ def _row(
         metric=name,
         unit=metrics.load(name).UNIT,
         nodes=nodes,
-        conditions=told,
+        conditions=label,
         first=float(one.mean()),
         second=float(other.mean()),
         runs=(len(one), len(other)),

@@ -96,7 +96,7 @@ def table(tables: Sequence[RunTables]) -> pd.DataFrame:
     if not rows:
         return pd.DataFrame(columns=ARM)
     rows.sort(key=lambda row: [row[name] for name in ARM])
-    found = pd.DataFrame([_plain(row) for row in rows])
+    costs = pd.DataFrame([_plain(row) for row in rows])
     growth = [
         {
             f"{name}_exponent{part}": number
@@ -106,7 +106,7 @@ def table(tables: Sequence[RunTables]) -> pd.DataFrame:
         for line in _lines(rows).values()
         for _ in line
     ]
-    return pd.concat([found, pd.DataFrame(growth)], axis=1)
+    return pd.concat([costs, pd.DataFrame(growth)], axis=1)
 
 
 def types(tables: Sequence[RunTables]) -> pd.DataFrame:
@@ -138,8 +138,8 @@ def types(tables: Sequence[RunTables]) -> pd.DataFrame:
                 {name: mine.iloc[0][name] for name in ARM}
                 | {"place": place, "type": names.get(str(kind), str(kind)), "data": kind in data}
                 | {"per_multicast": number}
-                for place, found in seen.items()
-                for kind, number in found.items()
+                for place, kinds in seen.items()
+                for kind, number in kinds.items()
                 if number > 0
             ]
     return pd.DataFrame(rows, columns=[*ARM, "place", "type", "data", "per_multicast"])

@@ -41,15 +41,15 @@ def named(
         parameters, further = conditions.parameters(one), conditions.stated(one)
         needed = frame.columns.isin(["cell", "options", among, *COLUMNS])
         for row in frame.loc[:, needed].drop_duplicates("cell").to_dict("records"):
-            said = {name: _plain(row[name]) for name in COLUMNS}
-            said |= {**json.loads(row["options"]), **further.get(row["cell"], {})}
-            kept = {name: value for name, value in said.items() if name not in beside}
+            values = {name: _plain(row[name]) for name in COLUMNS}
+            values |= {**json.loads(row["options"]), **further.get(row["cell"], {})}
+            kept = {name: value for name, value in values.items() if name not in beside}
             kept["parameters"] = parameters.get(row["cell"])
             alike.setdefault(row[among], {})[place, row["cell"]] = kept
     called = {
-        cell: distinguishing_conditions(said, list(group.values()))
+        cell: distinguishing_conditions(values, list(group.values()))
         for group in alike.values()
-        for cell, said in group.items()
+        for cell, values in group.items()
     }
     return [
         frame.assign(variant=[called[place, cell] for cell in frame["cell"]])

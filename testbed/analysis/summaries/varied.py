@@ -89,10 +89,10 @@ def labels(rows: Sequence[Row], swept: Sequence[str] = ()) -> list[str]:
     if not any("trial" in row for row in rows) and not swept:
         return names(rows)
     keys = [key for key in swept if key.removeprefix("grid.") not in ("protocol", *_HELD)]
-    told = [", ".join(f"{key.split('.')[-1]} = {row.get(key)}" for key in keys) for row in rows]
+    settings = [", ".join(f"{key.split('.')[-1]} = {row.get(key)}" for key in keys) for row in rows]
     return [
         f"{name} ({each})" if each else name
-        for name, each in zip(names_in_trials(rows), told, strict=True)
+        for name, each in zip(names_in_trials(rows), settings, strict=True)
     ]
 
 
@@ -126,9 +126,9 @@ def _shared(named: Sequence[tuple[str, Row]], key: str, by: str = "") -> list[An
 
 def _settings(row: Row, swept: Sequence[str]) -> dict[str, Any]:
     if swept:  # a cell has a swept setting once more, under its short name
-        found = {key: row.get(key) for key in swept}
-        return found | {key: row[key] for key in ("protocol", *_HELD)}
-    found = {key: row.get(key) for key in CELL if key != "options"}
-    found |= row.get("options") or {}
+        settings = {key: row.get(key) for key in swept}
+        return settings | {key: row[key] for key in ("protocol", *_HELD)}
+    settings = {key: row.get(key) for key in CELL if key != "options"}
+    settings |= row.get("options") or {}
     parameters = row.get("parameters", {})
-    return found | {f"topology.{key}": value for key, value in parameters.items()}
+    return settings | {f"topology.{key}": value for key, value in parameters.items()}

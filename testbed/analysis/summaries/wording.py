@@ -68,8 +68,8 @@ def part(row: Verdict, rows: Sequence[Verdict]) -> str:
     alike = [other for other in rows if (other.claim, other.part) == (row.claim, row.part)]
     same = [_beside(row, other) for other in alike if other.evidence == row.evidence]
     source = [SOURCE.get(row.evidence, row.evidence)] if len(same) < len(alike) else []
-    told = ", ".join(filter(None, [*source, distinguishing_conditions(row.conditions, same)]))
-    return f"{row.part} ({told})" if told else row.part
+    label = ", ".join(filter(None, [*source, distinguishing_conditions(row.conditions, same)]))
+    return f"{row.part} ({label})" if label else row.part
 
 
 def _beside(row: Verdict, other: Verdict) -> Mapping[str, Any]:
@@ -106,23 +106,26 @@ def measured(row: Verdict) -> str:
 def decisive(rows: Sequence[Verdict], says: Mapping[str, str]) -> Verdict | None:
     """The verdict that speaks for a claim: on a part that decides it, if possible one that `says`
     has a sentence for. None if nothing was measured."""
-    told = [row for row in rows if not (row.check or math.isnan(row.measured))]
+    measurements = [row for row in rows if not (row.check or math.isnan(row.measured))]
     for worse in (REFUTED, INCONCLUSIVE):
-        told = [row for row in told if row.verdict == worse] or told
-    return next((row for row in told if says.get(row.part)), told[0] if told else None)
+        measurements = [row for row in measurements if row.verdict == worse] or measurements
+    return next(
+        (row for row in measurements if says.get(row.part)),
+        measurements[0] if measurements else None,
+    )
 
 
 def fact(row: Verdict, words: str) -> str:
     """A sentence on what a claim is about, with the number that was measured and those that are
     allowed. `words` is `Part.says`."""
     if "{note}" in words and row.notes:
-        said = words.format(note=row.notes[0])
+        text = words.format(note=row.notes[0])
     else:
         own = words and "{note}" not in words
-        said = words.replace("{}", "{:.3g}") if own else f"{row.unit}: {{:.3g}}"
-        place = said[said.index("{") : said.index("}") + 1]
-        said = said.format(row.measured) + _allowed(row.margin, place)
-    return f"{said[0].upper()}{said[1:]}."
+        text = words.replace("{}", "{:.3g}") if own else f"{row.unit}: {{:.3g}}"
+        place = text[text.index("{") : text.index("}") + 1]
+        text = text.format(row.measured) + _allowed(row.margin, place)
+    return f"{text[0].upper()}{text[1:]}."
 
 
 def summary(row: Verdict, registered: Part | None) -> str:
@@ -153,11 +156,13 @@ def explain(row: Verdict, registered: Part | None, name: str) -> str:
     if row.verdict not in HELD or registered is None:
         # `Part.says` is worded for a part that holds, and the reason may be another number.
         return " ".join([f"{name}. {fact(row, '')}", *map(_sentence, row.reasons)])
-    said = fact(row, registered.says)
+    text = fact(row, registered.says)
     if registered.by_size and (means := by_size(row)):
-        found = f"{registered.by_size}: {listed([*means.values()])} for {listed([*means])} hosts"
-        return f"{_sentence(found)} {said}"
-    return said
+        sizes_text = (
+            f"{registered.by_size}: {listed([*means.values()])} for {listed([*means])} hosts"
+        )
+        return f"{_sentence(sizes_text)} {text}"
+    return text
 
 
 def _sentence(text: str) -> str:
@@ -201,31 +206,31 @@ def word(row: Verdict) -> str:
 def claim_status(rows: Sequence[Verdict]) -> str:
     """The summary of the verdicts on one claim: a key of `STANDINGS`. Checks only count if there is
     nothing else."""
-    found = {row.verdict for row in rows if not row.check} or {row.verdict for row in rows}
-    held = found & {SUPPORTED, VERIFIED}
-    if REFUTED in found:
+    verdicts = {row.verdict for row in rows if not row.check} or {row.verdict for row in rows}
+    held = verdicts & {SUPPORTED, VERIFIED}
+    if REFUTED in verdicts:
         return "holds in part" if held else "is refuted"
-    if INCONCLUSIVE in found:
+    if INCONCLUSIVE in verdicts:
         return OPEN
     if not held:
         return "was not run"
-    return "holds" if SUPPORTED in found else "holds in simulation"
+    return "holds" if SUPPORTED in verdicts else "holds in simulation"
 
 
 def judged(rows: Sequence[Verdict]) -> tuple[int, int]:
     """How many parts of one claim were judged, of how many. Checks do not count."""
-    found = {row.part for row in rows if not row.check and row.verdict != NOT_RUN}
-    return len(found), max(len(found), *(row.parts for row in rows))
+    parts = {row.part for row in rows if not row.check and row.verdict != NOT_RUN}
+    return len(parts), max(len(parts), *(row.parts for row in rows))
 
 
 def missing(rows: Sequence[Verdict]) -> str:
     """The claims of which only some parts were judged: `C2 (2 of 3), C15 (2 of 10)`."""
-    found = {}
+    reasons = {}
     for claim in dict.fromkeys(row.claim for row in rows):
         part, whole = judged([row for row in rows if row.claim == claim])
         if 0 < part < whole:
-            found[claim] = f"{claim} ({part} of {whole})"
-    return ", ".join(found.values())
+            reasons[claim] = f"{claim} ({part} of {whole})"
+    return ", ".join(reasons.values())
 
 
 def undecided_claims(rows: Sequence[Verdict]) -> list[str]:
@@ -259,17 +264,17 @@ def sum_up(rows: Sequence[Verdict]) -> str:
     ]
     for claim in dict.fromkeys(row.claim for row in rows):
         claims[claim_status([row for row in rows if row.claim == claim])].append(claim)
-    said = [
+    clauses = [
         f"{listed(names)} {STANDINGS[word] if len(names) > 1 else word}{_share(names, rows)}"
         for word, names in claims.items()
         if names
     ]
-    said += [
+    clauses += [
         of_own([row for row in mine if (row.own, row.claim) == pair])
         for pair in dict.fromkeys((row.own, row.claim) for row in mine)
     ]
-    said = [_kept(bounds), *said] if bounds else said
-    return f"{'; '.join(said)}."
+    clauses = [_kept(bounds), *clauses] if bounds else clauses
+    return f"{'; '.join(clauses)}."
 
 
 def count_up(rows: Sequence[Verdict]) -> str:
@@ -280,12 +285,12 @@ def count_up(rows: Sequence[Verdict]) -> str:
         return sum_up(rows)
     mine = [[row for row in rows if row.claim == claim] for claim in claims]
     counts = Counter(claim_status(each).removesuffix(" in simulation") for each in mine)
-    said = [
+    clauses = [
         f"{counts[one]} {several if counts[one] > 1 else one}" if counts[one] else f"none {one}"
         for one, several in STANDINGS.items()
         if counts[one] or one == "holds" or (one == "is refuted" and not counts["holds in part"])
     ]
-    answer = f"Of {len(claims)} claims about gossip, {', '.join(said[:-1])}, and {said[-1]}."
+    answer = f"Of {len(claims)} claims about gossip, {', '.join(clauses[:-1])}, and {clauses[-1]}."
     simulated = sum(claim_status(each) != "was not run" and not on_hosts(each) for each in mine)
     if not simulated:
         return answer
@@ -301,14 +306,14 @@ def on_hosts(rows: Sequence[Verdict]) -> list[Verdict]:
 
 def of_own(rows: Sequence[Verdict]) -> str:
     """One sentence on a user's protocol, judged by one claim: `your mine does what C1 says`."""
-    first, found = rows[0], claim_status(rows)
-    if found == OPEN and any(row.check and row.p_refute <= ALPHA for row in rows):
+    first, status = rows[0], claim_status(rows)
+    if status == OPEN and any(row.check and row.p_refute <= ALPHA for row in rows):
         return f"your {first.own} does not choose its targets as {first.claim} assumes"
-    if found == OPEN:
+    if status == OPEN:
         return f"it is still open whether your {first.own} does what {first.claim} says"
-    if found == "was not run":
+    if status == "was not run":
         return f"your {first.own} was not {'judged' if any(r.assumption for r in rows) else 'run'}"
-    does = {"holds in part": "does a part of", "is refuted": "does not do"}.get(found, "does")
+    does = {"holds in part": "does a part of", "is refuted": "does not do"}.get(status, "does")
     return f"your {first.own} {does} what {first.claim} says"
 
 
@@ -326,8 +331,10 @@ def _kept(bounds: Sequence[Verdict]) -> str:
     kept = len(bounds) - sum(counts.values())
     if counts["still open"] == len(bounds):
         return f"The {f'{len(bounds)} bounds are' if len(bounds) > 1 else 'bound is'} still open"
-    told = [f"{n} {'is' if n == 1 else 'are'} {word}" for word, n in counts.items() if n]
-    return ", ".join([f"{kept} of {len(bounds)} bounds {'is' if kept == 1 else 'are'} kept", *told])
+    clauses = [f"{n} {'is' if n == 1 else 'are'} {word}" for word, n in counts.items() if n]
+    return ", ".join(
+        [f"{kept} of {len(bounds)} bounds {'is' if kept == 1 else 'are'} kept", *clauses]
+    )
 
 
 def listed(claims: Sequence[str], kind: str = "claims") -> str:

@@ -50,7 +50,7 @@ def rows(table: int) -> tuple[Row, ...]:
 
     ValueError for another table.
     """
-    found = tuple(row for row in PUBLISHED if row.table == table)
-    if not found:
+    published = tuple(row for row in PUBLISHED if row.table == table)
+    if not published:
         raise ValueError(f"table = {table} is not 1, 2 or 3")
-    return found
+    return published

@@ -62,12 +62,12 @@ def below(nodes: int, arity: int, top: int) -> list[int]:
     Domain: 0 <= top < nodes.
     """
     _check(nodes, arity)
-    found, next_ones = [], [top]
+    subtree, next_ones = [], [top]
     while next_ones:
         children = [range(arity * node + 1, arity * node + arity + 1) for node in next_ones]
         next_ones = [child for each in children for child in each if child < nodes]
-        found += next_ones
-    return found
+        subtree += next_ones
+    return subtree
 
 
 def _check(nodes: int, arity: int) -> None:

@@ -64,11 +64,11 @@ def messages(group: int, loss_ratio: float, c2: float, d2: float) -> float:
     messages(32, loss_ratio=0.1, c2=2, d2=8) = 6.768
     """
     check_ratio("loss_ratio", loss_ratio)
-    receivers, found = group - 1, 0.0
+    receivers, total = group - 1, 0.0
     for lost in range(1, receivers + 1):
         chance = comb(receivers, lost) * loss_ratio**lost * (1 - loss_ratio) ** (receivers - lost)
-        found += chance * (requests(lost + 1, c2) + requests(receivers - lost + 2, d2))
-    return found
+        total += chance * (requests(lost + 1, c2) + requests(receivers - lost + 2, d2))
+    return total
 
 
 def _receivers(group: int, c2: float) -> int:

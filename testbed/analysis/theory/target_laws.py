@@ -40,7 +40,7 @@ def chances(law: str, me: int, groups: Sequence[range]) -> Floats:
     group of g nodes with probability 1/g, uniform within each shell.
     chances("nested", 0, [range(4), range(8)]) = [0, 1/4, 1/4, 1/4, 1/16, 1/16, 1/16, 1/16]
     """
-    found = np.zeros(len(groups[-1]))
+    shares = np.zeros(len(groups[-1]))
     shells = [groups[-1]] if law == UNIFORM else [g for g in groups if len(g) > 1]
     inner, outside = range(me, me + 1), 1.0
     for group in shells:
@@ -48,9 +48,9 @@ def chances(law: str, me: int, groups: Sequence[range]) -> Floats:
         size = len(group) - len(inner)
         if size:
             each = (outside - leaves) / size
-            found[group.start : inner.start] = found[inner.stop : group.stop] = each
+            shares[group.start : inner.start] = shares[inner.stop : group.stop] = each
             inner, outside = group, leaves
-    return found
+    return shares
 
 
 @dataclass(frozen=True)

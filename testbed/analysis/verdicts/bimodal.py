@@ -65,7 +65,7 @@ def histograms(tables: RunTables, protocol: str = PROTOCOL) -> list[Histogram]:
     """A histogram for each cell of the protocol that the theory models and that has a healthy
     run."""
     reached = tables.deliveries.groupby("run")["host"].nunique()
-    found = []
+    results = []
     for cell in tables.manifest["experiment"].get("cells", ()):
         runs = tables.runs[tables.runs["cell"] == cell["index"]]
         healthy = runs.loc[~runs["voided"].astype(bool), "run"]
@@ -75,8 +75,8 @@ def histograms(tables: RunTables, protocol: str = PROTOCOL) -> list[Histogram]:
             losses = host.receive.loss_ratio, host.send.loss_ratio
             of_each = reached.reindex(healthy).fillna(0).astype(int)
             counts = np.bincount(of_each, minlength=cell["nodes"] + 1)
-            found.append(Histogram(cell, runs, *losses, counts, _exact(cell, *losses)))
-    return found
+            results.append(Histogram(cell, runs, *losses, counts, _exact(cell, *losses)))
+    return results
 
 
 def _exact(cell: Mapping[str, Any], loss_ratio: float, send_loss_ratio: float) -> Floats:

@@ -138,20 +138,20 @@ class Claim:
                     cells = arm.unfinished_cells
                     cell = next((each for each in cells if not assumption.holds(each)), None)
                 if cell is not None:
-                    (found,) = self.skipped(
+                    (finding,) = self.skipped(
                         *([part] if part in self.parts else []),
                         because=f"it {assumption.failure(cell)}",
                     )
                     stated = _stated(arm) | {"runs": 0, "voided": 0}
-                    return replace(found, assumption=assumption.text, **stated)
+                    return replace(finding, assumption=assumption.text, **stated)
         return None
 
     def split(
         self, arms: Iterable[Arm], part: str = ALL, also: Sequence[Assumption] = ()
     ) -> tuple[list[Arm], list[Finding]]:
         """The arms that meet the assumptions, and a finding on each other one."""
-        found = [(arm, self.outside(part, arm, also=also)) for arm in arms]
-        return [arm for arm, why in found if why is None], [why for _, why in found if why]
+        checked = [(arm, self.outside(part, arm, also=also)) for arm in arms]
+        return [arm for arm, why in checked if why is None], [why for _, why in checked if why]
 
     def each(
         self,
@@ -161,10 +161,10 @@ class Claim:
     ) -> list[Finding]:
         """Assesses each arm that meets the assumptions. For the others, names what fails."""
         fit, outside = self.split(arms, part)
-        found: list[Finding] = []
+        findings: list[Finding] = []
         for answer in map(assess, fit):
-            found += [answer] if isinstance(answer, Finding) else answer
-        return found + outside
+            findings += [answer] if isinstance(answer, Finding) else answer
+        return findings + outside
 
     def finding(self, part: str, arm: Arm | None = None, **measured: Any) -> Finding:
         """A finding on one part, with its registered data and the conditions of the arm.
@@ -259,8 +259,8 @@ class Claim:
     def skipped(self, *parts: str, because: str) -> list[Finding]:
         """Findings for parts that are not judged, with the reason. Without parts, one finding for
         all."""
-        found = [self.finding(part, skipped=because) for part in parts or list(self.parts)[:1]]
-        return found if parts else [replace(found[0], part=ALL, plot="", margin=None)]
+        findings = [self.finding(part, skipped=because) for part in parts or list(self.parts)[:1]]
+        return findings if parts else [replace(findings[0], part=ALL, plot="", margin=None)]
 
     def not_run(self, *parts: str, because: str) -> list[Finding]:
         """Findings for parts without runs."""

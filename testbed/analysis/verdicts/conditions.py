@@ -59,8 +59,8 @@ def stated(tables: RunTables) -> dict[int, dict[str, Any]]:
 
 
 def _cells(tables: RunTables) -> Sequence[Cell]:
-    found: Sequence[Cell] = tables.manifest.get("experiment", {}).get("cells", ())
-    return found
+    cells: Sequence[Cell] = tables.manifest.get("experiment", {}).get("cells", ())
+    return cells
 
 
 def _fields(faults: Sequence[Mapping[str, Any]]) -> Iterator[tuple[str, Any]]:

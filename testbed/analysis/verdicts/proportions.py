@@ -42,16 +42,16 @@ def cell_of(tables: Sequence[RunTables], arm: Arm) -> Mapping[str, Any]:
     """The manifest's entry for the first cell of an arm."""
     first = arm.rows.iloc[0]
     cells = tables[first["directory"]].manifest["experiment"]["cells"]
-    found: Mapping[str, Any] = next(cell for cell in cells if cell["index"] == first["cell"])
-    return found
+    match: Mapping[str, Any] = next(cell for cell in cells if cell["index"] == first["cell"])
+    return match
 
 
 def by_evidence(arms: Sequence[Arm]) -> list[list[Arm]]:
     """The arms on hosts, and the simulated ones."""
-    found: dict[str, list[Arm]] = {}
+    groups: dict[str, list[Arm]] = {}
     for arm in arms:
-        found.setdefault(str(arm.conditions["evidence"]), []).append(arm)
-    return list(found.values())
+        groups.setdefault(str(arm.conditions["evidence"]), []).append(arm)
+    return list(groups.values())
 
 
 def by_conditions(arms: Sequence[Arm]) -> list[list[Arm]]:
@@ -73,14 +73,14 @@ def findings(
 ) -> list[Finding]:
     """The share of the runs in which something happened, compared with the margin of the part."""
     arms, outside = claim.split(arms, part)
-    found = []
+    results = []
     for mine in by_conditions(arms):
         each = {_named(arm, mine): happened(arm.healthy) for arm in mine}
         total = Proportion(
             sum(int(values.sum()) for values in each.values()), sum(map(len, each.values()))
         )
         words = [f"{name}: {values.sum()} of {len(values)}" for name, values in each.items()]
-        found.append(
+        results.append(
             claim.finding(
                 part,
                 mine[0],
@@ -91,7 +91,7 @@ def findings(
                 **pooled(mine),
             )
         )
-    return found + outside
+    return results + outside
 
 
 def pooled(arms: Sequence[Arm]) -> dict[str, Any]:

@@ -140,8 +140,8 @@ class Arm:
         """A row for each healthy run of a size: when 1, 2, ... correct nodes had the multicast, in
         periods; infinite for those that never had it.
         """
-        found = self._of_size("infected_at", nodes)
-        return np.array(found.dropna().tolist(), dtype=float)
+        of_size = self._of_size("infected_at", nodes)
+        return np.array(of_size.dropna().tolist(), dtype=float)
 
     def core_load(self, nodes: int | None = None) -> estimates.Estimate:
         """Packets through the core router in a round of one multicast: of a size, or of all."""
@@ -159,15 +159,17 @@ class Arm:
 
     def blocks(self, least: int = LEAST_RUNS) -> tuple[str, ...]:
         """Reasons against any verdict on the arm."""
-        found = list(dict.fromkeys(text for text in self.rows["unhealthy"] if text))
+        reasons = list(dict.fromkeys(text for text in self.rows["unhealthy"] if text))
         for nodes, cell in self.rows.groupby("nodes"):
             share = cell["voided"].mean()
             name = f"{self.protocol} N={nodes}"
             if share > MAX_VOIDED_SHARE:
-                found.append(f"{name}: {share:.0%} of {len(cell)} voided{_example(cell)}")
+                reasons.append(f"{name}: {share:.0%} of {len(cell)} voided{_example(cell)}")
             elif (left := int((~cell["voided"].astype(bool)).sum())) < least:
-                found.append(f"{name}: {left} healthy runs, fewer than {least}; raise the repeats")
-        return tuple(found)
+                reasons.append(
+                    f"{name}: {left} healthy runs, fewer than {least}; raise the repeats"
+                )
+        return tuple(reasons)
 
 
 def _beside_run(*arms: Arm) -> set[str]:
@@ -208,11 +210,11 @@ Select = Callable[[Sequence[RunTables], str], list[Arm]]
 def cached_arms(select: Select) -> Select:
     """Caches the arms of a protocol in a single run directory, because a dozen claims and plots ask
     for them. Each caller gets rows to which it may add columns."""
-    found: WeakKeyDictionary[RunTables, dict[str, list[Arm]]] = WeakKeyDictionary()
+    by_tables: WeakKeyDictionary[RunTables, dict[str, list[Arm]]] = WeakKeyDictionary()
 
     @wraps(select)
     def known(tables: Sequence[RunTables], protocol: str) -> list[Arm]:
-        mine = found.setdefault(tables[0], {}) if len(tables) == 1 else {}
+        mine = by_tables.setdefault(tables[0], {}) if len(tables) == 1 else {}
         if protocol not in mine:
             mine[protocol] = select(tables, protocol)
         return [
@@ -323,7 +325,7 @@ def arms(frames: Sequence[pd.DataFrame], protocol: str) -> list[Arm]:
         return []
     rows = pd.concat(chosen, ignore_index=True)
     keys = [*CONDITIONS, "options", "parameters"]
-    found = [
+    selected = [
         Arm(
             protocol,
             _conditions(key),
@@ -336,7 +338,7 @@ def arms(frames: Sequence[pd.DataFrame], protocol: str) -> list[Arm]:
         for key, group in rows.groupby(keys, dropna=False, sort=True)
         for series, cells in _series(group)
     ]
-    return _told_apart(found)
+    return _told_apart(selected)
 
 
 def _series(rows: pd.DataFrame) -> list[tuple[pd.DataFrame, tuple[Conditions, ...]]]:
@@ -345,20 +347,20 @@ def _series(rows: pd.DataFrame) -> list[tuple[pd.DataFrame, tuple[Conditions, ..
     In one directory, such rows are one series over the sizes: a setting of `[run]` may change with
     the size, but not otherwise.
     """
-    found: list[tuple[list[int], list[Conditions]]] = []
+    series: list[tuple[list[int], list[Conditions]]] = []
     for directory, firsts in rows.drop_duplicates(["directory", "cell"]).groupby("directory"):
         cells = list(firsts["conditions"])
-        place = next((each for each in found if _one_series(each[1], cells)), None)
+        place = next((each for each in series if _one_series(each[1], cells)), None)
         if place is None:
-            found.append(place := ([], []))
+            series.append(place := ([], []))
         place[0].append(int(str(directory)))
         place[1].extend(cells)
     return [
         (
-            rows if len(found) == 1 else rows[rows["directory"].isin(directories)],
+            rows if len(series) == 1 else rows[rows["directory"].isin(directories)],
             tuple(sorted({cell.nodes: cell for cell in cells}.values(), key=lambda c: c.nodes)),
         )
-        for directories, cells in found
+        for directories, cells in series
     ]
 
 
@@ -376,13 +378,13 @@ def _one_series(
     return not any(differences([a, b], but) for a in some for b in others if a.nodes == b.nodes)
 
 
-def _told_apart(found: list[Arm]) -> list[Arm]:
+def _told_apart(arms: list[Arm]) -> list[Arm]:
     """Adds to the `conditions` of arms the settings without a column in which they differ."""
-    firsts = [arm.cells[0] for arm in found]
+    firsts = [arm.cells[0] for arm in arms]
     names = {
         name
-        for place, one in enumerate(found)
-        for other in found[:place]
+        for place, one in enumerate(arms)
+        for other in arms[:place]
         if (one.conditions, one.options, one.parameters)
         == (other.conditions, other.options, other.parameters)
         for name in differences([*one.cells, *other.cells], ("nodes",))
@@ -391,7 +393,7 @@ def _told_apart(found: list[Arm]) -> list[Arm]:
     order = [name for cell in firsts for name in cell.settings if name in names]
     return [
         replace(arm, conditions=arm.conditions | {name: _along_sizes(arm, name) for name in order})
-        for arm in found
+        for arm in arms
     ]
 
 

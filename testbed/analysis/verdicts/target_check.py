@@ -77,12 +77,12 @@ def target_findings(
 ) -> list[Finding]:
     """A finding for each protocol of the check or what stands in for it, separately for hosts and
     simulation. `among` is the number of such checks in the whole validation."""
-    found = []
+    findings = []
     for name, choice in claim.parts[CHECK].choices.items():
         for evidence in sorted({each.evidence for each in tables}):
             mine = [each for each in tables if each.evidence == evidence]
-            found += _findings(claim, mine, stand_in.get(name, name), choice, among)
-    return found
+            findings += _findings(claim, mine, stand_in.get(name, name), choice, among)
+    return findings
 
 
 def _findings(
@@ -154,8 +154,8 @@ def with_target_checks(findings: Sequence[Finding], checks: Sequence[Finding]) -
                 if other[0] == whose[0]:
                     doubts.setdefault(other, []).append(doubt)
     return [
-        replace(each, doubts=(*each.doubts, *found))
-        if (found := doubts.get(_whose(each)))
+        replace(each, doubts=(*each.doubts, *own_doubts))
+        if (own_doubts := doubts.get(_whose(each)))
         else each
         for each in findings
     ] + list(checks)

@@ -85,10 +85,10 @@ def _compared(arm: Arm) -> str:
     reaches = f"your {arm.protocol} reaches everybody"
     if why := assume.unmet(assume.LOSS_RATIO_ONLY, arm.cells):
         return f"{reaches}; the comparison with the lecture's push {why}"
-    found = rules.against_oracle(arm, "rounds_to_all", expected)
-    if not found:
+    comparison = rules.against_oracle(arm, "rounds_to_all", expected)
+    if not comparison:
         return reaches
-    ratio = rules.pooled_ratio([*found.values()])
+    ratio = rules.pooled_ratio([*comparison.values()])
     low, high = ratio.interval(LEVEL)
     if low > 1 and ratio.value > ALIKE:
         return f"{reaches}, {ratio.value:.1f} times slower than the lecture's push"

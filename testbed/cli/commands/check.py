@@ -41,9 +41,9 @@ def check(protocol: str, schedules: int | None, task: str | None, seed: int, as_
     question = assignments.question(protocol, task)
     schedules = schedules or report.default_schedules(question)
     with progress.progress_bar() as shown:
-        found = report.check(protocol, schedules, seed, shown, question=question)
+        result = report.check(protocol, schedules, seed, shown, question=question)
     if as_json:
-        print_json(report.document(found))
+        print_json(report.document(result))
     else:
-        report.show(found)
-    return 0 if found.ok else 3
+        report.show(result)
+    return 0 if result.ok else 3

@@ -59,15 +59,15 @@ def compare(
     """
     from testbed.runner import tasks
 
-    found = tasks.compare(first, second, run=run, metrics=metrics, results=results)
+    comparison = tasks.compare(first, second, run=run, metrics=metrics, results=results)
     if output is not None:
         from testbed.reports import html
 
-        html.write_comparison(found, output)
+        html.write_comparison(comparison, output)
     if as_json:
-        print_json(document(found, output))
+        print_json(document(comparison, output))
     else:
-        show(found, output)
+        show(comparison, output)
     return 0
 
 

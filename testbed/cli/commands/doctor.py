@@ -113,17 +113,17 @@ def summary(checks: Sequence[Check]) -> str:
 
 
 def _private_world(problem: str | None) -> Check:
-    found, remedy = "root" if os.geteuid() == 0 else "user namespaces", ""
+    detail, remedy = "root" if os.geteuid() == 0 else "user namespaces", ""
     if problem is not None:
-        found, remedy = split_remedy(problem)
-    return Check("private world", "every run", True, problem is None, found, remedy, NO_HOSTS)
+        detail, remedy = split_remedy(problem)
+    return Check("private world", "every run", True, problem is None, detail, remedy, NO_HOSTS)
 
 
 def _linux() -> Check:
-    found = f"{platform.system()} {platform.release()}"
+    system = f"{platform.system()} {platform.release()}"
     ok = sys.platform == "linux"
     remedy = "use the virtual machine: vagrant up"
-    return Check("Linux", "every run", True, ok, found, remedy, NO_HOSTS)
+    return Check("Linux", "every run", True, ok, system, remedy, NO_HOSTS)
 
 
 def _python() -> Check:
@@ -136,9 +136,9 @@ def _capacity() -> Check:
     cores = machine.processors()
     memory_kb = _available_kb()
     hosts = min(memory_kb // HOST_KB, cores * HOSTS_PER_CORE)
-    found = f"{cores} cores, {memory_kb // 2**20} GiB free: about {hosts} hosts at 0.5 s a round"
+    detail = f"{cores} cores, {memory_kb // 2**20} GiB free: about {hosts} hosts at 0.5 s a round"
     remedy = "use smaller sizes (--set nodes=...) or a longer round (--set run.round_s=...)"
-    return Check("256 hosts", "validate --quick", False, hosts >= 256, found, remedy)
+    return Check("256 hosts", "validate --quick", False, hosts >= 256, detail, remedy)
 
 
 def _available_kb() -> int:

@@ -132,7 +132,7 @@ def _show(grades: Sequence[Grade], most: float) -> None:
     table = Table(who, "points", "feedback", box=SIMPLE_HEAD, padding=(0, 1, 0, 0))
     for each in grades:
         first = each.feedback[0] if each.feedback else "no mistakes found"
-        said = "; ".join(filter(None, [first, each.on_hosts]))
+        remarks = "; ".join(filter(None, [first, each.on_hosts]))
         name = (each.name if each.id else each.file) + (" (late)" if each.late else "")
-        table.add_row(name, f"{each.points:g} of {most:g}", said)
+        table.add_row(name, f"{each.points:g} of {most:g}", remarks)
     Terminal().print(table)

@@ -128,12 +128,12 @@ def run(machine: str, results: Path, as_json: bool, seed: int | None, **asked: A
     from testbed import experiment, progress
     from testbed.runner.remote import dispatch, machines
 
-    found = machines.find(machine)
+    target = machines.find(machine)
     loaded = experiment.load(**asked)
     check_results(results)
     with progress.progress_bar() as bar:
         run_dir = dispatch.run(
-            found,
+            target,
             loaded,
             seed=secrets.randbits(32) if seed is None else seed,
             command=sys.argv,
@@ -162,10 +162,10 @@ def fetch(machine: str, results: Path, as_json: bool) -> int:
     from testbed import progress
     from testbed.runner.remote import dispatch, machines
 
-    found = machines.find(machine)
+    target = machines.find(machine)
     check_results(results)
     with progress.progress_bar() as bar:
-        fetched = dispatch.fetch(found, results, bar)
+        fetched = dispatch.fetch(target, results, bar)
     outcomes = _concluded(fetched)
     if as_json:
         print_json({"schema": 1, "runs": [outcome.document() for outcome in outcomes]})

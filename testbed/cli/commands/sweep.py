@@ -74,14 +74,14 @@ def sweep(
 
         try:
             with progress.progress_bar() as bar:
-                found = task.work(bar)
+                outcome = task.work(bar)
         except KeyboardInterrupt:
             return say(f"interrupted; {KEPT}", INTERRUPTED)
         if as_json:
-            print_json(found.document())
+            print_json(outcome.document())
         else:
-            text_table.show(found, found.keys)
-        return status_of(found.rows)
+            text_table.show(outcome, outcome.keys)
+        return status_of(outcome.rows)
 
     with tasks.sweep(
         over=over,

@@ -141,16 +141,16 @@ class Counters:
         A host's kernel may still send TCP segments after its program has ended. So the counts by
         type must lie between the totals before and after they were read.
         """
-        found = []
+        problems = []
         for router in self._nft:
             total = self.totals(router).datagrams
             keyed = sum(count.packets for count in self.read(router))
             if not total <= keyed <= self.totals(router).datagrams:
-                found.append(
+                problems.append(
                     f"{router}: counted {total} datagrams, {keyed} of them by type; "
                     "the set of counters is full or was changed during the run"
                 )
-        return found
+        return problems
 
     def close(self) -> None:
         """Closes the sockets. The counters end with the namespaces."""
@@ -258,9 +258,9 @@ def parse_ports(objects: Sequence[Mapping[str, Any]], name: str) -> dict[str, in
 
 def parse_counters(objects: Sequence[Mapping[str, Any]]) -> dict[str, int]:
     """Packets by the counter's name."""
-    found = [each["counter"] for each in objects if "counter" in each]
+    counters = [each["counter"] for each in objects if "counter" in each]
     try:
-        return {str(each["name"]): int(each["packets"]) for each in found}
+        return {str(each["name"]): int(each["packets"]) for each in counters}
     except (KeyError, TypeError, ValueError, OverflowError) as error:
         raise _strange("counters", error) from error
 

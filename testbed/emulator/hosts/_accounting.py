@@ -135,17 +135,19 @@ class Accounting:
             # Only the first fragment of a datagram has ports. So with fragments, the counts do not
             # match.
             whole = not self._counters.fragments()
-            found = conservation.imbalances(self._graph, stood, kills=self._kills) if whole else []
+            imbalances = (
+                conservation.imbalances(self._graph, stood, kills=self._kills) if whole else []
+            )
         else:
             self.drain()
             end_agents()
             stood = self.kernel_counts()
             agents = agent_counts(trace, self._kills)
             sent = sum(agent.sent for agent in agents.values())
-            found = conservation.imbalances(self._graph, stood, agents)
+            imbalances = conservation.imbalances(self._graph, stood, agents)
         self._reckoning.mark_losses(stood, self._kills)
-        differences = first_with_count(each for each in found if each.packets > 0)
-        differences += first_with_count(each for each in found if each.packets < 0)
+        differences = first_with_count(each for each in imbalances if each.packets > 0)
+        differences += first_with_count(each for each in imbalances if each.packets < 0)
         # Each of these causes upsets the balances, whose differences would only mislead.
         causes = first_with_count(self._shaping.complaints()) + first_with_count(
             self._counters.complaints()
@@ -153,7 +155,8 @@ class Accounting:
         causes += [self._restless] if self._restless else []
         if differences and not causes:
             likely = self._uncounted_losses()
-            counted = f"{found[0].place}: the counts differ by {abs(found[0].packets)} datagrams"
+            first = imbalances[0]
+            counted = f"{first.place}: the counts differ by {abs(first.packets)} datagrams"
             causes = [f"{counted}, probably because {why}" for why in likely] or differences
         wrong_loss = achieved_loss.complaints(self._shaping.by_ratio(independent=True))
         return causes + self._reckoning.complaints + wrong_loss, sent

@@ -87,7 +87,7 @@ class Fleet(Protocol):
 
 
 def check_room(traces: Path) -> None:
-    """Raises `TestbedError` if there is no space for the journals to grow. Agents would die of
+    """Raises `TestbedError` if there is no space for the shared traces to grow. Agents would die of
     that."""
     disk = os.statvfs(traces)
     if disk.f_bavail * disk.f_frsize < CHUNK_BYTES:
@@ -97,5 +97,5 @@ def check_room(traces: Path) -> None:
 
 def last_log_line(traces: Path) -> str:
     """The last line of the agents' log, for the end of an error message."""
-    said = (traces / "agents.log").read_text(errors="replace").split("\n")
-    return f"their log ends with {said[-2]!r}" if len(said) > 1 else "their log is empty"
+    lines = (traces / "agents.log").read_text(errors="replace").split("\n")
+    return f"their log ends with {lines[-2]!r}" if len(lines) > 1 else "their log is empty"

@@ -187,14 +187,14 @@ def host_counts(
 
 def parse_devices(text: str) -> dict[str, Device]:
     """The table of /proc/net/dev: 8 columns received, 8 columns sent, after two lines of titles."""
-    found = {}
+    devices = {}
     for line in text.splitlines()[2:]:
         name, _, columns = line.partition(":")
         numbers = columns.split()
-        found[name.strip()] = Device(
+        devices[name.strip()] = Device(
             int(numbers[1]), int(numbers[3]), int(numbers[9]), int(numbers[11])
         )
-    return found
+    return devices
 
 
 def _router_terms(
@@ -211,8 +211,8 @@ def _router_terms(
     forwarded: dict[tuple[str, str], int] = {}
     datagrams, others = counters.datagrams(name)
     for count in datagrams:
-        way = count.input, count.output
-        forwarded[way] = forwarded.get(way, 0) + count.packets
+        ports = count.input, count.output
+        forwarded[ports] = forwarded.get(ports, 0) + count.packets
     return RouterCounts(
         forwarded,
         {names.get(device, device): packets for device, packets in cut.items()},

@@ -24,7 +24,7 @@ class ProcessPerHost(SharedProcesses):
     module = "agents.runtime.fork_server"
     apart = True
 
-    def _begin(self, crews: int) -> None:
+    def _begin(self, drivers: int) -> None:
         self._pids: dict[int, int] = {}
         self.paused: set[int] = set()
         super()._begin(1)

@@ -1,6 +1,6 @@
 """Programs in place of agents: one process starts the programs of all hosts and reads their output.
 
-That process is `testbed.emulator.programs.driver`, which accepts the same orders as a crew.
+That process is `testbed.emulator.programs.driver`, which accepts the same orders as a process.
 """
 
 from __future__ import annotations

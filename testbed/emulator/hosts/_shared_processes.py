@@ -1,7 +1,7 @@
 """Runs the agents of a network in one or two processes for each core.
 `agents.runtime.shared_process` is the program of each process.
 
-Nodes are assigned to the crews in turn, so that each crew has a part of every subnet.
+Nodes are assigned to the processes in turn, so that each process has a part of every subnet.
 """
 
 from __future__ import annotations
@@ -25,22 +25,22 @@ from testbed.errors import TestbedError
 REPORT_BYTES = 1 << 18
 
 
-class CrewProcess:
+class DriverProcess:
     """One process and the nodes that it drives."""
 
     def __init__(self, command: Sequence[str], log: Path) -> None:
         self.channel, theirs = socket.socketpair(socket.AF_UNIX, socket.SOCK_SEQPACKET)
         self.nodes: set[int] = set()
-        with theirs, log.open("ab") as said:
+        with theirs, log.open("ab") as output:
             self.process = subprocess.Popen(
                 command,
                 # The child gets the socket as descriptor 0: select(2) refuses numbers over 1023,
                 # and we may have more open files.
                 stdin=theirs.fileno(),
-                stdout=said,
-                stderr=said,
+                stdout=output,
+                stderr=output,
                 # Many kernels divide the processors among sessions before they divide them among
-                # processes. In the session of the harness, all crews would get the time of one.
+                # processes. In the session of the runner, all processes would get the time of one.
                 start_new_session=True,
             )
         self.channel.setblocking(False)
@@ -48,10 +48,10 @@ class CrewProcess:
     def tell(
         self, command: dict[str, Any], descriptors: Sequence[int], full: Callable[[], None]
     ) -> None:
-        """Sends a command. If the crew has ended, the command is lost; `reports` notices that.
+        """Sends a command. If the process has ended, the command is lost; `reports` notices that.
 
-        `full` is called while the crew's queue is full. It may read the reports, find that the crew
-        has ended, and close it.
+        `full` is called while the process's queue is full. It may read the reports, find that the
+        process has ended, and close it.
         """
         data = json.dumps(command).encode()
         while self.channel.fileno() >= 0:
@@ -64,7 +64,7 @@ class CrewProcess:
                 return
 
     def reports(self) -> list[dict[str, Any]] | None:
-        """The next reports; empty if there are none yet, and None if the crew has ended."""
+        """The next reports; empty if there are none yet, and None if the process has ended."""
         try:
             data = self.channel.recv(REPORT_BYTES)
         except BlockingIOError:
@@ -84,19 +84,20 @@ class CrewProcess:
 
 
 class SharedProcesses:
-    """All crews of a network. This is a `testbed.emulator.hosts._fleet.Fleet` with one or two
+    """All processes of a network. This is a `testbed.emulator.hosts._fleet.Fleet` with one or two
     processes for each core."""
 
     LEAD_S = 0.1
     LEAD_A_RUN_S = 0.00015
-    """Processor time that a crew needs to prepare a run, for each of its nodes, with a margin."""
+    """Processor time that a process needs to prepare a run, for each of its nodes, with a
+    margin."""
 
     rests = True
     module = "agents.runtime.shared_process"
     apart = False
     """Whether each node has a process of its own."""
     paused: Set[int] = frozenset()
-    """Faults pause nodes, never a whole crew."""
+    """Faults pause nodes, never a whole process."""
 
     def __init__(
         self,
@@ -107,8 +108,8 @@ class SharedProcesses:
         protocols: Sequence[str],
         per_core: int = 1,
     ) -> None:
-        """In the folder `trace`, each crew writes a journal, and all of them write errors to
-        `agents.log`. `per_core` is the number of crews for each core."""
+        """In the folder `trace`, each process writes a shared trace, and all of them write errors
+        to `agents.log`. `per_core` is the number of processes for each core."""
         table = control / "hosts.json"
         hosts.save(table)
         self._nodes = len(hosts)
@@ -118,40 +119,40 @@ class SharedProcesses:
         self._protocols = list(protocols)
         self._begin(min(per_core * processors(), len(hosts)))
 
-    def _begin(self, crews: int) -> None:
+    def _begin(self, drivers: int) -> None:
         """Starts so many processes of `self._command`."""
         self._numbers = count()
         self._deaths: list[Death] = []
-        self._crews = [self._crew() for _ in range(crews)]
+        self._drivers = [self._start_driver() for _ in range(drivers)]
 
     @property
     def pids(self) -> dict[int, int]:
         return {
-            place: crew.process.pid
-            for place, crew in enumerate(self._crews)
-            if crew.process.returncode is None
+            place: driver.process.pid
+            for place, driver in enumerate(self._drivers)
+            if driver.process.returncode is None
         }
 
     def process_of(self, node: int) -> int:
-        return self._crew_of(node)
+        return self._driver_of(node)
 
-    def _crew_of(self, node: int) -> int:
-        return node % len(self._crews)
+    def _driver_of(self, node: int) -> int:
+        return node % len(self._drivers)
 
     def nodes_of(self, process: int) -> Sequence[int]:
-        return range(process, self._nodes, len(self._crews))
+        return range(process, self._nodes, len(self._drivers))
 
     def sources(self) -> Sequence[int]:
-        return [crew.channel.fileno() for crew in self._crews]
+        return [driver.channel.fileno() for driver in self._drivers]
 
     def spawn(self, nodes: Sequence[tuple[int, int]], nice: int = 0) -> None:
-        for place, crew in enumerate(self._crews):
-            mine = [each for each in nodes if self._crew_of(each[0]) == place]
-            crew.nodes |= {node for node, _ in mine}
-            for first in range(0, len(mine), BATCH):
-                batch = mine[first : first + BATCH]
+        for place, driver in enumerate(self._drivers):
+            assigned = [each for each in nodes if self._driver_of(each[0]) == place]
+            driver.nodes |= {node for node, _ in assigned}
+            for first in range(0, len(assigned), BATCH):
+                batch = assigned[first : first + BATCH]
                 command = {"do": "spawn", "nodes": [node for node, _ in batch], "nice": nice}
-                crew.tell(command, [descriptor for _, descriptor in batch], _wait)
+                driver.tell(command, [descriptor for _, descriptor in batch], _wait)
 
     def signal(self, nodes: Sequence[int], number: int) -> None:
         self.tell({"do": "signal", "number": int(number)}, nodes, _wait)
@@ -161,33 +162,33 @@ class SharedProcesses:
         self.signal([node], number)
 
     def end(self, process: int) -> None:
-        self._crews[process].process.kill()
+        self._drivers[process].process.kill()
 
     def tell(
         self, command: dict[str, Any], nodes: Sequence[int] | None, full: Callable[[], None]
     ) -> None:
-        for crew in self._crews:
-            mine = None if nodes is None else [node for node in nodes if node in crew.nodes]
-            if mine != []:
-                crew.tell({**command, "nodes": mine}, (), full)
+        for driver in self._drivers:
+            assigned = None if nodes is None else [node for node in nodes if node in driver.nodes]
+            if assigned != []:
+                driver.tell({**command, "nodes": assigned}, (), full)
 
     def reports(self) -> Iterator[dict[str, Any]]:
-        for place, crew in enumerate(self._crews):
-            while reports := crew.reports():
+        for place, driver in enumerate(self._drivers):
+            while reports := driver.reports():
                 for report in reports:
                     if report["is"] in ("died", "exited"):
-                        crew.nodes.discard(report["node"])
+                        driver.nodes.discard(report["node"])
                     if report["is"] == "died":
-                        said = report.get("said", "")
-                        death = Death((report["node"],), report["status"], self.apart, said)
+                        message = report.get("said", "")
+                        death = Death((report["node"],), report["status"], self.apart, message)
                         self._deaths.append(death)
                     elif report["node"] is not None:
                         yield report
                     elif report["is"] == "error":
                         raise TestbedError(f"agents: {report['text']}")
-                    else:  # one report for all nodes of the crew
+                    else:  # one report for all nodes of the process
                         yield {**report, "node": place}
-            if reports is None and crew.nodes:
+            if reports is None and driver.nodes:
                 self._replace(place)
 
     def deaths(self) -> list[Death]:
@@ -195,22 +196,24 @@ class SharedProcesses:
         return deaths
 
     def lead_s(self, nodes: int, runs: int) -> float:
-        at_once = min(len(self._crews), processors())
+        at_once = min(len(self._drivers), processors())
         return self.LEAD_S + nodes / at_once * self.LEAD_A_RUN_S * runs
 
     def close(self) -> None:
-        for crew in self._crews:
-            crew.close()
+        for driver in self._drivers:
+            driver.close()
 
-    def _crew(self) -> CrewProcess:
-        return CrewProcess([*self._command, str(next(self._numbers)), *self._protocols], self._log)
+    def _start_driver(self) -> DriverProcess:
+        return DriverProcess(
+            [*self._command, str(next(self._numbers)), *self._protocols], self._log
+        )
 
     def _replace(self, place: int) -> None:
-        """Notes the death of all nodes of a crew that has ended, and starts a new crew."""
-        crew = self._crews[place]
-        crew.close()
-        self._deaths.append(Death(sorted(crew.nodes), crew.process.returncode))
-        self._crews[place] = self._crew()
+        """Notes the death of all nodes of a process that has ended, and starts a new process."""
+        driver = self._drivers[place]
+        driver.close()
+        self._deaths.append(Death(sorted(driver.nodes), driver.process.returncode))
+        self._drivers[place] = self._start_driver()
 
 
 def processors() -> int:

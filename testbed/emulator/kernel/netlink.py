@@ -101,15 +101,15 @@ def text(kind: int, value: str) -> bytes:
 def attributes(data: bytes) -> dict[int, bytes]:
     """Splits attributes that follow one another. Flags in their kind (nested, byte order) are
     dropped."""
-    found: dict[int, bytes] = {}
+    by_type: dict[int, bytes] = {}
     offset = 0
     while offset + 4 <= len(data):
         length, kind = _ATTRIBUTE.unpack_from(data, offset)
         if length < 4:
             break
-        found[kind & 0x3FFF] = data[offset + 4 : offset + length]
+        by_type[kind & 0x3FFF] = data[offset + 4 : offset + length]
         offset += (length + 3) & ~3
-    return found
+    return by_type
 
 
 class NetlinkSocket:

@@ -215,12 +215,12 @@ class Rules:
         """The present rules that end in a queue."""
         body = text(1, TABLE)
         self._socket.send(_message(_TABLES << 8 | _GETRULE, _DUMP, 1, socket.AF_INET, 0, body))
-        found: set[Queued] = set()
+        queued: set[Queued] = set()
         hooks = {name: hook for hook, name in _CHAINS.items()}
         while True:
             for kind, _, answer in self._receive():
                 if kind == _DONE:
-                    return found
+                    return queued
                 if kind == _ERROR:
                     raise QueueingError(
                         "list the rules of a queue", -struct.unpack_from("=i", answer)[0]
@@ -235,7 +235,7 @@ class Rules:
                         value = dict(_attributes(dict(_attributes(parts[2]))[3]))[1]
                         devices.append(value.rstrip(b"\0"))
                 if names[-1:] in (["queue"], ["target"]) and chain in hooks:
-                    found.add(Queued(hooks[chain], devices[0].decode()))
+                    queued.add(Queued(hooks[chain], devices[0].decode()))
 
     def _receive(self) -> Iterator[tuple[int, int, bytes]]:
         data = self._socket.recv(1 << 17)

@@ -133,15 +133,15 @@ def pieces(commands: str) -> Iterator[str]:
     Each is shorter than `LONG`, if the rules alone are."""
     later = []
     family = table = where = ""
-    for found in _PLACES.finditer(commands):
-        if found["table"]:
-            family, table = found["family"], found["table"]
-        elif found["where"]:
-            where = found["where"]
-        elif found["name"]:
-            where = f"{family} {table} {found['name']}"
+    for match in _PLACES.finditer(commands):
+        if match["table"]:
+            family, table = match["family"], match["table"]
+        elif match["where"]:
+            where = match["where"]
+        elif match["name"]:
+            where = f"{family} {table} {match['name']}"
         else:
-            later.append((where, found["elements"].strip().split(", ")))
+            later.append((where, match["elements"].strip().split(", ")))
     yield re.sub(r"elements = \{[^{}]*\};?", "", commands)
     for where, elements in later:
         step = max(1, LONG * len(elements) // (2 * len(", ".join(elements))))

@@ -11,7 +11,7 @@ _LISTENING = "0A"
 def opened(pid: int, protocol: str) -> set[int]:
     """The open ports of "udp" or "tcp" in the namespace of a process, for IPv4 and IPv6. A process
     that has ended has none."""
-    folder, found = Path(f"/proc/{pid}/net"), set()
+    folder, ports = Path(f"/proc/{pid}/net"), set()
     for version in ("", "6"):
         try:
             # For its table, the kernel looks at the sockets of all namespaces. That takes
@@ -25,5 +25,5 @@ def opened(pid: int, protocol: str) -> set[int]:
         for row in rows:
             _, local, _, state = row.split()[:4]
             if protocol == "udp" or state == _LISTENING:
-                found.add(int(local.rpartition(":")[2], 16))
-    return found
+                ports.add(int(local.rpartition(":")[2], 16))
+    return ports

@@ -50,9 +50,9 @@ class Qdisc:
         return struct.unpack_from("=I", self.options)[0] if self.kind == "pfifo" else None
 
     def _mbit(self, offset: int, wide: int) -> float:
-        found = attributes(self.options)
-        (narrow,) = _RATE.unpack_from(found[_PARAMETERS], offset)
-        return float(struct.unpack("=Q", found[wide])[0] if wide in found else narrow) * 8 / 1e6
+        options = attributes(self.options)
+        (narrow,) = _RATE.unpack_from(options[_PARAMETERS], offset)
+        return float(struct.unpack("=Q", options[wide])[0] if wide in options else narrow) * 8 / 1e6
 
 
 class Queues:
@@ -67,12 +67,14 @@ class Queues:
         def listed(kind: int, parent: int = 0) -> list[Qdisc]:
             question = _TCMSG.pack(0, index, 0, parent, 0)
             return [
-                Qdisc(found[_KIND].rstrip(b"\0").decode(), handle, above, found.get(_OPTIONS, b""))
+                Qdisc(
+                    fields[_KIND].rstrip(b"\0").decode(), handle, above, fields.get(_OPTIONS, b"")
+                )
                 for answer in channel.fetch(kind, question, f"list the queues of {device}")
                 for _, owner, handle, above, info in [_TCMSG.unpack_from(answer)]
                 if owner == index and handle
                 if kind != _GETTFILTER or socket.ntohs(info & 0xFFFF) in _FOR_IPV4
-                for found in [attributes(answer[_TCMSG.size :])]
+                for fields in [attributes(answer[_TCMSG.size :])]
             ]
 
         self.qdiscs = listed(_GETQDISC)

@@ -32,31 +32,33 @@ LOOPBACK = 1
 FORWARDING = 3
 """State of a bridge port that passes frames."""
 
-_NEWLINK, _DELLINK, _GETLINK, _SETLINK = 16, 17, 18, 19
-_NEWADDR, _DELADDR, _GETADDR = 20, 21, 22
-_NEWROUTE, _GETROUTE = 24, 26
-_NEWNEIGH = 28
+_RTM_NEWLINK, _RTM_DELLINK, _RTM_GETLINK, _RTM_SETLINK = 16, 17, 18, 19
+_RTM_NEWADDR, _RTM_DELADDR, _RTM_GETADDR = 20, 21, 22
+_RTM_NEWROUTE, _RTM_GETROUTE = 24, 26
+_RTM_NEWNEIGH = 28
 
-_MAC, _NAME, _MTU, _MASTER, _OPERSTATE, _LINKINFO = 1, 3, 4, 10, 16, 18
-_PEER, _ALIAS, _NAMESPACE, _CARRIER = 5, 20, 28, 33
-_MOST_SEGMENTS = 40
-_KIND, _DATA, _SLAVE_DATA = 1, 2, 5
-_VETH_PEER = 1
-_BRIDGE_STP, _BRIDGE_PRIORITY, _BRIDGE_GROUPS, _BRIDGE_SNOOPING = 5, 6, 9, 23
+_IFLA_ADDRESS, _IFLA_IFNAME, _IFLA_MTU = 1, 3, 4
+_IFLA_MASTER, _IFLA_OPERSTATE, _IFLA_LINKINFO = 10, 16, 18
+_IFLA_LINK, _IFLA_IFALIAS, _IFLA_NET_NS_FD, _IFLA_CARRIER = 5, 20, 28, 33
+_IFLA_GSO_MAX_SEGS = 40
+_IFLA_INFO_KIND, _IFLA_INFO_DATA, _IFLA_INFO_SLAVE_DATA = 1, 2, 5
+_VETH_INFO_PEER = 1
+_IFLA_BR_STP_STATE, _IFLA_BR_PRIORITY = 5, 6
+_IFLA_BR_GROUP_FWD_MASK, _IFLA_BR_MCAST_SNOOPING = 9, 23
 _ALL_GROUPS = 0xFFF8  # the kernel refuses the bits of STP, pause frames and LACP
-_PORT_STATE = 1
-_OPERSTATE_UP = 6
-_UP = 0x1
+_IFLA_BRPORT_STATE = 1
+_IF_OPER_UP = 6
+_IFF_UP = 0x1
 
-_LOCAL_PEER, _LOCAL, _BROADCAST = 1, 2, 4
-_DESTINATION, _DEVICE, _GATEWAY, _METRIC, _TABLE = 1, 4, 5, 6, 15
-_ONLINK = 4
-MAIN_TABLE, _STATIC, _UNICAST, _THROW = 254, 4, 1, 9
+_IFA_ADDRESS, _IFA_LOCAL, _IFA_BROADCAST = 1, 2, 4
+_RTA_DST, _RTA_OIF, _RTA_GATEWAY, _RTA_PRIORITY, _RTA_TABLE = 1, 4, 5, 6, 15
+_RTNH_F_ONLINK = 4
+MAIN_TABLE, _RTPROT_STATIC, _RTN_UNICAST, _RTN_THROW = 254, 4, 1, 9
 _LAST_METRIC = 0xFFFFFFFF
-_SCOPE_GLOBAL, _SCOPE_LINK = 0, 253
-_NEIGHBOUR_ADDRESS, _NEIGHBOUR_MAC = 1, 2
-_PERMANENT, _FIXED = 0x80, 0x40
-_IN_MASTER = 0x04
+_RT_SCOPE_UNIVERSE, _RT_SCOPE_LINK = 0, 253
+_NDA_DST, _NDA_LLADDR = 1, 2
+_NUD_PERMANENT, _NUD_NOARP = 0x80, 0x40
+_NTF_MASTER = 0x04
 
 _LINK = struct.Struct("=BxHiII")
 _ADDR = struct.Struct("=BBBBI")
@@ -113,20 +115,23 @@ def veth(
     ends pass packets of at most their MTU, as a network card puts them on the wire; by default a
     veth passes 64 kB of TCP as one packet.
     """
-    far = _link(peer_index) + text(_NAME, peer) + number(_NAMESPACE, peer_netns)
-    far += number(_MOST_SEGMENTS, 1)
+    far = _link(peer_index) + text(_IFLA_IFNAME, peer) + number(_IFLA_NET_NS_FD, peer_netns)
+    far += number(_IFLA_GSO_MAX_SEGS, 1)
     if peer_mac:
-        far += attribute(_MAC, _mac(peer_mac))
-    body = _link(index, _UP if up else 0, _UP if up else 0) + text(_NAME, name)
-    body += number(_MOST_SEGMENTS, 1)
+        far += attribute(_IFLA_ADDRESS, _mac(peer_mac))
+    body = _link(index, _IFF_UP if up else 0, _IFF_UP if up else 0) + text(_IFLA_IFNAME, name)
+    body += number(_IFLA_GSO_MAX_SEGS, 1)
     if mac:
-        body += attribute(_MAC, _mac(mac))
+        body += attribute(_IFLA_ADDRESS, _mac(mac))
     if bridge:
-        body += number(_MASTER, bridge)
+        body += number(_IFLA_MASTER, bridge)
     if mtu:
-        body += number(_MTU, mtu)
-    body += attribute(_LINKINFO, text(_KIND, "veth") + attribute(_DATA, attribute(_VETH_PEER, far)))
-    return Request(_NEWLINK, CREATE | EXCL, body, f"make the veth pair {name} - {peer}")
+        body += number(_IFLA_MTU, mtu)
+    body += attribute(
+        _IFLA_LINKINFO,
+        text(_IFLA_INFO_KIND, "veth") + attribute(_IFLA_INFO_DATA, attribute(_VETH_INFO_PEER, far)),
+    )
+    return Request(_RTM_NEWLINK, CREATE | EXCL, body, f"make the veth pair {name} - {peer}")
 
 
 def bridge(
@@ -144,28 +149,34 @@ def bridge(
     With `snooping` it observes which hosts join which multicast groups, and joins some itself by
     IGMP and MLD. A `hidden` bridge also passes frames for the next neighbour, such as LLDP.
     """
-    data = number(_BRIDGE_STP, int(stp)) + attribute(_BRIDGE_PRIORITY, struct.pack("=H", priority))
-    data += attribute(_BRIDGE_SNOOPING, bytes([snooping]))
+    data = number(_IFLA_BR_STP_STATE, int(stp)) + attribute(
+        _IFLA_BR_PRIORITY, struct.pack("=H", priority)
+    )
+    data += attribute(_IFLA_BR_MCAST_SNOOPING, bytes([snooping]))
     if hidden:
-        data += attribute(_BRIDGE_GROUPS, struct.pack("=H", _ALL_GROUPS))
-    body = _link(index, _UP, _UP) + text(_NAME, name)
+        data += attribute(_IFLA_BR_GROUP_FWD_MASK, struct.pack("=H", _ALL_GROUPS))
+    body = _link(index, _IFF_UP, _IFF_UP) + text(_IFLA_IFNAME, name)
     if mac:
-        body += attribute(_MAC, _mac(mac))
-    body += attribute(_LINKINFO, text(_KIND, "bridge") + attribute(_DATA, data))
-    return Request(_NEWLINK, CREATE | EXCL, body, f"make the bridge {name}")
+        body += attribute(_IFLA_ADDRESS, _mac(mac))
+    body += attribute(
+        _IFLA_LINKINFO, text(_IFLA_INFO_KIND, "bridge") + attribute(_IFLA_INFO_DATA, data)
+    )
+    return Request(_RTM_NEWLINK, CREATE | EXCL, body, f"make the bridge {name}")
 
 
 def no_snooping(index: int, name: str) -> Request:
     """Makes a bridge send multicasts to all its ports, whatever IGMP reports it hears."""
-    data = attribute(_BRIDGE_SNOOPING, b"\0")
-    info = attribute(_LINKINFO, text(_KIND, "bridge") + attribute(_DATA, data))
-    return Request(_NEWLINK, 0, _link(index) + info, f"switch multicast snooping of {name} off")
+    data = attribute(_IFLA_BR_MCAST_SNOOPING, b"\0")
+    info = attribute(
+        _IFLA_LINKINFO, text(_IFLA_INFO_KIND, "bridge") + attribute(_IFLA_INFO_DATA, data)
+    )
+    return Request(_RTM_NEWLINK, 0, _link(index) + info, f"switch multicast snooping of {name} off")
 
 
 def join(index: int, bridge: int, name: str) -> Request:
     """Makes an interface a port of a bridge; with `bridge` 0 takes it out again."""
     return Request(
-        _SETLINK, 0, _link(index) + number(_MASTER, bridge), f"make {name} a bridge port"
+        _RTM_SETLINK, 0, _link(index) + number(_IFLA_MASTER, bridge), f"make {name} a bridge port"
     )
 
 
@@ -174,61 +185,65 @@ def segments(index: int, most: int, name: str) -> Request:
 
     At 1 it passes what a wire would carry: packets of at most the MTU.
     """
-    body = _link(index) + number(_MOST_SEGMENTS, most)
-    return Request(_SETLINK, 0, body, f"have {name} cut packets to its MTU")
+    body = _link(index) + number(_IFLA_GSO_MAX_SEGS, most)
+    return Request(_RTM_SETLINK, 0, body, f"have {name} cut packets to its MTU")
 
 
 def switch(index: int, up: bool, name: str) -> Request:
     """Sets an interface up or down."""
     word = "up" if up else "down"
-    return Request(_SETLINK, 0, _link(index, _UP if up else 0, _UP), f"set {name} {word}")
+    return Request(
+        _RTM_SETLINK, 0, _link(index, _IFF_UP if up else 0, _IFF_UP), f"set {name} {word}"
+    )
 
 
 def set_mac(index: int, mac: str, name: str) -> Request:
     """Gives an interface another hardware address."""
-    body = _link(index) + attribute(_MAC, _mac(mac))
-    return Request(_SETLINK, 0, body, f"give {name} the address {mac}")
+    body = _link(index) + attribute(_IFLA_ADDRESS, _mac(mac))
+    return Request(_RTM_SETLINK, 0, body, f"give {name} the address {mac}")
 
 
 def set_alias(index: int, alias: str, name: str) -> Request:
     """Gives an interface a text that means nothing to the kernel."""
-    return Request(_SETLINK, 0, _link(index) + text(_ALIAS, alias), f"give {name} an alias")
+    return Request(
+        _RTM_SETLINK, 0, _link(index) + text(_IFLA_IFALIAS, alias), f"give {name} an alias"
+    )
 
 
 def delete(index: int, name: str) -> Request:
     """Deletes an interface; of a veth pair, both."""
-    return Request(_DELLINK, 0, _link(index), f"delete {name}")
+    return Request(_RTM_DELLINK, 0, _link(index), f"delete {name}")
 
 
 def address(
     index: int, own: Address, length: int, name: str, peer: Address | None = None
 ) -> Request:
     """An IPv4 address with its prefix length, or one end of a point-to-point link to `peer`."""
-    body = _ADDR.pack(socket.AF_INET, length, 0, _SCOPE_GLOBAL, index)
-    body += attribute(_LOCAL, own.packed) + attribute(_LOCAL_PEER, (peer or own).packed)
+    body = _ADDR.pack(socket.AF_INET, length, 0, _RT_SCOPE_UNIVERSE, index)
+    body += attribute(_IFA_LOCAL, own.packed) + attribute(_IFA_ADDRESS, (peer or own).packed)
     if length < 31:
         network = Prefix((own, length), strict=False)
-        body += attribute(_BROADCAST, network.broadcast_address.packed)
-    return Request(_NEWADDR, CREATE | REPLACE, body, f"give {name} the address {own}/{length}")
+        body += attribute(_IFA_BROADCAST, network.broadcast_address.packed)
+    return Request(_RTM_NEWADDR, CREATE | REPLACE, body, f"give {name} the address {own}/{length}")
 
 
 def route(
     prefix: Prefix, via: Address | None, index: int, name: str, table: int = MAIN_TABLE
 ) -> Request:
     """A static route, through the gateway `via` (taken to be on the link) or straight out."""
-    scope, flags = (_SCOPE_GLOBAL, _ONLINK) if via else (_SCOPE_LINK, 0)
+    scope, flags = (_RT_SCOPE_UNIVERSE, _RTNH_F_ONLINK) if via else (_RT_SCOPE_LINK, 0)
     length = prefix.prefixlen
     body = _ROUTE.pack(
-        socket.AF_INET, length, 0, 0, MAIN_TABLE, _STATIC, scope, _UNICAST, flags
-    ) + number(_DEVICE, index)
+        socket.AF_INET, length, 0, 0, MAIN_TABLE, _RTPROT_STATIC, scope, _RTN_UNICAST, flags
+    ) + number(_RTA_OIF, index)
     if table != MAIN_TABLE:
-        body += number(_TABLE, table)
+        body += number(_RTA_TABLE, table)
     if length:
-        body += attribute(_DESTINATION, prefix.network_address.packed)
+        body += attribute(_RTA_DST, prefix.network_address.packed)
     if via:
-        body += attribute(_GATEWAY, via.packed)
-    way = f"via {via} dev {name}" if via else f"dev {name}"
-    return Request(_NEWROUTE, CREATE | REPLACE, body, f"add the route {prefix} {way}")
+        body += attribute(_RTA_GATEWAY, via.packed)
+    target = f"via {via} dev {name}" if via else f"dev {name}"
+    return Request(_RTM_NEWROUTE, CREATE | REPLACE, body, f"add the route {prefix} {target}")
 
 
 def refuse(prefix: Prefix, metric: int = _LAST_METRIC) -> Request:
@@ -238,67 +253,77 @@ def refuse(prefix: Prefix, metric: int = _LAST_METRIC) -> Request:
     (InNoRoutes); those that a route of type "unreachable" refuses are not.
     """
     body = _ROUTE.pack(
-        socket.AF_INET, prefix.prefixlen, 0, 0, MAIN_TABLE, _STATIC, _SCOPE_GLOBAL, _THROW, 0
+        socket.AF_INET,
+        prefix.prefixlen,
+        0,
+        0,
+        MAIN_TABLE,
+        _RTPROT_STATIC,
+        _RT_SCOPE_UNIVERSE,
+        _RTN_THROW,
+        0,
     )
-    body += number(_METRIC, metric) + attribute(_DESTINATION, prefix.network_address.packed)
-    return Request(_NEWROUTE, CREATE | REPLACE, body, f"refuse packets to {prefix}")
+    body += number(_RTA_PRIORITY, metric) + attribute(_RTA_DST, prefix.network_address.packed)
+    return Request(_RTM_NEWROUTE, CREATE | REPLACE, body, f"refuse packets to {prefix}")
 
 
 def neighbour(index: int, ip: Address, mac: str, name: str) -> Request:
     """A permanent neighbour. It needs no ARP, and does not count for the table's limit."""
-    body = _NEIGH.pack(socket.AF_INET, index, _PERMANENT, 0, 0)
-    body += attribute(_NEIGHBOUR_ADDRESS, ip.packed) + attribute(_NEIGHBOUR_MAC, _mac(mac))
-    return Request(_NEWNEIGH, CREATE | REPLACE, body, f"add the neighbour {ip} {mac} on {name}")
+    body = _NEIGH.pack(socket.AF_INET, index, _NUD_PERMANENT, 0, 0)
+    body += attribute(_NDA_DST, ip.packed) + attribute(_NDA_LLADDR, _mac(mac))
+    return Request(_RTM_NEWNEIGH, CREATE | REPLACE, body, f"add the neighbour {ip} {mac} on {name}")
 
 
 def forward(index: int, mac: str, name: str) -> Request:
     """Tells the bridge which port leads to a hardware address, so that it never floods frames for
     it."""
-    body = _NEIGH.pack(socket.AF_BRIDGE, index, _FIXED, _IN_MASTER, 0)
-    body += attribute(_NEIGHBOUR_MAC, _mac(mac))
-    return Request(_NEWNEIGH, CREATE | REPLACE, body, f"place {mac} behind bridge port {name}")
+    body = _NEIGH.pack(socket.AF_BRIDGE, index, _NUD_NOARP, _NTF_MASTER, 0)
+    body += attribute(_NDA_LLADDR, _mac(mac))
+    return Request(_RTM_NEWNEIGH, CREATE | REPLACE, body, f"place {mac} behind bridge port {name}")
 
 
 def link(channel: NetlinkSocket, name: str) -> LinkInfo:
     """One interface. Raises NetlinkError (ENODEV) if there is none of that name."""
-    body = _link(0) + text(_NAME, name)
-    return _info(channel.fetch(_GETLINK, body, f"find {name}", dump=False)[0])
+    body = _link(0) + text(_IFLA_IFNAME, name)
+    return _info(channel.fetch(_RTM_GETLINK, body, f"find {name}", dump=False)[0])
 
 
 def links(channel: NetlinkSocket) -> list[LinkInfo]:
     """Every interface of the namespace."""
-    return [_info(answer) for answer in channel.fetch(_GETLINK, _link(0), "list the interfaces")]
+    return [
+        _info(answer) for answer in channel.fetch(_RTM_GETLINK, _link(0), "list the interfaces")
+    ]
 
 
 def _info(answer: bytes) -> LinkInfo:
     _, _, index, flags, _ = _LINK.unpack_from(answer)
-    found = attributes(answer[_LINK.size :])
-    kind = attributes(found.get(_LINKINFO, b""))
-    port = attributes(kind.get(_SLAVE_DATA, b""))
-    forwarding = port.get(_PORT_STATE, bytes([FORWARDING]))[0] == FORWARDING
-    operating = found.get(_OPERSTATE, b"\0")[0] == _OPERSTATE_UP
-    carrier = found.get(_CARRIER, b"\0")[0] == 1
+    fields = attributes(answer[_LINK.size :])
+    kind = attributes(fields.get(_IFLA_LINKINFO, b""))
+    port = attributes(kind.get(_IFLA_INFO_SLAVE_DATA, b""))
+    forwarding = port.get(_IFLA_BRPORT_STATE, bytes([FORWARDING]))[0] == FORWARDING
+    operating = fields.get(_IFLA_OPERSTATE, b"\0")[0] == _IF_OPER_UP
+    carrier = fields.get(_IFLA_CARRIER, b"\0")[0] == 1
     return LinkInfo(
         index,
-        name=found[_NAME].rstrip(b"\0").decode(),
-        mac=found.get(_MAC, b"").hex(":"),
-        up=bool(flags & _UP),
+        name=fields[_IFLA_IFNAME].rstrip(b"\0").decode(),
+        mac=fields.get(_IFLA_ADDRESS, b"").hex(":"),
+        up=bool(flags & _IFF_UP),
         running=operating and forwarding,
         # Other kinds than veth may never report a state.
-        settling=carrier and not operating and kind.get(_KIND) == b"veth\0",
-        alias=found.get(_ALIAS, b"").rstrip(b"\0").decode(errors="replace"),
-        peer=struct.unpack("=I", found.get(_PEER, bytes(4)))[0],
-        master=struct.unpack("=I", found.get(_MASTER, bytes(4)))[0],
+        settling=carrier and not operating and kind.get(_IFLA_INFO_KIND) == b"veth\0",
+        alias=fields.get(_IFLA_IFALIAS, b"").rstrip(b"\0").decode(errors="replace"),
+        peer=struct.unpack("=I", fields.get(_IFLA_LINK, bytes(4)))[0],
+        master=struct.unpack("=I", fields.get(_IFLA_MASTER, bytes(4)))[0],
     )
 
 
 def forget_addresses(channel: NetlinkSocket, index: int, name: str) -> None:
     """Removes all IPv4 addresses from an interface."""
     question = _ADDR.pack(socket.AF_INET, 0, 0, 0, 0)
-    for answer in channel.fetch(_GETADDR, question, "list the addresses"):
+    for answer in channel.fetch(_RTM_GETADDR, question, "list the addresses"):
         family, _, _, _, owner = _ADDR.unpack_from(answer)
         if family == socket.AF_INET and owner == index:
-            channel.ask([Request(_DELADDR, 0, answer, f"take an address from {name}")])
+            channel.ask([Request(_RTM_DELADDR, 0, answer, f"take an address from {name}")])
 
 
 def device_to(channel: NetlinkSocket, ip: Address) -> int:
@@ -308,18 +333,18 @@ def device_to(channel: NetlinkSocket, ip: Address) -> int:
 
 def next_hop(channel: NetlinkSocket, ip: Address) -> tuple[int, Address]:
     """The interface and the neighbour for packets to `ip`. Raises NetlinkError without a route."""
-    body = _ROUTE.pack(socket.AF_INET, 32, 0, 0, 0, 0, 0, 0, 0) + attribute(_DESTINATION, ip.packed)
-    answer = channel.fetch(_GETROUTE, body, f"find the way to {ip}", dump=False)[0]
-    found = attributes(answer[_ROUTE.size :])
-    return struct.unpack("=I", found[_DEVICE])[0], Address(found.get(_GATEWAY, ip.packed))
+    body = _ROUTE.pack(socket.AF_INET, 32, 0, 0, 0, 0, 0, 0, 0) + attribute(_RTA_DST, ip.packed)
+    answer = channel.fetch(_RTM_GETROUTE, body, f"find the way to {ip}", dump=False)[0]
+    fields = attributes(answer[_ROUTE.size :])
+    return struct.unpack("=I", fields[_RTA_OIF])[0], Address(fields.get(_RTA_GATEWAY, ip.packed))
 
 
 def addresses(channel: NetlinkSocket) -> dict[int, list[ipaddress.IPv4Interface]]:
     """The IPv4 addresses of the namespace, by the index of their interface."""
-    found: dict[int, list[ipaddress.IPv4Interface]] = {}
+    by_index: dict[int, list[ipaddress.IPv4Interface]] = {}
     question = _ADDR.pack(socket.AF_INET, 0, 0, 0, 0)
-    for answer in channel.fetch(_GETADDR, question, "list the addresses"):
+    for answer in channel.fetch(_RTM_GETADDR, question, "list the addresses"):
         _, length, _, _, index = _ADDR.unpack_from(answer)
-        own = attributes(answer[_ADDR.size :])[_LOCAL]
-        found.setdefault(index, []).append(ipaddress.IPv4Interface((own, length)))
-    return found
+        own = attributes(answer[_ADDR.size :])[_IFA_LOCAL]
+        by_index.setdefault(index, []).append(ipaddress.IPv4Interface((own, length)))
+    return by_index

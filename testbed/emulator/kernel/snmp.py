@@ -29,12 +29,12 @@ def udp() -> dict[str, int]:
 
 def parse(text: str) -> Counts:
     """The pairs of lines "Udp: names", "Udp: numbers" of /proc/net/snmp and netstat."""
-    found: Counts = {}
+    counts: Counts = {}
     lines = text.splitlines()
     for names, numbers in zip(lines[::2], lines[1::2], strict=True):
         kind, _, rest = names.partition(":")
         same, _, values = numbers.partition(":")
         if kind != same:
             raise TestbedError(f"/proc/net/snmp: {kind} is followed by {same}; report this kernel")
-        found[kind] = dict(zip(rest.split(), map(int, values.split()), strict=True))
-    return found
+        counts[kind] = dict(zip(rest.split(), map(int, values.split()), strict=True))
+    return counts

@@ -57,14 +57,14 @@ def apply(settings: Mapping[str, str], where: str) -> None:
             raise TestbedError(_problem(where, name, value, error)) from error
         try:
             os.write(descriptor, value.encode())
-            found = os.pread(descriptor, 64, 0).decode().strip()
+            actual = os.pread(descriptor, 64, 0).decode().strip()
         except OSError as error:
             raise TestbedError(_problem(where, name, value, error)) from error
         finally:
             os.close(descriptor)
-        if found != value:
+        if actual != value:
             raise TestbedError(
-                f"{where}: wanted net/{name} = {value}, the kernel says {found};"
+                f"{where}: wanted net/{name} = {value}, the kernel says {actual};"
                 " does a security module forbid it?"
             )
 

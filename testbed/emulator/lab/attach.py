@@ -188,22 +188,22 @@ def _find(running: Sequence[Lab], run: str | None, host: str) -> Lab:
     if not running:
         raise UsageError(f"attach: no lab of this user is running; {_elsewhere(host)}")
     exact = [lab for lab in running if str(lab.command) == run]
-    found = exact or [lab for lab in running if run is None or run in lab.arguments]
-    if not found:
+    matches = exact or [lab for lab in running if run is None or run in lab.arguments]
+    if not matches:
         raise UsageError(f"attach: no lab matches --run {run}; there are {_listed(running)}")
-    running, found = found, [lab for lab in found if _has_hosts(lab)]
-    if not found:
+    running, matches = matches, [lab for lab in matches if _has_hosts(lab)]
+    if not matches:
         raise UsageError(
             f"attach: no network is up; wait for it, or start one, such as `{_START}`; there are "
             f"only commands without hosts: {_listed(running)}"
         )
-    if len(found) > 1:
-        number = found[0].command
+    if len(matches) > 1:
+        number = matches[0].command
         raise UsageError(
-            f"attach: several networks are up: {_listed(found)}; choose one by its number or by "
+            f"attach: several networks are up: {_listed(matches)}; choose one by its number or by "
             f"a part of its command, such as `testbed attach --run {number} {host}`"
         )
-    return found[0]
+    return matches[0]
 
 
 def _listed(labs: Sequence[Lab]) -> str:
@@ -240,13 +240,13 @@ def labs() -> list[Lab]:
 
 
 def _everyones() -> list[Lab]:
-    found = []
+    labs = []
     for entry in Path("/proc").iterdir():
         if entry.name.isdigit():
             with contextlib.suppress(OSError):  # the process is ending, or is hidden
                 if (lab := _lab_of(entry)) is not None:
-                    found.append(lab)
-    return sorted(found, key=lambda lab: (lab.command, lab.init))
+                    labs.append(lab)
+    return sorted(labs, key=lambda lab: (lab.command, lab.init))
 
 
 def _lab_of(process: Path) -> Lab | None:

@@ -166,7 +166,7 @@ def _serve(
     wake, waker = os.pipe2(os.O_NONBLOCK | os.O_CLOEXEC)
     signal.signal(signal.SIGCHLD, lambda *_: None)
     signal.set_wakeup_fd(waker, warn_on_full_buffer=False)
-    early = [number for number in FORWARDED if _taken(number, 0.0)]
+    early = [number for number in FORWARDED if _take_signal(number, 0.0)]
     comm = Path("/proc/self/comm")
     command = comm.read_bytes().removesuffix(b"\n")
     comm.write_text(NAME)
@@ -194,7 +194,7 @@ def _serve(
             if not received:
                 os._exit(0)
             for number in received:
-                if not _taken(number, _GROUP_S):
+                if not _take_signal(number, _GROUP_S):
                     os.kill(payload, number)
                     again = time.monotonic() + _AGAIN_S, number
         if again and time.monotonic() >= again[0]:
@@ -206,7 +206,7 @@ def _serve(
                 os._exit(0)
 
 
-def _taken(number: int, timeout_s: float) -> bool:
+def _take_signal(number: int, timeout_s: float) -> bool:
     """Takes a pending signal of PID 1. The payload got it too, because both are in the same group.
 
     The payload must not get a second KeyboardInterrupt: in Python 3.11 `input` raises a SystemError

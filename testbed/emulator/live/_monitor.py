@@ -31,7 +31,8 @@ _REST = 4
 """After a reading, the thread rests so many times as long. With hundreds of routers it thus leaves
 rounds out, and does not make the agents late."""
 _PIECE = 2000
-"""Records to read at a time. A journal ends with up to 4 MB of zeros, too many for each round."""
+"""Records to read at a time. A shared trace ends with up to 4 MB of zeros, too many for each
+round."""
 _TIMED = [Event[kind] for _, kinds in health.GATES.values() for kind in kinds]
 
 

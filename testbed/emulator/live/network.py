@@ -187,13 +187,13 @@ class _Instrumented(net.Network):
         """The loss of each lossy direction of a link, by its sender and receiver."""
         losses = {}
         for port in self._graph_ports(lambda *_: True).values() if self.graph else ():
-            way = (port.to, port.router) if port.inward else (port.router, port.to)
-            losses[way] = port.impairment.loss_ratio
+            direction = (port.to, port.router) if port.inward else (port.router, port.to)
+            losses[direction] = port.impairment.loss_ratio
         for link in self.links:
             for intf in (link.intf1, link.intf2) if getattr(link, "cable", None) else ():
                 impairment = link.cable.impairment(link.cable.side(intf.name, intf.node))
                 losses[intf.node.name, _layout.peer(intf).name] = impairment.loss_ratio
-        return {way: ratio for way, ratio in losses.items() if ratio}
+        return {direction: ratio for direction, ratio in losses.items() if ratio}
 
     def _graph_ports(self, chosen: _Ways) -> dict[tuple[str, str], Port]:
         assert self.graph is not None
@@ -234,8 +234,8 @@ class _Instrumented(net.Network):
     def _configure(self, intf: Any, options: dict[str, Any]) -> None:
         """`config` of a plain interface. As with a TCLink, it replaces all impairments of the
         packets that the interface sends."""
-        way = intf.node.name, _layout.peer(intf).name
-        ports = self._graph_ports(lambda *each: each == way) if self.graph else {}
+        direction = intf.node.name, _layout.peer(intf).name
+        ports = self._graph_ports(lambda *each: each == direction) if self.graph else {}
         if not ports:
             raise ShapingError(f"{intf}: takes no loss, delay or bw; make its link with cls=TCLink")
         if key := min(

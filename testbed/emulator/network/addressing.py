@@ -51,7 +51,7 @@ def subnets(links: Iterable[Any], switches: Sequence[Any]) -> list[Subnet]:
     for end in ends:
         if end.node in ports:
             ports[end.node].append(end)
-    found, seen = [], set()
+    lans, seen = [], set()
     for first in ends:
         members, waiting = [], [first]
         while waiting:
@@ -62,8 +62,8 @@ def subnets(links: Iterable[Any], switches: Sequence[Any]) -> list[Subnet]:
                 waiting += [ends[end].intf1, ends[end].intf2, *ports.get(end.node, ())]
         inside = sorted((end for end in members if end.node not in ports), key=places.__getitem__)
         if inside:
-            found.append(Subnet(inside))
-    return found
+            lans.append(Subnet(inside))
+    return lans
 
 
 def number(found: Sequence[Subnet], base: IPv4Network, routers: Sequence[Any]) -> None:
@@ -135,8 +135,8 @@ def routes(found: Sequence[Subnet], routers: Sequence[Any], start: Any) -> Itera
             cost_there = cost + float(end.params.get("igp_metric") or 1)
             for peer in subnet.interfaces:
                 if peer.node in joined and peer.node not in passed:
-                    way = hop or (end, subnet.chosen[peer].ip)
-                    heapq.heappush(waiting, (cost_there, next(serials), peer.node, way))
+                    first_hop = hop or (end, subnet.chosen[peer].ip)
+                    heapq.heappush(waiting, (cost_there, next(serials), peer.node, first_hop))
 
 
 def configure(net: Any, addressed: Collection[str]) -> None:
@@ -145,13 +145,13 @@ def configure(net: Any, addressed: Collection[str]) -> None:
     `addressed` are the names of hosts whose parameter `ip` the program has chosen. Raises
     UsageError.
     """
-    found = subnets(net.links, net.switches)
-    for subnet in found:
+    lans = subnets(net.links, net.switches)
+    for subnet in lans:
         for end in subnet.interfaces:
             if own := _own(end, addressed):
                 subnet.chosen[end] = own
-    number(found, IPv4Network((net.ipBaseNum, net.prefixLen), strict=False), net.routers)
-    for subnet in found:
+    number(lans, IPv4Network((net.ipBaseNum, net.prefixLen), strict=False), net.routers)
+    for subnet in lans:
         gateway = next(
             (own.ip for end, own in subnet.chosen.items() if end.node in net.routers), None
         )
@@ -164,10 +164,10 @@ def configure(net: Any, addressed: Collection[str]) -> None:
                     _add(end, [Route(IPv4Network("0.0.0.0/0"), gateway, end)])
     for router in net.routers:
         if isinstance(router, OSPFRouter):
-            router.start_routing([each.prefix for each in found if each.prefix])
+            router.start_routing([each.prefix for each in lans if each.prefix])
             continue
         by_interface: dict[Any, list[Route]] = {}
-        for route in routes(found, net.routers, router):
+        for route in routes(lans, net.routers, router):
             by_interface.setdefault(route.interface, []).append(route)
         for end, its_routes in by_interface.items():
             _add(end, its_routes)

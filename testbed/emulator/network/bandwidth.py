@@ -36,7 +36,7 @@ def limit(netns: int, device: str, commands: Sequence[str]) -> None:
             f"{device}: the kernel refuses `tc {commands[int(line) - 1]}`: {words}; leave this "
             "option out, or load the kernel module of that queueing discipline"
         )
-    wanted = next(float(found[1]) for each in commands if (found := _WANTED.search(each)))
+    wanted = next(float(match[1]) for each in commands if (match := _WANTED.search(each)))
     for held in _held_mbit(netns, device):
         if not math.isclose(wanted, held, rel_tol=_ROUNDED, abs_tol=8e-6):
             raise ShapingError(

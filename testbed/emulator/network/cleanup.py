@@ -41,17 +41,17 @@ def ask(channel: NetlinkSocket, request: Request, staying: Sequence[str] = ()) -
 
 def _remove() -> bool:
     """Removes all leftovers. Returns whether there were any."""
-    found = False
+    removed = False
     with NetlinkSocket("leftovers") as channel:
         for link in rtnetlink.links(channel):
             if link.alias.startswith(_MARK) and not _runs(link.alias):
-                found = True
+                removed = True
                 try:
                     channel.ask([rtnetlink.delete(link.index, link.name)])
                 except NetlinkError as error:
                     if error.errno != errno.ENODEV:  # the other end of a deleted link
                         raise
-    return found
+    return removed
 
 
 @functools.cache

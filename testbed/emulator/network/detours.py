@@ -102,12 +102,12 @@ class Detours:
     def _hops(self, avoided: frozenset[Link]) -> list[Sequence[int]]:
         """The next hop by node and router. A router that is cut off keeps its usual one."""
         table = self._graph.next_hops(avoided)
-        found = [table.targets[target].hops for target in table.target_of]
-        for node, hops in enumerate(found):
+        next_hops = [table.targets[target].hops for target in table.target_of]
+        for node, hops in enumerate(next_hops):
             if NO_ROUTE in hops:
                 both = zip(hops, self._table(NONE)[node], strict=True)
-                found[node] = [usual if hop == NO_ROUTE else hop for hop, usual in both]
-        return found
+                next_hops[node] = [usual if hop == NO_ROUTE else hop for hop, usual in both]
+        return next_hops
 
     def _directions(self, links: Iterable[Link]) -> set[tuple[int, int]]:
         ends = {

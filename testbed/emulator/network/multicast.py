@@ -146,12 +146,12 @@ class Multicast:
 
     def _missed(self, router: str, fanned: MulticastCounts) -> dict[str, int]:
         """The largest number of copies that were not made so far, by side."""
-        found = dict.fromkeys(multicast_reach.sides(self._graph, router), 0)
-        found |= {side: missed for (at, side), missed in self._withheld.items() if at == router}
+        by_side = dict.fromkeys(multicast_reach.sides(self._graph, router), 0)
+        by_side |= {side: missed for (at, side), missed in self._withheld.items() if at == router}
         for port, before in self._down.items():
             if port[0] == router:
-                found[port[1]] += self._due(port, fanned) - before
-        return found
+                by_side[port[1]] += self._due(port, fanned) - before
+        return by_side
 
     def _set(self, router: str, name: str) -> dict[tuple[Any, str], int]:
         listed = self._nft[router].listed(f"set ip {TABLE} {name}")
@@ -186,10 +186,10 @@ class Multicast:
 
 
 def _by_router(ports: Sequence[Port]) -> dict[str, list[Port]]:
-    found: dict[str, list[Port]] = {}
+    by_router: dict[str, list[Port]] = {}
     for port in ports:
-        found.setdefault(port[0], []).append(port)
-    return found
+        by_router.setdefault(port[0], []).append(port)
+    return by_router
 
 
 def _text(graph: Graph, router: str, names: Mapping[str, str] | None = None) -> str:
@@ -256,9 +256,9 @@ def _group(address: str) -> int:
 
 def _parse(objects: list[dict[str, Any]]) -> dict[tuple[Any, str], int]:
     """Packets by the two parts of the key of the set that is listed."""
-    found = {}
+    counts = {}
     for each in objects:
         for element in each.get("set", {}).get("elem", []):
             first, second = element["elem"]["val"]["concat"]
-            found[first, second] = element["elem"]["counter"]["packets"]
-    return found
+            counts[first, second] = element["elem"]["counter"]["packets"]
+    return counts

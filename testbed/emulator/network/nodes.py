@@ -225,15 +225,15 @@ class Node(mininet.node.Node):
         """
         self.waiting_route = None
         words = str(intf).split() if " " in str(intf) else ["dev", str(intf)]
-        way = dict(zip(words[::2], words[1::2], strict=False))
-        if len(words) % 2 or not way.keys() <= {"dev", "via"} or ":" in way.get("via", ""):
+        fields = dict(zip(words[::2], words[1::2], strict=False))
+        if len(words) % 2 or not fields.keys() <= {"dev", "via"} or ":" in fields.get("via", ""):
             super().setDefaultRoute(intf)
             return
-        via = ipaddress.IPv4Address(way["via"]) if "via" in way else None
+        via = ipaddress.IPv4Address(fields["via"]) if "via" in fields else None
         with self.channel() as channel:
             try:
-                if "dev" in way:
-                    index = rtnetlink.link(channel, way["dev"]).index
+                if "dev" in fields:
+                    index = rtnetlink.link(channel, fields["dev"]).index
                 else:
                     assert via  # one of the two was given
                     index = rtnetlink.device_to(channel, via)
@@ -243,7 +243,7 @@ class Node(mininet.node.Node):
                 self.waiting_route = intf
                 return
             route = rtnetlink.route(
-                ipaddress.IPv4Network("0.0.0.0/0"), via, index, way.get("dev", f"{index}")
+                ipaddress.IPv4Network("0.0.0.0/0"), via, index, fields.get("dev", f"{index}")
             )
             channel.ask([route])
 

@@ -71,9 +71,9 @@ class OSPFRouter(Router):
         deadline = time.monotonic() + _PATIENCE_S
         while not done():
             if daemon.poll() is not None:
-                said = daemon.communicate()[1].decode(errors="replace").strip()
+                stderr = daemon.communicate()[1].decode(errors="replace").strip()
                 raise TestbedError(
-                    f"{self}: a daemon of frr ended: {said[-200:]!r}; it needs root, or sudo"
+                    f"{self}: a daemon of frr ended: {stderr[-200:]!r}; it needs root, or sudo"
                 )
             if time.monotonic() > deadline:
                 raise TestbedError(

@@ -82,18 +82,18 @@ def _wait() -> None:
 
 def _report_left_over(inodes: dict[int, str]) -> None:
     deadline = time.monotonic() + _DYING_S
-    while (found := _left_over(inodes)) and time.monotonic() < deadline:
+    while (processes := _left_over(inodes)) and time.monotonic() < deadline:
         time.sleep(0.01)
-    if found:
-        more = [f"and {len(found) - _NAMED} more"] if len(found) > _NAMED else []
+    if processes:
+        more = [f"and {len(processes) - _NAMED} more"] if len(processes) > _NAMED else []
         _log.warning(
             "these processes still run in stopped nodes and keep them; end each by its pid: %s",
-            ", ".join(found[:_NAMED] + more),
+            ", ".join(processes[:_NAMED] + more),
         )
 
 
 def _left_over(inodes: dict[int, str]) -> list[str]:
-    found = []
+    processes = []
     for entry in os.listdir("/proc"):
         if not entry.isdecimal():
             continue
@@ -104,5 +104,5 @@ def _left_over(inodes: dict[int, str]) -> list[str]:
         except OSError:  # ended meanwhile, or another user's
             continue
         if inode in inodes:
-            found.append(f"{inodes[inode]}: {entry} ({command})")
-    return found
+            processes.append(f"{inodes[inode]}: {entry} ({command})")
+    return processes

@@ -2,7 +2,7 @@
 
     python -m testbed.emulator.shaping._path_queue_process 0<>SOCKET
 
-`_path_queues` is the harness's side. Orders arrive as in `queue_process`:
+`_path_queues` is the runner's side. Orders arrive as in `queue_process`:
 
     {"do": "load", "seed": 7}             with a file that holds the pickled graph
     {"do": "serve"}                       with the queues 0, 1, ... of one router
@@ -208,7 +208,7 @@ def _wait(poller: select.epoll, tick_ns: int, due_ns: int | None) -> None:
 
 
 if __name__ == "__main__":
-    signal.signal(signal.SIGINT, signal.SIG_IGN)  # the harness handles Ctrl-C
+    signal.signal(signal.SIGINT, signal.SIG_IGN)  # the runner handles Ctrl-C
     ask_for_short_slices()
     gc.disable()  # nothing here makes cycles, and a collection would make packets late
     serve(socket.socket(fileno=0))

@@ -68,7 +68,10 @@ class Relay(Nfqueue):
         self._whole.add(key)  # that is how frames come
 
     def read_back(self, netns: int) -> dict[str, Impairment]:
-        return {way: Impairment(**each["impairment"]) for way, each in self._count(netns).items()}
+        return {
+            direction: Impairment(**each["impairment"])
+            for direction, each in self._count(netns).items()
+        }
 
     def clear(self, netns: int) -> None:
         self.close()

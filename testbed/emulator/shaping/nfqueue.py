@@ -145,14 +145,14 @@ class Nfqueue(Backend):
             return {}
         held = self._count(netns)
         return {
-            way: Impairment(**held[way]["impairment"])
-            for rule, way in self._rules[netns].items()
+            direction: Impairment(**held[direction]["impairment"])
+            for rule, direction in self._rules[netns].items()
             if rule in listed
         }
 
     def counted(self, netns: int) -> dict[str, ShapingCounts]:
         return {
-            way: ShapingCounts(
+            direction: ShapingCounts(
                 passed=each["passed"],
                 dropped=each["lost"],
                 dropped_udp=each["lost_udp"],
@@ -165,7 +165,7 @@ class Nfqueue(Backend):
                 stranded_udp=each["stranded_udp"],
                 held_bytes=each["held_bytes"],
             )
-            for way, each in self._count(netns).items()
+            for direction, each in self._count(netns).items()
         }
 
     def change(self, netns: int, port: Port) -> None:
@@ -191,24 +191,26 @@ class Nfqueue(Backend):
             table.close()
 
     def dropped(self) -> dict[str, int]:
-        found = {}
+        drops = {}
         for netns, node in self._names.items():
             with in_netns(netns):
-                found[node] = nfqueue.overflows()
-        return found
+                drops[node] = nfqueue.overflows()
+        return drops
 
     def late_ms(self) -> float:
         """The p99 of lateness. If that is larger than the counted range, the largest lateness."""
-        told = [process.ask({"do": "late"}) for process in self._processes]
-        if not told:
+        answers = [process.ask({"do": "late"}) for process in self._processes]
+        if not answers:
             return 0.0
-        *late, beyond = (sum(each) for each in zip(*(each["late"] for each in told), strict=True))
+        *late, beyond = (
+            sum(each) for each in zip(*(each["late"] for each in answers), strict=True)
+        )
         wanted = 0.99 * (sum(late) + beyond)
         for bucket, packets in enumerate(late):
             wanted -= packets
             if packets and wanted <= 0:
                 return (bucket + 1) * _BUCKET_MS
-        return max(float(each["latest_ns"]) for each in told) / 1e6 if beyond else 0.0
+        return max(float(each["latest_ns"]) for each in answers) / 1e6 if beyond else 0.0
 
     def held(self, netns: int) -> int:
         # The count is for all namespaces together, so only the first of them reports it.

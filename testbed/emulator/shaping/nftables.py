@@ -94,16 +94,16 @@ class Nftables(Backend):
 
     def read_back(self, netns: int) -> dict[str, Impairment]:
         return {
-            way: Impairment(loss_ratio=ratio)
+            direction: Impairment(loss_ratio=ratio)
             for place, objects in self._tables(netns)
-            for way, ratio in parse_ratios(objects, place).items()
+            for direction, ratio in parse_ratios(objects, place).items()
         }
 
     def counted(self, netns: int) -> dict[str, ShapingCounts]:
         return {
-            way: shaped
+            direction: shaped
             for place, objects in self._tables(netns)
-            for way, shaped in parse_counts(objects, place).items()
+            for direction, shaped in parse_counts(objects, place).items()
         }
 
     def clear(self, netns: int) -> None:
@@ -202,11 +202,11 @@ def parse_counts(objects: Sequence[dict[str, Any]], place: Place) -> dict[str, S
     """Passed and dropped packets by `Port.way`."""
     lost: dict[str, dict[str, int]] = {"lost_udp": {}, "lost_other": {}}
     for each in objects:
-        found = each.get("set", {})
-        if found.get("name") in lost:
-            for element in found.get("elem", []):
+        nft_set = each.get("set", {})
+        if nft_set.get("name") in lost:
+            for element in nft_set.get("elem", []):
                 body = element["elem"]
-                lost[found["name"]][body["val"]] = body["counter"]["packets"]
+                lost[nft_set["name"]][body["val"]] = body["counter"]["packets"]
     counts = {}
     for device, _, offered in _ports_of(objects):
         udp, other = lost["lost_udp"][device], lost["lost_other"][device]

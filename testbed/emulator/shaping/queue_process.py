@@ -2,8 +2,8 @@
 
     python -m testbed.emulator.shaping.queue_process 0<>SOCKET
 
-It is a separate process, so that work of the harness does not make packets late. It uses only the
-standard library. `topologies.parts.link_model` decides what happens to a packet. The harness opens
+It is a separate process, so that work of the runner does not make packets late. It uses only the
+standard library. `topologies.parts.link_model` decides what happens to a packet. The runner opens
 the sockets in the right namespaces, and sends them with JSON messages to the standard input
 (SOCK_SEQPACKET):
 
@@ -202,9 +202,9 @@ class Lateness:
 
     def take_lateness(self) -> dict[str, Any]:
         """Returns the histogram, and begins a new one."""
-        told = {"late": self.late, "latest_ns": self.latest_ns}
+        lateness = {"late": self.late, "latest_ns": self.latest_ns}
         self.forget_lateness()
-        return told
+        return lateness
 
 
 class Queues(Lateness):
@@ -306,15 +306,15 @@ class Queues(Lateness):
         """Releases the packets that are due. Returns the nodes that have verdicts for the
         kernel."""
         waiting = self.waiting
-        told = set()
+        touched = set()
         now_ns = time.monotonic_ns()
         while waiting and waiting[0][0] <= now_ns:
             release_ns, _, link, udp, id, payload = heappop(waiting)
             self.note_late(now_ns - release_ns)
             link.held -= 1
             self.release(link, udp, id, payload)
-            told.add(link.node)
-        return told
+            touched.add(link.node)
+        return touched
 
     def release(self, link: Link, udp: bool, id: bytes, payload: bytes | None) -> None:
         link.counts["passed"] += 1
@@ -379,14 +379,14 @@ class Queues(Lateness):
         elif order["do"] == "count":
             ways = self.nodes[order["node"]].ways
             return {
-                way: {
+                direction: {
                     **link.counts,
                     "held": link.held,
                     "held_bytes": self._held_bytes(link),
                     "impairment": as_dict(link),
                     "overflowed": link.overflows(),
                 }
-                for way, link in ways.items()
+                for direction, link in ways.items()
             }
         elif order["do"] == "late":
             return self.take_lateness()
@@ -430,12 +430,12 @@ def serve(channel: socket.socket) -> None:
     queues.poller.register(channel, select.EPOLLIN)
     queues.poller.register(timer.descriptor, select.EPOLLIN)
     while True:
-        told = set()
+        touched = set()
         for descriptor, _ in queues.poller.poll():
             node = queues.by_descriptor.get(descriptor)
             if node is not None:
                 queues.take(node)
-                told.add(node)
+                touched.add(node)
             elif descriptor in queues.relayed:
                 queues.relay(queues.relayed[descriptor])
             elif descriptor == timer.descriptor:
@@ -445,14 +445,14 @@ def serve(channel: socket.socket) -> None:
                 if not data:
                     return
                 channel.send(json.dumps(queues.obey(json.loads(data), descriptors)).encode())
-        for node in told | queues.release_due():
+        for node in touched | queues.release_due():
             if node.verdicts:
                 node.tell()
         timer.set(queues.waiting[0][0] if queues.waiting else 0)
 
 
 if __name__ == "__main__":
-    signal.signal(signal.SIGINT, signal.SIG_IGN)  # the harness handles Ctrl-C
+    signal.signal(signal.SIGINT, signal.SIG_IGN)  # the runner handles Ctrl-C
     ask_for_short_slices()
     gc.freeze()
     gc.disable()  # nothing here makes cycles, and a collection would make packets late

@@ -76,12 +76,12 @@ def changed() -> list[str]:
 
 def _mount_points() -> dict[bytes, Path]:
     """The place of each mount, by its number."""
-    found = {}
+    mounts = {}
     for line in Path("/proc/self/mountinfo").read_bytes().splitlines():
         number, _, _, _, escaped, *_ = line.split()
         place = re.sub(rb"\\(\d{3})", lambda code: bytes([int(code[1], 8)]), escaped)
-        found[number] = Path(os.fsdecode(place))
-    return found
+        mounts[number] = Path(os.fsdecode(place))
+    return mounts
 
 
 def _make_read_only(number: bytes, place: Path) -> None:

@@ -120,9 +120,13 @@ class GossipCommands:
             change(_ratio(share), *nodes)
         losses, hosts = self.mn._losses(), {host.name for host in self.mn._end_hosts()}
         for ratio in sorted({*losses.values()}):
-            ways = [way for way in losses if losses[way] == ratio]
+            ways = [direction for direction in losses if losses[direction] == ratio]
             everyone = hosts <= {receiver for _, receiver in ways}
-            links = ["->".join(way) for way in ways if not (everyone and way[1] in hosts)]
+            links = [
+                "->".join(direction)
+                for direction in ways
+                if not (everyone and direction[1] in hosts)
+            ]
             self._print(f"{100 * ratio:g}% loss: {listed(['into every host'] * everyone + links)}")
         if not losses:
             self._print("no loss is set")

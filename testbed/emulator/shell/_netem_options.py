@@ -25,7 +25,7 @@ def parse(words: Sequence[str], before: Impairment = PERFECT) -> Impairment:
 
     As in the kernel, a change keeps the rate and the corruption from `before`.
     """
-    found: dict[str, Any] = {"rate_mbit": before.rate_mbit, "corrupt_ratio": before.corrupt_ratio}
+    fields: dict[str, Any] = {"rate_mbit": before.rate_mbit, "corrupt_ratio": before.corrupt_ratio}
     options: list[list[str]] = []
     for word in map(str.lower, words):
         name = next((name for name in _NAMES if name.startswith(word)), None)
@@ -35,8 +35,8 @@ def parse(words: Sequence[str], before: Impairment = PERFECT) -> Impairment:
         else:
             options[-1].append(word)
     for option in options:
-        found |= _fields(option)
-    return Impairment(**found)
+        fields |= _fields(option)
+    return Impairment(**fields)
 
 
 def _fields(option: list[str]) -> dict[str, Any]:

@@ -66,15 +66,17 @@ def classes(script: Path, arguments: Sequence[str]) -> dict[str, Any]:
         if uses:
             _say(f"{uses}: no effect without Open vSwitch, so switches forward all; {remedy}")
         for name in _openflow_use.COMMANDS:
-            said = f"{name}: no effect, because the switches are Linux bridges; {remedy}"
-            scripts.add_command(name, f"echo '{said}' >&2; exit 1")
+            message = f"{name}: no effect, because the switches are Linux bridges; {remedy}"
+            scripts.add_command(name, f"echo '{message}' >&2; exit 1")
         return {}
     _start_daemons()
     _say(f"Open vSwitch runs in userspace, for {uses or f'{CHOICE}=1'}")
-    found: dict[str, Any] = dict.fromkeys(("OVSSwitch", "OVSKernelSwitch", "UserSwitch"), OVSSwitch)
-    found |= dict.fromkeys(("Controller", "DefaultController", "OVSController"), Controller)
+    by_name: dict[str, Any] = dict.fromkeys(
+        ("OVSSwitch", "OVSKernelSwitch", "UserSwitch"), OVSSwitch
+    )
+    by_name |= dict.fromkeys(("Controller", "DefaultController", "OVSController"), Controller)
     own = (OVSBridge, RemoteController, Ryu, NOX, mininet.node.NullController, Mininet)
-    return found | {each.__name__: each for each in own}
+    return by_name | {each.__name__: each for each in own}
 
 
 def _start_daemons() -> None:

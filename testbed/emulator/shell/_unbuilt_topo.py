@@ -97,13 +97,13 @@ def _add_options_of_class(options: dict[str, Any], maker: Any) -> None:
 
 
 def _choose(path: Path, arguments: list[str], which: str, values: dict[str, Any]) -> _topos.Chosen:
-    found, has_main = _names(path, arguments)
-    if not _topos.makers(found):
+    names, has_main = _names(path, arguments)
+    if not _topos.makers(names):
         raise GraphError(
             "defines no Topo, and without namespaces a script's network cannot be built; "
             "define a Topo, or use a machine where `testbed doctor` finds hosts"
         )
-    chosen = _topos.choose(found, arguments, which, **values)
+    chosen = _topos.choose(names, arguments, which, **values)
     if has_main and not which:
         chosen.left_out.append(
             "its main program, with its values for the Topo (set them as topology.NAME) and for "

@@ -96,17 +96,17 @@ class Reading(NamedTuple):
 
 def read(request: Request, make: Callable[[], Any] | None = None) -> Reading:
     """Reads the network of a script, or of the Topo that `make` returns. Raises GraphError."""
-    found: Reading | Request = _without_lab.call(
+    result: Reading | Request = _without_lab.call(
         partial(_supervise, request, make), partial(_unbuilt, request, make)
     )
-    return read(found, make) if isinstance(found, Request) else found
+    return read(result, make) if isinstance(result, Request) else result
 
 
 def _unbuilt(request: Request, make: Callable[[], Any] | None) -> Reading:
     path, values = request.path, dict(request.values)
     silence()
-    found, moment = _unbuilt_topo.read(path, request.arguments, request.which, values, make)
-    return Reading(found, moment)
+    wiring, moment = _unbuilt_topo.read(path, request.arguments, request.which, values, make)
+    return Reading(wiring, moment)
 
 
 def _supervise(request: Request, make: Callable[[], Any] | None) -> Reading | Request:
@@ -130,10 +130,10 @@ def _supervise(request: Request, make: Callable[[], Any] | None) -> Reading | Re
         written = result.read()
     if not written:
         raise GraphError(f"{name}: its process ended with status {status}; try `testbed shell`")
-    found: Reading | Request | str = pickle.loads(written)
-    if isinstance(found, str):
-        raise GraphError(found)
-    return found
+    answer: Reading | Request | str = pickle.loads(written)
+    if isinstance(answer, str):
+        raise GraphError(answer)
+    return answer
 
 
 def silence() -> IO[bytes]:
@@ -421,8 +421,8 @@ class _Run:
             return f"{line}; that folder is read-only while a network is read, so write elsewhere"
         if isinstance(error, SystemExit) and isinstance(error.code, int):
             self._output.seek(0)
-            if said := self._output.read().decode(errors="replace").strip().splitlines():
-                return f'{line}, after "{said[-1]}"'
+            if lines := self._output.read().decode(errors="replace").strip().splitlines():
+                return f'{line}, after "{lines[-1]}"'
         return line
 
     def _end(self, outcome: Reading | Request | str) -> NoReturn:

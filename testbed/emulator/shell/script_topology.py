@@ -85,13 +85,13 @@ class ScriptTopology:
             raise GraphError(f"{self.path.stem}: is made already; leave arguments and which out")
         if not self.stored and request not in self._readings:
             self._readings[request] = reading.read(request)
-        found, moment, skipped = (self.stored, "", ()) if self.stored else self._readings[request]
-        if isinstance(found, Graph):
-            return found
+        wiring, moment, skipped = (self.stored, "", ()) if self.stored else self._readings[request]
+        if isinstance(wiring, Graph):
+            return wiring
         name = self.path.stem if self.stored else self.path.name
         try:
             graph, summary, left_out = convert(
-                found, self.path.stem, core, loops != "shortest_paths"
+                wiring, self.path.stem, core, loops != "shortest_paths"
             )
         except GraphError as error:
             raise GraphError(f"{name}: {error}") from None
@@ -127,13 +127,13 @@ def _examine(path: Path) -> ScriptTopology | None:
     # An error is reported when the file runs with its arguments.
     with _script_files.own_modules(path), suppress(Exception, SystemExit):
         _script_files.execute(path, module)
-    found = vars(module)
-    if _script_files.is_build(found.get("build")):
+    names = vars(module)
+    if _script_files.is_build(names.get("build")):
         return None
     known = {each.name: each for each in describe(_common)}
-    if isinstance(found.get("core"), str):
-        known["core"] = replace(known["core"], default=found["core"])
-    makers = _topos.makers(found)
+    if isinstance(names.get("core"), str):
+        known["core"] = replace(known["core"], default=names["core"])
+    makers = _topos.makers(names)
     name = next(iter(makers)) if len(makers) == 1 else ""
     # A script may give its Topo other values than the defaults.
     is_script = bool(scripts.networks) or b"__main__" in path.read_bytes()
@@ -141,7 +141,7 @@ def _examine(path: Path) -> ScriptTopology | None:
         if (kind := type(each.default)) in (int, float, str, tuple) and each.name not in known:
             default = None if is_script else each.default
             known[each.name] = Parameter(each.name, kind, default)
-    stored = found.get("wiring")
+    stored = names.get("wiring")
     return ScriptTopology(
         path, (*known.values(),), name, stored if type(stored) is Wiring else None
     )

@@ -184,9 +184,9 @@ def run(
         prepare(classes)
         tc_emulation.install(failed, impossible)
         with _script_files.own_modules(path):
-            found = _script_files.execute(path, ModuleType("__main__"), arguments)
+            names = _script_files.execute(path, ModuleType("__main__"), arguments)
             if not networks:
-                _open_topo(_topos.choose(found, arguments, "", classes))
+                _open_topo(_topos.choose(names, arguments, "", classes))
     except SystemExit as end:
         if isinstance(end.code, str):
             print(end.code, file=sys.stderr)

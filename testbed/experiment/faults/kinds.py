@@ -133,8 +133,8 @@ def after_source(selector: object) -> int | None:
     """The N of a selector "source+N", and 0 for "source"; None for other selectors."""
     if not isinstance(selector, str):
         return None
-    found = re.fullmatch(r"source(?:\+([0-9]{1,9}))?", selector)
-    return int(found[1] or 0) if found else None
+    match = re.fullmatch(r"source(?:\+([0-9]{1,9}))?", selector)
+    return int(match[1] or 0) if match else None
 
 
 def _short(value: object) -> str:

@@ -321,8 +321,8 @@ def _check_detour(fault: Fault, graph: Graph, *, in_time: bool) -> None:
         why = "the link is up again or the run is over by then; choose a shorter time"
     else:
         return
-    said = f"warning: fault {fault}: reroute_s has no effect, because {why}"
-    warnings.warn(said, Notice, stacklevel=3)
+    message = f"warning: fault {fault}: reroute_s has no effect, because {why}"
+    warnings.warn(message, Notice, stacklevel=3)
 
 
 def _permanent(fault: Fault) -> bool:

@@ -149,13 +149,13 @@ def _with_added_loss(rows: tuple[Row, ...], loss_ratio: float, per_link: bool) -
 
 def ports(graph: Graph) -> dict[str, Impairment]:
     """The impairment of each direction of each link, by the simulator's names for them."""
-    found: dict[str, Impairment] = {}
+    by_port: dict[str, Impairment] = {}
     for host in graph.hosts:
-        found[host.name], found[f"{host.name}>"] = host.receive, host.send
+        by_port[host.name], by_port[f"{host.name}>"] = host.receive, host.send
     for link in graph.links:
-        found[f"{link.upper}>{link.lower}"] = link.down
-        found[f"{link.lower}>{link.upper}"] = link.up
-    return found
+        by_port[f"{link.upper}>{link.lower}"] = link.down
+        by_port[f"{link.lower}>{link.upper}"] = link.up
+    return by_port
 
 
 def members(graph: Graph, link: str) -> list[str]:
@@ -166,15 +166,15 @@ def members(graph: Graph, link: str) -> list[str]:
         raise UsageError(
             f"no link {link!r}; {suggest_names(link, CLASSES)}, or a port like h1, h1> or r1>r0"
         )
-    kind, _, way = link.partition("_")
-    found: list[str] = []
+    kind, _, direction = link.partition("_")
+    names: list[str] = []
     if kind == "access":
-        found += [host.name for host in graph.hosts if way != "up"]
-        found += [f"{host.name}>" for host in graph.hosts if way != "down"]
+        names += [host.name for host in graph.hosts if direction != "up"]
+        names += [f"{host.name}>" for host in graph.hosts if direction != "down"]
     else:
-        found += [f"{each.upper}>{each.lower}" for each in graph.links if way != "up"]
-        found += [f"{each.lower}>{each.upper}" for each in graph.links if way != "down"]
-    return found
+        names += [f"{each.upper}>{each.lower}" for each in graph.links if direction != "up"]
+        names += [f"{each.lower}>{each.upper}" for each in graph.links if direction != "down"]
+    return names
 
 
 @dataclass(slots=True)
@@ -241,14 +241,14 @@ class Weather:
     def courses(self) -> Iterator[tuple[list[str], tuple[Impairment, ...]]]:
         """All states that ports go through: the names of ports that change together, and their
         states."""
-        found: dict[int, dict[Impairment, None]] = {id(each): {} for each in self._alike}
+        by_group: dict[int, dict[Impairment, None]] = {id(each): {} for each in self._alike}
         for row in self._rows:
             self._take(row)
             for each in self._of_link[row.link]:
                 assert each.now is not None
-                found[id(each)][each.now] = None
+                by_group[id(each)][each.now] = None
         self.end()
-        yield from ((each.names, tuple(found[id(each)])) for each in self._alike)
+        yield from ((each.names, tuple(by_group[id(each)])) for each in self._alike)
 
     def _take(self, row: Row) -> list[tuple[list[str], Impairment]]:
         changed = []
@@ -297,14 +297,14 @@ def needs(graph: Graph, traces: Iterable[Sequence[Row]]) -> dict[str, tuple[Impa
 
     Ports that change together share one tuple.
     """
-    found: dict[str, tuple[Impairment, ...]] = {}
+    by_port: dict[str, tuple[Impairment, ...]] = {}
     # The cells of a network mostly have the same weather.
     for rows in dict.fromkeys(map(tuple, traces)):
         for names, course in _courses(graph, rows)[0]:
             for name in names:
-                before = found.get(name)
-                found[name] = tuple(dict.fromkeys((*before, *course))) if before else course
-    return found
+                before = by_port.get(name)
+                by_port[name] = tuple(dict.fromkeys((*before, *course))) if before else course
+    return by_port
 
 
 @lru_cache(maxsize=4)
@@ -320,12 +320,12 @@ def places(graph: Graph, changes: Mapping[str, T]) -> dict[tuple[str, str], T]:
     """The same changes by (router, way), which is how shaping names ports: h1> is ("r1", "p0
     in")."""
     hosts = {host.name: host for host in graph.hosts}
-    found = {}
+    by_place = {}
     for name, change in changes.items():
         here, arrow, there = name.partition(">")
         if there:
-            found[here, graph.link(here, there).device(here)] = change
+            by_place[here, graph.link(here, there).device(here)] = change
         else:
-            way = router_port(hosts[here]) + (" in" if arrow else "")
-            found[graph.router_of(hosts[here]).name, way] = change
-    return found
+            direction = router_port(hosts[here]) + (" in" if arrow else "")
+            by_place[graph.router_of(hosts[here]).name, direction] = change
+    return by_place

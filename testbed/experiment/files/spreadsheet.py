@@ -46,11 +46,11 @@ def parse(text: str, needed: Sequence[str]) -> list[tuple[int, dict[str, str]]]:
     `_name`, numbers have a decimal point, and empty values are left out. Raises `ValueError` if the
     text is not such a table, and `csv.Error` for a quotation mark that is not closed.
     """
-    told = _TOLD.match(text)
-    text = text[told.end() :] if told else text
+    declared = _TOLD.match(text)
+    text = text[declared.end() :] if declared else text
     lines = io.StringIO(text, newline="")
     first = next((line for line in lines if line.strip(SEPARATORS + ' "\r\n')), "")
-    separators = told[1] if told else SEPARATORS
+    separators = declared[1] if declared else SEPARATORS
     separator = max(separators, key=lambda each: _found(first, each, needed))
     if first and not _found(first, separator, needed):
         raise ValueError(
@@ -77,8 +77,8 @@ def cells(text: str) -> list[Row]:
 
 def _reader(text: str) -> Any:
     """A `csv.reader` with the separator that fits."""
-    told = _TOLD.match(text)
-    lines = io.StringIO("\n" + text[told.end() :] if told else text, newline="")
+    declared = _TOLD.match(text)
+    lines = io.StringIO("\n" + text[declared.end() :] if declared else text, newline="")
     sample = [line[:_SAMPLE_LETTERS] for line in islice(lines, _SAMPLE_ROWS)]
     lines.seek(0)
 
@@ -88,7 +88,7 @@ def _reader(text: str) -> Any:
         return sum(map(bool, numbers)), len(split)
 
     # The comma is tried last, because it also cuts a number out of `a;b;20,5`.
-    separator = told[1] if told else max(reversed(SEPARATORS), key=fit)
+    separator = declared[1] if declared else max(reversed(SEPARATORS), key=fit)
     return csv.reader(lines, delimiter=separator, skipinitialspace=True)
 
 

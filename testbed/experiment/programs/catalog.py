@@ -3,7 +3,7 @@ describes.
 
 `serf` means `testbed/experiment/programs/shipped/serf.toml`, and `./mine.toml` means a file
 anywhere. `maelstrom:./my-node` means a node that was written for Maelstrom, without any file. The
-harness treats a program as a protocol without messages, because it cannot see the program's timers
+runner treats a program as a protocol without messages, because it cannot see the program's timers
 and datagrams.
 """
 
@@ -29,7 +29,7 @@ TIMING = ""
 """Stands for a mode of `agents.timing`, since nobody knows when the rounds of a program begin."""
 
 SECOND = 1.0
-"""The gossip period that the harness assumes for a program without one."""
+"""The gossip period that the runner assumes for a program without one."""
 
 
 @dataclass(frozen=True)

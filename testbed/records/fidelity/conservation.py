@@ -361,15 +361,15 @@ def _in_queues(ways: Iterable[Loss]) -> dict[str, int]:
     chance."""
     each = list(ways)
     return {
-        "found a queue full": sum(way.full for way in each),
-        "waited for a link that went down": sum(way.stranded for way in each),
+        "found a queue full": sum(queue.full for queue in each),
+        "waited for a link that went down": sum(queue.stranded for queue in each),
     }
 
 
 def _with_queues(ways: Iterable[Loss]) -> dict[str, int]:
     """The largest number of packets that were lost in queues of links that went down, if the
     backend does not count them."""
-    return {"in the queues of links that went down": sum(way.emptied for way in ways)}
+    return {"in the queues of links that went down": sum(queue.emptied for queue in ways)}
 
 
 def _lost_up(graph: Graph, subnet: Subnet, terms: KernelCounts) -> dict[tuple[str, str], int]:

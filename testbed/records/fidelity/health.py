@@ -124,11 +124,11 @@ def void_runs(runs: pd.DataFrame, events: pd.DataFrame) -> pd.DataFrame:
     refusals = _refusals(events)
     reasons, known = [], []
     for row in judged.to_dict("records"):
-        said = row.get("reasons", "")
-        found = [*filter(None, (refusals.get(row["run"]), *_late(row)))]
-        reasons.append("; ".join([*filter(None, [said]), *found]))
-        before = row.get("causes", void_reasons.OTHER if said else "")
-        known.append(void_reasons.joined([*before.split(), *map(void_reasons.of, found)]))
+        stored = row.get("reasons", "")
+        causes = [*filter(None, (refusals.get(row["run"]), *_late(row)))]
+        reasons.append("; ".join([*filter(None, [stored]), *causes]))
+        before = row.get("causes", void_reasons.OTHER if stored else "")
+        known.append(void_reasons.joined([*before.split(), *map(void_reasons.of, causes)]))
     judged["reasons"], judged["causes"] = reasons, known
     judged["voided"] = judged["reasons"] != ""
     return judged
@@ -139,19 +139,19 @@ def add_void_reasons(
 ) -> pd.DataFrame:
     """Adds reasons to a table of judged runs: some `of_all` runs, and one for each run that
     `of_each` names. None is said twice."""
-    found = [
+    added = [
         [text for text in (*of_all, of_each.get(run, "")) if text not in before]
         for run, before in zip(runs["run"], runs["reasons"], strict=True)
     ]
-    said = [
+    joined = [
         "; ".join([*filter(None, [before]), *more])
-        for before, more in zip(runs["reasons"], found, strict=True)
+        for before, more in zip(runs["reasons"], added, strict=True)
     ]
     known = [
         void_reasons.joined([*before.split(), *map(void_reasons.of, more)])
-        for before, more in zip(runs["causes"], found, strict=True)
+        for before, more in zip(runs["causes"], added, strict=True)
     ]
-    return runs.assign(reasons=said, causes=known, voided=[text != "" for text in said])
+    return runs.assign(reasons=joined, causes=known, voided=[text != "" for text in joined])
 
 
 def _late(run: Mapping[Any, Any]) -> Iterator[str]:
@@ -166,20 +166,20 @@ def late(what: str, late_s: float, round_s: float, *, at: str = " at p99") -> st
     limit_s = MAX_LATE_SHARE * round_s
     if not late_s >= limit_s:  # also if the lateness is not known
         return ""
-    said = f"{what} {late_s * 1e3:.0f} ms late{at}, limit {limit_s * 1e3:.0f} ms"
-    return VoidReason(said, void_reasons.LATE)
+    message = f"{what} {late_s * 1e3:.0f} ms late{at}, limit {limit_s * 1e3:.0f} ms"
+    return VoidReason(message, void_reasons.LATE)
 
 
 def _refusals(events: pd.DataFrame) -> dict[int, str]:
     """The reason for each run in which the sender's own kernel refused sends."""
     refused = events[(events["event"] == "drop") & (events["reason"] == Reason.send_error)]
-    said = {}
+    refusals = {}
     for run, mine in refused.groupby("run"):
         node, errno = (int(mine[name].mode()[0]) for name in ("host", "value"))
-        said[int(str(run))] = (
+        refusals[int(str(run))] = (
             f"{len(mine)} sends refused, mostly at node {node} ({errorcode.get(errno, errno)})"
         )
-    return said
+    return refusals
 
 
 @dataclass(frozen=True)

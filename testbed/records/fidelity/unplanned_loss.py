@@ -35,15 +35,15 @@ class UnplannedLoss:
     def found(self, stood: KernelCounts, kills: Mapping[int, int]) -> list[str]:
         """Complaints about losses since the last count. `kills` has the number of kills by node."""
         added = stood if self._stood is None else stood.since(self._stood)
-        found = first_with_count(
+        losses = first_with_count(
             conservation.unplanned_losses(self._graph, added, kills, self.unplugged)
         )
         overflows = sum(host.overflows for host in added.hosts.values()) - self.excused
         if overflows:
-            found.append(
+            losses.append(
                 f"{overflows} datagrams found the socket of their agent full{self.overflow_remedy}"
             )
-        return found
+        return losses
 
     def discard_losses(self, stood: KernelCounts) -> None:
         """Starts a new count, and forgets the losses since the last one."""

@@ -62,10 +62,10 @@ WIDTH = 110
 
 def registered() -> str:
     """The page of the claims."""
-    found = _claims()
-    listed = ((f"{c.id}: {c.title}", c.source, c.family, ", ".join(c.evidence)) for c in found)
+    by_id = _claims()
+    listed = ((f"{c.id}: {c.title}", c.source, c.family, ", ".join(c.evidence)) for c in by_id)
     lines = [HEAD, markdown.table(("claim", "source", "family", "evidence"), listed).rstrip()]
-    return "\n".join([*lines, LECTURE + lecture.table(found), "", *map(_section, found)])
+    return "\n".join([*lines, LECTURE + lecture.table(by_id), "", *map(_section, by_id)])
 
 
 def verdicts(judged: Mapping[str, tuple[str, Sequence[Mapping[str, Any]]]]) -> str:
@@ -204,7 +204,7 @@ def _measured(row: Mapping[str, Any]) -> str:
 
 def judged(runs: Sequence[Path]) -> str:
     """The page of verdicts, from run directories. Raises `RunError` if one has none."""
-    found: dict[str, tuple[str, list[Mapping[str, Any]]]] = {}
+    by_claim: dict[str, tuple[str, list[Mapping[str, Any]]]] = {}
     for run in runs:
         path = run / "verdicts.json"
         try:
@@ -217,8 +217,8 @@ def judged(runs: Sequence[Path]) -> str:
         except (KeyError, TypeError, ValueError, AttributeError) as error:
             reason = f"{type(error).__name__}: {error}".splitlines()[0]
             raise RunError(f"{path}: not verdicts ({reason}); validate again") from error
-        found |= mine
-    return verdicts({claim.id: found[claim.id] for claim in _claims() if claim.id in found})
+        by_claim |= mine
+    return verdicts({claim.id: by_claim[claim.id] for claim in _claims() if claim.id in by_claim})
 
 
 def main(arguments: Sequence[str]) -> int:

@@ -55,21 +55,21 @@ def page() -> str:
 def items(docstring: str) -> dict[str, str]:
     """The items that a protocol's docstring ends with, by name."""
     last = docstring.rstrip().rpartition("\n\n")[2]
-    found = re.split(rf"^({'|'.join(ITEMS)}): ", last, flags=re.MULTILINE)[1:]
-    pairs = zip(found[::2], found[1::2], strict=True)
+    parts = re.split(rf"^({'|'.join(ITEMS)}): ", last, flags=re.MULTILINE)[1:]
+    pairs = zip(parts[::2], parts[1::2], strict=True)
     return {name: " ".join(text.split()) for name, text in pairs}
 
 
 def _section(plugin: Plugin) -> str:
     docstring = inspect.getdoc(inspect.getmodule(plugin.protocol)) or ""
     title, _, rest = docstring.rpartition("\n\n")[0].partition("\n\n")
-    found = items(docstring)
+    entries = items(docstring)
     promised = [text for name, text in PROMISES.items() if getattr(plugin.protocol, name)]
     lines = [
         f"## {plugin.name}\n",
         f"{title}\n",
         f"{rest}\n",
-        *(f"- *{name}:* {found.get(name, '')}" for name in ITEMS),
+        *(f"- *{name}:* {entries.get(name, '')}" for name in ITEMS),
         f"- *Promises:* {'; '.join(promised) or 'no more than every protocol'}.",
         *(["- *Network:* uses multicast groups."] if plugin.protocol.GROUPS else []),
         "\n| type | message | | |",

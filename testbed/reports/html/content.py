@@ -237,8 +237,8 @@ def of(run_dir: Path) -> tuple[Content, list[RunTables]]:
     summaries = [cell_summary.rows(each) for each in tables]
     # The experiments take turns, so that none of them fills the page.
     turns = zip_longest(*(_played(*each) for each in zip(tables, summaries, strict=True)))
-    found = [played for turn in turns for played in turn if played is not None]
-    shown = _with_room(found)
+    animations = [played for turn in turns for played in turn if played is not None]
+    shown = _with_room(animations)
     content = Content(
         name="Claims about epidemic multicast" if validated else run_dir.parent.name,
         made=_made(run_dir.name),
@@ -249,7 +249,7 @@ def of(run_dir: Path) -> tuple[Content, list[RunTables]]:
         ),
         experiments=[_runs(*each) for each in zip(tables, summaries, strict=True)],
         epidemics=shown,
-        left_out=len(found) - len(shown),
+        left_out=len(animations) - len(shown),
         health=health,
         runs=sum(len(each.runs) for each in tables),
         voided=sum(len(each.runs) - len(each.healthy()) for each in tables),
@@ -269,10 +269,10 @@ def _of_sweep(folder: Path) -> tuple[Content, list[RunTables]]:
     rows, played = [], []
     for point, each in zip(points, tables, strict=True):
         mine = cell_summary.rows(each)
-        told = ", ".join(f"{key} = {value}" for key, value in point.items() if key != "nodes")
+        label = ", ".join(f"{key} = {value}" for key, value in point.items() if key != "nodes")
         rows += [{**row, **point} for row in mine]
         played += [
-            replace(one, name=", ".join(filter(None, [one.name, told])))
+            replace(one, name=", ".join(filter(None, [one.name, label])))
             for one in _played(each, mine)
         ]
     shown = _with_room(played)
@@ -309,10 +309,10 @@ def _of_sweep(folder: Path) -> tuple[Content, list[RunTables]]:
     return content, tables
 
 
-def _with_room(found: Sequence[Played]) -> list[Played]:
+def _with_room(animations: Sequence[Played]) -> list[Played]:
     """The first epidemics. There are at most as many as a page can show without becoming slow."""
-    dots = accumulate(played.epidemic.nodes for played in found)
-    fit = [played for played, so_far in zip(found, dots, strict=True) if so_far <= MOST_DOTS]
+    dots = accumulate(played.epidemic.nodes for played in animations)
+    fit = [played for played, so_far in zip(animations, dots, strict=True) if so_far <= MOST_DOTS]
     return fit[:MOST_EPIDEMICS]
 
 
@@ -321,18 +321,18 @@ def _tables(run_dir: Path) -> tuple[list[RunTables], list[str]]:
     paths = redraw.judged(run_dir)
     if paths == [run_dir]:
         return [run_directory.load(run_dir)], []
-    found, notes = [], []
+    loaded, notes = [], []
     for path in paths:
         try:
-            found.append(run_directory.load(path))
+            loaded.append(run_directory.load(path))
         except RunError as error:
             notes.append(f"Its runs are not shown: {error}.")
-    return found, notes
+    return loaded, notes
 
 
 def _claims(verdicts: Sequence[Verdict], left_out: Sequence[str] = ()) -> list[Claim]:
     known = {claim.id: claim for claim in (claims.load(name).CLAIM for name in claims.names())}
-    found = []
+    entries = []
     for claim in dict.fromkeys(row.claim for row in verdicts):
         rows = [row for row in verdicts if row.claim == claim]
         registered = known.get(claim)
@@ -345,7 +345,7 @@ def _claims(verdicts: Sequence[Verdict], left_out: Sequence[str] = ()) -> list[C
         speaking = _speaking(rows, parts)
         facts = [_fact(row, parts.get(row.part), wording.part(row, rows)) for row in speaking]
         missing = [name for name in left_out if registered and name in registered.experiments]
-        found.append(
+        entries.append(
             Claim(
                 id=claim,
                 title=title,
@@ -358,7 +358,7 @@ def _claims(verdicts: Sequence[Verdict], left_out: Sequence[str] = ()) -> list[C
                 parts=[Part(row, wording.part(row, rows), charts.strip(row)) for row in rows],
             )
         )
-    return found
+    return entries
 
 
 def _speaking(rows: Sequence[Verdict], parts: Mapping[str, RegisteredPart]) -> list[Verdict]:
@@ -442,14 +442,14 @@ def _played(tables: RunTables, rows: Sequence[Mapping[str, Any]]) -> list[Played
     answered = about.rows if (about := varied.of(rows)) else []
     asked = {row["loss_ratio"] for row in answered}
     best = {row["cell"] for row in figures.of(rows).best(answered)}
-    found = []
+    animations = []
     for epidemic in epidemics.of(tables):
         name, row = cells[epidemic.cell]
         loss = row["loss_ratio"]
         named = f"{name}, {loss:.0%} loss" if loss else name
         rank = loss not in asked, epidemic.cell not in best, float(loss)
-        found.append((rank, Played(named, experiment, simulated, epidemic)))
-    return [played for _, played in sorted(found, key=lambda each: each[0])]
+        animations.append((rank, Played(named, experiment, simulated, epidemic)))
+    return [played for _, played in sorted(animations, key=lambda each: each[0])]
 
 
 def _parameters(cells: Sequence[Mapping[str, Any]]) -> dict[str, str]:
@@ -458,19 +458,19 @@ def _parameters(cells: Sequence[Mapping[str, Any]]) -> dict[str, str]:
     for cell in cells:
         for name, value in _flat(cell):
             values.setdefault(name, {})[value] = None
-    return {name: ", ".join(found) for name, found in values.items() if name not in HIDDEN}
+    return {name: ", ".join(texts) for name, texts in values.items() if name not in HIDDEN}
 
 
 def _flat(cell: Mapping[str, Any]) -> list[tuple[str, str]]:
     """Names and values of a cell; the owner of a nested one stands before its name."""
     owners = {"options": cell["protocol"], "parameters": cell["topology"], "run": "run"}
-    found = []
+    pairs = []
     for name, value in cell.items():
         if name in owners:
-            found += [(f"{owners[name]}.{key}", _worded(each)) for key, each in value.items()]
+            pairs += [(f"{owners[name]}.{key}", _worded(each)) for key, each in value.items()]
         else:
-            found.append((name, _worded(value)))
-    return found
+            pairs.append((name, _worded(value)))
+    return pairs
 
 
 def _worded(value: Any) -> str:
@@ -502,11 +502,11 @@ def _machine(manifest: Mapping[str, Any]) -> dict[str, str]:
     machine = manifest.get("machine")
     packages = manifest.get("packages")
     changed = " with local changes" if manifest.get("modified") else ""
-    found = {
+    facts = {
         "commit": f"{manifest.get('commit', 'unknown')}{changed}",
         "kernel": manifest.get("kernel"),
         "python": manifest.get("python"),
         **(machine if isinstance(machine, dict) else {}),
         **(packages if isinstance(packages, dict) else {}),
     }
-    return {name: str(value) for name, value in found.items() if value is not None}
+    return {name: str(value) for name, value in facts.items() if value is not None}

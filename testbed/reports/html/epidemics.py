@@ -40,8 +40,8 @@ def of(tables: RunTables) -> list[Epidemic]:
     chosen: dict[str, int] = {}
     for index in sorted(set(runs["cell"]) & set(cells), key=lambda index: cells[index]["nodes"]):
         chosen[_conditions(cells[index])] = index  # a larger size takes the place of a smaller
-    found = (_epidemic(tables, runs, cells[index]) for index in sorted(chosen.values()))
-    return [epidemic for epidemic in found if epidemic is not None]
+    epidemics = (_epidemic(tables, runs, cells[index]) for index in sorted(chosen.values()))
+    return [epidemic for epidemic in epidemics if epidemic is not None]
 
 
 def _conditions(cell: Mapping[str, Any]) -> str:
@@ -131,7 +131,7 @@ def _traffic(graph: Graph, sends: pd.DataFrame) -> tuple[list[Link], list[float]
         pairs.setdefault((here, there), []).append(time)
     branches = tuple(link for link in graph.links if link.in_tree)
     tree = replace(graph, links=branches, core_routers=None, static_paths=())
-    found: dict[str, list[float]] = {link.name: [] for link in graph.links}
+    by_link: dict[str, list[float]] = {link.name: [] for link in graph.links}
     core = []
     for (here, there), times in pairs.items():
         if there < 0:
@@ -142,12 +142,12 @@ def _traffic(graph: Graph, sends: pd.DataFrame) -> tuple[list[Link], list[float]
             crossed = [graph.link(*hop) for hop in pairwise(path)]
             through_core = graph.core.name in path
         for link in crossed:
-            found[link.name] += times
+            by_link[link.name] += times
         if through_core:
             core += times
     links = []
     for link in graph.links:
         ends = (graph.router(end).title for end in sorted((link.lower, link.upper)))
-        times = sorted(found[link.name])
+        times = sorted(by_link[link.name])
         links.append(Link(link.lower, link.upper, len(times), times, " \N{EN DASH} ".join(ends)))
     return links, sorted(core)

@@ -103,13 +103,13 @@ class ResultsServer(ThreadingHTTPServer):
 
     def news(self) -> dict[str, Any]:
         """The number of whole runs, some headlines that were missing, and the runs that go on."""
-        listed, said = self.runs(), {}
+        listed, headlines = self.runs(), {}
         until = time.monotonic() + ANSWER_S
         for entry in listed:
             if not entry.headline and time.monotonic() < until:
-                said[entry.path] = self._headline(self.folder / entry.path)
-                self.listed[entry.path] = entry._replace(headline=said[entry.path])
-        return {"runs": len(listed), "headlines": said, "under_way": list(self.under_way())}
+                headlines[entry.path] = self._headline(self.folder / entry.path)
+                self.listed[entry.path] = entry._replace(headline=headlines[entry.path])
+        return {"runs": len(listed), "headlines": headlines, "under_way": list(self.under_way())}
 
     def _headline(self, run_dir: Path) -> str:
         """The headline of a run that an older version made."""
@@ -117,12 +117,12 @@ class ResultsServer(ThreadingHTTPServer):
 
         try:
             with self.reading:
-                found = content.of(run_dir)[0].headline
+                headline = content.of(run_dir)[0].headline
         except TestbedError as error:
             return f"It cannot be read: {error}"
         with suppress(TestbedError):  # a folder that cannot be written can still be read
-            run_directory.keep_headline(run_dir, found)
-        return found
+            run_directory.keep_headline(run_dir, headline)
+        return headline
 
     def under_way(self) -> Iterator[dict[str, Any]]:
         """The runs that go on, with the number of cells that are complete."""

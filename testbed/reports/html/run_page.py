@@ -38,15 +38,15 @@ def text(run_dir: Path) -> str:
     from testbed.reports import plots, redraw
     from testbed.reports.html import _claim_charts, charts, content, network_layout, rendering
 
-    said, tables = content.of(run_dir)
+    page, tables = content.of(run_dir)
     with tempfile.TemporaryDirectory() as folder:
         drawn = {path.stem: path for path in sorted((run_dir / "plots").glob("*.png"))}
         if not drawn and tables:
-            several = len(said.experiments) > 1
+            several = len(page.experiments) > 1
             of = claims.experiments() if several else None
             view = plots.View(random=redraw.random_settings([run_dir]))
             drawn = plots.draw(tables, Path(folder), of=of, view=view)
-        own = [each.name for each in said.experiments]
+        own = [each.name for each in page.experiments]
         first = sorted(
             drawn,
             key=lambda name: (
@@ -59,8 +59,8 @@ def text(run_dir: Path) -> str:
     titles = {name: plots.load(name).TITLE for name in pictures if name in plots.names()}
     return rendering.render(
         "report.html",
-        run=said,
-        networks=network_line.of_runs(tables) if len(said.experiments) == 1 else [],
+        run=page,
+        networks=network_line.of_runs(tables) if len(page.experiments) == 1 else [],
         pictures=pictures,
         titles=titles,
         number=wording.number,

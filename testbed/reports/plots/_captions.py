@@ -43,11 +43,16 @@ def conditions(drawn: Iterable[Arm | Conditions], but: Collection[str] = ()) -> 
         if value and not others and name not in but:
             words.append(text.format(value))
     words.append(re.sub("the faults? .*", "faults", loss_in_words(cells)))  # they are named below
-    if delay_ms := max(way.delay_ms for cell in cells for way in cell.impairments):
+    if delay_ms := max(impairment.delay_ms for cell in cells for impairment in cell.impairments):
         words.append(f"up to {delay_ms:.4g} ms on a link")
     if any(cell.has_queues for cell in cells):
         words.append("links with a rate or a queue")
-    if rates := [way.rate_mbit for cell in cells for way in cell.impairments if way.rate_mbit]:
+    if rates := [
+        impairment.rate_mbit
+        for cell in cells
+        for impairment in cell.impairments
+        if impairment.rate_mbit
+    ]:
         words.append(f"slowest link {min(rates):g} Mbit/s")
     size, *other_sizes = {cell.run.payload_bytes for cell in cells}
     if not other_sizes and (rates or cells[0].packets_a_message > 1):

@@ -47,7 +47,7 @@ class Line(NamedTuple):
 
 def of(rows: pd.DataFrame, owner: str, x: str, y: str) -> list[Line]:
     """The lines of a table, one for each `owner`, variant and evidence, without missing values."""
-    found = []
+    lines = []
     for (name, variant, evidence), mine in rows.groupby([owner, "variant", "evidence"], sort=False):
         own = mine[mine[y].notna()].sort_values(x)
         enough = own["runs"] >= FEWEST
@@ -55,8 +55,8 @@ def of(rows: pd.DataFrame, owner: str, x: str, y: str) -> list[Line]:
         bars = [own[end].where(enough).tolist() for end in ends]
         if len(own):
             arm = (str(name), str(variant))
-            found.append(Line(arm, str(evidence), own[x].tolist(), own[y].tolist(), *bars))
-    return found
+            lines.append(Line(arm, str(evidence), own[x].tolist(), own[y].tolist(), *bars))
+    return lines
 
 
 def coloured(arms: Sequence[Arm]) -> list[Arm]:
@@ -89,19 +89,19 @@ def draw(
     entries = []
     scale = _style.text_size() / _style.TEXT
     for line in lines:
-        look = looks[line.arm]
+        style = looks[line.arm]
         named = line.arm in bright
-        colour = look.colour if named else PALE
+        colour = style.colour if named else PALE
         label = called(*line.arm) + _style.evidence_label(
             line.evidence, (each.evidence for each in lines)
         )
         (artist,) = axes.plot(
             line.x,
             line.y,
-            look.line if named else "-",
+            style.line if named else "-",
             color=colour,
-            marker=look.marker if named and markers else "",
-            mfc=_style.face(line.evidence, look),
+            marker=style.marker if named and markers else "",
+            mfc=_style.face(line.evidence, style),
             lw=scale * (2.2 if named else 1.2),
             ms=7 * scale,
             zorder=3 if named else 1,
@@ -117,8 +117,8 @@ def draw(
     elif names:
         name(axes, [line for line in lines if line.arm in bright], looks, called)
     grey = dict.fromkeys(called(*line.arm) for line in lines if line.arm not in bright)
-    said = ["Hollow: simulated."] if {line.evidence for line in lines} == BOTH else []
-    return " ".join([*said, *([f"Grey: {', '.join(grey)}."] if grey else [])])
+    notes = ["Hollow: simulated."] if {line.evidence for line in lines} == BOTH else []
+    return " ".join([*notes, *([f"Grey: {', '.join(grey)}."] if grey else [])])
 
 
 def name(

@@ -93,22 +93,22 @@ def sketches(
             own = {name}
         shown = [t for t in tables if t.manifest["experiment"]["name"] in own] if own else tables
         try:
-            found = None
+            drawn = None
             if _may_fit(module, shown) and (chosen or own or getattr(module, "fits", bool)(shown)):
                 with _style.style_context():
-                    found = module.draw(shown, view) if name == OVERVIEW else module.draw(shown)
+                    drawn = module.draw(shown, view) if name == OVERVIEW else module.draw(shown)
         except Exception as error:
             if chosen:
                 raise
             warn_plugin_failed(f"plot {name} is", error, module.__file__)
             continue
-        if found is None and chosen:
+        if drawn is None and chosen:
             raise UsageError(
                 f"plot {name!r}: there is no data for it in these runs; {module.NEEDS}"
             )
-        if found is not None:
+        if drawn is not None:
             yield PendingPlot(
-                name, module, shown, found if isinstance(found, dict) else {"": found}
+                name, module, shown, drawn if isinstance(drawn, dict) else {"": drawn}
             )
 
 

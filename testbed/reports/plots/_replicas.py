@@ -15,9 +15,9 @@ def mean_note(tables: Sequence[RunTables], arm: Arm, name: str) -> pd.Series[flo
     """The mean over nodes and runs of the notes with that name, for each round. The index is in
     seconds."""
     round_s = float(arm.healthy["round_s"].iloc[0])
-    found = []
+    means = []
     for place, runs in arm.healthy.groupby("directory"):
         rows = notes.named(tables[int(str(place))].events, name)
-        found.append(rows[rows["run"].isin(runs["run"])])
-    every = pd.concat(found)
+        means.append(rows[rows["run"].isin(runs["run"])])
+    every = pd.concat(means)
     return every.groupby(every["time_ns"] / 1e9 // round_s * round_s)["value"].mean()

@@ -99,26 +99,26 @@ class SeriesStyle(NamedTuple):
 Looks = Mapping[tuple[str, str], SeriesStyle]
 """By (protocol, variant), or by other pairs if a plot is not about protocols."""
 
-_LOOKS = tuple(map(SeriesStyle, COLOURS, "os^DvPX*h", cycle(("-", "--", "-.", ":"))))
-STYLES = len(_LOOKS)
+_STYLES = tuple(map(SeriesStyle, COLOURS, "os^DvPX*h", cycle(("-", "--", "-.", ":"))))
+STYLES = len(_STYLES)
 
 
 def nth_style(place: int) -> SeriesStyle:
-    """The looks in turn, for anything but protocols."""
-    return _LOOKS[place % len(_LOOKS)]
+    """The styles in turn, for anything but protocols."""
+    return _STYLES[place % len(_STYLES)]
 
 
 def protocol_style(protocol: str, others: Sequence[str] = ()) -> SeriesStyle:
-    """A protocol's look, the same in every plot. A user's own protocol gets one that is free."""
+    """A protocol's style, the same in every plot. A user's own protocol gets one that is free."""
     if protocol in PROTOCOL_ORDER:
-        return _LOOKS[PROTOCOL_ORDER.index(protocol)]
+        return _STYLES[PROTOCOL_ORDER.index(protocol)]
     strangers = sorted({*others, protocol} - set(PROTOCOL_ORDER))
-    pairs = list(zip(PROTOCOL_ORDER, _LOOKS, strict=True))
-    # The looks of the main claim's two protocols are given away last, because many plots show these
-    # protocols one after the other.
+    pairs = list(zip(PROTOCOL_ORDER, _STYLES, strict=True))
+    # The styles of the main claim's two protocols are given away last, because many plots show
+    # these protocols one after the other.
     free = [shown for known, shown in (*pairs[2:], *pairs[:2]) if known not in others]
     # Beside all known protocols, `_lines` draws these in grey first.
-    free = free or [*_LOOKS[2:4], *_LOOKS[7:3:-1]]
+    free = free or [*_STYLES[2:4], *_STYLES[7:3:-1]]
     return free[strangers.index(protocol) % len(free)]
 
 
@@ -130,16 +130,16 @@ def is_shipped(protocol: str) -> bool:
 def variant_styles(
     arms: Sequence[tuple[str, str]], ways: Sequence[str] = ()
 ) -> dict[tuple[str, str], SeriesStyle]:
-    """A look for each (protocol, variant). All variants of a protocol have its colour.
+    """A style for each (protocol, variant). All variants of a protocol have its colour.
 
     The first variant also has the protocol's marker and line, the others have different ones. Where
-    something other than protocols has variants, `ways` names it, and gets the looks in turn.
+    something other than protocols has variants, `ways` names it, and gets the styles in turn.
     """
     owners = list(dict.fromkeys(owner for owner, _ in arms))
     shown = {}
     for owner in owners:
         own = nth_style(ways.index(owner)) if ways else protocol_style(owner, owners)
-        place = _LOOKS.index(own)
+        place = _STYLES.index(own)
         alike = [arm for arm in arms if arm[0] == owner]
         for further, arm in enumerate(alike):
             other = nth_style(place + further)
@@ -199,8 +199,8 @@ def plain_settings(text: str) -> str:
 
 def names(arms: Sequence[Arm]) -> list[str]:
     """The name of each arm: its protocol, and how it differs from the others."""
-    told = differences(arms)
-    return [protocol_label(arm.protocol, each) for arm, each in zip(arms, told, strict=True)]
+    labels = differences(arms)
+    return [protocol_label(arm.protocol, each) for arm, each in zip(arms, labels, strict=True)]
 
 
 def differences(arms: Sequence[Arm]) -> list[str]:
@@ -393,8 +393,8 @@ def labelled(axes: Axes, evidence: Iterable[str]) -> list[tuple[Any, str]]:
 
 def estimate(values: ArrayLike) -> Estimate:
     """The mean of some runs. A single run has no error."""
-    found = np.asarray(values, dtype=float)
-    return estimates.mean(found) if len(found) > 1 else Estimate(float(found[0]), 0.0)
+    samples = np.asarray(values, dtype=float)
+    return estimates.mean(samples) if len(samples) > 1 else Estimate(float(samples[0]), 0.0)
 
 
 def with_interval(column: str, mean: Estimate) -> dict[str, float]:

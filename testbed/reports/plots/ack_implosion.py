@@ -93,18 +93,18 @@ def draw(tables: Sequence[RunTables]) -> dict[str, Figure] | None:
     if numbers["way"].nunique() < 3 or numbers["nodes"].nunique() < 2:
         return None
     lines = numbers[LINE[:2]].drop_duplicates().itertuples(index=False, name=None)
-    looks = _style.variant_styles(list(lines), WAYS)
-    return {ending: _figure(tables, numbers, asked, looks) for ending, asked in FIGURES.items()}
+    styles = _style.variant_styles(list(lines), WAYS)
+    return {ending: _figure(tables, numbers, asked, styles) for ending, asked in FIGURES.items()}
 
 
 def _figure(
-    tables: Sequence[RunTables], numbers: pd.DataFrame, asked: Question, looks: _style.Looks
+    tables: Sequence[RunTables], numbers: pd.DataFrame, asked: Question, styles: _style.Looks
 ) -> Figure:
     figure, axes = _style.canvas(width=8.6)
     rows = numbers[(numbers[asked.column] > 0) & np.isfinite(numbers[asked.column])]
     predicted = f"predicted_{asked.column}"
     _axes(axes, sorted(set(numbers["nodes"])), rows[[asked.column, predicted]], asked)
-    grey = _lines.draw(axes, _lines.of(rows, "way", "nodes", asked.column), looks, _called)
+    grey = _lines.draw(axes, _lines.of(rows, "way", "nodes", asked.column), styles, _called)
     (crosses,) = axes.plot(rows["nodes"], rows[predicted], "x", color=_style.INK, zorder=4)
     _style.title(figure, "C15", asked.title)
     label = "predicted slope, at a fitted height" if asked.column == "t_last_ms" else "predicted"
@@ -128,8 +128,8 @@ def table(tables: Sequence[RunTables]) -> pd.DataFrame:
     runs = _runs(tables)
     rows: list[dict[str, Any]] = []
     waits_ms: list[float] = []
-    for way in WAYS:
-        for name, cell in runs[runs["way"] == way].groupby([*LINE, "nodes"]):
+    for variant in WAYS:
+        for name, cell in runs[runs["way"] == variant].groupby([*LINE, "nodes"]):
             row: dict[str, Any] = {
                 **dict(zip([*LINE, "nodes"], name, strict=True)),
                 "runs": len(cell),
@@ -140,9 +140,9 @@ def table(tables: Sequence[RunTables]) -> pd.DataFrame:
             waits_ms.append(_copy_ms(cell) * row["nodes"])
     if not rows:
         return pd.DataFrame(columns=[*LINE, "nodes"])
-    found = pd.DataFrame(rows)
-    rest = (found["t_last_ms"] - waits_ms).groupby([found[name] for name in LINE])
-    return found.assign(predicted_t_last_ms=waits_ms + rest.transform("mean"))
+    frame = pd.DataFrame(rows)
+    rest = (frame["t_last_ms"] - waits_ms).groupby([frame[name] for name in LINE])
+    return frame.assign(predicted_t_last_ms=waits_ms + rest.transform("mean"))
 
 
 def _mean(column: str, values: pd.Series[float]) -> dict[str, float]:

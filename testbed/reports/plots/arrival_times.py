@@ -51,25 +51,25 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
         return None
     curves, cells = every[: _style.ROOM], cells[: _style.ROOM]
     figure, axes = _style.canvas()
-    looks = _looks(curves)
+    styles = _looks(curves)
     means = [*map(_points, curves)]
     has_bands = sum((m["share_high"] - m["share_low"]).mean() for m in means) <= _MOST_SHADED
     end_ms = max(curve.ms[-1] for curve in curves)
     unit, unit_ms = ("s", 1e3) if end_ms > _general.LONG_MS else ("ms", 1.0)
     entries, notes = [], []
     for curve, points in zip(curves, means, strict=True):
-        look, times = looks[curve.row["protocol"], curve.name], curve.ms / unit_ms
-        (line,) = axes.plot(times, points["share"], look.line, color=look.colour, lw=2)
-        if sum(other.line == look.line for other in looks.values()) > 1:  # to differ in grey
-            line.set(marker=look.marker, markevery=0.15, mfc="white", ms=5)
+        style, times = styles[curve.row["protocol"], curve.name], curve.ms / unit_ms
+        (line,) = axes.plot(times, points["share"], style.line, color=style.colour, lw=2)
+        if sum(other.line == style.line for other in styles.values()) > 1:  # to differ in grey
+            line.set(marker=style.marker, markevery=0.15, mfc="white", ms=5)
         if has_bands:
             band = points["share_low"], points["share_high"]
-            axes.fill_between(times, *band, color=look.colour, alpha=0.2, lw=0)
+            axes.fill_between(times, *band, color=style.colour, alpha=0.2, lw=0)
         else:
             notes.append(" The intervals are too wide to draw; the CSV file has them.")
         p95_s = curve.row["seconds_to_p95"]["mean"]
         if p95_s is not None and not _away(curve.row):
-            axes.plot(1e3 * p95_s / unit_ms, 0.95, look.marker, color=look.colour, ms=7, zorder=3)
+            axes.plot(1e3 * p95_s / unit_ms, 0.95, style.marker, color=style.colour, ms=7, zorder=3)
             notes.append(" Filled dots: the mean time until 95% have it.")
         entries.append((line, _label(curve, unit, unit_ms)))
     axes.axhline(0.95, color=_style.GREY, lw=0.8, ls=":")
@@ -123,8 +123,8 @@ def _away(row: Mapping[str, Any]) -> float:
 
 
 def _absent(curves: Sequence[Curve]) -> str:
-    said = " Hosts that are dead or cut off at the end count as not reached."
-    return said if any(_away(curve.row) for curve in curves) else ""
+    note = " Hosts that are dead or cut off at the end count as not reached."
+    return note if any(_away(curve.row) for curve in curves) else ""
 
 
 def _points(curve: Curve) -> pd.DataFrame:
@@ -180,5 +180,5 @@ def _curves(tables: RunTables) -> list[Curve]:
 def _is_slow(tables: RunTables, index: int) -> bool:
     """Whether a link of the cell's network has a delay or a rate."""
     return any(
-        way.delay_ms or way.rate_mbit for way in cell_conditions.of(tables)[index].impairments
+        each.delay_ms or each.rate_mbit for each in cell_conditions.of(tables)[index].impairments
     )

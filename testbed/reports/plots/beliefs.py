@@ -79,8 +79,8 @@ def _draw(axes: Axes, tables: Sequence[RunTables], arm: Arm, name: str) -> set[s
     if nodes > ROOM:
         hosts = sorted({each.other for each in (*truth, *belief)})
     places = {host: -place for place, host in enumerate(hosts)}  # the first host at the top
-    for said, colour, low in ((truth, TRUE, 0.02), (belief, BELIEVED, -0.38)):
-        for host, strips in _strips(said).items():
+    for intervals, colour, low in ((truth, TRUE, 0.02), (belief, BELIEVED, -0.38)):
+        for host, strips in _strips(intervals).items():
             widths = [(start, end - start) for start, end, _ in strips]
             shades = [to_rgba(colour, 0.15 + 0.85 * count / (nodes - 1)) for *_, count in strips]
             axes.broken_barh(widths, (places[host] + low, 0.36), facecolors=shades)
@@ -93,19 +93,19 @@ def _draw(axes: Axes, tables: Sequence[RunTables], arm: Arm, name: str) -> set[s
     return {colour for colour, strips in ((TRUE, truth), (BELIEVED, belief)) if strips}
 
 
-def _strips(said: Iterable[Belief]) -> dict[int, list[tuple[float, float, int]]]:
+def _strips(beliefs: Iterable[Belief]) -> dict[int, list[tuple[float, float, int]]]:
     """For each host, the times in which some others believe it dead, and how many do."""
     steps: dict[int, list[tuple[float, int]]] = {}
-    for each in said:
+    for each in beliefs:
         steps.setdefault(each.other, []).extend([(each.from_s, 1), (each.until_s, -1)])
-    found: dict[int, list[tuple[float, float, int]]] = {}
+    strips: dict[int, list[tuple[float, float, int]]] = {}
     for host, changes in steps.items():
         count, since_s = 0, 0.0
         for at_s, change in sorted(changes):
             if count and at_s > since_s:
-                found.setdefault(host, []).append((since_s, at_s, count))
+                strips.setdefault(host, []).append((since_s, at_s, count))
             count, since_s = count + change, at_s
-    return found
+    return strips
 
 
 def _told(row: Mapping[Any, Any]) -> str:

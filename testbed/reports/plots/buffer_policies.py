@@ -59,7 +59,9 @@ def draw(tables: Sequence[RunTables]) -> dict[str, Figure] | None:
     if numbers["load"].nunique() < 2:
         return None
     lines = numbers[LINE[:2]].drop_duplicates().itertuples(index=False, name=None)
-    looks = _style.variant_styles(sorted(lines, key=lambda line: POLICIES.index(line[0])), POLICIES)
+    styles = _style.variant_styles(
+        sorted(lines, key=lambda line: POLICIES.index(line[0])), POLICIES
+    )
     runs = _named(tables)
     figures = {}
     for ending, (column, title, label) in FIGURES.items():
@@ -70,7 +72,7 @@ def draw(tables: Sequence[RunTables]) -> dict[str, Figure] | None:
         else:
             axes.set_ylim(0, 1.04)
             axes.yaxis.set_major_formatter(_style.percents())
-        grey = _lines.draw(axes, _lines.of(numbers, "policy", "load", column), looks, _called)
+        grey = _lines.draw(axes, _lines.of(numbers, "policy", "load", column), styles, _called)
         bounds = _draw_bounds(axes, numbers["load"]) if column == "delivered" else ""
         axes.set_ylabel(label)
         _style.title(figure, "", title)
@@ -124,7 +126,7 @@ def _runs(tables: RunTables) -> pd.DataFrame:
     options = pd.DataFrame([cell.options for cell in runs["conditions"]], index=runs.index)
     rate = _senders(runs) / runs["interval_s"].astype(float)
     packets_s = options["packet_limit"] * options["fan_out"] / runs["round_s"]
-    found = runs.assign(
+    frame = runs.assign(
         policy=options["policy"],
         **{name: options[name] for name in STATED},
         senders=_senders(runs),
@@ -135,8 +137,8 @@ def _runs(tables: RunTables) -> pd.DataFrame:
     )
     levels = options["priority_levels"]
     for name, level in (("top_priority", levels - 1), ("bottom_priority", levels * 0)):
-        found[name] = _delivered(tables, levels, level)
-    return found[found["load"] > 0]
+        frame[name] = _delivered(tables, levels, level)
+    return frame[frame["load"] > 0]
 
 
 def _senders(runs: pd.DataFrame) -> pd.Series[float]:

@@ -51,32 +51,32 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
     if tables[0].runs["protocol"].nunique() < FEWEST:
         return None
     rows = cell_summary.rows(tables[0])
-    cells, said = varied.of(rows), figures.of(rows)
-    if cells is None or said.time is None or said.cost is None:
+    cells, stated = varied.of(rows), figures.of(rows)
+    if cells is None or stated.time is None or stated.cost is None:
         return None
     ways = [
-        _Way(name, row, said.share(row), said.time.mean(row), said.cost.mean(row))
+        _Way(name, row, stated.share(row), stated.time.mean(row), stated.cost.mean(row))
         for name, row in zip(cells.names, cells.rows, strict=True)
     ]
-    ways = [way for way in ways if math.isfinite(way.time.value + way.cost.value)]
-    best = [way for way in ways if way.row in said.best(cells.rows)]
-    if len({way.row["protocol"] for way in ways}) < FEWEST:
+    ways = [variant for variant in ways if math.isfinite(variant.time.value + variant.cost.value)]
+    best = [variant for variant in ways if variant.row in stated.best(cells.rows)]
+    if len({variant.row["protocol"] for variant in ways}) < FEWEST:
         return None
-    costs = {said.cost.plural: [way.cost.value for way in ways]}
-    if all(COPIES in way.row for way in ways):  # repairs are among them
-        spare = [way.row[COPIES]["mean"] / way.row["nodes"] for way in ways]
+    costs = {stated.cost.plural: [variant.cost.value for variant in ways]}
+    if all(COPIES in variant.row for variant in ways):  # repairs are among them
+        spare = [variant.row[COPIES]["mean"] / variant.row["nodes"] for variant in ways]
         costs["needless copies of each multicast at a host"] = spare
     figure, panels = _style.canvas(len(costs), width=9.6 if len(costs) > 1 else 7.8)
     axes: list[Axes] = panels if len(costs) > 1 else [panels]
     for panel, (words, values) in zip(axes, costs.items(), strict=True):
         _draw(panel, best, ways, values)
         panel.set_xlabel(words)
-    axes[0].set_ylabel(f"{said.time.plural} until the last host has it")
+    axes[0].set_ylabel(f"{stated.time.plural} until the last host has it")
     where = f"{ways[0].row['nodes']:,} hosts {cells.loss}".strip()
     _style.title(figure, "", f"{TITLE} of {len(ways)}? Best is down and left. {where}")
-    grey = f"Small marks: another one is at least as good in time, {said.cost.plural} and reach. "
-    drawn = [cell_conditions.of(tables[0])[way.row["cell"]] for way in ways]
-    runs = {way.time.runs for way in ways}
+    grey = f"Small marks: another one is at least as good in time, {stated.cost.plural} and reach. "
+    drawn = [cell_conditions.of(tables[0])[variant.row["cell"]] for variant in ways]
+    runs = {variant.time.runs for variant in ways}
     _style.footnote(
         figure,
         f"{grey * (len(best) < len(ways))}{_style.means(runs, _style.LEVEL)}. "
@@ -86,7 +86,7 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
 
 
 def _draw(axes: Axes, best: Sequence[_Way], ways: Sequence[_Way], costs: Sequence[float]) -> None:
-    times = [way.time.value for way in ways]
+    times = [variant.time.value for variant in ways]
     for axis, values in ((axes.xaxis, costs), (axes.yaxis, times)):
         if min(values) > 0 and max(values) > WIDE * min(values):
             axis.axes.set(**{f"{axis.axis_name}scale": "log"})
@@ -101,19 +101,23 @@ def _draw(axes: Axes, best: Sequence[_Way], ways: Sequence[_Way], costs: Sequenc
     taken = [(x - ASIDE, x + ASIDE, y) for x, y in points]
     # The best ones are named first, so that their names stand beside their points.
     for place in sorted(range(len(ways)), key=lambda place: ways[place] not in best):
-        way, (x, y) = ways[place], points[place]
-        chosen = way in best
-        look = _style.protocol_style(
-            str(way.row["protocol"]), [str(each.row["protocol"]) for each in ways]
+        variant, (x, y) = ways[place], points[place]
+        chosen = variant in best
+        series_style = _style.protocol_style(
+            str(variant.row["protocol"]), [str(each.row["protocol"]) for each in ways]
         )
-        colour = look.colour if chosen else _style.GREY
+        colour = series_style.colour if chosen else _style.GREY
         points_across = (10 if chosen else 5) * (0.55 if _style.paper_size() else 1)
-        axes.plot(costs[place], times[place], look.marker, color=colour, ms=points_across)
+        axes.plot(costs[place], times[place], series_style.marker, color=colour, ms=points_across)
         bar: Any = {"color": colour, "lw": 1, "alpha": 0.35, "zorder": 1}
-        axes.vlines(costs[place], max(way.time.low, 0), way.time.high, **bar)
-        if costs[place] == way.cost.value:
-            axes.hlines(times[place], max(way.cost.low, 0), way.cost.high, **bar)
-        name = way.name if way.share == 1 else f"{way.name}, {100 * way.share:.3g}% arrives"
+        axes.vlines(costs[place], max(variant.time.low, 0), variant.time.high, **bar)
+        if costs[place] == variant.cost.value:
+            axes.hlines(times[place], max(variant.cost.low, 0), variant.cost.high, **bar)
+        name = (
+            variant.name
+            if variant.share == 1
+            else f"{variant.name}, {100 * variant.share:.3g}% arrives"
+        )
         name = _style.plain_settings(name)
         left, size = x + ASIDE, _style.TEXT if chosen else SMALL
         right = left + len(name) * size * LETTER

@@ -63,12 +63,12 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
         return _general.draw(cells, view) if view.y else None
     figure, axes = _style.canvas()
     entries, names = [], _style.names(arms)
-    looks = _style.variant_styles(
+    styles = _style.variant_styles(
         [(arm.protocol, name) for arm, name in zip(arms, names, strict=True)]
     )
     fitting = [not _unmet(arm) for arm in arms]
     for arm, name, is_predicted in zip(arms, names, fitting, strict=True):
-        entries += _draw_arm(axes, arm, name, looks[arm.protocol, name], is_predicted)
+        entries += _draw_arm(axes, arm, name, styles[arm.protocol, name], is_predicted)
     _style.size_axis(axes, sorted({n for arm in arms for n in arm.sizes}))
     axes.set_yscale("log", base=2)
     axes.yaxis.set_minor_locator(NullLocator())
@@ -105,18 +105,20 @@ def _rounds(arm: Arm) -> float:
 
 
 def _draw_arm(
-    axes: Axes, arm: Arm, name: str, look: _style.SeriesStyle, fits: bool
+    axes: Axes, arm: Arm, name: str, series_style: _style.SeriesStyle, fits: bool
 ) -> list[tuple[Any, str]]:
     """Draws an arm's counts, and the prediction if it `fits`. Returns the legend's entries."""
     loads = {n: arm.core_load(n) for n in arm.sizes if (arm.healthy["nodes"] == n).any()}
     if not loads:
         return []
     style = {"ls": "none", "zorder": 3}
-    counted = _style.intervals(axes, [*loads], loads.values(), look, **style)
+    counted = _style.intervals(axes, [*loads], loads.values(), series_style, **style)
     entries: list[tuple[Any, str]] = [(counted, _label(name, loads))]
     smooth = np.geomspace(min(loads), max(loads), 100)
     for formula, curve in _formula(arm) if fits else ():
-        (line,) = axes.plot(smooth, [curve(n) for n in smooth], look.line, color=look.colour)
+        (line,) = axes.plot(
+            smooth, [curve(n) for n in smooth], series_style.line, color=series_style.colour
+        )
         entries.append((line, formula))
     return entries
 

@@ -29,8 +29,8 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
     lines = [_line(tables, arm) for arm in arms]
     figure, axes = _style.canvas(width=8.6)
     axes.set_ylim(0, 1.08 * max(max(line.y) for line in lines))
-    looks = _style.variant_styles([line.arm for line in lines], [line.arm[0] for line in lines])
-    grey = _lines.draw(axes, lines, looks, called=lambda name, _: name, markers=False)
+    styles = _style.variant_styles([line.arm for line in lines], [line.arm[0] for line in lines])
+    grey = _lines.draw(axes, lines, styles, called=lambda name, _: name, markers=False)
     axes.axvline(arms[0].faults[0].at_s or 0, color=_style.GREY, ls=":")
     axes.set_xlabel("seconds")
     axes.set_ylabel("updates in a log")

@@ -72,8 +72,8 @@ def _draw_panel(tables: Sequence[RunTables], panel: Axes, arms: Sequence[Arm]) -
         lines.append(Line(name, str(arm.conditions["evidence"]), list(times_s), list(share)))
     panel.set_ylim(-0.04, 1.04)
     panel.set_xlim(0, times_s[-1])
-    looks = {(kind, ""): _style.nth_style(place) for place, kind in enumerate(WORDS)}
-    _lines.draw(panel, lines, looks, lambda *name: words[name], markers=False, names=False)
+    styles = {(kind, ""): _style.nth_style(place) for place, kind in enumerate(WORDS)}
+    _lines.draw(panel, lines, styles, lambda *name: words[name], markers=False, names=False)
     panel.axvspan(cut_s, cut_s + (fault.for_s or 0), color=OUTAGE, zorder=0)
     panel.axvline(deleted_s, color=_style.GREY, ls=":")
     panel.set_xlabel("seconds")

@@ -54,12 +54,12 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
     figure, axes = _style.canvas()
     entries: list[tuple[Any, str]] = []
     names = _style.differences(arms)
-    looks = _style.line_styles(
+    styles = _style.line_styles(
         [(arm.protocol, name) for arm, name in zip(arms, names, strict=True)]
     )
     for arm, name in zip(arms, names, strict=True):
         called = _style.protocol_label(arm.protocol, name)
-        own = _draw_arm(axes, arm, called, looks[arm.protocol, name])
+        own = _draw_arm(axes, arm, called, styles[arm.protocol, name])
         entries += own if len(arms) <= FORMULAS else own[:1]
     modelled = [arm for arm in arms if rules.has_reference(arm)]
     if predicted := [line for arm in modelled for line in _draw_reference(axes, arm)]:
@@ -95,7 +95,9 @@ def _note(arms: Sequence[Arm]) -> str:
     )
 
 
-def _draw_arm(axes: Axes, arm: Arm, name: str, look: _style.SeriesStyle) -> list[tuple[Any, str]]:
+def _draw_arm(
+    axes: Axes, arm: Arm, name: str, series_style: _style.SeriesStyle
+) -> list[tuple[Any, str]]:
     """Draws one arm's runs, means and fitted line. Returns the entries of the legend."""
     rng = np.random.default_rng(1)
     aside = 1.04 if arm.protocol == "topology_aware" else 1 / 1.04
@@ -105,8 +107,8 @@ def _draw_arm(axes: Axes, arm: Arm, name: str, look: _style.SeriesStyle) -> list
         (dots,) = axes.plot(
             jitter,
             times,
-            look.marker,
-            color=look.colour,
+            series_style.marker,
+            color=series_style.colour,
             alpha=0.25,
             ms=2,
             zorder=1,
@@ -115,13 +117,15 @@ def _draw_arm(axes: Axes, arm: Arm, name: str, look: _style.SeriesStyle) -> list
     if not (means := _complete_means(arm)):
         return [(dots, f"{name}, runs")]
     style = {"ls": "none", "zorder": 3}
-    bars = _style.intervals(axes, [n * aside for n in means], means.values(), look, **style)
+    bars = _style.intervals(axes, [n * aside for n in means], means.values(), series_style, **style)
     measured = (bars, f"{name}, measured mean")
     if len(means) < LEAST_SIZES or np.isinf(arm.healthy["rounds_to_all"]).any():
         return [measured]
     smooth = np.geomspace(min(means), max(means), 50)
     law = growth_fit.fit(list(means), list(means.values()))["log N"]
-    (line,) = axes.plot(smooth, law.predict(smooth), look.line, color=look.colour, zorder=2)
+    (line,) = axes.plot(
+        smooth, law.predict(smooth), series_style.line, color=series_style.colour, zorder=2
+    )
     constant, factor = law.coefficients
     sign = "+" if constant >= 0 else "-"
     return [

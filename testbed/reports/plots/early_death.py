@@ -99,19 +99,19 @@ def _title(arm: Arm, arms: Sequence[Arm]) -> str:
     return "\n".join([_words(arm), *settings])
 
 
-def _panel(panel: Axes, arm: Arm, look: _style.SeriesStyle, predicted: float | None) -> None:
+def _panel(panel: Axes, arm: Arm, style: _style.SeriesStyle, predicted: float | None) -> None:
     reach = arm.healthy["reach"].to_numpy(dtype=float)
     weights = np.full(len(reach), 1 / len(reach))
     panel.hist(
-        reach, bins=[k / 20 for k in range(21)], weights=weights, color=look.colour, alpha=0.85
+        reach, bins=[k / 20 for k in range(21)], weights=weights, color=style.colour, alpha=0.85
     )
     panel.axvline(die_out.SMALL, color=_style.INK, linestyle="--", linewidth=1.2)
     died = die_out.died_out(arm)
     low, high = died.interval(LEVEL)
-    said = f"died out: {died.value:.1%}\n[{low:.1%}, {high:.1%}]"
+    label = f"died out: {died.value:.1%}\n[{low:.1%}, {high:.1%}]"
     if predicted is not None:
-        said += f"\npredicted: {predicted:.1%}"
-    panel.text(0.14, 0.97, said, transform=panel.transAxes, va="top")
+        label += f"\npredicted: {predicted:.1%}"
+    panel.text(0.14, 0.97, label, transform=panel.transAxes, va="top")
     panel.set_xlim(0, 1)
     panel.set_xticks([0, 0.5, 1])
     panel.xaxis.set_major_formatter(_style.percents())

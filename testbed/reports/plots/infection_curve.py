@@ -48,10 +48,10 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
         return None
     nodes = max(n for arm in every for n in arm.sizes)
     every = [arm for arm in every if nodes in arm.sizes]
-    found = [(arm, curves_of(tables, arm, nodes)) for arm in every]
+    pairs = [(arm, curves_of(tables, arm, nodes)) for arm in every]
     # No run that counts, or an engine that keeps no events: a panel would show predictions only.
     # Without delays and rounds, all nodes have the multicast at once.
-    measured = [(arm, c) for arm, c in found if (np.isfinite(c) & (c > 0)).any()]
+    measured = [(arm, c) for arm, c in pairs if (np.isfinite(c) & (c > 0)).any()]
     if not measured:
         return None
     arms = [arm for arm, _ in measured[: 2 * PANELS]]
@@ -68,8 +68,8 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
     end = 1.1 * max(float(np.quantile(c, 0.999)) for c in finite) or 1.0
     entries: dict[str, Any] = {}
     for panel, arm, curve, name in zip(panels, arms, curves, _style.names(arms), strict=True):
-        look = _style.protocol_style(arm.protocol, protocols)
-        for label, artist in _draw_panel(panel, arm, curve, nodes, end, look).items():
+        style = _style.protocol_style(arm.protocol, protocols)
+        for label, artist in _draw_panel(panel, arm, curve, nodes, end, style).items():
             artist.set_label(label)
             entries.setdefault(label, artist)
         round_s = float(arm.values("round_s", nodes)[0])
@@ -111,9 +111,9 @@ def curves_of(tables: Sequence[RunTables], arm: Arm, nodes: int) -> Floats:
     rows = []
     for place, mine in wanted.groupby("directory"):
         one = tables[int(str(place))]
-        found = of_correct(one, delays(one))
+        arrivals = of_correct(one, delays(one))
         survivors = mine.set_index("run")["survivors"]
-        for run, group in found[found["run"].isin(mine["run"])].groupby("run"):
+        for run, group in arrivals[arrivals["run"].isin(mine["run"])].groupby("run"):
             row = np.full(nodes, np.inf)
             row[: len(group)] = np.sort(group["delay"].to_numpy())
             row[int(survivors[run]) :] = np.nan
@@ -134,7 +134,7 @@ def _draw_panel(
     curves: Floats,
     nodes: int,
     end: float,
-    look: _style.SeriesStyle,
+    style: _style.SeriesStyle,
 ) -> dict[str, Any]:
     """Draws one arm and its predictions. Returns the entries of the legend, by label."""
     times = np.linspace(0, end, 300)
@@ -145,8 +145,8 @@ def _draw_panel(
         axes.xaxis.set_major_formatter(FuncFormatter(lambda rounds, _: f"{rounds * round_s:g}"))
     share = share_of(curves, times)
     low, high = np.quantile(share, BAND, axis=0)
-    band = axes.fill_between(times, low, high, color=look.colour, alpha=0.2, lw=0)
-    (line,) = axes.plot(times, np.median(share, axis=0), color=look.colour, lw=2.6)
+    band = axes.fill_between(times, low, high, color=style.colour, alpha=0.2, lw=0)
+    (line,) = axes.plot(times, np.median(share, axis=0), color=style.colour, lw=2.6)
     entries: dict[str, Any] = {"median run": line, "80% of runs": band}
     if len(curves) == 1:
         entries = {"single run": line}

@@ -37,8 +37,8 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
     ]
     figure, axes = _style.canvas(width=8.6)
     axes.set_ylim(0, 1.04 * max(max(line.y) for line in lines))
-    looks = {line.arm: _style.nth_style(place) for place, line in enumerate(lines)}
-    _lines.draw(axes, lines, looks, called=lambda name, _: name, markers=False)
+    styles = {line.arm: _style.nth_style(place) for place, line in enumerate(lines)}
+    _lines.draw(axes, lines, styles, called=lambda name, _: name, markers=False)
     outages = [f for f in arm.faults if f.kind == "partition" and f.for_s and f.at_s is not None]
     for fault in outages:
         start_s = fault.at_s or 0.0

@@ -39,8 +39,8 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
     figure, axes = _style.canvas(2, width=9.6)
     for panel, (name, rows) in zip(axes, numbers.groupby("variant", sort=False), strict=True):
         place = list(VARIANTS.values()).index(str(name))
-        look = _style.nth_style(1 - place)
-        panel.bar(rows["delays"] + BIN / 2, rows["requests"], width=BIN * 0.9, color=look.colour)
+        style = _style.nth_style(1 - place)
+        panel.bar(rows["delays"] + BIN / 2, rows["requests"], width=BIN * 0.9, color=style.colour)
         total = rows["requests"].sum() * BIN
         panel.set_title(f"{name}: {total:.0f} requests a loss")
         panel.set_xlabel("network delays since the first request")

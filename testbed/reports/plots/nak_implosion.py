@@ -51,9 +51,9 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
         return None
     figure, axes = _style.canvas(2, width=9.6)
     lines = numbers[["variant", "differs"]].drop_duplicates().itertuples(index=False, name=None)
-    looks = _style.variant_styles(list(lines), list(VARIANTS.values()))
+    styles = _style.variant_styles(list(lines), list(VARIANTS.values()))
     for panel, (column, says) in zip(axes, PANELS.items(), strict=True):
-        _draw_panel(panel, numbers, column, looks)
+        _draw_panel(panel, numbers, column, styles)
         panel.set_title(says)
     axes[0].set_ylabel("requests (mean)")
     axes[0].set_ylim(bottom=0)
@@ -115,17 +115,17 @@ def _told(arms: Sequence[Arm]) -> Iterator[tuple[str, Arm, str]]:
             yield off, arm, differs
 
 
-def _draw_panel(axes: Axes, numbers: pd.DataFrame, column: str, looks: _style.Looks) -> None:
+def _draw_panel(axes: Axes, numbers: pd.DataFrame, column: str, styles: _style.Looks) -> None:
     aside = 0.008 * numbers["nodes"].max()
     shift = dict(zip(VARIANTS.values(), (0.0, -aside, aside), strict=True))
-    for (name, differs), look in looks.items():
+    for (name, differs), style in styles.items():
         mine = (numbers["variant"] == name) & (numbers["differs"] == differs)
         rows = numbers[mine].sort_values("nodes")
         axes.plot(
             rows["nodes"],
             rows[f"predicted_{column}"],
-            look.line,
-            color=look.colour,
+            style.line,
+            color=style.colour,
             lw=1.3,
             marker="_" if len(rows) == 1 else "",
             ms=24,
@@ -134,9 +134,9 @@ def _draw_panel(axes: Axes, numbers: pd.DataFrame, column: str, looks: _style.Lo
             rows["nodes"] + shift[name],
             rows[column],
             yerr=_style.bars(rows, column),
-            fmt=look.marker,
-            color=look.colour,
-            mfc=_style.face(rows["evidence"].iloc[0], look),
+            fmt=style.marker,
+            color=style.colour,
+            mfc=_style.face(rows["evidence"].iloc[0], style),
             markersize=6,
             capsize=3,
             label=_style.protocol_label(name, differs),

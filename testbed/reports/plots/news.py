@@ -30,10 +30,10 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
         return None
     figure, axes = _style.canvas()
     for place, (arm, name) in enumerate(zip(arms, _style.names(arms), strict=True)):
-        look = _style.nth_style(place)
+        style = _style.nth_style(place)
         at = np.sort(np.maximum(_rows(tables, arm, streams.pairs)["delay_s"], 1e-3))
         share = np.arange(1, len(at) + 1) / _rows(tables, arm, streams.wanted)["hosts"].sum()
-        axes.step(at, share, where="post", color=look.colour, ls=look.line, label=name)
+        axes.step(at, share, where="post", color=style.colour, ls=style.line, label=name)
     axes.set_xscale("log")
     axes.xaxis.set_major_formatter(FuncFormatter(lambda value, _: f"{value:g}"))
     axes.set_xlabel("seconds since it was posted (log scale)")

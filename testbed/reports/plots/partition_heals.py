@@ -36,29 +36,29 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
     # Only one timeline can be drawn, so this takes the first one.
     nodes, faults = max(every[0].sizes), every[0].faults
     alike = [arm for arm in every if arm.faults == faults]
-    found = [(arm, curves) for arm in alike if len(curves := curves_of(tables, arm, nodes))]
-    if not found:
+    pairs = [(arm, curves) for arm in alike if len(curves := curves_of(tables, arm, nodes))]
+    if not pairs:
         return None
-    found = found[:SHOWN]
-    arms = [arm for arm, _ in found]
+    pairs = pairs[:SHOWN]
+    arms = [arm for arm, _ in pairs]
     steps, end = _steps(tables, arms[0], nodes), max(map(_length, arms))
     end = min(end, max((step["at"] for step in steps), default=end) + AFTERWARDS)
     times = np.linspace(0, end, 200)
     figure, axes = _style.canvas(width=7.8)
     entries: list[tuple[Any, str]] = []
-    who = "reachable hosts" if any(np.isnan(curves).any() for _, curves in found) else "hosts"
-    told = _style.differences(arms)
-    for place, (arm, curves) in enumerate(found):
-        look, share = _style.nth_style(place), share_of(curves, times)
-        (drawn,) = axes.plot(times, np.median(share, axis=0), look.line, color=look.colour)
+    who = "reachable hosts" if any(np.isnan(curves).any() for _, curves in pairs) else "hosts"
+    labels = _style.differences(arms)
+    for place, (arm, curves) in enumerate(pairs):
+        style, share = _style.nth_style(place), share_of(curves, times)
+        (drawn,) = axes.plot(times, np.median(share, axis=0), style.line, color=style.colour)
         low, high = np.quantile(share, BAND, axis=0)
-        axes.fill_between(times, low, high, color=look.colour, alpha=0.18, linewidth=0)
+        axes.fill_between(times, low, high, color=style.colour, alpha=0.18, linewidth=0)
         runs = arm.healthy[arm.healthy["nodes"] == nodes]
         whole = int((runs["residue"] == 0).sum())
         reached = f"{whole} of {len(runs)} runs reach all {who}"
         if (absent := nodes - runs["survivors"].astype(int)).any():
             reached += f"; {_style.span(absent)} are dead or cut off"
-        entries.append((drawn, f"{_name(arm, told[place])}: {reached}"))
+        entries.append((drawn, f"{_name(arm, labels[place])}: {reached}"))
     entries += _mark(axes, steps, nodes, end)
     axes.set_xlim(0, end)
     axes.set_ylim(0, 1.03)
@@ -69,7 +69,7 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
     conditions = _captions.conditions(arm.cell(nodes) for arm in arms)
     _style.footnote(
         figure,
-        f"Lines: medians of {_style.either(len(curves) for _, curves in found)} runs, bands: "
+        f"Lines: medians of {_style.either(len(curves) for _, curves in pairs)} runs, bands: "
         f"what 80% of them show at each time. {conditions}"
         f"{_style.left_out(len(every) - len(arms))}",
     )
@@ -83,13 +83,13 @@ def _shown(arm: Arm) -> bool:
     return any(fault.kind in ("partition", "churn") for fault in arm.faults)
 
 
-def _name(arm: Arm, told: str) -> str:
+def _name(arm: Arm, label: str) -> str:
     """The name of a line. If lines differ only in their retention, it is the retention."""
     retention = str(arm.conditions["retention"])
     return (
         WORDS.get(retention, retention)
-        if told in ("", retention)
-        else _style.protocol_label("push", told)
+        if label in ("", retention)
+        else _style.protocol_label("push", label)
     )
 
 

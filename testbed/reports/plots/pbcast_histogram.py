@@ -112,11 +112,11 @@ def _cells(tables: Sequence[RunTables]) -> list[dict[str, Any]]:
 
 def _panel(panel: Axes, cell: dict[str, Any], floor: float) -> None:
     counts, exact, runs = cell["counts"], cell["exact"], cell["runs"]
-    look = _style.protocol_style("pbcast")
+    style = _style.protocol_style("pbcast")
     numbers = np.arange(1, cell["nodes"] + 1)
     seen = numbers[counts[1:] > 0]
     shares = counts[seen] / runs
-    panel.bar(seen, shares - floor, bottom=floor, color=look.colour, alpha=0.8, label="runs")
+    panel.bar(seen, shares - floor, bottom=floor, color=style.colour, alpha=0.8, label="runs")
     panel.errorbar(
         seen,
         shares,

@@ -79,12 +79,12 @@ def draw(tables: Sequence[RunTables]) -> dict[str, Figure] | None:
     cells = _cells(tables)
     if not cells:
         return None
-    looks = _style.variant_styles(list(dict.fromkeys(cell.arm for cell in cells)))
-    return {"": _against_share(tables, cells, looks), "_time": _over_time(cells, looks)}
+    styles = _style.variant_styles(list(dict.fromkeys(cell.arm for cell in cells)))
+    return {"": _against_share(tables, cells, styles), "_time": _over_time(cells, styles)}
 
 
 def _against_share(
-    tables: Sequence[RunTables], cells: Sequence[Cell], looks: _style.Looks
+    tables: Sequence[RunTables], cells: Sequence[Cell], styles: _style.Looks
 ) -> Figure:
     numbers = table(tables)
     figure, axes = _style.canvas(width=8.6)
@@ -95,7 +95,7 @@ def _against_share(
     axes.set_ylim(0, 1.12 * max(numbers["others"].max(), *rates))
     axes.set_xlim(-0.02, max(cell.asleep for cell in cells) + 0.02)
     axes.xaxis.set_major_formatter(_style.percents())
-    grey = _lines.draw(axes, _lines.of(numbers, "protocol", "asleep", "others"), looks)
+    grey = _lines.draw(axes, _lines.of(numbers, "protocol", "asleep", "others"), styles)
     axes.set_xlabel("share of the time that a member sleeps")
     axes.set_ylabel("deliveries per second\nat each of the others")
     _style.title(figure, "", TITLE)
@@ -103,7 +103,7 @@ def _against_share(
     return figure
 
 
-def _over_time(cells: Sequence[Cell], looks: _style.Looks) -> Figure:
+def _over_time(cells: Sequence[Cell], styles: _style.Looks) -> Figure:
     most = max(cell.asleep for cell in cells)
     shown = [cell for cell in cells if cell.asleep == most]
     lines = []
@@ -118,7 +118,7 @@ def _over_time(cells: Sequence[Cell], looks: _style.Looks) -> Figure:
     axes.axvspan(fault["at_s"], fault["at_s"] + fault["for_s"], color="#eeeeee", zorder=0)
     middle = fault["at_s"] + fault["for_s"] / 2
     axes.text(middle, 0, f"asleep {_style.percent(most)} of the time", ha="center", va="bottom")
-    grey = _lines.draw(axes, lines, looks, markers=False)
+    grey = _lines.draw(axes, lines, styles, markers=False)
     axes.set_xlabel("seconds since the first multicast")
     axes.set_ylabel("multicasts that each of the others has")
     _style.title(figure, "", "Do the others catch up when the sleeper is awake again?")

@@ -59,7 +59,7 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
 def _draw(panel: Axes, by_p: dict[float, Arm]) -> None:
     """A histogram for each p, and the broadcasts for each node."""
     chosen = sorted(by_p)
-    look, other = _style.nth_style(0), _style.nth_style(1)
+    style, other = _style.nth_style(0), _style.nth_style(1)
     for place, p in enumerate(chosen):
         counts, _ = np.histogram(by_p[p].healthy["reach"], BINS)
         panel.barh(
@@ -67,7 +67,7 @@ def _draw(panel: Axes, by_p: dict[float, Arm]) -> None:
             0.9 * counts / counts.sum(),
             height=0.09,
             left=place - 0.45,
-            color=look.colour,
+            color=style.colour,
             label="runs" if place == 0 else None,
         )
     sent = [by_p[p].healthy["traffic"].mean() for p in chosen]

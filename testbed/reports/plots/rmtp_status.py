@@ -52,13 +52,13 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
     figure, axes = _style.canvas()
     sizes = sorted(set(numbers["nodes"]))
     for place, (column, name) in enumerate(SHOWN.items()):
-        look = _style.nth_style(place)
+        style = _style.nth_style(place)
         axes.errorbar(
             numbers["nodes"],
             numbers[column],
             yerr=_style.bars(numbers, column),
-            fmt=look.marker,
-            color=look.colour,
+            fmt=style.marker,
+            color=style.colour,
             markersize=6,
             capsize=3,
             label=f"{name}, measured",
@@ -68,8 +68,8 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
         axes.plot(
             numbers["nodes"],
             numbers[f"predicted_{column}"],
-            look.line,
-            color=look.colour,
+            style.line,
+            color=style.colour,
             lw=1.3,
             label=f"{WHO[column]}, predicted",
         )
@@ -118,5 +118,5 @@ def _reports(arm: selection.Arm) -> float:
 
 def _arms(tables: Sequence[RunTables]) -> list[selection.Arm]:
     frames = [selection.arm_rows(metrics.per_run(t), t, i) for i, t in enumerate(tables)]
-    found = [f[f["status_per_message"].notna() & (f["subnets"] > 1)] for f in frames]
-    return selection.arms(found, rmtp_statuses.PROTOCOL)
+    selected = [f[f["status_per_message"].notna() & (f["subnets"] > 1)] for f in frames]
+    return selection.arms(selected, rmtp_statuses.PROTOCOL)

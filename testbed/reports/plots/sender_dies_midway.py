@@ -108,8 +108,8 @@ def _sent(tables: RunTables, runs: pd.DataFrame) -> pd.DataFrame:
 
 def _runs(tables: Sequence[RunTables]) -> list[pd.DataFrame]:
     """Healthy streams of each directory in which the source is killed, with `ARM`."""
-    found = []
+    frames = []
     for one in tables:
         runs = _selection.with_conditions(streams.streams(one), one)
-        found.append(runs[cut_off_nodes.of_source(one, runs) & ~runs["voided"].astype(bool)])
-    return variant_names.named(tables, found, beside=("nodes",))
+        frames.append(runs[cut_off_nodes.of_source(one, runs) & ~runs["voided"].astype(bool)])
+    return variant_names.named(tables, frames, beside=("nodes",))

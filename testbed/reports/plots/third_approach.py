@@ -83,7 +83,7 @@ def draw(tables: Sequence[RunTables]) -> dict[str, Figure] | None:
     if numbers.empty or numbers["protocol"].nunique() < 2:
         return None
     numbers["at_source"] = numbers["source"] + numbers["source_heard_control"]
-    looks = _style.variant_styles(
+    styles = _style.variant_styles(
         sorted(set(numbers[variant_names.VARIANT].itertuples(index=False, name=None)))
     )
     losses, largest = sorted(set(numbers["loss_ratio"])), int(numbers["nodes"].max())
@@ -91,22 +91,22 @@ def draw(tables: Sequence[RunTables]) -> dict[str, Figure] | None:
     # have given up.
     loss = losses[len(losses) // 2]
     mine = numbers[numbers["loss_ratio"] == loss]
-    said = _said(shown)
+    labels = _said(shown)
     figures = {}
     for ending, asked in GROWTH.items():
         figure, axes = _style.canvas(width=8.6)
         lines = _lines.of(mine[mine[asked.column] > 0], "protocol", "nodes", asked.column)
         _size_axes(axes, mine, asked.column)
-        grey = _lines.draw(axes, lines, looks)
+        grey = _lines.draw(axes, lines, styles)
         if zeros := mine.loc[mine[asked.column] == 0, "protocol"].map(_style.words).tolist():
             grey = f"{grey} Points at 0 are not drawn: {_style.either(zeros, 'and')}.".lstrip()
         axes.set_ylabel(f"{asked.label}\n(log scale)")
         _style.title(figure, "", asked.title)
-        _style.footnote(figure, _footnote(shown, mine, grey, said, asked.about))
+        _style.footnote(figure, _footnote(shown, mine, grey, labels, asked.about))
         figures[ending] = figure
     if len(losses) > 1:
         at_largest = numbers[numbers["nodes"] == largest]
-        figures["_arrival"] = _arrival(shown, at_largest, losses, looks, said)
+        figures["_arrival"] = _arrival(shown, at_largest, losses, styles, labels)
     return figures
 
 
@@ -114,15 +114,15 @@ def _arrival(
     tables: Sequence[RunTables],
     rows: pd.DataFrame,
     losses: Sequence[float],
-    looks: _style.Looks,
-    said: Mapping[str, str],
+    styles: _style.Looks,
+    labels: Mapping[str, str],
 ) -> Figure:
     """The share of the stream that arrives in the largest group, against the loss."""
     figure, axes = _style.canvas(width=8.6)
     axes.set_ylim(min(0.9, rows["delivery_ratio"].min() - 0.02), 1.005)
     axes.set_xlim(losses[0] - 0.01, losses[-1] + 0.01)
     axes.set_xticks(losses)
-    grey = _lines.draw(axes, _lines.of(rows, "protocol", "loss_ratio", "delivery_ratio"), looks)
+    grey = _lines.draw(axes, _lines.of(rows, "protocol", "loss_ratio", "delivery_ratio"), styles)
     for axis in (axes.xaxis, axes.yaxis):
         axis.set_major_formatter(_style.percents())
     axes.set_xlabel("packet loss (loss_ratio)")
@@ -130,7 +130,7 @@ def _arrival(
     _style.title(
         figure, "", f"How much arrives when packets are lost? N = {int(rows['nodes'].max())}"
     )
-    _style.footnote(figure, _footnote(tables, rows, grey, said, ()))
+    _style.footnote(figure, _footnote(tables, rows, grey, labels, ()))
     return figure
 
 
@@ -171,7 +171,7 @@ def _footnote(
     tables: Sequence[RunTables],
     numbers: pd.DataFrame,
     grey: str,
-    said: Mapping[str, str],
+    labels: Mapping[str, str],
     about: Sequence[str],
 ) -> str:
     drawn = {*zip(numbers["protocol"], numbers["nodes"], numbers["loss_ratio"], strict=True)}
@@ -182,7 +182,7 @@ def _footnote(
         if (c.protocol, c.nodes, c.loss_ratio) in drawn
     ]
     points = f"n = {_style.either(numbers['runs'])} streams a point. {_captions.conditions(cells)}"
-    further = [said[name] for name in ("all", *about, "unjudged") if name in said]
+    further = [labels[name] for name in ("all", *about, "unjudged") if name in labels]
     return " ".join(filter(None, [grey, points, *further]))
 
 
@@ -208,27 +208,27 @@ def _not_alike(runs: pd.DataFrame) -> dict[str, str]:
 
     def values(protocol: str, option: str) -> str:
         """The values of an option except 0, which switches it off."""
-        found = {options.get(option) for owner, options in chosen if owner == protocol}
-        return _style.either(f"{value:g}" for value in found - {None, 0})
+        distinct = {options.get(option) for owner, options in chosen if owner == protocol}
+        return _style.either(f"{value:g}" for value in distinct - {None, 0})
 
-    said = {}
+    notes = {}
     if mbit := values("centralized", "rate_mbit"):
-        said["pace"] = f"Only centralized is paced, at {mbit} Mbit/s."
+        notes["pace"] = f"Only centralized is paced, at {mbit} Mbit/s."
     if t_ack_s := values("rmtp", "t_ack_s"):
-        said["reports"] = f"RMTP reports every {t_ack_s} s."
+        notes["reports"] = f"RMTP reports every {t_ack_s} s."
     if kbit := values("srm", "session_kbit"):
-        said["sessions"] = (
+        notes["sessions"] = (
             f"SRM's session messages share {kbit} kbit/s, so large groups have fewer."
         )
     if ordered := sorted({_style.words(each) for each, own in chosen if _in_order(each, own)}):
-        said["order"] = f"In order, waiting for what is missing: {', '.join(ordered)}."
-    return said
+        notes["order"] = f"In order, waiting for what is missing: {', '.join(ordered)}."
+    return notes
 
 
 def _never_quiet(tables: Sequence[RunTables]) -> dict[str, str]:
     """A sentence about programs. Only all packets of their hosts together can be counted."""
-    if found := sorted({name for one in tables for name in program_runs.programs(one)}):
-        return {"programs": f"All packets of {', '.join(found)} count, probes of members too."}
+    if programs := sorted({name for one in tables for name in program_runs.programs(one)}):
+        return {"programs": f"All packets of {', '.join(programs)} count, probes of members too."}
     return {}
 
 

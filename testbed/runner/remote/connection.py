@@ -98,14 +98,14 @@ class Connection:
         except OSError:  # it may answer before it has read everything
             pass
         blocks = self._blocks(channel)
-        before, said = b"", b""
+        before, output = b"", b""
         for block in blocks:
-            said += block
-            before, greeting, rest = said.partition(ssh_endpoint.GREETING)
+            output += block
+            before, greeting, rest = output.partition(ssh_endpoint.GREETING)
             if greeting and b"\n" in rest:
                 break
         else:
-            raise self._speechless(channel, before or said)
+            raise self._speechless(channel, before or output)
         line, _, rest = rest.partition(b"\n")
         document = json.loads(line)
         if "refused" in document:
@@ -146,8 +146,8 @@ class Connection:
     def _lost(self) -> LostError:
         return LostError(f"{self.machine.name}: the connection was lost; try again")
 
-    def _speechless(self, channel: Any, said: bytes) -> RemoteError:
-        words = (said + channel.recv_stderr(_BLOCK)).decode(errors="replace").strip()
+    def _speechless(self, channel: Any, output: bytes) -> RemoteError:
+        words = (output + channel.recv_stderr(_BLOCK)).decode(errors="replace").strip()
         last = words.splitlines()[-1] if words else f"status {channel.recv_exit_status()}"
         remedy = "does it have Python? sudo apt-get install python3"
         return RemoteError(f"{self.machine.name}: gives no answer ({last[:200]}); {remedy}")
@@ -301,17 +301,17 @@ def _options(machine: Machine) -> dict[str, Any]:
     given += ["-l", machine.user] if machine.user else []
     try:
         command = ["ssh", "-G", *given, "--", machine.host]
-        said = subprocess.run(command, capture_output=True, text=True, check=False)
+        result = subprocess.run(command, capture_output=True, text=True, check=False)
     except FileNotFoundError:
         file = Path("~/.ssh/config").expanduser()
         text = file.read_text() if file.is_file() else ""
         options = _lookup(machine, text, machine.host)
         own = {"port": str(machine.port or ""), "user": machine.user}
         return {**options, **{name: value for name, value in own.items() if value}}
-    if said.returncode:
-        last = (said.stderr.strip().splitlines() or ["ssh -G fails"])[-1]
+    if result.returncode:
+        last = (result.stderr.strip().splitlines() or ["ssh -G fails"])[-1]
         raise UnreachableError(f"{machine.name}: {last}; correct ~/.ssh/config")
-    lines = [line for line in said.stdout.splitlines() if not line.startswith("host ")]
+    lines = [line for line in result.stdout.splitlines() if not line.startswith("host ")]
     return _lookup(machine, "\n".join(["Host *", *lines]), machine.host)
 
 
@@ -319,14 +319,14 @@ def _vagrant(machine: Machine) -> dict[str, Any]:
     up = f"start it: cd {shlex.quote(machine.vagrant)} && vagrant up"
     try:
         command, folder = ["vagrant", "ssh-config"], machine.vagrant
-        said = subprocess.run(command, capture_output=True, text=True, cwd=folder, check=False)
+        result = subprocess.run(command, capture_output=True, text=True, cwd=folder, check=False)
     except FileNotFoundError as error:
         problem = f"{error.filename}: not found; install Vagrant, or name another folder"
         raise UnreachableError(f"{machine.name}: {problem}") from error
-    names = [line.split()[1] for line in said.stdout.splitlines() if line.startswith("Host ")]
-    if said.returncode or not names:
+    names = [line.split()[1] for line in result.stdout.splitlines() if line.startswith("Host ")]
+    if result.returncode or not names:
         raise UnreachableError(f"{machine.name}: Vagrant's machine is not running; {up}")
-    return _lookup(machine, said.stdout, names[0])
+    return _lookup(machine, result.stdout, names[0])
 
 
 def _lookup(machine: Machine, text: str, host: str) -> dict[str, Any]:

@@ -75,13 +75,14 @@ class ClusterWorkers:
         return max(Counter(each["machine"] for each in self.workers.values()).values(), default=1)
 
     def apart(self) -> ClusterWorkers:
-        """The same crew with one worker on each machine, so that runs do not disturb each other."""
+        """The same cluster with one worker on each machine, so that runs do not disturb each
+        other."""
         one = {each["machine"]: address for address, each in self.workers.items()}
         workers = {address: self.workers[address] for address in one.values()}
         return replace(self, workers=workers, one_each=True, seen={*self.seen})
 
     def facts(self) -> dict[str, Any]:
-        return {name: found for name, found in self.reference.items() if found is not None}
+        return {name: value for name, value in self.reference.items() if value is not None}
 
     def renew(self) -> None:
         """Forgets the workers that are gone, and checks those that are new."""
@@ -90,13 +91,13 @@ class ClusterWorkers:
             del self.workers[address]
         new = {address: known[address] for address in known.keys() - self.seen}
         self.seen.update(new)
-        found = _examined(self.client, new, self.simulated, self.reference)
-        for address, facts in found.items():
+        examined = _examined(self.client, new, self.simulated, self.reference)
+        for address, facts in examined.items():
             machines = {each["machine"] for each in self.workers.values()}
             if not (self.one_each and facts["machine"] in machines):
                 self.workers[address] = facts
-        if found and not self.simulated:
-            self.client.run(dask_worker.give_one_lab, workers=[*found])
+        if examined and not self.simulated:
+            self.client.run(dask_worker.give_one_lab, workers=[*examined])
 
 
 FACTS = ("kernel", "python", "backends")
@@ -115,17 +116,17 @@ def connect_workers(
         both = _spelling.either("--cluster --remote", "cluster and remote")
         raise UsageError(f"{both}: use only one of them")
     if cluster:
-        with _connected(cluster, _spelling.option("cluster", cluster), simulated) as crew:
-            yield crew
+        with _connected(cluster, _spelling.option("cluster", cluster), simulated) as workers:
+            yield workers
     elif remote:
-        with _hired(remote.split(","), simulated) as crew:
-            yield crew
+        with _start_workers(remote.split(","), simulated) as workers:
+            yield workers
     else:
         yield None
 
 
 @contextmanager
-def _hired(names: Sequence[str], simulated: bool) -> Iterator[ClusterWorkers]:
+def _start_workers(names: Sequence[str], simulated: bool) -> Iterator[ClusterWorkers]:
     """Starts a scheduler on this machine, and a worker on each remote one. They end with the
     context."""
     from testbed.runner.remote import machines, tunnel
@@ -133,7 +134,7 @@ def _hired(names: Sequence[str], simulated: bool) -> Iterator[ClusterWorkers]:
 
     option = _spelling.option("remote", ",".join(names))
     dask = _dask(option)
-    found = [machines.find(name) for name in names]
+    remotes = [machines.find(name) for name in names]
     with ExitStack() as stack:
         scheduler = dask.LocalCluster(
             n_workers=0,
@@ -144,7 +145,7 @@ def _hired(names: Sequence[str], simulated: bool) -> Iterator[ClusterWorkers]:
         )
         stack.enter_context(scheduler)
         port = int(scheduler.scheduler_address.rpartition(":")[2])
-        for machine in found:
+        for machine in remotes:
             connection = stack.enter_context(connect(machine))
             place = connection.ask("worker_setup", provenance.code_hash())
             lead = f"tcp://{tunnel.HERE}"
@@ -163,9 +164,9 @@ def _hired(names: Sequence[str], simulated: bool) -> Iterator[ClusterWorkers]:
             ]
             script = f"cd {shlex.quote(place['folder'])} && exec {shlex.join(command)} 2>&1"
             connection.channel(shlex.join(["sh", "-c", script]))
-        with _connected(scheduler.scheduler_address, option, simulated, len(found)) as crew:
-            yield crew
-            crew.client.retire_workers(close_workers=True)
+        with _connected(scheduler.scheduler_address, option, simulated, len(remotes)) as workers:
+            yield workers
+            workers.client.retire_workers(close_workers=True)
 
 
 @contextmanager
@@ -186,14 +187,14 @@ def _connected(
         if starting:
             with suppress(TimeoutError):
                 client.wait_for_workers(starting, timeout=EXAMINE_S)
-        crew = ClusterWorkers(client, option, {}, simulated)
-        crew.renew()
-        if not crew.seen:
+        workers = ClusterWorkers(client, option, {}, simulated)
+        workers.renew()
+        if not workers.seen:
             raise ClusterError(f"{option}: the scheduler has no workers; start some: dask worker")
-        if not crew.workers:
+        if not workers.workers:
             same = "install this version on a worker"
             raise ClusterError(f"{option}: none of its workers can take part; {same}")
-        yield crew
+        yield workers
     finally:
         client.close(timeout=2)
 
@@ -226,13 +227,13 @@ def _examined(
     deadline = monotonic() + EXAMINE_S
     for each, future in sorted(asked.items(), key=lambda pair: str(known[pair[0]]["name"])):
         try:
-            found = future.result(timeout=max(1.0, deadline - monotonic()))
+            answer = future.result(timeout=max(1.0, deadline - monotonic()))
         except Exception as error:  # a worker without this testbed may raise any error
-            found = {"problem": f"has no such testbed ({type(error).__name__})"}
-        problem = found.get("problem")
-        if not problem and found["code"] != code:
+            answer = {"problem": f"has no such testbed ({type(error).__name__})"}
+        problem = answer.get("problem")
+        if not problem and answer["code"] != code:
             problem = "has another version of the testbed"
-        facts = {name: found.get(name) for name in FACTS}
+        facts = {name: answer.get(name) for name in FACTS}
         if not problem and not reference:
             reference.update(facts)
         if not problem and facts != reference:
@@ -241,12 +242,12 @@ def _examined(
         if problem:
             print(f"testbed: worker {known[each]['name']} is left out: {problem}", file=sys.stderr)
         else:
-            accepted[each] = found
+            accepted[each] = answer
     return accepted
 
 
 class Cluster(Pool[Task]):
-    """Runs tasks on the workers of a crew."""
+    """Runs tasks on the workers of a cluster."""
 
     def __init__(
         self,
@@ -257,7 +258,7 @@ class Cluster(Pool[Task]):
     ) -> None:
         """`job` makes the job for a task. Run directories are written below the folder `to`, and
         `keep` computes a task's answer from its run directory."""
-        self._crew = crew
+        self._cluster = crew
         self._job = job
         self._keep = keep
         self._to = to
@@ -265,7 +266,7 @@ class Cluster(Pool[Task]):
         """The task of each job, its beginning, and the workers that may run it."""
 
     def __exit__(self, *_: object) -> None:
-        self._crew.client.cancel(list(self._busy), force=True)
+        self._cluster.client.cancel(list(self._busy), force=True)
 
     def __len__(self) -> int:
         return len(self._busy)
@@ -274,14 +275,14 @@ class Cluster(Pool[Task]):
         self._start(task, monotonic())
 
     def _start(self, task: Task, began: float) -> None:
-        future = self._crew.client.submit(
+        future = self._cluster.client.submit(
             dask_worker.perform,
             job_archive.pack(self._job(task)),
-            workers=list(self._crew.workers),
-            resources={} if self._crew.simulated else {dask_worker.LAB: 1},
+            workers=list(self._cluster.workers),
+            resources={} if self._cluster.simulated else {dask_worker.LAB: 1},
             pure=False,
         )
-        self._busy[future] = task, began, {*self._crew.workers}
+        self._busy[future] = task, began, {*self._cluster.workers}
 
     def answers(self) -> Iterator[Answer[Task]]:
         """Waits until a job ends, and yields the answers of all that have ended.
@@ -304,7 +305,7 @@ class Cluster(Pool[Task]):
             if path is None:
                 self._start(task, began)
                 continue
-            yield Answer(task, self._keep(task, path), monotonic() - began, self._crew.crowd)
+            yield Answer(task, self._keep(task, path), monotonic() - began, self._cluster.crowd)
 
     def _fetched(self, future: Any, able: set[str]) -> Any:
         """The result of a job that has ended. None if it is lost with the workers that may run the
@@ -316,7 +317,7 @@ class Cluster(Pool[Task]):
             except TimeoutError:
                 if self._alive():
                     seen = monotonic()
-                    if not able & self._crew.workers.keys():
+                    if not able & self._cluster.workers.keys():
                         future.cancel(force=True)
                         return None
                 elif monotonic() - seen > LOST_S:
@@ -345,23 +346,23 @@ class Cluster(Pool[Task]):
         return job_archive.receive(self._to, ended["about"], ended["run"], fill)
 
     def _alive(self) -> bool:
-        client = self._crew.client
+        client = self._cluster.client
         if client.status != "running":
             return False
         try:
-            self._crew.renew()
+            self._cluster.renew()
         except (OSError, TimeoutError):
             return False
-        return bool(self._crew.workers)
+        return bool(self._cluster.workers)
 
     def _start_again(self) -> None:
         """Gives the jobs whose workers have all gone to the present workers."""
         for future, (task, began, able) in list(self._busy.items()):
-            if not (future.done() or able & self._crew.workers.keys()):
+            if not (future.done() or able & self._cluster.workers.keys()):
                 del self._busy[future]
                 future.cancel(force=True)
                 self._start(task, began)
 
     def _lost(self) -> ClusterError:
         again = f"start them again, and repeat the {_spelling.command()} to continue"
-        return ClusterError(f"{self._crew.option}: no scheduler or no worker is left; {again}")
+        return ClusterError(f"{self._cluster.option}: no scheduler or no worker is left; {again}")

@@ -29,17 +29,17 @@ def facts(hosts: bool) -> dict[str, Any]:
     With `hosts`, also returns the facts that runs on hosts depend on, or a `problem` that prevents
     such runs.
     """
-    found = {
+    values = {
         "code": provenance.code_hash(),
         "machine": Path("/proc/sys/kernel/random/boot_id").read_text().strip(),
     }
     if not hosts:
-        return found
+        return values
     command = [sys.executable, "-m", "testbed.runner.remote.dask_worker"]
-    said = subprocess.run(command, capture_output=True, text=True, check=False)
-    if said.returncode:
-        return {**found, "problem": said.stderr.strip().splitlines()[-1]}
-    return {**found, **json.loads(said.stdout)}
+    result = subprocess.run(command, capture_output=True, text=True, check=False)
+    if result.returncode:
+        return {**values, "problem": result.stderr.strip().splitlines()[-1]}
+    return {**values, **json.loads(result.stdout)}
 
 
 async def give_one_lab(dask_worker: Any) -> None:
@@ -55,8 +55,8 @@ def perform(data: bytes) -> dict[str, Any]:
             archive.extractall(folder)
         status = fork_server.run(folder)
         if not (folder / "ended.json").exists():
-            said = (folder / fork_server.LOG).read_text(errors="replace").strip().splitlines()
-            last = said[-1] if said else "no output"
+            lines = (folder / fork_server.LOG).read_text(errors="replace").strip().splitlines()
+            last = lines[-1] if lines else "no output"
             return {"error": f"its process ended with status {status}: {last}"}
         ended: dict[str, Any] = json.loads((folder / "ended.json").read_text())
         if "run" in ended:

@@ -72,11 +72,11 @@ def fetch(machine: Machine, folder: Path, progress: Progress) -> list[Path]:
     with the reason.
     """
     line = _Line(machine)
-    found, failures = [], []
+    fetched, failures = [], []
     try:
         for job in line.ask("look")["jobs"]:
             try:
-                found.append(follow(line, job["id"], folder, progress))
+                fetched.append(follow(line, job["id"], folder, progress))
             except LostError:
                 raise
             except RemoteError as error:
@@ -86,9 +86,9 @@ def fetch(machine: Machine, folder: Path, progress: Progress) -> list[Path]:
         raise
     finally:
         line.close()
-    if failures and not found:
+    if failures and not fetched:
         raise failures[-1]
-    return found
+    return fetched
 
 
 def stop(machine: Machine) -> int:
@@ -178,12 +178,12 @@ class _Log:
     def __init__(self, progress: Progress) -> None:
         self.offset = 0
         self._progress = progress
-        self._begun = b""
+        self._partial_line = b""
 
     def hear(self, block: bytes) -> None:
-        said = block.replace(ssh_endpoint.BEAT, b"")
-        self.offset += len(said)
-        *lines, self._begun = (self._begun + said).split(b"\n")
+        output = block.replace(ssh_endpoint.BEAT, b"")
+        self.offset += len(output)
+        *lines, self._partial_line = (self._partial_line + output).split(b"\n")
         for line in lines:
             text = line.decode(errors="replace")
             if not relay_progress(text, self._progress):

@@ -1,7 +1,7 @@
 """Starts the jobs of a worker in a cluster.
 
-A small job takes less time than loading its libraries. So a starter is a process that loads them
-once, and then forks a process for each job. It reads the folder of each job from its standard
+A small job takes less time than loading its libraries. So a fork server is a process that loads
+them once, and then forks a process for each job. It reads the folder of each job from its standard
 input, and answers with the job's exit status. It ends with the worker, and so does its job.
 """
 
@@ -25,11 +25,11 @@ LOG = "log"
 """The file in a job's folder that has its output."""
 
 _idle: deque[ForkServer] = deque()
-"""Each thread of a worker takes a starter from here for one job."""
+"""Each thread of a worker takes a fork server from here for one job."""
 
 
 class ForkServer:
-    """The worker's end of a starter."""
+    """The worker's end of a fork server."""
 
     def __init__(self) -> None:
         self._code = provenance.code_hash()
@@ -41,7 +41,7 @@ class ForkServer:
         return self._process.poll() is None and self._code == provenance.code_hash()
 
     def run(self, folder: Path) -> int:
-        """Returns the exit status of the job, or that of the starter if it ended first."""
+        """Returns the exit status of the job, or that of the fork server if it ended first."""
         assert self._process.stdin and self._process.stdout
         with suppress(BrokenPipeError):
             self._process.stdin.write(f"{json.dumps(str(folder))}\n".encode())
@@ -51,7 +51,7 @@ class ForkServer:
         return int(answer or self._process.returncode)
 
     def close(self) -> None:
-        """Closes the pipes and waits for the end of the starter."""
+        """Closes the pipes and waits for the end of the fork server."""
         with self._process:
             pass
 
@@ -59,25 +59,26 @@ class ForkServer:
 def run(folder: Path) -> int:
     """Runs the job in a folder, and returns its exit status. Threads may call this at once."""
     (folder / LOG).touch()
-    starter = _taken()
-    status = starter.run(folder)
-    _idle.append(starter)
+    server = _take_idle_server()
+    status = server.run(folder)
+    _idle.append(server)
     return status
 
 
-def _taken() -> ForkServer:
+def _take_idle_server() -> ForkServer:
     with suppress(IndexError):
-        while not (starter := _idle.pop()).usable():
-            starter.close()
-        return starter
+        while not (server := _idle.pop()).usable():
+            server.close()
+        return server
     return ForkServer()
 
 
 def _serve() -> int:
-    """Returns in the starter when the worker has ended, and in each job with its exit status."""
+    """Returns in the fork server when the worker has ended, and in each job with its exit
+    status."""
     answers = os.dup(1)
     # From 3.12 on, Python would warn in each job's log of the idle threads that libraries have
-    # started on import. The starter runs no code in them.
+    # started on import. The fork server runs no code in them.
     warnings.filterwarnings("ignore", r"This process .* is multi-threaded", DeprecationWarning)
     for line in sys.stdin:
         folder = Path(json.loads(line))

@@ -68,8 +68,8 @@ def _named(program: Path, source: str) -> dict[str, Path]:
     if program.suffix != ".toml":
         return {}
     names = re.findall(r"\{here\}/([\w./-]+)", program.read_text(encoding="utf-8"))
-    found = {f"{source.rpartition('/')[0]}/{name}": program.parent / name for name in names}
-    return {place: path for place, path in found.items() if path.is_file() and ".." not in place}
+    files = {f"{source.rpartition('/')[0]}/{name}": program.parent / name for name in names}
+    return {place: path for place, path in files.items() if path.is_file() and ".." not in place}
 
 
 def receive(folder: Path, about: dict[str, Any], run: str, fill: Callable[[Path], object]) -> Path:

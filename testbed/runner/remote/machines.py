@@ -48,11 +48,11 @@ def parse(name: str, address: str) -> Machine:
     """Makes a machine from an address `[USER@]HOST[:PORT]`. Write an IPv6 address in brackets."""
     if not _NAME.fullmatch(name):
         raise UsageError(f"name {name!r}: choose one of letters, digits, dots and dashes")
-    found = _ADDRESS.fullmatch(address)
-    port = int(found["port"] or 0) if found else 0
-    if found is None or port > 65535:
+    match = _ADDRESS.fullmatch(address)
+    port = int(match["port"] or 0) if match else 0
+    if match is None or port > 65535:
         raise UsageError(f"address {address!r}: write USER@HOST or USER@HOST:PORT")
-    return Machine(name, found["host"].strip("[]"), found["user"] or "", port)
+    return Machine(name, match["host"].strip("[]"), match["user"] or "", port)
 
 
 def known() -> dict[str, Machine]:

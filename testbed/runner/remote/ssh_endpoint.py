@@ -132,9 +132,9 @@ def follow(name: str, offset: str) -> None:
         beat = time.monotonic()
         while True:
             alive = _alive(name)  # before the log is read, so that its last line is not missed
-            said = log.read(65536).replace(BEAT, b" ")
-            if said or time.monotonic() - beat > BEAT_S:
-                send(said or BEAT)
+            output = log.read(65536).replace(BEAT, b" ")
+            if output or time.monotonic() - beat > BEAT_S:
+                send(output or BEAT)
                 beat = time.monotonic()
             elif not alive:
                 return
@@ -222,9 +222,9 @@ def _alive(name: str) -> bool:
 
 
 def _check_code(code: str) -> None:
-    found = _text(STAMP)
-    if found != code:
-        what = "has another version of the testbed" if found else "is not set up"
+    stamp = _text(STAMP)
+    if stamp != code:
+        what = "has another version of the testbed" if stamp else "is not set up"
         raise Refused(what + "; testbed remote setup {machine}")
 
 

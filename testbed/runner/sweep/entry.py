@@ -162,8 +162,8 @@ def run(
             running.do([trial for trial in plan.trials if trial.index not in whole])
             plot = _new_plot() if plots else None
             rows = join(plan, place, plot)
-            said = headline.of(rows, swept=[*plan.trials[0].point])
-            run_directory.keep_headline(place, said)
+            answer = headline.of(rows, swept=[*plan.trials[0].point])
+            run_directory.keep_headline(place, answer)
             drawn = plot.write(place) if plot else {}
         except ResultsError as error:
             if not run_directory.complete_runs(place):
@@ -179,7 +179,7 @@ def run(
             resumed=len(whole),
             rows=rows,
             notes=running.notes,
-            headline=said,
+            headline=answer,
             keys=[*plan.trials[0].point],
             plots=drawn,
             networks=network_line.of_cells(

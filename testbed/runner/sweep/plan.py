@@ -47,8 +47,8 @@ class Trial:
     """A hash of the code that decides this trial, with the files of its own protocols only."""
 
     def __str__(self) -> str:
-        said = ", ".join(f"{key} = {value}" for key, value in self.point.items())
-        return f"trial {self.index} ({said})"
+        label = ", ".join(f"{key} = {value}" for key, value in self.point.items())
+        return f"trial {self.index} ({label})"
 
 
 @dataclass(frozen=True)
@@ -184,7 +184,7 @@ def _check_machine(document: Mapping[str, Any], machine: Mapping[str, Any], plac
 def done(plan: Plan, folder: Path) -> dict[int, Path]:
     """The run directories of the finished trials, by the trial's index, one for each."""
     by_seed = {trial.seed: trial for trial in plan.trials}
-    found: dict[int, Path] = {}
+    folders: dict[int, Path] = {}
     for manifest in run_directory.complete_runs(folder):
         document = schema_checks.document(manifest)
         seed = document.get("seed")
@@ -193,5 +193,5 @@ def done(plan: Plan, folder: Path) -> dict[int, Path]:
         trial = by_seed.get(seed)
         if trial is not None:
             check(document, trial.code, manifest.parent)
-            found.setdefault(trial.index, manifest.parent)
-    return found
+            folders.setdefault(trial.index, manifest.parent)
+    return folders

@@ -74,10 +74,10 @@ class Axis:
         low, high = (self.low - 0.5, self.high + 0.5) if self.whole else (self.low, self.high)
         if self.log:
             low = max(low, self.low / 2)
-            found = low * (high / low) ** share
+            value = low * (high / low) ** share
         else:
-            found = low + (high - low) * share
-        return self._number(min(max(found, self.low), self.high))
+            value = low + (high - low) * share
+        return self._number(min(max(value, self.low), self.high))
 
     def _number(self, value: float) -> float | int:
         return round(value) if self.whole else float(f"{value:.{DIGITS}g}")
@@ -152,8 +152,8 @@ def points(axes: Sequence[Axis], number: int | None, seed: int) -> list[Point]:
         rows = itertools.product(*(axis.grid() for axis in axes))
     else:
         rows = _drawn(axes, number, seed)
-    found = [dict(zip(keys, row, strict=True)) for row in rows]
-    return list({canonical(point): point for point in found}.values())
+    candidates = [dict(zip(keys, row, strict=True)) for row in rows]
+    return list({canonical(point): point for point in candidates}.values())
 
 
 def _drawn(axes: Sequence[Axis], number: int, seed: int) -> Iterable[list[Any]]:

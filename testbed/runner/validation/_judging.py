@@ -12,7 +12,7 @@ from functools import partial
 from pathlib import Path
 from typing import Any
 
-from testbed.analysis import claims as claimed
+from testbed.analysis import claims as claim_registry
 from testbed.analysis import metrics
 from testbed.analysis.summaries import wording
 from testbed.analysis.verdicts.model_samples import FACTOR, ModelSampler
@@ -56,41 +56,43 @@ class Family:
 
     @property
     def experiments(self) -> set[str]:
-        return {name for claim in self.claims for name in claimed.load(claim).CLAIM.experiments}
+        return {
+            name for claim in self.claims for name in claim_registry.load(claim).CLAIM.experiments
+        }
 
     def look(self, tables: Sequence[RunTables], plan: Plan, level: float) -> list[str]:
         """Judges the runs so far at this error rate. Returns a sentence for each claim that this
         has decided."""
         tasks = samples(plan, self.seed, self.claims)
-        larger = [name for name in tasks if claimed.load(name).CLAIM.id in self.resample]
+        larger = [name for name in tasks if claim_registry.load(name).CLAIM.id in self.resample]
         tasks |= samples(plan, self.seed, larger, RESAMPLED)
         left = [name for name in tasks if name in larger or name not in self.sampled]
         with background.in_background(lambda: {name: tasks[name]() for name in left}) as sampled:
             # In this process, because other claims and the plots need much of it again.
-            found = _on_runs(self.claims, tables, plan)
+            findings = _on_runs(self.claims, tables, plan)
             self.sampled |= sampled()
-        return self.decide(found, plan, level)
+        return self.decide(findings, plan, level)
 
     def decide(self, of_runs: Sequence[Finding], plan: Plan, level: float) -> list[str]:
         """A look at these findings and those in `sampled`."""
         answers = [self.sampled[name] for name in self.claims if name in self.sampled]
-        found = [*of_runs, *(finding for findings, _ in answers for finding in findings)]
+        all_findings = [*of_runs, *(finding for findings, _ in answers for finding in findings)]
         self.samples += [row for _, rows in answers for row in rows if row not in self.samples]
-        undecided = self._undecided() if self.rows else {finding.claim for finding in found}
-        verdicts = claimed.decide_claims(found, {self.name: level}, plan.families)
+        undecided = self._undecided() if self.rows else {finding.claim for finding in all_findings}
+        verdicts = claim_registry.decide_claims(all_findings, {self.name: level}, plan.families)
         latest = dict(zip(_keys(verdicts), verdicts, strict=True))
         self.level, self.rerun, self.resample = level, set(), set()
         self.rows = latest | self._final(latest)
-        blocked = {finding.claim for finding in found if finding.blocks}
+        blocked = {finding.claim for finding in all_findings if finding.blocks}
         failed = _with_failed_check(self.rows.values())
-        for place, (finding, key) in enumerate(zip(found, latest, strict=True)):
+        for place, (finding, key) in enumerate(zip(all_findings, latest, strict=True)):
             row = self.rows[key]
             hopeless = row.claim in failed or (row.check and row.claim in blocked)
             if row.verdict != INCONCLUSIVE or hopeless:
                 continue
             # More runs cannot help if there are too few sizes, for example.
             if place < len(of_runs) and (plan.divided or row.voided or not finding.blocks):
-                self.rerun.update(claimed.load(row.claim).CLAIM.experiments_of(row.part))
+                self.rerun.update(claim_registry.load(row.claim).CLAIM.experiments_of(row.part))
             elif place >= len(of_runs) and not finding.blocks:
                 self.resample.add(row.claim)
         return [self._sentence(claim) for claim in sorted(undecided - self._undecided())]
@@ -117,7 +119,7 @@ class Family:
 
     def _sentence(self, claim: str) -> str:
         rows = [row for row in self.rows.values() if row.claim == claim]
-        title = claimed.load(claim).CLAIM.title
+        title = claim_registry.load(claim).CLAIM.title
         if lost := [row.achieved_loss_ratio for row in rows if row.achieved_loss_ratio is not None]:
             title += f" (the kernel dropped {lost[-1]:.1%})"
         if rows[0].own:
@@ -142,7 +144,7 @@ def _on_runs(claims: Sequence[str], tables: Sequence[RunTables], plan: Plan) -> 
     return [
         finding
         for name in claims
-        for finding in claimed.on_runs(
+        for finding in claim_registry.on_runs(
             name, tables, plan.stand_in, left_out=plan.left_out, checks=plan.checks
         )
     ]
@@ -160,9 +162,11 @@ def samples(
 
     def draw(name: str) -> Sampled:
         engines = ModelSampler(seed, times * FACTOR[plan.variant])
-        return claimed.on_samples(name, engines, plan.stand_in), engines.drawn
+        return claim_registry.on_samples(name, engines, plan.stand_in), engines.drawn
 
-    return {name: partial(draw, name) for name in claims if hasattr(claimed.load(name), "model")}
+    return {
+        name: partial(draw, name) for name in claims if hasattr(claim_registry.load(name), "model")
+    }
 
 
 def conclude(
@@ -183,8 +187,8 @@ def conclude(
     `look_again` gets each family that is not among `families` after its first look, and returns the
     tables of all steps after its last.
     """
-    names = claimed.files(plan.claims)
-    looked = {name for family in families for name in claimed.files(family.claims)}
+    names = claim_registry.files(plan.claims)
+    looked = {name for family in families for name in claim_registry.files(family.claims)}
     rest = [name for name in names if name not in looked]
     planned = [runs[step.name] for step in plan.steps if step.name in runs]
     for each in runs.values():
@@ -194,10 +198,10 @@ def conclude(
 
     def draw() -> dict[str, Path]:
         with atomic_files.catch_write_errors(folder):
-            return plots.draw([*shown.values()], folder, of=claimed.experiments())
+            return plots.draw([*shown.values()], folder, of=claim_registry.experiments())
 
     left = {name: task for name, task in tasks.items() if name not in done}
-    each_s = claimed.MODEL_S * FACTOR[plan.variant]
+    each_s = claim_registry.MODEL_S * FACTOR[plan.variant]
     progress.expect(each_s * len(left))
 
     def told(name: str, more: int) -> None:
@@ -209,17 +213,17 @@ def conclude(
         PLOTS: draw,
     }
     answers = {**done, **run_parallel({**left, **both}, told)}
-    families, family_of = [*families], claimed.families()
-    for name in dict.fromkeys(claimed.load(claim).CLAIM.family for claim in rest):
+    families, family_of = [*families], claim_registry.families()
+    for name in dict.fromkeys(claim_registry.load(claim).CLAIM.family for claim in rest):
         family = Family(name, plan.claims_of(name), seed)
         family.sampled = {claim: answers[claim] for claim in family.claims if claim in tasks}
-        found = [each for each in answers[ON_RUNS] if family_of[each.claim] == name]
-        family.decide(found, plan, plan.levels(name)[0])
+        findings = [each for each in answers[ON_RUNS] if family_of[each.claim] == name]
+        family.decide(findings, plan, plan.levels(name)[0])
         shown |= look_again(family)
         families.append(family)
     drawn = answers[PLOTS] if len(shown) == len(runs) else draw()
     samples = {row["seed"]: row for family in families for row in family.samples}
     verdicts = [row for family in families for row in family.rows.values()]
-    order = [claimed.load(name).CLAIM.id for name in names]
+    order = [claim_registry.load(name).CLAIM.id for name in names]
     verdicts.sort(key=lambda row: order.index(row.claim))
     return verdicts, list(samples.values()), drawn

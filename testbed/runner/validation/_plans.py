@@ -15,7 +15,7 @@ from dataclasses import dataclass, field, replace
 from typing import Any
 
 from testbed import _spelling, experiment
-from testbed.analysis import claims as claimed
+from testbed.analysis import claims as claim_registry
 from testbed.analysis.stats.alpha_spending import EARLY, POWER, portion, spending
 from testbed.analysis.verdicts import target_check
 from testbed.analysis.verdicts.claim import Claim
@@ -103,17 +103,17 @@ class Plan:
     @property
     def families(self) -> int:
         """The number of families that are judged."""
-        return len({claimed.load(name).CLAIM.family for name in self.claims})
+        return len({claim_registry.load(name).CLAIM.family for name in self.claims})
 
     @property
     def checks(self) -> int:
         """The number of times that some claim's targets are checked."""
-        checked = [claimed.load(name).CLAIM for name in self.claims]
+        checked = [claim_registry.load(name).CLAIM for name in self.claims]
         checked = [claim for claim in checked if target_check.CHECK in claim.parts]
         return sum(len(self.levels(claim.family)) for claim in checked) or 1
 
     def claims_of(self, family: str) -> list[str]:
-        return [name for name in self.claims if claimed.load(name).CLAIM.family == family]
+        return [name for name in self.claims if claim_registry.load(name).CLAIM.family == family]
 
     def steps_of(self, experiments: Collection[str], look: int) -> list[Step]:
         """The steps that one look adds to these experiments."""
@@ -134,7 +134,7 @@ def make(
 
     Without `hosts`, the experiments are simulated, and those that can't be are left out.
     """
-    wanted: list[Claim] = [claimed.load(name).CLAIM for name in claims]
+    wanted: list[Claim] = [claim_registry.load(name).CLAIM for name in claims]
     names = list(dict.fromkeys(name for claim in wanted for name in claim.experiments))
     read = {name: experiment_file.read(name, variant) for name in names}
     planned = [name for name in names if variant in read[name].variants]
@@ -244,14 +244,14 @@ def _check_used(
 def _looks(wanted: Sequence[Claim], variant: str) -> dict[str, tuple[float, ...]]:
     """The looks at each family that has several, unless another claim needs all runs of divided
     experiments."""
-    found = {claim.family: claim.looks for claim in wanted if claim.looks != ONCE}
+    by_family = {claim.family: claim.looks for claim in wanted if claim.looks != ONCE}
     if variant != DIVIDED:
-        return dict.fromkeys(found, TWICE)
+        return dict.fromkeys(by_family, TWICE)
     for claim in wanted:
         for other in wanted:
             if claim.family != other.family and {*claim.experiments} & {*other.experiments}:
-                found.pop(claim.family, None)
-    return found
+                by_family.pop(claim.family, None)
+    return by_family
 
 
 def _protocols(name: str, wanted: Sequence[Claim], shipped: Sequence[str]) -> set[str]:

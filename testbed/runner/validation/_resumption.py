@@ -83,7 +83,7 @@ def begin(folder: Path, request: Mapping[str, Any], seed: int) -> ResumeLog:
     path = place / f"unfinished-{seed}-{digest}.jsonl"
     with _alone(place):
         for other in place.glob(PATTERN):
-            file = _taken(other)
+            file = _try_lock(other)
             if file is not None:
                 with file:
                     if _is_left_by(request, other, file):
@@ -110,7 +110,7 @@ def resume(folder: Path, request: Mapping[str, Any], seed: int | None) -> Resume
     """The newest ledger of the same request. Raises `UsageError` if there is none."""
     place = folder / NAME
     with _alone(place), ExitStack() as files:
-        taken = [(path, file) for path in place.glob(PATTERN) if (file := _taken(path))]
+        taken = [(path, file) for path in place.glob(PATTERN) if (file := _try_lock(path))]
         for _, file in taken:
             files.enter_context(file)
         taken.sort(key=lambda each: os.fstat(each[1].fileno()).st_mtime_ns, reverse=True)
@@ -179,7 +179,7 @@ def _alone(place: Path) -> Iterator[None]:
             os.close(lock)
 
 
-def _taken(path: Path) -> FileIO | None:
+def _try_lock(path: Path) -> FileIO | None:
     """Opens and locks a ledger. Returns None if a running validation holds it, or if it has just
     been deleted."""
     try:

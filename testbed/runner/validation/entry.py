@@ -14,7 +14,7 @@ from pathlib import Path
 from typing import Any
 
 from testbed import _spelling, machine
-from testbed.analysis import claims as claimed
+from testbed.analysis import claims as claim_registry
 from testbed.analysis.summaries import cell_summary
 from testbed.analysis.verdicts import user_protocols
 from testbed.experiment import replicates
@@ -100,7 +100,9 @@ def _validate(
     work = PlanExecutor(plan, ledger, folder, progress, crew)
     hosts = [step for step in plan.steps if not (step.look or step.simulated)]
     progress.expect(sum(step.expected_s for step in work.left(hosts)))
-    rest = [name for name in plan.claims if claimed.load(name).CLAIM.family not in plan.looks]
+    rest = [
+        name for name in plan.claims if claim_registry.load(name).CLAIM.family not in plan.looks
+    ]
     samples = _judging.samples(plan, ledger.seed, rest)
     with IdleWork() as ahead:
         if hosts:
@@ -156,7 +158,7 @@ def _validate(
         verdicts=verdicts,
         brief=True,
         plots={name: final / "plots" / path.name for name, path in drawn.items()},
-        tables=claimed.tables(verdicts),
+        tables=claim_registry.tables(verdicts),
         notes=(*user_protocols.compared([*runs.values()]), *_notes(plan, ledger)),
     )
     run_directory.keep_headline(final, outcome.headline)
@@ -279,9 +281,9 @@ class PlanExecutor:
         expected_s = {step.name: step.expected_s for step in steps or self.plan.steps}
         left = {name: task for name, task in tasks.items() if name not in done}
         self.progress.expect(sum(expected_s[name] for name in left))
-        found = run_parallel(left, lambda name, _: self.progress.advance(expected_s[name]))
+        outcomes = run_parallel(left, lambda name, _: self.progress.advance(expected_s[name]))
         for name in tasks:
-            self.ledger.add(name, {**done, **found}[name])
+            self.ledger.add(name, {**done, **outcomes}[name])
 
     def _simulate(self, step: Step) -> Path:
         # Other seeds than those of the runs on hosts.
@@ -320,9 +322,9 @@ def _notes(plan: Plan, ledger: ResumeLog) -> tuple[str, ...]:
         notes.append(f"Claims were open at first, so more runs followed: {'; '.join(sorted(more))}")
     if not plan.left_out:
         return tuple(notes)
-    found = (claimed.load(name).CLAIM for name in plan.claims)
+    judged = (claim_registry.load(name).CLAIM for name in plan.claims)
     longer = "Without --quick, more" if plan.variant == "quick" else "With --full, more"
-    without = [claim.id for claim in found if set(claim.experiments) & set(plan.left_out)]
+    without = [claim.id for claim in judged if set(claim.experiments) & set(plan.left_out)]
     return (
         *notes,
         f"{longer} experiments judge {', '.join(without)}.",

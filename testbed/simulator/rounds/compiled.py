@@ -129,8 +129,8 @@ def spread(
 
     def survey(now: int) -> tuple[int, int]:
         fates = now, own_rounds, mixing.crash_ratio, _key(rng)
-        found = list(each(lambda share: _survey(state, *bits, *share, *fates), shares))
-        return sum(fresh for fresh, _ in found), sum(active for _, active in found)
+        surveys = list(each(lambda share: _survey(state, *bits, *share, *fates), shares))
+        return sum(fresh for fresh, _ in surveys), sum(active for _, active in surveys)
 
     def act(now: int) -> None:
         contact = now, *contacts, *successes, _key(rng)

@@ -54,9 +54,9 @@ class InfectionCurves:
         """[run, i]: the round in which node number i + 1 was infected, inf if never."""
         order = np.arange(1, self.alive + 1)
         rounds = [np.searchsorted(run, order).astype(np.float64) for run in self.infected]
-        found: Floats = np.array(rounds)
-        found[found == self.infected.shape[1]] = np.inf
-        return found
+        times: Floats = np.array(rounds)
+        times[times == self.infected.shape[1]] = np.inf
+        return times
 
     @property
     def residue(self) -> Floats:

@@ -29,7 +29,7 @@ def connect(
         return callers, partners
     taken = np.zeros(runs * nodes, dtype=np.int64)
     waiting = np.arange(len(callers))
-    found = np.zeros(len(callers), dtype=np.bool_)
+    connected = np.zeros(len(callers), dtype=np.bool_)
     for attempt in range(hunts + 1):
         if attempt:
             mine, first = callers[waiting], base[waiting]
@@ -40,9 +40,9 @@ def connect(
         # The place of each caller in the queue of its partner, which is a block of `wanted`.
         place = np.arange(len(order)) - np.searchsorted(wanted, wanted, side="left")
         accepted = taken[wanted] + place < limit
-        found[order[accepted]] = True
+        connected[order[accepted]] = True
         taken += np.bincount(wanted[accepted], minlength=len(taken))
         waiting = order[~accepted]
         if not len(waiting):
             break
-    return callers[found], partners[found]
+    return callers[connected], partners[connected]

@@ -31,8 +31,8 @@ def spread(nodes: int, runs: int, seed: int, *, most: int = 0) -> MedianOutcome:
     """Draws runs of one rumor that starts at one node. `most` is the limit, 0 for the protocol's
     own."""
     rng = np.random.default_rng(seed)
-    found = [_run(nodes, rng, most or limit(nodes)) for _ in range(runs)]
-    sent, missed, rounds = (np.array(column) for column in zip(*found, strict=True))
+    outcomes = [_run(nodes, rng, most or limit(nodes)) for _ in range(runs)]
+    sent, missed, rounds = (np.array(column) for column in zip(*outcomes, strict=True))
     return MedianOutcome(sent.astype(np.float64), missed, rounds)
 
 

@@ -53,12 +53,12 @@ def test(task: Task) -> Iterator[Finding]:
     scenario = SCENARIOS[task.question.model]
     compare = partial(_first_difference, scenario, solution, model)
     kinds = set()
-    for found in map(compare, scenario.histories()):
-        if found and found.kind not in kinds:
-            kinds.add(found.kind)
-            found = _shrink(found, compare)
-            task.history = task.history or [*_lines(found)]
-            yield Finding(found.kind, _summary(found))
+    for difference in map(compare, scenario.histories()):
+        if difference and difference.kind not in kinds:
+            kinds.add(difference.kind)
+            difference = _shrink(difference, compare)
+            task.history = task.history or [*_lines(difference)]
+            yield Finding(difference.kind, _summary(difference))
 
 
 def _first_difference(
@@ -94,58 +94,58 @@ def _first_difference(
     return None
 
 
-def _shrink(found: Difference, compare: Callable[[History], Difference | None]) -> Difference:
+def _shrink(difference: Difference, compare: Callable[[History], Difference | None]) -> Difference:
     """Drops ever smaller blocks of steps, until the difference needs every step that is left."""
-    size, start, shrunk = max(1, len(found.history.steps) // 2), 0, False
+    size, start, shrunk = max(1, len(difference.history.steps) // 2), 0, False
     for _ in range(SHRINKS):
-        steps = found.history.steps
+        steps = difference.history.steps
         if start >= len(steps):
             if size == 1 and not shrunk:
                 break
             size, start, shrunk = max(1, size // 2), 0, False
-        smaller = compare(found.history._replace(steps=steps[:start] + steps[start + size :]))
-        if smaller and smaller.kind == found.kind:
-            found, shrunk = smaller, True
+        smaller = compare(difference.history._replace(steps=steps[:start] + steps[start + size :]))
+        if smaller and smaller.kind == difference.kind:
+            difference, shrunk = smaller, True
         else:
             start += size
-    return found
+    return difference
 
 
 # In words
 
 
-def _summary(found: Difference) -> str:
-    steps = found.history.steps
+def _summary(difference: Difference) -> str:
+    steps = difference.history.steps
     last, count = steps[-1], steps.count(steps[-1])
-    extra, missing = found.mine - found.expected, found.expected - found.mine
+    extra, missing = difference.mine - difference.expected, difference.expected - difference.mine
     when = f"when host {last.host} {_step(last, count, count)}"
-    if found.error:
-        return f"{when}: {found.error}"
+    if difference.error:
+        return f"{when}: {difference.error}"
     if extra and missing:
-        said = f"it {_effects(extra)}; the model answer {_effects(missing)}"
+        text = f"it {_effects(extra)}; the model answer {_effects(missing)}"
     else:
         effect, *_ = extra or missing
-        mine, expected = found.mine[effect], found.expected[effect]
+        mine, expected = difference.mine[effect], difference.expected[effect]
         if not mine:
-            said = f"the model answer {_effect(effect)}; yours does not"
+            text = f"the model answer {_effect(effect)}; yours does not"
         elif not expected:
-            said = f"it {_effect(effect)}; the model answer does not"
+            text = f"it {_effect(effect)}; the model answer does not"
         else:
-            said = f"it {_effect(effect)} {_times(mine)}, not {_times(expected)}"
+            text = f"it {_effect(effect)} {_times(mine)}, not {_times(expected)}"
     shared = len({step.host for step in steps}) > 1
-    return f"{when}, {said}{'; do hosts share a variable?' if shared else ''}"
+    return f"{when}, {text}{'; do hosts share a variable?' if shared else ''}"
 
 
-def _lines(found: Difference) -> Iterator[str]:
-    nodes, subnets, steps, _ = found.history
+def _lines(difference: Difference) -> Iterator[str]:
+    nodes, subnets, steps, _ = difference.history
     yield f"{nodes} hosts start" + (f" in {subnets} subnets" if subnets > 1 else "")
     calls: Counter[Step] = Counter()
     for step, repeats in groupby(steps):
         first = calls[step] + 1
         calls.update(repeats)
         yield f"host {step.host} {_step(step, first, calls[step])}"
-    yield f"at the last step, yours {'fails' if found.error else _effects(found.mine)}"
-    yield f"the model answer {_effects(found.expected)}"
+    yield f"at the last step, yours {'fails' if difference.error else _effects(difference.mine)}"
+    yield f"the model answer {_effects(difference.expected)}"
 
 
 def _step(step: Step, first: int, last: int) -> str:
@@ -159,9 +159,9 @@ def _step(step: Step, first: int, last: int) -> str:
 
 
 def _effects(effects: Counter[Effect]) -> str:
-    said = [_effect(each) + (f" {_times(n)}" if n > 1 else "") for each, n in effects.items()]
-    more = f" and {len(said) - SHOWN} more" if len(said) > SHOWN else ""
-    return ", ".join(said[:SHOWN]) + more or "does nothing"
+    phrases = [_effect(each) + (f" {_times(n)}" if n > 1 else "") for each, n in effects.items()]
+    more = f" and {len(phrases) - SHOWN} more" if len(phrases) > SHOWN else ""
+    return ", ".join(phrases[:SHOWN]) + more or "does nothing"
 
 
 def _effect(effect: Effect) -> str:

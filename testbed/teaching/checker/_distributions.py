@@ -72,12 +72,12 @@ def test(task: Task) -> Iterator[Finding]:
         try:
             mine = _draws(solution, drawn, place, seed=1)
         except Exception as error:
-            said = error_location.describe_error_in(error, solution.file)
-            errors.append(Finding("rare crash", f"{where} fails: {said}"))
+            message = error_location.describe_error_in(error, solution.file)
+            errors.append(Finding("rare crash", f"{where} fails: {message}"))
             continue
         for id, expected in _model_draws(task.question.answer, drawn, place).items():
-            for said in _differences(mine[id], expected, place):
-                yield Finding("chooses differently", f"{where} {said}")
+            for message in _differences(mine[id], expected, place):
+                yield Finding("chooses differently", f"{where} {message}")
                 return
     if not task.history:  # which shows the error better
         yield from errors[:1]
@@ -92,12 +92,12 @@ def _draws(protocol: Replayer, drawn: str, place: Place, seed: int) -> dict[tupl
     calls = [MULTICAST] * place.multicasts + [ROUND] * place.rounds
     history = History(place.nodes, place.subnets, (*(Step(place.me, c) for c in calls),), seed)
     rounds = [*protocol.replay(history)][place.multicasts :]
-    found: dict[tuple[int, ...], Draws] = defaultdict(lambda: [[] for _ in rounds])
+    draws: dict[tuple[int, ...], Draws] = defaultdict(lambda: [[] for _ in rounds])
     for k, effects in enumerate(rounds):
         for each in effects:
             if each.what == drawn and isinstance(each.host, int):
-                found[each.id][k].append(each.host)
-    return found
+                draws[each.id][k].append(each.host)
+    return draws
 
 
 def _differences(mine: Draws, expected: Draws, place: Place) -> Iterator[str]:

@@ -48,15 +48,15 @@ def judge(
     plugin = task.plugin
     shipped = plugin.path.parent == registry.FOLDER
     try:
-        found = diagnosis.Diagnosis() if shipped else diagnosis.diagnose(task)
+        result = diagnosis.Diagnosis() if shipped else diagnosis.diagnose(task)
     except (OptionError, MemoryError):  # callers have their own words for these
         raise
     except (Exception, SystemExit) as error:  # from a constructor, or a call of exit()
         return crashed(plugin.path, error)
-    if any(task.question.model or each.kind == "hangs" for each in found.findings):
+    if any(task.question.model or each.kind == "hangs" for each in result.findings):
         report = Report(plugin.name, 0, [], None, impurities(plugin.path))
     else:
         fuzz = not task.question.model  # no shipped text says what to do with malformed datagrams
         with call_time_limit([str(plugin.path)]):
             report = promises.examine(plugin, schedules, seed, step, draws=draws, fuzz=fuzz)
-    return report._replace(findings=found.findings, example=found.example, history=task.history)
+    return report._replace(findings=result.findings, example=result.example, history=task.history)

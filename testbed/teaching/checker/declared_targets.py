@@ -32,7 +32,7 @@ CALM = Schedule(
 def violations(plugin: Plugin, options: object) -> list[str]:
     """Deviations from the declared law in a run without faults; none if the protocol declares no
     law."""
-    found = []
+    problems = []
     for law in sorted({message.DRAWN for message in plugin.messages.values()} - {""}):
         world = Sandbox(plugin, options, CALM)
         drawn: list[tuple[int, int, int]] = []
@@ -48,8 +48,8 @@ def violations(plugin: Plugin, options: object) -> list[str]:
         if drawn:
             import numpy as np  # most protocols of users declare no law, and need no numpy
 
-            found += _wrong(law, np.array(drawn), bool(getattr(options, "replacement", True)))
-    return found
+            problems += _wrong(law, np.array(drawn), bool(getattr(options, "replacement", True)))
+    return problems
 
 
 def _wrong(law: str, drawn: Ints, replacement: bool) -> list[str]:

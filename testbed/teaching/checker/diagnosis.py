@@ -75,10 +75,10 @@ class Diagnosis:
 
 def diagnose(task: Task) -> Diagnosis:
     """Tests a protocol until it fails or has passed everything."""
-    found = Diagnosis([*findings(task)])
-    if found.findings:
-        found.example = smallest(task, found.findings[0].kind)
-    return found
+    diagnosis = Diagnosis([*findings(task)])
+    if diagnosis.findings:
+        diagnosis.example = smallest(task, diagnosis.findings[0].kind)
+    return diagnosis
 
 
 def findings(task: Task) -> Iterator[Finding]:
@@ -86,16 +86,16 @@ def findings(task: Task) -> Iterator[Finding]:
     kinds: set[str] = set()
     matches_model = cache(partial(_matches_model, task))
     for test in _tests(task, kinds):
-        found: list[Finding] = []
+        results: list[Finding] = []
         try:
             with time_limit(_distributions.PATIENCE_S if test is _distributions.test else None):
-                found.extend(test(task))  # keeps what was found before a call that hangs
-            if found and {each.kind for each in found} <= _BY_CHANCE and matches_model():
+                results.extend(test(task))  # keeps what was found before a call that hangs
+            if results and {each.kind for each in results} <= _BY_CHANCE and matches_model():
                 continue
         except Hung as error:
-            found.append(Finding("hangs", describe_hang(error, str(task.plugin.path))))
-        yield from found
-        kinds.update(finding.kind for finding in found)
+            results.append(Finding("hangs", describe_hang(error, str(task.plugin.path))))
+        yield from results
+        kinds.update(finding.kind for finding in results)
         if kinds & {"crash", "hangs"}:
             return
 

@@ -59,7 +59,7 @@ def test(task: Task, schedule: Schedule = GROUP) -> Iterator[Finding]:
     if failure := errors(world):
         yield from failure
         return
-    said, wrong = reports(world), mistakes(world)
+    notes, wrong = reports(world), mistakes(world)
     if own := wrong["itself"]:
         yield Finding("itself", f"a host takes itself for dead ({len(own)} times)")
     if again := wrong["repeated"]:
@@ -75,14 +75,14 @@ def test(task: Task, schedule: Schedule = GROUP) -> Iterator[Finding]:
     (crash,) = schedule.crashes
     times = {
         each.node: (each.at_s - crash.at_s) / ROUND_S
-        for each in reversed(said)
+        for each in reversed(notes)
         if _true(each, crash)
     }
     if len(times) < others:
         yield Finding("missed", f"{others - len(times)} of {others} hosts never notice a death")
     elif (late := mean(times.values())) > SOON:
         yield Finding("late", f"notices a death after {late:.0f} rounds")
-    heard = {each.node for each in said if (each.kind, each.other) == (JOINED, DEAD)}
+    heard = {each.node for each in notes if (each.kind, each.other) == (JOINED, DEAD)}
     if times and (deaf := times.keys() - heard):
         yield Finding("back", f"{len(deaf)} of {others} hosts never say that a host is back")
 
@@ -98,28 +98,28 @@ def reports(world: Sandbox) -> list[Said]:
 
 def mistakes(world: Sandbox) -> dict[str, list[Said]]:
     """The reports that should not be there, by the kind of finding."""
-    said = reports(world)
+    notes = reports(world)
     (crash,) = world.schedule.crashes
-    failed = [each for each in said if each.kind == FAILED]
+    failed = [each for each in notes if each.kind == FAILED]
     return {
         "itself": [each for each in failed if each.other == each.node],
-        "repeated": _repeated(said),
+        "repeated": _repeated(notes),
         "accuses": [each for each in failed if each.other != each.node and not _true(each, crash)],
     }
 
 
-def _true(said: Said, crash: Crash) -> bool:
+def _true(report: Said, crash: Crash) -> bool:
     """Whether the report names the node that is dead at the time."""
-    while_dead = crash.at_s <= said.at_s < (crash.back_s or math.inf)
-    return said.kind == FAILED and said.other == DEAD and while_dead
+    while_dead = crash.at_s <= report.at_s < (crash.back_s or math.inf)
+    return report.kind == FAILED and report.other == DEAD and while_dead
 
 
-def _repeated(said: Sequence[Said]) -> list[Said]:
+def _repeated(notes: Sequence[Said]) -> list[Said]:
     """The reports of a death that a node had reported before. A node that was restarted may do
     so."""
     dead: set[tuple[NodeId, NodeId]] = set()
     again = []
-    for each in said:
+    for each in notes:
         pair = each.node, each.other
         if each.node == DEAD:
             continue

@@ -69,12 +69,12 @@ def violations(plugin: Plugin, options: object, schedule: Schedule) -> list[str]
             world.hear(to, forged, sender)
     world.advance(CALM_S * 2)
     sent = {at.id for at in world.history if at.kind == "multicast"}
-    found = []
+    problems = []
     for at in world.history:
         if at.kind == "error" and at.text != UNDELIVERED:
-            found.append(f"node {at.node} at {at.time_s:.3f} s failed: {at.text}")
+            problems.append(f"node {at.node} at {at.time_s:.3f} s failed: {at.text}")
         elif at.kind == "deliver" and at.id is not None and at.id not in sent | named:
             text = pack(">I", at.id.sequence)
             if not any(text in body for body in bodies):
-                found.append(f"node {at.node} delivered {tuple(at.id)}, which nothing had named")
-    return found
+                problems.append(f"node {at.node} delivered {tuple(at.id)}, which nothing had named")
+    return problems

@@ -18,14 +18,14 @@ def violations(
 ) -> list[str]:
     """All violations, one line each. Order, delivery and agreement are checked if they are
     promised."""
-    found = [*_errors(history), *_repeated(history), *_created(history), *_unfounded(history)]
+    problems = [*_errors(history), *_repeated(history), *_created(history), *_unfounded(history)]
     if fifo:
-        found += _out_of_order(history)
+        problems += _out_of_order(history)
     if reliable:
-        found += _missing(history)
+        problems += _missing(history)
     if agrees:
-        found += _different(history)
-    return found
+        problems += _different(history)
+    return problems
 
 
 def _errors(history: Sequence[HistoryEntry]) -> Iterator[str]:

@@ -79,9 +79,9 @@ def play(
     world = Sandbox(plugin, chosen, schedule)
     while True:
         world.advance(max(world.now, CALM_S) + STEP_S)
-        found = violations(world.history, fifo=fifo, reliable=reliable, agrees=agrees)
-        if not (found and (reliable or agrees)) or world.now >= CALM_S + SETTLE_S:
-            return world, found
+        problems = violations(world.history, fifo=fifo, reliable=reliable, agrees=agrees)
+        if not (problems and (reliable or agrees)) or world.now >= CALM_S + SETTLE_S:
+            return world, problems
 
 
 def broken_promises(
@@ -89,10 +89,10 @@ def broken_promises(
 ) -> list[str]:
     """The promises that the protocol breaks in a schedule. If a repetition of the schedule gives
     other actions, that also counts."""
-    world, found = play(plugin, schedule, values)
-    if not found and play(plugin, schedule, values)[0].actions != world.actions:
-        found = ["the same seed and the same messages gave other actions"]
-    return found
+    world, problems = play(plugin, schedule, values)
+    if not problems and play(plugin, schedule, values)[0].actions != world.actions:
+        problems = ["the same seed and the same messages gave other actions"]
+    return problems
 
 
 def options(plugin: Plugin, schedule: Schedule, values: Mapping[str, Any]) -> Any:
@@ -161,8 +161,8 @@ def examine(
                 return Report(plugin.name, number + 1, promises, failure, [])
         step()
     calm = options(plugin, declared_targets.CALM, NOTHING)
-    if draws and (found := declared_targets.violations(plugin, calm)):
-        failure = Failure(found, declared_targets.CALM, NOTHING)
+    if draws and (problems := declared_targets.violations(plugin, calm)):
+        failure = Failure(problems, declared_targets.CALM, NOTHING)
         return Report(plugin.name, schedules, promises, failure, [])
     return Report(plugin.name, schedules, promises, None, [])
 
@@ -199,7 +199,7 @@ def shrink(schedule: Schedule, fails: Callable[[Schedule], object], least: int =
 def _others(info: OptionInfo) -> list[Any]:
     if info.kind is bool:
         return [not info.default]
-    found: list[Any] = [*info.choices]
+    values: list[Any] = [*info.choices]
     if info.kind is int and info.low is not None:
-        found = [int(info.low), int(info.low) + 1]
-    return [value for value in found if value != info.default]
+        values = [int(info.low), int(info.low) + 1]
+    return [value for value in values if value != info.default]

@@ -28,15 +28,15 @@ def impurities(
 ) -> list[str]:
     """Each forbidden use, with its line. `source` may be bytes that declare their encoding."""
     tree = ast.parse(source)
-    found = [
+    problems = [
         f"line {line}: imports {name}" for line, name in imports(tree) if not _pure(name, agents)
     ]
-    found += [
+    problems += [
         f"line {node.lineno}: calls {node.func.id}"
         for node in ast.walk(tree)
         if isinstance(node, ast.Call) and isinstance(node.func, ast.Name) and node.func.id in calls
     ]
-    return found
+    return problems
 
 
 def imports(tree: ast.AST) -> Iterator[tuple[int, str]]:

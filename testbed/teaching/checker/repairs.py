@@ -94,9 +94,9 @@ def _unrepaired(world: Sandbox, asked: list[RepairRequest], answers: int) -> Ite
 def questions(world: Sandbox) -> list[RepairRequest]:
     """What nodes asked for, in order."""
     since = {(at.node, at.id): at.time_s for at in reversed(world.history) if at.kind == "deliver"}
-    found = []
+    requests = []
     for at_s, (node, action) in zip(world.times_s, world.actions, strict=True):
         if isinstance(action, Send) and not action.message.DATA and action.message.origin != node:
             id = action.message.id
-            found.append(RepairRequest(node, id, since.get((node, id), at_s) < at_s))
-    return found
+            requests.append(RepairRequest(node, id, since.get((node, id), at_s) < at_s))
+    return requests

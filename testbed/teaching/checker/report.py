@@ -98,9 +98,9 @@ def default_schedules(question: Requirements) -> int:
 def document(report: Report) -> dict[str, Any]:
     """The report for `--json`."""
     failure = report.failure
-    found = None
+    counterexample = None
     if failure is not None:
-        found = {
+        counterexample = {
             "violations": failure.violations,
             "schedule": asdict(failure.schedule),
             "options": dict(failure.values),
@@ -114,7 +114,7 @@ def document(report: Report) -> dict[str, Any]:
         "impurities": report.impurities,
         "findings": [finding.text for finding in report.findings],
         "history": [*report.history],
-        "failure": found,
+        "failure": counterexample,
         "payloads_checked": report.checked,
     }
 

@@ -90,11 +90,11 @@ def _spread(
 
 def _reached(world: Sandbox) -> dict[NodeId, float]:
     """When each node had the multicast, in rounds."""
-    found: dict[NodeId, float] = {}
+    arrivals: dict[NodeId, float] = {}
     for at in world.history:
         if at.kind == "deliver":
-            found.setdefault(at.node, at.time_s / ROUND_S)
-    return found
+            arrivals.setdefault(at.node, at.time_s / ROUND_S)
+    return arrivals
 
 
 def _curve(reached: Mapping[NodeId, float]) -> list[int]:
@@ -148,7 +148,7 @@ def usual_lives(name: str, values: tuple[tuple[str, Any], ...]) -> list[Life]:
 
 
 def _lives(plugin: Plugin, values: Mapping[str, Any] = promises.NOTHING) -> list[Life]:
-    found = []
+    lives = []
     for seed in range(LIVES):
         world = play(plugin, Schedule(seed=seed, nodes=GROUP, delay_s=0.001), LIFE, values)
         at = [
@@ -157,7 +157,7 @@ def _lives(plugin: Plugin, values: Mapping[str, Any] = promises.NOTHING) -> list
             if isinstance(action, Send) and action.message.DATA
         ]
         reached = _reached(world)
-        found.append(
+        lives.append(
             Life(1 - len(reached) / GROUP, len(at) / GROUP, max(at, default=0.0), _curve(reached))
         )
-    return found
+    return lives

@@ -90,9 +90,9 @@ def unreceived(world: Sandbox) -> list[Finding]:
 
 def sent(world: Sandbox) -> list[Sent]:
     """What was sent to single nodes, call by call."""
-    found: dict[tuple[Any, ...], list[NodeId]] = {}
+    targets: dict[tuple[Any, ...], list[NodeId]] = {}
     for at_s, (me, action) in zip(world.times_s, world.actions, strict=True):
         if isinstance(action, Send) and isinstance(action.to, int):
             key = at_s, me, action.message.id, type(action.message)
-            found.setdefault(key, []).append(action.to)
-    return [Sent(at_s, me, tuple(to), kind.DATA) for (at_s, me, _, kind), to in found.items()]
+            targets.setdefault(key, []).append(action.to)
+    return [Sent(at_s, me, tuple(to), kind.DATA) for (at_s, me, _, kind), to in targets.items()]

@@ -63,13 +63,13 @@ def _canvas(entries: Entries, _folder: str) -> Iterator[Label]:
 
 def _like_canvas(entries: Entries) -> Iterator[Label]:
     upload = r"_(?:(\d+)_(.+)|(?:text|link)\.html)"
-    for found in _matches(r"(?:(.*?)_)??(LATE_)?(anon_[^_]+|\d+)" + upload, entries):
-        name, late, id, number, file = found.groups("")
+    for match in _matches(r"(?:(.*?)_)??(LATE_)?(anon_[^_]+|\d+)" + upload, entries):
+        name, late, id, number, file = match.groups("")
         if id.startswith("anon_"):  # the gradebook does not know these ids
             name, id = id, ""
-        is_file = entries[found[0]][0].path.name == found[0] or file.lower().endswith(".zip")
+        is_file = entries[match[0]][0].path.name == match[0] or file.lower().endswith(".zip")
         if name and is_file:
-            yield Label(found[0], name, id, file, int(number or 0), bool(late))
+            yield Label(match[0], name, id, file, int(number or 0), bool(late))
 
 
 def _canvas_table(grades: Sequence[Grade], assignment: Assignment) -> Iterator[Sequence[str]]:
@@ -79,9 +79,9 @@ def _canvas_table(grades: Sequence[Grade], assignment: Assignment) -> Iterator[S
 
 
 def _moodle(entries: Entries, _folder: str) -> Iterator[Label]:
-    for found in _matches(r"(.*?)(?:_(\d+))?_assignsubmission_[a-z]+_?(.*)", entries):
-        name, id, file = found.groups("")
-        yield Label(found[0], name, id, file)
+    for match in _matches(r"(.*?)(?:_(\d+))?_assignsubmission_[a-z]+_?(.*)", entries):
+        name, id, file = match.groups("")
+        yield Label(match[0], name, id, file)
 
 
 def _moodle_table(grades: Sequence[Grade], _assignment: Assignment) -> Iterator[Sequence[str]]:
@@ -93,18 +93,18 @@ def _moodle_table(grades: Sequence[Grade], _assignment: Assignment) -> Iterator[
 def _blackboard(entries: Entries, _folder: str) -> Iterator[Label]:
     attempts = [*_matches(r"(.+?)_attempt_(\d{4}(?:-\d\d){5})(?:\.txt|_(.+))", entries)]
     students = {}
-    for found in attempts:  # a receipt begins with "Name: NAME (USER)", in the course's language
-        receipt = "" if found[3] else entries[found[0]][0].data.decode(errors="replace")
+    for match in attempts:  # a receipt begins with "Name: NAME (USER)", in the course's language
+        receipt = "" if match[3] else entries[match[0]][0].data.decode(errors="replace")
         if line := re.match(r".*?: *(.+) \((.+)\)", receipt):
-            students[found[1]] = line[1], line[2]
+            students[match[1]] = line[1], line[2]
     # Both the title and a user's name may have underscores.
-    title = _common_prefix([found[1] for found in attempts], "_")
-    for found in attempts:
-        user = found[1].removeprefix(title)
-        name, id = students.get(found[1], (user, user))
+    title = _common_prefix([match[1] for match in attempts], "_")
+    for match in attempts:
+        user = match[1].removeprefix(title)
+        name, id = students.get(match[1], (user, user))
         with suppress(ValueError):
-            time = datetime.strptime(found[2], "%Y-%m-%d-%H-%M-%S")
-            yield Label(found[0], name, id, found[3] or "", time.timestamp(), submitted=time)
+            time = datetime.strptime(match[2], "%Y-%m-%d-%H-%M-%S")
+            yield Label(match[0], name, id, match[3] or "", time.timestamp(), submitted=time)
 
 
 def _blackboard_table(grades: Sequence[Grade], assignment: Assignment) -> Iterator[Sequence[str]]:
@@ -121,14 +121,14 @@ def _gradescope(entries: Entries, _folder: str) -> Iterator[Label]:
             # lists and tables, so an id keeps its leading zeros.
             text = re.sub(rb"(?m)^(\.\.\.|---)\s*$", b"", file.data)
             table = yaml.load(text, getattr(yaml, "CBaseLoader", yaml.BaseLoader)) or {}
-            for found in _matches(r"submission_(\d+)", entries):
-                about = table.get(found[0]) or {}
+            for match in _matches(r"submission_(\d+)", entries):
+                about = table.get(match[0]) or {}
                 created = re.sub(r" (?=[-+Z])", "", about.get(":created_at", ""))
                 time = datetime.fromisoformat(created) if created else None
                 for student in about.get(":submitters") or [{}]:
-                    name = student.get(":name") or found[0]
+                    name = student.get(":name") or match[0]
                     id = student.get(":sid") or student.get(":email", "")
-                    yield Label(found[0], str(name), str(id), "", int(found[1]), submitted=time)
+                    yield Label(match[0], str(name), str(id), "", int(match[1]), submitted=time)
         except (yaml.YAMLError, AttributeError, TypeError, ValueError) as error:
             raise UsageError(f"{file.path}: is damaged; export the submissions again") from error
 
@@ -142,7 +142,7 @@ def _classroom(entries: Entries, folder: str) -> Iterator[Label]:
     slugs = [folder.removesuffix("-submissions")] if folder.endswith("-submissions") else []
     slugs += [*names(), *(name.replace("_", "-") for name in names())]
     pattern = rf"(?:{'|'.join(map(re.escape, slugs))})-(?!(?:.*-)?submissions$)([\w-]+)"
-    yield from (Label(found[0], found[1], found[1]) for found in _matches(pattern, entries))
+    yield from (Label(match[0], match[1], match[1]) for match in _matches(pattern, entries))
 
 
 def _common_prefix(texts: Sequence[str], end: str) -> str:

@@ -136,7 +136,7 @@ def _layout(uploads: Sequence[Upload], source: Path) -> tuple[System | None, Ent
 
 
 def _entries(uploads: Sequence[Upload], depth: int) -> Entries:
-    found: dict[str, list[Upload]] = {}
+    entries: dict[str, list[Upload]] = {}
     for upload in uploads:
-        found.setdefault(upload.path.parts[depth], []).append(upload)
-    return found
+        entries.setdefault(upload.path.parts[depth], []).append(upload)
+    return entries

@@ -45,15 +45,15 @@ def read(source: Path) -> list[Upload]:
     """All files but hidden ones and libraries, sorted. Raises `UsageError`."""
     if not source.is_dir() and source.suffix.lower() != ".zip":
         raise UsageError(f"{source}: not a folder or a .zip file; name the one with the solutions")
-    found, size, top = [], 0, PurePosixPath()
+    uploads, size, top = [], 0, PurePosixPath()
     try:
         for upload in _folder(source, top) if source.is_dir() else _archive(source, top):
-            found.append(upload)
+            uploads.append(upload)
             if (size := size + len(upload.data)) > CLASS_MB * MB:
                 raise ValueError(f"holds over {CLASS_MB:,} MB; divide it")
     except UNREADABLE as error:
         raise UsageError(f"{source}: {_reason(error)}") from error
-    return sorted(found)
+    return sorted(uploads)
 
 
 def _folder(folder: Path, place: PurePosixPath, cloned: bool = False) -> Iterator[Upload]:

@@ -41,8 +41,8 @@ _NAME_BYTES = 200
 def solutions(folder: Path) -> dict[str, Path]:
     """The solutions in a folder, by their path in it. Raises `UsageError` if there is none."""
     export = _submissions.read(folder)
-    found = export.solutions(load(_most_named(export)[0]))
-    return {each.file: folder / each.file for each, _ in found}
+    submissions = export.solutions(load(_most_named(export)[0]))
+    return {each.file: folder / each.file for each, _ in submissions}
 
 
 def assignment_of(folder: Path, name: str | None = None) -> Assignment:
@@ -106,35 +106,35 @@ def grade(
     students = _students(export, assignment)
     if due and not any(each.label.submitted for each in students):
         raise UsageError(f"--due: {folder} does not have the times of the uploads; leave --due out")
-    found = {each.file: each for each in students}  # a team has one file
-    pages = {name: output / page for name, page in _pages([*found]).items()}
+    by_file = {each.file: each for each in students}  # a team has one file
+    pages = {name: output / page for name, page in _pages([*by_file]).items()}
     kept = output / KEPT
     atomic_files.make(kept)
-    progress.expect(len(found) * EACH_S)
+    progress.expect(len(by_file) * EACH_S)
     code = provenance.code_hash()
     grades, documents = {}, {}
     workers = ThreadPoolExecutor(machine.processors())
     try:
         tasks = {
             workers.submit(_graded, each, assignment, kept, code): name
-            for name, each in found.items()
+            for name, each in by_file.items()
         }
         for done in as_completed(tasks):
             name = tasks[done]
             documents[name] = done.result()
             grades[name] = _grade(name, documents[name], assignment)
             _write(pages[name], grades[name], documents[name], assignment)
-            progress.note(f"{len(grades)} of {len(found)} solutions")
+            progress.note(f"{len(grades)} of {len(by_file)} solutions")
             progress.advance(EACH_S)
     finally:
         workers.shutdown(cancel_futures=True)
-    best = sorted(found, key=lambda name: (-grades[name].points, name))
+    best = sorted(by_file, key=lambda name: (-grades[name].points, name))
     for name in [name for name in best if grades[name].points][:on_hosts]:
         from testbed.teaching.grading.on_hosts import played  # loads pandas, which takes long
 
         progress.note(f"{name} on hosts")
-        said = played(_copy(found[name], kept), output / "hosts", progress)
-        grades[name] = replace(grades[name], on_hosts=said)
+        remark = played(_copy(by_file[name], kept), output / "hosts", progress)
+        grades[name] = replace(grades[name], on_hosts=remark)
         _write(pages[name], grades[name], documents[name], assignment)
     ordered = [_of_student(grades[each.file], each, due) for each in students]
     _gradebook.write(output, ordered, assignment, export.system)
@@ -143,15 +143,15 @@ def grade(
 
 def _students(export: Export, assignment: Assignment) -> list[Submission]:
     """The solution of each student. Warns of those that the teacher should look at."""
-    found = []
+    students = []
     for solution, rivals in export.solutions(assignment):
-        found.append(solution)
+        students.append(solution)
         if rivals:
             _warn(rivals, f"may be the solution, but {solution.file} is graded")
-    unknown = [each for each in found if not each.label.id]
+    unknown = [each for each in students if not each.label.id]
     if unknown and export.system and export.system.table:
         _warn(unknown, f"has no student's id; enter its grade in {export.system.name} yourself")
-    return found
+    return students
 
 
 def _of_student(grade: Grade, solution: Submission, due: datetime | None) -> Grade:

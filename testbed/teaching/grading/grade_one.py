@@ -75,26 +75,26 @@ def grade(file: str, question: Requirements) -> dict[str, Any]:
         with time_limit():
             plugin = registry.load(file)
         task = Task(plugin, question)
-        found = _diagnosis(_verdict.judge(task))
+        result = _diagnosis(_verdict.judge(task))
     except OptionError as error:
-        found = _only("file", str(error).removeprefix(f"protocol {file}: "))
+        result = _only("file", str(error).removeprefix(f"protocol {file}: "))
     except Forbidden as error:
-        found = _only(
+        result = _only(
             "forbidden", error_location.describe_error_in(error, file).removeprefix("Forbidden: ")
         )
     except Hung as error:
-        found = _only("hangs", describe_hang(error, file))
+        result = _only("hangs", describe_hang(error, file))
     except MemoryError as error:
         where = error_location.describe_error_in(error, file).removeprefix("MemoryError")
-        found = _only("crash", f"needs over {MEMORY_BYTES >> 30} GB of memory{where}")
+        result = _only("crash", f"needs over {MEMORY_BYTES >> 30} GB of memory{where}")
     except BaseException as error:  # a constructor may raise anything
-        found = _only("crash", error_location.describe_error_in(error, file))
+        result = _only("crash", error_location.describe_error_in(error, file))
     return {
         "curve": task.curve if task else [],
         "usual": task.usual if task else [],
         "history": task.history if task else [],
-        "findings": [finding._asdict() for finding in found.findings],
-        "example": asdict(found.example) if found.example else None,
+        "findings": [finding._asdict() for finding in result.findings],
+        "example": asdict(result.example) if result.example else None,
     }
 
 
@@ -104,8 +104,8 @@ def _diagnosis(report: Report) -> Diagnosis:
     if report.impurities:
         findings.append(Finding("impure", f"{report.impurities[0]}; {_verdict.PURITY}"))
     if report.failure and not findings:  # or else one mistake would cost twice
-        said = f"in a run with faults, {report.failure.violations[0]}"
-        findings.append(Finding("promise", said))
+        message = f"in a run with faults, {report.failure.violations[0]}"
+        findings.append(Finding("promise", message))
     return Diagnosis(findings, report.example)
 
 

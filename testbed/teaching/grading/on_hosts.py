@@ -31,5 +31,5 @@ def played(solution: Path, folder: Path, progress: Progress) -> str:
         )
     except TestbedError as error:
         return str(error)
-    found = "; ".join(user_protocols.compared([tables]))
-    return f"on {NODES} hosts, {found or tables.health['reasons'][0]}"
+    comparison = "; ".join(user_protocols.compared([tables]))
+    return f"on {NODES} hosts, {comparison or tables.health['reasons'][0]}"

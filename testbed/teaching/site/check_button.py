@@ -39,8 +39,8 @@ class Verdict:
 def of(file: Path, question: Requirements) -> Verdict:
     """Raises `UsageError` if the file uses what a protocol must not use, before it runs, and
     `OptionError` if it has no protocol."""
-    if found := _verdict.impurities(file):
-        raise UsageError(f"Not allowed: {found[0]}.")
+    if impurities := _verdict.impurities(file):
+        raise UsageError(f"Not allowed: {impurities[0]}.")
     with captured_output.capture_output(LETTERS) as log:
         report = _verdict.judge(Task(registry.load(str(file)), question), SCHEDULES, SEED)
     broken = report.failure.violations[:SHOWN] if report.failure else []

@@ -54,12 +54,12 @@ for name, module in list(sys.modules.items()):
 def check(pyodide: Path) -> None:
     """Raises `UsageError` if the folder has not the right version of Pyodide."""
     try:
-        found = json.loads((pyodide / "package.json").read_text("utf-8"))["version"]
+        version = json.loads((pyodide / "package.json").read_text("utf-8"))["version"]
     except (OSError, ValueError, KeyError):
-        found = "none"
-    if found != VERSION:
+        version = "none"
+    if version != VERSION:
         raise UsageError(
-            f"Pyodide in {pyodide}: {found}, wanted {VERSION}; run `npm install --no-save "
+            f"Pyodide in {pyodide}: {version}, wanted {VERSION}; run `npm install --no-save "
             f"pyodide@{VERSION}` here, or name its folder with --pyodide; in a clone, `make site` "
             "gets it and writes the page"
         )
@@ -94,9 +94,9 @@ def modules() -> dict[str, Path]:
     """The modules that the page loads, by their place in the archive."""
     run = [sys.executable, "-c", LOADED]
     root = Path(__file__).parents[3]
-    said = subprocess.run(run, cwd=root, check=True, capture_output=True, text=True).stdout
-    found = {}
-    for line in said.splitlines():
+    result = subprocess.run(run, cwd=root, check=True, capture_output=True, text=True).stdout
+    paths = {}
+    for line in result.splitlines():
         depth, _, file = line.partition(" ")
-        found["/".join(Path(file).parts[-int(depth) - 1 :])] = Path(file)
-    return found
+        paths["/".join(Path(file).parts[-int(depth) - 1 :])] = Path(file)
+    return paths

@@ -51,17 +51,17 @@ def answer(asked: str) -> str:
         if "code" in question:
             path.parent.mkdir(parents=True, exist_ok=True)
             path.write_text(question["code"], encoding="utf-8")
-            found = judge(chapter, path, question["values"])
+            verdict = judge(chapter, path, question["values"])
         else:
-            found = show(chapter, question["values"])
-        said = found["wrong"] or ""
+            verdict = show(chapter, question["values"])
+        mistake = verdict["wrong"] or ""
     except (OptionError, GraphError, TestbedError) as error:
-        said = str(error).replace(f"{path.parent}/", "")
-        if error.__cause__ is not None and "line" not in said:
-            said = error_location.describe_error_in(error.__cause__, str(path))
-        found = {"error": said}
-    line = re.search(r"\(mine\.py, line (\d+)\)|^Not allowed: line (\d+)", said)
-    return json.dumps({**found, "line": int(line[1] or line[2]) if line else None})
+        mistake = str(error).replace(f"{path.parent}/", "")
+        if error.__cause__ is not None and "line" not in mistake:
+            mistake = error_location.describe_error_in(error.__cause__, str(path))
+        verdict = {"error": mistake}
+    line = re.search(r"\(mine\.py, line (\d+)\)|^Not allowed: line (\d+)", mistake)
+    return json.dumps({**verdict, "line": int(line[1] or line[2]) if line else None})
 
 
 def judge(chapter: Chapter, path: Path, values: Values) -> dict[str, Any]:
@@ -81,12 +81,12 @@ def judge(chapter: Chapter, path: Path, values: Values) -> dict[str, Any]:
 
 def show(chapter: Chapter, values: Values, judged: Verdict | None = None) -> dict[str, Any]:
     """Runs each arm of a chapter, and fills the template."""
-    found = [runs(arm, {**chapter.defaults, **values}) for arm in chapter.arms]
-    table = [[chapters.COLUMNS[name].of(each) for name in chapter.columns] for each in found]
-    wrong = [failure for each in found for run in each for failure in run.failures][:1]
+    results = [runs(arm, {**chapter.defaults, **values}) for arm in chapter.arms]
+    table = [[chapters.COLUMNS[name].of(each) for name in chapter.columns] for each in results]
+    wrong = [failure for each in results for run in each for failure in run.failures][:1]
     if judged and judged.wrong:
         wrong = [*judged.wrong]
-    drawn = [typical(found[place]) for place in chapter.drawn]
+    drawn = [typical(results[place]) for place in chapter.drawn]
     until = max((each.epidemic.last for each in drawn), default=0.0)
     text = rendering.fill(
         "answer.html",
@@ -115,7 +115,7 @@ def show(chapter: Chapter, values: Values, judged: Verdict | None = None) -> dic
         runs=RUNS,
     )
     guess = chapter.guess
-    value = chapters.COLUMNS[guess.column].of(found[guess.arm]) if guess else None
+    value = chapters.COLUMNS[guess.column].of(results[guess.arm]) if guess else None
     return {"html": text, "value": value, "wrong": wrong[0] if wrong else None}
 
 

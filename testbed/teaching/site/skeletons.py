@@ -49,9 +49,9 @@ def every() -> list[Skeleton]:
 
 
 def _assigned(name: str) -> Skeleton:
-    found = assignment.load(name)
+    task = assignment.load(name)
     # The text ends with commands to type, each after its introduction. Here is a button instead.
-    paragraphs = found.text.strip().split("\n\n")
+    paragraphs = task.text.strip().split("\n\n")
     first = next((n for n, each in enumerate(paragraphs) if each.startswith("    testbed ")), 0)
     text = [*paragraphs[: first - 1], "Press Run to look for mistakes."] if first else paragraphs
-    return Skeleton(f"assignment: {found.title}", assignment.skeleton(found), text)
+    return Skeleton(f"assignment: {task.title}", assignment.skeleton(task), text)

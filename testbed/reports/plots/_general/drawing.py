@@ -85,13 +85,15 @@ class _Plot:
         return {(name, cell): points.of(cell, name, predict) for name, cell in pairs}
 
     @cached_property
-    def looks(self) -> Mapping[Cell, marks.Look]:
+    def styles(self) -> Mapping[Cell, marks.Style]:
         by = self.layout.hue or ("protocol",)
-        looks = marks.looks(self.cells, by, joined=self.layout.kind == "lines")
+        styles = marks.styles(self.cells, by, joined=self.layout.kind == "lines")
         for name in self.layout.shade:
             among = values(self.cells, name)
-            looks = {c: marks.shaded(look, c.settings[name], among) for c, look in looks.items()}
-        return looks
+            styles = {
+                c: marks.shaded(style, c.settings[name], among) for c, style in styles.items()
+            }
+        return styles
 
     @cached_property
     def series(self) -> list[list[Cell]]:
@@ -146,14 +148,14 @@ class _Plot:
         explanations = marks.explanations([*self.points.values()], self.is_dots)
         is_single = len(values(self.cells, "protocol")) == 1 and not self.layout.shade
         hue = self.layout.hue or (("protocol",) if is_single and explanations else ())
-        named = [(self.looks[c], labels.group(c, hue, self.cells)) for c, *_ in self.series if hue]
+        named = [(self.styles[c], labels.group(c, hue, self.cells)) for c, *_ in self.series if hue]
         for name in self.layout.shade:
-            named = [(marks.coloured(look, _style.GREY), words) for look, words in named]
+            named = [(marks.coloured(style, _style.GREY), words) for style, words in named]
             among, patch = values(self.cells, name), {"lw": _style.text_size() / 3, "mfc": ""}
             for value in (among[round(step * (len(among) - 1) / 4)] for step in range(5)):
                 words = labels.value_of(name, labels.rounded(value))
                 named.append((marks.shaded(patch, value, among), words))
-        entries = [(Line2D([], [], **look), words) for look, words in named]
+        entries = [(Line2D([], [], **style), words) for style, words in named]
         if self.goal:
             explanations.append((Line2D([], [], **marks.goal()), self.goal.label))
         return entries + explanations
@@ -201,12 +203,12 @@ class _Plot:
             placed = [(at, self.points[panel.metric, c]) for c in members for at in places[c]]
             placed.sort(key=lambda pair: pair[0])
             is_level = len(placed) > len(members) and placed[0][1].is_exact
-            look = self.looks[first] | ({"markevery": [0, -1]} if is_level else {})
+            style = self.styles[first] | ({"markevery": [0, -1]} if is_level else {})
             name = labels.group(first, by, self.cells)
-            pen.series([at for at, _ in placed], [point for _, point in placed], look, name)
+            pen.series([at for at, _ in placed], [point for _, point in placed], style, name)
             drawn += placed
         if self.layout.kind != "scatter":
-            self.omitted_counts += pen.write_counts(drawn, room, self.looks)
+            self.omitted_counts += pen.write_counts(drawn, room, self.styles)
         if self.layout.col:
             name = labels.group(panel.cells[0], self.layout.col, self.cells)
             axes.set_title(_frame.fold(name, room[0]), fontsize="medium")

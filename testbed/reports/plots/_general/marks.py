@@ -31,13 +31,13 @@ EDGE = 0.97
 _COUNT_HEIGHTS = (1.8, -1.0, 2.75, -1.95, 3.7, -2.9)
 """The places for a count above its point, in font sizes, the best first."""
 
-Look = dict[str, Any]
+Style = dict[str, Any]
 """The properties of a series' line."""
 
 
-def looks(cells: Sequence[Cell], settings: Sequence[str], joined: bool) -> dict[Cell, Look]:
-    """The look of each cell's series. Any two series differ in marker or line, and so in grey too.
-    Beside runs on hosts, simulated runs have the same look with hollow markers."""
+def styles(cells: Sequence[Cell], settings: Sequence[str], joined: bool) -> dict[Cell, Style]:
+    """The style of each cell's series. Any two series differ in marker or line, and so in grey too.
+    Beside runs on hosts, simulated runs have the same style with hollow markers."""
     size, protocols = _style.text_size(), values(cells, "protocol")
     series = groups(cells, [name for name in settings if name != "evidence"])
     palette = [_style.nth_style(place) for place in range(_style.STYLES)]
@@ -54,7 +54,7 @@ def looks(cells: Sequence[Cell], settings: Sequence[str], joined: bool) -> dict[
         else _style.nth_style(place)
         for place, first in enumerate(firsts)
     }
-    # The first variant of a protocol has its usual look, so the other variants take that last.
+    # The first variant of a protocol has its usual style, so the other variants take that last.
     unused.sort(key=[style[1:] for style in styles.values()].__contains__)
     spare = [style.colour for style in palette if style not in styles.values()]
     # Variants have their protocol's colour, unless they have nothing in common with other variants.
@@ -81,14 +81,14 @@ def looks(cells: Sequence[Cell], settings: Sequence[str], joined: bool) -> dict[
     return chosen
 
 
-def shaded(look: Look, value: float, among: Sequence[float]) -> Look:
-    """A look in the colour of a value's rank: from dark to light, also in grey."""
+def shaded(style: Style, value: float, among: Sequence[float]) -> Style:
+    """A style in the colour of a value's rank: from dark to light, also in grey."""
     rank = among.index(value) / (len(among) - 1)
-    return coloured(look, to_hex(colormaps["viridis"](0.9 * rank)))  # its end is too light
+    return coloured(style, to_hex(colormaps["viridis"](0.9 * rank)))  # its end is too light
 
 
-def coloured(look: Look, colour: str) -> Look:
-    return look | {"color": colour, "mfc": "white" if look["mfc"] == "white" else colour}
+def coloured(style: Style, colour: str) -> Style:
+    return style | {"color": colour, "mfc": "white" if style["mfc"] == "white" else colour}
 
 
 @dataclass(frozen=True)
@@ -107,26 +107,26 @@ class Pen:
         return (transform or self.axes.transData) + shift
 
     def series(
-        self, places: Sequence[float], points: Sequence[Point], look: Look, name: str
+        self, places: Sequence[float], points: Sequence[Point], style: Style, name: str
     ) -> None:
         """Only a faint line leads to a censored point, and none to a cell without a value."""
         exact = [point.value if point.is_exact else math.nan for point in points]
         if self.axes.get_yscale() == "symlog" and 0 in exact and points[0].is_share:
             # A line down to 0 would seem to cross every small share on its way.
             zeros = [0 if value == 0 else math.nan for value in exact]
-            self._plot(places, zeros, **look | {"ls": "none"}, gid="means", zorder=3)
+            self._plot(places, zeros, **style | {"ls": "none"}, gid="means", zorder=3)
             exact = [value or math.nan for value in exact]
-        self._plot(places, exact, **look, label=name, gid="means", zorder=3)
-        if look["ls"] != "none" and any(point.unfinished for point in points):
-            faint = {"color": look["color"], "ls": ":", "lw": look["lw"] / 2, "alpha": 0.7}
+        self._plot(places, exact, **style, label=name, gid="means", zorder=3)
+        if style["ls"] != "none" and any(point.unfinished for point in points):
+            faint = {"color": style["color"], "ls": ":", "lw": style["lw"] / 2, "alpha": 0.7}
             for (start, one), (end, other) in pairwise(zip(places, points, strict=True)):
                 if one.unfinished or other.unfinished:
                     self._plot([start, end], [one.value, other.value], **faint)
-        self._intervals(places, points, look["color"])
-        self._prediction(places, [point.predicted for point in points], look)
+        self._intervals(places, points, style["color"])
+        self._prediction(places, [point.predicted for point in points], style)
         for place, point in zip(places, points, strict=True):
             if not point.is_exact:
-                self._inexact(place, point, look)
+                self._inexact(place, point, style)
 
     def _plot(self, places: Sequence[float], numbers: Sequence[float], **style: Any) -> None:
         style["transform"] = self._moved(style.get("transform"))
@@ -151,13 +151,15 @@ class Pen:
                 transform=self._moved(),
             )
 
-    def _prediction(self, places: Sequence[float], numbers: Sequence[float], look: Look) -> None:
+    def _prediction(self, places: Sequence[float], numbers: Sequence[float], style: Style) -> None:
         """No line joins the predictions, because theory is not straight between two cells."""
         if np.isfinite(numbers).any():
-            self._plot(places, numbers, **_predicted(look["color"], self.sideways), gid="predicted")
+            self._plot(
+                places, numbers, **_predicted(style["color"], self.sideways), gid="predicted"
+            )
 
-    def _inexact(self, place: float, point: Point, look: Look) -> None:
-        style = look | {"ls": "none", "zorder": 4, "clip_on": False}
+    def _inexact(self, place: float, point: Point, series_style: Style) -> None:
+        style = series_style | {"ls": "none", "zorder": 4, "clip_on": False}
         axes = self.axes
         edge = axes.get_yaxis_transform() if self.sideways else axes.get_xaxis_transform()
         if math.isnan(point.value):
@@ -167,14 +169,14 @@ class Pen:
             wider._plot([place], [EDGE], **style | _never(), transform=edge, gid="never")
         else:
             self._plot([place], [point.value], **style | _arrow(self.sideways))
-            pale = {"mfc": _style.tint(look["mfc"], 0.3)}
+            pale = {"mfc": _style.tint(series_style["mfc"], 0.3)}
             self._plot([place], [point.value], **style | pale, gid="censored")
 
     def write_counts(
         self,
         placed: Sequence[tuple[float, Point]],
         room: Sequence[float],
-        looks: Mapping[Cell, Look],
+        styles: Mapping[Cell, Style],
     ) -> int:
         """Writes "59 of 60" at each censored point, in its colour, where that covers no other mark.
         `room` is the width and height of the axes in font sizes. Returns the number of counts that
@@ -202,7 +204,7 @@ class Pen:
                 continue
             taken.append((*spot, half))
             style: Any = {"ha": "center", "va": "center", "size": 0.7 * size, "in_layout": False}
-            style["color"] = [0.75 * part for part in to_rgb(looks[point.cell]["color"])]
+            style["color"] = [0.75 * part for part in to_rgb(styles[point.cell]["color"])]
             offset = ((spot[0] - x) * size, (spot[1] - y) * size)
             written[point.count, xy[0], xy[1]] = self.axes.annotate(
                 point.count, xy, offset, textcoords="offset points", **style
@@ -227,7 +229,7 @@ class Pen:
         return None
 
 
-def _predicted(colour: str, sideways: bool) -> Look:
+def _predicted(colour: str, sideways: bool) -> Style:
     size = _style.text_size()
     return {
         "color": _style.tint(colour, 0.42),
@@ -239,17 +241,17 @@ def _predicted(colour: str, sideways: bool) -> Look:
     }
 
 
-def goal() -> Look:
+def goal() -> Style:
     return {"color": _style.INK, "ls": "--", "lw": _style.text_size() / 12}
 
 
-def _arrow(sideways: bool, shift: float = 0.0) -> Look:
+def _arrow(sideways: bool, shift: float = 0.0) -> Style:
     corners = np.array(_ARROW) - (0, shift)
     marker = Path(corners[:, ::-1] if sideways else corners, _STROKES)
     return {"marker": marker, "ms": 2.4 * (1 - shift) * _style.text_size(), "mfc": "none"}
 
 
-def _never() -> Look:
+def _never() -> Style:
     return {"marker": _style.glyph("∞"), "ms": _style.text_size(), "mew": _style.text_size() / 30}
 
 
@@ -269,5 +271,5 @@ def explanations(points: Sequence[Point], sideways: bool) -> list[tuple[Line2D, 
         ("no run finished", _never(), any(math.isinf(point.value) for point in points)),
         ("no value", {"marker": "x"}, any(math.isnan(point.value) for point in points)),
     )
-    plain: Look = {"color": _style.INK, "ls": "none"}
-    return [(Line2D([], [], **plain | look), name) for name, look, is_drawn in kinds if is_drawn]
+    plain: Style = {"color": _style.INK, "ls": "none"}
+    return [(Line2D([], [], **plain | style), name) for name, style, is_drawn in kinds if is_drawn]

@@ -153,7 +153,7 @@ def test_each_assignment_has_its_text_and_begins_unsolved(
 def test_a_solved_assignment_has_nothing_to_mend(name: str, tmp_path: Path) -> None:
     asked = assignment.load(name)
     found = tried(assignment.answer(asked), tmp_path, nodes=8)
-    assert found["wrong"] is None and "Nothing to mend" in found["html"]
+    assert found["wrong"] is None and "No mistakes found" in found["html"]
     beside = [each for each in (asked.like,) if each]
     assert all(f'<th scope="row">{each}</th>' in found["html"] for each in beside)
 
