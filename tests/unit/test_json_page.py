@@ -12,6 +12,8 @@ from testbed.cli import main
 from testbed.cli.commands.list import KINDS
 from testbed.emulator import lab
 from testbed.runner.remote import dispatch, machines
+from testbed.teaching.grading import grade_class
+from testbed.teaching.grading.grade import Grade
 
 PAGE = (Path(__file__).parents[2] / "docs" / "reference" / "json.md").read_text(encoding="utf-8")
 SWEPT = "protocol.push.fan_out"
@@ -109,6 +111,7 @@ def test_the_page_names_the_fields_that_are_printed(tmp_path, capfd, monkeypatch
         *(("list", printed("list", kind)) for kind in KINDS),
         ("check", printed("check", "push", "--schedules", "1")),
         ("check", printed("check", str(ghost))),
+        ("grades", grade_class.document([Grade("mine.py", True, 10, ())])),
         ("doctor", printed("doctor")),
         ("results", simulated),
         ("fetched-runs", printed("remote", "fetch", "lab1", *at)),

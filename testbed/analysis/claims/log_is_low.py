@@ -39,7 +39,8 @@ CLAIM = Claim(
     ),
     parts={
         ADDRESSES: Part(
-            summary="log N is low: {value:.0f} rounds reach all 2^32 IPv4 addresses",
+            summary="log N is low: with fan-out 1, {value:.0f} rounds reach all 2^32 IPv4 "
+            "addresses",
             says="push with b = 1 needs log2 N = 32 rounds and about ln N = 22 more. All IPv4 "
             "addresses had the multicast after {} rounds",
             margin=Interval(*push_rounds_bounds(IPV4)),

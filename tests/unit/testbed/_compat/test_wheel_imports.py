@@ -64,3 +64,12 @@ def test_an_installed_testbed_leaves_the_names_to_others(installed: Path, tmp_pa
     code = f"sys.path.insert(1, {str(tmp_path / 'site')!r}); "
     assert said(f"{code} from agents import Agent; print(Agent)", tmp_path) == "somebody else\n"
     assert said(f"{code} import testbed; {OURS}", tmp_path, installed) == graph
+
+
+@pytest.mark.parametrize(
+    "module", ["agents.runtime.fork_server", "testbed.emulator.programs.driver"]
+)
+def test_an_installed_testbed_starts_its_children(installed: Path, module: str) -> None:
+    code = "import subprocess, testbed; from agents.runtime import _launcher; "
+    code += f"subprocess.run([*_launcher.command({module!r}), '--help'])"
+    assert said(code, installed, installed).startswith("usage:")
