@@ -167,7 +167,12 @@ def _check_topologies(names: Sequence[str]) -> None:
 
 
 def _warn_of_unused_length(name: str, cells: Sequence[Cell], asked: Mapping[str, Any]) -> None:
-    """Warns if the user gave `repeats` to saturated runs, or `rounds` to other runs."""
+    """Warns if the user gave `repeats` to saturated runs, `rounds` to other runs, or a horizon
+    beside `duration_s`."""
+    for key in ("horizon_rounds", "max_horizon_rounds", "linger_rounds"):
+        if key in asked and all(cell.run.duration_s for cell in cells):
+            remark = f"warning: {key} is left out of {name}, because duration_s sets the length"
+            warnings.warn(remark, Notice, stacklevel=2)
     saturated = {cell.run.kind == "saturated" for cell in cells}
     if saturated == {True}:
         option = _spelling.either("--set run.rounds=N", "rounds=N")
@@ -443,7 +448,7 @@ def _cell(
         nodes=grid.nodes,
         loss_ratio=grid.loss_ratio,
         timing=grid.timing if program is None else programs.TIMING,
-        run=settings,
+        run=settings._lasting(),
         faults=faults,
         network=manifest_json.to_text(build_graph(name, *sized, tuple(filled.items())))
         if own

@@ -6,6 +6,7 @@ list. Protocol options and topology parameters belong to their own files.
 
 from __future__ import annotations
 
+import math
 from collections.abc import Mapping
 from dataclasses import dataclass, replace
 from functools import wraps
@@ -66,7 +67,10 @@ class RunSettings:
     kind: str = option("dissemination", choices=KINDS, help="what is measured")
     sources: str = option("one", help="who multicasts: one, all, or how many random nodes")
     messages: int = option(
-        1, unit="multicasts", low=1, help="number of multicasts from each source of a stream"
+        1,
+        unit="multicasts",
+        low=0,
+        help="number of multicasts from each source of a stream; 0 measures only failure detection",
     )
     interval_s: float = option(
         0.0, unit="s", low=0, high=3600, help="time between two multicasts of a source"
@@ -140,11 +144,18 @@ class RunSettings:
         help="the horizon doubles up to this while the multicast still spreads; "
         f"if left out, {MAX_HORIZON_ROUNDS}, or 0 (no growth) beside a given horizon_rounds",
     )
+    duration_s: float = option(
+        0.0,
+        unit="s",
+        low=0,
+        high=86_400,
+        help="length of a stream, up to a whole round; 0: by horizon_rounds and linger_rounds",
+    )
 
     @property
     def longest_rounds(self) -> int:
         """The horizon when it has grown as far as it may."""
-        return max(self.horizon_rounds, self.max_horizon_rounds)
+        return max(self.horizon_rounds, self.max_horizon_rounds if self.messages else 0)
 
     @property
     def planned_round_s(self) -> float:
@@ -175,14 +186,31 @@ class RunSettings:
                 f"max_horizon_rounds={self.max_horizon_rounds}: less than horizon_rounds="
                 f"{self.horizon_rounds}; raise it, or leave it out"
             )
-        if self.kind == "stream":
-            return
-        if self.messages > 1 or self.sources not in ("one", "all", "1"):
-            setting = "messages" if self.messages > 1 else "sources"
-            value = getattr(self, setting)
+        if 0 < self.duration_s <= self.sending_s():
             raise OptionError(
-                f'{setting}={value}: only streams have this setting; set kind = "stream"'
+                f"duration_s={self.duration_s:g}: the last multicast is sent at "
+                f"{self.sending_s():g} s; raise it, or lower messages or interval_s"
             )
+        single: dict[str, tuple[object, ...]] = {
+            "messages": (1,),
+            "sources": ("one", "all", "1"),
+            "duration_s": (0,),
+        }
+        for setting, values in single.items():
+            if self.kind != "stream" and (value := getattr(self, setting)) not in values:
+                raise OptionError(
+                    f'{setting}={value}: only streams have this setting; set kind = "stream"'
+                )
+
+    def _lasting(self) -> RunSettings:
+        """The same with the rounds that `duration_s` amounts to."""
+        if not self.duration_s:
+            return self
+        round_s = self.planned_round_s
+        rounds = max(1, math.ceil((self.duration_s - self.sending_s()) / round_s - 1e-9))
+        return replace(
+            self, round_s=round_s, horizon_rounds=rounds, linger_rounds=rounds, max_horizon_rounds=0
+        )
 
     @property
     def held(self) -> bool:
@@ -195,7 +223,7 @@ class RunSettings:
 
     def sending_s(self) -> float:
         """Seconds from a source's first multicast to its last one."""
-        return (self.messages - 1) * self.interval_s
+        return max(0, self.messages - 1) * self.interval_s
 
 
 AUTO = ("round_s", "concurrent")

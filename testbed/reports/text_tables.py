@@ -59,10 +59,10 @@ SHOWN_OF_PROGRAMS = (
 """Metrics in the table of a run with programs, whose periods differ from those of protocols."""
 SHOWN_OF_THEIR_STREAMS = ("delivery_ratio", "seconds_to_last", "duplicates_per_message")
 _SHOWN_OF_MAELSTROM = (
-    *("delivery_ratio", "msgs_per_op", "median_stable_latency", "median_to_last"),
-    *("max_stable_latency", "longest_to_last"),
+    *("delivery_ratio", "msgs_per_op", "median_stable_latency", "median_stable_lateness"),
+    *("median_to_last", "max_stable_latency", "max_stable_lateness", "longest_to_last"),
 )
-"""Each of Maelstrom's latencies stands beside the stricter time until the last node."""
+"""Each of Maelstrom's latencies stands beside our lateness, and the time until the last node."""
 SHOWN_OF_MEMBERS = (
     "delivery_while_up",
     "noticed",
@@ -265,6 +265,12 @@ def measured(rows: Sequence[Row], among: Sequence[Row] = ()) -> list[Column]:
                 figures.figure("delivery_ratio").mean(row).value < 1 for row in rows
             )
             note = "times to last leave out the deliveries that are missing" if partial else ""
+            if figure.metric == "seconds_to_first_notice" and any(
+                figures.figure("noticed").mean(row).value < 1 for row in rows
+            ):
+                note = "times to a notice leave out the reports that are missing"
+            if figure.metric.endswith("_lateness"):
+                note = "lateness is the part of a stable latency that the testbed has added"
             found.append(Column(figure.head, cells, note=note))
     return found
 
@@ -273,7 +279,9 @@ def _shown(rows: Sequence[Row]) -> list[Figure]:
     streams = any("delivery_ratio" in row for row in rows)
     results = [row for row in rows if figures.has_result(row)]
     wanted: tuple[str, ...]
-    if streams and any("noticed" in row for row in rows):
+    if figures._only_detect(rows):
+        wanted = ("delivery_while_up", *figures._OF_DETECTORS)
+    elif streams and any("noticed" in row for row in rows):
         wanted = SHOWN_OF_MEMBERS
     elif any("maelstrom_valid" in row for row in rows):
         wanted = _SHOWN_OF_MAELSTROM
@@ -293,7 +301,9 @@ def _shown(rows: Sequence[Row]) -> list[Figure]:
     if all("rounds_to_agreement" in row for row in rows):  # it takes the place of these
         shown = [name for name in shown if name not in ("rounds_to_half", "rounds_to_all")]
     if any(figures.figure("false_convictions").mean(row).value > 0 for row in rows):
-        shown.append("false_convictions")
+        shown += ["false_convictions", figures._FALSE_RATE]
+    if figures._FALSE_RATE in shown:  # the count explains the head of the rate
+        shown.insert(shown.index(figures._FALSE_RATE), "false_convictions")
     return figures.columns(rows, shown)
 
 

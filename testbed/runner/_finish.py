@@ -192,6 +192,7 @@ def _judged(measured: Outcome, tables: RunTables) -> Outcome:
             *_counts(tables),
             *_events(tables),
             *_access_loads(tables),
+            *_unknown_hosts(tables),
             *_failed_requests(tables),
             *tables.health.get("captures", ()),
             *_notes(final.parent),
@@ -275,6 +276,19 @@ def _events(tables: RunTables) -> Iterator[str]:
                 f"{who}, {row['nodes']} nodes, loss {row['loss_ratio']:g}: {name} "
                 f"{len(found) / (row['runs'] - row['voided']):.3g} times in a run, at "
                 f"{found['seconds'].min():.1f} to {found['seconds'].max():.1f} s"
+            )
+
+
+def _unknown_hosts(tables: RunTables) -> Iterator[str]:
+    """The failure reports that no metric counts, in a line for each program."""
+    if not program_runs.programs(tables):
+        return
+    counts = notes.total(tables, note_names._UNKNOWN_HOST)
+    for name, runs in tables.runs.groupby("protocol")["run"]:
+        if count := counts[runs].sum():
+            yield (
+                f"{name}: {count:,.0f} failure reports are left out, because they have no host's "
+                "name or address; compare the pattern `failed` and `hostnames` with the logs"
             )
 
 

@@ -574,6 +574,10 @@ class Headline:
         tables.check_dead(state, self.scope)
         self._count(lambda run: any(origin in run.hosts["dead"] for origin, _ in run.sent), *runs)
 
+    def _false_alarms(self, most: str) -> None:
+        counts = filter(None, (cell.values("false_convictions") for cell in self.cells))
+        _check_numbers([most], [max(map(fmean, counts), default=0)], "false_convictions")
+
     def _silent(self, *runs: str) -> None:
         self._count(lambda run: not run.cell.is_measured(0), *runs)
 
@@ -602,6 +606,7 @@ class Headline:
         "each figure is from one run": _single_runs,
         "some runs between these two fell short": _between,
         rf"(.+) ran with ({RANGE}) hosts": _what_ran,
+        rf"hosts raised (?:up to )?({NUMBER}) false alarms? a run": _false_alarms,
         "no multicast was sent": _none_sent,
         rf"of the ({NUMBER}) hosts,( on average)? (.+) at the end": _hosts_left,
         "the experiment has the faults? (.+)": _faults,

@@ -13,7 +13,7 @@ from collections import defaultdict
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass
 from functools import cached_property
-from itertools import permutations
+from itertools import pairwise, permutations
 from pathlib import Path
 from statistics import fmean, median
 from types import SimpleNamespace as Row
@@ -416,6 +416,18 @@ class Run:
         wrong = sum(not is_right(n.host, int(n.value), n.time_ns / 1e9) for n in notes)
         return wrong if self.cell.protocol in DETECTORS else None
 
+    @property
+    def false_conviction_rate(self) -> float | None:
+        stops = [spell for spell in self.spells if spell.effect in ("kill", "leave", "pause")]
+        edges = {min(at_s, self.seconds) for s in stops for at_s in (s.from_s, s.until_s)}
+        running_s = sum(
+            (end - start)
+            * len(self.correct - {s.host for s in stops if s.from_s <= start < s.until_s})
+            for start, end in pairwise(sorted({0, self.seconds, *edges}))
+        )
+        count = self.false_convictions
+        return None if count is None else ratio(3600 * count, running_s)
+
 
 def _in_rounds(seconds: Callable[[Run], float | None]) -> Callable[[Run], float | None]:
     return lambda run: None if (found := seconds(run)) is None else found / run.row.round_s
@@ -462,6 +474,7 @@ OF_RUN: dict[str, Callable[[Run], float | None]] = {
     "seconds_to_last_notice": lambda run: mean(_last_notices(run)),
     "seconds_to_return": lambda run: mean(map(max, run.detections("joined"))),
     "false_convictions": lambda run: run.false_convictions,
+    "false_conviction_rate": lambda run: run.false_conviction_rate,
 }
 """The metrics that have a value for each run."""
 

@@ -18,6 +18,7 @@ PLAIN = """rounds_to_half rounds_to_all rounds_to_agreement residue traffic outd
     duplicate_share msgs_per_op seconds_to_last_notice seconds_to_return false_convictions
     core_packets_per_round hosts_reached hosts_missed hosts_dead hosts_cut_off"""
 HEADS = {name.replace("_", " "): (name, 1.0) for name in PLAIN.split()} | {
+    "false per host-hour": ("false_conviction_rate", 1),
     "rounds to last": ("t_last", 1),
     "ms to 50%": ("seconds_to_p50", 1e3),
     "ms to 95%": ("seconds_to_p95", 1e3),

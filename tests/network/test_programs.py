@@ -23,7 +23,11 @@ from testbed.records.tables import RunTables
 from testbed.runner import emulation
 from tests import packages
 
-pytestmark = [pytest.mark.network, pytest.mark.in_lab]
+pytestmark = [
+    pytest.mark.network,
+    pytest.mark.in_lab,
+    pytest.mark.filterwarnings("ignore:.*round_s = 0.2 is unused"),
+]
 
 EXAMPLES = Path(__file__).parents[2] / "docs" / "programs"
 
@@ -314,6 +318,36 @@ for id, payload, size, file in map(str.split, sys.stdin):
     stream = {"kind": "stream", "messages": 3, "repeats": 1, "horizon_rounds": 2}
     tables = play(tmp_path, file, nodes=2, payload_bytes=300_000, **stream)
     assert (tables.events["event"] == "deliver").sum() == 3
+
+
+WATCH = '[grid]\nnodes = 2\n[run]\nkind = "stream"\nduration_s = 1\nrepeats = 2\n'
+
+
+def test_a_failure_detector_need_not_multicast(tmp_path: Path) -> None:
+    """The second id makes it send a packet of 1,000 bytes, and convict its peer and a stranger."""
+    source = """
+bind(); peer = os.environ["TESTBED_PEERS"].split(":")[0]
+for id in sys.stdin:
+    if "n2e" in id:
+        udp.sendto(bytes(972), (peer, 7000))
+        for name in (peer, "stranger"): print(json.dumps({"failed": name}))
+"""
+    tables = play(
+        tmp_path, node(tmp_path, source), text=WATCH, messages=2, interval_s=0.2, repeats=1
+    )
+    (row,) = metrics.per_run(tables).to_dict("records")
+    assert not row["voided"] and row["false_convictions"] == 1
+    assert math.isnan(row["delivery_ratio"]) and math.isnan(row["hosts_missed"])
+    assert row["sent_bytes_per_second"] * 2 * row["run_rounds"] == pytest.approx(1000)
+
+
+def test_each_run_without_multicasts_has_a_new_group(tmp_path: Path) -> None:
+    """Each host convicts its peer before it is ready, and for good."""
+    source = 'print(json.dumps({"failed": os.environ["TESTBED_PEERS"]})); bind(); time.sleep(99)'
+    tables = play(tmp_path, node(tmp_path, source), text=WATCH, messages=0)
+    assert metrics.per_run(tables)["false_convictions"].tolist() == [2, 2]
+    (log,) = tmp_path.glob("results/small/latest/logs/*/h2.log")
+    assert log.read_text().count("failed") > 1
 
 
 MIXED = """

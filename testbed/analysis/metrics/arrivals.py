@@ -12,8 +12,17 @@ import pandas as pd
 
 from agents.parts.buffer import DUPLICATES
 from testbed.analysis.metrics import metric
-from testbed.analysis.queries import _arrivals, _backlog, notes, outcomes, streams
+from testbed.analysis.queries import (
+    _arrivals,
+    _backlog,
+    membership,
+    notes,
+    outcomes,
+    program_runs,
+    streams,
+)
 from testbed.analysis.queries.by_run import count_per_run, events_of, of_run, pair, recorded
+from testbed.experiment.programs.note_names import _SENT_BYTES
 from testbed.records.tables import RunTables
 
 
@@ -59,11 +68,28 @@ def received_bytes(tables: RunTables) -> pd.Series[float]:
     return _bytes(tables, "receive") + _bytes(tables, "duplicate")
 
 
-def _bytes(tables: RunTables, event: str) -> pd.Series[float]:
+@metric(unit="bytes per second and node", needs=streams.has_streams)
+def sent_bytes_per_second(tables: RunTables) -> pd.Series[float]:
+    """Bytes that a node sends in a second of a stream while it runs, with IP headers.
+
+    Lost packets count. For a program, the host's interface counts all packets.
+    """
+    counted = notes.mean(tables, _SENT_BYTES) * of_run(tables, "nodes")
+    traced = _total_bytes(tables, "send").where(recorded(tables))
+    total = counted.where(program_runs.runs(tables), traced)
+    return (total / membership._host_seconds(tables)["all"]).where(
+        of_run(tables, "kind") == "stream"
+    )
+
+
+def _total_bytes(tables: RunTables, event: str) -> pd.Series[float]:
     run, time_ns, size = events_of(tables, event, "run", "time_ns", "bytes")
     size = size + _backlog.IP_AND_UDP_BYTES * _arrivals.packets(size)
-    total = count_per_run(tables, run[time_ns >= 0], size[time_ns >= 0])
-    each = total / of_run(tables, "nodes") / _arrivals.multicasts(tables)
+    return count_per_run(tables, run[time_ns >= 0], size[time_ns >= 0])
+
+
+def _bytes(tables: RunTables, event: str) -> pd.Series[float]:
+    each = _total_bytes(tables, event) / of_run(tables, "nodes") / _arrivals.multicasts(tables)
     return each.where(recorded(tables))
 
 

@@ -133,6 +133,13 @@ def core_bytes_per_node(tables: RunTables) -> pd.Series[float]:
     return rates.where(streams.of_streams(tables) & ~idle(tables))
 
 
+@metric(unit="bytes per second", of="batch", needs=streams.has_streams)
+def core_bytes_per_second(tables: RunTables) -> pd.Series[float]:
+    """The same as `core_bytes_per_node` for the whole group."""
+    nodes = tables.runs.drop_duplicates("cell").set_index("cell")["nodes"]
+    return core_bytes_per_node.compute(tables) * tables.batches["cell"].map(nodes).astype(float)
+
+
 @metric(unit="packets per multicast", of="batch", traced=True, needs=streams.has_streams)
 def core_data_per_message(tables: RunTables) -> pd.Series[float]:
     """Packets with data that the core router forwards for each multicast of a stream.

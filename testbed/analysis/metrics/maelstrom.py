@@ -17,8 +17,9 @@ import numpy as np
 import pandas as pd
 
 from testbed.analysis.metrics import metric
-from testbed.analysis.queries import notes, program_runs, streams
-from testbed.analysis.queries.by_run import count_per_run
+from testbed.analysis.queries import cell_conditions, notes, program_runs, streams
+from testbed.analysis.queries.by_run import count_per_run, of_run
+from testbed.analysis.queries.cell_conditions import Conditions
 from testbed.analysis.queries.spread import of_correct
 from testbed.experiment.programs.note_names import ACKNOWLEDGED, FORGOTTEN, TRANSIT
 from testbed.records.tables import RunTables, cached_frame
@@ -26,8 +27,8 @@ from testbed.records.tables import RunTables, cached_frame
 _NAMES = ("median_stable_latency", "max_stable_latency", "maelstrom_valid", "msgs_per_op")
 _HALVINGS = 24
 """They narrow 10 s down to a microsecond."""
-_MOST_OVERHEAD = 1.05
-"""If the mean transit is more than this times the quickest, the network's delays differ."""
+_HOLDING = {"pause", "slow", "weather"}
+"""Faults that delay messages."""
 
 
 def _wanted(tables: RunTables) -> bool:
@@ -48,13 +49,29 @@ def median_stable_latency(tables: RunTables) -> pd.Series[float]:
     It is below `median_to_last`, because a random read seldom hits the last node at the last
     moment. Missing unless the experiment has a Maelstrom node or a bound on Maelstrom's figures.
     """
-    return _stable_latency(tables, np.mean)
+    return _stable_latency(tables, _stable(tables), np.mean)
 
 
 @metric(unit="seconds", needs=_wanted)
 def max_stable_latency(tables: RunTables) -> pd.Series[float]:
     """Maelstrom's maximum stable latency: half of its tests would print a larger one."""
-    return _stable_latency(tables, np.prod)
+    return _stable_latency(tables, _stable(tables), np.prod)
+
+
+@metric(unit="seconds", needs=_wanted)
+def median_stable_lateness(tables: RunTables) -> pd.Series[float]:
+    """The part of `median_stable_latency` that the testbed has added by carrying messages late.
+
+    It is estimated from the mean lateness of a hop, and the most hops that the arrivals allow.
+    Only Maelstrom nodes have it, and only if no jitter, queue, fault or TCP delays their messages.
+    """
+    return _lateness(tables, np.mean)
+
+
+@metric(unit="seconds", needs=_wanted)
+def max_stable_lateness(tables: RunTables) -> pd.Series[float]:
+    """The same as `median_stable_lateness` for `max_stable_latency`."""
+    return _lateness(tables, np.prod)
 
 
 @metric(unit="messages per operation", needs=_wanted)
@@ -90,25 +107,65 @@ def _stable(tables: RunTables) -> pd.DataFrame:
     found = of_correct(tables, found).merge(known, on=streams.NAME)
     reached = found.groupby(streams.NAME)["host"].transform("size")
     found = found[reached >= found["run"].map(streams.streams(tables).set_index("run").survivors)]
-    overhead = found["run"].map(_overhead(tables)).fillna(1)
-    return found[streams.NAME].assign(stale_s=(found["at_s"] - found["known_s"]) / overhead)
+    return found[streams.NAME].assign(stale_s=found["at_s"] - found["known_s"])
 
 
-def _overhead(tables: RunTables) -> pd.Series[float]:
-    """By run, the factor by which the testbed was late with the messages of Maelstrom nodes: their
-    mean transit over the quickest. Otherwise the machine would decide a close verdict."""
-    transits = notes.named(tables.events, TRANSIT).groupby("run")["value"]
-    factor: pd.Series[float] = transits.mean() / transits.min()
-    return factor[factor <= _MOST_OVERHEAD]
+@cached_frame
+def _punctual(tables: RunTables) -> pd.DataFrame:
+    """`_stable` as if the testbed had carried each message in the network's own time. It lacks the
+    runs in which that time is unknown."""
+    stable = _stable(tables).sort_values("stale_s")
+    parts = [stable[:0]]
+    for run, timed in notes.named(tables.events, TRANSIT).groupby("run"):
+        cell = cell_conditions.of(tables)[int(of_run(tables, "cell").to_dict()[run])]
+        # Only the messages on the longest paths have a known delay.
+        late_s = timed["value"] - cell.longest_delay_ms / 1e3
+        rows = stable[stable["run"] == run]
+        if _has_fixed_delays(tables, cell) and (late_s >= 0).any() and len(rows):
+            hop_s = max(timed["value"].min(), cell.longest_delay_ms / 1e3, 1e-6)
+            hops = rows.groupby(streams.NAME)["stale_s"].transform(_hops, hop_s)
+            parts.append(rows.assign(stale_s=rows["stale_s"] - hops * late_s[late_s >= 0].mean()))
+    return pd.concat(parts)
 
 
-def _stable_latency(tables: RunTables, combine: Callable[[Any], Any]) -> pd.Series[float]:
+def _has_fixed_delays(tables: RunTables, cell: Conditions) -> bool:
+    wires = program_runs.programs(tables).get(cell.protocol, {}).get("wires")
+    return not (
+        cell.has_queues
+        or any(way.jitter_ms for way in cell.impairments)
+        or any(fault.kind in _HOLDING for fault in cell.faults)
+        or (wires == "tcp" and (cell.loses_packets or cell.faults))
+    )
+
+
+def _hops(arrivals_s: pd.Series[float], hop_s: float) -> list[int]:
+    """The most hops that can lead to each of a multicast's sorted arrivals. A hop needs an earlier
+    arrival to start from, so a node's own wait adds none. Reads blur the arrivals, so half of
+    `hop_s` between two is enough."""
+    hops, level, level_s = [], 0, arrivals_s.iloc[0]
+    for at_s in arrivals_s:
+        if at_s - level_s >= hop_s / 2 and round((at_s - arrivals_s.iloc[0]) / hop_s) > level:
+            level, level_s = level + 1, at_s
+        hops.append(level)
+    return hops
+
+
+def _lateness(tables: RunTables, combine: Callable[[Any], Any]) -> pd.Series[float]:
+    measured, punctual = (
+        _stable_latency(tables, of(tables), combine) for of in (_stable, _punctual)
+    )
+    return (measured - punctual).clip(lower=0)
+
+
+def _stable_latency(
+    tables: RunTables, stable: pd.DataFrame, combine: Callable[[Any], Any]
+) -> pd.Series[float]:
     """By run, the time t at which the combined probabilities of a latency of at most t are 1/2."""
     runs = streams.streams(tables).set_index("run")
     sources = streams.should_send(runs) / runs["messages"]
     reads_per_s = (sources / runs["nodes"] / runs["interval_s"].clip(lower=1e-9)).to_dict()
     found = {}
-    for run, rows in _stable(tables).groupby("run"):
+    for run, rows in stable.groupby("run"):
         multicast, stale_s = rows.groupby(streams.NAME).ngroup(), rows["stale_s"].to_numpy()
         low, high = 0.0, max(0.0, stale_s.max())
         for _ in range(_HALVINGS):

@@ -32,6 +32,15 @@ def noticed(tables: RunTables) -> pd.Series[float]:
 
 
 @metric(unit="seconds", needs=membership.has_reporters)
+def seconds_to_first_notice(tables: RunTables) -> pd.Series[float]:
+    """Time from a node's death until the first node has reported it.
+
+    It is 0 if a node takes it for dead already. This is the mean over the reported deaths of a run.
+    """
+    return membership.notices(tables)["first_s"]
+
+
+@metric(unit="seconds", needs=membership.has_reporters)
 def seconds_to_last_notice(tables: RunTables) -> pd.Series[float]:
     """Time from a node's death until the last node that reported it at all.
 
@@ -65,3 +74,12 @@ def seconds_to_return(tables: RunTables) -> pd.Series[float]:
 def false_convictions(tables: RunTables) -> pd.Series[float]:
     """How often a correct node reports a failure of a node that runs, or that has said goodbye."""
     return membership.false_convictions(tables)
+
+
+@metric(unit="convictions per node and hour", needs=membership.has_reporters)
+def false_conviction_rate(tables: RunTables) -> pd.Series[float]:
+    """The `false_convictions` that a correct node makes in an hour in which it runs.
+
+    One mistake that spreads to five nodes counts five times.
+    """
+    return 3600 * membership.false_convictions(tables) / membership._host_seconds(tables)["correct"]

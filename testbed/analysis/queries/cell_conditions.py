@@ -113,7 +113,7 @@ class Conditions:
             case "warmup_rounds":
                 return self.run.kind == "saturated"
             case "horizon_rounds" | "linger_rounds":
-                return self.run.kind != "saturated"
+                return self.run.kind != "saturated" and not self.run.duration_s
             case "interval_s":
                 return self.run.messages > 1
         return setting in self.settings

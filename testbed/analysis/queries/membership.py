@@ -19,6 +19,7 @@ from agents.parts.membership_notes import FAILED, JOINED, LEFT
 from testbed.analysis.queries import _played_faults, notes, program_runs, streams
 from testbed.analysis.queries.by_run import of_run
 from testbed.analysis.queries.spread import of_correct
+from testbed.experiment.programs.note_names import _ONLY_DETECTS
 from testbed.records.tables import RunTables, cached_frame
 
 LEAVES = {"leave": "restart", "kill": "restart", "pause": "resume", "down": "up", "cut": "join"}
@@ -147,7 +148,7 @@ def _writers(tables: RunTables) -> pd.DataFrame:
     protocols = of_run(tables, "protocol")
     rows = [
         (protocol, name)
-        for name in (CAUSES if notes.has_notes(tables) else ())
+        for name in ((*CAUSES, _ONLY_DETECTS) if notes.has_notes(tables) else ())
         for protocol in protocols.reindex(notes.named(tables.events, name)["run"].unique()).unique()
     ]
     return pd.DataFrame(rows, columns=["protocol", "note"])
@@ -165,6 +166,8 @@ class Detection(NamedTuple):
     """When the last of them did, after the event; NaN if none did."""
     waited_s: float = math.nan
     """The time from the event to the end of the run, if further reports could still come then."""
+    first_s: float = math.nan
+    """When the first of them reported it; NaN if none did."""
 
 
 @cached_frame
@@ -176,6 +179,7 @@ def detections(tables: RunTables, name: str) -> pd.DataFrame:
     """
     said = opinions(tables, name)
     convicted = opinions(tables, FAILED)
+    reports_returns = _reporting(tables, JOINED)
     runs = tables.runs.set_index("run")
     by_run: dict[int, list[Away]] = {}
     for each in away(tables):
@@ -195,7 +199,9 @@ def detections(tables: RunTables, name: str) -> pd.DataFrame:
         next_ns = min(later, default=math.inf)  # from then on, notes are about the next absence
         first = _about(said, each, start_ns, next_ns).groupby("host")["time_ns"].min().to_dict()
         if name == FAILED:
-            first |= dict.fromkeys(_convinced(tables, each, others), start_ns)
+            convinced = dict.fromkeys(_convinced(tables, each, others), start_ns)
+            # Without reports of returns, only a new conviction shows that the old one had ended.
+            first = first | convinced if reports_returns[each.run] else convinced | first
         end_ns = next_ns if name == JOINED else each.until_ns
         due -= {
             other.node
@@ -209,7 +215,8 @@ def detections(tables: RunTables, name: str) -> pd.DataFrame:
             seconds = (max(times_ns, default=math.nan) - start_ns) / 1e9
             is_open = len(times_ns) < len(due) and end_ns == math.inf
             waited_s = _length_s(tables, each.run) - start_ns / 1e9 if is_open else math.nan
-            rows.append(Detection(each.run, len(due), len(times_ns), seconds, waited_s))
+            first_s = (min(times_ns, default=math.nan) - start_ns) / 1e9
+            rows.append(Detection(each.run, len(due), len(times_ns), seconds, waited_s, first_s))
     return pd.DataFrame(rows, columns=Detection._fields)
 
 
@@ -265,7 +272,7 @@ def seconds_waited(tables: RunTables, name: str) -> pd.Series[float]:
 
 def notices(tables: RunTables) -> pd.DataFrame:
     """For each run, how the deaths in it got known: `share` of the nodes that reported one, and
-    `seconds` until the last of them did, as a mean over the deaths."""
+    `first_s` and `seconds` until the first and the last of them did, as means over the deaths."""
     reporting = _reporting(tables, FAILED)
     found = (
         detections(tables, FAILED) if reporting.any() else pd.DataFrame(columns=Detection._fields)
@@ -273,6 +280,7 @@ def notices(tables: RunTables) -> pd.DataFrame:
     each = found.groupby("run")
     shares = pd.DataFrame({"share": each["said"].sum() / each["due"].sum()})
     shares["seconds"] = each["seconds"].mean()
+    shares["first_s"] = each["first_s"].mean()
     return shares.astype(float).reindex(tables.runs["run"]).where(reporting)
 
 
@@ -296,6 +304,24 @@ def false_convictions(tables: RunTables) -> pd.Series[float]:
         right |= mine & during & (said["run"] == each.run)
     count = said[~right].groupby("run").size()
     return count.reindex(tables.runs["run"], fill_value=0).astype(float).where(reporting)
+
+
+@cached_frame
+def _host_seconds(tables: RunTables) -> pd.DataFrame:
+    """By run, the time for which nodes were running, summed over `all` and the `correct` nodes."""
+    length_s = (of_run(tables, "stop_ns") - of_run(tables, "start_ns")).astype(float) / 1e9
+    everyone, correct = ((length_s * of_run(tables, n)).to_dict() for n in ("nodes", "survivors"))
+    faulty, ends_s = tables.runs.set_index("run")["faulty"].to_dict(), length_s.to_dict()
+    counted_s: dict[tuple[int, int], float] = {}
+    for each in sorted(away(tables, overlapping=True), key=lambda each: each.from_ns):
+        from_s = max(each.from_ns / 1e9, counted_s.get((each.run, each.node), 0))
+        until_s = min(each.until_ns / 1e9, ends_s[each.run])
+        if each.how not in PARTS and until_s > from_s:
+            counted_s[each.run, each.node] = until_s
+            everyone[each.run] -= until_s - from_s
+            correct[each.run] -= (until_s - from_s) * (each.node not in faulty[each.run])
+    seconds = pd.DataFrame({"all": everyone, "correct": correct}, length_s.index, dtype=float)
+    return seconds.where(seconds > 1e-9)
 
 
 def reachable(tables: RunTables) -> pd.DataFrame:

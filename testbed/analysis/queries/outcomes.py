@@ -32,7 +32,7 @@ HORIZON = "horizon"
 """Hosts were missed, but the multicast might have reached them later. The run is censored."""
 NO_MULTICAST = "no_multicast"
 FIXED = "fixed"
-"""A saturated run, which lasts for a set time."""
+"""A run that lasts for a set time: it is saturated, or only about failure detection."""
 
 METRICS = {
     "reached": "hosts_reached",
@@ -77,7 +77,7 @@ def by_run(tables: RunTables) -> pd.DataFrame:
     - `reached`, `missed`, `dead`, `cut_off`: the hosts at the run's end, which add up to N. A dead
       host was killed, has left, is `paused` or is `dropping` payloads. A host that is cut off is
       up, but has no path from a source; in a stream it also lacks a multicast. Of the other hosts,
-      those with every multicast are reached.
+      those with every multicast are reached. Failure detection alone reaches and misses none.
     - `multicasts`: how many were really sent.
     - `ended`: one of the five constants above. `censored` and `died_out` say the same as 1 or 0.
     - `rounds`: the length of the run from its first multicast.
@@ -90,7 +90,7 @@ def by_run(tables: RunTables) -> pd.DataFrame:
     else:
         found = _counted(tables)
     ways = {
-        FIXED: of_run(tables, "kind") == "saturated",
+        FIXED: (of_run(tables, "kind") == "saturated") | streams._only_detect(tables),
         NO_MULTICAST: found["multicasts"] == 0,
         HORIZON: found["censored"] > 0,
         DIED_OUT: found["died_out"] > 0,
@@ -180,8 +180,8 @@ def _counted(tables: RunTables) -> pd.DataFrame:
     short = (missed > 0) & (multicasts > 0) & (kind != "saturated")
     died_out = _died_out(tables, rounds) & short if short.any() else short
     found = {
-        "reached": reached,
-        "missed": missed,
+        "reached": reached.mask(streams._only_detect(tables)),
+        "missed": missed.mask(streams._only_detect(tables)),
         "dead": dead,
         "cut_off": cut_off,
         "paused": faults["paused"],

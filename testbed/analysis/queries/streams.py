@@ -12,9 +12,9 @@ import pandas as pd
 from numpy.typing import ArrayLike, NDArray
 
 from testbed.analysis.queries import notes, program_runs
-from testbed.analysis.queries.by_run import by_row, count_per_run, events_of, pair
+from testbed.analysis.queries.by_run import by_row, count_per_run, events_of, of_run, pair
 from testbed.analysis.queries.spread import of_correct
-from testbed.experiment.programs.note_names import EXCHANGED
+from testbed.experiment.programs.note_names import _ONLY_DETECTS, EXCHANGED
 from testbed.records.tables import RunTables, cached_frame
 
 NAME = ["run", "origin", "sequence"]
@@ -30,6 +30,16 @@ def streams(tables: RunTables) -> pd.DataFrame:
 def has_streams(tables: RunTables) -> bool:
     """Whether any run is a stream."""
     return not streams(tables).empty
+
+
+@cached_frame
+def _only_detect(tables: RunTables) -> pd.Series[bool]:
+    """By run, whether it is about failure detection alone: it has no multicasts, or its program
+    knows none."""
+    planned = of_run(tables, "messages") == 0
+    if not program_runs.programs(tables):
+        return planned
+    return planned | (notes.total(tables, _ONLY_DETECTS) > 0)
 
 
 def of_streams(tables: RunTables) -> pd.Series[bool]:

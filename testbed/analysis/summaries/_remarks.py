@@ -41,6 +41,9 @@ def of(
         *_endings(rows, names, shown),
         *_faults(rows, names, shown, evident=bool(hosts)),
     ]
+    is_stated = shown.topic is figures.MEMBERS and shown.cost and len(answered) == len(rows) < 3
+    if not (is_stated or figures._only_detect(rows)):
+        remarks += _false_convictions(rows)
     if answered:
         remarks += [*_lateness(answered, shown), *_backlog(answered)]
     if len(answered) == 1 and (shown.is_whole(answered[0]) or figures.is_saturated(answered)):
@@ -115,6 +118,7 @@ def _endings(rows: Sequence[Row], names: Sequence[str], shown: Figures) -> Itera
     due = [row.get("runs_with_reports_due", 0) for row in rows]
     if any(due) and (shown.topic is figures.MEMBERS or figures.STREAM.metric in rows[0]):
         keys = "see linger_rounds and horizon_rounds"
+        keys = "see duration_s" if any(row.get("duration_s") for row in rows) else keys
         yield f"{_runs(rows, names, due)} ended with failure reports outstanding; {keys}"
     window = figures.figure("window_rounds")
     silent = [healthy(row) * (window.mean(row).value == 0) for row in rows]
@@ -147,6 +151,12 @@ def _common(
             cells = [row for row in cells if row[key] == first[key]]
             words += f" {varied.words(key, *cells)}"
     return words, cells
+
+
+def _false_convictions(rows: Sequence[Row]) -> Iterator[str]:
+    figure = figures.figure("false_convictions")
+    if most := max((figure.mean(row).value for row in rows if figure.metric in row), default=0):
+        yield f"hosts raised {'up to ' * (len(rows) > 1)}{figure.say(figures.number(most))}"
 
 
 def _lateness(rows: Sequence[Row], shown: Figures) -> Iterator[str]:

@@ -89,6 +89,12 @@ class Figure:
 
 
 _ROUNDS, _SECONDS, _CORE = "round{s}", "second{s}", "packet{s} a multicast through the core"
+_FALSE_RATE, _BANDWIDTH = "false_conviction_rate", "sent_bytes_per_second"
+_OF_DETECTORS = (
+    *("seconds_to_first_notice", "seconds_to_last_notice", "noticed"),
+    *(_FALSE_RATE, _BANDWIDTH, "core_bytes_per_second"),
+)
+"""The speed, completeness, accuracy and cost of a failure detector."""
 _FIGURES = {
     each.metric: each
     for each in (
@@ -109,6 +115,11 @@ _FIGURES = {
         Figure("sent_bytes", "kB sent a host", "kB a host", 1e-3),
         Figure("msgs_per_op", "msgs per op", "message{s} an operation"),
         Figure("false_convictions", "false convictions", "false alarm{s} a run"),
+        Figure(_FALSE_RATE, "false per host-hour", "false conviction{s} a host and hour"),
+        Figure(_BANDWIDTH, "B/s sent a host", "byte{s} a second and host"),
+        Figure("core_bytes_per_second", "B/s at core"),
+        Figure("median_stable_lateness", "lateness in median ms", "ms", 1e3),
+        Figure("max_stable_lateness", "lateness in max ms", "ms", 1e3),
         Figure("added_core_packets", "core packets per multicast", _CORE),
         Figure("core_packets_per_multicast", "core packets per multicast", _CORE),
         Figure("busiest_router_packets_per_round", "at busiest router"),
@@ -290,6 +301,7 @@ def columns(rows: Sequence[Row], shown: Sequence[str]) -> list[Figure]:
     # Of a stream, the share that arrived says more than the hosts that have all of it.
     single = not any("delivery_ratio" in row for row in rows)
     counts = [_REACHED, *lost] if lost and (single or lost != [_MISSED]) else []
+    counts = [] if _only_detect(rows) else counts
     return [each for each in (*counts, *found.values()) if any(each.metric in row for row in rows)]
 
 
@@ -329,6 +341,7 @@ def stopped(row: Row, among: Sequence[Row] = ()) -> int:
     is not meant to get the multicasts of that time. So they count only `among` rows that are about
     something else."""
     of_members = all(MEMBERS.metric in each and STREAM.metric in each for each in (row, *among))
+    of_members |= MEMBERS.metric in row and _only_detect(among)
     return 0 if of_members else int(row.get("stopped_runs", 0))
 
 
@@ -345,8 +358,13 @@ def healthy(row: Row) -> int:
 
 
 def has_result(row: Row) -> bool:
-    """Whether a multicast was sent in a run that counts."""
+    """Whether a run counts that sent a multicast, or needed none."""
     return bool(healthy(row) > row.get("runs_without_multicast", 0))
+
+
+def _only_detect(rows: Sequence[Row]) -> bool:
+    """Whether some rows are about failure detection alone, so that nothing else can be compared."""
+    return any(row.get("only_detects") for row in rows)
 
 
 def has_programs(rows: Sequence[Row]) -> bool:
@@ -355,8 +373,10 @@ def has_programs(rows: Sequence[Row]) -> bool:
 
 def is_saturated(rows: Sequence[Row]) -> bool:
     """Whether all nodes spread one multicast from the start, so that only the load is measured."""
-    return bool(rows) and all(
-        row.get("sources") == "all" and "delivery_ratio" not in row for row in rows
+    return (
+        bool(rows)
+        and not _only_detect(rows)
+        and all(row.get("sources") == "all" and "delivery_ratio" not in row for row in rows)
     )
 
 

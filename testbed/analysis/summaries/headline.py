@@ -2,7 +2,7 @@
 
 It is made from the rows of a summary, so the terminal, `--json` and the pages say the same.
 `varied` chooses the cells, and `figures` the numbers and their units. An answer has one of four
-forms, and `_remarks` follow it:
+forms, or is that of `_detectors`, and `_remarks` follow it:
 
     a result      Push reached all 64 hosts in 4.7 rounds (95% interval 4.3 to 5.1), for ...
     two results   Push reached all 64 hosts in 4.6 rounds without loss, and in 8.9 rounds at ...
@@ -19,7 +19,7 @@ from dataclasses import replace
 from itertools import permutations
 
 from testbed.analysis.stats import estimates
-from testbed.analysis.summaries import _remarks, figures, varied, wording
+from testbed.analysis.summaries import _detectors, _remarks, figures, varied, wording
 from testbed.analysis.summaries.figures import Figure, Figures, Mean, Row, healthy, span
 from testbed.analysis.summaries.varied import Varied
 from testbed.analysis.verdicts.verdict import BOUND, Verdict
@@ -55,6 +55,8 @@ def of(
         sentences = ["no run can be judged"]
     elif not any(map(figures.has_result, rows)):
         sentences = ["no multicast was sent"]
+    elif figures._only_detect(rows):
+        sentences = [*_detectors.answer(rows, swept), *_remarks.of(rows, [], shown, swept)]
     elif _has_plain_answer(answered, shown):
         if len(series) > 1:
             shown = replace(shown, cost=None)

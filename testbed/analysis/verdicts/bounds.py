@@ -12,6 +12,8 @@ import math
 from collections.abc import Iterable
 from dataclasses import replace
 
+import pandas as pd
+
 from testbed.analysis import metrics
 from testbed.analysis.queries import loads, outcomes
 from testbed.analysis.stats import estimates
@@ -25,6 +27,12 @@ from testbed.records.tables import RunTables
 
 MOST_RUNS = 100_000
 """If this many runs would not decide a bound either, the true share is about that of the bound."""
+
+_LATENESS = {
+    "median_stable_latency": "median_stable_lateness",
+    "max_stable_latency": "max_stable_lateness",
+}
+"""For a time, the metric with the part of it that the testbed has added."""
 
 
 def judge(tables: RunTables) -> list[Verdict]:
@@ -64,6 +72,8 @@ def _finding(bound: Bound, arm: Arm, nodes: int, tables: RunTables) -> Finding:
     healthy, known, trials = cell.healthy, [], 0
     if bound.metric in rows and len(valued := healthy.dropna(subset=bound.metric)):
         undecided = _censoring.undecided(bound, valued, tables)
+        late_s = _deciding_lateness(bound, valued[~undecided])
+        undecided = undecided | valued.index.isin(late_s.index)
         known, trials = valued[bound.metric][~undecided].tolist(), len(valued)
     kept = Proportion(sum(map(bound.keeps, known)), len(known))
     lacking = f"{len(healthy) - trials} of {len(healthy)} runs have no {bound.metric}"
@@ -80,7 +90,13 @@ def _finding(bound: Bound, arm: Arm, nodes: int, tables: RunTables) -> Finding:
     if stopped and min(p_support, p_refute) > ALPHA:
         early = valued["run"][undecided].map(outcomes.ended_before_horizon(tables)).any()
         remedy = f"raise {'linger_rounds and ' if early else ''}horizon_rounds"
-        blocks += (f"{stopped} of {trials} runs ended too early to tell; {remedy}",)
+        if short := stopped - len(late_s):
+            blocks += (f"{short} of {trials} runs ended too early to tell; {remedy}",)
+        if len(late_s):
+            blocks += (
+                f"{len(late_s)} of {trials} runs exceed the limit by less than the testbed's own "
+                f"lateness of up to {1e3 * late_s.max():.3g} ms; an idle machine is less late",
+            )
         measured = None
     alone = healthy["hosts_reached"] + healthy["hosts_missed"] < min(2, nodes)
     if trials and p_refute > ALPHA and alone.all():
@@ -115,6 +131,14 @@ def _finding(bound: Bound, arm: Arm, nodes: int, tables: RunTables) -> Finding:
         voided=cell.voided,
         evidence=arm.conditions["evidence"],
     )
+
+
+def _deciding_lateness(bound: Bound, rows: pd.DataFrame) -> pd.Series[float]:
+    """The lateness of each run that would be on the other side of the bound without it."""
+    if _LATENESS.get(bound.metric) not in rows:
+        return pd.Series(dtype=float)
+    measured, late_s = rows[bound.metric], rows[_LATENESS[bound.metric]].fillna(0)
+    return late_s[measured.map(bound.keeps) != (measured - late_s).map(bound.keeps)]
 
 
 def _of_mean(bound: Bound, arm: Arm, nodes: int, tables: RunTables) -> Finding:

@@ -113,9 +113,9 @@ class FaultInjector:
         self._excuse_overflows([node for node, at in self._catching_up.items() if at <= now_ns])
         self._do(self.playback.take(self.seconds()))
 
-    def end(self) -> None:
+    def end(self, *, restart_all: bool = False) -> None:
         """Undoes all faults, and waits until all agents run again and no link holds packets of the
-        weather."""
+        weather. `restart_all` also kills and starts the agents that no fault has hit."""
         self._links(sorted(self.state.down), up=True)
         for name in sorted(self.state.severed):
             self._router_link(name, up=True)
@@ -133,6 +133,10 @@ class FaultInjector:
         dead = sorted(self.state.dead | self._parting)
         if self._parting:
             self._kill(sorted(self._parting))
+        if restart_all:
+            everyone = [*range(self._graph.nodes)]
+            self._kill([node for node in everyone if node not in dead])
+            dead = everyone
         if dead:
             self._session.revive(dead)
         self._session.await_ready(range(self._graph.nodes))

@@ -16,7 +16,7 @@ from agents.parts.buffer import DUPLICATES
 from agents.runtime.shared_trace import NodeTrace, SharedTrace
 from agents.streams import due_ns
 from agents.trace import Event
-from testbed.experiment.programs.note_names import ACKNOWLEDGED, BROADCASTS
+from testbed.experiment.programs.note_names import _ONLY_DETECTS, ACKNOWLEDGED, BROADCASTS
 
 
 class Multicast(NamedTuple):
@@ -75,6 +75,8 @@ class Runs:
     ) -> None:
         """`renames` says whether the system gives ids of its own to multicasts."""
         self.active: dict[int, ProgramRun] = {}
+        self.has_deliveries = False
+        """Whether any program has delivered a multicast, even after its run."""
         self._pages = [NodeTrace(journal, node) for node in range(nodes)]
         self._report = report
         self._known: dict[str, Multicast] = {}
@@ -126,6 +128,7 @@ class Runs:
 
         `asked` says that the program did not report it by itself. If it does so as well, that is no
         duplicate. `lag_ns` is how much earlier a question would have found the multicast."""
+        self.has_deliveries = True
         if self._renames and id not in self._names and id not in self._known:
             self._early.setdefault(id, {}).setdefault(node, now_ns)
             if len(self._early) > EARLY:
@@ -154,10 +157,15 @@ class Runs:
             kind = "settled" if run.settles else "infected"
             self._report({"is": kind, "run": run.number, "node": node, "at_ns": now_ns})
 
-    def note(self, node: int, name: str, value: float, now_ns: int) -> None:
-        """Records a number for all current runs."""
-        for run in self.active:
-            self._pages[node].note(run, now_ns, name, value)
+    def note(self, node: int, name: str, value: float, now_ns: int, run: int | None = None) -> None:
+        """Records a number for one run, or for all current runs."""
+        for number in self.active if run is None else [run]:
+            self._pages[node].note(number, now_ns, name, value)
+
+    def excuse(self, run: int, now_ns: int) -> None:
+        """Records that the programs only detect failures, so no multicast counts as sent."""
+        self.active[run].told.clear()
+        self.note(0, _ONLY_DETECTS, 1.0, now_ns, run)
 
     def tick(self, node: int, late_ns: int, now_ns: int) -> None:
         """Records how late a host's timer has fired."""

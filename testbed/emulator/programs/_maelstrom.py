@@ -36,6 +36,8 @@ LONGEST_MESSAGE = 8_000_000
 LAST_LINES, LINE_LETTERS = 32, 2000
 """How much of a node's standard output its log keeps. Maelstrom keeps as many lines."""
 
+NO_LINE_END = "printed two messages without a line end between them; end each with a newline"
+
 TIMED = 7
 """One message in so many is timed on its way."""
 
@@ -94,6 +96,8 @@ class MaelstromNode(HostProgram):
         super().start(now_ns, first)
         assert self.life is not None
         self._messages = Lines(LONGEST_MESSAGE)
+        self._line_is_open = False
+        """Whether the last message is complete, but has no line end yet."""
         self._printed: deque[str] = deque(maxlen=LAST_LINES)
         self._bridge = Bridge(self._cluster, self.number, self.life.stdin, self.records, self.log)
 
@@ -116,6 +120,11 @@ class MaelstromNode(HostProgram):
             return
         lines = self._messages.take(data)
         self._printed.extend(lines)
+        if self._line_is_open and data.lstrip(b" \t\r").startswith(b"{"):
+            self.why = NO_LINE_END
+            return
+        if data:
+            self._line_is_open = len(lines) > data.count(b"\n")
         if self._is_too_much(len(lines), len(data), now_ns):
             return
         try:
@@ -211,6 +220,8 @@ class Bridge:
         self._epoll = epoll()
         self._epoll.register(self._wires.fileno(), EPOLLIN)
         self._waits = False
+        self._full_ns = 0
+        """When the node's standard input was last full. A wait for that is not our lateness."""
         self.client = Client(number, runs, cluster.ids, self._request, log)
         self.client.set_up("init", node_id=self._name, node_ids=cluster.names)
 
@@ -221,12 +232,13 @@ class Bridge:
         """Gives the node what has arrived for it, unless its standard input is full."""
         for source, _ in self._epoll.poll(0):
             if source == self._stdin:
+                self._full_ns = now_ns
                 self._write()
             elif not self._unsaid:
                 for message in self._wires.receive():
                     self._give(message)
                     self.client.note_input(now_ns)
-                    if sent_ns := self._cluster.sent_ns.pop(hash(message), 0):
+                    if (sent_ns := self._cluster.sent_ns.pop(hash(message), 0)) > self._full_ns:
                         self._runs.note(self._number, TRANSIT, (now_ns - sent_ns) / 1e9, now_ns)
 
     def hear(self, line: str, now_ns: int) -> None:
@@ -236,7 +248,13 @@ class Bridge:
         try:
             message = json.loads(line)
             to, body = str(message["dest"]), {**message["body"]}
-        except (ValueError, LookupError, TypeError, RecursionError):
+        except (ValueError, LookupError, TypeError, RecursionError) as error:
+            if (
+                isinstance(error, json.JSONDecodeError)
+                and error.msg == "Extra data"
+                and line[error.pos] == line[0] == "{"
+            ):
+                raise ProtocolError(NO_LINE_END) from None
             raise ProtocolError(
                 f"printed {printable(line)!r} on its standard output, which is only for messages; "
                 "print to standard error instead"

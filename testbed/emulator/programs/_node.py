@@ -20,6 +20,7 @@ from testbed.emulator.programs._host_sandbox import Ending, HostSandbox, Running
 from testbed.emulator.programs._log import HostLog
 from testbed.emulator.programs._output_parser import Lines, OutputParser, ProgramEvent, printable
 from testbed.emulator.programs._polling import Answers
+from testbed.emulator.programs._sent_bytes import SentBytes
 from testbed.emulator.programs._usage import children
 from testbed.experiment.programs.description import Program
 
@@ -92,6 +93,11 @@ class HostProgram:
         self.ready = False
         """Whether the program is up and, if it reports members, knows all others."""
         self.known: set[int] = set()
+        self.convicted: set[int] = set()
+        """The hosts that the program takes for dead."""
+        self.unknown_name = ""
+        """The first name in its reports that is no host's."""
+        self.sent_bytes = SentBytes()
         self.since_ns = 0
         self.why = ""
         """The testbed's reason for ending the program, or ""."""
@@ -128,6 +134,7 @@ class HostProgram:
         wanted = self.program.start + tuple(roles) + (self.program.join if first else ())
         words = self.program.filled(wanted, self.values)
         stop = signal.Signals[self.program.stop]
+        self.sent_bytes.resume()
         self.life = _host_sandbox.start(
             self.place, words, self.environment(), stop, apart=self.apart
         )
@@ -136,7 +143,7 @@ class HostProgram:
         self._lines, self._beside = Lines(), Lines()
         self.answers = Answers()
         self.up = self.ready = False
-        self.known = set()
+        self.known, self.convicted = set(), set()
         self.unsent.clear()
         self.why = self.gone = ""
         self.since_ns = now_ns
@@ -242,6 +249,7 @@ class HostProgram:
             report = b""
         ending = Ending(*json.loads(report)) if report else None
         self._log.end()
+        self.sent_bytes.suspend()
         for descriptor in self.life.pipes:
             os.close(descriptor)
         self.life = None
@@ -272,7 +280,8 @@ class HostProgram:
             words = f"{self.steps[0][0]} {self.stumbled}" if self.stumbled else "others were not up"
             return f"its step once_up is not done: {words}"
         if self.up:
-            return f"it knows {len(self.known)} of {others} others"
+            hint = f" ({self.unknown_name!r} is no host's name or address; see hostnames)"
+            return f"it knows {len(self.known)} of {others} others" + hint * bool(self.unknown_name)
         if "ready" in self.program.patterns:
             return "no line of its output matches the pattern ready"
         closed = ", ".join(map(str, self.closed_ports()))
@@ -284,11 +293,13 @@ class HostProgram:
         found = open_ports.opened(self.life.pid, "udp") | open_ports.opened(self.life.pid, "tcp")
         return [port for port in self.program.ports if port not in found]
 
-    def other(self, word: str) -> int | None:
-        """Returns the number of another host that the program names, or None for itself or an
-        unknown host."""
+    def member(self, word: str) -> int | None:
+        """Returns the number of the host that the program names, or None if there is none."""
         number = self._group.number(word)
-        return None if number == self.number else number
+        if number is None and word and not self.unknown_name:
+            self.unknown_name = printable(word)
+            self.log(f"{self.unknown_name!r} is no host's name or address")
+        return number
 
     def _understand(
         self, lines: Sequence[str], data: bytes, now_ns: int, source: str = "output"

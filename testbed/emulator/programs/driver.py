@@ -31,7 +31,7 @@ from time import monotonic_ns
 from typing import Any
 
 from agents.address_table import AddressTable
-from agents.parts.membership_notes import JOINED
+from agents.parts.membership_notes import FAILED, JOINED
 from agents.runtime.shared_process import ask_for_short_turns
 from agents.runtime.shared_trace import SUFFIX, SharedTrace
 from testbed.emulator.kernel import namespaces as ns
@@ -45,7 +45,13 @@ from testbed.emulator.programs._output_parser import ProgramEvent
 from testbed.emulator.programs._polling import Get
 from testbed.emulator.programs._start_order import StartOrder
 from testbed.experiment.programs import description
-from testbed.experiment.programs.note_names import EXCHANGED, MEMORY, PROCESSOR
+from testbed.experiment.programs.note_names import (
+    _SENT_BYTES,
+    _UNKNOWN_HOST,
+    EXCHANGED,
+    MEMORY,
+    PROCESSOR,
+)
 
 COMMAND_BYTES = 1 << 18
 MAX_DESCRIPTORS = 253  # SCM_MAX_FD
@@ -110,6 +116,10 @@ class Driver:
         self._said: list[dict[str, Any]] = []
         self._usage: dict[int, _usage.Usage] = {}
         """The last measured usage of each host, by its number."""
+        self._sent_before: dict[int, list[int]] = {}
+        """For each stream, the bytes that each host had sent at its start."""
+        self._detects = FAILED in self.program.patterns
+        """Whether the program is known to report failures."""
         self._weighed = 0
         self._witnesses = 0
         self._inquiries = 0
@@ -283,12 +293,20 @@ class Driver:
             self._runs.deliver(node.number, said.what, now_ns)
         elif said.kind in self.program.events:
             self._runs.note(node.number, said.kind, 1.0, now_ns)
-        elif (other := node.other(said.what)) is not None:
-            if said.kind == JOINED:
-                node.known.add(other)
-            else:
-                node.known.discard(other)
-            self._runs.note(node.number, said.kind, float(other), now_ns)
+        else:
+            self._take_member(node, said, now_ns)
+
+    def _take_member(self, node: HostProgram, report: ProgramEvent, now_ns: int) -> None:
+        """Records that a host has joined, left or failed."""
+        other = node.member(report.what)
+        if other is None and report.kind == FAILED:
+            self._runs.note(node.number, _UNKNOWN_HOST, 1.0, now_ns)
+        if other is None or other == node.number:
+            return
+        self._detects |= report.kind not in self.program.patterns  # it prints our JSON
+        for kind, hosts in ((JOINED, node.known), (FAILED, node.convicted)):
+            (hosts.add if report.kind == kind else hosts.discard)(other)
+        self._runs.note(node.number, report.kind, float(other), now_ns)
 
     def _ask(self, due_ns: int, turn: int = 0) -> None:
         """Asks the nodes that were written for Maelstrom which multicasts they have."""
@@ -378,7 +396,39 @@ class Driver:
             share = (usage.processor_s - before.processor_s) / (usage.at_s - before.at_s)
             self._runs.note(node.number, PROCESSOR, share, now_ns)
 
-    # Multicasts
+    # Runs and their multicasts
+
+    def _begin_run(self, order: dict[str, Any], at_ns: int) -> None:
+        run = order["run"]
+        is_new = run not in self._runs.active
+        for multicast in self._runs.begin(order, at_ns):
+            self._loop.at(multicast.due_ns, partial(self._multicast, multicast))
+        if is_new and order["settle"]:
+            self._loop.at(at_ns, partial(self._count_bytes, run))
+        for node in self.nodes:
+            if node.gone:
+                self._report({"is": "error", "node": node.number, "run": run, "text": node.gone})
+            # A run without multicasts has a new group, so no other run has counted these.
+            for other in sorted(node.convicted) if is_new and not order["messages"] else ():
+                self._runs.note(node.number, FAILED, other, monotonic_ns(), run)
+
+    def _count_bytes(self, run: int, _due_ns: int) -> None:
+        self._sent_before[run] = [node.sent_bytes.total() for node in self.nodes]
+
+    def _end_run(self, run: int) -> None:
+        now_ns = monotonic_ns()
+        for node, before in zip(self.nodes, self._sent_before.pop(run, ()), strict=False):
+            self._runs.note(node.number, _SENT_BYTES, node.sent_bytes.total() - before, now_ns, run)
+        if self._detects and not self._needs_deliveries(run):
+            self._runs.excuse(run, now_ns)
+        self._runs.end([run])
+
+    def _needs_deliveries(self, number: int) -> bool:
+        """A stream needs none from a failure detector that shows no sign of multicasting."""
+        run = self._runs.active.get(number)
+        if run is None or not run.settles:
+            return True
+        return bool(run.total) and (self.program._promises_deliveries or self._runs.has_deliveries)
 
     def _multicast(self, multicast: Multicast, _due_ns: int = 0) -> None:
         """Tells a source to multicast, unless it is dead or the run is over."""
@@ -392,7 +442,8 @@ class Driver:
             words = self.program.filled(self.program.multicast, values)
             self._commands.run(node, words, partial(self._told, node, multicast))
         elif why := node.tell(values):
-            self._spoil(node, multicast, why)
+            if not self._detects or self._needs_deliveries(multicast.run):
+                self._spoil(node, multicast, why)
         else:
             self._runs.accept(multicast, now_ns)
             if node.unsent:
@@ -464,15 +515,10 @@ class Driver:
                 self._signal(node, command["number"])
         elif do == "start":
             for order in command["runs"]:
-                at_ns = order.get("at_ns", command.get("at_ns"))
-                for multicast in self._runs.begin(order, at_ns):
-                    self._loop.at(multicast.due_ns, partial(self._multicast, multicast))
-                for node in self.nodes:
-                    if node.gone:
-                        missing = {"node": node.number, "run": order["run"], "text": node.gone}
-                        self._report({"is": "error", **missing})
+                self._begin_run(order, order.get("at_ns", command.get("at_ns")))
         elif do == "stop":
-            self._runs.end(command["runs"])
+            for run in command["runs"]:
+                self._end_run(run)
         elif do == "leave":
             for node in mine:
                 if node.life is not None:
@@ -498,7 +544,7 @@ class Driver:
         if node.life is not None:
             self._asked.add(node.number)
             self._end(node)
-        elif node in self._waiting or node.number in self._parting:
+        elif node in self._waiting or node.number in self._parting or node.gone:
             self._paused.discard(node.number)
             self._report({"is": "died", "node": node.number, "status": -signal.SIGKILL})
         if node in self._waiting:

@@ -243,6 +243,12 @@ class Program:
         """Returns the words of a command with the placeholders filled in."""
         return [word.format_map(values) for word in words]
 
+    @property
+    def _promises_deliveries(self) -> bool:
+        """Whether the description says how the program multicasts or delivers."""
+        sends = self.multicast or self.speaks or self.tell != "{id}"
+        return bool(sends) or "delivered" in self.patterns
+
     def _hostname(self, number: int) -> str:
         """The name by which programs know the host with this number, from 0."""
         if isinstance(self.hostnames, str):

@@ -8,18 +8,35 @@ from matplotlib.figure import Figure
 
 from testbed.analysis import metrics
 from testbed.analysis.claims.membership import LOAD
+from testbed.analysis.summaries import figures
 from testbed.records.tables import RunTables
 from testbed.reports.plots import _general, _selection
 
 TITLE = "failure detection: time, false convictions and load"
-NEEDS = "it needs runs whose hosts say whom they take for dead: the experiment membership"
+NEEDS = "it needs runs whose hosts say whom they take for dead: the experiment failure_detection"
 CLAIMS = ("membership",)
-_METRICS = ("seconds_to_goodbye", "seconds_to_conviction", "false_convictions", LOAD)
+_METRICS = (
+    "seconds_to_goodbye",
+    "seconds_to_conviction",
+    "false_convictions",
+    figures._FALSE_RATE,
+    LOAD,
+)
 
 
-def draw(tables: Sequence[RunTables]) -> Figure | None:
+def draw(tables: Sequence[RunTables]) -> Figure | dict[str, Figure] | None:
+    """Failure detection alone gets a second plot against N, if both loss and N vary."""
     having = [each for each in tables if metrics.per_run(each)["false_convictions"].notna().any()]
     cells = [cell for cell in _general.cells_of(having) if "false_convictions" in cell.row]
     if not cells:
         return None
-    return _general.draw(cells, _general.View(y=_selection.measured(cells, _METRICS)))
+    if not figures._only_detect([cell.row for cell in cells]):
+        return _general.draw(cells, _general.View(y=_selection.measured(cells, _METRICS)))
+    y = _selection.measured(cells, figures._OF_DETECTORS)
+
+    def against(x: str) -> Figure:
+        return _general.draw(cells, _general.View(x=x, y=y), title=TITLE)
+
+    if _selection.varies(cells, "loss_ratio") and _selection.varies(cells, "nodes"):
+        return {"": against("loss_ratio"), "_by_size": against("nodes")}
+    return against("")

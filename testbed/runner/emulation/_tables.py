@@ -8,7 +8,9 @@ from pathlib import Path
 
 import pandas as pd
 
+from testbed.analysis.queries import notes
 from testbed.experiment import Cell
+from testbed.experiment.programs.note_names import _ONLY_DETECTS
 from testbed.records import collector
 from testbed.records.checkpoints import Checkpoints
 from testbed.records.fidelity import unsent_deliveries
@@ -35,7 +37,7 @@ class EmulationTables(RunTableBuffer):
         self._discarded: Counter[int] = Counter()
         """By cell, the number of late runs that were repeated. A program's totals include them."""
         self._heard = False
-        """Whether a host of the present network has reported a multicast."""
+        """Whether a host of the present network has reported a multicast, or need not."""
         self._offsets: dict[Path, int] = {}
         """How far each trace of the present network has been read."""
 
@@ -49,6 +51,7 @@ class EmulationTables(RunTableBuffer):
         runs = pd.concat([*(part["runs"] for part in self._written), pd.DataFrame(rows)])
         events, torn = collector.read_events(trace, runs, self._offsets)
         self._heard |= bool((events["event"] == "deliver").any())
+        self._heard |= not notes.named(events, _ONLY_DETECTS).empty
         unsent = unsent_deliveries.reasons(events)
         for each in self.replicates:
             # A killed source may take the record of its multicast with it.

@@ -26,6 +26,7 @@ from testbed.emulator.shaping.backend import has_rates
 from testbed.experiment import Cell, Experiment
 from testbed.experiment.batches import Batch, batches, of_saturation
 from testbed.experiment.horizon import Horizon
+from testbed.experiment.programs.catalog import SECOND
 from testbed.experiment.replicates import Replicate, concurrency, replicates
 from testbed.progress import Progress
 from testbed.records import loads
@@ -215,12 +216,20 @@ class Workloads:
 
         Streams that start together share one timeline of faults. Datagrams that are sent while the
         protocol warms up do not count.
+
+        Without multicasts, each stream of a program gets a new group, because a failure detector
+        need not readmit the hosts that it has convicted.
         """
         round_s = self._pace.round_of(cell)
+        program = self._session.program
+        renews = program is not None and not cell.run.messages
         for together in planned:
             mine = together.replicates
             # A program's rounds are not in step with the faults, but its multicasts are.
-            scale_s = max(round_s, cell.run.interval_s) if self._session.program else round_s
+            scale_s = max(round_s, cell.run.interval_s) if program else round_s
+            if program and renews:
+                scale_s = max(round_s, SECOND)
+                self._session.wait_until(time.monotonic() + program.settle_s)
             player = FaultInjector(self._session, cell.faults, together.timeline, round_s, scale_s)
             self._session.wait_until_idle()
             _, before = self._session.sample_core()
@@ -237,7 +246,9 @@ class Workloads:
                 _, before = self._session.sample_core()
             self._follow(mine, round_s, player)
             at_end = self._count_if_queued(cell)
-            player.end()
+            if at_end is None and (program or not cell.run.messages):
+                at_end = self._count(cell)  # the restart of dead hosts is no part of the run
+            player.end(restart_all=renews)
             self._note_faults(cell, together, player)
             self._session.wait_until_idle()
             self._judge_links(mine)

@@ -32,6 +32,8 @@ def playing_s(cell: Cell) -> float:
         return (run.rounds / at_once + run.warmup_rounds) * round_s
     if run.kind == "stream":
         rounds: float = EXPECTED_ROUNDS + run.linger_rounds
+        if run.duration_s or not run.messages:
+            rounds = run.horizon_rounds
         each_s = warm_up_s(cell) + run.sending_s() + rounds * round_s
         return -(-run.repeats // at_once) * each_s
     rounds = min(_rounds_to_all(cell) + run.linger_rounds, run.horizon_rounds)

@@ -212,7 +212,7 @@ class Emulation(EmulationTables):
                 self.progress.advance(sum(map(start_s, cells)))
                 retries = self._retries(session, boot)
                 with self._captured(session, boot, cells[0]):
-                    if session.program is not None:
+                    if session.program is not None and cells[0].run.messages:
                         self._idle(session, cells[0])
                     for before, cell in zip([None, *cells], cells, strict=False):
                         if before:
@@ -223,7 +223,13 @@ class Emulation(EmulationTables):
             self.read_events(trace, boot)
             if session.program is None and (said := session.printed()):
                 logs[captured_output.NAME] = said[: captured_output.MOST]
-        if session.program is not None and not self._heard and not self._failed(boot):
+        multicasts = any(cell.run.messages for cell in cells)
+        if (
+            session.program is not None
+            and multicasts
+            and not self._heard
+            and not self._failed(boot)
+        ):
             why = (
                 "no reply to `read` listed any broadcast; the replies are in"
                 if session.program.speaks
@@ -231,6 +237,9 @@ class Emulation(EmulationTables):
                 "compare the pattern `delivered` with"
             )
             where = "the folder `logs` of the run directory"
+            if not session.program._promises_deliveries:
+                where += "; a failure detector needs the pattern `failed`, and a stream such as "
+                where += "the experiment failure_detection"
             report.complaints.insert(0, f"{cells[0].protocol}: {why} {where}")
         if session.program is not None and session.program.counts:
             texts = (log.decode(errors="replace") for log in logs.values())

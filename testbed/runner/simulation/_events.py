@@ -268,7 +268,7 @@ class EventSimulation(RunTableBuffer):
             seed=order.seed,
             timing=order.timing,
             round_s=order.round_s,
-            sources=order.sources,
+            sources=order.sources if order.messages else [],
             payload_bytes=order.payload_bytes,
             payloads=order.payloads,
             overlay=order.overlay,

@@ -22,13 +22,14 @@ from agents.parts.write_log import TENTATIVES
 from agents.protocols.pbbf import AWAKE
 from testbed import experiment
 from testbed.analysis import claims, metrics, theory
+from testbed.analysis.queries import notes
 from testbed.analysis.theory import chain
 from testbed.analysis.verdicts import target_check
 from testbed.analysis.verdicts.claim import Claim
 from testbed.analysis.verdicts.selection import CONDITIONS
 from testbed.analysis.verdicts.verdict import INCONCLUSIVE, NOT_RUN, REFUTED, SUPPORTED
 from testbed.errors import PluginWarning
-from testbed.experiment.programs.note_names import MEMORY, PROCESSOR
+from testbed.experiment.programs.note_names import MEMORY, PROCESSOR, TRANSIT
 from testbed.records.tables import RunTables
 from testbed.reports import plots
 from tests import synthetic
@@ -186,9 +187,11 @@ def test_a_claim_without_runs_or_engines_has_no_verdict_and_says_why(name: str) 
 
 
 def for_maelstrom(tables: RunTables) -> RunTables:
-    """The tables with a bound on one of Maelstrom's figures, and an event for each delivery."""
+    """The tables with a bound on one of Maelstrom's figures, an event for each delivery, and a
+    timed message."""
+    timed = tables.events[:1].assign(event="note", **notes.fields(TRANSIT))
     events = pd.concat(
-        [tables.events, tables.deliveries.assign(event="deliver")], ignore_index=True
+        [tables.events, tables.deliveries.assign(event="deliver"), timed], ignore_index=True
     )
     manifest = {**tables.manifest, "experiment": {"expect": [{"metric": "maelstrom_valid"}]}}
     return replace(tables, manifest=manifest, events=events.assign(value=0.0))
@@ -197,6 +200,7 @@ def for_maelstrom(tables: RunTables) -> RunTables:
 @pytest.fixture(scope="module")
 def made() -> dict[str, list[RunTables]]:
     """Tables of all kinds, for the metrics of runs and of batches."""
+    members = synthetic.members([(3.0, 0, "failed", 3)])
     return {
         "run": [
             *(synthetic.latency((8,), 3), synthetic.recovery(), synthetic.reporting()),
@@ -205,6 +209,7 @@ def made() -> dict[str, list[RunTables]]:
             synthetic.flipped((100, 0, 7.0), (200, 0, 8.0), do="join"),
             synthetic.replicated((100, 0, 7.0)),
             for_maelstrom(synthetic.stream()),
+            replace(members, runs=members.runs.assign(start_ns=0, stop_ns=9 * 10**9)),
             synthetic.flipped((100, 0, 7.0), (200, 0, 8.0)),
             synthetic.flipped((100, 0, 7.0), (300, 0, 8.0), at_ns=250),
             synthetic.noted((MEMORY, 6.5), (PROCESSOR, 0.1), (AWAKE, 0.5)),

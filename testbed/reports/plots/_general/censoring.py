@@ -41,6 +41,8 @@ def lower_bounds(row: figures.Row, runs: pd.DataFrame) -> dict[str, LowerBound]:
         values = runs[name].to_numpy(float, copy=True)
         unfinished = np.isinf(values) | (stopped & (name in growing))
         unfinished |= cut_off & (name in (*_FROM_START, *outcomes.ARRIVAL_TIMES))
+        if name == "seconds_to_last_notice" and row.get("only_detects"):
+            unfinished |= runs["noticed"].to_numpy(float) < 1
         unfinished &= ~np.isnan(values)
         if not unfinished.any():
             continue

@@ -57,6 +57,7 @@ _METRICS = {
     "t_last": ("time to the last receiver", ""),
     "seconds_to_last": ("time to the last receiver", ""),
     "t_ave": ("mean time to a receiver", ""),
+    "seconds_to_first_notice": ("time to the first failure report", ""),
     "seconds_to_last_notice": ("time to the last failure report", ""),
     "residue": ("hosts missed", ""),
     "hosts_cut_off": ("hosts cut off", "per run"),
@@ -75,6 +76,9 @@ _METRICS = {
     "updates": ("traffic with data", "messages a host"),
     "misled": ("misled replicas", ""),
     "false_convictions": ("false convictions", "per run"),
+    "false_conviction_rate": ("false convictions", "per host and hour"),
+    "sent_bytes_per_second": ("traffic", "bytes a second and host"),
+    "core_bytes_per_second": ("core load", "bytes a second"),
     "traffic": ("traffic", "messages a host"),
     "sent_bytes": ("traffic", "kB a host and multicast"),
     "msgs_per_op": ("traffic", "messages an operation"),
@@ -216,9 +220,8 @@ def conditions(cells: Sequence[Cell], layout: Layout) -> str:
     for state, word in (("dead", figures.dead(rows)), ("cut_off", "cut off")):
         if any(hosts := [figures.hosts(state, row) for row in rows]):
             ends = dict.fromkeys(figures.number(end, 3) for end in (min(hosts), max(hosts)))
-            shared += (
-                f" Hosts {word} at the end, which do not count as missed: {' to '.join(ends)}."
-            )
+            aside = "" if figures._only_detect(rows) else ", which do not count as missed"
+            shared += f" Hosts {word} at the end{aside}: {' to '.join(ends)}."
     others = [
         f"{setting(name)[0]} ({_range(cells, name)})"
         for name in varied(cells)

@@ -12,6 +12,7 @@ import pytest
 from testbed import experiment
 from testbed.analysis import metrics
 from testbed.analysis.queries import notes
+from testbed.analysis.verdicts import bounds
 from testbed.emulator.programs._maelstrom import neighbours
 from testbed.experiment.programs.note_names import TRANSIT
 from testbed.progress import Progress
@@ -26,16 +27,23 @@ def tables(tmp_path_factory):
     return run_directory.load(simulation.run(loaded, plots=False, **asked).run_dir)
 
 
-def flooded(tables, shape: str, delay_s: float, transits_s=()):
+def delayed(tables, delays, transit_s: float = 0.1):
+    """The tables if each multicast takes these delays between the nodes."""
+    events = tables.events[tables.events["event"].isin(["multicast", "deliver"])]
+    events = events.assign(time_ns=1e9 * delays[events.origin, events.host])
+    timed = events[:1].assign(event="note", value=transit_s, **notes.fields(TRANSIT))
+    return replace(tables, events=pd.concat([events, timed], ignore_index=True))
+
+
+def figures(tables, kind: str = "latency") -> list[float]:
+    return [metrics.load(f"{of}_stable_{kind}").compute(tables).item() for of in ("median", "max")]
+
+
+def flooded(tables, shape: str, delay_s: float):
     """The delays between all nodes, and the median and maximum if each multicast takes them."""
     graph = nx.Graph({node: neighbours(shape, node, 25) for node in range(25)})
     delays = delay_s * nx.floyd_warshall_numpy(graph, range(25))
-    events = tables.events[tables.events["event"].isin(["multicast", "deliver"])]
-    events = events.assign(time_ns=1e9 * delays[events.origin, events.host])
-    timed = [events[:1].assign(event="note", value=s, **notes.fields(TRANSIT)) for s in transits_s]
-    made = replace(tables, events=pd.concat([events, *timed], ignore_index=True))
-    names = "median_stable_latency", "max_stable_latency"
-    return delays, [metrics.load(name).compute(made).item() for name in names]
+    return delays, figures(delayed(tables, delays))
 
 
 def test_the_protocol_for_comparison_delivers_everything(tables) -> None:
@@ -46,10 +54,29 @@ def test_one_hop_gives_the_worked_number(tables) -> None:
     assert flooded(tables, "total", 0.1)[1][0] == pytest.approx(0.0856, abs=1e-4)
 
 
-def test_the_lateness_of_the_testbed_does_not_count_but_that_of_the_network_does(tables) -> None:
-    punctual = pytest.approx(flooded(tables, "tree4", 0.1)[1], abs=1e-4)
-    assert flooded(tables, "tree4", 0.103, [0.1, 0.106])[1] == punctual
-    assert flooded(tables, "tree4", 0.1, [0.08, 0.12])[1] == punctual
+def test_the_lateness_of_the_testbed_stands_beside_the_measured_latency(tables) -> None:
+    delays, measured = flooded(tables, "tree4", 0.103)
+    late = delayed(tables, delays, 0.103)
+    assert figures(late) == measured
+    added = np.subtract(measured, flooded(tables, "tree4", 0.1)[1])
+    assert figures(late, "lateness") == pytest.approx(added, abs=1e-5)
+
+
+@pytest.mark.parametrize(
+    ("above_s", "verdict"),
+    [(-0.001, "verified (model)"), (0.001, "inconclusive"), (0.003, "refuted")],
+)
+def test_a_bound_is_open_within_our_lateness_but_not_within_a_wait(
+    tables, above_s, verdict
+) -> None:
+    """The source waits for a second, and then its one hop is 2 ms late."""
+    late = delayed(tables, 1.102 * (1 - np.eye(25)), 0.102)
+    share = 0.01 if above_s < 0 else 0.99  # so that one run decides
+    bound = {"metric": "median_stable_latency", "most": figures(late)[0] - above_s, "share": share}
+    manifest = {**late.manifest, "experiment": {**late.manifest["experiment"], "expect": [bound]}}
+    (judged,) = bounds.judge(replace(late, manifest=manifest))
+    assert judged.verdict == verdict
+    assert ("lateness of up to 2 ms" in str(judged.reasons)) == (verdict == "inconclusive")
 
 
 @pytest.mark.parametrize(("shape", "guide"), [("grid", [0.452, 0.791]), ("tree4", [0.386, 0.505])])

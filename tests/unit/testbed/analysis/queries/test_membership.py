@@ -187,3 +187,15 @@ def test_a_node_believes_another_dead_until_it_is_back_or_itself_dies() -> None:
     believed = sorted(membership.beliefs(tables, 1))
     assert believed == [(0, 3, 3.0, 8.5), (1, 2, 9.0, 10.0), (3, 1, 0.5, 1.0)]
     assert sorted(membership.absences(tables, 1)) == [(host, 3, 1.0, 8.0) for host in range(3)]
+
+
+@pytest.mark.parametrize(("back_s", "running_s"), [(math.inf, 3 * 20), (8.0, 4 * 20 - 7)])
+def test_the_rate_of_false_convictions_is_for_the_time_that_witnesses_run(
+    back_s, running_s
+) -> None:
+    reports = [(3.5, 0, FAILED, 3), (3.0, 1, FAILED, 3), (4.0, 0, FAILED, 1)]
+    tables = synthetic.members(reports, back_s=back_s)
+    tables = replace(tables, runs=tables.runs.assign(start_ns=0, stop_ns=20 * 10**9))
+    row = metrics.per_run(tables).iloc[0]
+    assert row["false_conviction_rate"] == pytest.approx(3600 / running_s)
+    assert (row["seconds_to_first_notice"], row["seconds_to_last_notice"]) == (2.0, 2.5)

@@ -195,6 +195,7 @@ def test_a_node_that_does_not_read_delays_the_network_and_loses_nothing(players)
     ("line", "said"),
     [
         ("got a message", "printed 'got a message' on its standard output"),
+        ('{"dest": "n1", "body": {}}{"dest": "n2", "body": {}}', "without a line end"),
         ('{"dest": "n1"}', "which is only for messages; print to standard error"),
         ('{"dest": "n9", "body": {"type": "x"}}', "only the nodes n0 to n2"),
         ('{"dest": "seq-kv", "body": {"type": "read"}}', "sent a message to 'seq-kv'"),
