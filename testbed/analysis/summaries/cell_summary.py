@@ -81,10 +81,8 @@ def rows(tables: RunTables) -> list[dict[str, Any]]:
                 if len(values := column[~np.isnan(column)]):
                     counts = {"n": len(values), "infinite": int(np.isinf(values).sum())}
                     row[name] = describe(values) | counts
-        if streams._only_detect(tables)[runs["run"]].any():
-            row["only_detects"] = True
-        if conditions.run.duration_s:
-            row["duration_s"] = conditions.run.duration_s
+        row["only_detects"] = bool(streams._only_detect(tables)[runs["run"]].any())
+        row["duration_s"] = conditions.run.duration_s
         row |= _endings(tables, healthy, conditions)
         if in_ms(row) and "receive_p99_s" in tables.runs:
             late_s = tables.runs["receive_p99_s"][tables.runs["run"].isin(healthy["run"])].mean()

@@ -70,7 +70,7 @@ def test_a_rate_that_limits_nothing_leaves_the_load_as_it_is(tmp_path: Path, kin
     assert packets[0] == packets[1] > 0
 
 
-@pytest.mark.parametrize("setting", ["check_ms=5", "payload_bytes=2000"])
+@pytest.mark.parametrize("setting", ["check_ms=5", "payload_bytes=200000"])
 def test_programs_and_models_of_rounds_refuse_them(tmp_path: Path, setting: str) -> None:
     with pytest.raises(UsageError, match=f"program serf: .*{setting.partition('=')[0]}"):
         experiment.load("latency", settings=["nodes=8", setting], protocols=["serf"])
