@@ -1,14 +1,15 @@
 """Lets the claims about a protocol judge wrong copies of it, in simulated runs.
 
-python -m tests.mutants.trials [PROTOCOL ...]
+python -m tests.mutants.trials [--anew] [PROTOCOL ...]
 
 This takes a while, so the result is kept in `trials.json`, and the page of mutants shows it. A
-mutant is judged again only if its code or its experiments have changed. A copy without a mistake is
-judged as well, and nothing may be noticed about it.
+mutant is judged again only if its code or its experiments have changed, or with `--anew`. A copy
+without a mistake is judged as well, and nothing may be noticed about it.
 """
 
 from __future__ import annotations
 
+import gc
 import hashlib
 import json
 import multiprocessing
@@ -22,7 +23,8 @@ from functools import cache
 from pathlib import Path
 
 from agents.registry import FOLDER
-from testbed import experiment
+from testbed import experiment, machine
+from testbed.__main__ import GARBAGE
 from testbed.analysis import claims
 from testbed.analysis.verdicts.verdict import NOT_RUN, REFUTED, SUPPORTED, VERIFIED, Verdict
 from testbed.experiment import experiment_file
@@ -192,12 +194,15 @@ def kept() -> dict[str, dict[str, list[str]]]:
     return found
 
 
-def main(protocols: Sequence[str]) -> None:
+def main(protocols: Sequence[str], *, anew: bool = False) -> None:
     before = kept() if KEPT.exists() else {}
     wanted = {each.key for each in all_mutants()}
     found = {key: parts for key, parts in before.items() if key in wanted}
-    left = [each for name in protocols or TRIALS for each in mutants(name) if each.key not in found]
-    with multiprocessing.Pool(maxtasksperchild=1) as pool:
+    left = [each for name in protocols or TRIALS for each in mutants(name)]
+    left = [each for each in left if anew or each.key not in found]
+    gc.set_threshold(*GARBAGE)
+    claims.names()  # imports them once, for all processes
+    with multiprocessing.Pool(machine.processors(), maxtasksperchild=1) as pool:
         for mutant, parts in pool.imap_unordered(_try, left):
             found[mutant.key] = parts
             print(f"{mutant.protocol}, {mutant.says or 'right'}: {parts}", flush=True)
@@ -210,4 +215,4 @@ def _try(mutant: Mutant) -> tuple[Mutant, dict[str, list[str]]]:
 
 
 if __name__ == "__main__":
-    main(sys.argv[1:])
+    main([word for word in sys.argv[1:] if word != "--anew"], anew="--anew" in sys.argv)
