@@ -52,8 +52,9 @@ def main() -> None:
     parser.add_argument("--stretch", type=float, default=1.0)
     parser.add_argument("--markdown", action="store_true", help="tables in Markdown")
     arguments = parser.parse_args()
-    plan = _plans.make(["C5", "C6", "C7"], arguments.variant, (), {})
-    cells = {step.name: step.experiment.cells for step in plan.steps}
+    plan = _plans.make(["C1", "C5", "C6", "C7"], arguments.variant, (), {})
+    own = {name for claim in (node_failure, die_out) for name in claim.CLAIM.experiments}
+    cells = {step.name: step.experiment.cells for step in plan.steps_of(own, 0)}
     pools = {(name, cell.index): _pool(cell) for name in cells for cell in cells[name]}
     print(shown(_cost(cells, pools), arguments.markdown), end="\n\n")
     print(shown(_power(cells, pools, plan.levels(FAMILY), arguments), arguments.markdown))
@@ -153,6 +154,7 @@ def _more_runs(
 
 def _findings(arms: dict[str, list[Arm]], rng: Any, *, quick: bool) -> list[verdict.Finding]:
     packets, (dead,) = arms["half_the_packets_die"], arms["half_the_nodes_die"]
+    packets = [*packets, *arms.get("latency", ())]
     lossy, clean = (
         {arm.conditions["fan_out"]: arm for arm in packets if arm.conditions["loss_ratio"] == loss}
         for loss in (packet_loss.LOSS, 0.0)

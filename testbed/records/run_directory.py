@@ -16,6 +16,7 @@ import shutil
 import tempfile
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import contextmanager, suppress
+from contextvars import ContextVar
 from dataclasses import dataclass
 from datetime import UTC, datetime
 from operator import itemgetter
@@ -273,6 +274,20 @@ def _oldest_first(manifests: Iterable[Path]) -> list[Path]:
     )
 
 
+_read: ContextVar[dict[Path, RunTables]] = ContextVar("read")
+
+
+@contextmanager
+def _reading_once() -> Iterator[None]:
+    """In this context, `load` returns the same object for a directory each time. So its metrics,
+    which are cached by that object, are computed once."""
+    token = _read.set({})
+    try:
+        yield
+    finally:
+        _read.reset(token)
+
+
 def load(path: Path) -> RunTables:
     """Reads a run directory, or the finished part of an unfinished run. Raises `RunError` if
     something is missing."""
@@ -280,6 +295,13 @@ def load(path: Path) -> RunTables:
         return unfinished.load(path)
     if path.name.startswith(PARTIAL):
         raise RunError(f"{path}: this run was never finished; run the experiment again")
+    known, place = _read.get({}), Path(os.path.realpath(path))
+    if place not in known:
+        known[place] = _load_finished(path)
+    return known[place]
+
+
+def _load_finished(path: Path) -> RunTables:
     manifest = schema_checks.document(path / "manifest.json")
     schema_checks.manifest(manifest, path / "manifest.json", FORMAT)
     health = schema_checks.document(path / "health.json")

@@ -121,7 +121,9 @@ def _figures(
     several = len({each.manifest["experiment"]["name"] for each in tables}) > 1
     return {
         plot.name + ending: figure
-        for plot in plots.sketches(tables, chosen, claims.experiments() if several else None, view)
+        for plot in plots.sketches(
+            tables, chosen, claims.experiments(tables) if several else None, view
+        )
         for ending, figure in plot.figures.items()
     }
 

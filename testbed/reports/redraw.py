@@ -43,7 +43,7 @@ def redraw(
     own = tables_of(run_dir)
     tables = [*own, *(table for each in further for table in tables_of(each))]
     # A validation has many experiments. Each plot shows only those of its own claims.
-    of = claims.experiments() if len(own) > 1 and not _is_sweep(run_dir) else None
+    of = claims.experiments(tables) if len(own) > 1 and not _is_sweep(run_dir) else None
     try:
         with atomic_files.plots_lock(run_dir / "plots"), _style.sized(size):
             drawn = plots.draw(

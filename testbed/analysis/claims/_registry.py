@@ -51,9 +51,18 @@ def expected_s(name: str, engines: ModelSampler) -> float:
     return MODEL_S * engines.factor if hasattr(load(name), "model") else 0.0
 
 
-def experiments() -> dict[str, tuple[str, ...]]:
-    """The experiments that each claim is judged from."""
-    return {claim.id: claim.experiments for claim in _all()}
+def experiments(tables: Sequence[RunTables] = ()) -> dict[str, tuple[str, ...]]:
+    """The experiments that each claim is judged from, in a validation with these runs."""
+    return {claim.id: _experiments_of(claim, tables) for claim in _all()}
+
+
+def _experiments_of(claim: Claim, tables: Sequence[RunTables]) -> tuple[str, ...]:
+    """The claim's own experiments, and its baseline if their undisturbed cells were left out."""
+    own = [
+        each.runs for each in tables if claim._baseline and _experiment(each) in claim.experiments
+    ]
+    undisturbed = any(((runs["loss_ratio"] == 0) & (runs["faults"] == "")).any() for runs in own)
+    return (*claim.experiments, claim._baseline) if own and not undisturbed else claim.experiments
 
 
 def families() -> dict[str, str]:
@@ -111,7 +120,8 @@ def on_runs(
     because = f"its runs on hosts take longer than this: {', '.join(missing)}"
     if missing and len(missing) == len(claim.experiments):
         return [] if hasattr(module, "model") else claim.skipped(because=because)
-    own = [t for t in tables if _experiment(t) in claim.experiments] or tables
+    judging = _experiments_of(claim, tables)
+    own = [t for t in tables if _experiment(t) in judging] or tables
     program = next((new for new in (stand_in or {}).values() if new in programs(own)), "")
     if program and not claim.about_programs:
         unfit = f"it has no rule for these runs of the program {program}"

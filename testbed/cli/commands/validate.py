@@ -88,6 +88,9 @@ def validate(
 
         _sudo.restart_if_apparmor_refuses()
 
+    from testbed.records import run_directory
+
+    @run_directory._reading_once()  # for verdicts and page
     def judge() -> int:
         from testbed import progress
 

@@ -68,7 +68,7 @@ class Epidemic:
     def nodes(self) -> int:
         return len(self.times)
 
-    @property
+    @cached_property
     def last(self) -> float:
         """When the multicast reached the last host that it ever reached."""
         return max(self.curve, default=0.0)

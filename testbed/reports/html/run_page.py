@@ -43,7 +43,7 @@ def text(run_dir: Path) -> str:
         drawn = {path.stem: path for path in sorted((run_dir / "plots").glob("*.png"))}
         if not drawn and tables:
             several = len(page.experiments) > 1
-            of = claims.experiments() if several else None
+            of = claims.experiments(tables) if several else None
             view = plots.View(random=redraw.random_settings([run_dir]))
             drawn = plots.draw(tables, Path(folder), of=of, view=view)
         own = [each.name for each in page.experiments]

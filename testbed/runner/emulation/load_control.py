@@ -6,7 +6,8 @@ the next cell is faster. Only settings that an experiment leaves to the testbed 
 = "auto"` and `round_s = "auto"`. Agents can be late for two reasons. If there is too much work, the
 testbed sends fewer datagrams a second. If another program takes the processor for a while, it makes
 rounds so long that such a pause is a small share of them. Longer rounds cost little time, because
-more multicasts spread at once.
+more multicasts spread at once. A single pause says little about the next minute, so only the
+repetition of its cell is slower.
 
 If the machine is in use, the next network gets twice as many processes for its agents. A kernel
 divides a core evenly among the processes that want it. So beside another program, one process for
@@ -54,8 +55,11 @@ LONGER = 1.25
 """A round is so much longer than the last lateness would need."""
 
 BELOW, AGAIN = 0.8, 1.05
-"""After a pace that was too fast, the next cells get at most this share of it, and a little more
-after each cell that is on time."""
+"""After a pace that was too fast, the next cells get at most this share of it, and more after each
+cell that is on time: 5%, then 10%, and so on."""
+
+_QUIET_CELLS = 3
+"""A pause of the machine counts as a single one if so many cells before it were on time."""
 
 CALM = 2
 """A round is at least so many times as long as all nodes need to send, at the first pace or a
@@ -86,6 +90,10 @@ class LoadController:
         """The shortest round that agents can keep up with at present."""
         self.crews_per_core = 1
         """Processes for each core that the next network gets for its agents."""
+        self._on_time = _QUIET_CELLS
+        """The number of cells since the last late one."""
+        self._before_pause: tuple[float, float, float] | None = None
+        """`datagrams_per_s`, `most` and `round_s` before a single pause in the last cell."""
         self._kind: str | None = None
         self._chooses_round = True
         """Whether the present cell leaves the length of its rounds to the testbed."""
@@ -142,17 +150,28 @@ class LoadController:
         """
         if late_share >= EARLY_SHARE:
             self.crews_per_core = 2
+        before, self._before_pause = self._before_pause, None
         if late_share >= MAX_LATE_SHARE:
-            pauses = self.datagrams_per_s <= LIGHT and self._chooses_round and round_s < LONGEST_S
-            if not pauses:
-                self.most = BELOW * self.datagrams_per_s
-                self.datagrams_per_s *= SLOWER
-            pause_s = (late_share if pauses or timers is None else timers) * round_s
-            needed_s = LONGER * pause_s / MAX_LATE_SHARE
-            self.round_s = min(max(self.round_s, needed_s), LONGEST_S)
+            self._slow_down(late_share, round_s, timers)
+            return
+        self._on_time += 1
+        if before:
+            self.datagrams_per_s, self.most, self.round_s = before
         elif late_share < EARLY_SHARE:
-            self.most *= AGAIN
+            self.most *= 1 + (AGAIN - 1) * self._on_time
             self.datagrams_per_s = min(FASTER * self.datagrams_per_s, self.most)
             self.round_s = max(SHORTEST_S, self.round_s / FASTER)
-        if late_share < MAX_LATE_SHARE:
-            self.round_s = max(self.round_s, min(late_share * round_s / ROOMY_SHARE, ROOMY_S))
+        self.round_s = max(self.round_s, min(late_share * round_s / ROOMY_SHARE, ROOMY_S))
+
+    def _slow_down(self, late_share: float, round_s: float, timers: float | None) -> None:
+        longest_s = LONGEST_S
+        if timers is not None and timers >= MAX_LATE_SHARE and self._on_time >= _QUIET_CELLS:
+            self._before_pause = self.datagrams_per_s, self.most, self.round_s
+            longest_s = max(self.round_s, ROOMY_S)
+        self._on_time = 0
+        pauses = self.datagrams_per_s <= LIGHT and self._chooses_round and round_s < LONGEST_S
+        if not pauses:
+            self.most = BELOW * self.datagrams_per_s
+            self.datagrams_per_s *= SLOWER
+        pause_s = (late_share if pauses or timers is None else timers) * round_s
+        self.round_s = min(max(self.round_s, LONGER * pause_s / MAX_LATE_SHARE), longest_s)

@@ -198,7 +198,8 @@ def conclude(
 
     def draw() -> dict[str, Path]:
         with atomic_files.catch_write_errors(folder):
-            return plots.draw([*shown.values()], folder, of=claim_registry.experiments())
+            tables = [*shown.values()]
+            return plots.draw(tables, folder, of=claim_registry.experiments(tables))
 
     left = {name: task for name, task in tasks.items() if name not in done}
     each_s = claim_registry.MODEL_S * FACTOR[plan.variant]

@@ -47,6 +47,8 @@ class Step:
     simulated: bool = False
     thin: bool = False
     """Whether to keep only the metrics of simulated runs."""
+    baseline: str = ""
+    """The experiment that has its undisturbed cells, if they are left out here."""
 
     @property
     def name(self) -> str:
@@ -115,8 +117,13 @@ class Plan:
     def claims_of(self, family: str) -> list[str]:
         return [name for name in self.claims if claim_registry.load(name).CLAIM.family == family]
 
+    def with_baselines(self, experiments: Collection[str]) -> set[str]:
+        steps = (step for step in self.steps if step.experiment.name in experiments)
+        return {*experiments, *(step.baseline for step in steps if step.baseline)}
+
     def steps_of(self, experiments: Collection[str], look: int) -> list[Step]:
-        """The steps that one look adds to these experiments."""
+        """The steps that one look adds to these experiments and to their baselines."""
+        experiments = self.with_baselines(experiments)
         steps = [s for s in self.steps if s.experiment.name in experiments and not s.thin]
         if self.divided:
             return [step for step in steps if step.look == look]
@@ -190,6 +197,8 @@ def make(
         at = looks.get(next(iter(users)), ONCE) if variant == DIVIDED else ONCE
         parts = [Step(_part(loaded, at, place), place) for place in range(len(at))]
         steps += [step for step in parts if step.experiment.cells]
+    if variant == "quick" and not (settings or foreign):  # others differ in fan-outs and rounds
+        steps = [_without_repeated_cells(step, wanted, run) for step in steps]
     times = {name: k for claim in wanted for name, k in claim.simulated.items()}
     steps += [
         Step(_repeated(step.experiment, times[step.experiment.name]), simulated=True, thin=True)
@@ -215,6 +224,16 @@ def make(
         request=_resumption.request_of(claims, variant, settings, stand_ins)
         | ({} if hosts else {"simulated": True}),
     )
+
+
+def _without_repeated_cells(step: Step, wanted: Sequence[Claim], run: Collection[str]) -> Step:
+    """Leaves out the undisturbed cells of a step, if the baseline of its claims is `run` anyway."""
+    users = (claim for claim in wanted if step.experiment.name in claim.experiments)
+    baseline = next((claim._baseline for claim in users if claim._baseline in run), "")
+    if not baseline:
+        return step
+    cells = tuple(cell for cell in step.experiment.cells if cell.loss_ratio or cell.faults)
+    return replace(step, experiment=replace(step.experiment, cells=cells), baseline=baseline)
 
 
 def _check_used(

@@ -251,7 +251,7 @@ class PlanExecutor:
 
     def look_again(self, family: Family) -> None:
         """Takes the looks after the first one, while more runs or samples may decide a claim."""
-        own = family.experiments
+        own = self.plan.with_baselines(family.experiments)
         steps = [step for step in self.plan.steps if step.experiment.name in own and not step.look]
         for look, level in enumerate(self.plan.levels(family.name)[1:], 1):
             if not (family.rerun or family.resample):

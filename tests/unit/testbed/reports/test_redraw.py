@@ -5,6 +5,7 @@ from __future__ import annotations
 import errno
 import os
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 
@@ -35,7 +36,8 @@ def test_each_plot_of_a_validation_shows_the_runs_of_its_claims(
         asked.append(of)
         return {}
 
-    monkeypatch.setattr(redraw, "tables_of", lambda _: [None] * runs)
+    tables = SimpleNamespace(manifest={})
+    monkeypatch.setattr(redraw, "tables_of", lambda _: [tables] * runs)
     monkeypatch.setattr(plots, "draw", draw)
     redraw.redraw(tmp_path)
     assert asked == [own]

@@ -78,15 +78,27 @@ def test_a_round_is_long_enough_for_all_nodes_to_send():
     assert pace.round_of(paced) == pytest.approx(CALM * 1024 * 2 / START)
 
 
-def test_pauses_of_a_busy_machine_cost_a_cell_one_repetition_however_long_they_are():
+def test_pauses_of_a_busy_machine_cost_a_cell_two_repetitions_however_long_they_are():
     pause_s = 0.09  # as beside a build at the lowest priority, whatever agents send
     pace = LoadController()
     rounds = []
     while not rounds or pause_s / rounds[-1] >= MAX_LATE_SHARE:
         rounds.append(pace.round_of(pace.set(cell())))
-        pace.learn(pause_s / rounds[-1], rounds[-1])
-    assert len(rounds) == 2
-    assert pace.datagrams_per_s == pytest.approx(SLOWER * START)
+        pace.learn(pause_s / rounds[-1], rounds[-1], timers=pause_s / rounds[-1])
+    assert len(rounds) == 3
+    assert pace.datagrams_per_s == pytest.approx(SLOWER**2 * START)
+
+
+def test_a_single_pause_slows_no_later_cell_but_a_second_one_does():
+    pace = LoadController()
+    pace.learn(2.0, SHORTEST_S, timers=2.0)
+    assert pace.round_s == ROOMY_S
+    pace.learn(0.001, ROOMY_S, timers=0.001)
+    assert (pace.datagrams_per_s, pace.round_s) == (START, SHORTEST_S)
+    pace.learn(2.0, SHORTEST_S, timers=2.0)
+    pace.learn(0.001, pace.round_s, timers=0.001)
+    assert pace.datagrams_per_s < START
+    assert pace.round_s > 1
 
 
 def test_datagrams_that_wait_while_timers_are_on_time_make_it_slower_and_rounds_no_longer():

@@ -306,3 +306,21 @@ def test_an_open_claim_about_dead_hosts_gets_a_second_look(tmp_path: Path, ran: 
         if row.part == "reach" and row.conditions["timing"] == "free"
     )
     assert reach.runs == 40
+
+
+def test_a_quick_validation_takes_lossless_runs_from_latency_at_both_looks(
+    tmp_path: Path, ran: list[str], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    load = experiment.load
+    small = {"settings": ("nodes=8,16", "repeats=10")}
+    monkeypatch.setattr(experiment, "load", lambda name, **asked: load(name, **asked | small))
+    outcome = validate(
+        ["C1", "C5", "C6"], folder=tmp_path, progress=Progress(), variant="quick", seed=1
+    )
+    lossy = run_directory.load(tmp_path / "half_the_packets_die" / "latest")
+    assert {*lossy.runs["loss_ratio"]} == {0.5}
+    assert ran.count("latency") == ran.count("half_the_packets_die") == 2
+    rows = {(r.claim, r.part): r for r in outcome.verdicts if r.conditions.get("timing") == "free"}
+    assert rows["C5", "mean time"].runs == 2 * 2 * 2 * 10  # looks, losses, sizes, repeats
+    assert rows["C6", "same reliability"].runs
+    assert {"half_the_packets_die", "half_the_nodes_die"} <= outcome.plots.keys()

@@ -1,0 +1,33 @@
+"""The expected counts of targets, distances and steps equal plain sums over all senders."""
+
+from __future__ import annotations
+
+import numpy as np
+import pytest
+
+from testbed.analysis.theory import target_laws
+
+NODES = 11
+SUBNETS = (range(4), range(4, 5), range(5, NODES))
+
+
+@pytest.mark.parametrize("law", ["uniform", "nested", "any"])
+def test_the_tables_agree_with_plain_sums(law):
+    rng = np.random.default_rng(1)
+    laws = rng.dirichlet(np.ones(NODES), NODES)
+    if law != "any":
+        laws = [target_laws.chances(law, me, [own, range(NODES)]) for own in SUBNETS for me in own]
+    senders = np.sort(rng.integers(0, NODES, 900))
+    targets = rng.integers(0, NODES, len(senders))
+    following = np.flatnonzero(np.diff(senders) == 0) + 1
+    steps = [[each @ np.roll(each, -step) for step in range(NODES)] for each in laws]
+    tables = {
+        "targets": (targets, [laws[me] for me in senders]),
+        "distances": (targets - senders, [np.roll(laws[me], -me) for me in senders]),
+        "steps": (np.diff(targets)[following - 1], [steps[me] for me in senders[following]]),
+    }
+    fits = target_laws.fits(laws.__getitem__, senders, targets, following)
+    for name, (drawn, chances) in tables.items():
+        plain = target_laws._fit(drawn % NODES, np.sum(chances, axis=0))
+        assert fits[name].chi_square == pytest.approx(plain.chi_square), name
+    assert fits["targets"].impossible == (0 if law == "any" else (senders == targets).sum())

@@ -1,0 +1,40 @@
+"""The answer of an experiment comes before its claims and plots."""
+
+from __future__ import annotations
+
+import os
+import subprocess
+import sys
+
+SMALL = ["simulate", "latency", "--set", "nodes=8", "--repeats", "2", "--protocol", "push"]
+
+NOTES_IMPORTS = """
+import sys
+from testbed.__main__ import main
+
+class Spy:
+    def find_spec(name, *_):
+        if name in ("matplotlib", "testbed.analysis.claims.push_latency", "mininet", "paramiko"):
+            print("imports", name, flush=True)
+
+sys.meta_path.insert(0, Spy)
+sys.exit(main())
+"""
+
+
+def test_headline_and_table_are_printed_once_before_plots_and_claims_are_imported(tmp_path):
+    command = [sys.executable, "-c", NOTES_IMPORTS, *SMALL, "--results", tmp_path]
+    before, _, after = subprocess.check_output(command, text=True).partition("imports ")
+    assert before.startswith("Push reached all 8 hosts")
+    assert "residue" in before
+    assert "plots:" in after
+    assert not any(word in after for word in ("Push reached", "mininet", "paramiko"))
+
+
+def test_a_reader_that_leaves_costs_no_plot(tmp_path):
+    read, write = os.pipe()
+    os.close(read)
+    with open(write, "wb") as pipe:
+        command = [sys.executable, "-m", "testbed", *SMALL, "--results", tmp_path]
+        subprocess.run(command, stdout=pipe, check=True)
+    assert [*tmp_path.glob("latency/latest/plots/*.png")]
