@@ -296,9 +296,9 @@ def _compare(text: str, live: Mapping[str, Any]) -> None:
         del sys.modules[module.__name__]
     for name, value in live.items():
         if _is_users(value):
-            mine, written = (dict(_facts(name, each)) for each in (value, vars(module)[name]))
-            for key in sorted(mine.keys() | written.keys()):
-                if (one := mine.get(key, "missing")) != (other := written.get(key, "missing")):
+            actual, written = (dict(_facts(name, each)) for each in (value, vars(module)[name]))
+            for key in sorted(actual.keys() | written.keys()):
+                if (one := actual.get(key, "missing")) != (other := written.get(key, "missing")):
                     raise UsageError(
                         f"{key} is {one}, but by the source it is {other}; "
                         "run the definitions again, and change no attribute afterwards"

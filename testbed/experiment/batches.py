@@ -91,12 +91,12 @@ def batches(
         own = derive_seed(seed, "faults", cell.index, place)
         timeline = drawing.draw(own)
         count = min(size, cell.run.repeats - first)
-        mine = list(
+        members = list(
             replicates(
                 seed, numbers, boot, cell, count, round_s, first=first, among=timeline.sources
             )
         )
-        sources = mine[0].order.sources
+        sources = members[0].order.sources
         if isinstance(sources, list):  # now it is known which node "source" means
             timeline = drawing.draw(own, sources[0])
-        yield Batch(timeline, mine)
+        yield Batch(timeline, members)

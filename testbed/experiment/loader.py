@@ -182,8 +182,8 @@ def _warn_of_unused_length(name: str, cells: Sequence[Cell], asked: Mapping[str,
         key, why = "rounds", f"its runs are not saturated; give {option} or set horizon_rounds"
     # A table of repeats has an effect: a 0 in it leaves cells out.
     if len(saturated) == 1 and isinstance(asked.get(key), int | list):
-        said = f"warning: {key} = {asked[key]} is left out of {name}, because {why}"
-        warnings.warn(said, Notice, stacklevel=2)
+        message = f"warning: {key} = {asked[key]} is left out of {name}, because {why}"
+        warnings.warn(message, Notice, stacklevel=2)
 
 
 _OF_LINKS = (
@@ -378,11 +378,11 @@ def _axes(tables: Document, kind: str, name: str) -> dict[str, list[Any]]:
     known = {info.name: info.kind for info in experiment_file.describe_owner(kind, name)}
     owners: dict[str, dict[str, Any]] = getattr(tables, kind)
     values = {**owners.get(DEFAULT, {}), **owners.get(name, {})}
-    mine = {key: _axis(known[key], value) for key, value in values.items() if key in known}
-    for key in mine:
-        if not mine[key]:
+    axes = {key: _axis(known[key], value) for key, value in values.items() if key in known}
+    for key in axes:
+        if not axes[key]:
             raise UsageError(f"{tables.source}: {kind}.{name}.{key} = []: name at least one")
-    return mine
+    return axes
 
 
 def _product(axes: Mapping[str, Sequence[Any]]) -> Iterator[dict[str, Any]]:
@@ -474,8 +474,8 @@ def _cell(
             'the kind "flip"'
         )
     if plugin.protocol.GROUPS and any(fault.reroute_s is not None for fault in faults):
-        said = "reroute_s changes unicast routes only; IP multicast stays on the spanning tree"
-        warnings.warn(f"warning: protocol {plugin.name}: {said}", Notice, stacklevel=2)
+        message = "reroute_s changes unicast routes only; IP multicast stays on the spanning tree"
+        warnings.warn(f"warning: protocol {plugin.name}: {message}", Notice, stacklevel=2)
     if plugin.protocol.GROUPS and own and cell.graph().static_paths:
         remark = f"IP multicast follows a spanning tree, and not the routes of {cell.topology}"
         warnings.warn(f"warning: protocol {plugin.name}: {remark}", Notice, stacklevel=2)

@@ -227,7 +227,7 @@ class RunSettings:
 
 
 AUTO = ("round_s", "concurrent")
-"""Settings of a run that may be "auto". They are then None, and the harness finds the value."""
+"""Settings of a run that may be "auto". They are then None, and the runner finds the value."""
 
 
 def make_settings(cls: type[T], values: Mapping[str, Any]) -> T:

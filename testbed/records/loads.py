@@ -83,10 +83,10 @@ def tables(measurements: Sequence[Measurement]) -> dict[str, pd.DataFrame]:
     }
 
 
-def _of_cell(cell: Cell, mine: Sequence[Measurement]) -> tuple[pd.DataFrame, pd.DataFrame]:
+def _of_cell(cell: Cell, measurements: Sequence[Measurement]) -> tuple[pd.DataFrame, pd.DataFrame]:
     graph = cell.graph()
-    amounts = np.stack([each.amounts for each in mine])
-    rounds = np.stack([np.broadcast_to(each.rounds, len(graph.routers)) for each in mine])
+    amounts = np.stack([each.amounts for each in measurements])
+    rounds = np.stack([np.broadcast_to(each.rounds, len(graph.routers)) for each in measurements])
     rounds = rounds[:, [graph.numbers[source] for source, _ in graph.places]]
     # Nobody knows which packets of a program carry data.
     split = amounts * math.nan if catalog.find(cell.protocol_source) else amounts.astype(float)
@@ -95,9 +95,12 @@ def _of_cell(cell: Cell, mine: Sequence[Measurement]) -> tuple[pd.DataFrame, pd.
     def frame(places: slice, **names: Sequence[str]) -> pd.DataFrame:
         size = len(names["label"])
         columns: dict[str, Any] = {
-            "batch": np.repeat([each.batch for each in mine], size),
-            "part": np.repeat([each.part for each in mine], size),
-            **{name: np.tile(np.array(texts, object), len(mine)) for name, texts in names.items()},
+            "batch": np.repeat([each.batch for each in measurements], size),
+            "part": np.repeat([each.part for each in measurements], size),
+            **{
+                name: np.tile(np.array(texts, object), len(measurements))
+                for name, texts in names.items()
+            },
         }
         for name, column in zip(("rounds", *AMOUNTS), (rounds, *values), strict=True):
             columns[name] = column[:, places].ravel()

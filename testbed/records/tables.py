@@ -161,10 +161,10 @@ def cached_frame(compute: Callable[P, Rows]) -> Callable[P, Rows]:
 
     @wraps(compute)
     def known(*given: P.args, **named: P.kwargs) -> Rows:
-        mine = by_tables.setdefault(given[0], {})
+        cache = by_tables.setdefault(given[0], {})
         key = given[1:], tuple(named.items())
-        if key not in mine:
-            mine[key] = compute(*given, **named)
-        return mine[key].copy(deep=False)
+        if key not in cache:
+            cache[key] = compute(*given, **named)
+        return cache[key].copy(deep=False)
 
     return known

@@ -162,11 +162,11 @@ class Outcome:
 def _each_check_once(rows: Sequence[Verdict]) -> list[Verdict]:
     """Leaves out a check if an earlier claim has the same one, for the same runs and with the same
     value."""
-    found: dict[Any, Verdict] = {}
+    distinct: dict[Any, Verdict] = {}
     for place, row in enumerate(rows):
         key = (row.part, str(row.conditions), row.measured) if row.check else place
-        found.setdefault(key, row)
-    return list(found.values())
+        distinct.setdefault(key, row)
+    return list(distinct.values())
 
 
 def _briefly(rows: Mapping[str, str]) -> list[str]:

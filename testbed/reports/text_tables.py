@@ -160,21 +160,23 @@ def compared(one: Group, other: Group, metrics: Sequence[str] = ()) -> Compariso
         if "core_crossings_per_round" in loads:  # the same load, with an interval
             shown = [name for name in shown if name != figures.LOAD]
         metrics = [*dict.fromkeys([*shown, *loads])]
-    found = differences.compare(one, other, metrics)
-    if not found.rows:
+    comparison = differences.compare(one, other, metrics)
+    if not comparison.rows:
         raise UsageError(
             f"{one.name} and {other.name}: no comparable cells; choose runs with the same number "
             "of nodes, and at least two runs each that were not voided"
         )
-    return found
+    return comparison
 
 
 def of_differences(found: Comparison) -> list[Column]:
     """The columns of a comparison. An open verdict says how many more runs would decide."""
     rows, (first, second) = found.rows, found.labels
     names = [", ".join(filter(None, (row.label, row.conditions))) for row in rows]
-    said = [f"open: {row.more_runs:,} more runs" if row.more_runs else row.verdict for row in rows]
-    said = [word if row.tested else "no test" for word, row in zip(said, rows, strict=True)]
+    verdicts = [
+        f"open: {row.more_runs:,} more runs" if row.more_runs else row.verdict for row in rows
+    ]
+    verdicts = [word if row.tested else "no test" for word, row in zip(verdicts, rows, strict=True)]
     texts = [difference_texts(row) for row in rows]
     return [
         Column("metric", names, folds=True),
@@ -182,7 +184,7 @@ def of_differences(found: Comparison) -> list[Column]:
         Column(first, [each["first"] for each in texts]),
         Column(second, [each["second"] for each in texts]),
         *(Column(head, [each[head] for each in texts]) for head in _OF_DIFFERENCE),
-        Column("verdict", said, folds=True),
+        Column("verdict", verdicts, folds=True),
     ]
 
 
@@ -240,11 +242,11 @@ def of_trials(rows: Sequence[Row], keys: Sequence[str], among: Sequence[Row] = (
     ]
     more = [name for name in ("protocol", "nodes", "loss_ratio") if name not in keys]
     heads = [*keys, *(name for name in more if len({row[name] for row in rows}) > 1)]
-    told = [
+    key_columns = [
         Column(_key(name), [str(row.get(name, "")) for row in rows], folds=True, key=True)
         for name in heads
     ]
-    return [*told, *measured(rows, among)]
+    return [*key_columns, *measured(rows, among)]
 
 
 def _key(key: str) -> str:
@@ -255,10 +257,10 @@ def _key(key: str) -> str:
 
 def measured(rows: Sequence[Row], among: Sequence[Row] = ()) -> list[Column]:
     """The number of runs of each row, and its metrics."""
-    found = [Column("runs", [runs(row) for row in rows])]
+    columns = [Column("runs", [runs(row) for row in rows])]
     if any(figures.stopped(row, rows) and "delivery_ratio" in row for row in rows):
         # The times of a stream are those of the hosts that it reached, so they look complete.
-        found.append(Column("runs stopped", [str(figures.stopped(row, rows)) for row in rows]))
+        columns.append(Column("runs stopped", [str(figures.stopped(row, rows)) for row in rows]))
     for figure in _shown(among or rows):
         if any(cells := [_cell(figure, row) for row in rows]):
             partial = figure.metric in _TO_LAST and any(
@@ -271,8 +273,8 @@ def measured(rows: Sequence[Row], among: Sequence[Row] = ()) -> list[Column]:
                 note = "times to a notice leave out the reports that are missing"
             if figure.metric.endswith("_lateness"):
                 note = "lateness is the part of a stable latency that the testbed has added"
-            found.append(Column(figure.head, cells, note=note))
-    return found
+            columns.append(Column(figure.head, cells, note=note))
+    return columns
 
 
 def _shown(rows: Sequence[Row]) -> list[Figure]:
@@ -308,28 +310,28 @@ def _shown(rows: Sequence[Row]) -> list[Figure]:
 
 
 def _cell(figure: Figure, row: Row) -> str:
-    found = figure.mean(row)
-    is_alone = figure.metric in _SPREAD and found.value == 0 and not figures.has_receiver(row)
-    if math.isnan(found.value) or is_alone:
+    estimate = figure.mean(row)
+    is_alone = figure.metric in _SPREAD and estimate.value == 0 and not figures.has_receiver(row)
+    if math.isnan(estimate.value) or is_alone:
         return ""
     if any(figure.metric == each.metric for each in figures.HOSTS):
-        return figures.part_of(found.value, row["nodes"])  # no intervals: they add up
-    if math.isfinite(found.value):
-        ends = {"low": found.low, "high": found.high} if found.low <= found.high else {}
-        text = mean({"mean": found.value, "low": None, "high": None, **ends})
-        fewer = found.runs < figures.healthy(row) and measures.load(figure.metric).OF == "run"
-        return f"{text} (n={found.runs})" if fewer else text
+        return figures.part_of(estimate.value, row["nodes"])  # no intervals: they add up
+    if math.isfinite(estimate.value):
+        ends = {"low": estimate.low, "high": estimate.high} if estimate.low <= estimate.high else {}
+        text = mean({"mean": estimate.value, "low": None, "high": None, **ends})
+        fewer = estimate.runs < figures.healthy(row) and measures.load(figure.metric).OF == "run"
+        return f"{text} (n={estimate.runs})" if fewer else text
     word = "never" if figure.metric in _SPREAD else _NOT_YET
     if figure.metric in _SPREAD and row.get("stopped_runs"):
         period = row["round_s"] * figure.factor if figure.metric.startswith("seconds") else 1
         word = f"{_MORE}{figures.horizon(row, period)}"
-    infinite = row[figure.metric].get("infinite", found.runs)
+    infinite = row[figure.metric].get("infinite", estimate.runs)
     if figure.metric == "rounds_to_agreement" and figures.figure("died_out").mean(row).value == 1:
         word = "never"
     both = word.startswith(_MORE) and figures.figure("died_out").mean(row).value > 0
-    if both or (word == "never" and infinite < found.runs):
-        return f"{found.runs - infinite} of {found.runs} runs"
-    return word if infinite == found.runs else f"{word} in {infinite}/{found.runs}"
+    if both or (word == "never" and infinite < estimate.runs):
+        return f"{estimate.runs - infinite} of {estimate.runs} runs"
+    return word if infinite == estimate.runs else f"{word} in {infinite}/{estimate.runs}"
 
 
 def runs(row: Mapping[str, Any]) -> str:
@@ -378,12 +380,12 @@ def explained(columns: Sequence[Column]) -> str:
     }
     cells = [cell for column in columns for cell in column.cells]
     used = [sign for sign in meanings if any(cell.startswith(sign) for cell in cells)]
-    said = [f"{sign} {meanings[sign]}" for sign in used]
+    legend = [f"{sign} {meanings[sign]}" for sign in used]
     if some := next((cell.partition(" in ")[2] for cell in cells if _SOME.search(cell)), ""):
-        said.append(f"{some} stands for {some.replace('/', ' of ')} runs")
+        legend.append(f"{some} stands for {some.replace('/', ' of ')} runs")
     if some := next((cell for cell in cells if re.fullmatch(r"\d+ of \d+ runs", cell)), ""):
-        said.append(f"{some} means that only so many got that far")
-    return "; ".join([*said, *dict.fromkeys(each.note for each in columns if each.note)])
+        legend.append(f"{some} means that only so many got that far")
+    return "; ".join([*legend, *dict.fromkeys(each.note for each in columns if each.note)])
 
 
 def common(columns: Sequence[Column], width: float = math.inf) -> tuple[list[Column], str]:
@@ -393,7 +395,7 @@ def common(columns: Sequence[Column], width: float = math.inf) -> tuple[list[Col
     Returns the columns that are left, and the others in words: `loss 0.1, runs 60, outdated the
     same as residue`.
     """
-    left, said = list(columns), []
+    left, shared = list(columns), []
 
     def is_wide() -> bool:
         return not _fits(left, width) and len(columns[0].cells) > 1
@@ -401,13 +403,13 @@ def common(columns: Sequence[Column], width: float = math.inf) -> tuple[list[Col
     for column in columns[1:]:
         if len(column.cells) > 1 and len(set(column.cells)) == 1:
             left.remove(column)
-            said.append(f"{column.head} {column.cells[0]}")
+            shared.append(f"{column.head} {column.cells[0]}")
     for place, column in enumerate(columns):
         first = next((each for each in columns[:place] if each.cells == column.cells), None)
         if first is not None and is_wide() and first in left and column in left:
             left.remove(column)
-            said.append(f"{column.head} the same as {first.head}")
-    return left, ", ".join(said)
+            shared.append(f"{column.head} the same as {first.head}")
+    return left, ", ".join(shared)
 
 
 def table(

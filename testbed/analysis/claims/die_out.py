@@ -256,11 +256,11 @@ def _never(arms: Sequence[Arm]) -> list[Finding]:
     """The finding for loss alone, over all fan-outs and sizes. Hosts and simulation are
     separate."""
     findings = []
-    for mine in selection.alike(arms, but=("fan_out",)):
-        share = _together([_left_out(arm) for arm in mine])
-        blocks = tuple(dict.fromkeys(text for arm in mine for text in arm.blocks()))
-        finding = _share(NEVER, mine[0], share, "share of runs that left any node out", blocks)
-        findings.append(replace(finding, runs=sum(arm.runs for arm in mine)))
+    for group in selection.alike(arms, but=("fan_out",)):
+        share = _together([_left_out(arm) for arm in group])
+        blocks = tuple(dict.fromkeys(text for arm in group for text in arm.blocks()))
+        finding = _share(NEVER, group[0], share, "share of runs that left any node out", blocks)
+        findings.append(replace(finding, runs=sum(arm.runs for arm in group)))
     return findings
 
 
@@ -304,9 +304,9 @@ def died_after(tables: Sequence[RunTables], arm: Arm, infected: int) -> Proporti
     for place, rows in arm.healthy.groupby("directory"):
         deliveries = tables[int(str(place))].deliveries
         first = deliveries[deliveries["hop"] == 1].groupby("run")["host"].nunique()
-        mine = rows[rows["run"].map(first).fillna(0) == infected]
-        died += int((mine["reach"] < SMALL).sum())
-        trials += len(mine)
+        selected = rows[rows["run"].map(first).fillna(0) == infected]
+        died += int((selected["reach"] < SMALL).sum())
+        trials += len(selected)
     return Proportion(died, trials)
 
 

@@ -135,18 +135,22 @@ def predict(conditions: Mapping[str, Any]) -> dict[str, float]:
 
 def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Finding]:
     names = [stand_in.get(name, name) for name in (PROBING, DIGESTING)]
-    told = [arm for name in names for arm in proportions.arms(tables, name) if _has_deaths(arm)]
-    found = proportions.findings(
-        *(CLAIM, KNOWN, told, _known),
+    with_deaths = [
+        arm for name in names for arm in proportions.arms(tables, name) if _has_deaths(arm)
+    ]
+    findings = proportions.findings(
+        *(CLAIM, KNOWN, with_deaths, _known),
         predicted=1.0,
         unit="share of the runs in which all members know of the death",
     )
-    found += [_false_alarms(arm) for arm in told if (arm.healthy["nodes"] >= FROM).sum() > 1]
+    findings += [
+        _false_alarms(arm) for arm in with_deaths if (arm.healthy["nodes"] >= FROM).sum() > 1
+    ]
     for part, name in zip((CONSTANT, LINEAR), names, strict=True):
-        found += [_load(part, arm) for arm in loads(tables, name) if len(arm.sizes) > 1]
-    missing = [part for part in CLAIM.parts if part not in {finding.part for finding in found}]
+        findings += [_load(part, arm) for arm in loads(tables, name) if len(arm.sizes) > 1]
+    missing = [part for part in CLAIM.parts if part not in {finding.part for finding in findings}]
     because = "no runs of several sizes in which a member dies; `testbed run membership` makes them"
-    return [*found, *CLAIM.not_run(*missing, because=because)]
+    return [*findings, *CLAIM.not_run(*missing, because=because)]
 
 
 def loads(tables: Sequence[RunTables], protocol: str) -> list[Arm]:

@@ -189,8 +189,10 @@ def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Find
 
 def alike(arm: Arm, other: Arm, but: str) -> bool:
     """Whether two arms differ only in this switch, and perhaps in their sizes."""
-    mine, theirs = ({**each.options, but: None} for each in (arm, other))
-    return mine == theirs and replace(arm, options=mine).matches(replace(other, options=theirs))
+    options, theirs = ({**each.options, but: None} for each in (arm, other))
+    return options == theirs and replace(arm, options=options).matches(
+        replace(other, options=theirs)
+    )
 
 
 def assess_storm(arm: Arm) -> Finding:

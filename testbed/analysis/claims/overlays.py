@@ -124,8 +124,8 @@ def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Find
         ]
         arms, outside = CLAIM.split(arms, part)
         findings += outside
-        for mine in selection.alike(arms, but=("kill nodes",)):
-            arm = _together(mine)
+        for group in selection.alike(arms, but=("kill nodes",)):
+            arm = _together(group)
             if len(arm.healthy) > 1:
                 findings.append(
                     CLAIM.finding(
@@ -135,7 +135,7 @@ def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Find
                         measured=estimates.mean(measure(arm.healthy)),
                         unit=unit,
                         blocks=arm.blocks(),
-                        notes=(_each(mine, measure),),
+                        notes=(_each(group, measure),),
                     )
                 )
     missing = [part for part in (REPAIR, TREE, ARRIVES) if all(f.part != part for f in findings)]

@@ -127,15 +127,15 @@ def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Find
     for evidence in dict.fromkeys(one.evidence for one in tables):
         alike = [one for one in tables if one.evidence == evidence]
         _, outside = CLAIM.split(selection.dissemination(alike, protocol))
-        mine = [
+        selected = [
             (one, each)
             for one in alike
             for each in histograms(one, protocol)
             if assume.hold(CLAIM.requires, [cell_conditions.of(one)[each.cell["index"]]])
         ]
         findings += outside
-        if mine:
-            findings += _findings(protocol, evidence, mine)
+        if selected:
+            findings += _findings(protocol, evidence, selected)
     because = f"no runs of {protocol} in step; `testbed validate {CLAIM.id}` makes them"
     return findings or CLAIM.not_run(*CLAIM.parts, because=because)
 

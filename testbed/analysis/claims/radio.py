@@ -160,10 +160,10 @@ def _compared(
 ) -> list[Finding]:
     """By how much a mean over all runs is higher in the first arms; `sign` -1: in the others."""
     findings = []
-    for mine in proportions.by_conditions(ones):
-        alike = [a for a in others if len(proportions.by_conditions([mine[0], a])) == 1]
+    for group in proportions.by_conditions(ones):
+        alike = [a for a in others if len(proportions.by_conditions([group[0], a])) == 1]
         samples = [
-            pd.concat([arm.healthy[column] for arm in arms]) for arms in (mine, alike) if arms
+            pd.concat([arm.healthy[column] for arm in arms]) for arms in (group, alike) if arms
         ]
         if len(samples) == 2 and min(map(len, samples)) > 1:
             difference = estimates.combine(
@@ -172,11 +172,11 @@ def _compared(
             findings.append(
                 CLAIM.finding(
                     part,
-                    mine[0],
+                    group[0],
                     predicted=predict({})[part],
                     measured=difference,
                     unit=unit,
-                    **proportions.pooled([*mine, *alike]),
+                    **proportions.pooled([*group, *alike]),
                 )
             )
     return findings

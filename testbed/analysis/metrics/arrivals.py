@@ -47,9 +47,9 @@ def seconds_to_p99(tables: RunTables) -> pd.Series[float]:
 @metric(unit="seconds", needs=_arrivals.has_sources)
 def seconds_to_arrival(tables: RunTables) -> pd.Series[float]:
     """Mean arrival time at the correct nodes that a multicast reaches, the source included."""
-    found = _arrivals.times(tables)
-    total = count_per_run(tables, found["run"], found["seconds"])
-    return total / count_per_run(tables, found["run"])
+    arrivals = _arrivals.times(tables)
+    total = count_per_run(tables, arrivals["run"], arrivals["seconds"])
+    return total / count_per_run(tables, arrivals["run"])
 
 
 @metric(unit="bytes per node and multicast", traced=True, needs=_arrivals.has_sources)

@@ -197,7 +197,7 @@ def _homes(tables: RunTables) -> np.ndarray[tuple[int, int], np.dtype[np.int64]]
     if "boot" not in hosts:
         hosts = hosts.assign(boot=0)
     boots, nodes = hosts["boot"].to_numpy(int), hosts["node"].to_numpy(int)
-    found = np.full((boots.max(initial=0) + 1, nodes.max(initial=0) + 1), -1)
+    homes = np.full((boots.max(initial=0) + 1, nodes.max(initial=0) + 1), -1)
     codes, _ = pd.factorize(hosts["subnet"])
-    found[boots, nodes] = codes
-    return found
+    homes[boots, nodes] = codes
+    return homes

@@ -103,11 +103,13 @@ def _stable(tables: RunTables) -> pd.DataFrame:
     sends = events["event"] == "multicast"
     events = events.assign(at_s=(events["time_ns"] + shift_ns.where(sends, -shift_ns)) / 1e9)
     known = events[sends].groupby(streams.NAME)["at_s"].min().rename("known_s").reset_index()
-    found = events[~sends].groupby([*streams.NAME, "host"])["at_s"].min().reset_index()
-    found = of_correct(tables, found).merge(known, on=streams.NAME)
-    reached = found.groupby(streams.NAME)["host"].transform("size")
-    found = found[reached >= found["run"].map(streams.streams(tables).set_index("run").survivors)]
-    return found[streams.NAME].assign(stale_s=found["at_s"] - found["known_s"])
+    arrivals = events[~sends].groupby([*streams.NAME, "host"])["at_s"].min().reset_index()
+    arrivals = of_correct(tables, arrivals).merge(known, on=streams.NAME)
+    reached = arrivals.groupby(streams.NAME)["host"].transform("size")
+    arrivals = arrivals[
+        reached >= arrivals["run"].map(streams.streams(tables).set_index("run").survivors)
+    ]
+    return arrivals[streams.NAME].assign(stale_s=arrivals["at_s"] - arrivals["known_s"])
 
 
 @cached_frame
@@ -164,7 +166,7 @@ def _stable_latency(
     runs = streams.streams(tables).set_index("run")
     sources = streams.should_send(runs) / runs["messages"]
     reads_per_s = (sources / runs["nodes"] / runs["interval_s"].clip(lower=1e-9)).to_dict()
-    found = {}
+    latencies = {}
     for run, rows in stable.groupby("run"):
         multicast, stale_s = rows.groupby(streams.NAME).ngroup(), rows["stale_s"].to_numpy()
         low, high = 0.0, max(0.0, stale_s.max())
@@ -172,5 +174,5 @@ def _stable_latency(
             middle = (low + high) / 2
             misses = reads_per_s[run] * np.bincount(multicast, (stale_s - middle).clip(min=0))
             low, high = (low, middle) if combine(np.exp(-misses)) >= 0.5 else (middle, high)
-        found[run] = low
-    return _if_wanted(tables, pd.Series(found, dtype=float).reindex(tables.runs["run"]))
+        latencies[run] = low
+    return _if_wanted(tables, pd.Series(latencies, dtype=float).reindex(tables.runs["run"]))

@@ -86,8 +86,8 @@ def last_hop(tables: RunTables) -> pd.Series[float]:
 
     The literature on overlays calls it the last delivery hop.
     """
-    mine = tables.deliveries[tables.deliveries["run"].isin(streams.streams(tables)["run"])]
-    furthest = mine.groupby(streams.NAME)["hop"].max()
+    deliveries = tables.deliveries[tables.deliveries["run"].isin(streams.streams(tables)["run"])]
+    furthest = deliveries.groupby(streams.NAME)["hop"].max()
     return furthest.groupby("run").mean().reindex(tables.runs["run"]).astype(float)
 
 
@@ -115,9 +115,9 @@ def member_throughput(tables: RunTables) -> pd.Series[float]:
     runs = streams.streams(tables)["run"]
     if runs.empty:
         return pd.Series(np.nan, index=tables.runs["run"])
-    mine = tables.deliveries[tables.deliveries["run"].isin(runs)]
-    mine = mine[mine["host"] != mine["origin"]]
-    each = mine.groupby(["run", "host"])["time_ns"]
+    deliveries = tables.deliveries[tables.deliveries["run"].isin(runs)]
+    deliveries = deliveries[deliveries["host"] != deliveries["origin"]]
+    each = deliveries.groupby(["run", "host"])["time_ns"]
     span_s = (each.max() - each.min()) / 1e9
     rates = ((each.size() - 1) / span_s).where(span_s > 0)
     median = rates.groupby("run").median()
@@ -184,7 +184,7 @@ def busiest_node(tables: RunTables) -> pd.Series[float]:
     """
     sent = streams.multicasts(tables)
     events = tables.events
-    mine = events["event"].isin(["send", "receive", "duplicate"]) & (events["time_ns"] >= 0)
-    busiest = events[mine].groupby(["run", "host"]).size().groupby("run").max()
+    selected = events["event"].isin(["send", "receive", "duplicate"]) & (events["time_ns"] >= 0)
+    busiest = events[selected].groupby(["run", "host"]).size().groupby("run").max()
     each = busiest / sent.groupby("run").size()
     return each.reindex(tables.runs["run"]).astype(float)

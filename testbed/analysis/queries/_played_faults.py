@@ -104,11 +104,11 @@ def by_run(tables: RunTables) -> pd.DataFrame:
     counts = np.zeros((len(faulty), 4))
     for played in _played(tables):
         place, state = runs.get_loc(played.run), played.agents()
-        mine, failed = set(faulty[played.run]), state.failed
+        faulty_nodes, failed = set(faulty[played.run]), state.failed
         parts = any(step.do in ("down", "cut") for step in played.steps)
-        cut_off = mine - failed if parts and kind[played.run] != "stream" else set()
-        paused = (mine & failed & state.paused) - state.dead
-        dropping = (mine & state.dropping) - state.dead - paused
+        cut_off = faulty_nodes - failed if parts and kind[played.run] != "stream" else set()
+        paused = (faulty_nodes & failed & state.paused) - state.dead
+        dropping = (faulty_nodes & state.dropping) - state.dead - paused
         counts[place] = len(cut_off), len(paused), len(dropping), played.unplayed()
     return pd.DataFrame(counts, runs, ["cut_off", "paused", "dropping", "unplayed"])
 

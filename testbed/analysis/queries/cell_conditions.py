@@ -76,7 +76,7 @@ class Conditions:
     def settings(self) -> Mapping[str, Any]:
         """Every setting, by the name that users give it: `check_ms`, `kill at_s`. A parameter of
         the topology whose name is taken is `topology.fan_out`."""
-        found: dict[str, Any] = {
+        values: dict[str, Any] = {
             "evidence": self.evidence,
             "engine": self.engine,
             "protocol": self.protocol,
@@ -90,18 +90,18 @@ class Conditions:
         run |= {"sources": "one"} if self.run.sources == "1" else {}
         if self.evidence == "simulated":
             run["round_s"] = self.run.planned_round_s
-        taken = {*found, *run}
+        taken = {*values, *run}
         for name, value in self.options.items():
-            found[f"protocol.{name}" if name in taken else name] = value
+            values[f"protocol.{name}" if name in taken else name] = value
         for name, value in {**networks.UNIMPAIRED, **self.parameters}.items():
-            found[f"topology.{name}" if name in taken or name in self.options else name] = value
-        found["network"] = self.network
+            values[f"topology.{name}" if name in taken or name in self.options else name] = value
+        values["network"] = self.network
         if self._has_outdated_links:
-            found["impairment_rule"] = self.impairment_rule
-        found["faults"] = ", ".join(fault.kind for fault in self.faults)
-        found |= _fault_fields(self.faults)
-        found |= {name: value for name, value in run.items() if name not in EFFORT}
-        return {name: _short(value) for name, value in found.items()}
+            values["impairment_rule"] = self.impairment_rule
+        values["faults"] = ", ".join(fault.kind for fault in self.faults)
+        values |= _fault_fields(self.faults)
+        values |= {name: value for name, value in run.items() if name not in EFFORT}
+        return {name: _short(value) for name, value in values.items()}
 
     def counts(self, setting: str) -> bool:
         """Whether a setting can change the result of these runs."""
@@ -341,13 +341,13 @@ def _from_columns(tables: RunTables) -> Iterator[dict[str, Any]]:
 def differences(cells: Sequence[Conditions], but: Collection[str] = ()) -> dict[str, list[Any]]:
     """The settings in which cells differ, except those `but`, with the value of each cell. The
     value is None where a protocol, topology or fault has no such setting."""
-    found = {}
+    differing = {}
     for name in dict.fromkeys(name for cell in cells for name in cell.settings):
         values = [cell.settings.get(name) for cell in cells]
         differ = name not in but and any(value != values[0] for value in values)
         if differ and any(cell.counts(name) for cell in cells):
-            found[name] = values
-    return found
+            differing[name] = values
+    return differing
 
 
 def loss_in_words(cells: Sequence[Conditions]) -> str:

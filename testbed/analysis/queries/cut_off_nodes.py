@@ -54,8 +54,8 @@ def before(tables: RunTables, frame: pd.DataFrame) -> pd.DataFrame:
     if streams.streams(tables).empty:
         return frame.iloc[:0]
     names = pd.MultiIndex.from_frame(sent_before(tables)[streams.NAME].astype("int64"))
-    mine = pd.MultiIndex.from_frame(frame[streams.NAME].astype("int64"))
-    return frame[mine.isin(names)]
+    keys = pd.MultiIndex.from_frame(frame[streams.NAME].astype("int64"))
+    return frame[keys.isin(names)]
 
 
 def mended(tables: RunTables) -> dict[int, float]:
@@ -85,11 +85,11 @@ def trees(tables: RunTables) -> pd.DataFrame:
     rows = []
     for _, run in streams.streams(tables).iterrows():
         options = json.loads(str(run["options"]))
-        mine = sent[sent["run"] == run["run"]]
-        if run["run"] in killed and options.get("tree") == "kary" and len(mine):
+        multicasts = sent[sent["run"] == run["run"]]
+        if run["run"] in killed and options.get("tree") == "kary" and len(multicasts):
             own = pairs[pairs["run"] == run["run"]]
             when = killed[run["run"]], until[run["run"]]
-            rows.append({"run": run["run"], **_tree(run, options["k"], mine, own, *when)})
+            rows.append({"run": run["run"], **_tree(run, options["k"], multicasts, own, *when)})
     return pd.DataFrame(rows, columns=["run", "below", "cut", "wrong", "multicasts", "until_s"])
 
 

@@ -94,8 +94,8 @@ def by_cell(tables: RunTables, kind: Kind) -> Iterator[CellLoad]:
     ends = np.searchsorted(batch, table["batch"].to_numpy(int)) + table["part"].to_numpy(int)
     measured, starts, sizes = np.unique(ends, return_index=True, return_counts=True)
     for number in np.unique(cell[measured[usable[measured]]]):
-        mine = (cell[measured] == number) & usable[measured]
-        rows, batches = starts[mine, None] + np.arange(sizes[mine][0]), measured[mine]
+        in_cell = (cell[measured] == number) & usable[measured]
+        rows, batches = starts[in_cell, None] + np.arange(sizes[in_cell][0]), measured[in_cell]
         counted = dict(zip(batch[batches], runs[batches], strict=True))
         load = CellLoad(int(number), table, rows, batches, int(sum(counted.values())))
         load = replace(load, measured=_measured(tables, load), multicasts=_sent(tables, load))
@@ -155,8 +155,8 @@ def access_links(tables: RunTables) -> pd.DataFrame:
     events = events.loc[moved & (events["time_ns"] >= 0), ["run", "host", "event", "type", "bytes"]]
     cells = {cell["index"]: cell for cell in tables.manifest["experiment"]["cells"]}
     frames = [
-        _access(tables, cells[cell], mine, events[events["run"].isin(mine["run"])])
-        for cell, mine in runs.groupby("cell")
+        _access(tables, cells[cell], cell_runs, events[events["run"].isin(cell_runs["run"])])
+        for cell, cell_runs in runs.groupby("cell")
     ]
     return pd.concat(frames, ignore_index=True)
 
@@ -175,11 +175,11 @@ def _access(
     packets = np.ceil(events["bytes"].to_numpy(float) / MAX_DATAGRAM)
     size = events["bytes"].to_numpy(float) + _backlog.IP_AND_UDP_BYTES * packets
     data = streams.carry_data(tables, events["type"])
-    mine = outcomes.by_run(tables).loc[runs["run"]]
-    fixed = mine["ended"] == outcomes.FIXED
+    run_outcomes = outcomes.by_run(tables).loc[runs["run"]]
+    fixed = run_outcomes["ended"] == outcomes.FIXED
     # The traces of a saturated run include its warm-up.
     warmup = cell_conditions.of(tables)[cell["index"]].run.warmup_rounds
-    rounds = (mine["window_rounds"] + fixed * warmup).sum() or np.nan
+    rounds = (run_outcomes["window_rounds"] + fixed * warmup).sum() or np.nan
     waiting = _backlog.by_host(tables)
     waiting = waiting[waiting["run"].isin(runs["run"])]
     for unit, amounts in (("packets", packets), ("bytes", size)):
@@ -191,7 +191,9 @@ def _access(
         frame[f"control_{unit}"] = np.bincount(rows, amounts * ~data, len(frame)) * carried
         frame[f"{unit}_per_round"] = frame[unit] / rounds
     frame["packets_per_run"] = frame["packets"] / len(runs)
-    frame["packets_per_multicast"] = frame["packets"] / (mine["multicasts"][~fixed].sum() or np.nan)
+    frame["packets_per_multicast"] = frame["packets"] / (
+        run_outcomes["multicasts"][~fixed].sum() or np.nan
+    )
     frame = frame.assign(cell=cell["index"], protocol=cell["protocol"], nodes=graph.nodes)
     return frame[links(tables).columns]
 

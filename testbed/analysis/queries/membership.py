@@ -105,8 +105,8 @@ def _hit(
 def opinions(tables: RunTables, name: str) -> pd.DataFrame:
     """Returns the notes of that name by correct nodes, with the columns run, host, other and
     time_ns."""
-    said = notes.named(tables.events, name)
-    frame = said.reindex(columns=["run", "host", "time_ns", "value"])
+    reports = notes.named(tables.events, name)
+    frame = reports.reindex(columns=["run", "host", "time_ns", "value"])
     frame = frame.assign(other=frame["value"].astype("int64"))
     return of_correct(tables, frame.drop(columns="value"))
 
@@ -131,15 +131,18 @@ def _reporters(tables: RunTables, name: str) -> set[str]:
     """The protocols and programs that write notes of that name, by their declaration or by a note
     in any of their runs. A program with patterns only writes the notes that it has patterns for."""
     writers = _writers(tables)
-    found = {*tables.manifest.get("failure_detectors", _RELEASED_DETECTORS), *writers["protocol"]}
+    detectors = {
+        *tables.manifest.get("failure_detectors", _RELEASED_DETECTORS),
+        *writers["protocol"],
+    }
     for program, described in program_runs.programs(tables).items():
         patterns = CAUSES.keys() & described.get("patterns", {})
         if name in patterns:
-            found.add(program)
+            detectors.add(program)
         elif patterns:
-            found.discard(program)
-    found.update(writers["protocol"][writers["note"] == name])
-    return found.intersection(tables.runs["protocol"].unique())
+            detectors.discard(program)
+    detectors.update(writers["protocol"][writers["note"] == name])
+    return detectors.intersection(tables.runs["protocol"].unique())
 
 
 @cached_frame
@@ -177,7 +180,7 @@ def detections(tables: RunTables, name: str) -> pd.DataFrame:
 
     A node that is away is no witness: it need not report an event unless it did so before it went.
     """
-    said = opinions(tables, name)
+    reports = opinions(tables, name)
     convicted = opinions(tables, FAILED)
     reports_returns = _reporting(tables, JOINED)
     runs = tables.runs.set_index("run")
@@ -197,7 +200,7 @@ def detections(tables: RunTables, name: str) -> pd.DataFrame:
         others = by_run[each.run]
         later = (o.from_ns for o in others if o.node == each.node and o.from_ns > each.from_ns)
         next_ns = min(later, default=math.inf)  # from then on, notes are about the next absence
-        first = _about(said, each, start_ns, next_ns).groupby("host")["time_ns"].min().to_dict()
+        first = _about(reports, each, start_ns, next_ns).groupby("host")["time_ns"].min().to_dict()
         if name == FAILED:
             convinced = dict.fromkeys(_convinced(tables, each, others), start_ns)
             # Without reports of returns, only a new conviction shows that the old one had ended.
@@ -220,11 +223,11 @@ def detections(tables: RunTables, name: str) -> pd.DataFrame:
     return pd.DataFrame(rows, columns=Detection._fields)
 
 
-def _about(said: pd.DataFrame, each: Away, from_ns: float, until_ns: float) -> pd.DataFrame:
+def _about(reports: pd.DataFrame, each: Away, from_ns: float, until_ns: float) -> pd.DataFrame:
     """The notes about a node that is away, from one time to another."""
-    run, other, time_ns = (said[column].to_numpy() for column in ("run", "other", "time_ns"))
-    mine = (run == each.run) & (other == each.node)
-    return said.take(np.flatnonzero(mine & (from_ns <= time_ns) & (time_ns <= until_ns)))
+    run, other, time_ns = (reports[column].to_numpy() for column in ("run", "other", "time_ns"))
+    selected = (run == each.run) & (other == each.node)
+    return reports.take(np.flatnonzero(selected & (from_ns <= time_ns) & (time_ns <= until_ns)))
 
 
 def _convinced(tables: RunTables, each: Away, others: Sequence[Away]) -> set[int]:
@@ -252,9 +255,9 @@ def seconds_until_all_say(tables: RunTables, name: str) -> pd.Series[float]:
     reporting = _reporting(tables, name)
     if not reporting.any():
         return reporting.where(reporting).astype(float)
-    found = detections(tables, name)
-    seconds = found["seconds"].where(found["said"] == found["due"], math.inf).astype(float)
-    means = seconds.groupby(found["run"]).mean()
+    detected = detections(tables, name)
+    seconds = detected["seconds"].where(detected["said"] == detected["due"], math.inf).astype(float)
+    means = seconds.groupby(detected["run"]).mean()
     return means.reindex(tables.runs["run"]).astype(float).where(reporting)
 
 
@@ -274,10 +277,10 @@ def notices(tables: RunTables) -> pd.DataFrame:
     """For each run, how the deaths in it got known: `share` of the nodes that reported one, and
     `first_s` and `seconds` until the first and the last of them did, as means over the deaths."""
     reporting = _reporting(tables, FAILED)
-    found = (
+    detected = (
         detections(tables, FAILED) if reporting.any() else pd.DataFrame(columns=Detection._fields)
     )
-    each = found.groupby("run")
+    each = detected.groupby("run")
     shares = pd.DataFrame({"share": each["said"].sum() / each["due"].sum()})
     shares["seconds"] = each["seconds"].mean()
     shares["first_s"] = each["first_s"].mean()
@@ -290,19 +293,19 @@ def false_convictions(tables: RunTables) -> pd.Series[float]:
     reporting = _reporting(tables, FAILED)
     if not reporting.any():
         return reporting.where(reporting).astype(float)
-    said = opinions(tables, FAILED)
-    right = pd.Series(False, index=said.index)
-    for each in away(tables, overlapping=True) if len(said) else ():
+    reports = opinions(tables, FAILED)
+    right = pd.Series(False, index=reports.index)
+    for each in away(tables, overlapping=True) if len(reports) else ():
         if each.how == "leave":
             continue
-        mine = said["other"] == each.node
+        about_node = reports["other"] == each.node
         if each.apart is not None:
-            mine &= said["host"].isin(each.apart)
+            about_node &= reports["host"].isin(each.apart)
         elif each.how == "down":  # without its link, the node itself can reach nobody
-            mine |= said["host"] == each.node
-        during = said["time_ns"].between(each.from_ns, each.until_ns)
-        right |= mine & during & (said["run"] == each.run)
-    count = said[~right].groupby("run").size()
+            about_node |= reports["host"] == each.node
+        during = reports["time_ns"].between(each.from_ns, each.until_ns)
+        right |= about_node & during & (reports["run"] == each.run)
+    count = reports[~right].groupby("run").size()
     return count.reindex(tables.runs["run"], fill_value=0).astype(float).where(reporting)
 
 
@@ -333,10 +336,10 @@ def reachable(tables: RunTables) -> pd.DataFrame:
     pairs = pairs[pairs["host"] != pairs["origin"]]
     missed = pd.Series(False, index=pairs.index)
     for each in away(tables, overlapping=True) if len(pairs) else ():
-        mine = (pairs["run"] == each.run) & (pairs["host"] == each.node)
+        at_node = (pairs["run"] == each.run) & (pairs["host"] == each.node)
         if each.apart is not None:
-            mine &= pairs["origin"].isin(each.apart)
-        missed |= mine & pairs["sent_ns"].between(each.from_ns, each.until_ns)
+            at_node &= pairs["origin"].isin(each.apart)
+        missed |= at_node & pairs["sent_ns"].between(each.from_ns, each.until_ns)
     return pairs.loc[~missed, [*streams.NAME, "host"]]
 
 
@@ -354,12 +357,12 @@ def beliefs(tables: RunTables, run: int) -> list[Belief]:
     end_s = _length_s(tables, run)
     changes = []
     for name in (FAILED, LEFT, JOINED):
-        said = opinions(tables, name)
-        mine = said.loc[said["run"] == run, ["time_ns", "host", "other"]]
+        reports = opinions(tables, name)
+        of_run = reports.loc[reports["run"] == run, ["time_ns", "host", "other"]]
         # Notes of one instant count in the order of the trace.
         changes += [
             (float(at), order, name == FAILED, int(host), int(other))
-            for order, at, host, other in mine.itertuples()
+            for order, at, host, other in of_run.itertuples()
         ]
     nodes = int(tables.runs.set_index("run")["nodes"][run])
     for each in away(tables):
@@ -369,13 +372,13 @@ def beliefs(tables: RunTables, run: int) -> list[Belief]:
                 for other in range(nodes)
             ]
     since: dict[tuple[int, int], float] = {}
-    found = []
+    history = []
     for at_ns, _, dead, host, other in sorted(changes):
         if dead:
             since.setdefault((host, other), at_ns)
         elif (host, other) in since:
-            found.append(Belief(host, other, since.pop((host, other)) / 1e9, at_ns / 1e9))
-    return found + [Belief(*pair, at_ns / 1e9, end_s) for pair, at_ns in since.items()]
+            history.append(Belief(host, other, since.pop((host, other)) / 1e9, at_ns / 1e9))
+    return history + [Belief(*pair, at_ns / 1e9, end_s) for pair, at_ns in since.items()]
 
 
 def _length_s(tables: RunTables, run: int) -> float:

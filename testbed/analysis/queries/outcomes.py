@@ -86,16 +86,16 @@ def by_run(tables: RunTables) -> pd.DataFrame:
     - `backlog_bytes`: what the links of all hosts had not yet carried when the run ended.
     """
     if all(metric in tables.runs for metric in METRICS.values()):
-        found = pd.DataFrame({name: of_run(tables, metric) for name, metric in METRICS.items()})
+        outcomes = pd.DataFrame({name: of_run(tables, metric) for name, metric in METRICS.items()})
     else:
-        found = _counted(tables)
+        outcomes = _counted(tables)
     ways = {
         FIXED: (of_run(tables, "kind") == "saturated") | streams._only_detect(tables),
-        NO_MULTICAST: found["multicasts"] == 0,
-        HORIZON: found["censored"] > 0,
-        DIED_OUT: found["died_out"] > 0,
+        NO_MULTICAST: outcomes["multicasts"] == 0,
+        HORIZON: outcomes["censored"] > 0,
+        DIED_OUT: outcomes["died_out"] > 0,
     }
-    return found.assign(ended=np.select([*ways.values()], [*ways], COMPLETE))
+    return outcomes.assign(ended=np.select([*ways.values()], [*ways], COMPLETE))
 
 
 @cached_frame
@@ -113,8 +113,8 @@ def has_multicast(tables: RunTables) -> pd.Series[bool]:
 @cached_frame
 def cells(tables: RunTables) -> pd.DataFrame:
     """By cell: the mean `multicasts` and `window_rounds` of its runs."""
-    found = by_run(tables)[["multicasts", "window_rounds"]]
-    return found.groupby(of_run(tables, "cell")).mean()
+    outcomes = by_run(tables)[["multicasts", "window_rounds"]]
+    return outcomes.groupby(of_run(tables, "cell")).mean()
 
 
 def with_multicasts(tables: RunTables) -> pd.Series[bool]:
@@ -179,7 +179,7 @@ def _counted(tables: RunTables) -> pd.DataFrame:
     rounds = _rounds(tables)
     short = (missed > 0) & (multicasts > 0) & (kind != "saturated")
     died_out = _died_out(tables, rounds) & short if short.any() else short
-    found = {
+    counts = {
         "reached": reached.mask(streams._only_detect(tables)),
         "missed": missed.mask(streams._only_detect(tables)),
         "dead": dead,
@@ -194,7 +194,7 @@ def _counted(tables: RunTables) -> pd.DataFrame:
         "faults_unplayed": faults["unplayed"],
         "backlog_bytes": _backlog.by_run(tables),
     }
-    return pd.DataFrame(found, dtype=float)
+    return pd.DataFrame(counts, dtype=float)
 
 
 def _multicasts(tables: RunTables) -> pd.Series[float]:
@@ -308,8 +308,10 @@ def _died_out(tables: RunTables, rounds: pd.Series[float]) -> pd.Series[bool]:
     lost &= idle >= least
     given_up = _last(tables, events["event"] == "lost").notna() & ~spread.no_stream(tables)
     lost |= given_up & _before_horizon(tables, rounds)
-    found: pd.Series[bool] = lost | (stops & quiet & recorded(tables) & ~program_runs.runs(tables))
-    return found
+    died_out: pd.Series[bool] = lost | (
+        stops & quiet & recorded(tables) & ~program_runs.runs(tables)
+    )
+    return died_out
 
 
 def _patience_rounds(cell: Conditions) -> int:
@@ -342,8 +344,8 @@ def multicasts_by_batch(tables: RunTables) -> pd.Series[float]:
 
     Tables need not have the column `first_run`. A run then counts with the mean of its cell.
     """
-    found, batches = by_run(tables), tables.batches
-    sent = found["multicasts"].where(found["ended"] != FIXED).fillna(0).sort_index()
+    outcomes, batches = by_run(tables), tables.batches
+    sent = outcomes["multicasts"].where(outcomes["ended"] != FIXED).fillna(0).sort_index()
     if "first_run" not in batches:
         means = sent.groupby(of_run(tables, "cell")).mean()
         return (batches["cell"].map(means) * batches["runs"]).astype(float)

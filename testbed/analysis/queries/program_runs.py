@@ -58,10 +58,10 @@ def own_events(tables: RunTables) -> pd.DataFrame:
     runs = tables.runs[~tables.runs["voided"].astype(bool)].set_index("run")
     frames = []
     for program, described in programs(tables).items():
-        mine = runs.index[runs["protocol"] == program]
+        program_runs = runs.index[runs["protocol"] == program]
         for name in described.get("events", ()):
             events = notes.named(tables.events, name)
-            events = events[events["run"].isin(mine)]
+            events = events[events["run"].isin(program_runs)]
             frames.append(
                 pd.DataFrame(
                     {

@@ -44,13 +44,13 @@ def intended(tables: RunTables) -> pd.Series[float]:
     own = tables.deliveries[tables.deliveries["host"] == tables.deliveries["origin"]]
     writers = own.groupby("run")["host"].nunique()
     last = own.groupby(["run", "host"])["time_ns"].max().rename("until_ns").reset_index()
-    mine = states(tables).merge(last[last["run"].map(writers) == 1], on=["run", "host"])
-    mine = mine[mine["time_ns"] <= mine["until_ns"]]
-    final = mine.drop_duplicates("run", keep="last").set_index("run")
+    of_writers = states(tables).merge(last[last["run"].map(writers) == 1], on=["run", "host"])
+    of_writers = of_writers[of_writers["time_ns"] <= of_writers["until_ns"]]
+    final = of_writers.drop_duplicates("run", keep="last").set_index("run")
     first_notes = states(tables).drop_duplicates(["run", "host"]).groupby("run")["time_ns"]
     # If several nodes note a state before any update, the source's first note is such a one.
     begun_ns = first_notes.max().where(first_notes.size() > 1).reindex(final.index)
-    unchanged = mine.groupby("run")["state"].nunique().reindex(final.index) == 1
+    unchanged = of_writers.groupby("run")["state"].nunique().reindex(final.index) == 1
     initial = unchanged & (begun_ns <= final["until_ns"])
     applied = ~initial & (final["until_ns"] - final["time_ns"] < _AT_ONCE_NS)
     return final["state"].where(applied).reindex(tables.runs["run"]).astype(float)

@@ -28,10 +28,10 @@ def designated_share(tables: RunTables) -> pd.Series[float]:
     ].merge(tables.runs[["run", "cell"]], on="run")
     shares = [pd.Series(dtype=float)]
     for cell in tables.manifest["experiment"].get("cells", ()) if len(repairs) else ():
-        mine = repairs[repairs["cell"] == cell["index"]]
-        law = dict(_nearest(networks.graph(cell))) if len(mine) else {}
-        expected = [law.get(pair) for pair in zip(mine["host"], mine["origin"], strict=True)]
-        shares.append((mine["peer"] == expected).groupby(mine["run"]).mean())
+        of_cell = repairs[repairs["cell"] == cell["index"]]
+        law = dict(_nearest(networks.graph(cell))) if len(of_cell) else {}
+        expected = [law.get(pair) for pair in zip(of_cell["host"], of_cell["origin"], strict=True)]
+        shares.append((of_cell["peer"] == expected).groupby(of_cell["run"]).mean())
     by_run: pd.Series[float] = pd.concat(shares).reindex(tables.runs["run"]).astype(float)
     return by_run
 

@@ -66,8 +66,8 @@ def infections_ns(tables: RunTables, run: int) -> NDArray[np.int64]:
 def delays(tables: RunTables) -> pd.DataFrame:
     """Columns run, host, delay: periods from the multicast to a node's first delivery of it."""
     first = _first_deliveries(tables)
-    mine = np.isin(first["run"].to_numpy(), single_source(tables)["run"].to_numpy())
-    run, host, time_ns = (first[name].to_numpy()[mine] for name in ("run", "host", "time_ns"))
+    selected = np.isin(first["run"].to_numpy(), single_source(tables)["run"].to_numpy())
+    run, host, time_ns = (first[name].to_numpy()[selected] for name in ("run", "host", "time_ns"))
     _, starts, sizes = np.unique(run, return_index=True, return_counts=True)
     since_ns = time_ns - np.repeat(np.minimum.reduceat(time_ns, starts), sizes)
     sent, sent_ns = events_of(tables, "multicast", "run", "time_ns")
@@ -101,8 +101,8 @@ def of_correct(tables: RunTables, frame: pd.DataFrame) -> pd.DataFrame:
     if faulty.empty or frame.empty:
         return frame
     left_out = pd.MultiIndex.from_frame(faulty.astype("int64"))
-    mine = pd.MultiIndex.from_frame(frame[["run", "host"]].astype("int64"))
-    return frame[~mine.isin(left_out)]
+    keys = pd.MultiIndex.from_frame(frame[["run", "host"]].astype("int64"))
+    return frame[~keys.isin(left_out)]
 
 
 @cached_frame
@@ -163,5 +163,5 @@ def last_infection_ns(tables: RunTables) -> pd.Series[float]:
 def sends(tables: RunTables) -> pd.DataFrame:
     """The send events of all runs, from their time 0 on."""
     events = tables.events
-    mine = (events["event"] == "send") & (events["time_ns"] >= 0)
-    return events.loc[mine, ["run", "host", "time_ns", "type"]]
+    selected = (events["event"] == "send") & (events["time_ns"] >= 0)
+    return events.loc[selected, ["run", "host", "time_ns", "type"]]

@@ -119,8 +119,8 @@ def request_times(tables: RunTables, loss: Sequence[int]) -> NDArray[np.float64]
         "took_ns"
     ].median()
     requests = sent["type"].isin(message_types.numbers(tables, SrmRequest))
-    mine = requests & (sent["sequence"] == sequence)
-    times = sent[mine & (sent["origin"] == origin)]["time_ns"]
+    selected = requests & (sent["sequence"] == sequence)
+    times = sent[selected & (sent["origin"] == origin)]["time_ns"]
     return np.asarray((times - times.min()) / one_way_ns, dtype=float)
 
 

@@ -54,8 +54,8 @@ def multicasts(tables: RunTables) -> pd.DataFrame:
     events = tables.events
     if streams(tables).empty:
         return pd.DataFrame(columns=[*NAME, "sent_ns"], dtype="int64")
-    mine = (events["event"] == "multicast") & events["run"].isin(streams(tables)["run"])
-    sent = events[mine][[*NAME, "time_ns"]].rename(columns={"time_ns": "sent_ns"})
+    selected = (events["event"] == "multicast") & events["run"].isin(streams(tables)["run"])
+    sent = events[selected][[*NAME, "time_ns"]].rename(columns={"time_ns": "sent_ns"})
     return sent.drop_duplicates(NAME)
 
 
@@ -65,11 +65,11 @@ def pairs(tables: RunTables) -> pd.DataFrame:
     sent = multicasts(tables)
     if sent.empty:
         return pd.DataFrame(columns=[*NAME, "host", "delay_s"], dtype="float64")
-    mine = tables.deliveries[tables.deliveries["run"].isin(sent["run"])]
-    first = mine.groupby([*NAME, "host"])["time_ns"].min().reset_index()
-    found = first[first["host"] != first["origin"]].merge(sent, on=NAME)
-    found["delay_s"] = (found["time_ns"] - found["sent_ns"]) / 1e9
-    return of_correct(tables, found.drop(columns=["time_ns", "sent_ns"]))
+    of_streams = tables.deliveries[tables.deliveries["run"].isin(sent["run"])]
+    first = of_streams.groupby([*NAME, "host"])["time_ns"].min().reset_index()
+    deliveries = first[first["host"] != first["origin"]].merge(sent, on=NAME)
+    deliveries["delay_s"] = (deliveries["time_ns"] - deliveries["sent_ns"]) / 1e9
+    return of_correct(tables, deliveries.drop(columns=["time_ns", "sent_ns"]))
 
 
 @cached_frame
@@ -87,9 +87,9 @@ def hosts_with_all(tables: RunTables) -> pd.DataFrame:
 @cached_frame
 def delays(tables: RunTables) -> pd.DataFrame:
     """`pairs` with `delay`, in periods."""
-    found = pairs(tables)
+    deliveries = pairs(tables)
     round_s = tables.runs.set_index("run")["round_s"]
-    return found.assign(delay=found["delay_s"] / found["run"].map(round_s))
+    return deliveries.assign(delay=deliveries["delay_s"] / deliveries["run"].map(round_s))
 
 
 @cached_frame
@@ -127,8 +127,8 @@ def per_message(
         wanted &= np.isin(pair(run, host), pair(sent["run"], sent["origin"]))
     run = run[wanted]
     if sending:
-        found = while_sending(pd.DataFrame({"run": run, "time_ns": time_ns[wanted]}), sent)
-        run, sent = found["run"].to_numpy(), while_sending(sent, sent, "sent_ns")
+        datagrams = while_sending(pd.DataFrame({"run": run, "time_ns": time_ns[wanted]}), sent)
+        run, sent = datagrams["run"].to_numpy(), while_sending(sent, sent, "sent_ns")
     messages = count_per_run(tables, sent["run"])
     return count_per_run(tables, run) / messages.where(messages > 0)
 
@@ -199,23 +199,25 @@ def core_packets(tables: RunTables) -> pd.DataFrame:
     A packet that leaves through several interfaces counts once for each. `per_multicast` divides by
     the number of multicasts that the sources of all runs of the batch should send.
     """
-    mine = tables.batches[of_streams(tables)]
-    counters = tables.counters[tables.counters["batch"].isin(mine["batch"])]
+    batches = tables.batches[of_streams(tables)]
+    counters = tables.counters[tables.counters["batch"].isin(batches["batch"])]
     stood = counters[counters["level"] == 0].groupby(["batch", "time_ns", "type"])["packets"].sum()
     # A type without packets at the batch's start may have no row there.
     table = stood.unstack("type", fill_value=0)
     each = table.groupby(level="batch")
     grown = (each.last() - each.first()).reset_index()
-    found = grown.melt("batch", var_name="type", value_name="packets")
-    per_run = mine["cell"].map(should_send(tables.runs.drop_duplicates("cell").set_index("cell")))
-    planned = (per_run * mine["runs"]).groupby(mine["batch"]).first()
-    return found.assign(per_multicast=found["packets"] / found["batch"].map(planned))
+    packets = grown.melt("batch", var_name="type", value_name="packets")
+    per_run = batches["cell"].map(
+        should_send(tables.runs.drop_duplicates("cell").set_index("cell"))
+    )
+    planned = (per_run * batches["runs"]).groupby(batches["batch"]).first()
+    return packets.assign(per_multicast=packets["packets"] / packets["batch"].map(planned))
 
 
 def core_per_message(tables: RunTables, *, data: bool) -> pd.Series[float]:
     """The number of core packets with data, or without, for each multicast, by row of `batches`."""
-    found = core_packets(tables)
-    counts = found[with_data(tables, found) == data].groupby("batch")["per_multicast"].sum()
+    by_type = core_packets(tables)
+    counts = by_type[with_data(tables, by_type) == data].groupby("batch")["per_multicast"].sum()
     packets = tables.batches["batch"].map(counts).fillna(0).astype(float)
     return packets.where(
         of_streams(tables) & ~program_runs.idle(tables) & tables.batches["core_packets"].notna()

@@ -77,8 +77,10 @@ def fits_of(tables: RunTables, protocol: str, law: str, steady: bool = True) -> 
 def recorded(tables: RunTables, protocol: str) -> bool:
     """Whether rounds of a protocol were recorded, in a healthy run with a single multicast."""
     runs = _single(tables)
-    mine = runs.loc[runs["protocol"] == protocol, "run"]
-    return bool((tables.events["run"].isin(mine) & (tables.events["event"] == "tick")).any())
+    protocol_runs = runs.loc[runs["protocol"] == protocol, "run"]
+    return bool(
+        (tables.events["run"].isin(protocol_runs) & (tables.events["event"] == "tick")).any()
+    )
 
 
 def _single(tables: RunTables) -> pd.DataFrame:

@@ -45,7 +45,7 @@ def rows(tables: RunTables) -> list[dict[str, Any]]:
     names: dict[str, list[str]] = {"run": [], "batch": []}
     for name in metrics.names():
         names[metrics.load(name).OF].append(name)
-    found = []
+    summaries = []
     cells = {cell["index"]: cell for cell in tables.manifest.get("experiment", {}).get("cells", ())}
     busiest = {kind: loads.busiest(tables, kind)["label"] for kind in loads.KINDS}
     routers = loads.busiest(tables, "router")["name"]
@@ -88,8 +88,8 @@ def rows(tables: RunTables) -> list[dict[str, Any]]:
             late_s = tables.runs["receive_p99_s"][tables.runs["run"].isin(healthy["run"])].mean()
             if late_s > 0:
                 row["receive_p99_s"] = float(late_s)
-        found.append(row)
-    return found
+        summaries.append(row)
+    return summaries
 
 
 def _one_population(runs: pd.DataFrame) -> pd.DataFrame:
@@ -186,30 +186,30 @@ def names(rows: Sequence[Mapping[str, Any]]) -> list[str]:
 
     Size and loss are left out, because they have columns of their own.
     """
-    found = []
+    labels = []
     by_protocol: dict[str, list[dict[str, Any]]] = {}
     for row in rows:
         by_protocol.setdefault(row["protocol"], []).append(_conditions(row))
     for row in rows:
         alike = by_protocol[row["protocol"]]
         faults = _unlike(row["faults"], [other["faults"] for other in alike])
-        told = distinguishing_conditions({**_conditions(row), "faults": faults}, alike)
+        label = distinguishing_conditions({**_conditions(row), "faults": faults}, alike)
         # Without this, a reader would take hosts that stop early for a protocol that fails.
-        if row.get("retention") == STOPS and STOPS not in told:
-            told = ", ".join(filter(None, [told, STOPS]))
-        found.append(f"{row['protocol']} ({told})" if told else str(row["protocol"]))
-    return found
+        if row.get("retention") == STOPS and STOPS not in label:
+            label = ", ".join(filter(None, [label, STOPS]))
+        labels.append(f"{row['protocol']} ({label})" if label else str(row["protocol"]))
+    return labels
 
 
 def names_in_trials(rows: Sequence[Mapping[str, Any]]) -> list[str]:
     """The protocol of each row of a sweep, and how the row differs from others of its trial."""
-    found: list[str] = []
+    labels: list[str] = []
     for _, group in groupby(rows, key=lambda row: row.get("trial")):
         cells = list(group)
         alike = len({(row["protocol"], row["nodes"], row["loss_ratio"]) for row in cells})
         several = "trial" in cells[0] and alike < len(cells)
-        found += names(cells) if several else [str(row["protocol"]) for row in cells]
-    return found
+        labels += names(cells) if several else [str(row["protocol"]) for row in cells]
+    return labels
 
 
 def _unlike(faults: str, others: Sequence[str]) -> str:

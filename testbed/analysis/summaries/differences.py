@@ -143,9 +143,9 @@ def compare(first: Group, second: Group, wanted: Sequence[str]) -> Comparison:
     shared = [{k: v for k, v in one[a].items() if k not in (*changed, "network")} for a, _ in pairs]
     samples = _samples(first, wanted), _samples(second, wanted)
     table_rows = []
-    for (a, b), mine in zip(pairs, shared, strict=True):
+    for (a, b), common in zip(pairs, shared, strict=True):
         label = distinguishing_conditions(
-            {**mine, "nodes": ""}, [{**each, "nodes": ""} for each in shared]
+            {**common, "nodes": ""}, [{**each, "nodes": ""} for each in shared]
         )
         for name in wanted:
             if (a, name) in samples[0] and (b, name) in samples[1]:

@@ -73,10 +73,12 @@ class Figure:
 
     def mean(self, row: Row) -> Mean:
         """It is infinite if it is in some run, and NaN if the row lacks the metric."""
-        found = row.get(self.metric) or {"mean": math.nan}
-        value = math.inf if found["mean"] is None else found["mean"]
-        low, high = (math.nan if found.get(end) is None else found[end] for end in ("low", "high"))
-        return Mean(value, low, high, found.get("n", healthy(row))).times(self.factor)
+        summary = row.get(self.metric) or {"mean": math.nan}
+        value = math.inf if summary["mean"] is None else summary["mean"]
+        low, high = (
+            math.nan if summary.get(end) is None else summary[end] for end in ("low", "high")
+        )
+        return Mean(value, low, high, summary.get("n", healthy(row))).times(self.factor)
 
     @property
     def plural(self) -> str:
@@ -227,8 +229,8 @@ class Figures:
         points = [(sign * self.share(r), *(m.mean(r).value for m in measures)) for r in rows]
         return [
             row
-            for row, mine in zip(rows, points, strict=True)
-            if not any(other != mine and all(map(le, other, mine)) for other in points)
+            for row, own_point in zip(rows, points, strict=True)
+            if not any(other != own_point and all(map(le, other, own_point)) for other in points)
         ]
 
 
@@ -285,24 +287,26 @@ def _load(rows: Sequence[Row]) -> Topic | None:
 def columns(rows: Sequence[Row], shown: Sequence[str]) -> list[Figure]:
     """The figures of a table: the hosts if not all were reached, and the metrics that are `shown`
     together with those of the headline. Only those that some row has."""
-    said = of(rows)
-    found = {name: figure(name) for name in shown}
-    if LOAD in found and any("added_core_packets" in row and LOAD not in row for row in rows):
-        del found[LOAD]  # runs that are shorter than a round have no rate per round
-        found["added_core_packets"] = figure("added_core_packets")
-    for each in (said.topic and figure(said.topic.metric), said.time, said.cost):
+    stated = of(rows)
+    by_metric = {name: figure(name) for name in shown}
+    if LOAD in by_metric and any("added_core_packets" in row and LOAD not in row for row in rows):
+        del by_metric[LOAD]  # runs that are shorter than a round have no rate per round
+        by_metric["added_core_packets"] = figure("added_core_packets")
+    for each in (stated.topic and figure(stated.topic.metric), stated.time, stated.cost):
         if each:
-            found[each.metric] = each
-    if BUSIEST["router"] in found:
+            by_metric[each.metric] = each
+    if BUSIEST["router"] in by_metric:
         name = BUSIEST["router"]
-        found[name] = replace(found[name], head=f"at busiest {device(rows)}")
+        by_metric[name] = replace(by_metric[name], head=f"at busiest {device(rows)}")
     lost = [each for each in HOSTS[1:] if any(each.mean(row).value > 0 for row in rows)]
     lost = [replace(f, head=f"hosts {dead(rows)}") if f is _DEAD else f for f in lost]
     # Of a stream, the share that arrived says more than the hosts that have all of it.
     single = not any("delivery_ratio" in row for row in rows)
     counts = [_REACHED, *lost] if lost and (single or lost != [_MISSED]) else []
     counts = [] if _only_detect(rows) else counts
-    return [each for each in (*counts, *found.values()) if any(each.metric in row for row in rows)]
+    return [
+        each for each in (*counts, *by_metric.values()) if any(each.metric in row for row in rows)
+    ]
 
 
 def hosts(state: str, row: Row) -> float:

@@ -127,15 +127,15 @@ def types(tables: Sequence[RunTables]) -> pd.DataFrame:
         heard = events[events["event"].isin(["receive", "duplicate"])]
         before_last = streams.while_sending(sent, sent, "sent_ns")
         names, data = one.manifest.get("message_types", {}), one.manifest.get("data_types", ())
-        for cell, mine in runs.groupby("cell"):
+        for cell, cell_runs in runs.groupby("cell"):
             own = batches[batches["cell"] == cell]["batch"]
-            whole, part = (each["run"].isin(mine["run"]).sum() for each in (sent, before_last))
+            whole, part = (each["run"].isin(cell_runs["run"]).sum() for each in (sent, before_last))
             seen = {"core": core[core["batch"].isin(own)].groupby("type")["per_multicast"].mean()}
             for place, at_sender in (("sender sends", sends), ("sender hears", heard)):
-                counts = _by_type(at_sender, mine)
+                counts = _by_type(at_sender, cell_runs)
                 seen[place] = counts / np.where(counts.index.isin(data), whole, part)
             rows += [
-                {name: mine.iloc[0][name] for name in ARM}
+                {name: cell_runs.iloc[0][name] for name in ARM}
                 | {"place": place, "type": names.get(str(kind), str(kind)), "data": kind in data}
                 | {"per_multicast": number}
                 for place, kinds in seen.items()
@@ -179,16 +179,16 @@ def _by_type(events: pd.DataFrame, runs: pd.DataFrame) -> pd.Series[int]:
 def _rows(tables: RunTables, runs: pd.DataFrame) -> Iterator[dict[str, Any]]:
     """One row for each cell, in which measured values are `Estimate`s."""
     batches, pairs = _healthy(tables), streams.pairs(tables)
-    for cell, mine in runs.groupby("cell"):
+    for cell, cell_runs in runs.groupby("cell"):
         own = batches[batches["cell"] == cell]
-        waited = pairs[pairs["run"].isin(mine["run"])]["delay_s"]
+        waited = pairs[pairs["run"].isin(cell_runs["run"])]["delay_s"]
         yield {
-            **{name: mine.iloc[0][name] for name in ARM},
-            "runs": len(mine),
-            "multicasts": int(mine.iloc[0]["messages"]),
+            **{name: cell_runs.iloc[0][name] for name in ARM},
+            "runs": len(cell_runs),
+            "multicasts": int(cell_runs.iloc[0]["messages"]),
             "median_s": waited.median(),
             "p95_s": waited.quantile(0.95),
-            **{name: _mean(mine, parts) for name, parts in OF_RUN.items()},
+            **{name: _mean(cell_runs, parts) for name, parts in OF_RUN.items()},
             **{name: _mean(own, parts) for name, parts in OF_BATCH.items()},
         }
 

@@ -236,7 +236,7 @@ def missing(rows: Sequence[Verdict]) -> str:
 def undecided_claims(rows: Sequence[Verdict]) -> list[str]:
     """The claims that are still open."""
     claims = {row.claim: [other for other in rows if other.claim == row.claim] for row in rows}
-    return [claim for claim, mine in claims.items() if claim_status(mine) == OPEN]
+    return [claim for claim, parts in claims.items() if claim_status(parts) == OPEN]
 
 
 def judgeable(rows: Sequence[Verdict]) -> list[Verdict]:
@@ -255,8 +255,8 @@ def sum_up(rows: Sequence[Verdict]) -> str:
     judged; C7 is still open.`"""
     claims: dict[str, list[str]] = {word: [] for word in STANDINGS}
     bounds = [row for row in rows if row.claim == BOUND]
-    mine = [row for row in rows if row.own]
-    own = {row.claim for row in mine}
+    own_rows = [row for row in rows if row.own]
+    own = {row.claim for row in own_rows}
     rows = [
         row
         for row in rows
@@ -270,8 +270,8 @@ def sum_up(rows: Sequence[Verdict]) -> str:
         if names
     ]
     clauses += [
-        of_own([row for row in mine if (row.own, row.claim) == pair])
-        for pair in dict.fromkeys((row.own, row.claim) for row in mine)
+        of_own([row for row in own_rows if (row.own, row.claim) == pair])
+        for pair in dict.fromkeys((row.own, row.claim) for row in own_rows)
     ]
     clauses = [_kept(bounds), *clauses] if bounds else clauses
     return f"{'; '.join(clauses)}."
@@ -283,15 +283,15 @@ def count_up(rows: Sequence[Verdict]) -> str:
     claims = dict.fromkeys(row.claim for row in rows)
     if len(claims) <= NAMED or any(row.own or row.claim == BOUND for row in rows):
         return sum_up(rows)
-    mine = [[row for row in rows if row.claim == claim] for claim in claims]
-    counts = Counter(claim_status(each).removesuffix(" in simulation") for each in mine)
+    by_claim = [[row for row in rows if row.claim == claim] for claim in claims]
+    counts = Counter(claim_status(each).removesuffix(" in simulation") for each in by_claim)
     clauses = [
         f"{counts[one]} {several if counts[one] > 1 else one}" if counts[one] else f"none {one}"
         for one, several in STANDINGS.items()
         if counts[one] or one == "holds" or (one == "is refuted" and not counts["holds in part"])
     ]
     answer = f"Of {len(claims)} claims about gossip, {', '.join(clauses[:-1])}, and {clauses[-1]}."
-    simulated = sum(claim_status(each) != "was not run" and not on_hosts(each) for each in mine)
+    simulated = sum(claim_status(each) != "was not run" and not on_hosts(each) for each in by_claim)
     if not simulated:
         return answer
     if not on_hosts(rows):

@@ -48,7 +48,7 @@ def judge(tables: RunTables) -> list[Verdict]:
     baseline = experiment.get("baseline")
     judged = [protocol for protocol in runs["protocol"].unique() if protocol != baseline]
     cells = [arm for protocol in judged or [baseline] for arm in arms([runs], protocol)]
-    found = [
+    verdicts = [
         _of_mean(bound, arm, nodes, tables)
         if bound.of_mean
         else _finding(bound, arm, nodes, tables)
@@ -56,14 +56,16 @@ def judge(tables: RunTables) -> list[Verdict]:
         for arm in cells
         for nodes in arm.sizes
     ]
-    found = [
+    verdicts = [
         replace(each, blocks=(*unchecked([tables], each.conditions["protocol"]), *each.blocks))
-        for each in found
+        for each in verdicts
     ]
     if not judged:
         why = f"only {baseline} ran, for comparison; `testbed run` judges your program"
-        found = [replace(finding, measured=None, blocks=(why,), doubts=()) for finding in found]
-    return [verdict for finding in found for verdict in decide([finding], {})]
+        verdicts = [
+            replace(finding, measured=None, blocks=(why,), doubts=()) for finding in verdicts
+        ]
+    return [verdict for finding in verdicts for verdict in decide([finding], {})]
 
 
 def _finding(bound: Bound, arm: Arm, nodes: int, tables: RunTables) -> Finding:

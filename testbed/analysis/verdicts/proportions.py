@@ -74,8 +74,8 @@ def findings(
     """The share of the runs in which something happened, compared with the margin of the part."""
     arms, outside = claim.split(arms, part)
     results = []
-    for mine in by_conditions(arms):
-        each = {_named(arm, mine): happened(arm.healthy) for arm in mine}
+    for group in by_conditions(arms):
+        each = {_named(arm, group): happened(arm.healthy) for arm in group}
         total = Proportion(
             sum(int(values.sum()) for values in each.values()), sum(map(len, each.values()))
         )
@@ -83,12 +83,12 @@ def findings(
         results.append(
             claim.finding(
                 part,
-                mine[0],
+                group[0],
                 predicted=predicted,
                 measured=total,
                 unit=unit,
                 notes=(", ".join(words),),
-                **pooled(mine),
+                **pooled(group),
             )
         )
     return results + outside

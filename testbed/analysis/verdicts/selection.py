@@ -214,12 +214,12 @@ def cached_arms(select: Select) -> Select:
 
     @wraps(select)
     def known(tables: Sequence[RunTables], protocol: str) -> list[Arm]:
-        mine = by_tables.setdefault(tables[0], {}) if len(tables) == 1 else {}
-        if protocol not in mine:
-            mine[protocol] = select(tables, protocol)
+        cache = by_tables.setdefault(tables[0], {}) if len(tables) == 1 else {}
+        if protocol not in cache:
+            cache[protocol] = select(tables, protocol)
         return [
             replace(arm, conditions={**arm.conditions}, rows=arm.rows.copy(deep=False))
-            for arm in mine[protocol]
+            for arm in cache[protocol]
         ]
 
     return known

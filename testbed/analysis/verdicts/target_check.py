@@ -80,8 +80,8 @@ def target_findings(
     findings = []
     for name, choice in claim.parts[CHECK].choices.items():
         for evidence in sorted({each.evidence for each in tables}):
-            mine = [each for each in tables if each.evidence == evidence]
-            findings += _findings(claim, mine, stand_in.get(name, name), choice, among)
+            selected = [each for each in tables if each.evidence == evidence]
+            findings += _findings(claim, selected, stand_in.get(name, name), choice, among)
     return findings
 
 

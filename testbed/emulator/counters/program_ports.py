@@ -63,8 +63,8 @@ class PortCounters(Counters):
 
     def datagrams(self, router: str) -> tuple[list[Count], int]:
         counts = self.read(router)
-        mine = [count for count in counts if count.type in (OWN + UDP, REST + UDP)]
-        return mine, sum(count.packets for count in counts) - sum(each.packets for each in mine)
+        udp = [count for count in counts if count.type in (OWN + UDP, REST + UDP)]
+        return udp, sum(count.packets for count in counts) - sum(each.packets for each in udp)
 
     def fragments(self) -> int:
         """Returns the number of later fragments. The books cannot balance datagrams that were

@@ -1,6 +1,6 @@
 """The part of a lab in the calling command: a loop that waits for the lab to end.
 
-The keeper forks the lab (testbed.emulator.lab.init_process), writes its user and group maps, which
+It forks the lab (testbed.emulator.lab.init_process), writes its user and group maps, which
 only a process outside may do, forwards signals, watches the command's ancestors, and returns when
 the kernel has ended every process of the lab.
 """

@@ -124,15 +124,17 @@ class Multicast:
 
     def withhold(self, ports: Sequence[Port]) -> None:
         """Call this before links go down. Copies for them will not be made."""
-        for router, mine in _by_router(ports).items():
+        for router, router_ports in _by_router(ports).items():
             fanned = self._counted(router)
-            self._down |= {port: self._due(port, fanned) for port in mine if port not in self._down}
+            self._down |= {
+                port: self._due(port, fanned) for port in router_ports if port not in self._down
+            }
 
     def resume(self, ports: Sequence[Port]) -> None:
         """Call this when links are up again."""
-        for router, mine in _by_router(ports).items():
+        for router, router_ports in _by_router(ports).items():
             fanned = self._counted(router)
-            for port in mine:
+            for port in router_ports:
                 if port in self._down:
                     missed = self._due(port, fanned) - self._down.pop(port)
                     self._withheld[port[:2]] = self._withheld.get(port[:2], 0) + missed

@@ -73,8 +73,8 @@ class Commands:
         assert node.life is not None
         pid, output = _host_sandbox.run(node.life.pid, node.place, words, node.environment())
         os.set_blocking(output, False)
-        said = bytearray()
-        self._running[pid] = _Command(output, said, hear or said.extend, then, hear is None)
+        printed = bytearray()
+        self._running[pid] = _Command(output, printed, hear or printed.extend, then, hear is None)
         self._loop.read(output, partial(self._hear, pid))
         if hear is None and not patient:
             self._loop.at(monotonic_ns() + PATIENCE_NS, partial(self._give_up, pid))

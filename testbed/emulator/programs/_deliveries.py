@@ -1,4 +1,4 @@
-"""The multicasts of the current runs, and the journal of their deliveries.
+"""The multicasts of the current runs, and the trace of their deliveries.
 
 The id of a multicast travels inside the program's message. Time 0 of a multicast is when its
 source gets the order. A command that gives the order takes from 20 ms to a second to reach the
@@ -36,13 +36,13 @@ class Multicast(NamedTuple):
 
 @dataclass
 class ProgramRun:
-    """The multicasts that one order of the harness asks for."""
+    """The multicasts that one order of the runner asks for."""
 
     number: int
     at_ns: int
     """The start of the run. Its order arrives a little earlier."""
     settles: bool
-    """Whether the harness wants to know which nodes have all multicasts."""
+    """Whether the runner wants to know which nodes have all multicasts."""
     total: int
     told: dict[str, int] = field(default_factory=dict)
     """For each multicast that nobody has delivered yet, when its source was told to send it."""

@@ -186,13 +186,13 @@ def _wait(program: int, stop: int, heard: set[signal.Signals]) -> Ending:
     counts then. The driver kills this host if that takes too long.
     """
     ended: int | None = None
-    told = False
+    signalled = False
     while True:
         number = signal.sigwaitinfo(heard).si_signo
         if number in (PAUSE, GO_ON):  # to all processes but this one
             _kill(-1, signal.SIGSTOP if number == PAUSE else signal.SIGCONT)
         elif number == END:
-            told = True
+            signalled = True
             _kill(-program, stop)
         left = True
         while True:
@@ -205,7 +205,7 @@ def _wait(program: int, stop: int, heard: set[signal.Signals]) -> Ending:
                 break
             if pid == program:
                 ended = os.waitstatus_to_exitcode(status)
-        if ended is not None and not (left and told):
+        if ended is not None and not (left and signalled):
             return Ending(ended, left)
 
 

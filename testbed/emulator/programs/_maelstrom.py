@@ -69,13 +69,13 @@ def neighbours(shape: str, node: int, nodes: int) -> list[int]:
     if shape == "grid":
         side = ceil(sqrt(nodes))
         in_row = [other for other in (node + 1, node - 1) if other // side == node // side]
-        found = [node + side, node - side, *in_row]
+        adjacent = [node + side, node - side, *in_row]
     elif shape == "total":
-        found = [other for other in range(nodes) if other != node]
+        adjacent = [other for other in range(nodes) if other != node]
     else:
         children = 1 if shape == "line" else int(shape.removeprefix("tree") or 2)
-        found = [(node - 1) // children, *range(children * node + 1, children * (node + 1) + 1)]
-    return [other for other in found if 0 <= other < nodes]
+        adjacent = [(node - 1) // children, *range(children * node + 1, children * (node + 1) + 1)]
+    return [other for other in adjacent if 0 <= other < nodes]
 
 
 class MaelstromNode(HostProgram):
@@ -163,16 +163,16 @@ class MaelstromNode(HostProgram):
 
     def end(self) -> tuple[list[ProgramEvent], str]:
         assert self.life is not None and self.life.stderr is not None
-        said: list[ProgramEvent] = []
+        events: list[ProgramEvent] = []
         while data := _read(self.life.stderr):
-            said += self._understand(self._lines.take(data), data, 0)
+            events += self._understand(self._lines.take(data), data, 0)
         while data := _read(self.life.stdout):
             self._route(data, monotonic_ns())
         if lines := [line[:LINE_LETTERS] for line in (*self._printed, *self._messages.end())]:
             self.log("\n".join(["the last lines of its standard output:", *lines]))
         self._bridge.close()
         more, how = super().end()
-        return [*said, *more], how
+        return [*events, *more], how
 
     def _hear_errors(self, now_ns: int) -> Iterator[ProgramEvent]:
         assert self.life is not None and self.life.stderr is not None

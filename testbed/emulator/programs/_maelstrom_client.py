@@ -121,8 +121,8 @@ class Client:
         try:
             listed = set(values)
         except TypeError:
-            said = printable(json.dumps(values))
-            raise ProtocolError(f"answered read with {said}; give a list of numbers") from None
+            text = printable(json.dumps(values))
+            raise ProtocolError(f"answered read with {text}; give a list of numbers") from None
         new = listed - self._listed
         forgotten = len(self._listed) - (len(listed) - len(new))
         if forgotten != self._forgotten:
@@ -146,11 +146,11 @@ class Client:
         return self._requests
 
 
-def _between(missed: _Read, found: _Read) -> int:
+def _between(missed: _Read, current: _Read) -> int:
     """Estimates when a value became readable between two reads: the mean time of the node's inputs
     between them, which is exact for a single one. Without inputs it is the time of the second."""
-    inputs = found.inputs - missed.inputs
-    return (found.inputs_ns - missed.inputs_ns) // inputs if inputs else found.sent_ns
+    inputs = current.inputs - missed.inputs
+    return (current.inputs_ns - missed.inputs_ns) // inputs if inputs else current.sent_ns
 
 
 def _quoted(body: dict[str, Any]) -> str:

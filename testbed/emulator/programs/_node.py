@@ -179,12 +179,12 @@ class HostProgram:
         return True
 
     def environment(self) -> dict[str, str]:
-        """The environment of the program: the harness's own, with `TESTBED_NAME` and so on. Its
+        """The environment of the program: the runner's own, with `TESTBED_NAME` and so on. Its
         home is the host's folder."""
         folder = str(self.place.folder)
-        mine = {f"TESTBED_{key.upper()}": str(value) for key, value in self.values.items()}
-        mine |= {"HOME": folder, "TMPDIR": folder, "PATH": self.program.search_path}
-        return {**USUAL, **os.environ, **mine}
+        variables = {f"TESTBED_{key.upper()}": str(value) for key, value in self.values.items()}
+        variables |= {"HOME": folder, "TMPDIR": folder, "PATH": self.program.search_path}
+        return {**USUAL, **os.environ, **variables}
 
     def hear(self, now_ns: int) -> Iterator[ProgramEvent]:
         """Reads the program's output so far."""
@@ -205,7 +205,7 @@ class HostProgram:
         if self.answers.none:
             self._log.keep("answer", f"(first answer)\n{answer}\n".encode())
         return self.answers.news(
-            said for line in answer.split("\n") for said in self._ear.understand(line)
+            event for line in answer.split("\n") for event in self._ear.understand(line)
         )
 
     def log(self, text: str) -> None:
@@ -215,8 +215,8 @@ class HostProgram:
     def id_in(self, output: str) -> str:
         """The id that the system has given to a multicast, in the output of the command that sent
         it, or ""."""
-        found = re.search(self.program.patterns["sent"], output, re.MULTILINE)
-        return found["id"] if found else ""
+        match = re.search(self.program.patterns["sent"], output, re.MULTILINE)
+        return match["id"] if match else ""
 
     def hear_syslog(self, now_ns: int) -> Iterator[ProgramEvent]:
         """Reads what the program has sent to syslog(3) so far, or the first `AT_ONCE` lines."""
@@ -233,7 +233,7 @@ class HostProgram:
         """Closes the pipes of a program that has ended. Returns its last output and how it
         ended."""
         assert self.life is not None
-        said: list[ProgramEvent] = []
+        events: list[ProgramEvent] = []
         while True:  # the pipe still holds all its output
             try:
                 data = os.read(self.life.stdout, READ_BYTES)
@@ -241,8 +241,8 @@ class HostProgram:
                 data = b""
             if not data:
                 break
-            said += self._understand(self._lines.take(data), data, 0)
-        said += self._understand(self._lines.end(), b"", 0)
+            events += self._understand(self._lines.take(data), data, 0)
+        events += self._understand(self._lines.end(), b"", 0)
         try:
             report = os.read(self.life.status, 1000)
         except BlockingIOError:
@@ -254,7 +254,7 @@ class HostProgram:
             os.close(descriptor)
         self.life = None
         self.up = self.ready = False
-        return said, self._worded(ending)
+        return events, self._worded(ending)
 
     @property
     def last_words(self) -> str:
@@ -290,8 +290,8 @@ class HostProgram:
     def closed_ports(self) -> list[int]:
         """Returns the program's ports that are not open yet."""
         assert self.life is not None
-        found = open_ports.opened(self.life.pid, "udp") | open_ports.opened(self.life.pid, "tcp")
-        return [port for port in self.program.ports if port not in found]
+        open_now = open_ports.opened(self.life.pid, "udp") | open_ports.opened(self.life.pid, "tcp")
+        return [port for port in self.program.ports if port not in open_now]
 
     def member(self, word: str) -> int | None:
         """Returns the number of the host that the program names, or None if there is none."""

@@ -67,7 +67,7 @@ class OutputParser:
         """Yields the facts that a line reports, if any. A pattern takes precedence over the JSON
         key that means the same."""
         if line.startswith("{"):
-            yield from (said for said in _from_json(line) if said.kind not in self._patterns)
+            yield from (event for event in _from_json(line) if event.kind not in self._patterns)
         for kind, pattern in self._patterns.items():
             for match in pattern.finditer(line):
                 groups = match.groupdict()
@@ -84,13 +84,13 @@ def printable(line: str, most: int = 200) -> str:
 
 def _from_json(line: str) -> Iterator[ProgramEvent]:
     try:
-        found = json.loads(line)
+        document = json.loads(line)
     except (ValueError, RecursionError):
         return
-    if isinstance(found, dict):
+    if isinstance(document, dict):
         for key, kind in JSON_KINDS.items():
-            if key in found:
-                yield ProgramEvent(kind, str(found[key]))
+            if key in document:
+                yield ProgramEvent(kind, str(document[key]))
 
 
 def _is_json(data: bytes) -> bool:

@@ -34,12 +34,12 @@ class Usage(NamedTuple):
         total = 0
         for pid in self.pids:
             try:
-                found = re.search(
+                match = re.search(
                     r"^Pss:\s+(\d+)", Path(f"/proc/{pid}/smaps_rollup").read_text(), re.M
                 )
             except OSError:
                 continue
-            total += int(found[1]) if found else 0
+            total += int(match[1]) if match else 0
         return total / 1024
 
 
@@ -65,10 +65,10 @@ def of(first: int) -> Usage:
 
 def children(pid: int) -> list[int]:
     """Returns the child processes of all threads of a process."""
-    found: list[int] = []
+    pids: list[int] = []
     try:
         for thread in os.listdir(f"/proc/{pid}/task"):
-            found += map(int, Path(f"/proc/{pid}/task/{thread}/children").read_text().split())
+            pids += map(int, Path(f"/proc/{pid}/task/{thread}/children").read_text().split())
     except OSError:  # it has just ended, or the kernel does not tell
         pass
-    return found
+    return pids

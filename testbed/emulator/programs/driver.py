@@ -3,9 +3,9 @@
     python -m testbed.emulator.programs.driver --program SOURCE --hosts FILE --control DIR
         --trace DIR --seed 1 --number 0 0<>SOCKET
 
-It replaces `agents.runtime.shared_process` if the nodes are programs. The harness sends it the same
-orders over the same kind of socket, and gets the same reports and the same journal of events. The
-time of an event is the time when the driver reads its line. The journal lacks everything that
+It replaces `agents.runtime.shared_process` if the nodes are programs. The runner sends it the same
+orders over the same kind of socket, and gets the same reports and the same trace of events. The
+time of an event is the time when the driver reads its line. The trace lacks everything that
 programs do not print: sends, receipts and rounds.
 
 The driver also has a timer for each host. If it fires late, the machine had too little processor
@@ -80,7 +80,7 @@ AT_ONCE = 8
 
 
 class Driver:
-    """The driver's process: its programs, its timers, and its connection to the harness."""
+    """The driver's process: its programs, its timers, and its connection to the runner."""
 
     def __init__(
         self, channel: socket.socket, nodes: Sequence[HostProgram], journal: SharedTrace
@@ -107,11 +107,11 @@ class Driver:
         self._joined_ns: dict[int, int] = {}
         """When a host was last told to join again."""
         self._asked: set[int] = set()
-        """Nodes that the harness has asked to end."""
+        """Nodes that the runner has asked to end."""
         self._paused: set[int] = set()
         """Nodes that a fault has paused. They cannot multicast."""
         self._parting: set[int] = set()
-        """Nodes that a fault has asked to leave the group. The harness kills them later."""
+        """Nodes that a fault has asked to leave the group. The runner kills them later."""
         self._leaving = False
         self._said: list[dict[str, Any]] = []
         self._usage: dict[int, _usage.Usage] = {}
@@ -133,7 +133,7 @@ class Driver:
             self._loop.read(node.syslog.fileno(), partial(self._hear_syslog, node))
 
     def serve(self) -> None:
-        """Serves until all programs have ended on the harness's order, or the harness is gone."""
+        """Serves until all programs have ended on the runner's order, or the runner is gone."""
         now_ns = monotonic_ns()
         for start in (self._look, self._weigh, self._witness):
             self._loop.at(now_ns, start)
@@ -258,12 +258,12 @@ class Driver:
         self._paused.discard(node.number)
         self._hear_syslog(node, now_ns)  # its last lines may still be unread
         words, how = node.end()
-        for said in words:
-            self._take(node, said, now_ns)
+        for event in words:
+            self._take(node, event, now_ns)
         if self._leaving:
             self._report({"is": "exited", "node": node.number})
             self.over = not any(each.life for each in self.nodes)
-        elif node.number in self._parting:  # it has left; the harness hears that when it kills it
+        elif node.number in self._parting:  # it has left; the runner hears that when it kills it
             pass
         elif node.number in self._asked:
             self._asked.discard(node.number)
@@ -277,24 +277,24 @@ class Driver:
     def _hear(
         self, node: HostProgram, hear: Callable[[int], Iterator[ProgramEvent]], now_ns: int
     ) -> None:
-        for said in hear(now_ns):
-            self._take(node, said, now_ns)
+        for event in hear(now_ns):
+            self._take(node, event, now_ns)
         if node.why:
             self._end(node)
 
     def _hear_syslog(self, node: HostProgram, now_ns: int) -> None:
-        for said in node.hear_syslog(now_ns):
-            self._take(node, said, now_ns)
+        for event in node.hear_syslog(now_ns):
+            self._take(node, event, now_ns)
 
-    def _take(self, node: HostProgram, said: ProgramEvent, now_ns: int) -> None:
-        if said.kind == "ready":
+    def _take(self, node: HostProgram, event: ProgramEvent, now_ns: int) -> None:
+        if event.kind == "ready":
             node.up = True
-        elif said.kind == "delivered":
-            self._runs.deliver(node.number, said.what, now_ns)
-        elif said.kind in self.program.events:
-            self._runs.note(node.number, said.kind, 1.0, now_ns)
+        elif event.kind == "delivered":
+            self._runs.deliver(node.number, event.what, now_ns)
+        elif event.kind in self.program.events:
+            self._runs.note(node.number, event.kind, 1.0, now_ns)
         else:
-            self._take_member(node, said, now_ns)
+            self._take_member(node, event, now_ns)
 
     def _take_member(self, node: HostProgram, report: ProgramEvent, now_ns: int) -> None:
         """Records that a host has joined, left or failed."""
@@ -357,11 +357,11 @@ class Driver:
         now_ns = monotonic_ns()
         if node.life is None or not answer:
             return
-        for said in node.hear_answer(answer):
-            if said.kind == "delivered":
-                self._runs.deliver(node.number, said.what, now_ns, asked=True)
+        for event in node.hear_answer(answer):
+            if event.kind == "delivered":
+                self._runs.deliver(node.number, event.what, now_ns, asked=True)
             else:
-                self._take(node, said, now_ns)
+                self._take(node, event, now_ns)
 
     # Measurements
 
@@ -478,10 +478,10 @@ class Driver:
         text = f"{self.program.name} on {node.name} {why}"
         self._report({"is": "error", "node": node.number, "run": multicast.run, "text": text})
 
-    # The harness
+    # The runner
 
     def _report(self, message: dict[str, Any]) -> None:
-        """Queues a report to the harness, which is sent at the end of this turn of the loop."""
+        """Queues a report to the runner, which is sent at the end of this turn of the loop."""
         self._said.append(message)
 
     def _flush(self) -> None:
@@ -490,28 +490,28 @@ class Driver:
                 self._channel.send(json.dumps(self._said[:REPORTS]).encode())
             except BlockingIOError:
                 return
-            except ConnectionError:  # the harness is gone, which the next read will notice
+            except ConnectionError:  # the runner is gone, which the next read will notice
                 self._said.clear()
                 return
             del self._said[:REPORTS]
 
     def _obey(self, _now_ns: int) -> None:
-        """Obeys one command of the harness, or ends if the harness is gone."""
+        """Obeys one command of the runner, or ends if the runner is gone."""
         try:
             data, descriptors, _, _ = socket.recv_fds(self._channel, COMMAND_BYTES, MAX_DESCRIPTORS)
-        except ConnectionResetError:  # the harness closed the socket before it read all reports
+        except ConnectionResetError:  # the runner closed the socket before it read all reports
             data = b""
         if not data:
             self.over = True
             return
         command = json.loads(data)
         nodes = command["nodes"]
-        mine = self.nodes if nodes is None else [self.nodes[node] for node in nodes]
+        addressed = self.nodes if nodes is None else [self.nodes[node] for node in nodes]
         do = command["do"]
         if do == "spawn":
-            self._waiting.update(zip(mine, descriptors, strict=True))
+            self._waiting.update(zip(addressed, descriptors, strict=True))
         elif do == "signal":
-            for node in mine:
+            for node in addressed:
                 self._signal(node, command["number"])
         elif do == "start":
             for order in command["runs"]:
@@ -520,7 +520,7 @@ class Driver:
             for run in command["runs"]:
                 self._end_run(run)
         elif do == "leave":
-            for node in mine:
+            for node in addressed:
                 if node.life is not None:
                     self._parting.add(node.number)
                     os.kill(node.life.pid, _host_sandbox.END)
@@ -602,7 +602,7 @@ def main(arguments: list[str]) -> int:
     parser.add_argument("--number", type=int, required=True)
     options = parser.parse_args(arguments)
     ns.die_with_parent(signal.SIGKILL)
-    signal.signal(signal.SIGINT, signal.SIG_IGN)  # Ctrl-C is for the harness
+    signal.signal(signal.SIGINT, signal.SIG_IGN)  # Ctrl-C is for the runner
     _, most = resource.getrlimit(resource.RLIMIT_NOFILE)
     resource.setrlimit(resource.RLIMIT_NOFILE, (most, most))
     program = description.parse(options.program)

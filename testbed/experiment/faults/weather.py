@@ -213,15 +213,15 @@ class Weather:
         alike: dict[tuple[Impairment, float, tuple[str, ...]], _Alike] = {}
         self._of_link: dict[str, list[_Alike]] = {row.link: [] for row in rows}
         at_first = ports(graph)
-        for name, mine in links.items():
+        for name, link_rows in links.items():
             # A link that the topology keeps perfect has no added loss.
             added_loss = rows[0].added_loss[">" in name] * bool(at_first[name].loss_ratio)
-            key = at_first[name], added_loss, tuple(mine)
+            key = at_first[name], added_loss, tuple(link_rows)
             if key not in alike:
                 alike[key] = _Alike(
                     [], at_first[name], added_loss, layer_of("the link's own value", *key[:2])
                 )
-                for link in mine:
+                for link in link_rows:
                     self._of_link[link].append(alike[key])
             alike[key].names.append(name)
         self._alike = [*alike.values()]

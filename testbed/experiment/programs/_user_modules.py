@@ -21,16 +21,16 @@ _first_read: dict[str, tuple[Path, bytes]] = {}
 
 def files(protocol: Path) -> list[str]:
     """The files of the modules that a protocol imports, directly or through each other."""
-    found: dict[str, Path] = {}
+    paths: dict[str, Path] = {}
     waiting = [(protocol, "")]
     while waiting:
         for name in _imports(*waiting.pop()):
-            if name not in found and (module := _locate(name)):
-                found[name] = module[0]
+            if name not in paths and (module := _locate(name)):
+                paths[name] = module[0]
                 waiting.append(module)
-    for name, path in found.items():
+    for name, path in paths.items():
         _first_read.setdefault(name, (path, _text(path)))
-    return sorted(map(str, found.values()))
+    return sorted(map(str, paths.values()))
 
 
 def forget_edited() -> None:

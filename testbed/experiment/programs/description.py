@@ -219,16 +219,16 @@ class Program:
     def counted(self, logs: Iterable[str]) -> dict[str, int]:
         """Returns the totals over all hosts. Of a group `count`, the last match in each host's log
         counts. Of a group `more`, all matches are added."""
-        found = dict.fromkeys(self.counts, 0)
+        totals = dict.fromkeys(self.counts, 0)
         for log in logs:
             for name, pattern in self.counts.items():
-                said = [*re.finditer(pattern, log, re.MULTILINE)]
+                matches = [*re.finditer(pattern, log, re.MULTILINE)]
                 if "count" in re.compile(pattern).groupindex:
-                    parts = [match["count"] for match in said[-1:]]
+                    parts = [match["count"] for match in matches[-1:]]
                 else:
-                    parts = [match["more"] for match in said]
-                found[name] += sum(int(part) for part in parts if part and part.isdecimal())
-        return found
+                    parts = [match["more"] for match in matches]
+                totals[name] += sum(int(part) for part in parts if part and part.isdecimal())
+        return totals
 
     @property
     def questions(self) -> tuple[str, ...]:
@@ -312,9 +312,9 @@ class Program:
 
 
 def _chooses(key: str, number: int) -> bool:
-    found = HOSTS.fullmatch(key)
-    assert found is not None
-    first, dash, last = found.groups()
+    match = HOSTS.fullmatch(key)
+    assert match is not None
+    first, dash, last = match.groups()
     end = int(last) if last else number + 1 if dash else int(first)
     return int(first) <= number + 1 <= end
 
@@ -490,12 +490,12 @@ def _check_placeholders(source: str, program: Program) -> None:
 
 def _check_text(source: str, key: str, words: str, known: Mapping[str, object]) -> None:
     try:
-        found = list(string.Formatter().parse(words))
+        fields = list(string.Formatter().parse(words))
     except ValueError:
         raise UsageError(
             f"{source}: {key}: a single brace in {words!r}; write {{{{ or }}}} for a brace"
         ) from None
-    for _, name, form, conversion in found:
+    for _, name, form, conversion in fields:
         if name is None:
             continue
         if name not in known:

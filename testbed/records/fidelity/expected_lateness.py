@@ -54,11 +54,11 @@ def without_expected_lateness(
     concerned = events["run"].isin({run for run, _ in held}) & events["event"].isin(GATED)
     start_ns = dict(zip(runs["run"], runs["start_ns"], strict=True))
     place = np.arange(len(events))
-    for key, mine in events[concerned].assign(place=place[concerned]).groupby(["run", "host"]):
+    for key, group in events[concerned].assign(place=place[concerned]).groupby(["run", "host"]):
         run, host = (int(str(each)) for each in key)
-        due_ns = mine["time_ns"].to_numpy() - mine["value"].to_numpy() + start_ns[run]
-        excused = np.zeros(len(mine), dtype=bool)
+        due_ns = group["time_ns"].to_numpy() - group["value"].to_numpy() + start_ns[run]
+        excused = np.zeros(len(group), dtype=bool)
         for window in held.get((run, host), ()):
             excused |= (due_ns >= window.from_ns) & (due_ns <= window.until_ns)
-        keep[mine["place"].to_numpy()] &= ~excused
+        keep[group["place"].to_numpy()] &= ~excused
     return events if keep.all() else events[keep]

@@ -174,10 +174,10 @@ def _refusals(events: pd.DataFrame) -> dict[int, str]:
     """The reason for each run in which the sender's own kernel refused sends."""
     refused = events[(events["event"] == "drop") & (events["reason"] == Reason.send_error)]
     refusals = {}
-    for run, mine in refused.groupby("run"):
-        node, errno = (int(mine[name].mode()[0]) for name in ("host", "value"))
+    for run, sends in refused.groupby("run"):
+        node, errno = (int(sends[name].mode()[0]) for name in ("host", "value"))
         refusals[int(str(run))] = (
-            f"{len(mine)} sends refused, mostly at node {node} ({errorcode.get(errno, errno)})"
+            f"{len(sends)} sends refused, mostly at node {node} ({errorcode.get(errno, errno)})"
         )
     return refusals
 

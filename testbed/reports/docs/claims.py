@@ -209,15 +209,15 @@ def judged(runs: Sequence[Path]) -> str:
         path = run / "verdicts.json"
         try:
             rows = schema_checks.document(path)["verdicts"]
-            mine = {
+            of_run = {
                 claim: (_origin(run), [row for row in rows if row["claim"] == claim])
                 for claim in dict.fromkeys(row["claim"] for row in rows)
             }
-            verdicts(mine)
+            verdicts(of_run)
         except (KeyError, TypeError, ValueError, AttributeError) as error:
             reason = f"{type(error).__name__}: {error}".splitlines()[0]
             raise RunError(f"{path}: not verdicts ({reason}); validate again") from error
-        by_claim |= mine
+        by_claim |= of_run
     return verdicts({claim.id: by_claim[claim.id] for claim in _claims() if claim.id in by_claim})
 
 

@@ -268,12 +268,12 @@ def _of_sweep(folder: Path) -> tuple[Content, list[RunTables]]:
     tables = [*map(run_directory.load, paths)]
     rows, played = [], []
     for point, each in zip(points, tables, strict=True):
-        mine = cell_summary.rows(each)
+        trial_rows = cell_summary.rows(each)
         label = ", ".join(f"{key} = {value}" for key, value in point.items() if key != "nodes")
-        rows += [{**row, **point} for row in mine]
+        rows += [{**row, **point} for row in trial_rows]
         played += [
             replace(one, name=", ".join(filter(None, [one.name, label])))
-            for one in _played(each, mine)
+            for one in _played(each, trial_rows)
         ]
     shown = _with_room(played)
     keys = list(dict.fromkeys(key for point in points for key in point))

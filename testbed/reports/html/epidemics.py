@@ -57,11 +57,11 @@ def _epidemic(tables: RunTables, runs: pd.DataFrame, cell: Mapping[str, Any]) ->
         return None
     rooted = graph.follows_tree and graph.cores == {graph.core.name}
     places = network_layout.lay_out(graph) if rooted else None
-    mine = runs[runs["cell"] == cell["index"]].set_index("run")
-    if int(mine["nodes"].iloc[0]) != graph.nodes:
+    cell_runs = runs[runs["cell"] == cell["index"]].set_index("run")
+    if int(cell_runs["nodes"].iloc[0]) != graph.nodes:
         return None
-    run = _typical(tables, mine)
-    row = mine.loc[run]
+    run = _typical(tables, cell_runs)
+    row = cell_runs.loc[run]
     events = tables.events[tables.events["run"] == run]
     deliveries = tables.deliveries[tables.deliveries["run"] == run]
     if deliveries.empty:
@@ -83,7 +83,7 @@ def _epidemic(tables: RunTables, runs: pd.DataFrame, cell: Mapping[str, Any]) ->
     return Epidemic(
         cell=cell["index"],
         run=int(run),
-        runs=len(mine),
+        runs=len(cell_runs),
         messages=int(row["messages"]) if stream else 1,
         times=times,
         parents=parents,

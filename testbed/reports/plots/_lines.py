@@ -48,8 +48,10 @@ class Line(NamedTuple):
 def of(rows: pd.DataFrame, owner: str, x: str, y: str) -> list[Line]:
     """The lines of a table, one for each `owner`, variant and evidence, without missing values."""
     lines = []
-    for (name, variant, evidence), mine in rows.groupby([owner, "variant", "evidence"], sort=False):
-        own = mine[mine[y].notna()].sort_values(x)
+    for (name, variant, evidence), group in rows.groupby(
+        [owner, "variant", "evidence"], sort=False
+    ):
+        own = group[group[y].notna()].sort_values(x)
         enough = own["runs"] >= FEWEST
         ends = [f"{y}_{end}" for end in ("low", "high") if f"{y}_{end}" in own]
         bars = [own[end].where(enough).tolist() for end in ends]

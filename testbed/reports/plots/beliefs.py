@@ -73,8 +73,8 @@ def _draw(axes: Axes, tables: Sequence[RunTables], arm: Arm, name: str) -> set[s
     """Draws a run of the smallest size: a row for each host, with the truth above the belief.
     Returns the colours that it has used."""
     row = _eventful(arm.healthy).sort_values(["nodes", "run"]).iloc[0]
-    mine, run, nodes = tables[row["directory"]], int(row["run"]), int(row["nodes"])
-    truth, belief = membership.absences(mine, run), membership.beliefs(mine, run)
+    run_tables, run, nodes = tables[row["directory"]], int(row["run"]), int(row["nodes"])
+    truth, belief = membership.absences(run_tables, run), membership.beliefs(run_tables, run)
     hosts = list(range(nodes))
     if nodes > ROOM:
         hosts = sorted({each.other for each in (*truth, *belief)})

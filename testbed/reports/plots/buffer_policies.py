@@ -96,10 +96,10 @@ def _draw_bounds(axes: Axes, loads: pd.Series[float]) -> str:
 def table(tables: Sequence[RunTables]) -> pd.DataFrame:
     """One row for each `ARM`: means over the healthy runs with their intervals."""
     rows = []
-    for arm, mine in _named(tables).groupby(ARM, sort=True):
-        row: dict[str, Any] = {**dict(zip(ARM, arm, strict=True)), "runs": len(mine)}
+    for arm, arm_runs in _named(tables).groupby(ARM, sort=True):
+        row: dict[str, Any] = {**dict(zip(ARM, arm, strict=True)), "runs": len(arm_runs)}
         for column in (*COLUMNS, "priority_inversions", "duplicates_per_message"):
-            values = mine[column].dropna()
+            values = arm_runs[column].dropna()
             mean = _style.estimate(values if len(values) else [np.nan])
             row |= _style.with_interval(column, mean)
         rows.append(row)
@@ -152,9 +152,9 @@ def _delivered(
     """The share of the pairs of one priority that were delivered, by run."""
 
     def of_level(frame: pd.DataFrame) -> pd.DataFrame:
-        mine = frame[frame["run"].isin(levels.index)]
-        priority = mine["sequence"] % mine["run"].map(levels)
-        return mine[priority == mine["run"].map(level)]
+        selected = frame[frame["run"].isin(levels.index)]
+        priority = selected["sequence"] % selected["run"].map(levels)
+        return selected[priority == selected["run"].map(level)]
 
     due = of_level(streams.wanted(tables)).groupby("run")["hosts"].sum()
     came = of_level(streams.pairs(tables)).groupby("run").size()

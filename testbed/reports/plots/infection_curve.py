@@ -109,11 +109,11 @@ def curves_of(tables: Sequence[RunTables], arm: Arm, nodes: int) -> Floats:
     never. Nodes that were dead or cut off at the end are left out: their places are NaN."""
     wanted = arm.healthy[arm.healthy["nodes"] == nodes]
     rows = []
-    for place, mine in wanted.groupby("directory"):
+    for place, of_directory in wanted.groupby("directory"):
         one = tables[int(str(place))]
         arrivals = of_correct(one, delays(one))
-        survivors = mine.set_index("run")["survivors"]
-        for run, group in arrivals[arrivals["run"].isin(mine["run"])].groupby("run"):
+        survivors = of_directory.set_index("run")["survivors"]
+        for run, group in arrivals[arrivals["run"].isin(of_directory["run"])].groupby("run"):
             row = np.full(nodes, np.inf)
             row[: len(group)] = np.sort(group["delay"].to_numpy())
             row[int(survivors[run]) :] = np.nan

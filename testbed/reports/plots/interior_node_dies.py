@@ -47,16 +47,16 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
         return None
     nodes = int(runs.loc[runs["tree"], "nodes"].max())
     numbers = table(tables)
-    mine = numbers[numbers["nodes"] == nodes]
-    figure, axes = _style.canvas(len(mine), width=1.6 + 3.1 * len(mine), height=4.9)
+    of_size = numbers[numbers["nodes"] == nodes]
+    figure, axes = _style.canvas(len(of_size), width=1.6 + 3.1 * len(of_size), height=4.9)
     panels = axes if isinstance(axes, list) else [axes]
     shown = []
-    for panel, (_, row) in zip(panels, mine.iterrows(), strict=True):
+    for panel, (_, row) in zip(panels, of_size.iterrows(), strict=True):
         alike = (runs[[*ARM, "nodes"]] == row[[*ARM, "nodes"]]).all(axis=1)
         run = runs[alike].iloc[0]
         shown.append(run)
         name = _style.protocol_label(row["way"], row["variant"])
-        name += _style.evidence_label(row["evidence"], mine["evidence"])
+        name += _style.evidence_label(row["evidence"], of_size["evidence"])
         _panel(panel, tables[run["place"]], run)
         panel.set_title(f"{_style.wrap(name, TITLE_COLUMNS)}\n{_said(row)}")
     limits = [panel.get_xlim() for panel in panels]
@@ -65,7 +65,7 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
     panels[0].set_ylabel("survivors, a row for each")
     panels[0].set_yticks([])
     _style.title(figure, "C14", TITLE)
-    _style.footnote(figure, _footnote(pd.DataFrame(shown), mine))
+    _style.footnote(figure, _footnote(pd.DataFrame(shown), of_size))
     return figure
 
 
@@ -120,16 +120,16 @@ def table(tables: Sequence[RunTables]) -> pd.DataFrame:
         [
             {
                 **dict(zip([*ARM, "nodes"], arm, strict=True)),
-                "runs": len(mine),
-                "survivors": mine["survivors"].mean() - 1,
-                "cut off": mine["cut"].mean(),
-                "predicted": mine["below"].mean(),
-                "until_s": mine["until_s"].replace(float("inf"), float("nan")).mean(),
-                "longest_silence_s": mine["longest_silence"].mean(),
-                "delivery_ratio": mine["delivery_ratio"].mean(),
-                "data_per_message": mine["data_per_message"].mean(),
+                "runs": len(arm_runs),
+                "survivors": arm_runs["survivors"].mean() - 1,
+                "cut off": arm_runs["cut"].mean(),
+                "predicted": arm_runs["below"].mean(),
+                "until_s": arm_runs["until_s"].replace(float("inf"), float("nan")).mean(),
+                "longest_silence_s": arm_runs["longest_silence"].mean(),
+                "delivery_ratio": arm_runs["delivery_ratio"].mean(),
+                "data_per_message": arm_runs["data_per_message"].mean(),
             }
-            for arm, mine in _runs(tables).groupby([*ARM, "nodes"], sort=False)
+            for arm, arm_runs in _runs(tables).groupby([*ARM, "nodes"], sort=False)
         ]
     )
 

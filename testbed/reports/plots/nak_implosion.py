@@ -110,8 +110,8 @@ def _told(arms: Sequence[Arm]) -> Iterator[tuple[str, Arm, str]]:
     """Yields each arm with the option that is switched off, and how it differs from other arms with
     the same one."""
     for off in VARIANTS:
-        mine = [arm for arm in arms if srm_arms.plain(arm, but=off)]
-        for arm, differs in zip(mine, _style.differences(mine), strict=True):
+        plain_arms = [arm for arm in arms if srm_arms.plain(arm, but=off)]
+        for arm, differs in zip(plain_arms, _style.differences(plain_arms), strict=True):
             yield off, arm, differs
 
 
@@ -119,8 +119,8 @@ def _draw_panel(axes: Axes, numbers: pd.DataFrame, column: str, styles: _style.L
     aside = 0.008 * numbers["nodes"].max()
     shift = dict(zip(VARIANTS.values(), (0.0, -aside, aside), strict=True))
     for (name, differs), style in styles.items():
-        mine = (numbers["variant"] == name) & (numbers["differs"] == differs)
-        rows = numbers[mine].sort_values("nodes")
+        selected = (numbers["variant"] == name) & (numbers["differs"] == differs)
+        rows = numbers[selected].sort_values("nodes")
         axes.plot(
             rows["nodes"],
             rows[f"predicted_{column}"],

@@ -80,13 +80,13 @@ def _panels(tables: Sequence[RunTables]) -> Iterator[list[_Panel]]:
         links, runs = loads.links(one).groupby("cell")["link"].nunique(), one.healthy()
         frames.append(runs[runs["cell"].isin(links.index[links > 2])].assign(place=place))
     for topology in dict.fromkeys(name for frame in frames for name in frame["topology"]):
-        mine = [frame[frame["topology"] == topology] for frame in frames]
+        selected = [frame[frame["topology"] == topology] for frame in frames]
         sizes = {
-            pair for each in mine for pair in zip(each["nodes"], each["protocol"], strict=True)
+            pair for each in selected for pair in zip(each["nodes"], each["protocol"], strict=True)
         }
         protocols = Counter(nodes for nodes, _ in sizes)
         nodes = max(sorted(protocols, reverse=True), key=protocols.__getitem__)
-        named = variant_names.named(tables, [each[each["nodes"] == nodes] for each in mine])
+        named = variant_names.named(tables, [each[each["nodes"] == nodes] for each in selected])
         runs = pd.concat([each for each in named if len(each)], ignore_index=True)
         runs["runs"] = runs.groupby(["place", "cell"])["run"].transform("size")
         cells = runs.drop_duplicates(["place", "cell"])

@@ -148,10 +148,10 @@ def table(tables: Sequence[RunTables]) -> pd.DataFrame:
     rows: list[dict[str, Any]] = []
     cells = _cells(tables)
     for line in dict.fromkeys((cell.arm, cell.evidence) for cell in cells):
-        mine = [cell for cell in cells if (cell.arm, cell.evidence) == line]
-        mine.sort(key=lambda cell: cell.asleep)
-        rows.append({"asleep": 0.0, **_numbers(mine, False)})
-        rows += [{"asleep": cell.asleep, **_numbers([cell], True)} for cell in mine]
+        line_cells = [cell for cell in cells if (cell.arm, cell.evidence) == line]
+        line_cells.sort(key=lambda cell: cell.asleep)
+        rows.append({"asleep": 0.0, **_numbers(line_cells, False)})
+        rows += [{"asleep": cell.asleep, **_numbers([cell], True)} for cell in line_cells]
     return pd.DataFrame(rows)
 
 
@@ -201,8 +201,8 @@ def _numbers(cells: Sequence[Cell], asleep: bool) -> dict[str, Any]:
 
 def _mean(runs: Sequence[np.ndarray[Any, Any]]) -> np.ndarray[Any, Any]:
     """The mean over members and runs, by window."""
-    found: np.ndarray[Any, Any] = np.mean([each.mean(axis=0) for each in runs], axis=0)
-    return found
+    mean: np.ndarray[Any, Any] = np.mean([each.mean(axis=0) for each in runs], axis=0)
+    return mean
 
 
 def _cells(tables: Sequence[RunTables]) -> list[Cell]:
@@ -212,22 +212,22 @@ def _cells(tables: Sequence[RunTables]) -> list[Cell]:
     """
     frames = [_slept(one) for one in tables]
     named = variant_names.named(tables, frames, beside=("slow share",))
-    found = []
+    cells = []
     for one, runs in zip(tables, named, strict=True):
         slow = _sleepers(one)
-        for index, mine in runs.groupby("cell"):
+        for index, cell_runs in runs.groupby("cell"):
             cell = next(c for c in one.manifest["experiment"]["cells"] if c["index"] == index)
-            arm = (str(mine["protocol"].iloc[0]), str(mine["variant"].iloc[0]))
+            arm = (str(cell_runs["protocol"].iloc[0]), str(cell_runs["variant"].iloc[0]))
             shown = Cell(arm, one.evidence, cell, [], [])
-            for run in mine["run"].astype(int):
+            for run in cell_runs["run"].astype(int):
                 rates, who = _rates(one, run, cell), slow.get(run, set())
                 asleep = rates.index.isin(who)
                 if 0 < asleep.sum() == len(who) < len(rates):
                     shown.sleepers.append(rates[asleep].to_numpy())
                     shown.others.append(rates[~asleep].to_numpy())
             if shown.others and all(shown.windows(asleep).any() for asleep in (True, False)):
-                found.append(shown)
-    return found
+                cells.append(shown)
+    return cells
 
 
 def _slept(tables: RunTables) -> pd.DataFrame:
@@ -263,10 +263,11 @@ def _edges(cell: dict[str, Any]) -> np.ndarray[Any, Any]:
 def _rates(tables: RunTables, run: int, cell: dict[str, Any]) -> pd.DataFrame:
     """Deliveries per second, with a row for each member that is not a source, and a column for each
     window."""
-    mine = tables.deliveries[tables.deliveries["run"] == run]
-    edges, sources = _edges(cell), set(mine["origin"])
+    deliveries = tables.deliveries[tables.deliveries["run"] == run]
+    edges, sources = _edges(cell), set(deliveries["origin"])
     rates = {
-        node: np.histogram(mine.loc[mine["host"] == node, "time_ns"] / 1e9, edges)[0] / BIN_S
+        node: np.histogram(deliveries.loc[deliveries["host"] == node, "time_ns"] / 1e9, edges)[0]
+        / BIN_S
         for node in range(cell["nodes"])
         if node not in sources
     }

@@ -80,15 +80,15 @@ def table(tables: Sequence[RunTables]) -> pd.DataFrame:
     sent = pd.concat([frame.assign(place=place) for place, frame in enumerate(frames)])
     names = list(dict.fromkeys(sent[ARM[:-1]].itertuples(index=False, name=None)))
     rows = []
-    for arm, mine in sorted(sent.groupby(ARM), key=lambda each: names.index(each[0][:-1])):
-        whole = float((mine["reached"] >= mine["hosts"]).mean())
-        nobody = float((mine["reached"] == 0).mean())
-        last = mine.sort_values("sequence").groupby(["place", "run"]).tail(1)
+    for arm, arm_runs in sorted(sent.groupby(ARM), key=lambda each: names.index(each[0][:-1])):
+        whole = float((arm_runs["reached"] >= arm_runs["hosts"]).mean())
+        nobody = float((arm_runs["reached"] == 0).mean())
+        last = arm_runs.sort_values("sequence").groupby(["place", "run"]).tail(1)
         rows.append(
             {
                 **dict(zip(ARM, arm, strict=True)),
-                "runs": len(mine[["place", "run"]].drop_duplicates()),
-                "multicasts": len(mine),
+                "runs": len(arm_runs[["place", "run"]].drop_duplicates()),
+                "multicasts": len(arm_runs),
                 "all survivors": whole,
                 "some of them": 1 - whole - nobody,
                 "nobody": nobody,

@@ -90,19 +90,19 @@ def draw(tables: Sequence[RunTables]) -> dict[str, Figure] | None:
     # The middle loss: without loss, nothing needs repair, and at the highest loss some protocols
     # have given up.
     loss = losses[len(losses) // 2]
-    mine = numbers[numbers["loss_ratio"] == loss]
+    at_loss = numbers[numbers["loss_ratio"] == loss]
     labels = _said(shown)
     figures = {}
     for ending, asked in GROWTH.items():
         figure, axes = _style.canvas(width=8.6)
-        lines = _lines.of(mine[mine[asked.column] > 0], "protocol", "nodes", asked.column)
-        _size_axes(axes, mine, asked.column)
+        lines = _lines.of(at_loss[at_loss[asked.column] > 0], "protocol", "nodes", asked.column)
+        _size_axes(axes, at_loss, asked.column)
         grey = _lines.draw(axes, lines, styles)
-        if zeros := mine.loc[mine[asked.column] == 0, "protocol"].map(_style.words).tolist():
+        if zeros := at_loss.loc[at_loss[asked.column] == 0, "protocol"].map(_style.words).tolist():
             grey = f"{grey} Points at 0 are not drawn: {_style.either(zeros, 'and')}.".lstrip()
         axes.set_ylabel(f"{asked.label}\n(log scale)")
         _style.title(figure, "", asked.title)
-        _style.footnote(figure, _footnote(shown, mine, grey, labels, asked.about))
+        _style.footnote(figure, _footnote(shown, at_loss, grey, labels, asked.about))
         figures[ending] = figure
     if len(losses) > 1:
         at_largest = numbers[numbers["nodes"] == largest]

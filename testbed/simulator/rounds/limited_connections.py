@@ -32,8 +32,8 @@ def connect(
     connected = np.zeros(len(callers), dtype=np.bool_)
     for attempt in range(hunts + 1):
         if attempt:
-            mine, first = callers[waiting], base[waiting]
-            partners[waiting] = others(rng, mine - first, nodes, 1, replacement=True)[0] + first
+            calling, first = callers[waiting], base[waiting]
+            partners[waiting] = others(rng, calling - first, nodes, 1, replacement=True)[0] + first
         order = rng.permutation(waiting)
         order = order[np.argsort(partners[order], kind="stable")]
         wanted = partners[order]

@@ -77,20 +77,20 @@ def _first_difference(
         me, error = history.steps[place].host, ""
         expected = counted(effects, me)
         try:
-            mine = counted(next(replayed), me)
+            actual = counted(next(replayed), me)
         except Exception as raised:
-            mine, error = Counter(), error_location.describe_error_in(raised, solution.file)
+            actual, error = Counter(), error_location.describe_error_in(raised, solution.file)
         if error:
             kind = "rare crash"
-        elif mine.items() == expected.items():
+        elif actual.items() == expected.items():
             continue
         else:
-            missing = expected - mine
+            missing = expected - actual
             costs = scenario.missing if missing else scenario.extra
-            first, *_ = missing or mine - expected
+            first, *_ = missing or actual - expected
             kind = f"{costs.get(first.what, scenario.criterion)} differently"
         until = history._replace(steps=history.steps[: place + 1])
-        return Difference(kind, until, mine, expected, error)
+        return Difference(kind, until, actual, expected, error)
     return None
 
 
@@ -125,13 +125,13 @@ def _summary(difference: Difference) -> str:
         text = f"it {_effects(extra)}; the model answer {_effects(missing)}"
     else:
         effect, *_ = extra or missing
-        mine, expected = difference.mine[effect], difference.expected[effect]
-        if not mine:
+        actual, expected = difference.mine[effect], difference.expected[effect]
+        if not actual:
             text = f"the model answer {_effect(effect)}; yours does not"
         elif not expected:
             text = f"it {_effect(effect)}; the model answer does not"
         else:
-            text = f"it {_effect(effect)} {_times(mine)}, not {_times(expected)}"
+            text = f"it {_effect(effect)} {_times(actual)}, not {_times(expected)}"
     shared = len({step.host for step in steps}) > 1
     return f"{when}, {text}{'; do hosts share a variable?' if shared else ''}"
 

@@ -70,13 +70,13 @@ def test(task: Task) -> Iterator[Finding]:
         subnets = f"{place.subnets} subnets" if place.subnets > 1 else "one subnet"
         where = f"of {place.nodes} hosts in {subnets}, host {place.me}"
         try:
-            mine = _draws(solution, drawn, place, seed=1)
+            actual = _draws(solution, drawn, place, seed=1)
         except Exception as error:
             message = error_location.describe_error_in(error, solution.file)
             errors.append(Finding("rare crash", f"{where} fails: {message}"))
             continue
         for id, expected in _model_draws(task.question.answer, drawn, place).items():
-            for message in _differences(mine[id], expected, place):
+            for message in _differences(actual[id], expected, place):
                 yield Finding("chooses differently", f"{where} {message}")
                 return
     if not task.history:  # which shows the error better
@@ -100,15 +100,15 @@ def _draws(protocol: Replayer, drawn: str, place: Place, seed: int) -> dict[tupl
     return draws
 
 
-def _differences(mine: Draws, expected: Draws, place: Place) -> Iterator[str]:
-    for k, (hosts, usual) in enumerate(zip(mine, expected, strict=True), 1):
+def _differences(actual: Draws, expected: Draws, place: Place) -> Iterator[str]:
+    for k, (hosts, usual) in enumerate(zip(actual, expected, strict=True), 1):
         if len(hosts) != len(usual):
             yield f"has a fan-out of {len(hosts)} in round {k}, not {len(usual)}"
             return
         for host in hosts:
             if host == place.me or not 0 <= host < place.nodes:
                 yield f"chooses host {host} in round {k}"
-    for one, other in zip(_shares(mine, place), _shares(expected, place), strict=True):
+    for one, other in zip(_shares(actual, place), _shares(expected, place), strict=True):
         if g_statistic(one, other) > MOST_G:
             ratio, usual_ratio = one.hits / one.trials, other.hits / other.trials
             if ratio > usual_ratio or not one.may_be_lower:

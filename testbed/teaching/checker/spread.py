@@ -116,14 +116,15 @@ class Life(NamedTuple):
 def stops(task: Task) -> Iterator[Finding]:
     """Compares how long hosts tell a multicast, and how many never hear of it."""
     assert task.like is not None
-    mine = _lives(task.plugin)
+    actual = _lives(task.plugin)
     theirs = usual_lives(task.like.name, tuple(task.values.items()))
     task.curve, task.usual = (
-        [*map(mean, zip(*(life.curve for life in lives), strict=True))] for lives in (mine, theirs)
+        [*map(mean, zip(*(life.curve for life in lives), strict=True))]
+        for lives in (actual, theirs)
     )
-    missing, usually = (mean(life.missing for life in lives) for lives in (mine, theirs))
-    copies, few = (mean(life.copies for life in lives) for lives in (mine, theirs))
-    going = sum(life.last > LIFE - 2 for life in mine)
+    missing, usually = (mean(life.missing for life in lives) for lives in (actual, theirs))
+    copies, few = (mean(life.copies for life in lives) for lives in (actual, theirs))
+    going = sum(life.last > LIFE - 2 for life in actual)
     if going > LIVES / 4:
         yield Finding(
             "endless", f"hosts still tell a multicast after {LIFE} rounds; when do they stop?"

@@ -44,15 +44,15 @@ def test(task: Task) -> Iterator[Finding]:
         return
     yield from repeated(world)
     yield from (empty := unreceived(world))
-    mine = sent(world)
+    sends = sent(world)
     if task.like is None:
-        yield from _of_any(mine)
-    elif mine:
+        yield from _of_any(sends)
+    elif sends:
         model = play(task.like, MANY, ROUNDS, task.values)
         usual = sent(model)
-        yield from _targets(mine)
-        yield from _copies(mine, usual)
-        near, theirs = _near(mine), _near(usual)
+        yield from _targets(sends)
+        yield from _copies(sends, usual)
+        near, theirs = _near(sends), _near(usual)
         if abs(near - theirs) > NEAR:
             yield Finding(
                 "subnets", f"{near:.0%} of the copies stay in the sender's subnet, not {theirs:.0%}"
@@ -66,25 +66,25 @@ def test(task: Task) -> Iterator[Finding]:
     yield from _restarted(task)
 
 
-def _of_any(mine: Sequence[Sent]) -> Iterator[Finding]:
+def _of_any(sends: Sequence[Sent]) -> Iterator[Finding]:
     """Deviations that are wrong in any protocol that draws receivers at random."""
-    few = [each for each in mine if len(each.to) < CROWD / 2]
-    if len(mine) > ENOUGH / 4 and len(few) == len(mine) and _widest(mine) > CROWD / 2:
+    few = [each for each in sends if len(each.to) < CROWD / 2]
+    if len(sends) > ENOUGH / 4 and len(few) == len(sends) and _widest(sends) > CROWD / 2:
         # A node may have a reason to send a message to itself.
-        yield from (each for each in _targets(mine) if each.kind != "self")
+        yield from (each for each in _targets(sends) if each.kind != "self")
 
 
-def _targets(mine: Sequence[Sent]) -> Iterator[Finding]:
+def _targets(sends: Sequence[Sent]) -> Iterator[Finding]:
     """Deviations from a uniform and independent choice."""
-    if _alike(mine):
+    if _alike(sends):
         yield Finding(
             "shared draws",
             "all hosts choose alike; draw with self.rng, which differs from host to host",
         )
-    draws = Counter(to for each in mine for to in each.to)
+    draws = Counter(to for each in sends for to in each.to)
     total = sum(draws.values())
     never = [node for node in range(CROWD) if not draws[node]]
-    itself = sum(each.to.count(each.sender) for each in mine)
+    itself = sum(each.to.count(each.sender) for each in sends)
     if never and total > ENOUGH:
         names = ", ".join(map(str, never))
         also = f"; {itself} times a host chose itself" if itself else ""
@@ -98,44 +98,44 @@ def _targets(mine: Sequence[Sent]) -> Iterator[Finding]:
             f"host {node} was chosen only {least} times in {total} draws; about "
             f"{total // CROWD} are expected",
         )
-    widest = _widest(mine)
-    if total > ENOUGH and widest < CROWD / 2 and _near(mine) < 1:
+    widest = _widest(sends)
+    if total > ENOUGH and widest < CROWD / 2 and _near(sends) < 1:
         yield Finding("few", f"each host only ever chooses {widest} others of {CROWD - 1}")
-    pairs = [each.to for each in mine if len(each.to) > 1]
+    pairs = [each.to for each in sends if len(each.to) > 1]
     same = sum(len(set(to)) == 1 for to in pairs)
     if len(pairs) > 20 and same > len(pairs) / 2:
         yield Finding("same host", f"all copies of a round go to the same host ({same} of them)")
 
 
-def _copies(mine: Sequence[Sent], usual: Sequence[Sent]) -> Iterator[Finding]:
-    number, theirs = (mean(len(each.to) for each in sends) for sends in (mine, usual))
+def _copies(actual: Sequence[Sent], usual: Sequence[Sent]) -> Iterator[Finding]:
+    number, theirs = (mean(len(each.to) for each in sends) for sends in (actual, usual))
     if not 0.6 < number / theirs < 1.7:
         yield Finding(
             "copies", f"sends {number:.3g} copies of a multicast in a round, not {theirs:.3g}"
         )
 
 
-def _widest(mine: Sequence[Sent]) -> int:
+def _widest(sends: Sequence[Sent]) -> int:
     """The most different receivers that one node has."""
     ever: dict[NodeId, set[NodeId]] = {}
-    for each in mine:
+    for each in sends:
         ever.setdefault(each.sender, set()).update(each.to)
     return max(map(len, ever.values()))
 
 
-def _near(mine: Sequence[Sent]) -> float:
+def _near(sends: Sequence[Sent]) -> float:
     """The share of the copies that stay in the subnet of their sender."""
     subnet = {node: view.groups[0] for node, view in enumerate(MANY.views)}
-    stays = [to in subnet[each.sender] for each in mine for to in each.to]
+    stays = [to in subnet[each.sender] for each in sends for to in each.to]
     return sum(stays) / len(stays)
 
 
-def _alike(mine: Sequence[Sent]) -> bool:
+def _alike(sends: Sequence[Sent]) -> bool:
     """Whether different nodes choose the same places in their lists of other nodes: either one
     after the other, or first in each round."""
     drawn: dict[NodeId, dict[int, int]] = {node: {} for node in range(CROWD)}
     first: dict[NodeId, dict[int, int]] = {node: {} for node in range(CROWD)}
-    for at_s, sender, to, _ in mine:
+    for at_s, sender, to, _ in sends:
         if len(to) > CROWD / 2:
             continue  # nothing is drawn
         places = [node - (node > sender) for node in to]

@@ -22,10 +22,10 @@ CONTROL = ("", ".cancel", ".checkgroups", ".newgroup", ".rmgroup")
 
 def serve(name: str, address: str, port: int, peers: dict[str, str]) -> None:
     """Writes the configuration, and replaces this process by the server."""
-    found = shutil.which("innd")
-    if found is None:
+    executable = shutil.which("innd")
+    if executable is None:
         sys.exit("no innd on the PATH that the user news may run; open its folder to everybody")
-    innd = Path(found).resolve()
+    innd = Path(executable).resolve()
     news, root = innd.parents[1], innd.parents[4]
     if root != Path("/"):  # INN was unpacked, so the loader does not find its libraries
         libraries = [news, *root.glob("usr/lib/*-linux-gnu")]
@@ -144,14 +144,14 @@ def post(address: str, port: int, ident: str, text: str) -> None:
 
 
 def main() -> None:
-    told = {key: os.environ[f"TESTBED_{key}"] for key in ("NAME", "ADDRESS", "PORT", "PEERS")}
-    port = int(told["PORT"])
+    settings = {key: os.environ[f"TESTBED_{key}"] for key in ("NAME", "ADDRESS", "PORT", "PEERS")}
+    port = int(settings["PORT"])
     if sys.argv[1] == "post":
-        post(told["ADDRESS"], port, sys.argv[2], sys.argv[3])
+        post(settings["ADDRESS"], port, sys.argv[2], sys.argv[3])
         return
-    addresses = [peer.partition(":")[0] for peer in told["PEERS"].split(",") if peer]
+    addresses = [peer.partition(":")[0] for peer in settings["PEERS"].split(",") if peer]
     names = [socket.gethostbyaddr(address)[0].partition(".")[0] for address in addresses]
-    serve(told["NAME"], told["ADDRESS"], port, dict(zip(names, addresses, strict=True)))
+    serve(settings["NAME"], settings["ADDRESS"], port, dict(zip(names, addresses, strict=True)))
 
 
 if __name__ == "__main__":

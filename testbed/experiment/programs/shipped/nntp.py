@@ -347,8 +347,15 @@ class Client:
         await self.say(answers.get(kind.upper(), "501 unknown mode"))
 
     async def capabilities(self, _: str = "") -> None:
-        told = ("VERSION 2", "READER", "IHAVE", "STREAMING", "OVER MSGID", "LIST ACTIVE NEWSGROUPS")
-        await self.say("101 capabilities:", block("\r\n".join(told).encode()))
+        lines = (
+            "VERSION 2",
+            "READER",
+            "IHAVE",
+            "STREAMING",
+            "OVER MSGID",
+            "LIST ACTIVE NEWSGROUPS",
+        )
+        await self.say("101 capabilities:", block("\r\n".join(lines).encode()))
 
     # From newsreaders
 
@@ -433,13 +440,13 @@ class Client:
     async def over(self, which: str = "") -> None:
         """Subjects and so on of a range of articles, or of one."""
         if which.startswith("<"):
-            found = [(0, self.store.get(which))]
+            articles = [(0, self.store.get(which))]
         elif not self.selected:
             await self.say("412 no group selected")
             return
         else:
-            found = [*self._range(which or f"{self.number}")]
-        lines = [_overview(number, article) for number, article in found if article is not None]
+            articles = [*self._range(which or f"{self.number}")]
+        lines = [_overview(number, article) for number, article in articles if article is not None]
         if lines:
             await self.say("224 overview follows", block("\r\n".join(lines).encode()))
         else:
@@ -504,9 +511,9 @@ class Client:
 
 
 def _overview(number: int, article: Article) -> str:
-    told = [article.headers.get(name.lower(), "").replace("\t", " ") for name in OVERVIEW]
+    fields = [article.headers.get(name.lower(), "").replace("\t", " ") for name in OVERVIEW]
     lines = article.body.count(b"\r\n")
-    return "\t".join([str(number), *told, str(len(article.data)), str(lines)])
+    return "\t".join([str(number), *fields, str(len(article.data)), str(lines)])
 
 
 # Feeds
@@ -634,13 +641,13 @@ async def running(
 
 
 async def main() -> None:
-    told = {key: os.environ[f"TESTBED_{key}"] for key in ("NAME", "ADDRESS", "PORT", "PEERS")}
+    settings = {key: os.environ[f"TESTBED_{key}"] for key in ("NAME", "ADDRESS", "PORT", "PEERS")}
     peers = {}
-    for peer in filter(None, told["PEERS"].split(",")):
+    for peer in filter(None, settings["PEERS"].split(",")):
         address, _, port = peer.partition(":")
         name = socket.gethostbyaddr(address)[0].partition(".")[0]
         peers[f"{name}.test"] = address, int(port)
-    here = f"{told['NAME']}.test", Path.cwd(), told["ADDRESS"], int(told["PORT"])
+    here = f"{settings['NAME']}.test", Path.cwd(), settings["ADDRESS"], int(settings["PORT"])
     loop = asyncio.get_running_loop()
     ended = asyncio.Event()
     loop.add_signal_handler(signal.SIGTERM, ended.set)
