@@ -8,17 +8,20 @@ one asks for it, and gets it if it is at most 5 rounds old. A node accepts every
 heartbeat, a mesh of fewer than `low` nodes is filled up to `degree`, and one of more than `high` is
 reduced to `degree`.
 
-Two later additions are options. With `flood_publish` (v1.1), a source sends its own multicast to
-all its peers. With `idontwant` (v1.2), a node that gets a new multicast first sends the name to its
-mesh, and nobody sends a multicast to a node that has named it so. The name goes out before the node
-checks the multicast (`run.check_ms`).
+Three later additions are options. With `flood_publish` (v1.1), a source sends its own multicast to
+all its peers, in random order as in go-libp2p. With `gossip_factor` (v1.1's adaptive gossip), names
+go to that share of the peers outside the mesh, if these are more than `degree`. With `idontwant`
+(v1.2), a node that gets a new multicast first sends the name to its mesh, and nobody sends a
+multicast to a node that has named it so. The name goes out before the node checks the multicast
+(`run.check_ms`).
 
 The original notices through its TCP connections that a node is gone. Here a node sends a graft to
 all nodes of its mesh in each heartbeat, and removes a node that has been silent for 3 heartbeats.
 Decided here: the group starts with a random mesh (`agents.parts.initial_overlay`), and a node's
 peers never change. With an edge list (`run.overlay`), its neighbours there are both its peers and
-its first mesh. Left out: several topics, publishers that do not subscribe, peer scores, the backoff
-after a prune, and taking back a copy that already waits for the uplink.
+its first mesh. Left out: several topics, publishers that do not subscribe, peer scores, the quota
+of outbound peers, peer exchange and the backoff after a prune, and taking back a copy that already
+waits for the uplink.
 
 Reference: libp2p/specs, pubsub/gossipsub/gossipsub-v1.0.md, v1.1.md and v1.2.md.
 Timers: only the rounds.
@@ -67,6 +70,9 @@ class GossipsubOptions:
     )
     flood_publish: bool = option(False, help="a source sends to all its peers, not just its mesh")
     idontwant: bool = option(False, help="a node tells its mesh which multicasts it has already")
+    gossip_factor: float = option(
+        0.0, low=0, high=1, help="share of the peers outside the mesh that get gossip; v1.1: 0.25"
+    )
 
 
 class GossipsubData(Message):
@@ -192,7 +198,9 @@ class Gossipsub(Protocol):
         names = self.history.recent(TOLD_ROUNDS)[:MOST_NAMED]
         if names:
             body = digests.pack_names(names)
-            outside = self._outside(self.options.degree)
+            others = len(self._peers) - (self.view.me in self._peers) - len(self.mesh)
+            share = int(self.options.gossip_factor * others)
+            outside = self._outside(max(self.options.degree, share))
             done += [self._tell(node, GossipsubHave, body) for node in outside]
         self.history.begin_round()
         for id in [id for id, (since, _) in self._unwanted.items() if k - since > KEPT_ROUNDS]:
@@ -286,6 +294,7 @@ class Gossipsub(Protocol):
         targets = [node for node in self.mesh if node != sender]
         if sender == self.view.me and self.options.flood_publish:
             targets += self._outside(len(self._peers))
+            self.rng.shuffle(targets)
         _, served = self._unwanted.pop(copy.id, (0, ()))
         sends = [*first, *(Send(node, copy) for node in targets if node not in served)]
         return [Deliver(copy.id), *sends]

@@ -7,7 +7,7 @@ from typing import Any
 
 import pytest
 
-from agents.api import Message, MessageId, NodeId, Protocol
+from agents.api import Message, MessageId, NodeId, Protocol, Send
 from agents.parts.hyparview_views import Overlay
 from agents.parts.initial_overlay import neighbours
 from agents.protocols.gossipsub import (
@@ -15,6 +15,7 @@ from agents.protocols.gossipsub import (
     GossipsubData,
     GossipsubDontWant,
     GossipsubGraft,
+    GossipsubHave,
     GossipsubPrune,
 )
 from agents.protocols.hyparview import Hyparview
@@ -159,6 +160,19 @@ def test_only_the_source_floods_its_peers(peers: int, least: int, most: int) -> 
     copies = Counter(me for _, me, _ in made.of(GossipsubData))
     assert least <= copies.pop(0) <= most
     assert max(copies.values()) <= 6
+
+
+def test_a_flood_gives_the_mesh_no_priority() -> None:
+    node: Any = Group(Gossipsub, [200], flood_publish=True).nodes[0]
+    targets = [each.to for each in node.multicast(b"", 0.0) if isinstance(each, Send)]
+    assert {*targets[: len(node.mesh)]} != {*node.mesh}
+
+
+@pytest.mark.parametrize(("nodes", "factor", "sent"), [(200, 0, 6), (200, 0.25, 48), (20, 0.25, 6)])
+def test_adaptive_gossip_reaches_a_share_of_the_peers(nodes: int, factor: float, sent: int) -> None:
+    node: Any = Group(Gossipsub, [nodes], gossip_factor=factor).nodes[0]
+    node.multicast(b"", 0.0)
+    assert sum(isinstance(each.message, GossipsubHave) for each in node.on_round(1, 1.0)) == sent
 
 
 def test_no_copy_goes_to_a_node_that_does_not_want_it() -> None:
