@@ -23,6 +23,7 @@ from agents.address_table import AddressTable
 from testbed.emulator import shaping
 from testbed.emulator.counters import routers
 from testbed.emulator.counters.program_ports import LoopbackCounters, PortCounters
+from testbed.emulator.hosts import _congestion_control
 from testbed.emulator.hosts._accounting import Accounting
 from testbed.emulator.hosts._agent_control import AgentControl
 from testbed.emulator.hosts._agent_control import SessionError as SessionError
@@ -67,13 +68,14 @@ class Session:
         options: Mapping[str, Any] | None = None,
         whole_paths: bool = False,
         payload_bytes: int = 0,
+        congestion_control: str = "",
     ) -> None:
         """`protocols` are names or paths of files. Agents write their traces below `trace`.
 
         `agents` is "process" for one process for each host. With "shared", a process drives the
         agents of many hosts, and each core gets `crews_per_core` of them. A program is the only one
         of its session: it runs from the first order to the last, with these `options` and
-        `payload_bytes`.
+        `payload_bytes`. Its hosts' TCP has this `congestion_control`; if empty, the machine's.
 
         `seed` is for the random loss, delay and so on of links, if the testbed draws them and not
         the kernel. `later` has the impairments that `impair` may set later, see
@@ -93,6 +95,7 @@ class Session:
         self._processes_per_core = crews_per_core
         self._nice = nice
         self._seed = seed
+        self._congestion_control = congestion_control
         self._programs = partial(
             Programs, seed=seed, options=options or {}, payload_bytes=payload_bytes
         )
@@ -162,6 +165,8 @@ class Session:
         shaping.choose(self.graph, later=self._later)  # raises its errors before there is a network
         net = self.net = stack.enter_context(Network(self.graph, ipv6=False, shaped=False))
         _neighbours.fill(net)
+        if self.program is not None and self._congestion_control:
+            _congestion_control.choose(net, self.graph, self._congestion_control)
         self._namespaces = [host.netns for host in net.hosts]
         self.shaping = shaping.apply(
             net, self.graph, seed=self._seed, later=self._later, whole_paths=self._whole_paths

@@ -52,6 +52,7 @@ _IFF_UP = 0x1
 
 _IFA_ADDRESS, _IFA_LOCAL, _IFA_BROADCAST = 1, 2, 4
 _RTA_DST, _RTA_OIF, _RTA_GATEWAY, _RTA_PRIORITY, _RTA_TABLE = 1, 4, 5, 6, 15
+_RTA_METRICS, _RTAX_CC_ALGO = 8, 16
 _RTNH_F_ONLINK = 4
 MAIN_TABLE, _RTPROT_STATIC, _RTN_UNICAST, _RTN_THROW = 254, 4, 1, 9
 _LAST_METRIC = 0xFFFFFFFF
@@ -228,7 +229,12 @@ def address(
 
 
 def route(
-    prefix: Prefix, via: Address | None, index: int, name: str, table: int = MAIN_TABLE
+    prefix: Prefix,
+    via: Address | None,
+    index: int,
+    name: str,
+    table: int = MAIN_TABLE,
+    congestion_control: str = "",
 ) -> Request:
     """A static route, through the gateway `via` (taken to be on the link) or straight out."""
     scope, flags = (_RT_SCOPE_UNIVERSE, _RTNH_F_ONLINK) if via else (_RT_SCOPE_LINK, 0)
@@ -242,6 +248,8 @@ def route(
         body += attribute(_RTA_DST, prefix.network_address.packed)
     if via:
         body += attribute(_RTA_GATEWAY, via.packed)
+    if congestion_control:
+        body += attribute(_RTA_METRICS, text(_RTAX_CC_ALGO, congestion_control))
     target = f"via {via} dev {name}" if via else f"dev {name}"
     return Request(_RTM_NEWROUTE, CREATE | REPLACE, body, f"add the route {prefix} {target}")
 
@@ -333,10 +341,20 @@ def device_to(channel: NetlinkSocket, ip: Address) -> int:
 
 def next_hop(channel: NetlinkSocket, ip: Address) -> tuple[int, Address]:
     """The interface and the neighbour for packets to `ip`. Raises NetlinkError without a route."""
+    fields = _route_to(channel, ip)
+    return struct.unpack("=I", fields[_RTA_OIF])[0], Address(fields.get(_RTA_GATEWAY, ip.packed))
+
+
+def congestion_control(channel: NetlinkSocket, ip: Address) -> str:
+    """The congestion control that the route to `ip` gives TCP; empty if it gives none."""
+    metrics = attributes(_route_to(channel, ip).get(_RTA_METRICS, b""))
+    return metrics.get(_RTAX_CC_ALGO, b"").rstrip(b"\0").decode()
+
+
+def _route_to(channel: NetlinkSocket, ip: Address) -> dict[int, bytes]:
     body = _ROUTE.pack(socket.AF_INET, 32, 0, 0, 0, 0, 0, 0, 0) + attribute(_RTA_DST, ip.packed)
     answer = channel.fetch(_RTM_GETROUTE, body, f"find the way to {ip}", dump=False)[0]
-    fields = attributes(answer[_ROUTE.size :])
-    return struct.unpack("=I", fields[_RTA_OIF])[0], Address(fields.get(_RTA_GATEWAY, ip.packed))
+    return attributes(answer[_ROUTE.size :])
 
 
 def addresses(channel: NetlinkSocket) -> dict[int, list[ipaddress.IPv4Interface]]:

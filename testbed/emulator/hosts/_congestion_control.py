@@ -1,0 +1,68 @@
+"""Chooses the TCP congestion control of all hosts, which would otherwise be the machine's.
+
+The sysctl of a namespace takes only the names in the machine's `tcp_allowed_congestion_control`.
+Any other name becomes an attribute of each route, as with `ip route change ... congctl cubic`. That
+is the second choice, because a route also overrides what a program chooses before it connects.
+"""
+
+from __future__ import annotations
+
+from errno import EINVAL
+from pathlib import Path
+
+from testbed.emulator.kernel import namespaces, rtnetlink, sysctls
+from testbed.emulator.kernel.netlink import NetlinkError
+from testbed.emulator.network import Network
+from testbed.emulator.network.links import channel_of
+from testbed.errors import TestbedError, UsageError
+from topologies.graph import Graph
+
+_AVAILABLE = Path("/proc/sys/net/ipv4/tcp_available_congestion_control")
+_EVERYWHERE = rtnetlink.Prefix("0.0.0.0/0")
+
+
+def choose(net: Network, graph: Graph, name: str) -> None:
+    """Raises `UsageError` if the kernel has no congestion control of this name."""
+    try:
+        for host in net.hosts:
+            with namespaces.in_netns(host.netns):
+                sysctls.apply({"ipv4/tcp_congestion_control": name}, host.name)
+    except TestbedError:
+        choose_by_routes(net, graph, name)
+
+
+def choose_by_routes(net: Network, graph: Graph, name: str) -> None:
+    for subnet in graph.subnets:
+        gateways: dict[rtnetlink.Prefix, rtnetlink.Address | None] = {_EVERYWHERE: subnet.gateway}
+        if graph.lan == "switched":
+            gateways[subnet.prefix] = None
+        for host in (net[each.name] for each in graph.hosts_of(subnet.name)):
+            intf = host.defaultIntf()
+            with channel_of(host) as channel:
+                index = rtnetlink.link(channel, intf.name).index
+                routes = [
+                    rtnetlink.route(prefix, via, index, intf.name, congestion_control=name)
+                    for prefix, via in gateways.items()
+                ]
+                try:
+                    channel.ask(routes)
+                except NetlinkError as error:
+                    if error.errno == EINVAL:
+                        raise UsageError(_unknown(name)) from None
+                    raise
+                actual = rtnetlink.congestion_control(channel, subnet.gateway)
+            if actual != name:
+                raise TestbedError(
+                    f"{host}: wanted congestion_control = {name}, the kernel says {actual!r}; "
+                    "does it support `ip route ... congctl`?"
+                )
+            intf.setup = (*intf.setup, *routes)  # the kernel forgets routes when a link goes down
+
+
+def _unknown(name: str) -> str:
+    # Old kernels lack the list in a namespace. Every kernel has Reno.
+    available = _AVAILABLE.read_text().split() if _AVAILABLE.exists() else ["reno"]
+    return (
+        f"congestion_control = {name}: this kernel does not have it; choose "
+        f"{' or '.join(available)}, or load its module with `sudo modprobe tcp_{name}`"
+    )
