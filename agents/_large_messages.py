@@ -4,7 +4,7 @@ A protocol gets `STAND_IN` in place of a large payload. The driver gives every m
 stand-in its true size, and cuts it into packets. A body has room for one stand-in, so each large
 payload travels in a message of its own. The message arrives when all its packets have arrived.
 
-Left out: all that TCP adds. A lost packet is not sent again, and a sender does not slow down.
+A lost packet is not sent again, and a sender does not slow down. For that, the simulator has TCP.
 """
 
 from __future__ import annotations

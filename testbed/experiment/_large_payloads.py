@@ -9,6 +9,8 @@ from agents._large_messages import packets, wire_bytes
 from testbed.errors import Notice
 from testbed.experiment.cells import Cell
 
+_OVER_TCP = "simulate with transport = tcp"
+
 
 def warn(cells: Sequence[Cell]) -> None:
     """Gives each kind of warning once, for the last cell that earns it."""
@@ -19,7 +21,7 @@ def warn(cells: Sequence[Cell]) -> None:
 def _surprises(cell: Cell) -> Iterator[tuple[str, str]]:
     run = cell.run
     number = packets(wire_bytes(run.payload_bytes))
-    if number == 1:
+    if number == 1 or run.transport == "tcp":
         return
     ways = cell.graph().impairments()
     large = f"payload_bytes = {run.payload_bytes} takes {number:,} packets, and none is sent again"
@@ -27,6 +29,7 @@ def _surprises(cell: Cell) -> Iterator[tuple[str, str]]:
         lost = f"up to {100 * (1 - (1 - loss) ** number):.3g}% of these messages"
         by_fault = loss in (fault.loss_ratio for fault in cell.faults)
         cause = f"a {'fault' if by_fault else 'link'} that loses {100 * loss:.3g}% of the packets"
-        yield "loss", f"{large}: {cause} loses {lost}"
+        yield "loss", f"{large}: {cause} loses {lost}; to resend lost packets, {_OVER_TCP}"
     if (limit := min(impairment.queue_packets or number for impairment in ways)) < number:
-        yield "limit", f"{large}: one message can overflow queue_packets = {limit}; raise the limit"
+        overflow = f"one message can overflow queue_packets = {limit}"
+        yield "limit", f"{large}: {overflow}; raise the limit, or {_OVER_TCP}"

@@ -69,6 +69,6 @@ def _unused(program: Program, cell: Cell, asked: Mapping[str, Any]) -> Iterator[
             f"round_s = {asked['round_s']} is unused, and a round counts as {run.round_s:g} s; "
             "a program's period is period_s in its description"
         )
-    for key in ("timing", "agents"):
+    for key in ("timing", "agents", "transport"):
         if key in asked:
             yield f"{key} is unused, because only protocols have that choice"

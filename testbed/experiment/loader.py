@@ -24,6 +24,7 @@ from testbed.experiment import (
     _defaults,
     _large_payloads,
     _program_settings,
+    _tcp_settings,
     experiment_file,
     faults,
     link_state,
@@ -100,6 +101,7 @@ def load(
         _warn_of_unused_length(tables.name, cells, asked)
         grid = {key: value for key, value in tables.grid.items() if not tables.is_default(key)}
         _program_settings.warn_of_unused(cells, asked | grid)
+        _tcp_settings.warn_of_unused(cells)
         if network:
             _warn_of_unused(cells, tables.names("topology"))
             link_state.warn(cells)

@@ -7,6 +7,7 @@ list. Protocol options and topology parameters belong to their own files.
 from __future__ import annotations
 
 import math
+import re
 from collections.abc import Mapping
 from dataclasses import dataclass, replace
 from functools import wraps
@@ -151,6 +152,16 @@ class RunSettings:
         high=86_400,
         help="length of a stream, up to a whole round; 0: by horizon_rounds and linger_rounds",
     )
+    transport: str = option(
+        "udp",
+        choices=("udp", "tcp"),
+        help="how the messages of protocols travel; tcp is a model, and only for the simulator",
+    )
+    congestion_control: str = option(
+        "cubic",
+        help="of TCP on the hosts of a program: any that the kernel has, such as bbr or reno; "
+        "the simulator has only cubic",
+    )
 
     @property
     def longest_rounds(self) -> int:
@@ -180,6 +191,11 @@ class RunSettings:
             raise OptionError(
                 f"payload_bytes={self.payload_bytes}: the texts in `payloads` have their own "
                 "sizes; leave one of the two settings out"
+            )
+        if not re.fullmatch(r"[\w.-]{1,15}", self.congestion_control, re.ASCII):
+            raise OptionError(
+                f"congestion_control={self.congestion_control!r}: give one of the kernel's names, "
+                "such as cubic, bbr or reno"
             )
         if 0 < self.max_horizon_rounds < self.horizon_rounds:
             raise OptionError(

@@ -3,18 +3,20 @@
 A percentile is over all pairs of a multicast and a correct node, the source included. It is
 infinite if too few of them arrive. Bytes include the IP and UDP headers and all control messages,
 but not a warm-up. A run ends when the last node has everything, so set `linger_rounds` to count the
-copies that are still under way.
+copies that are still under way. Over TCP, a node's bytes are those of all its segments and ACKs.
 """
 
 from __future__ import annotations
 
 import pandas as pd
 
+from agents import _tcp_notes
 from agents.parts.buffer import DUPLICATES
 from testbed.analysis.metrics import metric
 from testbed.analysis.queries import (
     _arrivals,
     _backlog,
+    _tcp_counts,
     membership,
     notes,
     outcomes,
@@ -58,14 +60,15 @@ def sent_bytes(tables: RunTables) -> pd.Series[float]:
 
     What still waits at a node's link at the end is left out; it is `backlog_bytes`.
     """
-    waiting = outcomes.by_run(tables)["backlog_bytes"].fillna(0) / of_run(tables, "nodes")
-    return _bytes(tables, "send") - waiting / _arrivals.multicasts(tables)
+    waiting = outcomes.by_run(tables)["backlog_bytes"].fillna(0)
+    return _per_node(tables, _tcp_notes.SENT, _total_bytes(tables, "send") - waiting)
 
 
 @metric(unit="bytes per node and multicast", traced=True, needs=_arrivals.has_sources)
 def received_bytes(tables: RunTables) -> pd.Series[float]:
     """Bytes that a node receives for a multicast, on average, in messages that arrive whole."""
-    return _bytes(tables, "receive") + _bytes(tables, "duplicate")
+    datagrams = _total_bytes(tables, "receive") + _total_bytes(tables, "duplicate")
+    return _per_node(tables, _tcp_notes.RECEIVED, datagrams)
 
 
 @metric(unit="bytes per second and node", needs=streams.has_streams)
@@ -75,8 +78,8 @@ def sent_bytes_per_second(tables: RunTables) -> pd.Series[float]:
     Lost packets count. For a program, the host's interface counts all packets.
     """
     counted = notes.mean(tables, _SENT_BYTES) * of_run(tables, "nodes")
-    traced = _total_bytes(tables, "send").where(recorded(tables))
-    total = counted.where(program_runs.runs(tables), traced)
+    traced = _tcp_counts.bytes_or(tables, _tcp_notes.SENT, _total_bytes(tables, "send"))
+    total = counted.where(program_runs.runs(tables), traced.where(recorded(tables)))
     return (total / membership._host_seconds(tables)["all"]).where(
         of_run(tables, "kind") == "stream"
     )
@@ -88,8 +91,9 @@ def _total_bytes(tables: RunTables, event: str) -> pd.Series[float]:
     return count_per_run(tables, run[time_ns >= 0], size[time_ns >= 0])
 
 
-def _bytes(tables: RunTables, event: str) -> pd.Series[float]:
-    each = _total_bytes(tables, event) / of_run(tables, "nodes") / _arrivals.multicasts(tables)
+def _per_node(tables: RunTables, direction: str, datagrams: pd.Series[float]) -> pd.Series[float]:
+    total = _tcp_counts.bytes_or(tables, direction, datagrams)
+    each = total / of_run(tables, "nodes") / _arrivals.multicasts(tables)
     return each.where(recorded(tables))
 
 

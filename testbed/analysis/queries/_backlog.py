@@ -2,7 +2,8 @@
 
 Model: a link with a rate is a queue that sends first in, first out. Its backlog at the end is the
 largest excess of the bytes since some send over what the rate carries since then [Lindley 1952].
-Packets that a full queue has dropped are in it, too: the link has not carried them either.
+Packets that a full queue has dropped are in it, too: the link has not carried them either. Over
+TCP, the simulator counts the backlog, with the bytes that wait for a window.
 """
 
 from __future__ import annotations
@@ -10,8 +11,9 @@ from __future__ import annotations
 import numpy as np
 import pandas as pd
 
+from agents import _tcp_notes
 from agents.wire import MAX_DATAGRAM
-from testbed.analysis.queries import cell_conditions
+from testbed.analysis.queries import _tcp_counts, cell_conditions
 from testbed.analysis.queries.by_run import by_row, count_per_run, events_of, of_run
 from testbed.analysis.queries.cell_conditions import Conditions
 from testbed.records.tables import RunTables, cached_frame
@@ -34,7 +36,7 @@ def by_host(tables: RunTables) -> pd.DataFrame:
     rates = {
         (index, host.node): host.send.rate_mbit / 8e3  # bytes a nanosecond
         for index, cell in cell_conditions.of(tables).items()
-        if has_fixed_rates(cell)
+        if has_fixed_rates(cell) and not cell.over_tcp
         for host in cell.graph.hosts
         if host.send.rate_mbit
     }
@@ -67,6 +69,7 @@ def by_run(tables: RunTables) -> pd.Series[float]:
     """The bytes of all hosts together; NaN for runs without traces on links with a rate."""
     backlog = by_host(tables)
     total = count_per_run(tables, backlog["run"], backlog["bytes"])
+    total = _tcp_counts.bytes_or(tables, _tcp_notes.BACKLOG, total)
     rated = [index for index, cell in cell_conditions.of(tables).items() if cell.has_queues]
     if not rated:
         return total

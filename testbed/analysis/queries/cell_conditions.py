@@ -32,6 +32,7 @@ EFFORT = ("repeats", "rounds", "datagrams_per_s", "agents", "max_horizon_rounds"
 conditions."""
 WINDOW = ("warmup_rounds", "horizon_rounds", "linger_rounds")
 """Settings of `[run]` that say for how long a run is watched. They do not change its course."""
+UNRECORDED = "unrecorded"
 
 _IN_ROUNDS = ("push", "pull", "push_pull", "topology_aware", "rumor")
 """Protocols that act once a round and have no timers, so that a round may have any length."""
@@ -110,6 +111,10 @@ class Conditions:
                 return self._has_seconds
             case "concurrent":  # only on hosts do runs share the links
                 return self.evidence == "emulated" and self.has_queues
+            case "transport":
+                return not self.is_program
+            case "congestion_control":
+                return self.is_program
             case "warmup_rounds":
                 return self.run.kind == "saturated"
             case "horizon_rounds" | "linger_rounds":
@@ -117,6 +122,15 @@ class Conditions:
             case "interval_s":
                 return self.run.messages > 1
         return setting in self.settings
+
+    @property
+    def is_program(self) -> bool:
+        return not self.timing
+
+    @property
+    def over_tcp(self) -> bool:
+        """Whether the simulator's model of TCP carries the messages."""
+        return self.run.transport == "tcp" and not self.is_program
 
     @property
     def _has_seconds(self) -> bool:
@@ -129,6 +143,7 @@ class Conditions:
         return bool(
             self.protocol not in _IN_ROUNDS
             or self.run.check_ms
+            or self.over_tcp
             or self.run.sending_s()
             or timed
             or any(fault.record.turns or fault.kind == "leave" for fault in self.faults)
@@ -296,6 +311,9 @@ def of(tables: RunTables) -> Mapping[int, Conditions]:
         cells = {cell["index"]: cell for cell in _from_columns(tables)}
         for cell in tables.manifest.get("experiment", {}).get("cells", ()):
             cells[cell["index"]] = cells.get(cell["index"], {}) | cell
+        if tables.manifest.get("programs"):  # older versions ran them with the machine's TCP
+            for cell in cells.values():
+                cell["run"] = {"congestion_control": UNRECORDED, **cell.get("run", {})}
         origin = tables.evidence, str(tables.manifest.get("engine", ""))
         _made[tables] = {index: from_cell(cell, *origin) for index, cell in cells.items()}
     return _made[tables]

@@ -21,6 +21,7 @@ import pandas as pd
 from agents.wire import MAX_DATAGRAM, Reason
 from testbed.analysis.queries import (
     _backlog,
+    _tcp_counts,
     cell_conditions,
     networks,
     outcomes,
@@ -171,15 +172,34 @@ def _access(
         for ends in permutations((host.name, router.name))
     ]
     frame = pd.DataFrame(names, columns=_NAMES["link"])
-    rows = 2 * events["host"].to_numpy(int) + (events["event"] != "send").to_numpy()
-    packets = np.ceil(events["bytes"].to_numpy(float) / MAX_DATAGRAM)
-    size = events["bytes"].to_numpy(float) + _backlog.IP_AND_UDP_BYTES * packets
-    data = streams.carry_data(tables, events["type"])
+    if cell_conditions.of(tables)[cell["index"]].over_tcp:
+        frame = frame.join(_tcp_counts.access_links(tables, runs["run"], graph.nodes))
+    else:
+        frame = frame.join(_access_datagrams(tables, runs, events, graph.nodes))
     run_outcomes = outcomes.by_run(tables).loc[runs["run"]]
     fixed = run_outcomes["ended"] == outcomes.FIXED
     # The traces of a saturated run include its warm-up.
     warmup = cell_conditions.of(tables)[cell["index"]].run.warmup_rounds
     rounds = (run_outcomes["window_rounds"] + fixed * warmup).sum() or np.nan
+    for unit in ("packets", "bytes"):
+        frame[f"{unit}_per_round"] = frame[unit] / rounds
+    frame["packets_per_run"] = frame["packets"] / len(runs)
+    frame["packets_per_multicast"] = frame["packets"] / (
+        run_outcomes["multicasts"][~fixed].sum() or np.nan
+    )
+    frame = frame.assign(cell=cell["index"], protocol=cell["protocol"], nodes=graph.nodes)
+    return frame[links(tables).columns]
+
+
+def _access_datagrams(
+    tables: RunTables, runs: pd.DataFrame, events: pd.DataFrame, hosts: int
+) -> pd.DataFrame:
+    """The sums of some runs. Each host has a row for its way out, and then one for its way in."""
+    frame = pd.DataFrame(index=range(2 * hosts))
+    rows = 2 * events["host"].to_numpy(int) + (events["event"] != "send").to_numpy()
+    packets = np.ceil(events["bytes"].to_numpy(float) / MAX_DATAGRAM)
+    size = events["bytes"].to_numpy(float) + _backlog.IP_AND_UDP_BYTES * packets
+    data = streams.carry_data(tables, events["type"])
     waiting = _backlog.by_host(tables)
     waiting = waiting[waiting["run"].isin(runs["run"])]
     for unit, amounts in (("packets", packets), ("bytes", size)):
@@ -189,13 +209,7 @@ def _access(
         carried = 1 - left / np.maximum(handed, 1)
         frame[f"data_{unit}"] = np.bincount(rows, amounts * data, len(frame)) * carried
         frame[f"control_{unit}"] = np.bincount(rows, amounts * ~data, len(frame)) * carried
-        frame[f"{unit}_per_round"] = frame[unit] / rounds
-    frame["packets_per_run"] = frame["packets"] / len(runs)
-    frame["packets_per_multicast"] = frame["packets"] / (
-        run_outcomes["multicasts"][~fixed].sum() or np.nan
-    )
-    frame = frame.assign(cell=cell["index"], protocol=cell["protocol"], nodes=graph.nodes)
-    return frame[links(tables).columns]
+    return frame
 
 
 @cached_frame

@@ -40,11 +40,11 @@ def hold(assumptions: Iterable[Assumption], cells: Iterable[Conditions]) -> bool
 
 def unmet(assumptions: Iterable[Assumption], cells: Iterable[Conditions]) -> str:
     """The first assumption that fails in a cell, in words; empty if all hold. An assumption is
-    tested only if those before it hold.
+    tested only if those before it hold, and `DATAGRAMS` comes first.
 
     "assumes that nothing is lost (here: loss 20%)".
     """
-    cells = list(cells)
+    cells, assumptions = list(cells), (DATAGRAMS, *assumptions)
     failed = (each.failure(cell) for each in assumptions for cell in cells if not each.holds(cell))
     return next(failed, "")
 
@@ -181,6 +181,10 @@ NEGLIGIBLE = 0.02
 """The longest negligible delay, as a share of a round. A multicast takes about one hop a round, so
 its time grows by about this share. The narrowest margin of a time is several times as wide."""
 
+DATAGRAMS = Assumption(
+    "messages are datagrams", lambda cell: not cell.over_tcp, lambda cell: "transport = tcp"
+)
+"""Every prediction assumes this: none knows of retransmissions and ACKs."""
 NO_FAULTS = only_faults()
 NO_LOSS = Assumption("nothing is lost", lambda cell: not cell.loses_packets, _loss)
 NO_LOSS_ON_LINKS = Assumption(

@@ -8,7 +8,7 @@ from dataclasses import dataclass, field, replace
 from typing import Any
 
 from testbed.analysis.stats.estimates import Estimate, Interval, Proportion, margin_p_values
-from testbed.analysis.verdicts.assumptions import LONG_HORIZON, Assumption
+from testbed.analysis.verdicts.assumptions import DATAGRAMS, LONG_HORIZON, Assumption
 from testbed.analysis.verdicts.rules import pooled_ratio
 from testbed.analysis.verdicts.selection import Arm
 from testbed.analysis.verdicts.verdict import SUPPORTED, Curve, Finding
@@ -134,7 +134,7 @@ class Claim:
         """The finding that names the first assumption of a part that one of these arms does not
         meet; None if all hold. For the part `ALL`, only the claim's own assumptions count."""
         own = self.parts[part].requires if part in self.parts else ()
-        for assumption in (*self.requires, *also, *own):
+        for assumption in (DATAGRAMS, *self.requires, *also, *own):
             for arm in arms:
                 cell = next((each for each in arm.cells if not assumption.holds(each)), None)
                 if cell is not None and assumption.if_unfinished:

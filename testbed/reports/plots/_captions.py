@@ -9,7 +9,7 @@ from typing import Any
 import numpy as np
 from matplotlib.figure import Figure
 
-from testbed.analysis.queries.cell_conditions import Conditions, loss_in_words
+from testbed.analysis.queries.cell_conditions import UNRECORDED, Conditions, loss_in_words
 from testbed.analysis.verdicts.selection import Arm
 from testbed.experiment.faults import Fault
 from testbed.reports.plots import _frame, _style
@@ -42,6 +42,11 @@ def conditions(drawn: Iterable[Arm | Conditions], but: Collection[str] = ()) -> 
             value = "with" if value else "without"
         if value and not others and name not in but:
             words.append(text.format(value))
+    if all(cell.over_tcp for cell in cells):
+        words.append("over TCP")
+    controls = {cell.run.congestion_control for cell in cells if cell.is_program}
+    if len(controls) == 1 and UNRECORDED not in controls:
+        words.append(f"the hosts' TCP is {controls.pop()}")
     words.append(re.sub("the faults? .*", "faults", loss_in_words(cells)))  # they are named below
     if delay_ms := max(impairment.delay_ms for cell in cells for impairment in cell.impairments):
         words.append(f"up to {delay_ms:.4g} ms on a link")

@@ -9,7 +9,7 @@ from pathlib import Path
 
 from testbed.emulator import lab
 from testbed.errors import TestbedError
-from testbed.experiment import Experiment, link_state
+from testbed.experiment import Experiment, link_state, without
 from testbed.experiment.programs import catalog as programs
 from testbed.experiment.programs.description import check_commands
 from testbed.progress import Progress
@@ -41,6 +41,7 @@ def emulate(
     command has finished are not built again. Raises `UsageError` for a program that is not
     installed.
     """
+    experiment = _without_modelled_tcp(experiment)
     for source in dict.fromkeys(cell.protocol_source for cell in experiment.cells):
         if program := programs.find(source):
             check_commands(program)
@@ -53,6 +54,17 @@ def emulate(
         captures = parts.files if pcap else None
         Emulation(experiment, seed, progress, nice, pace, captures, parts).run()
         return _finish.write(parts, folder)
+
+
+def _without_modelled_tcp(experiment: Experiment) -> Experiment:
+    """Leaves protocols over TCP out, with a warning. Raises `UsageError` if nothing is left."""
+    over_tcp = (cell for cell in experiment.cells if cell.run.transport == "tcp")
+    names = {cell.protocol for cell in over_tcp if not programs.find(cell.protocol_source)}
+    why = (
+        f"protocol {', '.join(sorted(names))}: agents on hosts send only datagrams, so "
+        "transport = tcp needs `testbed simulate`"
+    )
+    return without(experiment, names, why) if names else experiment
 
 
 def emulate_in_lab(
@@ -102,7 +114,7 @@ def run(
 ) -> Outcome:
     """Emulates an experiment, judges the claims that it names, and draws its `plots`. With
     `resume`, continues the newest run of the same experiment that was interrupted."""
-    experiment = allow_encoding(experiment)
+    experiment = allow_encoding(_without_modelled_tcp(experiment))
     if resume:
         plan = _finish.plan(experiment, 0, "emulated", pcap=pcap)
         seed = unfinished.seed_of(folder, plan, seed)

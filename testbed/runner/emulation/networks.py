@@ -207,6 +207,7 @@ class Emulation(EmulationTables):
                 later=later,
                 options=cells[0].options,
                 payload_bytes=cells[0].run.payload_bytes,
+                congestion_control=cells[0].run.congestion_control,
                 whole_paths=self.captures is None and not _needs_router_times(graph, cells),
             ) as session:
                 self.progress.advance(sum(map(start_s, cells)))
@@ -316,11 +317,12 @@ def _trace_folder(logs: dict[str, bytes]) -> Iterator[Path]:
 
 def _session(cell: Cell) -> tuple[int, tuple[str, str, float], tuple[str, str]]:
     """The key by which cells are grouped into sessions. Each program has a session of its own, and
-    another one for other options or payloads."""
+    another one for other options, payloads or congestion control."""
     network = cell.topology, repr(sorted(cell.parameters.items())), cell.loss_ratio
     own = "", ""
     if programs.find(cell.protocol_source):
-        own = cell.protocol_source, repr((sorted(cell.options.items()), cell.run.payload_bytes))
+        settings = sorted(cell.options.items()), cell.run.payload_bytes, cell.run.congestion_control
+        own = cell.protocol_source, repr(settings)
     return cell.nodes, network, own
 
 

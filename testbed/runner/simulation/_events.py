@@ -65,6 +65,9 @@ EVENT_BYTES = 130
 _STEP_BYTES = 300
 """Memory for a train of packets that waits in a queue."""
 
+_CONNECTION_STEPS = 12
+"""A TCP connection takes as much memory as so many waiting packets."""
+
 _COPIES = 5
 """Copies of a multicast that a typical node sends: gossipsub's, with a mesh of 6."""
 
@@ -274,6 +277,7 @@ class EventSimulation(RunTableBuffer):
             overlay=order.overlay,
             check_ms=order.check_ms,
             checked=order.checked,
+            transport=replicate.cell.run.transport,
             messages=order.messages,
             interval_s=order.interval_s,
             warm_up_s=order.warm_up_s,
@@ -494,8 +498,10 @@ def expected_events(cell: Cell) -> float:
 
 
 def _queued_per_node(cell: Cell) -> int:
-    """Roughly how many trains or packets a node queues for one large multicast, or 0."""
+    """Roughly how many trains or packets a node queues for one multicast."""
     packets = _large_messages.packets(_large_messages.wire_bytes(cell.run.payload_bytes))
+    if cell.run.transport == "tcp":
+        return _COPIES * packets + min(cell.nodes, 2 * TYPICAL_ROUNDS) * _CONNECTION_STEPS
     if packets == 1:
         return 0
     split = any(way.queue_packets or way.duplicate_ratio for way in cell.graph().impairments())
@@ -505,7 +511,8 @@ def _queued_per_node(cell: Cell) -> int:
 def expected_s(cell: Cell) -> float:
     """Roughly how long a cell takes, for the progress bar."""
     multicasts = cell.run.repeats * cell.run.messages
-    steps = 3 * multicasts * cell.nodes * _queued_per_node(cell)
+    steps_each = 10 if cell.run.transport == "tcp" else 3  # a segment has an ACK, too
+    steps = steps_each * multicasts * cell.nodes * _queued_per_node(cell)
     return (expected_events(cell) + steps) * EVENT_S
 
 

@@ -106,6 +106,7 @@ def check(cell: Cell, engine: str) -> None:
         (cell.timing != "sync", f"timing {cell.timing}", _write("timing", "sync")),
         (cell.run.kind != "dissemination", f"kind {cell.run.kind}", "choose a dissemination"),
         (cell.run.sources != "one", f"sources {cell.run.sources}", _write("sources", "one")),
+        (cell.run.transport == "tcp", "TCP", "leave transport out"),
         (cell.run.check_ms > 0, "check_ms", "leave it out"),
         (cell.run.payload_bytes > MOST_PAYLOAD, "large messages", "leave payload_bytes out"),
         (bool(cell.faults), "faults", "leave them out"),

@@ -46,6 +46,7 @@ def simulate(
     any number of `processes`.
     """
     experiment = without_programs(experiment)
+    _check_congestion_control(experiment)
     check_size(experiment.cells, thin=thin)
     run_directory.remove_abandoned(folder)
     plan = _finish.plan(experiment, seed, "simulated", EVENT, thin=thin)
@@ -84,6 +85,15 @@ def without_programs(experiment: Experiment) -> Experiment:
         "run it; use `testbed run`"
     )
     return without(experiment, names, why)
+
+
+def _check_congestion_control(experiment: Experiment) -> None:
+    for cell in experiment.cells:
+        if cell.run.transport == "tcp" and cell.run.congestion_control != "cubic":
+            raise UsageError(
+                f"congestion_control = {cell.run.congestion_control}: the simulator has only "
+                "cubic; leave the setting out, or run a program on hosts"
+            )
 
 
 def check_engine(name: str) -> None:

@@ -72,6 +72,15 @@ class DatagramTransport:
         """Whether a message is under way."""
         return bool(self.flights or self.arrived or self.steps)
 
+    def crash(self, me: NodeId) -> None:
+        """A node has crashed. Datagrams have no connection that would notice."""
+
+    def restart(self, me: NodeId) -> None:
+        """A node is up again."""
+
+    def stop(self) -> None:
+        """The run has ended."""
+
     def drain(self, until_ns: float) -> None:
         """Moves the packets that are under way at the end of a run."""
         while self.steps and self.steps[0][0] <= until_ns:

@@ -9,7 +9,7 @@ At one instant, wake-ups come before messages, as in the UDP driver. So with `ti
 rounds of an instant begin before its first message is heard. Wake-ups of one instant have the order
 in which they were set. Messages have the order of their arrival, and then of their sending. A node
 that crashes loses its timers, messages that it has not heard yet, and all values that it did not
-`Store`. Messages that it has sent are still delivered. When a paused node continues, it handles
+`Store`. Packets that it has sent are still delivered. When a paused node continues, it handles
 everything that was due meanwhile, wake-ups first.
 
 Left out: computing time of the nodes other than `check_ms`, and sockets that overflow.
@@ -57,6 +57,7 @@ from testbed.errors import TestbedError
 from testbed.experiment.void_reasons import FAILED, VoidReason
 from testbed.simulator.events import trace_recorder
 from testbed.simulator.events._datagrams import DatagramTransport
+from testbed.simulator.events._tcp import TcpTransport
 from testbed.simulator.events.hops import Crossing
 from testbed.simulator.events.multicast_paths import Forwards
 from testbed.simulator.events.node import (
@@ -112,7 +113,7 @@ class Simulation:
     the others `interval_s` apart. With "all", every node holds one multicast from the start.
     `infected` counts the nodes that have delivered a multicast, `failures` lists the errors of
     protocols. `overlay` is the text of an edge list. A received payload waits for `check_ms`.
-    `checked` says whether a delivery needs its payload.
+    `checked` says whether a delivery needs its payload. `transport` is "udp" or "tcp".
 
     Faults set `reaches`, `forwards`, `unplugged` and `watch`. `watch` is called at each node's
     first delivery, and may set `missing`, the number of nodes that `until_all` waits for.
@@ -137,6 +138,7 @@ class Simulation:
         overlay: str = "",
         check_ms: float = 0.0,
         checked: bool = True,
+        transport: str = "udp",
     ) -> None:
         self._options = make(plugin.protocol.Options, options)
         plugin.protocol.check(self._options, network.nodes)
@@ -147,9 +149,16 @@ class Simulation:
         self.infected = 0
         self.failures: list[str] = []
         self.paths = Paths(network, seed)
-        self._transport = DatagramTransport(self, self.paths, plugin, payload_bytes, self.recorder)
+        shared = self, self.paths, plugin, payload_bytes, self.recorder
+        if transport == "udp":
+            self._transport = DatagramTransport(*shared)
+        elif transport == "tcp":
+            self._transport = TcpTransport(*shared, streams.due_ns(0, interval_s, warm_up_s))
+        else:
+            raise TestbedError(f'transport={transport!r}: choose "udp" or "tcp"')
         self._arrived, self._steps = self._transport.arrived, self._transport.steps
         self._check_ns = round(check_ms * 1e6)
+        self._messages_take_time = network.slow or self._check_ns > 0 or transport == "tcp"
         self.watch: Callable[[NodeId], None] | None = None
         self._plugin = plugin
         self._seed = seed
@@ -284,6 +293,7 @@ class Simulation:
 
     def stop(self) -> None:
         """Ends the run at every node that is up. Paused nodes continue first."""
+        self._transport.stop()
         for node in self.nodes:
             self.resume(node.me)
             if not node.over:
@@ -519,6 +529,7 @@ class Simulation:
         node.over = node.down = True
         node.held = None
         self._will_return[me] = returns
+        self._transport.crash(me)
         if not returns:
             self._adjust_awaited(node, -1)
 
@@ -538,6 +549,7 @@ class Simulation:
         if not old.down:
             raise TestbedError(f"node {me} is up; crash it before it can restart")
         node = self.nodes[me] = self._create_node(me, old.life + 1)
+        self._transport.restart(me)
         node.reached, node.settled, node.drops = old.reached, old.settled, old.drops
         if not self._will_return.pop(me):
             self._adjust_awaited(node, 1)
@@ -630,7 +642,7 @@ class Simulation:
         node.receipts = Receipts(
             self._plugin.protocol, me, self._fixed_parts, self._payloads_to_verify
         )
-        if (self.network.slow or self._check_ns) and node.timing.stands_still(node.protocol):
+        if self._messages_take_time and node.timing.stands_still(node.protocol):
             node.protocol = cast(Protocol, SynchronousWrapper(node.protocol, node.timing))
         return node
 

@@ -1,0 +1,55 @@
+"""The TCP of a program's hosts has the congestion control of the experiment, not of the machine."""
+
+from __future__ import annotations
+
+import socket
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from testbed import experiment
+from testbed.emulator.hosts import _congestion_control
+from testbed.emulator.kernel import namespaces
+from testbed.emulator.network import Network
+from testbed.errors import UsageError
+from testbed.progress import Progress
+from testbed.runner import emulation
+from topologies import catalog
+
+pytestmark = [pytest.mark.network, pytest.mark.in_lab]
+
+
+def in_use(one: Any, other: Any) -> set[str]:
+    """The congestion controls at both ends of a new connection."""
+    with namespaces.in_netns(other.netns):
+        server = socket.create_server((other.IP(), 0))
+    with namespaces.in_netns(one.netns):
+        client = socket.create_connection(server.getsockname(), timeout=30)
+    with server, client, server.accept()[0] as accepted:
+        option = socket.IPPROTO_TCP, socket.TCP_CONGESTION, 16
+        return {end.getsockopt(*option).rstrip(b"\0").decode() for end in (client, accepted)}
+
+
+@pytest.mark.parametrize("lan", ["routed", "switched"])
+def test_connections_have_it_also_after_a_link_was_down(lan: str) -> None:
+    graph = catalog.build("two_subnets", hosts=4, lan=lan)
+    with Network(graph) as net:
+        first, near, far, _ = net.hosts
+        for name in "reno", "cubic":
+            _congestion_control.choose(net, graph, name)
+            assert in_use(first, near) == in_use(first, far) == {name}
+        _congestion_control.choose(net, graph, "reno")
+        _congestion_control.choose_by_routes(net, graph, "cubic")
+        first.intf().ifconfig("down")
+        first.intf().ifconfig("up")
+        assert in_use(first, near) == in_use(first, far) == {"cubic"}
+
+
+def test_a_name_that_the_kernel_lacks_is_refused_with_the_choices(tmp_path: Path) -> None:
+    program = tmp_path / "idle.toml"
+    program.write_text('start = ["sleep", "99"]')
+    settings = [f"grid.protocol={program}", "nodes=2", "congestion_control=cubik"]
+    loaded = experiment.load("latency", settings=settings)
+    with pytest.raises(UsageError, match=r"cubik: this kernel does not have it; choose .*reno"):
+        emulation.emulate(loaded, seed=1, folder=tmp_path, progress=Progress())

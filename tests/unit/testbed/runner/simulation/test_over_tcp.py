@@ -1,0 +1,75 @@
+"""Whole experiments with the settings of TCP: what they report, warn of and refuse."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from pathlib import Path
+
+import pytest
+
+from testbed import experiment
+from testbed.analysis import metrics
+from testbed.analysis.claims import push_load
+from testbed.analysis.queries import cell_conditions, loads
+from testbed.errors import Notice, UsageError
+from testbed.progress import Progress
+from testbed.records import run_directory
+from testbed.records.tables import RunTables
+from testbed.runner import emulation, simulation
+
+
+def over_tcp(folder: Path, name: str, *settings: str) -> RunTables:
+    loaded = experiment.load(name, settings=["nodes=8", "transport=tcp", *settings], repeats=1)
+    path = simulation.simulate(loaded, folder=folder, progress=Progress(), seed=1)
+    return run_directory.load(path)
+
+
+def test_large_messages_reach_all_under_loss_and_hosts_count_as_routers_do(tmp_path: Path) -> None:
+    tables = over_tcp(tmp_path, "wide_area", "loss_ratio=0.03", "topology=two_subnets")
+    run = metrics.per_run(tables).iloc[0]
+    assert tables.deliveries["host"].nunique() == 8
+    assert run["received_bytes"] / run["sent_bytes"] == pytest.approx(0.97, abs=0.01)
+    sent = loads.access_links(tables).iloc[::2]
+    assert sent["bytes"].sum() == 8 * run["sent_bytes"]
+    # A packet crosses one gateway, or two and the core.
+    forwarded = sorted(loads.routers(tables)["bytes"])
+    assert sum(forwarded[1:]) - forwarded[0] == pytest.approx(sent["bytes"].sum(), rel=1e-3)
+
+
+def test_claims_are_not_judged_over_tcp(tmp_path: Path) -> None:
+    findings = push_load.judge([over_tcp(tmp_path, "latency")], {})
+    assert "messages are datagrams" in {each.assumption for each in findings}
+    assert not any(each.runs for each in findings)
+
+
+def test_hosts_and_models_refuse_a_tcp_that_they_lack(tmp_path: Path) -> None:
+    loaded = experiment.load("latency", settings=["nodes=8", "timing=sync", "transport=tcp"])
+    with pytest.raises(UsageError, match="transport = tcp needs `testbed simulate`"):
+        emulation.run(loaded, folder=tmp_path, progress=Progress())
+    with pytest.raises(UsageError, match="does not model TCP"):
+        simulation.run(loaded, folder=tmp_path, progress=Progress(), engine="rounds")
+    with pytest.raises(UsageError, match="bbr: the simulator has only cubic"):
+        over_tcp(tmp_path, "latency", "congestion_control=bbr")
+
+
+@pytest.mark.parametrize(
+    ("protocol", "settings", "words"),
+    [
+        ("push", ["congestion_control=bbr"], "bbr is unused"),
+        ("srm", ["transport=tcp"], "remain datagrams"),
+        ("serf", ["transport=tcp"], "transport is unused"),
+        ("push", ["payload_bytes=9000", "loss_ratio=0.1"], "simulate with transport = tcp"),
+    ],
+)
+def test_warnings_name_the_settings(protocol: str, settings: list[str], words: str) -> None:
+    with pytest.warns(Notice, match=words):
+        experiment.load("latency", settings=["nodes=8", f"grid.protocol={protocol}", *settings])
+
+
+def test_an_old_run_of_a_program_is_not_taken_for_cubic(tmp_path: Path) -> None:
+    tables, cells = over_tcp(tmp_path, "latency"), []
+    for run in {}, {"congestion_control": "cubic"}:
+        cell = {"index": 0, "protocol": "serf", "timing": "", "run": run}
+        manifest = {"programs": {"serf": {}}, "experiment": {"cells": [cell]}}
+        cells.append(cell_conditions.of(replace(tables, manifest=manifest))[0])
+    assert cell_conditions.differences(cells) == {"congestion_control": ["unrecorded", "cubic"]}
