@@ -107,6 +107,7 @@ def _serve(task: Callable[[], object], write: int, parent: int, idle: bool) -> N
     try:
         namespaces.die_with_parent(signal.SIGKILL)
         if os.getppid() == parent:
+            _bypass_progress_bar()
             if idle:
                 _lower_priority()
             answer = task()
@@ -122,6 +123,15 @@ def _serve(task: Callable[[], object], write: int, parent: int, idle: bool) -> N
         traceback.print_exc()
     finally:
         os._exit(status)
+
+
+def _bypass_progress_bar() -> None:
+    """Rich's bar replaces the standard streams, and its thread may have held their lock at the
+    fork. Handlers of `logging` may refer to these objects, so they are changed in place."""
+    for stream in (sys.stdout, sys.stderr):
+        if hasattr(stream, "rich_proxied_file"):
+            direct = open(2, "w", buffering=1, errors="replace", closefd=False)
+            vars(stream).update(write=direct.write, flush=direct.flush)
 
 
 def _lower_priority() -> None:

@@ -16,8 +16,8 @@ from testbed.runner._child_process import ChildProcess, NoAnswer, silently
 T = TypeVar("T")
 
 allowed = False
-"""Only the command `testbed` forks. A program that calls the library may have threads, and would
-load the task's libraries again at each call."""
+"""Only the command `testbed` forks for these tasks. A program that calls the library would load the
+task's libraries again at each call."""
 
 
 @contextmanager

@@ -26,8 +26,10 @@ pytestmark = pytest.mark.network
 ROOT = Path(__file__).parents[2]
 
 
-def begun(*words: str) -> subprocess.Popen[str]:
+def begun(*words: str, one_processor: bool = False) -> subprocess.Popen[str]:
     command = [sys.executable, "-m", "testbed", *words]
+    if one_processor:
+        command[:0] = "taskset", "-c", str(min(os.sched_getaffinity(0)))
     return subprocess.Popen(
         command, cwd=ROOT, stdout=subprocess.DEVNULL, stderr=subprocess.PIPE, text=True
     )
@@ -123,6 +125,7 @@ def test_a_command_that_the_kernel_kills_says_so_and_what_helps(tmp_path: Path) 
     process = begun(
         *("simulate", "latency", "--protocol", "push", "--set", "nodes=8,64"),
         *("--set", "repeats=3,20000", "--results", str(tmp_path)),
+        one_processor=True,  # the work of a killed worker would be done by its parent
     )
     until(process, lambda: any(map(unfinished.newest_first, tmp_path.glob("latency"))))
     os.kill(innermost(process.pid), signal.SIGKILL)

@@ -92,7 +92,6 @@ class LinkModel:
         is enough."""
         draws = (
             impairment.loss_ratio
-            or impairment.burst_packets is not None
             or impairment.jitter_ms
             or impairment.reorder_ratio
             or impairment.duplicate_ratio

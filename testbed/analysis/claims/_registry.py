@@ -58,11 +58,15 @@ def experiments(tables: Sequence[RunTables] = ()) -> dict[str, tuple[str, ...]]:
 
 def _experiments_of(claim: Claim, tables: Sequence[RunTables]) -> tuple[str, ...]:
     """The claim's own experiments, and its baseline if their undisturbed cells were left out."""
-    own = [
-        each.runs for each in tables if claim._baseline and _experiment(each) in claim.experiments
-    ]
-    undisturbed = any(((runs["loss_ratio"] == 0) & (runs["faults"] == "")).any() for runs in own)
-    return (*claim.experiments, claim._baseline) if own and not undisturbed else claim.experiments
+    undisturbed = {
+        _experiment(each)
+        for each in tables
+        if claim._baseline and _experiment(each) in (*claim.experiments, claim._baseline)
+        if ((each.runs["loss_ratio"] == 0) & (each.runs["faults"] == "")).any()
+    }
+    if undisturbed == {claim._baseline} and {*map(_experiment, tables)} & {*claim.experiments}:
+        return (*claim.experiments, claim._baseline)
+    return claim.experiments
 
 
 def families() -> dict[str, str]:

@@ -59,7 +59,8 @@ BELOW, AGAIN = 0.8, 1.05
 cell that is on time: 5%, then 10%, and so on."""
 
 _QUIET_CELLS = 3
-"""A pause of the machine counts as a single one if so many cells before it were on time."""
+"""A pause of the machine counts as a single one if so many cells before it were on time. Each
+repetition, and each part of a saturated cell, counts as a cell."""
 
 CALM = 2
 """A round is at least so many times as long as all nodes need to send, at the first pace or a
@@ -155,7 +156,7 @@ class LoadController:
             self._slow_down(late_share, round_s, timers)
             return
         self._on_time += 1
-        if before:
+        if before and late_share < MAX_LATE_SHARE / 2:
             self.datagrams_per_s, self.most, self.round_s = before
         elif late_share < EARLY_SHARE:
             self.most *= 1 + (AGAIN - 1) * self._on_time

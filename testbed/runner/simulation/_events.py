@@ -176,8 +176,13 @@ class EventSimulation(RunTableBuffer):
                     self.parts.add(part.tables, **part.facts)
                     self.progress.advance(part.expected_s)
                     sys.stdout.write(part.printed)
-        for part in work.here(self._simulate):
+        for place, part in enumerate(work.here(self._simulate)):
             self.parts.add(part.tables, **part.facts)
+            if processes > 1 and not place:
+                self.progress.say(
+                    "One process simulates the rest: a protocol keeps state outside its objects "
+                    "or gives warnings, or the machine has ended a process."
+                )
 
     def _chunks(self, length_s: float) -> Iterator[list[_PlannedBatch]]:
         """The batches that are not done yet, in chunks of one cell and of about this time."""
@@ -249,6 +254,8 @@ class EventSimulation(RunTableBuffer):
             return self._simulate(chunk)
         registry.load(source)
         before = _shared_state.snapshot(catalog.files(source))
+        if before is None:
+            raise NoAnswer
         with captured_output.capture_output() as log, call_time_limit({source}):
             done, part = self._simulate(chunk)
         if _shared_state.snapshot(catalog.files(source)) != before:

@@ -6,52 +6,75 @@ module must be simulated in a single process: forked ones would all draw the sam
 
 from __future__ import annotations
 
+import inspect
+import io
 import pickle
 import random
 import sys
 import warnings
-from collections.abc import Collection, Iterator
-from contextlib import suppress
+from collections.abc import Collection
 from pathlib import Path
+from struct import Struct
 from types import FunctionType, ModuleType
+from typing import Any
 
 import numpy as np
 
 
-def snapshot(files: Collection[str]) -> list[bytes | str]:
+def snapshot(files: Collection[str]) -> bytes | None:
     """The state of the global random generators, and the data in the modules of these files: their
-    variables, class attributes, default arguments and closures."""
-    names = {Path(file).name for file in files}
-    paths = {Path(file).resolve() for file in files}
-    values: list[object] = [random.getstate(), np.random.get_state()]
+    variables, class attributes, default arguments and closures. None if some state cannot be seen,
+    as that of a generator, an open file or a filled cache."""
+    names, paths = {Path(file).name for file in files}, {Path(file).resolve() for file in files}
+    modules = []
     for module in [*sys.modules.values()]:
         file = vars(module).get("__file__") if isinstance(module, ModuleType) else None
         if file and file.rpartition("/")[2] in names and Path(file).resolve() in paths:
-            values += _data(module, module.__name__, set())
-    with warnings.catch_warnings(action="ignore"):  # Python 3.12 warns of pickled iterators
-        return [_frozen(value) for value in values]
-
-
-def _data(value: object, module: str, seen: set[int]) -> Iterator[object]:
-    """The value, or the values in it if it is the module, or a class or function of the module."""
-    if isinstance(value, staticmethod | classmethod):
-        value = value.__func__
-    if not isinstance(value, ModuleType | type | FunctionType):
-        yield value
-    elif id(value) not in seen and getattr(value, "__module__", value.__name__) == module:
-        seen.add(id(value))
-        inner = [each for name, each in vars(value).items() if not name.startswith(("__", "_abc"))]
-        if isinstance(value, FunctionType):
-            inner += [value.__defaults__, value.__kwdefaults__]
-            with suppress(ValueError):  # an empty cell
-                inner += (cell.cell_contents for cell in value.__closure__ or ())
-        for each in inner:
-            yield from _data(each, module, seen)
-
-
-def _frozen(value: object) -> bytes | str:
+            modules.append(module)
+    data = io.BytesIO()
+    pickler = _StatePickler(data, {module.__name__ for module in modules})
+    pickler.waiting += [*modules, random.getstate(), np.random.get_state()]
     try:
-        return pickle.dumps(value)
+        with warnings.catch_warnings(action="ignore"):  # Python 3.12 warns of pickled iterators
+            while pickler.waiting:
+                pickler.dump(pickler.waiting.pop())
     except Exception:
-        # Nothing shows the state of a generator or an open file, so they count as changed.
-        return random.SystemRandom().randbytes(8) if isinstance(value, Iterator) else repr(value)
+        return None
+    return data.getvalue()
+
+
+class _StatePickler(pickle.Pickler):
+    """Writes code as its address. If it is the user's code, its data is added to `waiting`."""
+
+    def __init__(self, file: io.BytesIO, modules: Collection[str]) -> None:
+        super().__init__(file)
+        self.waiting: list[object] = []
+        self._modules = modules
+        self._seen: set[int] = set()
+
+    def persistent_id(self, value: Any) -> int | None:
+        if isinstance(value, staticmethod | classmethod):
+            value = value.__func__
+        is_descriptor = inspect.isdatadescriptor(value) or inspect.ismethoddescriptor(value)
+        if not (is_descriptor or isinstance(value, ModuleType | type | FunctionType | Struct)):
+            return None
+        home = getattr(value, "__name__" if isinstance(value, ModuleType) else "__module__", "")
+        if home in self._modules and id(value) not in self._seen:
+            self._seen.add(id(value))
+            self.waiting += _data(value)
+        return id(value)
+
+
+def _data(code: Any) -> list[object]:
+    """The values in a module, class or function, without Python's own bookkeeping."""
+    if hasattr(code, "cache_info") and code.cache_info().currsize:
+        raise pickle.PicklingError
+    data = [
+        value
+        for name, value in vars(code).items()
+        if isinstance(value, FunctionType) or not name.startswith(("__", "_abc"))
+    ]
+    if isinstance(code, FunctionType) and code.__code__.co_filename != "<string>":  # not generated
+        data += [code.__defaults__, code.__kwdefaults__]
+        data += (cell.cell_contents for cell in code.__closure__ or ())
+    return data

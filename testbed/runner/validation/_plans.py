@@ -48,7 +48,7 @@ class Step:
     thin: bool = False
     """Whether to keep only the metrics of simulated runs."""
     baseline: str = ""
-    """The experiment that has its undisturbed cells, if they are left out here."""
+    """The experiment that supplies the undisturbed runs, if this step leaves them out."""
 
     @property
     def name(self) -> str:

@@ -239,18 +239,14 @@ def _pass_train(train: Train, port: LinkModel) -> Sequence[Train]:
     transfer, first, size, packets, came_ns, ended_ns, intact = train
     what, ip_bytes = port.impairment, size + HEADERS_BYTES
     each_ns = round((ip_bytes + FRAME_BYTES) * 8e3 / what.rate_mbit) if what.rate_mbit else 0
-    if what.loss_ratio or what.jitter_ms or what.reorder_ratio or what.corrupt_ratio:
-        times_ns = [came_ns] * packets if each_ns else train.times_ns()
-        copies = [copy for time_ns in times_ns for copy in port.meet(time_ns, ip_bytes)]
-        if not copies:
-            return ()
-        intact = intact and len(copies) == packets and not any(copy.corrupt for copy in copies)
-        packets, head_ns, tail_ns = len(copies), min(copies)[0], max(copies)[0]
-        if not each_ns:
-            return (Train(transfer, first, size, packets, head_ns, tail_ns, intact),)
-    else:  # nothing is drawn, so the train passes as one long frame
-        tail_ns = port.meet(came_ns, packets * (ip_bytes + FRAME_BYTES) - FRAME_BYTES)[0][0]
-        head_ns = tail_ns - (packets - 1) * each_ns
+    times_ns = [came_ns] * packets if each_ns else train.times_ns()
+    copies = [copy for time_ns in times_ns for copy in port.meet(time_ns, ip_bytes)]
+    if not copies:
+        return ()
+    intact = intact and len(copies) == packets and not any(copy.corrupt for copy in copies)
+    packets, head_ns, tail_ns = len(copies), min(copies)[0], max(copies)[0]
+    if not each_ns:
+        return (Train(transfer, first, size, packets, head_ns, tail_ns, intact),)
     tail_ns = max(tail_ns, ended_ns + round(what.delay_ms * 1e6) + each_ns)
     return (Train(transfer, first, size, packets, head_ns, tail_ns, intact),)
 

@@ -2,19 +2,26 @@
 
 from __future__ import annotations
 
+import io
 import os
+import shutil
 import signal
+import sys
 
 import pytest
+from rich.console import Console
+from rich.file_proxy import FileProxy
 
+from agents import registry
 from testbed import experiment
 from testbed.progress import Progress
 from testbed.runner import simulation
-from testbed.runner.simulation import _events
+from testbed.runner._child_process import ChildProcess
+from testbed.runner.simulation import _events, _shared_state
 from testbed.runner.simulation._parallel import OrderedWork
 
 OWN = """
-import itertools, random
+import functools, itertools, random
 import numpy
 from agents.protocols import push
 
@@ -104,6 +111,9 @@ def test_printed_lines_keep_their_order(tmp_path, simulated_here):
     ("top", "condition"),
     [
         ("coin = random.Random(1)", "coin.random() < 0.8"),
+        ("class Box: pass\nbox = Box()\nbox.coin = random.Random(1)", "box.coin.random()"),
+        ("coin = functools.cache(lambda: random.Random(1))", "coin().random()"),
+        ("class C:\n def __call__(_, coin=random.Random(1)): return coin.random()", "C()()"),
         ("", "numpy.random.random() < 0.8"),
         ("numbers = (n for n in itertools.count())", "next(numbers) % 5"),
         ("", "not self.calls.append(k)"),
@@ -115,6 +125,21 @@ def test_a_protocol_with_state_between_runs_gets_one_process(
 ):
     files(own(tmp_path, top, condition), tmp_path, 2)
     assert simulated_here == [1, 2, 3, 4]
+
+
+def test_copies_of_shipped_protocols_have_only_state_that_can_be_seen(tmp_path):
+    for name in registry.names():
+        copy = shutil.copy(registry.FOLDER / f"{name}.py", tmp_path / f"my_{name}.py")
+        registry.load(str(copy))
+        assert _shared_state.snapshot([copy]) == _shared_state.snapshot([copy]) is not None, name
+
+
+def test_a_child_writes_past_the_progress_bar(monkeypatch, capfd):
+    monkeypatch.setattr(sys, "stderr", proxy := FileProxy(Console(file=io.StringIO()), sys.stderr))
+    child = ChildProcess(lambda: print("from the child", file=proxy))
+    child.answer()
+    child.end()
+    assert capfd.readouterr().err == "from the child\n"
 
 
 def test_little_memory_means_one_process(tmp_path, monkeypatch, simulated_here):

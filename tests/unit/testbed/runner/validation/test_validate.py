@@ -319,6 +319,8 @@ def test_a_quick_validation_takes_lossless_runs_from_latency_at_both_looks(
     )
     lossy = run_directory.load(tmp_path / "half_the_packets_die" / "latest")
     assert {*lossy.runs["loss_ratio"]} == {0.5}
+    lossless = run_directory.load(tmp_path / "latency" / "latest").runs.query("protocol == 'push'")
+    assert {*lossless["seed"]}.isdisjoint(lossy.runs["seed"])
     assert ran.count("latency") == ran.count("half_the_packets_die") == 2
     rows = {(r.claim, r.part): r for r in outcome.verdicts if r.conditions.get("timing") == "free"}
     assert rows["C5", "mean time"].runs == 2 * 2 * 2 * 10  # looks, losses, sizes, repeats
