@@ -55,7 +55,7 @@ class BarProgress(Progress):
 
     def __init__(self, bar: Bar) -> None:
         self._bar = bar
-        self._task = bar.add_task("starting", total=0.0)
+        self._task = bar.add_task("starting", total=None)
         self._total = 0.0
 
     def expect(self, seconds: float) -> None:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from contextlib import AbstractContextManager, ExitStack
+from contextlib import AbstractContextManager, ExitStack, suppress
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import TYPE_CHECKING
@@ -38,6 +38,7 @@ class Screen:
     def answer(self, outcome: Outcome) -> None:
         if not self.as_json:
             self._display.close()
-            outcome._show_answer()
+            with suppress(OSError):  # the rest fails too, but only after the files are complete
+                outcome._show_answer()
             bar = self._display.enter_context(progress_bar())
             bar.note("judging and drawing plots" if self.plots else "judging")

@@ -153,6 +153,8 @@ def _concluded(final: Path, engine: str, draws: bool, answer: Answer | None) -> 
         verdicts=[row for row in bounds.judge(tables) if row.runs or row.assumption],
         engine=engine,
     )
+    if measured.bounds:  # a user who has the answer may press Ctrl-C
+        _keep_verdicts(measured)
     if answer:
         answer(measured)
     sketched: list[plots.PendingPlot] = []
@@ -161,14 +163,18 @@ def _concluded(final: Path, engine: str, draws: bool, answer: Answer | None) -> 
             fast_imports.import_matplotlib()
             sketched += plots.sketches([tables])
         outcome = judged()
-    document = {"verdicts": [row.row() for row in outcome.verdicts]}
-    atomic_files.write_atomically(final / "verdicts.json", json.dumps(document, indent=2) + "\n")
+    _keep_verdicts(outcome)
     if draws:  # after the verdicts, because plots might take the last room on the disk
         with atomic_files.plots_lock(final / "plots"):
             drawn = plots.write(sketched, final / "plots", background.in_background)
         outcome = replace(outcome, plots=drawn)
     run_directory.keep_headline(final, outcome.headline)
     return outcome
+
+
+def _keep_verdicts(outcome: Outcome) -> None:
+    text = json.dumps({"verdicts": [row.row() for row in outcome.verdicts]}, indent=2)
+    atomic_files.write_atomically(outcome.run_dir / "verdicts.json", f"{text}\n")
 
 
 def _judged(measured: Outcome, tables: RunTables) -> Outcome:

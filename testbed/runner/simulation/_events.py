@@ -11,7 +11,6 @@ processes.
 from __future__ import annotations
 
 import gc
-import sys
 import time
 from collections import Counter
 from collections.abc import Iterator, Sequence
@@ -149,6 +148,8 @@ class EventSimulation(RunTableBuffer):
         self.progress = progress
         self.thin = thin
         self._processes = processes
+        self._log = captured_output.Log(captured_output.MOST)
+        """What protocols have printed since the last part, if the caller directs it here."""
         self._done = self.parts.last("run", 0)
         self._records: list[npt.NDArray[Any]] = []
         self._at: list[npt.NDArray[np.int32]] = []
@@ -160,32 +161,39 @@ class EventSimulation(RunTableBuffer):
     def run(self) -> None:
         cells = self.experiment.cells
         processes = min(self._processes, _fitting_processes(cells)) if self._processes > 1 else 1
-        work: OrderedWork[_PlannedBatch, _Part]
-        work = OrderedWork(self._chunks(_CHUNK_S if processes > 1 else PART_S))
+        self._chunk_s = _CHUNK_S if processes > 1 else PART_S
+        work = OrderedWork[_PlannedBatch, _Part](self._chunks())
         if sum(map(expected_s, cells)) < _SMALL_S:
-            began_s = time.process_time()
+            began_s, done_s = time.process_time(), 0.0
             for part in work.here(self._simulate):
-                self.parts.add(part.tables, **part.facts)
-                if time.process_time() - began_s > _SMALL_S:  # the protocol is slower than most
+                self._save(part)
+                done_s += part.expected_s
+                if (used_s := time.process_time() - began_s) > _SMALL_S:  # a slow protocol
+                    self._chunk_s *= done_s / used_s
                     break
         if processes > 1:
             self.progress.note(f"simulating on {processes} processors")
             with closing(work.forked(self._simulate_forked, processes)) as parts:
                 for part in parts:
                     self.progress.note(part.title)
-                    self.parts.add(part.tables, **part.facts)
+                    self._save(part)
                     self.progress.advance(part.expected_s)
-                    sys.stdout.write(part.printed)
         for place, part in enumerate(work.here(self._simulate)):
-            self.parts.add(part.tables, **part.facts)
+            self._save(part)
             if processes > 1 and not place:
                 self.progress.say(
                     "One process simulates the rest: a protocol keeps state outside its objects "
                     "or gives warnings, or the machine has ended a process."
                 )
 
-    def _chunks(self, length_s: float) -> Iterator[list[_PlannedBatch]]:
-        """The batches that are not done yet, in chunks of one cell and of about this time."""
+    def _save(self, part: _Part) -> None:
+        """Adds a part to the checkpoints, with the text that its protocols have printed."""
+        self._log.write(part.printed)
+        printed, self._log.text = self._log.text, ""
+        self.parts.add(part.tables, **part.facts, printed=[printed])
+
+    def _chunks(self) -> Iterator[list[_PlannedBatch]]:
+        """The batches that are not done yet, in chunks of one cell and of about `_chunk_s`."""
         numbers = count()
         for cell in self.experiment.cells:
             known = len(self._networks)
@@ -199,7 +207,7 @@ class EventSimulation(RunTableBuffer):
                     self.progress.advance(batch_s)
                     continue
                 chunk.append(_PlannedBatch(number, cell, runs, batch_s, new_network, not left))
-                if not left or batch_s * len(chunk) >= length_s:
+                if not left or batch_s * len(chunk) >= self._chunk_s:
                     yield chunk
                     chunk = []
 

@@ -8,6 +8,7 @@ lab is needed.
 from __future__ import annotations
 
 import secrets
+from contextlib import redirect_stdout
 from pathlib import Path
 
 from agents.runtime.watchdog import Hung
@@ -65,14 +66,14 @@ def _watched(simulation: EventSimulation) -> None:
     if not own:
         simulation.run()
         return
-    with captured_output.capture_output() as log:
+    with redirect_stdout(simulation._log):
         try:
             with call_time_limit(own):
                 simulation.run()
         except Hung as error:
             raise UsageError(describe_hang(error, *own)) from None
-    if log.text:
-        simulation.parts.add_file(f"logs/{captured_output.NAME}", log.text.encode())
+    if printed := "".join(simulation.parts.joined("printed"))[: captured_output.MOST]:
+        simulation.parts.add_file(f"logs/{captured_output.NAME}", printed.encode())
 
 
 def without_programs(experiment: Experiment) -> Experiment:

@@ -6,6 +6,13 @@ import os
 import subprocess
 import sys
 
+import pytest
+
+from testbed import experiment
+from testbed.progress import Progress
+from testbed.records import run_directory
+from testbed.runner import simulation
+
 SMALL = ["simulate", "latency", "--set", "nodes=8", "--repeats", "2", "--protocol", "push"]
 
 NOTES_IMPORTS = """
@@ -29,6 +36,21 @@ def test_headline_and_table_are_printed_once_before_plots_and_claims_are_importe
     assert "residue" in before
     assert "plots:" in after
     assert not any(word in after for word in ("Push reached", "mininet", "paramiko"))
+
+
+def test_ctrl_c_after_the_answer_keeps_the_verdicts_on_bounds(tmp_path):
+    def interrupt(_):
+        raise KeyboardInterrupt
+
+    file = tmp_path / "bound.toml"
+    file.write_text(
+        '[grid]\nprotocol = ["push"]\nnodes = [8]\n[expect]\nrounds_to_all = { most = 0.1 }\n'
+    )
+    loaded = experiment.load(str(file))
+    with pytest.raises(KeyboardInterrupt):
+        simulation.run(loaded, folder=tmp_path, progress=Progress(), seed=1, _answer=interrupt)
+    (row,) = run_directory.verdicts(tmp_path / "bound" / "latest")
+    assert row["verdict"] == "refuted"
 
 
 def test_a_reader_that_leaves_costs_no_plot(tmp_path):

@@ -93,10 +93,11 @@ def test_an_interrupted_simulation_goes_on_in_several_processes(tmp_path):
         def advance(self, seconds):
             raise KeyboardInterrupt
 
+    loaded = own(tmp_path, "", "not print(now)")
     with pytest.raises(KeyboardInterrupt) as stop:
-        files(small(), tmp_path, 2, Interrupted())
+        files(loaded, tmp_path, 2, Interrupted())
     assert "--resume" in stop.value.__notes__[0]
-    assert files(small(), tmp_path, 3, resume=True) == files(small(), tmp_path, 1)
+    assert files(loaded, tmp_path, 3, resume=True) == files(loaded, tmp_path, 1)
 
 
 def test_printed_lines_keep_their_order(tmp_path, simulated_here):
