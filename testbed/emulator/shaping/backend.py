@@ -110,6 +110,11 @@ class Backend(abc.ABC):
         """Why the value of a supported field is impossible, with the remedy; None if it is
         possible."""
 
+    def inexact_fields(self, impairment: Impairment, changes: bool) -> set[str]:
+        """The fields of an impairment whose effect would differ from the simulator's. `changes`
+        says whether its port changes during a run."""
+        return {name for name in self.inexact if getattr(impairment, name)}
+
     def place(self, port: Port) -> Port:
         """The port where this backend applies the impairment: the port itself, or another one that
         the same packets pass."""

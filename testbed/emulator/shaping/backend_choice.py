@@ -3,7 +3,7 @@
 It chooses the first backend that supports all impairments of the graph. nftables comes first: it
 can only lose packets, but it counts them by kind, and many kernels (microVMs, WSL2, minimal cloud
 images) lack netem. netem comes before nfqueue, because it needs no process. nfqueue works on every
-kernel with netfilter's queue. It is preferred for corruption, because netem also damages headers.
+kernel with netfilter's queue. It is preferred where netem differs from the simulator.
 """
 
 from __future__ import annotations
@@ -73,7 +73,9 @@ def unsupported_field(backend: Backend, wanted: list[Port]) -> str | None:
 
 def _inexact_fields(backend: Backend, wanted: list[Port]) -> set[str]:
     return {
-        name for name in backend.inexact for _, each in _impairments(wanted) if getattr(each, name)
+        name
+        for port, impairment in _impairments(wanted)
+        for name in backend.inexact_fields(impairment, bool(port.later))
     }
 
 

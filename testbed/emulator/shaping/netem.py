@@ -117,6 +117,14 @@ class Netem(Backend):
                 return f"netem counts in steps of {1 / CERTAIN:.2g}; use 0, 1 or a value between"
         return None
 
+    def inexact_fields(self, impairment: Impairment, changes: bool) -> set[str]:
+        names = super().inexact_fields(impairment, changes)
+        if impairment.reorder_ratio and impairment.rate_mbit:
+            names.add("reorder_ratio")  # reordered packets would also skip the rate
+        if impairment.burst_packets and changes:
+            names.add("burst_packets")  # each change would end the spell, which cannot be read
+        return names
+
     def place(self, port: Port) -> Port:
         """Packets from a host are queued where they leave the host, because a device has no queue
         for incoming ones."""

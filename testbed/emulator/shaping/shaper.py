@@ -5,6 +5,7 @@ from __future__ import annotations
 
 import dataclasses
 import math
+import warnings
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, contextmanager
@@ -24,7 +25,7 @@ from testbed.emulator.shaping.backend import (
 )
 from testbed.emulator.shaping.backend_choice import _inexact_fields, choose
 from testbed.emulator.shaping.nfqueue import AT_ONCE, Nfqueue
-from testbed.errors import ShapingError
+from testbed.errors import Notice, ShapingError
 from topologies.graph import Graph
 from topologies.parts.elements import Impairment
 from topologies.parts.link_model import CUT
@@ -244,6 +245,13 @@ def apply(
     if whole_paths and isinstance(backend, Nfqueue) and _path_queues.supports(graph, wanted):
         backend = _path_queues.PathQueues(graph)
     shaping = Shaper(net, backend, wanted, seed)
+    if only is None and (inexact := shaping.inexact_fields()):
+        warnings.warn(
+            f"warning: {shaping.backend} applies {' and '.join(sorted(inexact))} differently from "
+            "the simulator on these links; `testbed doctor` says why nfqueue cannot be used",
+            Notice,
+            stacklevel=2,
+        )
     try:
         shaping.apply()
     except BaseException:

@@ -104,3 +104,17 @@ def test_netem_corrupts_packets_only_where_nfqueue_is_missing(
     assert backend_choice.choose(corrupting) is nfqueue
     missing[nfqueue] = "no module"
     assert backend_choice.choose(corrupting) is netem
+
+
+def test_netem_neither_reorders_at_a_rate_nor_changes_a_link_with_bursts(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    _, netem, nfqueue = backend_choice.BACKENDS
+    monkeypatch.setattr(backend_choice, "probed", lambda _: None)
+    for rate_mbit, backend in ((None, netem), (1, nfqueue)):
+        reordering = Impairment(delay_ms=9, reorder_ratio=0.1, rate_mbit=rate_mbit)
+        assert backend_choice.choose(graph_of(reordering)) is backend
+    bursty = graph_of(Impairment(loss_ratio=0.1, burst_packets=5))
+    later = {(port.router, port.way): [port.impairment] for port in backend_choice.ports(bursty)}
+    assert backend_choice.choose(bursty) is netem
+    assert backend_choice.choose(bursty, later=later) is nfqueue
