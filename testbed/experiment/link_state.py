@@ -13,6 +13,7 @@ from collections.abc import Sequence
 from agents._large_messages import MAX_SMALL
 from testbed.errors import Notice
 from testbed.experiment.cells import Cell
+from testbed.experiment.programs import catalog
 
 STATES = {
     "burst_packets": "bursts of loss",
@@ -22,13 +23,27 @@ STATES = {
 }
 """The fields of `Impairment` that give a link a state, and their names in messages."""
 
+_AMPLE_MBIT = 1000
+"""With "auto", runs share links of this rate or more. A full frame takes 12 µs there, less than an
+agent needs to send it. The fastest shipped experiment, with 20,000 small datagrams a second, uses
+3% of it."""
+
 
 def states(cell: Cell) -> list[str]:
     """The names of the states that the cell's links have, in any weather."""
     fields = {name for each in cell.graph().impairments() for name in STATES if getattr(each, name)}
+    if "rate_mbit" in fields and _rates_are_ample(cell):
+        fields.remove("rate_mbit")
     rows = (row for fault in cell.faults for row in fault.profile or ())
     fields |= {name for row in rows for name, value in row.fields if value}
     return [words for name, words in STATES.items() if name in fields]
+
+
+def _rates_are_ample(cell: Cell) -> bool:
+    run = cell.run
+    paced = not (run.concurrent or run.kind == "stream" or catalog.find(cell.protocol_source))
+    slowest_mbit = min(each.rate_mbit for each in cell.graph().impairments() if each.rate_mbit)
+    return paced and run.payload_bytes <= MAX_SMALL and slowest_mbit >= _AMPLE_MBIT
 
 
 def runs_interfere(cell: Cell) -> bool:

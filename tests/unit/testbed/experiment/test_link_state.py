@@ -43,6 +43,13 @@ def test_runs_share_links_without_state() -> None:
     assert at_once("access=delay_ms=9,jitter_ms=2,duplicate_ratio=0.1,corrupt_ratio=0.1") > 1
 
 
+def test_small_messages_share_gigabit_links() -> None:
+    gigabit = "core=rate_mbit=1000"
+    assert at_once(gigabit) == at_once() > 1
+    for setting in ("access=rate_mbit=10", "payload_bytes=9000", "access=queue_packets=5"):
+        assert at_once(gigabit, setting, "loss_ratio=0") == 1
+
+
 def test_a_state_that_only_the_weather_brings_counts(tmp_path: Path) -> None:
     (tmp_path / "storm.csv").write_text("time_s,link,rate_mbit\n1,h1,2\n")
     (tmp_path / "mine.toml").write_text(
