@@ -66,3 +66,11 @@ def test_twins_have_the_same_rounds_and_draw_the_same_targets(
     for key in alike:
         length = min(len(mine[key]), len(theirs[key]))
         assert mine[key][:length] == theirs[key][:length]
+
+
+def test_lateness_explains_every_difference_from_a_replay(tmp_path: Path) -> None:
+    settings = ["nodes=8", "round_s=0.3", "loss_ratio=0.3", "protocol=push_pull"]
+    loaded = experiment.load("twins", settings=settings, repeats=10)
+    tables = run_directory.load(emulate(loaded, seed=7, folder=tmp_path, progress=Progress()))
+    assert tables.health["ok"]
+    assert set(tables.healthy()["replay"]) <= {"same", "late"}

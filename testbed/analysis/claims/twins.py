@@ -10,6 +10,9 @@ on which it is based. There are two questions for each protocol and statistic:
 - *Do they agree?* A test that finds no difference is not enough evidence. So the ratio of the
   means, as a geometric mean over sizes and losses, must lie within a margin (two one-sided tests).
 
+Each protocol also has runs *replayed* with their seeds and losses. That removes nearly all chance,
+so one host that is infected at a wrong time fails the check.
+
 Unlike the simulator, hosts are slightly late. On average a tick comes 0.1 to 2 ms after it is due,
 and a datagram is read with the same delay (2 cores, periods of 250 and 500 ms). The rounds of a
 node follow their schedule, so delays do not add up. But if a node is infected just after its own
@@ -26,6 +29,7 @@ from dataclasses import asdict, dataclass, replace
 from typing import Any
 
 import numpy as np
+import pandas as pd
 from numpy.typing import NDArray
 
 from testbed.analysis.stats import estimates
@@ -95,6 +99,20 @@ _COMPARED = {
 }
 """The statistic of each part, by protocol and name."""
 
+SAME_ROUNDS = 0.05
+"""Two infections within so many rounds count as equal: half the lateness that voids a run."""
+SAME, LATE, DIFFERENT = "same", "late", "different"
+"""The column `replay` of a run: all infections are equal to those of its replay, or equal only with
+the recorded lateness, or not even then."""
+_REPLAY_PARTS = {protocol: f"replay of {protocol}" for protocol in PROTOCOLS}
+_REPLAY = Part(
+    margin=Interval(0.97, 1.03),
+    reason="mean time on hosts over that of the replays. Lateness adds up to 3%. With the recorded "
+    f"lateness, each host must be infected within {SAME_ROUNDS} rounds of its replay",
+    check=True,
+    experiments=("twins",),
+)
+
 
 def _part(protocol: str, statistic: str) -> str:
     return f"{protocol}: {statistic}"
@@ -113,16 +131,19 @@ CLAIM = Claim(
     assumptions=(
         "free timing, fan-out 1, nodes push or poll for ever; end-to-end loss of 0 and 30%",
         "gossipsub: messages of 10 kB, uplinks of 1 Mbit/s, checks of 20 ms, no loss",
-        "hosts and simulator have different seeds, and therefore different phases and sources",
+        "hosts and simulator have different seeds, and therefore different phases and sources; "
+        "a replay has the seed and the losses of its run",
     ),
     parts={
         _part(protocol, name): Part(
             margin=statistic.margin, reason=statistic.reason, plot="twins", check=True
         )
         for (protocol, name), statistic in _COMPARED.items()
-    },
+    }
+    | dict.fromkeys(_REPLAY_PARTS.values(), _REPLAY),
     refuted_if="this is a check. It fails if the G-test finds a difference at some size and loss "
-    "that a lateness of up to 3% does not explain, at 5% over all tests together",
+    "that a lateness of up to 3% does not explain, at 5% over all tests together, or if a run "
+    "differs from its replay with the recorded lateness",
     evidence=("emulated", "simulated"),
     estimator="G-test on up to eight quantile bins for each size and loss, with the largest p "
     "over the allowed lateness; ratio of the means, geometric mean over sizes and losses, delta "
@@ -170,9 +191,13 @@ def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Find
         for (protocol, name), statistic in _COMPARED.items()
     }
     cells = _adjusted(cells)
-    return [
+    findings = [
         _finding(_part(protocol, name), statistic, pairs[protocol], cells[_part(protocol, name)])
         for (protocol, name), statistic in _COMPARED.items()
+    ]
+    return findings + [
+        _replay_finding(part, dissemination(tables, stand_in.get(protocol, protocol)))
+        for protocol, part in _REPLAY_PARTS.items()
     ]
 
 
@@ -236,11 +261,9 @@ def _finding(
         return CLAIM.not_run(part, because=because)[0]
     first, _ = pairs[0]
     frame = CLAIM.finding(part, first, runs=sum(arm.runs for arm, _ in pairs))
-    losses = sorted(float(arm.conditions["loss_ratio"]) for arm, _ in pairs)
-    stated = {**frame.conditions, "evidence": "emulated and simulated", "loss_ratio": losses}
     frame = replace(
         frame,
-        conditions=stated,
+        conditions=_pooled_conditions(frame, [arm for arm, _ in pairs]),
         voided=sum(arm.voided for arm, _ in pairs),
         details=tuple(cell.row() for cell in cells),
     )
@@ -267,6 +290,45 @@ def _finding(
             *([left_out] if any(missed) else []),
         ),
     )
+
+
+def _replay_finding(part: str, every_arm: Sequence[Arm]) -> Finding:
+    arms = [arm for arm in every_arm if "replay" in arm.rows and arm.rows["replay_rounds"].count()]
+    if not arms:
+        because = (
+            "no replays; `testbed validate twins` makes them of shipped protocols on hosts, with "
+            "free timing and small payloads, if links only lose packets"
+        )
+        return CLAIM.not_run(part, because=because)[0]
+    runs = pd.concat([arm.healthy for arm in arms]).dropna(subset="replay_rounds")
+    blocks = tuple(dict.fromkeys(text for arm in arms for text in arm.blocks()))
+    if blocks or len(runs) < LEAST_RUNS:
+        return CLAIM.finding(part, arms[0], blocks=blocks or (f"only {len(runs)} replays",))
+    longer = estimates.mean(runs["rounds_to_all"] - runs["replay_rounds"])
+    longer = longer.scaled(1 / runs["replay_rounds"].mean())
+    same, late = (int((runs["replay"] == word).sum()) for word in (SAME, LATE))
+    finding = CLAIM.finding(
+        part,
+        arms[0],
+        runs=len(runs),
+        predicted=1.0,
+        measured=replace(longer, value=1 + longer.value),
+        unit="mean rounds_to_all over the replays', all sizes and losses",
+        notes=(
+            f"{same} of {len(runs)} runs agree with their replay at every host, and {late} more "
+            "with the recorded lateness",
+        ),
+    )
+    finding = replace(finding, conditions=_pooled_conditions(finding, arms))
+    if differing := runs.loc[runs["replay"] == DIFFERENT, "run"].tolist():
+        why = f"lateness does not explain {len(differing)} of the runs, such as run {differing[0]}"
+        return replace(finding, p_support=1.0, p_refute=0.0, refutation=why)
+    return finding
+
+
+def _pooled_conditions(finding: Finding, arms: Sequence[Arm]) -> dict[str, Any]:
+    losses = sorted({float(arm.conditions["loss_ratio"]) for arm in arms})
+    return {**finding.conditions, "evidence": "emulated and simulated", "loss_ratio": losses}
 
 
 def table(verdicts: Sequence[Verdict]) -> list[list[str]]:

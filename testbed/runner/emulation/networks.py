@@ -121,6 +121,10 @@ class Emulation(EmulationTables):
         runs = health.void_runs(
             runs, without_expected_lateness(events, runs, self.windows, self.unplugged)
         )
+        if "twins" in self.experiment.claims:
+            from testbed.runner.emulation._replays import with_replays  # imports the simulator
+
+            runs = with_replays(runs, self.replicates, events)
         notes = {
             "torn_records": self.torn,
             "repeated_cells": self.repeated,

@@ -129,7 +129,7 @@ def test_hosts_that_do_not_wait_in_their_queues_fail(tmp_path: Path) -> None:
     twin, ratios = runs(1), []
     for hosts in (runs(2), runs(2, "payload_bytes=64")):
         hosts = dataclasses.replace(hosts, manifest={**twin.manifest, "evidence": "emulated"})
-        row = claims.judge(["twins"], [hosts, twin])[-1]
+        (row,) = (v for v in claims.judge(["twins"], [hosts, twin]) if "gossipsub" in v.part)
         ratios.append(row.details[0]["ratio"])
     assert (row.part, row.verdict) == ("gossipsub: time", INCONCLUSIVE)
     assert ratios[0] == pytest.approx(1, abs=0.1) and ratios[1] < 0.5

@@ -1,0 +1,71 @@
+"""Replays reproduce runs with losses, dead hosts and lateness, and notice a single wrong run."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from itertools import count
+from pathlib import Path
+
+import pytest
+
+from testbed import experiment
+from testbed.analysis import claims
+from testbed.analysis.claims import twins
+from testbed.analysis.verdicts.verdict import INCONCLUSIVE, SUPPORTED, Verdict
+from testbed.experiment.batches import batches
+from testbed.progress import Progress
+from testbed.records import run_directory
+from testbed.records.tables import RunTables
+from testbed.runner import simulation
+from testbed.runner.emulation._replays import with_replays
+
+
+def as_on_hosts(
+    folder: Path, *settings: str, name: str = "twins", hidden: str = "", wrong_run: int = 0
+) -> RunTables:
+    """Simulated runs and their replays, which do not know of the `hidden` impairment. The replay of
+    `wrong_run` gets another seed."""
+    wanted = ["nodes=16", "round_s=0.2", "loss_ratio=0", "protocol=push", *settings]
+    loaded = experiment.load(name, settings=[*wanted, f"access_up={hidden}"], repeats=12)
+    path = simulation.simulate(loaded, seed=1, folder=folder, progress=Progress())
+    tables = run_directory.load(path)
+    (cell,) = experiment.load(name, settings=wanted, repeats=12).cells
+    planned = [each for batch in batches(1, count(1), 0, cell, 0.2) for each in batch.replicates]
+    for replicate, faulty in zip(planned, tables.runs["faulty"], strict=True):
+        replicate.faulty = frozenset(faulty)
+        if replicate.order.run == wrong_run:
+            replicate.order = replace(replicate.order, seed=1)
+    runs = with_replays(tables.runs, planned, tables.events)
+    return replace(tables, runs=runs, manifest={**tables.manifest, "evidence": "emulated"})
+
+
+def verdict(tables: RunTables, protocol: str = "push") -> Verdict:
+    return next(v for v in claims.judge(["twins"], [tables]) if v.part == f"replay of {protocol}")
+
+
+@pytest.mark.parametrize("protocol", twins.PROTOCOLS)
+def test_the_recorded_losses_give_the_same_runs(protocol: str, tmp_path: Path) -> None:
+    row = verdict(as_on_hosts(tmp_path, f"protocol={protocol}", hidden="loss_ratio=0.4"), protocol)
+    assert (row.verdict, row.measured) == (SUPPORTED, pytest.approx(1))
+    assert row.notes[0].startswith("12 of 12 runs agree")
+
+
+def test_dead_hosts_stay_dead(tmp_path: Path) -> None:
+    row = verdict(as_on_hosts(tmp_path, "fan_out=2", name="half_the_nodes_die"))
+    assert (row.verdict, row.measured) == (SUPPORTED, pytest.approx(1))
+
+
+def test_slow_hosts_are_explained_but_fail_by_their_mean(tmp_path: Path) -> None:
+    row = verdict(as_on_hosts(tmp_path, hidden="delay_ms=50"))
+    assert row.notes[0].endswith("12 more with the recorded lateness")
+    assert row.verdict == INCONCLUSIVE and row.measured > 1.03
+
+
+def test_one_run_with_other_random_numbers_fails(tmp_path: Path) -> None:
+    row = verdict(as_on_hosts(tmp_path, wrong_run=5))
+    assert row.verdict == INCONCLUSIVE
+    assert "does not explain 1 of the runs, such as run 5" in row.reasons[0]
+
+
+def test_links_with_a_delay_are_named_as_left_out(tmp_path: Path) -> None:
+    assert "if links only lose" in verdict(as_on_hosts(tmp_path, "core_delay_ms=5")).reasons[0]
