@@ -68,6 +68,7 @@ nav:
       - internals/architecture.md
       - internals/decisions.md
       - internals/statistics.md
+      - internals/agreement.md
       - internals/determinism.md
       - internals/mutants.md
       - alternatives.md

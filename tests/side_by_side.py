@@ -17,7 +17,7 @@ from xdist.workermanage import WorkerController
 NETWORKS = 4
 """With more of them at once, two processors are too busy for their agents to be on time."""
 FOLDER = "tests/network/"
-LONG = ("tests/unit/test_types.py", "tests/unit/test_lecture.py")
+LONG = ("tests/vm/test_stock_netem.py", "tests/unit/test_types.py", "tests/unit/test_lecture.py")
 """Files with few and long tests. xdist would start them last, and the other workers would wait."""
 
 

@@ -1,0 +1,126 @@
+"""Compares a row on hosts with the simulator, and the simulator with the values by hand."""
+
+from __future__ import annotations
+
+import tempfile
+from dataclasses import dataclass
+from functools import cache
+from math import sqrt
+from pathlib import Path
+
+import pandas as pd
+
+from testbed.emulator.shaping.backend import ports
+from testbed.emulator.shaping.backend_choice import BACKENDS, _inexact_fields, unsupported_field
+from testbed.experiment import void_reasons
+from testbed.experiment.faults.weather import needs, places
+from testbed.progress import Progress
+from testbed.records import run_directory
+from testbed.records.fidelity.health import MAX_LATE_SHARE
+from testbed.records.tables import RunTables
+from testbed.runner.simulation import simulate
+from tests.agreement.figures import ROUND_S, Figure
+from tests.agreement.hosts import SEED
+from tests.agreement.rows import ROWS
+
+ERRORS = 5.5
+"""Two means differ if they are so many standard errors apart. The kernel draws without a seed. For
+a normal mean, chance does that once in 26 million comparisons."""
+LATE_MS = {"local": MAX_LATE_SHARE * ROUND_S * 1e3, "stock": 2.0}
+"""How late hosts may be, by kernel. Here it is the lateness that voids a run. Nothing disturbs the
+guest, which only needs time to work through a train."""
+SIMULATED = 12
+"""Simulated runs for each run on hosts. They also give the standard deviation."""
+
+
+@dataclass(frozen=True)
+class Outcome:
+    """A row on one backend."""
+
+    means: dict[Figure, float]
+    problems: list[str]
+    """Disagreements, and void runs that lateness does not explain."""
+    late_runs: int
+    kernel: str
+
+
+@cache
+def backends(name: str) -> list[str]:
+    """The backends that claim to give a row's impairments exactly."""
+    with tempfile.TemporaryDirectory() as folder:
+        (cell,) = ROWS[name].load(Path(folder)).cells
+    later = needs(cell.graph(), [fault.profile for fault in cell.faults if fault.profile])
+    wanted = list(ports(cell.graph(), places(cell.graph(), later)))
+    return [
+        backend.name
+        for backend in BACKENDS
+        if not (unsupported_field(backend, wanted) or _inexact_fields(backend, wanted))
+    ]
+
+
+@cache
+def simulated(name: str) -> dict[Figure, pd.Series[float]]:
+    row = ROWS[name]
+    with tempfile.TemporaryDirectory() as temporary:
+        folder = Path(temporary)
+        loaded = row.load(folder, repeats=SIMULATED * row.settings["repeats"])
+        path = simulate(loaded, seed=SEED, folder=folder, progress=Progress())
+        return _values(name, run_directory.load(path))
+
+
+def _values(name: str, tables: RunTables) -> dict[Figure, pd.Series[float]]:
+    runs = tables.healthy()["run"]
+    return {each: each.of_runs(tables).reindex(runs, fill_value=0) for each in ROWS[name].by_hand}
+
+
+def tolerance(name: str, figure: Figure, runs: float) -> float:
+    """By how much chance may part the simulator's mean from a mean of so many other runs."""
+    values = simulated(name)[figure]
+    return ERRORS * values.std() * sqrt(1 / runs + 1 / len(values)) + 1e-6
+
+
+def against_hand(name: str) -> list[str]:
+    """The figures in which the simulator differs from the value by hand."""
+    return [
+        f"{name}: {figure.name}: {values.mean():.4g} simulated, {expected:.4g} by hand"
+        for figure, values in simulated(name).items()
+        if (expected := ROWS[name].by_hand[figure]) is not None
+        and not abs(values.mean() - expected) <= tolerance(name, figure, float("inf"))
+    ]
+
+
+def against_simulator(name: str, tables: RunTables, kernel: str) -> list[str]:
+    """The figures in which runs on hosts differ from the simulator."""
+    differences = []
+    for figure, values in _values(name, tables).items():
+        mean, expected = values.mean(skipna=False), simulated(name)[figure].mean()
+        allowed = tolerance(name, figure, len(values)) + figure.per_late_ms * LATE_MS[kernel]
+        if not abs(mean - expected) <= allowed:
+            differences.append(
+                f"{figure.name}: {mean:.4g} on hosts, {expected:.4g} ± {allowed:.2g} simulated"
+            )
+    return differences
+
+
+def latest(folder: Path) -> Path:
+    return folder / "row" / "latest"
+
+
+def outcome(folder: Path) -> Outcome:
+    """Judges the results that `tests.agreement.hosts` wrote into a folder KERNEL/BACKEND/ROW."""
+    kernel, backend, name = folder.parts[-3:]
+    if not latest(folder).exists():
+        return Outcome({}, ["no result"], 0, "")
+    tables = run_directory.load(latest(folder).resolve())
+    void = tables.runs[tables.runs["voided"]]
+    problems, means = [], {}
+    problems += tables.health["unexplained"]
+    problems += {*void.loc[void["causes"] != void_reasons.LATE, "reasons"]}
+    if (used := tables.manifest["boots"][0]["backend"]) != backend:
+        problems.append(f"ran on {used}")
+    if len(void) == len(tables.runs):
+        problems.append(f"all runs are void: {void['reasons'].iloc[0]}")
+    else:
+        means = {figure: values.mean() for figure, values in _values(name, tables).items()}
+        problems += against_simulator(name, tables, kernel)
+    return Outcome(means, problems, len(void), tables.manifest["kernel"])

@@ -1,0 +1,131 @@
+"""Runs the table of agreement on this kernel and on the stock kernel.
+
+Results are kept by row in results/agreement. If all rows ran and agree, the table is written into
+docs/internals/agreement.md. The exit status is 1 if a row disagrees.
+"""
+
+from __future__ import annotations
+
+import argparse
+import os
+import shutil
+import subprocess
+import sys
+from collections.abc import Iterator, Mapping, Sequence
+from pathlib import Path
+
+from testbed.emulator import lab
+from testbed.emulator.shaping.backend_choice import usable_backends
+from testbed.errors import TestbedError, suggest_names
+from tests.agreement import comparison, hosts
+from tests.agreement.rows import ROWS, SECTIONS
+from tests.vm import stock_kernel
+from tests.vm.stock_kernel import ROOT
+from tests.vm.stock_packages import Unavailable
+
+KERNELS = ("local", "stock")
+RESULTS = ROOT / "results/agreement"
+PAGE = ROOT / "docs/internals/agreement.md"
+MARK = "<!-- `python -m tests.agreement.table` writes the rest of this page. -->"
+
+Outcomes = Mapping[tuple[str, str, str], comparison.Outcome]
+"""By kernel, backend and row."""
+
+
+def _experiments(kernel: str, names: Sequence[str]) -> list[Path]:
+    """BACKEND/ROW for each backend of a kernel that supports a row."""
+    usable = hosts.BACKENDS if kernel == "stock" else lab.call(usable_backends)
+    return [
+        Path(each, name) for each in usable for name in names if each in comparison.backends(name)
+    ]
+
+
+def run(kernel: str, names: Sequence[str], results: Path, *, resume: bool = False) -> None:
+    """Runs rows on hosts. An experiment that fails prints its error, and leaves no result."""
+    folder, wanted = results / kernel, _experiments(kernel, names)
+    wanted = [each for each in wanted if not (resume and comparison.latest(folder / each).exists())]
+    if not wanted:
+        return
+    folder.mkdir(parents=True, exist_ok=True)
+    for each in wanted:
+        if (folder / each).exists():
+            shutil.rmtree(folder / each)
+    print(f"{kernel} kernel: {len(wanted)} to run", flush=True)
+    arguments = ["-m", hosts.__name__, *map(str, wanted)]
+    if kernel == "stock":
+        stock_kernel.run(["python", *arguments], folder)
+    else:
+        environment = {**os.environ, "PYTHONPATH": str(ROOT)}
+        subprocess.run([sys.executable, *arguments], cwd=folder, env=environment, check=False)
+
+
+def outcomes(kernel: str, names: Sequence[str], results: Path) -> Outcomes:
+    return {
+        (kernel, each.parent.name, each.name): comparison.outcome(results / kernel / each)
+        for each in _experiments(kernel, names)
+    }
+
+
+def problems(judged: Outcomes) -> list[str]:
+    names = dict.fromkeys(name for *_, name in judged)
+    return [
+        *(problem for name in names for problem in comparison.against_hand(name)),
+        *(f"{'/'.join(key)}: {text}" for key, each in judged.items() for text in each.problems),
+    ]
+
+
+def markdown(judged: Outcomes) -> Iterator[str]:
+    columns = dict.fromkeys(key[:2] for key in judged)
+    versions = {kernel: each.kernel.partition("-")[0] for (kernel, *_), each in judged.items()}
+    kernels = ", ".join(f"{kernel}: Linux {version}" for kernel, version in versions.items())
+    late = sum(each.late_runs for each in judged.values())
+    yield f"Experiments on hosts: {len(judged)} ({kernels}). Runs void for lateness: {late}."
+    head = ["Row", "Experiment", "Figure", "By hand", "Simulator", *map(" ".join, columns)]
+    for title, rows in SECTIONS.items():
+        names = [name for name in rows if any(key[2] == name for key in judged)]
+        if names:
+            yield f"\n### {title}\n\n| {' | '.join(head)} |\n{'|---' * len(head)}|"
+        for name in names:
+            row = rows[name]
+            first = [f"`{name}`", row.words]
+            means = [each.means if (each := judged.get((*at, name))) else {} for at in columns]
+            for figure, values in comparison.simulated(name).items():
+                allowed = comparison.tolerance(name, figure, row.settings["repeats"])
+                simulated = f"{_number(values.mean())} ± {round(allowed, 2):.2g}".removesuffix(
+                    " ± 0"
+                )
+                cells = [*first, figure.name, _number(row.by_hand[figure]), simulated]
+                yield f"| {' | '.join(cells + [_number(each.get(figure)) for each in means])} |"
+                first = ["", ""]
+
+
+def _number(value: float | None) -> str:
+    return "" if value is None else f"{round(value, 1 if value >= 10 else 2):g}"
+
+
+def main() -> int:
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("rows", nargs="*", help="only these rows, such as delay_ms or kill")
+    parser.add_argument("--kernel", choices=KERNELS, help="only this kernel")
+    parser.add_argument("--resume", action="store_true", help="run only rows without a result")
+    arguments = parser.parse_args()
+    for name in set(arguments.rows) - ROWS.keys():
+        parser.error(f"unknown row {name!r}; {suggest_names(name, ROWS)}")
+    names, judged = [*dict.fromkeys(arguments.rows or ROWS)], {}
+    try:
+        for kernel in [arguments.kernel] if arguments.kernel else KERNELS:
+            run(kernel, names, RESULTS, resume=arguments.resume)
+            judged |= outcomes(kernel, names, RESULTS)
+    except (Unavailable, TestbedError) as error:
+        parser.exit(2, f"{kernel} kernel: {error}\n")
+    except KeyboardInterrupt:
+        parser.exit(130, "interrupted; --resume continues\n")
+    text, failures = "\n".join(markdown(judged)), problems(judged)
+    print(text, "", *failures or ["No row disagrees."], sep="\n")
+    if not (failures or arguments.rows or arguments.kernel):
+        PAGE.write_text(f"{PAGE.read_text().partition(MARK)[0]}{MARK}\n\n{text}\n")
+    return 1 if failures else 0
+
+
+if __name__ == "__main__":
+    sys.exit(main())

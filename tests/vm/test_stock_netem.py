@@ -1,0 +1,56 @@
+"""Real netem in every `make test`: the table's single impairments on the stock kernel."""
+
+from __future__ import annotations
+
+import pickle
+import tempfile
+from pathlib import Path
+
+import pandas as pd
+import pytest
+
+from testbed.records.tables import RunTables
+from tests.agreement import bare_probes, comparison
+from tests.agreement.figures import ROUNDS
+from tests.agreement.rows import ROWS, SECTIONS
+from tests.vm import stock_kernel
+
+# At the lowest priority, a minute of processor time can take as long as all other tests.
+pytestmark = pytest.mark.timeout(3600)
+
+NOT_BY_NETEM = ("jitter_correlation", "corrupt_ratio")
+NAMES = [
+    *(name for name in SECTIONS["Impairments"] if name not in NOT_BY_NETEM),
+    *("core", "switched_unicast_delay"),
+]
+REPORTS = 10
+"""Bridges that come up send at most so many IGMP reports, which netem also drops and counts."""
+
+
+def trains(name: str, folder: Path) -> bare_probes.Trains:
+    (cell,) = ROWS[name].load(folder).cells
+    run = cell.run
+    return bare_probes.Trains(cell.graph(), run.repeats, ROUNDS, run.round_s, cell.options["train"])
+
+
+@pytest.fixture(scope="module")
+def traces(stock_kernel_here: None) -> dict[str, bare_probes.Trace]:
+    with tempfile.TemporaryDirectory() as temporary:
+        folder = Path(temporary)
+        wanted = {name: trains(name, folder) for name in NAMES}
+        (folder / "trains.pickle").write_bytes(pickle.dumps(wanted))
+        command = ["python", "-c", f"from {bare_probes.__name__} import main; main()"]
+        assert stock_kernel.run(command, folder) == 0
+        return pickle.loads((folder / "traces.pickle").read_bytes())
+
+
+@pytest.mark.parametrize("name", NAMES)
+def test_netem_agrees_with_the_simulator(name: str, traces: dict[str, bare_probes.Trace]) -> None:
+    events = pd.DataFrame(traces[name].events, columns=bare_probes.COLUMNS).assign(value=0)
+    runs = events[["run"]].drop_duplicates()
+    runs = runs.assign(voided=False, round_s=ROWS[name].settings["round_s"])
+    tables = RunTables({}, {}, runs, events, *[pd.DataFrame()] * 4)
+    assert comparison.against_simulator(name, tables, "stock") == []
+    assert comparison.against_hand(name) == []
+    counts = events["event"].value_counts()
+    assert 0 <= traces[name].dropped - max(0, counts["send"] - counts["receive"]) <= REPORTS

@@ -1,0 +1,22 @@
+"""The whole table of agreement, on this kernel and on the stock kernel."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+import pytest
+
+from tests.agreement import table
+from tests.agreement.rows import ROWS
+
+pytestmark = [
+    pytest.mark.vm,
+    pytest.mark.timeout(7200),
+    pytest.mark.usefixtures("stock_kernel_here"),
+]
+
+
+@pytest.mark.parametrize("kernel", table.KERNELS)
+def test_every_backend_agrees_with_the_simulator(kernel: str, tmp_path: Path) -> None:
+    table.run(kernel, [*ROWS], tmp_path)
+    assert table.problems(table.outcomes(kernel, [*ROWS], tmp_path)) == []
