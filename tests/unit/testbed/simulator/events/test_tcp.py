@@ -72,9 +72,9 @@ def test_cubic_returns_to_its_plateau_at_the_time_of_rfc_9438() -> None:
 
 def test_times_under_loss_are_those_of_linux(tmp_path: Path) -> None:
     route = benchmark.Route(rtt_ms=160, loss_ratio=0.03, rate_mbit=20)
-    times_s = benchmark.simulated(route.write_regions(str(tmp_path)), route, 300_000, 20)
+    times_s = benchmark.simulated(route.write_regions(str(tmp_path)), route, 300_000, 100)
     means_s = [*map(mean, zip(*times_s, strict=True))]
-    assert means_s == pytest.approx([2.639, 4.367, 5.540], rel=0.3)  # measured on hosts
+    assert means_s == pytest.approx([2.639, 4.367, 5.540], rel=0.3)  # 100 connections of hosts
 
 
 @pytest.mark.parametrize(
