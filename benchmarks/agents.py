@@ -1,7 +1,7 @@
 """Runs an agent on every host under full load, and measures lateness, memory and lost datagrams.
 
     python benchmarks/agents.py --agents 1024 --round 0.2 [--fan-out 2] [--seconds 15]
-        [--kind crew|process] [--json]
+        [--kind shared|process] [--json]
 
 All agents of two subnets gossip one multicast for `--seconds`. For comparison, as many bare
 processes then send and read as many datagrams on another network (benchmarks/bare_agents.py). The
@@ -171,7 +171,9 @@ def main() -> int:
     parser.add_argument("--round", type=float, default=0.5, help="seconds (default 0.5)")
     parser.add_argument("--fan-out", type=int, default=2, help="targets a round (default 2)")
     parser.add_argument("--seconds", type=float, default=15.0, help="of gossip (default 15)")
-    parser.add_argument("--kind", choices=["crew", "process"], default="crew", help="of agents")
+    parser.add_argument(
+        "--kind", choices=["shared", "crew", "process"], default="shared", help="of agents"
+    )
     parser.add_argument("--json", action="store_true", help="print one JSON document")
     given = parser.parse_args()
     if not 4 <= given.agents <= 16_384:

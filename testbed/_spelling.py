@@ -1,6 +1,7 @@
 """Spells an option in a message as its reader types it: `--seed 5`, or `seed=5` in Python.
 
-A message asks for the spelling when it is made, so users' own text in it is never rewritten.
+A message asks for the spelling when it is made, so users' own text in it stays as it is. Only
+the few phrases in constants and stored results are replaced later, by `testbed.api._arguments`.
 """
 
 from __future__ import annotations
@@ -23,6 +24,7 @@ def in_python() -> Iterator[None]:
 
 
 def either(for_command: str, for_python: str) -> str:
+    """For words that follow no rule below."""
     return for_python if _in_python else for_command
 
 
@@ -47,7 +49,11 @@ def results() -> str:
     return either("--results DIR", "results=...")
 
 
-def command() -> str:
+def subcommand(name: str) -> str:
+    return either(f"`testbed {name}`", f"testbed.{name}")
+
+
+def command_or_call() -> str:
     return either("command", "call")
 
 

@@ -116,7 +116,7 @@ def parse(name: str, texts: Mapping[str, str]) -> dict[str, Any]:
             )
     values = {}
     for key, text in texts.items():
-        with signature.suggest_ratio_name(key, text, known):
+        with signature.suggest_ratio_name(key, text, known, as_option=True):
             values[key] = known[key].parse(text)
     return values
 

@@ -37,9 +37,12 @@ _PHRASES = {
     "With --full, more": 'With variant="full", more',
     "a metric that --y names": "a metric that y names",
     "`--set topology=ring`": 'topology="ring"',
-    "use `testbed run`": "use testbed.run",
-    "use `testbed simulate`": "use testbed.simulate",
-    ": give true or false": ": give True or False",
+    "as `testbed run latency --protocol serf`": 'as testbed.run("latency", protocols="serf")',
+    "`testbed run membership` makes": 'testbed.run("membership") makes',
+    "`testbed run news_check` makes": 'testbed.run("news_check") makes',
+    "`testbed run` judges": "testbed.run judges",
+    "engines, see `testbed validate`": "engines, see testbed.validate",
+    "give true or false (": "give True or False (",
 }
 """Phrases that are fixed before their reader is known, in constants or in stored results."""
 

@@ -23,7 +23,7 @@ def fitted(program: Program, run: RunSettings, faults: Sequence[Fault]) -> RunSe
     if run.kind == "saturated":
         raise UsageError(
             f'program {program.name}: kind = "saturated" is only for protocols, because every node '
-            "has a multicast from the start; `testbed run latency` also counts packets at the core"
+            "has a multicast from the start; the experiment latency also counts packets at the core"
         )
     inside = [fault.kind for fault in faults if fault.kind in ("clock_step", "flip", "drop")]
     if inside:

@@ -184,9 +184,7 @@ class Document:
             return value
         sizes = as_list(self.grid.get("nodes", Grid().nodes))
         if wrong := [size for size in sizes if type(size) is not int or size < 1]:
-            raise UsageError(
-                f"{self.source}: [grid] nodes = {wrong[0]!r}: give a whole number from 2"
-            )
+            raise UsageError(f"{self.source}: nodes = {wrong[0]!r}: give a whole number from 2")
         if len(value) != len(sizes):
             sweep = _spelling.either(f"`testbed sweep --over {key}=...`", "testbed.sweep")
             raise UsageError(

@@ -51,7 +51,7 @@ def load(
     name: str,
     *,
     variant: str = "default",
-    settings: Sequence[str] | Mapping[str, Any] = (),
+    settings: Sequence[str] = (),
     protocols: Sequence[str] = (),
     stand_ins: Mapping[str, str] = MappingProxyType({}),
     repeats: int | None = None,
@@ -60,8 +60,7 @@ def load(
 ) -> Experiment:
     """Loads an experiment by its name, or from the path of a TOML file.
 
-    `settings` are values by their keys, or strings `key=value` as on the command line.
-    `protocols` replace those of the grid, and may be paths of
+    `settings` are strings `key=value`. `protocols` replace those of the grid, and may be paths of
     files. If all of them are programs, the first protocol of the grid stays beside them, for
     comparison. Then `stand_ins` replaces single protocols by others, which keep the options that
     both have. Without `network`, no network is made or checked. That is for engines without a
@@ -80,10 +79,7 @@ def load(
         if compared:
             _use_protocols(tables, compared)
         for setting in settings:
-            if isinstance(settings, Mapping):
-                tables._choose(setting, settings[setting])
-            else:
-                tables._choose(*_parse_setting(tables, setting))
+            tables._choose(*_parse_setting(tables, setting))
         if repeats is not None:
             tables.assign("run.repeats", repeats)
         asked = {key: value for key, value in tables.run.items() if value != shipped.get(key)}
@@ -136,7 +132,7 @@ def forget_files() -> None:
     catalog.forget_files()
 
 
-def _decimal(tables: Document, settings: Collection[str], error: Exception) -> str:
+def _decimal(tables: Document, settings: Sequence[str], error: Exception) -> str:
     """For an error about a setting such as 0,5: says that this is a list."""
     for setting in settings:
         key, _, value = (part.strip() for part in setting.partition("="))
@@ -278,7 +274,7 @@ def _compared(protocols: Sequence[str], first: str) -> Sequence[str]:
     return protocols if ours or programs.find(first) else [first, *protocols]
 
 
-def _keep_sizes(tables: Document, settings: Collection[str]) -> None:
+def _keep_sizes(tables: Document, settings: Sequence[str]) -> None:
     """Drops the sizes of the experiment if `settings` chose topologies with sizes of their own."""
     chosen = {setting.partition("=")[0].strip().removeprefix("grid.") for setting in settings}
     replaced = "topology" in chosen and "nodes" not in chosen
@@ -325,7 +321,7 @@ def _cells(tables: Document, network: bool) -> Iterator[Cell]:
         axes[kind] = tables.names(kind)
     for axis, values in axes.items():
         if not values:
-            raise UsageError(f"{tables.source}: [grid] {axis} = []: name at least one")
+            raise UsageError(f"{tables.source}: {axis} = []: name at least one")
     order = ("protocol", "topology", "loss_ratio", "timing")
     own = {
         (kind, name): _axes(tables, kind, name)

@@ -127,8 +127,8 @@ class RunSettings:
     )
     agents: str = option(
         "crew",
-        choices=("shared", "process", "crew"),
-        help="shared (stored as crew): one process a processor drives the agents of many hosts; "
+        choices=("shared", "crew", "process"),
+        help="shared, also called crew: one process a processor drives the agents of many hosts; "
         "process: each host has its own process",
     )
     check_ms: float = option(
@@ -162,6 +162,10 @@ class RunSettings:
         help="of TCP on the hosts of a program: any that the kernel has, such as bbr or reno; "
         "the simulator has only cubic",
     )
+
+    def __post_init__(self) -> None:
+        if self.agents == "shared":  # manifests have the older name
+            object.__setattr__(self, "agents", "crew")
 
     @property
     def longest_rounds(self) -> int:
@@ -252,8 +256,6 @@ def make_settings(cls: type[T], values: Mapping[str, Any]) -> T:
     given = {name: value for name, value in values.items() if name not in auto}
     if isinstance(given.get("sources"), int) and not isinstance(given["sources"], bool):
         given["sources"] = str(given["sources"])  # a number of sources
-    if given.get("agents") == "shared":
-        given["agents"] = "crew"  # as in stored runs, whose conditions must compare equal
     if cls is RunSettings and "horizon_rounds" not in given:
         given.setdefault("max_horizon_rounds", MAX_HORIZON_ROUNDS)
     for info in describe(cls):
@@ -280,4 +282,6 @@ def check_type(info: OptionInfo, value: Any) -> None:
         fits = isinstance(value, info.kind)
     if not fits:
         also = '; or write "auto"' if info.name in AUTO else ""
+        if isinstance(value, str) and re.fullmatch(r"[-+]?[\d.]+|true|false", value):
+            also = "; write it without quotes"
         raise OptionError(info.refusal(value) + also)

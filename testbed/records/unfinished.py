@@ -195,7 +195,7 @@ def resume_hint(path: Path, moved: Path | None = None) -> str:
     if moved:
         options += _spelling.either(" ", ", ") + _spelling.option("results", moved)
     with _opened(path) as run:
-        return f"{progress(run)}; the same {_spelling.command()} with {options} continues"
+        return f"{progress(run)}; the same {_spelling.command_or_call()} with {options} continues"
 
 
 @contextmanager

@@ -20,7 +20,7 @@ from functools import partial
 from multiprocessing.connection import wait
 from typing import Any, Generic, Self, TypeVar
 
-from testbed import machine
+from testbed import _spelling, machine
 from testbed.emulator.lab import GRACE_S
 from testbed.errors import TestbedError
 from testbed.records import atomic_files
@@ -147,10 +147,12 @@ def run_parallel(
 def _ended(status: int) -> str:
     """Describes how a process ended that gave no answer. -9 means SIGKILL."""
     if status >= 0:
-        return f"its process ended with status {status}; run the command again"
+        return (
+            f"its process ended with status {status}; run the {_spelling.command_or_call()} again"
+        )
     name = signal.Signals(-status).name
     short = " is memory short?" if status == -signal.SIGKILL else ""
-    return f"its process was ended by {name};{short} run the command again"
+    return f"its process was ended by {name};{short} run the {_spelling.command_or_call()} again"
 
 
 def _attempt(work: Callable[[Task], Any], task: Task) -> tuple[TestbedError | None, Any]:

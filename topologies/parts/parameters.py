@@ -171,8 +171,11 @@ def fill(build: Callable[..., Any], values: Mapping[str, Any]) -> dict[str, Any]
 
 
 @contextmanager
-def suggest_ratio_name(name: str, value: Any, known: Collection[str]) -> Iterator[None]:
-    """If the body refuses a number for a parameter such as `loss`, names `loss_ratio` instead."""
+def suggest_ratio_name(
+    name: str, value: Any, known: Collection[str], *, as_option: bool = False
+) -> Iterator[None]:
+    """If the body refuses a number for a parameter such as `loss`, names `loss_ratio` instead, and
+    with `as_option` also `--loss-ratio`."""
     try:
         yield
     except GraphError as error:
@@ -181,8 +184,7 @@ def suggest_ratio_name(name: str, value: Any, known: Collection[str]) -> Iterato
             raise
         number = float(str(value).rstrip("%"))
         number = number / 100 if number > 1 else number
-        # The command line of a script gives the number as a string.
-        option = f" (--{share.replace('_', '-')} {number:g})" if isinstance(value, str) else ""
+        option = f" (--{share.replace('_', '-')} {number:g})" if as_option else ""
         raise GraphError(f"{error}; for a share, {share} = {number:g}{option}") from None
 
 

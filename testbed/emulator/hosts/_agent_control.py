@@ -43,11 +43,12 @@ class AgentControl:
         trace: Path,
         losses: UnplannedLoss,
         *,
+        ready: set[int],
         on_infection: Callable[[dict[str, Any]], None],
         program: Program | None = None,
         nice: int = 0,
     ) -> None:
-        """`names` and `namespaces` are those of the hosts, by node."""
+        """`names` and `namespaces` are those of the hosts, by node. It keeps `ready` up to date."""
         self._fleet = fleet
         self._names = names
         self._namespaces = namespaces
@@ -58,7 +59,7 @@ class AgentControl:
         self._nice = nice
         self._hangs = HangDetector(self._overflows)
 
-        self.ready: set[int] = set()
+        self.ready = ready
         self.kills: dict[int, int] = {}
         """How often each node's agent has died."""
         self._killed_by_fault: set[int] = set()

@@ -111,6 +111,8 @@ class Session:
         """The file from which agents read each edge list, which may be too long for an order."""
         self._rules: FaultRules | None = None
         self.reckoning = UnplannedLoss(graph)
+        self.ready: set[int] = set()
+        """Nodes whose agents are ready for orders."""
 
     def __enter__(self) -> Self:
         with ExitStack() as stack:
@@ -137,6 +139,7 @@ class Session:
                 self._namespaces,
                 self.trace,
                 self.reckoning,
+                ready=self.ready,
                 on_infection=self._note_infection,
                 program=self.program,
                 nice=self._nice,
@@ -234,11 +237,6 @@ class Session:
         deaths = self._control.deaths()
         dead = self.shaping.dead()
         return [*deaths, dead] if dead else deaths
-
-    @property
-    def ready(self) -> set[int]:
-        """Nodes whose agents are ready for orders."""
-        return self._control.ready
 
     @property
     def zygote(self) -> Any:

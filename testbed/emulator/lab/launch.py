@@ -11,6 +11,7 @@ from collections.abc import Callable
 from contextlib import closing
 from typing import TypeVar, cast
 
+from testbed import _spelling
 from testbed.emulator.lab._relay import Method, Relay
 from testbed.emulator.lab.supervisor import Supervisor
 from testbed.errors import LabError, LabRefused
@@ -38,7 +39,7 @@ def _supervisor(shell: bool = False, grace_s: float = GRACE_S) -> Supervisor:
     if sys.platform != "linux":
         raise LabRefused(
             f"emulated hosts need Linux, not {sys.platform}; "
-            "use `testbed simulate`, or a virtual machine: vagrant up"
+            f"use {_spelling.subcommand('simulate')}, or a virtual machine: vagrant up"
         )
     return Supervisor(shell, grace_s)
 

@@ -20,7 +20,7 @@ if TYPE_CHECKING:
     import pandas as pd
 
 SEPARATORS = ",;\t|"
-_TOLD = re.compile(r'"?sep=(.)"?\r?\n', re.IGNORECASE)
+_SEPARATOR_LINE = re.compile(r'"?sep=(.)"?\r?\n', re.IGNORECASE)
 """A first line by which Excel names the separator."""
 _NUMBER = re.compile(r"[-+]?[\d.,]+(?:e[-+]?\d+)?", re.IGNORECASE)
 _UNIT = r"(?: ?%| ?[mun\u00b5\u03bc]?s| ?km| ?[kmg]b[a-z/]+)?"
@@ -46,7 +46,7 @@ def parse(text: str, needed: Sequence[str]) -> list[tuple[int, dict[str, str]]]:
     `_name`, numbers have a decimal point, and empty values are left out. Raises `ValueError` if the
     text is not such a table, and `csv.Error` for a quotation mark that is not closed.
     """
-    declared = _TOLD.match(text)
+    declared = _SEPARATOR_LINE.match(text)
     text = text[declared.end() :] if declared else text
     lines = io.StringIO(text, newline="")
     first = next((line for line in lines if line.strip(SEPARATORS + ' "\r\n')), "")
@@ -77,7 +77,7 @@ def cells(text: str) -> list[Row]:
 
 def _reader(text: str) -> Any:
     """A `csv.reader` with the separator that fits."""
-    declared = _TOLD.match(text)
+    declared = _SEPARATOR_LINE.match(text)
     lines = io.StringIO("\n" + text[declared.end() :] if declared else text, newline="")
     sample = [line[:_SAMPLE_LETTERS] for line in islice(lines, _SAMPLE_ROWS)]
     lines.seek(0)

@@ -87,7 +87,7 @@ def load(name: str) -> Plugin:
         if name.endswith(".py") or "/" in name or name in registry.names():
             raise
     beside = next((each for each in (name, f"{name}.toml") if os.path.isfile(each)), None)
-    hint = f"for the file, write ./{beside}" if beside else suggest_names(name, known())
+    hint = f"for the file, write ./{beside}" if beside else suggest_names(name, known(), None)
     raise OptionError(f"protocol {name!r}: not found; {hint}")
 
 

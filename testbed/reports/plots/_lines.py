@@ -77,7 +77,7 @@ def coloured(arms: Sequence[Arm]) -> list[Arm]:
 def draw(
     axes: Axes,
     lines: Sequence[Line],
-    looks: _style.Looks,
+    styles: _style.Looks,
     called: Callable[[str, str], str] = _style.protocol_label,
     markers: bool = True,
     names: bool = True,
@@ -91,7 +91,7 @@ def draw(
     entries = []
     scale = _style.text_size() / _style.TEXT
     for line in lines:
-        style = looks[line.arm]
+        style = styles[line.arm]
         named = line.arm in bright
         colour = style.colour if named else PALE
         label = called(*line.arm) + _style.evidence_label(
@@ -117,14 +117,14 @@ def draw(
     if names and lines and _style.paper_size() == "column":  # no room beside the axes
         _frame.legend_above_axes(axes, entries)
     elif names:
-        name(axes, [line for line in lines if line.arm in bright], looks, called)
+        name(axes, [line for line in lines if line.arm in bright], styles, called)
     grey = dict.fromkeys(called(*line.arm) for line in lines if line.arm not in bright)
     notes = ["Hollow: simulated."] if {line.evidence for line in lines} == BOTH else []
     return " ".join([*notes, *([f"Grey: {', '.join(grey)}."] if grey else [])])
 
 
 def name(
-    axes: Axes, lines: Sequence[Line], looks: _style.Looks, called: Callable[[str, str], str]
+    axes: Axes, lines: Sequence[Line], styles: _style.Looks, called: Callable[[str, str], str]
 ) -> None:
     """Writes the name of each line beside the axes, at the height of its end."""
     ends: dict[Arm, float] = {}
@@ -141,7 +141,7 @@ def name(
             1.02,
             min(max(place, gap * (len(ends) - 1 - above)), 1 - gap * above),  # beside the axes
             names[arm],
-            color=[DARKER * part for part in to_rgb(looks[arm].colour)],
+            color=[DARKER * part for part in to_rgb(styles[arm].colour)],
             transform=axes.transAxes,
             va="center",
             fontweight="bold",

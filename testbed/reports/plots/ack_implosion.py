@@ -50,7 +50,7 @@ CENTRAL, EACH, GATHERED, NAK = (
     "tree, NAK",
 )
 WAYS = (CENTRAL, EACH, GATHERED, NAK)
-"""In the order of their looks."""
+"""In the order of their styles."""
 LINE = ["way", "variant", "evidence"]
 CALLED = {
     CENTRAL: "central sender",

@@ -51,7 +51,7 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
         return None
     curves, cells = every[: _style.ROOM], cells[: _style.ROOM]
     figure, axes = _style.canvas()
-    styles = _looks(curves)
+    styles = _styles(curves)
     means = [*map(_points, curves)]
     has_bands = sum((m["share_high"] - m["share_low"]).mean() for m in means) <= _MOST_SHADED
     end_ms = max(curve.ms[-1] for curve in curves)
@@ -88,7 +88,7 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
     return figure
 
 
-def _looks(curves: Sequence[Curve]) -> _style.Looks:
+def _styles(curves: Sequence[Curve]) -> _style.Looks:
     """If several protocols have variants, a pattern of dashes stands for one variant."""
     variants = {(c.row["protocol"], c.name): c.name.removeprefix(c.row["protocol"]) for c in curves}
     protocols, different = [name for name, _ in variants], [*dict.fromkeys(variants.values())]

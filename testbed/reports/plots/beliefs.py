@@ -89,7 +89,9 @@ def _draw(axes: Axes, tables: Sequence[RunTables], arm: Arm, name: str) -> set[s
     axes.set_xlim(0, (row["stop_ns"] - row["start_ns"]) / 1e9)
     axes.set_xlabel("seconds since the first multicast")
     room = 72 * axes.bbox.width / axes.figure.dpi / _style.text_size()
-    axes.set_title(_frame.fold(f"{name}, {nodes} hosts: {_told(row.to_dict())}", room), loc="left")
+    axes.set_title(
+        _frame.fold(f"{name}, {nodes} hosts: {_summary(row.to_dict())}", room), loc="left"
+    )
     return {colour for colour, strips in ((TRUE, truth), (BELIEVED, belief)) if strips}
 
 
@@ -108,7 +110,7 @@ def _strips(beliefs: Iterable[Belief]) -> dict[int, list[tuple[float, float, int
     return strips
 
 
-def _told(row: Mapping[Any, Any]) -> str:
+def _summary(row: Mapping[Any, Any]) -> str:
     """The same in numbers, for the run that is drawn."""
     words = {
         "noticed": "{:.0%} of the failures reported",

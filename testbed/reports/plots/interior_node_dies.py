@@ -58,7 +58,7 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
         name = _style.protocol_label(row["way"], row["variant"])
         name += _style.evidence_label(row["evidence"], of_size["evidence"])
         _panel(panel, tables[run["place"]], run)
-        panel.set_title(f"{_style.wrap(name, TITLE_COLUMNS)}\n{_said(row)}")
+        panel.set_title(f"{_style.wrap(name, TITLE_COLUMNS)}\n{_subtitle(row)}")
     limits = [panel.get_xlim() for panel in panels]
     for panel in panels:
         panel.set_xlim(min(low for low, _ in limits), max(high for _, high in limits))
@@ -100,7 +100,7 @@ def _panel(panel: Axes, tables: RunTables, run: pd.Series[Any]) -> None:
     panel.set_ylim(-1, len(place))
 
 
-def _said(row: pd.Series[Any]) -> str:
+def _subtitle(row: pd.Series[Any]) -> str:
     of = f"of {row['survivors']:.0f} survivors"
     if row["cut off"] == 0:
         return "nobody cut off"

@@ -77,7 +77,7 @@ def table(tables: Sequence[RunTables]) -> pd.DataFrame:
     `differs` says how an arm differs from others of its variant, if there are any.
     """
     rows = []
-    for off, arm, differs in _told(_arms(tables)):
+    for off, arm, differs in _labelled(_arms(tables)):
         for nodes in arm.sizes:
             if len(arm.values("requests", nodes)) < 2:
                 continue
@@ -106,7 +106,7 @@ def _arms(tables: Sequence[RunTables]) -> list[Arm]:
     ]
 
 
-def _told(arms: Sequence[Arm]) -> Iterator[tuple[str, Arm, str]]:
+def _labelled(arms: Sequence[Arm]) -> Iterator[tuple[str, Arm, str]]:
     """Yields each arm with the option that is switched off, and how it differs from other arms with
     the same one."""
     for off in VARIANTS:

@@ -91,7 +91,7 @@ def draw(tables: Sequence[RunTables]) -> dict[str, Figure] | None:
     # have given up.
     loss = losses[len(losses) // 2]
     at_loss = numbers[numbers["loss_ratio"] == loss]
-    labels = _said(shown)
+    labels = _labels(shown)
     figures = {}
     for ending, asked in GROWTH.items():
         figure, axes = _style.canvas(width=8.6)
@@ -186,7 +186,7 @@ def _footnote(
     return " ".join(filter(None, [grey, points, *further]))
 
 
-def _said(tables: Sequence[RunTables]) -> dict[str, str]:
+def _labels(tables: Sequence[RunTables]) -> dict[str, str]:
     """Sentences for the footnotes, by subject: the common conditions, and differences between
     protocols."""
     runs = pd.concat(protocol_costs.streams_of(tables), ignore_index=True)

@@ -7,6 +7,7 @@ import pickle
 import secrets
 from pathlib import Path
 
+from testbed import _spelling
 from testbed.emulator import lab
 from testbed.errors import TestbedError
 from testbed.experiment import Experiment, link_state, without
@@ -62,7 +63,7 @@ def _without_modelled_tcp(experiment: Experiment) -> Experiment:
     names = {cell.protocol for cell in over_tcp if not programs.find(cell.protocol_source)}
     why = (
         f"protocol {', '.join(sorted(names))}: agents on hosts send only datagrams, so "
-        "transport = tcp needs `testbed simulate`"
+        f"transport = tcp needs {_spelling.subcommand('simulate')}"
     )
     return without(experiment, names, why) if names else experiment
 

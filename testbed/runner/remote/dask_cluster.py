@@ -333,7 +333,9 @@ class Cluster(Pool[Task]):
             raise
         except Exception as error:  # Dask gives up a job after several workers have died
             reason = str(error).partition("\n")[0]
-            raise ClusterError(f"{task}: {reason}; run the {_spelling.command()} again") from error
+            raise ClusterError(
+                f"{task}: {reason}; run the {_spelling.command_or_call()} again"
+            ) from error
         if ended is None:
             return None
         if "error" in ended:
@@ -364,5 +366,5 @@ class Cluster(Pool[Task]):
                 self._start(task, began)
 
     def _lost(self) -> ClusterError:
-        again = f"start them again, and repeat the {_spelling.command()} to continue"
+        again = f"start them again, and repeat the {_spelling.command_or_call()} to continue"
         return ClusterError(f"{self._cluster.option}: no scheduler or no worker is left; {again}")

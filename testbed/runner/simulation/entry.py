@@ -12,7 +12,7 @@ from contextlib import redirect_stdout
 from pathlib import Path
 
 from agents.runtime.watchdog import Hung
-from testbed import machine
+from testbed import _spelling, machine
 from testbed.errors import UsageError, suggest_names
 from testbed.experiment import Experiment, without
 from testbed.experiment.programs import catalog as programs
@@ -83,7 +83,7 @@ def without_programs(experiment: Experiment) -> Experiment:
         return experiment
     why = (
         f"program {', '.join(sorted(names))}: it has a clock of its own, so virtual time cannot "
-        "run it; use `testbed run`"
+        f"run it; use {_spelling.subcommand('run')}"
     )
     return without(experiment, names, why)
 

@@ -150,7 +150,7 @@ def run(
     disk is full.
     """
     if workers < 1:
-        raise UsageError(f"{_spelling.option('workers', workers)}: choose 1 or more")
+        raise UsageError(f"{_spelling.option('workers', workers)}: give a whole number from 1")
     if crew is not None:
         plan = replace(plan, elsewhere=crew.facts())
         workers = crew.slots
@@ -168,7 +168,8 @@ def run(
         except ResultsError as error:
             if not run_directory.complete_runs(place):
                 raise
-            kept = f"finished trials are kept; the same {_spelling.command()} continues the sweep"
+            call = _spelling.command_or_call()
+            kept = f"finished trials are kept; the same {call} continues the sweep"
             raise error.keeping(kept) from error
         return Sweep(
             folder=place,

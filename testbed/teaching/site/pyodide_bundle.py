@@ -94,9 +94,9 @@ def modules() -> dict[str, Path]:
     """The modules that the page loads, by their place in the archive."""
     run = [sys.executable, "-c", LOADED]
     root = Path(__file__).parents[3]
-    result = subprocess.run(run, cwd=root, check=True, capture_output=True, text=True).stdout
+    stdout = subprocess.run(run, cwd=root, check=True, capture_output=True, text=True).stdout
     paths = {}
-    for line in result.splitlines():
+    for line in stdout.splitlines():
         depth, _, file = line.partition(" ")
         paths["/".join(Path(file).parts[-int(depth) - 1 :])] = Path(file)
     return paths

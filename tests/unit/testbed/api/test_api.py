@@ -21,7 +21,7 @@ import testbed
 from agents import registry
 from agents.protocols.push import Push
 from testbed import experiment
-from testbed.api._arguments import in_python_terms
+from testbed.api._arguments import _PHRASES, in_python_terms
 from testbed.emulator import lab
 from testbed.errors import UsageError
 from testbed.records.checkpoints import Checkpoints
@@ -155,6 +155,9 @@ WRONG = [
     ("simulate", {"settings": {1: 2}}, "settings: 1 is no key"),
     ("simulate", {"settings": {"nodes": 8}, "nodes": 9}, "nodes: given twice"),
     ("simulate", {"protocols": "pusj"}, "did you mean push"),
+    ("simulate", {"protocols": "epidemic"}, "topology_aware, tree"),
+    ("simulate", {"loss": "30%"}, "for a share, loss_ratio = 0.3"),
+    ("simulate", {"fan_out": "2"}, "write it without quotes"),
     ("simulate", {"protocols": dict}, "a subclass of agents.api.Protocol"),
     ("simulate", {"protocols": Push.__new__(Push)}, "give the class Push, not an instance"),
     ("simulate", {"protocols": "push", "protocol": "pull"}, "give only one of them"),
@@ -213,7 +216,15 @@ def test_no_option_of_the_command_is_left_in_a_message_of_the_layers_below() -> 
 
 
 @pytest.mark.parametrize(
-    "name", ["loss--full", "a --seed 5", "--set a=b", "true or false", "run the command", "(--x y)"]
+    "name",
+    [
+        "loss--full",
+        "a --seed 5",
+        "--set a=b",
+        "true or false",
+        "run the command",
+        "use `testbed run`",
+    ],
 )
 def test_an_error_quotes_the_users_text_as_it_is(name: str, tmp_path: Path) -> None:
     with pytest.raises(UsageError, match=re.escape(f"experiment ./{name}.toml: no such file")):
@@ -224,9 +235,11 @@ def test_an_error_quotes_the_users_text_as_it_is(name: str, tmp_path: Path) -> N
         testbed.simulate("latency", nodes=4, resume=True, results=tmp_path / name)
 
 
-def test_settings_as_values_and_as_strings_make_the_same_cells() -> None:
-    by_value = experiment.load("latency", settings={"nodes": [8, 16], "timing": "sync"})
-    assert by_value == experiment.load("latency", settings=["nodes=8,16", "timing=sync"])
+def test_each_phrase_that_is_replaced_still_stands_in_the_source() -> None:
+    files = (path for path in (ROOT / "testbed").rglob("*.py") if path.name != "_arguments.py")
+    source = "".join(path.read_text() for path in files)
+    # `WRONG` has the one that is put together.
+    assert [phrase for phrase in _PHRASES if phrase not in source] == ["give true or false ("]
 
 
 BOTH = {

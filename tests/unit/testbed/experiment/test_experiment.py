@@ -233,7 +233,7 @@ def test_a_bad_setting_is_one_line(mine: Path, setting: str, words: list[str]) -
         ("[grid]", "[grid", ["not TOML", "line 6"]),
         ("[grid]", "[gird]", ["[gird]", "did you mean grid?"]),
         ("nodes = [8", "noodles = [8", ["[grid] unknown key noodles", "did you mean nodes?"]),
-        ("nodes = [8, 16, 32]", 'nodes = ["8", 16, 32]', ["[grid] nodes = '8'", "whole number"]),
+        ("nodes = [8, 16, 32]", 'nodes = ["8", 16, 32]', ["nodes = '8'", "whole number"]),
         (
             "nodes = [8, 16, 32]",
             "nodes = 8",
@@ -458,6 +458,6 @@ def test_a_list_of_sizes_is_not_taken_for_a_decimal_number() -> None:
 
 def test_shared_agents_have_the_conditions_of_runs_under_their_old_name() -> None:
     old, new = (
-        experiment.load("latency", settings={"agents": kind}) for kind in ("crew", "shared")
+        experiment.load("latency", settings=[f"agents={kind}"]) for kind in ("crew", "shared")
     )
     assert new == old

@@ -16,7 +16,9 @@ def deaf(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> AgentControl:
     (tmp_path / "agents.log").write_text("starting\nMemoryError\n")
     monkeypatch.setattr(_agent_control, "READY_S", -1.0)
     monkeypatch.setattr(AgentControl, "listen", lambda self, timeout_s: None)
-    return AgentControl(None, ["h1", "h2", "h3", "h4"], [], tmp_path, None, on_infection=print)
+    return AgentControl(
+        None, ["h1", "h2", "h3", "h4"], [], tmp_path, None, ready=set(), on_infection=print
+    )
 
 
 def test_agents_that_do_not_start_again_are_named_with_a_remedy_and_their_log(
