@@ -52,9 +52,9 @@ PHASES = {
     "agent": ("run",),
 }
 """When there is a process to play each role."""
-_SURVIVED = ("agent", "queue")
-"""Roles whose death ends the command no sooner: an agent is replaced, and without the process that
-delays packets the runs go on to be void."""
+_SURVIVED = ("agent", "fork server", "queue")
+"""Roles whose death ends the command no sooner: an agent or a fork server is replaced, and without
+the process that delays packets the runs go on to be void."""
 
 EXPERIMENT = """
 [experiment]
