@@ -10,7 +10,7 @@ reduced to `degree`.
 
 Three later additions are options. With `flood_publish` (v1.1), a source sends its own multicast to
 all its peers, in random order as in go-libp2p. With `gossip_factor` (v1.1's adaptive gossip), names
-go to that share of the peers outside the mesh, if these are more than `degree`. With `idontwant`
+go to that share of the peers outside the mesh, but to at least `degree` peers. With `idontwant`
 (v1.2), a node that gets a new multicast first sends the name to its mesh, and nobody sends a
 multicast to a node that has named it so. The name goes out before the node checks the multicast
 (`run.check_ms`).
@@ -71,7 +71,10 @@ class GossipsubOptions:
     flood_publish: bool = option(False, help="a source sends to all its peers, not just its mesh")
     idontwant: bool = option(False, help="a node tells its mesh which multicasts it has already")
     gossip_factor: float = option(
-        0.0, low=0, high=1, help="share of the peers outside the mesh that get gossip; v1.1: 0.25"
+        0.0,
+        low=0,
+        high=1,
+        help="share of the other peers that get gossip, but at least `degree`; v1.1: 0.25",
     )
 
 

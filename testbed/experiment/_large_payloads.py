@@ -8,8 +8,7 @@ from collections.abc import Iterator, Sequence
 from agents._large_messages import packets, wire_bytes
 from testbed.errors import Notice
 from testbed.experiment.cells import Cell
-
-_OVER_TCP = "simulate with transport = tcp"
+from testbed.experiment.programs import catalog
 
 
 def warn(cells: Sequence[Cell]) -> None:
@@ -21,15 +20,21 @@ def warn(cells: Sequence[Cell]) -> None:
 def _surprises(cell: Cell) -> Iterator[tuple[str, str]]:
     run = cell.run
     number = packets(wire_bytes(run.payload_bytes))
-    if number == 1 or run.transport == "tcp":
+    if number == 1:
         return
+    if catalog.load(cell.protocol_source).protocol.GROUPS:
+        remedy = ""  # TCP carries no message to a group
+    elif run.transport == "tcp":
+        return
+    else:
+        remedy = "; to resend lost packets, simulate with transport = tcp"
     ways = cell.graph().impairments()
     large = f"payload_bytes = {run.payload_bytes} takes {number:,} packets, and none is sent again"
     if loss := max(cell.losses(), default=0):
         lost = f"up to {100 * (1 - (1 - loss) ** number):.3g}% of these messages"
         by_fault = loss in (fault.loss_ratio for fault in cell.faults)
         cause = f"a {'fault' if by_fault else 'link'} that loses {100 * loss:.3g}% of the packets"
-        yield "loss", f"{large}: {cause} loses {lost}; to resend lost packets, {_OVER_TCP}"
+        yield "loss", f"{large}: {cause} loses {lost}{remedy}"
     if (limit := min(impairment.queue_packets or number for impairment in ways)) < number:
         overflow = f"one message can overflow queue_packets = {limit}"
-        yield "limit", f"{large}: {overflow}; raise the limit, or {_OVER_TCP}"
+        yield "limit", f"{large}: {overflow}; raise the limit{remedy}"

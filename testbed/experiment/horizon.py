@@ -2,7 +2,7 @@
 
 At its horizon, a run continues for as long again if the multicast still spreads, up to
 `max_horizon_rounds`. It still spreads if a further node was done in the second half of the time so
-far, or if nodes gossip forever and only loss delays them.
+far, if nodes gossip forever and only loss delays them, or if simulated TCP is still transferring.
 """
 
 from __future__ import annotations
@@ -39,14 +39,14 @@ class Horizon:
         halfway = self._done_at_half is None and self._rounds < self._most_rounds
         return self._ns(self._rounds / 2) if halfway else self.end_ns
 
-    def check(self, done: int, faults: State | None = None) -> bool:
+    def check(self, done: int, faults: State | None = None, transferring: bool = False) -> bool:
         """Whether the run continues. `done` counts the nodes that have everything so far."""
         if self._rounds == self._most_rounds:
             return False
         before, self._done_at_half = self._done_at_half, done
         if before is None:
             return True
-        if done <= before and not self._only_delayed(done, faults):
+        if done <= before and not transferring and not self._only_delayed(done, faults):
             return False
         self._rounds = min(2 * self._rounds, self._most_rounds)
         return True

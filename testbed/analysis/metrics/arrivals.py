@@ -60,13 +60,15 @@ def sent_bytes(tables: RunTables) -> pd.Series[float]:
 
     What still waits at a node's link at the end is left out; it is `backlog_bytes`.
     """
-    waiting = outcomes.by_run(tables)["backlog_bytes"].fillna(0)
-    return _per_node(tables, _tcp_notes.SENT, _total_bytes(tables, "send") - waiting)
+    return _per_node(tables, _tcp_notes.SENT, _carried_bytes(tables))
 
 
 @metric(unit="bytes per node and multicast", traced=True, needs=_arrivals.has_sources)
 def received_bytes(tables: RunTables) -> pd.Series[float]:
-    """Bytes that a node receives for a multicast, on average, in messages that arrive whole."""
+    """Bytes that a node receives for a multicast, on average, in messages that arrive whole.
+
+    Over TCP, all segments and ACKs that reach the node count.
+    """
     datagrams = _total_bytes(tables, "receive") + _total_bytes(tables, "duplicate")
     return _per_node(tables, _tcp_notes.RECEIVED, datagrams)
 
@@ -75,14 +77,18 @@ def received_bytes(tables: RunTables) -> pd.Series[float]:
 def sent_bytes_per_second(tables: RunTables) -> pd.Series[float]:
     """Bytes that a node sends in a second of a stream while it runs, with IP headers.
 
-    Lost packets count. For a program, the host's interface counts all packets.
+    Lost packets count, but no backlog. For a program, the host's interface counts all packets.
     """
     counted = notes.mean(tables, _SENT_BYTES) * of_run(tables, "nodes")
-    traced = _tcp_counts.bytes_or(tables, _tcp_notes.SENT, _total_bytes(tables, "send"))
+    traced = _tcp_counts.link_bytes(tables, _tcp_notes.SENT, _carried_bytes(tables))
     total = counted.where(program_runs.runs(tables), traced.where(recorded(tables)))
     return (total / membership._host_seconds(tables)["all"]).where(
         of_run(tables, "kind") == "stream"
     )
+
+
+def _carried_bytes(tables: RunTables) -> pd.Series[float]:
+    return _total_bytes(tables, "send") - outcomes.by_run(tables)["backlog_bytes"].fillna(0)
 
 
 def _total_bytes(tables: RunTables, event: str) -> pd.Series[float]:
@@ -92,7 +98,7 @@ def _total_bytes(tables: RunTables, event: str) -> pd.Series[float]:
 
 
 def _per_node(tables: RunTables, direction: str, datagrams: pd.Series[float]) -> pd.Series[float]:
-    total = _tcp_counts.bytes_or(tables, direction, datagrams)
+    total = _tcp_counts.link_bytes(tables, direction, datagrams)
     each = total / of_run(tables, "nodes") / _arrivals.multicasts(tables)
     return each.where(recorded(tables))
 

@@ -69,7 +69,7 @@ def by_run(tables: RunTables) -> pd.Series[float]:
     """The bytes of all hosts together; NaN for runs without traces on links with a rate."""
     backlog = by_host(tables)
     total = count_per_run(tables, backlog["run"], backlog["bytes"])
-    total = _tcp_counts.bytes_or(tables, _tcp_notes.BACKLOG, total)
+    total = _tcp_counts.link_bytes(tables, _tcp_notes.BACKLOG, total)
     rated = [index for index, cell in cell_conditions.of(tables).items() if cell.has_queues]
     if not rated:
         return total

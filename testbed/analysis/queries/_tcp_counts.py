@@ -10,15 +10,15 @@ from testbed.analysis.queries.by_run import of_run
 from testbed.records.tables import RunTables
 
 
-def runs(tables: RunTables) -> pd.Series[bool]:
+def _over_tcp(tables: RunTables) -> pd.Series[bool]:
     """Whether each run went over TCP."""
     cells = [index for index, cell in cell_conditions.of(tables).items() if cell.over_tcp]
     return of_run(tables, "cell").isin(cells) if cells else pd.Series(False, tables.runs["run"])
 
 
-def bytes_or(tables: RunTables, direction: str, datagrams: pd.Series[float]) -> pd.Series[float]:
+def link_bytes(tables: RunTables, direction: str, datagrams: pd.Series[float]) -> pd.Series[float]:
     """The bytes of all hosts in each run over TCP. Other runs have their value in `datagrams`."""
-    over_tcp = runs(tables)
+    over_tcp = _over_tcp(tables)
     if not over_tcp.any():
         return datagrams
     return datagrams.mask(over_tcp, notes.total(tables, _tcp_notes.name(direction, "bytes")))

@@ -17,7 +17,7 @@ from testbed.analysis.queries._path_ranges import (
     Quantity,
     over_paths,
 )
-from testbed.analysis.queries.cell_conditions import _WITHOUT_NETWORK
+from testbed.analysis.queries.cell_conditions import _WITHOUT_NETWORK, from_cell
 from testbed.experiment.cells import build_graph
 from testbed.records.tables import RunTables
 from topologies.graph import Graph, GraphError
@@ -39,7 +39,7 @@ def of_cells(cells: Iterable[Mapping[str, Any]], engine: str = "") -> list[str]:
     line names what a script's network has lost."""
     if engine in _WITHOUT_NETWORK:
         return ["network: none, because a model of rounds has no routers, delays or rates"]
-    by_topology = defaultdict(list)
+    cells, by_topology = [*cells], defaultdict(list)
     for cell in cells:
         by_topology[cell["topology"]].append(cell)
     lines = []
@@ -52,7 +52,22 @@ def of_cells(cells: Iterable[Mapping[str, Any]], engine: str = "") -> list[str]:
         lines.append(f"network {name}{faults}: {_describe(map(_graph, distinct.values()))}")
         if left_out := dict.fromkeys(part for cell in own for part in cell.get("left_out", ())):
             lines.append(f"left out of {name}: {'; '.join(left_out)}")
-    return lines
+    return lines + _transport(cells)
+
+
+def _transport(cells: Sequence[Mapping[str, Any]]) -> list[str]:
+    """A line on the cells that went over the model of TCP; none if there are none."""
+    if all(cell.get("run", {}).get("transport") != "tcp" for cell in cells):
+        return []
+    every = [from_cell(cell) for cell in cells]
+    tcp, others = ([cell for cell in every if cell.over_tcp == wanted] for wanted in (True, False))
+    if not tcp or not others:
+        return ["transport: a model of TCP with CUBIC"] if tcp else []
+    for label in "{0.protocol}", "{0.protocol} with {0.nodes} nodes":
+        names = dict.fromkeys(map(label.format, tcp))
+        if names.keys().isdisjoint(map(label.format, others)):
+            return [f"transport: a model of TCP only for {', '.join(names)}; otherwise datagrams"]
+    return []  # a sweep over the transport has a column for it
 
 
 def _graph(cell: Mapping[str, Any]) -> Graph:

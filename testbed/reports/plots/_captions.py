@@ -46,7 +46,7 @@ def conditions(drawn: Iterable[Arm | Conditions], but: Collection[str] = ()) -> 
         words.append("over TCP")
     controls = {cell.run.congestion_control for cell in cells if cell.is_program}
     if len(controls) == 1 and UNRECORDED not in controls:
-        words.append(f"the hosts' TCP is {controls.pop()}")
+        words.append(f"{controls.pop()} for any TCP")
     words.append(re.sub("the faults? .*", "faults", loss_in_words(cells)))  # they are named below
     if delay_ms := max(impairment.delay_ms for cell in cells for impairment in cell.impairments):
         words.append(f"up to {delay_ms:.4g} ms on a link")

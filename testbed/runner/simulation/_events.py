@@ -344,7 +344,9 @@ class EventSimulation(RunTableBuffer):
         simulation = self._start(network, replicate)
         if faults is None:
             simulation.advance(horizon.next_ns, until_all=True)
-            while simulation.missing and horizon.check(simulation.infected):
+            while simulation.missing and horizon.check(
+                simulation.infected, None, simulation.transferring()
+            ):
                 simulation.advance(horizon.next_ns, until_all=True)
             if simulation.infected == cell.nodes:
                 simulation.advance(min(horizon.end_ns, simulation.now_ns + linger_ns))
@@ -353,7 +355,9 @@ class EventSimulation(RunTableBuffer):
                 self.timelines.append(faults.facts())
             player = _injector(simulation, faults, replicate)
             complete = player.play(horizon.next_ns)
-            while not complete and horizon.check(simulation.infected, player.state):
+            while not complete and horizon.check(
+                simulation.infected, player.state, simulation.transferring()
+            ):
                 complete = player.play_on(horizon.next_ns)
             if complete and linger_ns:
                 simulation.advance(min(horizon.end_ns, simulation.now_ns + linger_ns))
@@ -469,7 +473,9 @@ def _follow(
     while True:
         simulation.advance(start_ns + horizon.next_ns, until_settled=True)
         done = len(simulation.nodes) - simulation.unsettled
-        if not simulation.unsettled or not horizon.check(done, player.state):
+        if not simulation.unsettled or not horizon.check(
+            done, player.state, simulation.transferring()
+        ):
             return start_ns + horizon.end_ns
 
 

@@ -7,7 +7,7 @@ A datagram that meets no queue has its fate drawn when it is sent. All others mo
 from __future__ import annotations
 
 from collections import deque
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from functools import partial
 from heapq import heappush
 from itertools import count
@@ -26,8 +26,11 @@ from testbed.simulator.events.trace_recorder import SEND, Recorder
 from testbed.simulator.events.unicast_paths import Paths, UnicastPath
 
 
-class Clock(Protocol):
+class EventLoop(Protocol):
+    """What a transport reads of a simulation."""
+
     now_ns: int
+    nodes: list[SimulatedNode]
 
 
 def _wire_bytes(payload_bytes: int, encodes: bool, message: Message) -> int:
@@ -42,7 +45,7 @@ class DatagramTransport:
     """
 
     def __init__(
-        self, clock: Clock, paths: Paths, plugin: Plugin, payload_bytes: int, recorder: Recorder
+        self, loop: EventLoop, paths: Paths, plugin: Plugin, payload_bytes: int, recorder: Recorder
     ) -> None:
         self.paths = paths
         self.flights: list[Flight] = []
@@ -60,7 +63,7 @@ class DatagramTransport:
         self.steps: Sequence[tuple[Any, ...]] = self._queues.steps
         """A heap of the next moves of packets. Each begins with its time in nanoseconds."""
         self.step: Callable[[], None] = self._queues.step
-        self._clock: Clock = proxy(clock)  # without a cycle, a finished run is freed at once
+        self._loop: EventLoop = proxy(loop)  # without a cycle, a finished run is freed at once
         self._home = paths.network.home
         self._messages = plugin.messages
         self._write = recorder.flat.extend
@@ -75,8 +78,10 @@ class DatagramTransport:
     def crash(self, me: NodeId) -> None:
         """A node has crashed. Datagrams have no connection that would notice."""
 
-    def restart(self, me: NodeId) -> None:
-        """A node is up again."""
+    def receivers_since(self, time_ns: int) -> Iterable[NodeId]:
+        """The nodes that lack the rest of a message with data, on a connection that has moved
+        since this time."""
+        return ()
 
     def stop(self) -> None:
         """The run has ended."""
@@ -159,7 +164,7 @@ class DatagramTransport:
                 self.arrived.append((to, me, message))
 
     def _land(self, time_ns: int, to: NodeId, sender: NodeId, message: Message) -> None:
-        if time_ns > self._clock.now_ns:
+        if time_ns > self._loop.now_ns:
             heappush(self.flights, (time_ns, next(self._serials), to, sender, message))
         else:
             self.arrived.append((to, sender, message))

@@ -4,24 +4,24 @@ Each pair of nodes has a connection, which is open from the start: there is no h
 and ACKs cross the same links, queues and faults as datagrams, and routers count them. A crash
 resets the node's connections at once, and their unsent messages are lost.
 
-Messages to a group remain datagrams. They share a link's rate with TCP, but `queue_packets` limits
-the packets of each kind separately.
+Messages to a group remain datagrams, in the same queues.
 """
 
 from __future__ import annotations
 
-from collections import Counter, defaultdict, deque
-from collections.abc import Callable, Iterator
+from collections import defaultdict, deque
+from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass, field, replace
 from functools import partial
 from heapq import heappop, heappush
 from typing import Any
 
-from agents import _large_messages, _tcp_notes
+from agents import _large_messages
 from agents.api import Broadcast, Message, NodeId, Send
 from agents.registry import Plugin
-from agents.wire import HEADER_BYTES
-from testbed.simulator.events._datagrams import Clock, DatagramTransport
+from agents.wire import HEADER_BYTES, MAX_DATAGRAM
+from testbed.simulator.events._datagrams import DatagramTransport, EventLoop
+from testbed.simulator.events._host_counters import HostCounters
 from testbed.simulator.events._tcp_endpoints import (
     MAX_TIMEOUTS,
     MSS,
@@ -36,7 +36,7 @@ from testbed.simulator.events.multicast_paths import Branch, Tree
 from testbed.simulator.events.node import SimulatedNode
 from testbed.simulator.events.trace_recorder import NOTE, SEND, Recorder, note
 from testbed.simulator.events.unicast_paths import Paths
-from topologies.parts.link_model import FULL, LOST, NS_A_MS, LinkModel
+from topologies.parts.link_model import FULL, LOST, NS_A_MS, Copy, LinkModel
 
 IP_AND_TCP_BYTES = 52
 """Headers, with the option for time stamps."""
@@ -81,28 +81,24 @@ class TcpTransport(DatagramTransport):
 
     def __init__(
         self,
-        clock: Clock,
+        loop: EventLoop,
         paths: Paths,
         plugin: Plugin,
         payload_bytes: int,
         recorder: Recorder,
         count_from_ns: int,
     ) -> None:
-        super().__init__(clock, paths, plugin, payload_bytes, recorder)
+        super().__init__(loop, paths, plugin, payload_bytes, recorder)
         paths.queued = True  # so that all datagrams pass `_land`
-        self.steps: list[tuple[int, int, Callable[..., None], tuple[Any, ...]]] = []
+        self.steps: list[tuple[int, int, Callable[..., object], tuple[Any, ...]]] = []
         self.step = self._step
         self._body_bytes = partial(
             _large_messages.body_bytes, payload_bytes=payload_bytes, encodes=plugin.protocol.ENCODES
         )
         self._streams: dict[tuple[NodeId, NodeId], Stream] = {}
         self._peers: defaultdict[NodeId, set[NodeId]] = defaultdict(set)
-        self._down: set[NodeId] = set()
-        self._held: defaultdict[LinkModel, list[int]] = defaultdict(list)
-        """For each link with `queue_packets`: a heap of the times at which its packets leave."""
-        self._count_from_ns = count_from_ns
-        self._counts: defaultdict[tuple[NodeId, str, int], list[int]] = defaultdict(lambda: [0, 0])
-        """Packets and bytes, by host, direction and type."""
+        data = {kind for kind, message in plugin.messages.items() if message.DATA}
+        self._counters = HostCounters(count_from_ns, data)
         self._datagrams_ns = NEVER
         """The time of the next step of a datagram."""
         self._stopped = False
@@ -125,12 +121,13 @@ class TcpTransport(DatagramTransport):
         self._transmit(now_ns, stream)
 
     def crash(self, me: NodeId) -> None:
-        self._down.add(me)
         for peer in self._peers.pop(me, ()):
-            self._reset(me, peer)
+            self._reset(peer, me)
 
-    def restart(self, me: NodeId) -> None:
-        self._down.remove(me)
+    def receivers_since(self, time_ns: int) -> Iterator[NodeId]:
+        for stream in self._streams.values():
+            if stream.receiver.last_ns > time_ns and any(each.DATA for _, each in stream.messages):
+                yield stream.target
 
     def drain(self, until_ns: float) -> None:
         self.stop()
@@ -142,18 +139,16 @@ class TcpTransport(DatagramTransport):
         """Ends all connections, and writes the counts of each host into its trace."""
         if self._stopped:
             return
-        self._stopped, now_ns = True, self._clock.now_ns
-        self._count_backlog(now_ns)
-        totals: Counter[tuple[NodeId, str]] = Counter()
-        for (host, direction, kind), amounts in self._counts.items():
-            data = kind in self._messages and self._messages[kind].DATA
-            for unit, amount in zip(_tcp_notes.UNITS, amounts, strict=True):
-                totals[host, _tcp_notes.name(direction, unit)] += amount
-                totals[host, _tcp_notes.name(direction, unit, data=True)] += amount * data
-        for (host, name), total in sorted((+totals).items()):
+        self._stopped, now_ns = True, self._loop.now_ns
+        for stream in self._streams.values():
+            if unsent := stream.sender.written - stream.sender.sent:
+                packets = -(-unsent // MSS)
+                size = unsent + packets * IP_AND_TCP_BYTES
+                self._counters.add_backlog(stream.source, packets, size)
+        for (host, name), total in sorted(self._counters.finish(now_ns).items()):
             self._write((now_ns, host, NOTE, -1, 0, note(name, total)))
 
-    def _schedule(self, time_ns: int, call: Callable[..., None], *args: Any) -> None:
+    def _schedule(self, time_ns: int, call: Callable[..., object], *args: Any) -> None:
         heappush(self.steps, (time_ns, next(self._serials), call, args))
 
     def _step(self) -> None:
@@ -170,10 +165,13 @@ class TcpTransport(DatagramTransport):
         self._peers[target].add(source)
         return stream
 
-    def _reset(self, one: NodeId, other: NodeId) -> None:
-        for ends in (one, other), (other, one):
-            if stream := self._streams.pop(ends, None):
-                stream.open = False
+    def _reset(self, peer: NodeId, failed: NodeId) -> None:
+        """Closes a connection. The last segments of the `failed` node may still reach its peer."""
+        if stream := self._streams.pop((failed, peer), None):
+            stream.open = False
+        if stream := self._streams.pop((peer, failed), None):
+            stream.open = False
+            stream.messages.clear()
 
     def _transmit(self, now_ns: int, stream: Stream) -> None:
         for segment in stream.sender.transmit(now_ns):
@@ -213,11 +211,12 @@ class TcpTransport(DatagramTransport):
     def _arrive(self, now_ns: int, packet: Packet) -> None:
         if packet.corrupt or self._stopped:
             return
-        self._count(now_ns, packet.target, _tcp_notes.RECEIVED, packet.kind, 1, packet.size)
         stream, content = packet.stream, packet.content
-        if packet.target in self._down:
+        if self._loop.nodes[packet.target].down:
             self._reset(packet.source, packet.target)
-        elif isinstance(content, Segment):
+            return
+        self._counters.receive(now_ns, packet.target, packet.kind, packet.size)
+        if isinstance(content, Segment):
             stream.receiver.on_segment(now_ns, content)
             while stream.messages and stream.messages[0][0] <= stream.receiver.cumulative:
                 super()._land(now_ns, stream.target, stream.source, stream.messages.popleft()[1])
@@ -240,12 +239,14 @@ class TcpTransport(DatagramTransport):
         source = packet.source
         if source in self.unplugged:
             return
-        self._count(now_ns, source, _tcp_notes.SENT, packet.kind, 1, packet.size)
         port, path = self.paths.sender(source), self.paths.chain(source, packet.target)
-        if port and not port.plain:
-            self._enqueue(now_ns, packet, port, path)
-        else:
+        if port is None or port.plain:
             self._cross(now_ns, packet, port, path)
+        elif not (copies := self._enqueue(now_ns, packet, port, path)):
+            port = None  # a lost packet counts, but takes no time on the link
+        elif copies[0].release_ns == FULL:
+            return
+        self._counters.send(now_ns, source, packet.kind, packet.size, port)
 
     def _cross(self, time_ns: int, packet: Packet, port: LinkModel | None, onward: Onward) -> None:
         """Moves a packet over a link, and on to the next queue or to its receiver."""
@@ -269,24 +270,26 @@ class TcpTransport(DatagramTransport):
                 return
         self._schedule(time_ns, self._enqueue, packet, port, onward)
 
-    def _enqueue(self, now_ns: int, packet: Packet, port: LinkModel, onward: Onward) -> None:
-        held = self._held[port] if port.impairment.queue_packets else []
-        while held and held[0] <= now_ns:
-            heappop(held)
-        for time_ns, corrupt in port.meet(now_ns, packet.size, len(held)):
+    def _enqueue(
+        self, now_ns: int, packet: Packet, port: LinkModel, onward: Onward
+    ) -> Sequence[Copy]:
+        copies = self._queues._offer(port, now_ns, packet.size)
+        for time_ns, corrupt in copies:
             if time_ns != FULL:
-                heappush(held, time_ns)
                 copy = replace(packet, corrupt=True) if corrupt else packet
                 if onward is None:
                     self._schedule(time_ns, self._arrive, copy)
                 else:
                     self._schedule(time_ns, self._cross, copy, None, onward)
+        return copies
 
     # Datagrams to groups
 
     def send_to_group(self, node: SimulatedNode, action: Send | Broadcast, now_ns: int) -> None:
         super().send_to_group(node, action, now_ns)
-        self._count_datagrams(now_ns, node.me, _tcp_notes.SENT, action.message)
+        port = self.paths.sender(node.me)
+        for size in self._datagram_sizes(action.message):
+            self._counters.send(now_ns, node.me, action.message.TYPE, size, port)
         self._datagrams_ns = now_ns
         self._move_datagrams(now_ns)
 
@@ -301,38 +304,15 @@ class TcpTransport(DatagramTransport):
             self._schedule(self._datagrams_ns, self._move_datagrams)
 
     def _land(self, time_ns: int, to: NodeId, sender: NodeId, message: Message) -> None:
-        self._count_datagrams(time_ns, to, _tcp_notes.RECEIVED, message)
+        self._schedule(time_ns, self._count_receipt, to, message)
         super()._land(time_ns, to, sender, message)
 
-    # The counts of hosts
+    def _count_receipt(self, now_ns: int, to: NodeId, message: Message) -> None:
+        node = self._loop.nodes[to]
+        if node.listening and not node.down:
+            for size in self._datagram_sizes(message):
+                self._counters.receive(now_ns, to, message.TYPE, size)
 
-    def _count(
-        self, now_ns: int, host: NodeId, direction: str, kind: int, packets: int, size: int
-    ) -> None:
-        if now_ns >= self._count_from_ns:
-            amounts = self._counts[host, direction, kind]
-            amounts[0] += packets
-            amounts[1] += size
-
-    def _count_datagrams(self, now_ns: int, host: NodeId, direction: str, message: Message) -> None:
-        size = self.size_of(message)
-        packets = _large_messages.packets(size)
-        size += packets * IP_AND_UDP_BYTES
-        self._count(now_ns, host, direction, message.TYPE, packets, size)
-
-    def _count_backlog(self, now_ns: int) -> None:
-        """Counts the bytes that wait for their window, or in the queue of their host's link."""
-        for stream in self._streams.values():
-            if size := stream.sender.written - stream.sender.sent:
-                packets = -(-size // MSS)
-                size += packets * IP_AND_TCP_BYTES
-                self._count(now_ns, stream.source, _tcp_notes.BACKLOG, ACK_TYPE, packets, size)
-        for time_ns, _, call, args in self.steps:
-            if call == self._cross and isinstance(args[-1], Tree):
-                packet = args[0]
-                port = self.paths.sender(packet.source)
-                if port and time_ns - port.impairment.delay_ms * NS_A_MS > now_ns:
-                    self._count(
-                        now_ns, packet.source, _tcp_notes.SENT, packet.kind, -1, -packet.size
-                    )
-                    self._count(now_ns, packet.source, _tcp_notes.BACKLOG, ACK_TYPE, 1, packet.size)
+    def _datagram_sizes(self, message: Message) -> Iterator[int]:
+        for left in range(self.size_of(message), 0, -MAX_DATAGRAM):
+            yield min(left, MAX_DATAGRAM) + IP_AND_UDP_BYTES

@@ -70,13 +70,13 @@ class Receiver:
         self._reported = 0
         self._unacked_bytes = 0
         self._quick_acks = QUICK_ACKS
-        self._last_ns = 0
+        self.last_ns = 0
 
     def on_segment(self, now_ns: int, segment: Segment) -> None:
         waiting = self._behind_gap
-        if waiting or segment.start != self.cumulative or now_ns - self._last_ns > MIN_RTO_NS:
+        if waiting or segment.start != self.cumulative or now_ns - self.last_ns > MIN_RTO_NS:
             self._quick_acks = QUICK_ACKS
-        self._last_ns = now_ns
+        self.last_ns = now_ns
         self._unreported.append(segment)
         if segment.start >= self.cumulative:
             waiting[segment.start] = segment.end

@@ -285,6 +285,12 @@ class Simulation:
         gossips = any(handler is not Protocol.on_round for handler in handlers)
         return "rounds" if gossips or self._calls else "nothing"
 
+    def transferring(self) -> bool:
+        """Whether TCP still brings data to a node that lacks a multicast, and has made progress in
+        the second half of the run so far."""
+        receivers = self._transport.receivers_since(self.now_ns // 2)
+        return any(len(self.nodes[me].settled or ()) < self._expected for me in receivers)
+
     def drain(self, within_s: float = inf) -> None:
         """Lets the packets in queues cross their routers, so that they are counted like datagrams
         that meet no queue. Call it only at the end of a run; no node receives them.
@@ -549,7 +555,6 @@ class Simulation:
         if not old.down:
             raise TestbedError(f"node {me} is up; crash it before it can restart")
         node = self.nodes[me] = self._create_node(me, old.life + 1)
-        self._transport.restart(me)
         node.reached, node.settled, node.drops = old.reached, old.settled, old.drops
         if not self._will_return.pop(me):
             self._adjust_awaited(node, 1)

@@ -25,7 +25,7 @@ from agents.api import Message, NodeId
 from agents.wire import MAX_DATAGRAM
 from testbed.simulator.events.hops import HEADERS_BYTES
 from testbed.simulator.events.multicast_paths import NO_LIMIT, Branch, Forwards, Tree
-from topologies.parts.link_model import FRAME_BYTES, FULL, LinkModel
+from topologies.parts.link_model import FRAME_BYTES, FULL, Copy, LinkModel
 
 TRAINS = 16
 """More trains are closer to single packets where messages meet, and take longer to simulate."""
@@ -203,16 +203,25 @@ class Queues:
             return (_new(Train, (transfer, first, size, packets, head_ns, tail_ns, intact)),)
         if packets > 1:
             return _pass_train(train, port)
-        held = self._held.setdefault(port, []) if port.impairment.queue_packets else []
-        while held and held[0] <= now_ns:
-            heappop(held)
         left = []
-        for time_ns, corrupt in port.meet(now_ns, size + HEADERS_BYTES, len(held)):
+        for time_ns, corrupt in self._offer(port, now_ns, size + HEADERS_BYTES):
             if time_ns != FULL:
-                heappush(held, time_ns)
                 good = intact and not corrupt
                 left.append(Train(transfer, first, size, 1, time_ns, time_ns, good))
         return left
+
+    def _offer(self, port: LinkModel, now_ns: int, ip_bytes: int) -> Sequence[Copy]:
+        """The copies of one packet behind a link, whose queue may be full."""
+        if not port.impairment.queue_packets:
+            return port.meet(now_ns, ip_bytes)
+        held = self._held.setdefault(port, [])
+        while held and held[0] <= now_ns:
+            heappop(held)
+        copies = port.meet(now_ns, ip_bytes, len(held))
+        for time_ns, _ in copies:
+            if time_ns != FULL:
+                heappush(held, time_ns)
+        return copies
 
 
 def _cut(size: int) -> Iterator[tuple[int, int, int]]:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from dataclasses import replace
+from dataclasses import asdict, replace
 from pathlib import Path
 
 import pytest
@@ -11,6 +11,7 @@ from testbed import experiment
 from testbed.analysis import metrics
 from testbed.analysis.claims import push_load
 from testbed.analysis.queries import cell_conditions, loads
+from testbed.analysis.summaries import network_line
 from testbed.errors import Notice, UsageError
 from testbed.progress import Progress
 from testbed.records import run_directory
@@ -36,6 +37,18 @@ def test_large_messages_reach_all_under_loss_and_hosts_count_as_routers_do(tmp_p
     assert sum(forwarded[1:]) - forwarded[0] == pytest.approx(sent["bytes"].sum(), rel=1e-3)
 
 
+def test_the_horizon_grows_during_a_transfer(tmp_path: Path) -> None:
+    tables = over_tcp(tmp_path, "wide_area", "nodes=2", "access=rate_mbit=1", "round_s=0.01")
+    assert tables.deliveries["time_ns"].max() > 1e9  # the first horizon is 0.4 s
+    assert network_line.of_runs([tables])[-1] == "transport: a model of TCP with CUBIC"
+
+
+def test_a_result_says_which_rows_went_over_tcp() -> None:
+    settings = ["nodes=8,12", "transport=udp,tcp"]
+    cells = experiment.load("latency", settings=settings, protocols=["push"]).cells
+    assert "TCP only for push with 12 nodes" in network_line.of_cells(map(asdict, cells))[-1]
+
+
 def test_claims_are_not_judged_over_tcp(tmp_path: Path) -> None:
     findings = push_load.judge([over_tcp(tmp_path, "latency")], {})
     assert "messages are datagrams" in {each.assumption for each in findings}
@@ -52,11 +65,13 @@ def test_hosts_and_models_refuse_a_tcp_that_they_lack(tmp_path: Path) -> None:
         over_tcp(tmp_path, "latency", "congestion_control=bbr")
 
 
+@pytest.mark.filterwarnings("ignore:.*remain datagrams")
 @pytest.mark.parametrize(
     ("protocol", "settings", "words"),
     [
         ("push", ["congestion_control=bbr"], "bbr is unused"),
         ("srm", ["transport=tcp"], "remain datagrams"),
+        ("srm", ["transport=tcp", "payload_bytes=9000", "loss_ratio=0.1"], "these messages$"),
         ("serf", ["transport=tcp"], "transport is unused"),
         ("push", ["payload_bytes=9000", "loss_ratio=0.1"], "simulate with transport = tcp"),
     ],
@@ -64,6 +79,11 @@ def test_hosts_and_models_refuse_a_tcp_that_they_lack(tmp_path: Path) -> None:
 def test_warnings_name_the_settings(protocol: str, settings: list[str], words: str) -> None:
     with pytest.warns(Notice, match=words):
         experiment.load("latency", settings=["nodes=8", f"grid.protocol={protocol}", *settings])
+
+
+def test_the_guide_runs_libp2p_and_gossipsub_under_the_same_losses() -> None:
+    loaded = experiment.load(str(Path(__file__).parents[5] / "docs/guides/real_gossipsub.toml"))
+    assert [cell.loss_ratio for cell in loaded.cells] == [0, 0.01, 0.03] * 2
 
 
 def test_an_old_run_of_a_program_is_not_taken_for_cubic(tmp_path: Path) -> None:

@@ -70,6 +70,35 @@ def test_cubic_returns_to_its_plateau_at_the_time_of_rfc_9438() -> None:
     assert cubic.window == pytest.approx(1000, abs=0.1)
 
 
+@pytest.mark.parametrize(
+    ("rtt_ms", "measured_s"), [(40, [0.239, 0.152, 0.241]), (160, [0.778, 0.213, 0.592])]
+)
+def test_times_without_loss_are_those_of_linux(
+    tmp_path: Path, rtt_ms: int, measured_s: list[float]
+) -> None:
+    route = benchmark.Route(rtt_ms, loss_ratio=0, rate_mbit=20)
+    (times_s,) = benchmark.simulated(route.write_regions(str(tmp_path)), route, 300_000, 1)
+    assert times_s == pytest.approx(measured_s, rel=0.1)
+
+
+def test_after_sixteen_quick_acks_every_second_segment_gets_one() -> None:
+    run = transfer(100)
+    run.advance(SECOND)
+    assert run.crossings[1].packets == {0: 16 + 84 // 2}
+
+
+def test_a_recovery_sends_seven_segments_for_ten() -> None:
+    run = lose(transfer(100), 1)
+    run.advance(SECOND // 10)
+    assert run.crossings[0].packets == {0xE0: 10 + 7}
+
+
+def test_slow_start_ends_before_it_overflows_a_long_queue() -> None:
+    run = transfer(500, RTT_100_MS + ",rate_mbit=2,queue_packets=150")
+    assert len(arrivals_ms(run)) == 1
+    assert run.crossings[1].packets[0] < 300  # after a gap, each segment would get an ACK
+
+
 def test_times_under_loss_are_those_of_linux(tmp_path: Path) -> None:
     route = benchmark.Route(rtt_ms=160, loss_ratio=0.03, rate_mbit=20)
     times_s = benchmark.simulated(route.write_regions(str(tmp_path)), route, 300_000, 100)
@@ -114,6 +143,24 @@ def test_segments_that_wait_for_the_window_or_the_link_are_backlog() -> None:
     assert notes.named(written, "tcp_backlog_packets")["value"].item() == 26
 
 
+@pytest.mark.parametrize(("link", "backlog"), [("queue_packets=3", 3), ("duplicate_ratio=0.5", 10)])
+def test_hosts_count_neither_overflow_nor_duplicates(link: str, backlog: int) -> None:
+    run = transfer(10, f"{RTT_100_MS},rate_mbit=1,{link}")
+    run.advance(SECOND // 1000)
+    run.stop()
+    assert list(events(run, "note")["value"]) == [1500 * backlog, backlog]
+
+
+@pytest.mark.parametrize(("node", "ms"), [(0, []), (1, [50])])
+def test_segments_under_way_outlive_their_sender_but_not_their_receiver(
+    node: int, ms: list[int]
+) -> None:
+    run = transfer(5)
+    run.at(SECOND // 100, lambda: run.crash(node))
+    run.at(SECOND // 50, lambda: run.restart(node))
+    assert arrivals_ms(run) == ms
+
+
 @pytest.mark.parametrize("node", [0, 1])
 def test_a_crash_resets_the_connection_and_the_next_message_opens_one(node: int) -> None:
     run = transfer(30, messages=2, interval_s=1)
@@ -130,6 +177,13 @@ def test_a_message_outlasts_an_outage_until_tcp_gives_up(seconds: int, messages:
     assert run.pending() == ("events" if messages else "nothing")
     run.unplugged = set()
     assert len(arrivals_ms(run, 4000)) == messages
+
+
+def test_messages_to_a_group_have_a_backlog() -> None:
+    run = start(net(access="rate_mbit=8"), ToAll, payload_bytes=13_480, transport="tcp")
+    run.advance(3 * 1_442_000)
+    run.stop()
+    assert notes.named(events(run, "note"), "tcp_backlog_packets")["value"].item() == 7
 
 
 def test_messages_to_a_group_remain_datagrams_and_count() -> None:

@@ -1,0 +1,68 @@
+"""Counts the packets on each host's link in a run over TCP, see `agents._tcp_notes`.
+
+A packet counts as sent when the rate of its link has carried it. Until then it is backlog.
+"""
+
+from __future__ import annotations
+
+from collections import Counter, defaultdict, deque
+from collections.abc import Container
+
+from agents import _tcp_notes
+from agents.api import NodeId
+from topologies.parts.link_model import FRAME_BYTES, LinkModel
+
+
+class HostCounters:
+    """Counts from `start_ns` on. Sizes include the IP header, and `data` are the types of messages
+    with data."""
+
+    def __init__(self, start_ns: int, data: Container[int]) -> None:
+        self._start_ns = start_ns
+        self._data = data
+        self._counts: defaultdict[tuple[NodeId, str, bool], list[int]] = defaultdict(lambda: [0, 0])
+        """Packets and bytes, by host, direction, and whether they carry data."""
+        self._queues: defaultdict[NodeId, deque[tuple[int, int, int]]] = defaultdict(deque)
+        """For each packet that waits at a host: when it has left, its type and its size."""
+
+    def send(self, now_ns: int, host: NodeId, kind: int, size: int, port: LinkModel | None) -> None:
+        """Without a `port`, the packet leaves at once."""
+        if port and (rate_mbit := port.impairment.rate_mbit):
+            queue = self._waiting(now_ns, host)
+            free_ns = queue[-1][0] if queue else now_ns
+            queue.append((free_ns + round((size + FRAME_BYTES) * 8e3 / rate_mbit), kind, size))
+        elif now_ns >= self._start_ns:
+            self._add(host, _tcp_notes.SENT, kind in self._data, 1, size)
+
+    def receive(self, now_ns: int, host: NodeId, kind: int, size: int) -> None:
+        if now_ns >= self._start_ns:
+            self._add(host, _tcp_notes.RECEIVED, kind in self._data, 1, size)
+
+    def add_backlog(self, host: NodeId, packets: int, size: int) -> None:
+        self._add(host, _tcp_notes.BACKLOG, False, packets, size)
+
+    def finish(self, now_ns: int) -> Counter[tuple[NodeId, str]]:
+        """The value of each note, by its host and name."""
+        for host in self._queues:
+            if queue := self._waiting(now_ns, host):
+                self.add_backlog(host, len(queue), sum(size for _, _, size in queue))
+        totals: Counter[tuple[NodeId, str]] = Counter()
+        for (host, direction, data), amounts in self._counts.items():
+            for unit, amount in zip(_tcp_notes.UNITS, amounts, strict=True):
+                totals[host, _tcp_notes.name(direction, unit)] += amount
+                if data:
+                    totals[host, _tcp_notes.name(direction, unit, data=True)] += amount
+        return totals
+
+    def _waiting(self, now_ns: int, host: NodeId) -> deque[tuple[int, int, int]]:
+        """Counts the packets that have left a host by now, and returns the others."""
+        queue = self._queues[host]
+        while queue and queue[0][0] <= now_ns:
+            left_ns, kind, size = queue.popleft()
+            self.send(left_ns, host, kind, size, None)
+        return queue
+
+    def _add(self, host: NodeId, direction: str, data: bool, packets: int, size: int) -> None:
+        amounts = self._counts[host, direction, data]
+        amounts[0] += packets
+        amounts[1] += size
