@@ -302,10 +302,11 @@ def _replay_finding(part: str, every_arm: Sequence[Arm]) -> Finding:
         return CLAIM.not_run(part, because=because)[0]
     runs = pd.concat([arm.healthy for arm in arms]).dropna(subset="replay_rounds")
     blocks = tuple(dict.fromkeys(text for arm in arms for text in arm.blocks()))
-    if blocks or len(runs) < LEAST_RUNS:
-        return CLAIM.finding(part, arms[0], blocks=blocks or (f"only {len(runs)} replays",))
-    longer = estimates.mean(runs["rounds_to_all"] - runs["replay_rounds"])
-    longer = longer.scaled(1 / runs["replay_rounds"].mean())
+    timed = runs[np.isfinite(runs["rounds_to_all"])]
+    if blocks or len(timed) < LEAST_RUNS:
+        return CLAIM.finding(part, arms[0], blocks=blocks or (f"only {len(timed)} finished runs",))
+    longer = estimates.mean(timed["rounds_to_all"] - timed["replay_rounds"])
+    longer = longer.scaled(1 / timed["replay_rounds"].mean())
     same, late = (int((runs["replay"] == word).sum()) for word in (SAME, LATE))
     finding = CLAIM.finding(
         part,

@@ -26,10 +26,8 @@ def with_replays(
 ) -> pd.DataFrame:
     """Adds the columns `replay` and `replay_rounds` to the table of some runs."""
     by_number, by_run = {each.order.run: each for each in replicates}, events.groupby("run")
-    reached = runs["run"].map(events.loc[events["event"] == "deliver", "run"].value_counts())
-    finished = runs[~runs["voided"] & (reached == runs["survivors"])]
     results = {}
-    for _, numbers in finished.groupby("cell")["run"]:
+    for _, numbers in runs[~runs["voided"]].groupby("cell")["run"]:
         cell = by_number[numbers.iloc[0]].cell
         network = Network(cell.graph())
         for run in numbers.head(RUNS) if _replayable(cell, network) else ():
@@ -56,6 +54,9 @@ def _compare(network: Network, replicate: Replicate, events: pd.DataFrame) -> tu
     order, deliveries = replicate.order, events[events["event"] == "deliver"]
     on_hosts = dict(zip(deliveries["host"], deliveries["time_ns"], strict=True))
     round_ns, last_ns = order.round_s * 1e9, max(on_hosts.values())
+    finished = len(on_hosts) + len(replicate.faulty) == network.nodes
+    if not finished:  # it is compared up to a round before its end, when all hosts still listened
+        last_ns = max(last_ns, int(events["time_ns"].max() - round_ns))
     recording = _recording(events, sorted(replicate.faulty), last_ns)
     until_ns = int(last_ns + replicate.cell.run.horizon_rounds * round_ns)
 
@@ -72,7 +73,8 @@ def _compare(network: Network, replicate: Replicate, events: pd.DataFrame) -> tu
 
     def agrees(times: Mapping[int, int]) -> bool:
         apart_ns = max(abs(times.get(host, inf) - time_ns) for host, time_ns in on_hosts.items())
-        return bool(apart_ns <= twins.SAME_ROUNDS * round_ns)
+        more = any(times[host] <= last_ns for host in times.keys() - on_hosts)
+        return not more and bool(apart_ns <= twins.SAME_ROUNDS * round_ns)
 
     replayed = infections(lateness=False)
     rounds = max(replayed.values()) / round_ns

@@ -21,10 +21,15 @@ from testbed.runner.emulation._replays import with_replays
 
 
 def as_on_hosts(
-    folder: Path, *settings: str, name: str = "twins", hidden: str = "", wrong_run: int = 0
+    folder: Path,
+    *settings: str,
+    name: str = "twins",
+    hidden: str = "",
+    wrong_run: int = 0,
+    deaf: bool = False,
 ) -> RunTables:
     """Simulated runs and their replays, which do not know of the `hidden` impairment. The replay of
-    `wrong_run` gets another seed."""
+    `wrong_run` gets another seed. With `deaf`, a host of the first run never delivers."""
     wanted = ["nodes=16", "round_s=0.2", "loss_ratio=0", "protocol=push", *settings]
     loaded = experiment.load(name, settings=[*wanted, f"access_up={hidden}"], repeats=12)
     path = simulation.simulate(loaded, seed=1, folder=folder, progress=Progress())
@@ -35,7 +40,11 @@ def as_on_hosts(
         replicate.faulty = frozenset(faulty)
         if replicate.order.run == wrong_run:
             replicate.order = replace(replicate.order, seed=1)
-    runs = with_replays(tables.runs, planned, tables.events)
+    events = tables.events
+    if deaf:
+        deliveries = events[(events["run"] == 1) & (events["event"] == "deliver")]
+        events = events.drop(deliveries.sort_values("time_ns").index[1])
+    runs = with_replays(tables.runs, planned, events)
     return replace(tables, runs=runs, manifest={**tables.manifest, "evidence": "emulated"})
 
 
@@ -65,6 +74,11 @@ def test_one_run_with_other_random_numbers_fails(tmp_path: Path) -> None:
     row = verdict(as_on_hosts(tmp_path, wrong_run=5))
     assert row.verdict == INCONCLUSIVE
     assert "does not explain 1 of the runs, such as run 5" in row.reasons[0]
+
+
+def test_a_run_may_only_miss_hosts_that_its_replay_misses(tmp_path: Path) -> None:
+    assert set(as_on_hosts(tmp_path, "horizon_rounds=4").runs["replay"]) == {"same"}
+    assert "such as run 1" in verdict(as_on_hosts(tmp_path, deaf=True)).reasons[0]
 
 
 def test_links_with_a_delay_are_named_as_left_out(tmp_path: Path) -> None:
