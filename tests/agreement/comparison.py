@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
+import json
 import tempfile
-from dataclasses import dataclass
+from dataclasses import asdict, dataclass
 from functools import cache
 from math import sqrt
 from pathlib import Path
@@ -12,7 +13,7 @@ import pandas as pd
 
 from testbed.emulator.shaping.backend import ports
 from testbed.emulator.shaping.backend_choice import BACKENDS, _inexact_fields, unsupported_field
-from testbed.experiment import void_reasons
+from testbed.experiment import Cell, void_reasons
 from testbed.experiment.faults.weather import needs, places
 from testbed.progress import Progress
 from testbed.records import run_directory
@@ -29,6 +30,8 @@ a normal mean, chance does that once in 26 million comparisons."""
 LATE_MS = {"local": MAX_LATE_SHARE * ROUND_S * 1e3, "stock": 2.0}
 """How late hosts may be, by kernel. Here it is the lateness that voids a run. Nothing disturbs the
 guest, which only needs time to work through a train."""
+MOST_LATE = 0.25
+"""A row with a larger share of late runs is repeated. Fewer runs get no wider tolerance."""
 SIMULATED = 12
 """Simulated runs for each run on hosts. They also give the standard deviation."""
 
@@ -45,10 +48,15 @@ class Outcome:
 
 
 @cache
+def _cell(name: str) -> Cell:
+    with tempfile.TemporaryDirectory() as folder:
+        return ROWS[name].load(Path(folder)).cells[0]
+
+
+@cache
 def backends(name: str) -> list[str]:
     """The backends that claim to give a row's impairments exactly."""
-    with tempfile.TemporaryDirectory() as folder:
-        (cell,) = ROWS[name].load(Path(folder)).cells
+    cell = _cell(name)
     later = needs(cell.graph(), [fault.profile for fault in cell.faults if fault.profile])
     wanted = list(ports(cell.graph(), places(cell.graph(), later)))
     return [
@@ -94,8 +102,10 @@ def against_simulator(name: str, tables: RunTables, kernel: str) -> list[str]:
     differences = []
     for figure, values in _values(name, tables).items():
         mean, expected = values.mean(skipna=False), simulated(name)[figure].mean()
-        allowed = tolerance(name, figure, len(values)) + figure.per_late_ms * LATE_MS[kernel]
-        if not abs(mean - expected) <= allowed:
+        allowed = tolerance(name, figure, ROWS[name].settings["repeats"])
+        late = figure.per_late_ms * LATE_MS[kernel]
+        low, high = sorted((late, -late / 10))  # a late sender's datagram waits less for a pause
+        if not low - allowed <= mean - expected <= high + allowed:
             differences.append(
                 f"{figure.name}: {mean:.4g} on hosts, {expected:.4g} ± {allowed:.2g} simulated"
             )
@@ -104,6 +114,28 @@ def against_simulator(name: str, tables: RunTables, kernel: str) -> list[str]:
 
 def latest(folder: Path) -> Path:
     return folder / "row" / "latest"
+
+
+def is_done(folder: Path) -> bool:
+    """Whether a folder has a result with the row's present settings, and enough runs on time."""
+    if not latest(folder).exists():
+        return False
+    tables = run_directory.load(latest(folder).resolve())
+    (stored,) = tables.manifest["experiment"]["cells"]
+    wanted = json.loads(json.dumps(asdict(_cell(folder.name))))
+    late = (tables.runs["causes"] == void_reasons.LATE).mean()
+    return late <= MOST_LATE and _same_settings(
+        stored | {"protocol_source": ""}, wanted | {"protocol_source": ""}
+    )
+
+
+def _same_settings(stored: object, wanted: object) -> bool:
+    """Settings that only one version of the testbed has do not count."""
+    if isinstance(stored, dict) and isinstance(wanted, dict):
+        return all(_same_settings(stored[key], wanted[key]) for key in stored.keys() & wanted)
+    if isinstance(stored, list) and isinstance(wanted, list):
+        return len(stored) == len(wanted) and all(map(_same_settings, stored, wanted))
+    return stored == wanted
 
 
 def outcome(folder: Path) -> Outcome:
@@ -118,8 +150,8 @@ def outcome(folder: Path) -> Outcome:
     problems += {*void.loc[void["causes"] != void_reasons.LATE, "reasons"]}
     if (used := tables.manifest["boots"][0]["backend"]) != backend:
         problems.append(f"ran on {used}")
-    if len(void) == len(tables.runs):
-        problems.append(f"all runs are void: {void['reasons'].iloc[0]}")
+    if len(void) > MOST_LATE * len(tables.runs):
+        problems.append(f"{len(void)} runs are void: {void['reasons'].iloc[0]}")
     else:
         means = {figure: values.mean() for figure, values in _values(name, tables).items()}
         problems += against_simulator(name, tables, kernel)

@@ -21,7 +21,7 @@ class Figure:
     name: str
     of_runs: Callable[[RunTables], pd.Series[float]]
     per_late_ms: float = 0.0
-    """By how much it may change if hosts are a millisecond late."""
+    """By how much it may grow if hosts are a millisecond late."""
 
 
 @cached_frame
@@ -65,15 +65,28 @@ def _rounds_to_all(tables: RunTables) -> pd.Series[float]:
     return (times.max() / 1e9 / runs["round_s"]).where(times.size() >= runs["survivors"], np.inf)
 
 
+def _share_read(tables: RunTables) -> pd.Series[float]:
+    last_ns = tables.events["run"].map(tables.deliveries.groupby("run")["time_ns"].max())
+    events = tables.events[tables.events["time_ns"] <= last_ns]
+    counts = pd.crosstab(events["run"], events["event"])
+    return (counts["receive"] + counts["duplicate"]) / counts["send"]
+
+
+SHARE_READ = Figure("share of the datagrams read", _share_read)
 ARRIVALS = _of_receipts("arrivals", len)
 GAPS = _of_receipts("gaps", _gaps)
 DELAY = _of_receipts("mean delay, ms", lambda rows: rows["delay_ms"].mean(), 1)
 MEDIAN = _of_receipts("median delay, ms", lambda rows: rows["delay_ms"].median(), 1)
-JITTER = _of_receipts("deviation of the delay, ms", lambda rows: rows["delay_ms"].std(), 1)
+JITTER = _of_receipts("deviation of the delay, ms", lambda rows: rows["delay_ms"].std(), 0.25)
+LEAST = _of_receipts("least delay, ms", lambda rows: rows["delay_ms"].min(), 1)
+OVERTAKING = _of_receipts(
+    "datagrams 50 ms ahead of the one before",
+    lambda rows: (rows.groupby(PATH)["time_ns"].diff() < -50e6).sum(),
+)
 CORRELATION = _of_receipts("correlation of delays", _correlation)
 WAIT = _of_receipts("mean time until read, ms", lambda rows: rows["read_ms"].mean(), 1)
 CLOCK = _of_receipts(
-    "mean lead of clocks, ms", lambda rows: (rows["round"] - rows["sent_ms"]).mean(), 1
+    "mean lead of clocks, ms", lambda rows: (rows["round"] - rows["sent_ms"]).mean(), -1
 )
 FLIPPED = _of_receipts("arrivals with bit 3", lambda rows: (rows["hop"] == 8).sum())
 ROUNDS_TO_ALL = Figure("rounds to all", _rounds_to_all, 0.01)  # rounds have 100 ms or more

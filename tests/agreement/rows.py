@@ -23,10 +23,13 @@ from tests.agreement.figures import (
     FLIPPED,
     GAPS,
     JITTER,
+    LEAST,
     MEDIAN,
+    OVERTAKING,
     ROUND_S,
     ROUNDS,
     ROUNDS_TO_ALL,
+    SHARE_READ,
     WAIT,
     Figure,
 )
@@ -67,10 +70,15 @@ def _probes(**settings: Any) -> dict[str, Any]:
     return {"protocol": PROBE, "timing": "sync", "round_s": ROUND_S, **length, **settings}
 
 
+_PAIR = {"nodes": 2, "train": 20, "repeats": 4, "datagrams_per_s": 70}
+"""At this pace, runs begin a quarter of a round apart. The trains of four runs at once would keep
+the guest's one processor busy for 20 ms."""
+
+
 def _link(impairment: str, by_hand: ByHand, **settings: Any) -> Row:
     """Two hosts send each other 10 trains of 20 datagrams. Only the link of h1 is impaired, so each
     of the 400 datagrams meets the impairment once: out of a host, or into it."""
-    usual = _probes(nodes=2, train=20, repeats=4, links=f"h1 {impairment}")
+    usual = _probes(**_PAIR, links=f"h1 {impairment}")
     return Row(f"`{impairment}`", by_hand, usual | settings)
 
 
@@ -86,9 +94,9 @@ def _at(kind: str, at_round: float = 2.5, **more: Any) -> dict[str, Any]:
     return {"kind": kind, "at_round": at_round, **more}
 
 
-def _gossip(words: str, rounds: float | None = None, **settings: Any) -> Row:
+def _gossip(words: str, *figures: Figure, **settings: Any) -> Row:
     usual = {"protocol": "push", "fan_out": 2, "retention": "forever", "round_s": ROUND_S}
-    return Row(f"push, {words}", {ROUNDS_TO_ALL: rounds}, usual | settings)
+    return Row(f"push, {words}", dict.fromkeys((ROUNDS_TO_ALL, *figures)), usual | settings)
 
 
 # A gap is a lost datagram that is followed by an arrival, among 2 x 199 pairs. A gap at the start
@@ -114,11 +122,13 @@ _IMPAIRMENTS = {
         "loss_ratio=0.3,burst_packets=5,good_loss_ratio=0.2", {ARRIVALS: 280, GAPS: None}
     ),
     "delay_ms": _link("delay_ms=100", {ARRIVALS: 400, DELAY: 100}, repeats=1),
-    "jitter_ms": _link("jitter_ms=100", {DELAY: 25}),  # half of the delays are cut off at 0
+    "jitter_ms": _link("jitter_ms=100", {DELAY: 25, JITTER: 100 * sqrt(5 / 48)}),  # cut off at 0
     "jitter_correlation": _link(
         f"{_JITTER},jitter_distribution=normal,jitter_correlation=0.5", {CORRELATION: 0.5}
     ),
-    "reorder_ratio": _link("delay_ms=100,reorder_ratio=0.25", {DELAY: 75}),
+    "reorder_ratio": _link(
+        "delay_ms=100,reorder_ratio=0.25", {DELAY: 75, OVERTAKING: 380 * 0.75 * 0.25}
+    ),
     "duplicate_ratio": _link("duplicate_ratio=0.25", {ARRIVALS: 500}),
     "corrupt_ratio": _link("corrupt_ratio=0.25", {ARRIVALS: 300}),
     "rate_mbit": _link("rate_mbit=0.4", {ARRIVALS: 400, DELAY: 42}, repeats=2),
@@ -127,19 +137,26 @@ _IMPAIRMENTS = {
 _TOGETHER = {
     "rate_delay": _link("rate_mbit=0.4,delay_ms=100", {DELAY: 142}, repeats=1),
     "rate_jitter": _link(f"rate_mbit=0.4,{_JITTER}", {DELAY: None}),
-    "rate_reorder": _link("rate_mbit=0.4,delay_ms=100,reorder_ratio=0.25", {DELAY: None}),
+    "rate_reorder": _link(
+        "rate_mbit=0.4,delay_ms=100,reorder_ratio=0.25", {DELAY: None, LEAST: None}
+    ),
     "queue_delay": _link("delay_ms=100,queue_packets=5", {ARRIVALS: 100}, repeats=1),
     "loss_duplicate": _link("loss_ratio=0.5,duplicate_ratio=0.5", {ARRIVALS: 400 * 0.875}),
     "long_delay": _link(  # more under way than a socket's default buffer holds, or tc's netem
-        "delay_ms=4000", {ARRIVALS: 2200}, train=110, round_s=0.4, repeats=1, horizon_rounds=21
+        "delay_ms=4000",
+        {ARRIVALS: 2200, replace(LEAST, per_late_ms=110 / 20): 4000},
+        train=110,
+        round_s=0.4,
+        repeats=1,
+        horizon_rounds=21,
     ),
     "core": Row(
         "two links between routers, `delay_ms=50,loss_ratio=0.2`",
         {ARRIVALS: 400 * 0.8**2, DELAY: 100},
-        _probes(nodes=2, train=20, repeats=4, core="delay_ms=50,loss_ratio=0.2"),
+        _probes(**_PAIR, core="delay_ms=50,loss_ratio=0.2"),
     ),
     "bursts_weather": replace(
-        _link("loss_ratio=0.5,burst_packets=20", {GAPS: None}, train=2, repeats=8),
+        _link("loss_ratio=0.5,burst_packets=20", {GAPS: None, ARRIVALS: 20}, train=2, repeats=8),
         words="bursts of 20, while weather changes only the delay",
         faults=(_at("weather", 0.5, profile="weather.csv"),),
         weather="time_s,link,delay_ms\n"
@@ -243,6 +260,7 @@ _GOSSIP = {
     ),
     "push_lan": _gossip(
         "64 hosts in switched LANs, 10% loss",
+        SHARE_READ,
         nodes=64,
         lan="switched",
         loss_ratio=0.1,

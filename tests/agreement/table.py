@@ -35,15 +35,24 @@ Outcomes = Mapping[tuple[str, str, str], comparison.Outcome]
 def _experiments(kernel: str, names: Sequence[str]) -> list[Path]:
     """BACKEND/ROW for each backend of a kernel that supports a row."""
     usable = hosts.BACKENDS if kernel == "stock" else lab.call(usable_backends)
+    for name in names:
+        if {*usable}.isdisjoint(needed := comparison.backends(name)):
+            raise TestbedError(f"{name} needs {' or '.join(needed)}; see `testbed doctor`")
     return [
         Path(each, name) for each in usable for name in names if each in comparison.backends(name)
     ]
 
 
 def run(kernel: str, names: Sequence[str], results: Path, *, resume: bool = False) -> None:
-    """Runs rows on hosts. An experiment that fails prints its error, and leaves no result."""
+    """Runs rows on hosts, and late ones again. A row that fails prints why, and has no result."""
     folder, wanted = results / kernel, _experiments(kernel, names)
-    wanted = [each for each in wanted if not (resume and comparison.latest(folder / each).exists())]
+    wanted = [each for each in wanted if not (resume and comparison.is_done(folder / each))]
+    _run_once(kernel, folder, wanted)
+    ran = (each for each in wanted if comparison.latest(folder / each).exists())
+    _run_once(kernel, folder, [each for each in ran if not comparison.is_done(folder / each)])
+
+
+def _run_once(kernel: str, folder: Path, wanted: Sequence[Path]) -> None:
     if not wanted:
         return
     folder.mkdir(parents=True, exist_ok=True)
@@ -105,9 +114,9 @@ def _number(value: float | None) -> str:
 
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("rows", nargs="*", help="only these rows, such as delay_ms or kill")
+    parser.add_argument("rows", nargs="*", help=f"only some of: {', '.join(ROWS)}")
     parser.add_argument("--kernel", choices=KERNELS, help="only this kernel")
-    parser.add_argument("--resume", action="store_true", help="run only rows without a result")
+    parser.add_argument("--resume", action="store_true", help="keep results, also of older code")
     arguments = parser.parse_args()
     for name in set(arguments.rows) - ROWS.keys():
         parser.error(f"unknown row {name!r}; {suggest_names(name, ROWS)}")

@@ -74,7 +74,10 @@ def run(command: Sequence[str], folder: Path) -> int:
     folder.mkdir(parents=True, exist_ok=True)
     user, group = _user()
     if user != os.getuid():
-        os.chown(folder, user, group)
+        for path in (folder, *folder.iterdir()):
+            os.chown(path, user, group, follow_symlinks=False)
+    elif user == 0:
+        print(f"other users cannot read {ROOT} or its Python, so root runs this", file=sys.stderr)
     with tempfile.TemporaryDirectory() as name:
         boot = Path(name)
         _write_initramfs(boot, _as_user(command, user, group))

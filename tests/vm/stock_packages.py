@@ -101,6 +101,8 @@ def _download(state: Path) -> list[Path]:
     def apt(tool: str, *words: str) -> str:
         command = [tool, "-q", "-c", str(state / "apt.conf"), *words]
         done = subprocess.run(command, cwd=state, capture_output=True, text=True, check=False)
+        if done.returncode and "Failed to fetch" not in done.stderr:
+            raise RuntimeError(f"{tool} {words[0]}: {done.stderr}")
         if done.returncode:
             raise Unavailable(f"{done.stderr.strip()}\nDEBIAN_MIRROR=URL names another mirror")
         return done.stdout

@@ -23,8 +23,6 @@ NAMES = [
     *(name for name in SECTIONS["Impairments"] if name not in NOT_BY_NETEM),
     *("core", "switched_unicast_delay"),
 ]
-REPORTS = 10
-"""Bridges that come up send at most so many IGMP reports, which netem also drops and counts."""
 
 
 def trains(name: str, folder: Path) -> bare_probes.Trains:
@@ -53,4 +51,4 @@ def test_netem_agrees_with_the_simulator(name: str, traces: dict[str, bare_probe
     assert comparison.against_simulator(name, tables, "stock") == []
     assert comparison.against_hand(name) == []
     counts = events["event"].value_counts()
-    assert 0 <= traces[name].dropped - max(0, counts["send"] - counts["receive"]) <= REPORTS
+    assert traces[name].dropped == max(0, counts["send"] - counts["receive"])

@@ -12,11 +12,14 @@ from tests.agreement.rows import ROWS
 pytestmark = [
     pytest.mark.vm,
     pytest.mark.timeout(7200),
-    pytest.mark.usefixtures("stock_kernel_here"),
 ]
 
 
 @pytest.mark.parametrize("kernel", table.KERNELS)
-def test_every_backend_agrees_with_the_simulator(kernel: str, tmp_path: Path) -> None:
+def test_every_backend_agrees_with_the_simulator(
+    kernel: str, tmp_path: Path, request: pytest.FixtureRequest
+) -> None:
+    if kernel == "stock":
+        request.getfixturevalue("stock_kernel_here")
     table.run(kernel, [*ROWS], tmp_path)
     assert table.problems(table.outcomes(kernel, [*ROWS], tmp_path)) == []

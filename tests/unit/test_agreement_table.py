@@ -1,0 +1,35 @@
+"""The table of agreement can fail, and leaves no backend out."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+import pytest
+
+from testbed.progress import Progress
+from testbed.records import run_directory
+from testbed.runner.simulation import simulate
+from tests.agreement import comparison
+from tests.agreement.rows import ROWS
+
+
+@pytest.mark.parametrize(
+    ("name", "wrong"),
+    [
+        ("burst_packets", "loss_ratio=0.3"),
+        ("delay_ms", "delay_ms=95"),
+        ("jitter_ms", "delay_ms=25"),
+        ("normal", "delay_ms=200,jitter_ms=50"),
+        ("reorder_ratio", "delay_ms=75"),
+    ],
+)
+def test_a_wrong_impairment_disagrees(name: str, wrong: str, tmp_path: Path) -> None:
+    loaded = ROWS[name].load(tmp_path, links=f"h1 {wrong}")
+    path = simulate(loaded, seed=2, folder=tmp_path, progress=Progress())
+    assert comparison.against_simulator(name, run_directory.load(path), "local")
+
+
+def test_nfqueue_has_all_rows_and_netem_all_but_four() -> None:
+    assert all("nfqueue" in comparison.backends(name) for name in ROWS)
+    without = {name for name in ROWS if "netem" not in comparison.backends(name)}
+    assert without == {"jitter_correlation", "corrupt_ratio", "rate_reorder", "bursts_weather"}
