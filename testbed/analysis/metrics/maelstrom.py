@@ -60,7 +60,7 @@ def max_stable_latency(tables: RunTables) -> pd.Series[float]:
 
 @metric(unit="seconds", needs=_wanted)
 def median_stable_lateness(tables: RunTables) -> pd.Series[float]:
-    """The part of `median_stable_latency` that the testbed has added by carrying messages late.
+    """How much of `median_stable_latency` may be the testbed's delay in carrying messages.
 
     It is estimated from the mean lateness of a hop, and the most hops that the arrivals allow.
     Only Maelstrom nodes have it, and only if no jitter, queue, fault or TCP delays their messages.
@@ -70,8 +70,11 @@ def median_stable_lateness(tables: RunTables) -> pd.Series[float]:
 
 @metric(unit="seconds", needs=_wanted)
 def max_stable_lateness(tables: RunTables) -> pd.Series[float]:
-    """The same as `median_stable_lateness` for `max_stable_latency`."""
-    return _lateness(tables, np.prod)
+    """How much of `max_stable_latency` may be the testbed's delay in carrying messages.
+
+    One of its hops is taken to be as late as the latest message that was timed.
+    """
+    return _lateness(tables, np.prod, worst=True)
 
 
 @metric(unit="messages per operation", needs=_wanted)
@@ -112,12 +115,13 @@ def _stable(tables: RunTables) -> pd.DataFrame:
     return arrivals[streams.NAME].assign(stale_s=arrivals["at_s"] - arrivals["known_s"])
 
 
-@cached_frame
-def _punctual(tables: RunTables) -> pd.DataFrame:
+def _without_lateness(tables: RunTables, *, worst: bool) -> pd.DataFrame:
     """`_stable` as if the testbed had carried each message in the network's own time. It lacks the
-    runs in which that time is unknown."""
+    runs in which that time is unknown. With `worst`, one hop is as late as the latest message."""
     stable = _stable(tables).sort_values("stale_s")
     parts = [stable[:0]]
+    ticks = tables.events[tables.events["event"] == "tick"]
+    timers_s = (ticks.groupby("run")["value"].mean() / 1e9).to_dict()
     for run, timed in notes.named(tables.events, TRANSIT).groupby("run"):
         cell = cell_conditions.of(tables)[int(of_run(tables, "cell").to_dict()[run])]
         # Only the messages on the longest paths have a known delay.
@@ -126,7 +130,10 @@ def _punctual(tables: RunTables) -> pd.DataFrame:
         if _has_fixed_delays(tables, cell) and (late_s >= 0).any() and len(rows):
             hop_s = max(timed["value"].min(), cell.longest_delay_ms / 1e3, 1e-6)
             hops = rows.groupby(streams.NAME)["stale_s"].transform(_hops, hop_s)
-            parts.append(rows.assign(stale_s=rows["stale_s"] - hops * late_s[late_s >= 0].mean()))
+            # Before it is timed, a message waits for the driver, as the driver's timers do.
+            each_s = late_s[late_s >= 0].mean() + timers_s.get(run, 0.0)
+            extra_s = late_s.max() - late_s[late_s >= 0].mean() if worst else 0.0
+            parts.append(rows.assign(stale_s=rows["stale_s"] - hops * each_s - extra_s))
     return pd.concat(parts)
 
 
@@ -142,8 +149,8 @@ def _has_fixed_delays(tables: RunTables, cell: Conditions) -> bool:
 
 def _hops(arrivals_s: pd.Series[float], hop_s: float) -> list[int]:
     """The most hops that can lead to each of a multicast's sorted arrivals. A hop needs an earlier
-    arrival to start from, so a node's own wait adds none. Reads blur the arrivals, so half of
-    `hop_s` between two is enough."""
+    arrival to start from, so a wait without arrivals adds none. Reads blur the arrivals, so half
+    of `hop_s` between two is enough."""
     hops, level, level_s = [], 0, arrivals_s.iloc[0]
     for at_s in arrivals_s:
         if at_s - level_s >= hop_s / 2 and round((at_s - arrivals_s.iloc[0]) / hop_s) > level:
@@ -152,10 +159,11 @@ def _hops(arrivals_s: pd.Series[float], hop_s: float) -> list[int]:
     return hops
 
 
-def _lateness(tables: RunTables, combine: Callable[[Any], Any]) -> pd.Series[float]:
-    measured, punctual = (
-        _stable_latency(tables, of(tables), combine) for of in (_stable, _punctual)
-    )
+def _lateness(
+    tables: RunTables, combine: Callable[[Any], Any], *, worst: bool = False
+) -> pd.Series[float]:
+    measured = _stable_latency(tables, _stable(tables), combine)
+    punctual = _stable_latency(tables, _without_lateness(tables, worst=worst), combine)
     return (measured - punctual).clip(lower=0)
 
 

@@ -62,6 +62,14 @@ def test_the_lateness_of_the_testbed_stands_beside_the_measured_latency(tables) 
     assert figures(late, "lateness") == pytest.approx(added, abs=1e-5)
 
 
+def test_a_late_driver_adds_to_each_hop_and_the_latest_message_to_the_maximum(tables) -> None:
+    late = delayed(tables, 1.1 * (1 - np.eye(25)), 0.101)
+    timed = late.events[-1:]
+    more = [late.events, timed.assign(value=0.109), timed.assign(event="tick", value=2e6)]
+    late = replace(late, events=pd.concat(more, ignore_index=True))
+    assert figures(late, "lateness") == pytest.approx([0.005 + 0.002, 0.009 + 0.002], abs=1e-5)
+
+
 @pytest.mark.parametrize(
     ("above_s", "verdict"),
     [(-0.001, "verified (model)"), (0.001, "inconclusive"), (0.003, "refuted")],
