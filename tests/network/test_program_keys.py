@@ -129,7 +129,7 @@ def test_faults_reach_a_program_that_waits_for_its_restart(tmp_path: Path) -> No
     gate = tmp_path / "closed"
     wait = f"while test -e {gate}; do sleep 0.1; done"
     (program := tmp_path / "idle.toml").write_text(
-        f'ports = [7000]\ntell = "{{id}}"\njoin = ["{{first}}"]\n'
+        f'ports = [7000]\ntell = "{{id}}"\n'
         f'start = ["sh", "-c", "echo {{name}} >>{tmp_path}/starts; {wait}; echo up; sleep 999"]\n'
         "[patterns]\nready = 'up'\ndelivered = 'has (?P<id>.*)'\n"
     )
@@ -152,26 +152,22 @@ def test_faults_reach_a_program_that_waits_for_its_restart(tmp_path: Path) -> No
         assert starts_until("h3") == ["h1", "h4", "h3"]
 
 
-@pytest.mark.parametrize("join", ["", 'join = ["{first}"]'])
-def test_programs_start_that_wait_for_all_peers_by_built_in_names(
-    tmp_path: Path, join: str
-) -> None:
+def test_programs_start_that_wait_for_all_peers_by_built_in_names(tmp_path: Path) -> None:
     (tmp_path / "node.py").write_text(
         "import socket, sys, time\n"
         "server = socket.create_server((socket.gethostname(), 7000))\n"
-        "print(socket.getfqdn(), *sys.argv[1:], flush=True)\n"
+        "print(socket.getfqdn(), flush=True)\n"
         "while socket.socket().connect_ex(('vm10', 7000)): time.sleep(0.1)\n"
         "for n in range(1, 11): print(f'JOIN vm{n:02}.example.edu:7000:1', flush=True)\n"
         "time.sleep(999)\n"
     )
     (program := tmp_path / "quorum.toml").write_text(
-        f'start = ["python3", "-IS", "{{here}}/node.py"]\n{join}\n'
+        'start = ["python3", "-IS", "{here}/node.py"]\n'
         'hostnames = "vm{01..}.example.edu"\n'
         "[patterns]\nready = 'JOIN'\njoined = 'JOIN (?P<node>.+)'\n"
     )
     graph = two_subnets.build(hosts=10)  # more than start at once
     with Session(graph, [str(program)], tmp_path) as session:
         session.finish()
-    first = [str(graph.hosts[0].address)] if join else []
     words = (tmp_path / "h10.log").read_text().splitlines()[0].split()
-    assert words == ["vm10.example.edu", *first]
+    assert words == ["vm10.example.edu"]

@@ -63,8 +63,8 @@ class AgentControl:
         self.kills: dict[int, int] = {}
         """How often each node's agent has died."""
         self._killed_by_fault: set[int] = set()
-        self._failed_to_start: set[int] = set()
-        """Nodes whose program has ended before it was ready: nobody starts it again."""
+        self._failed_to_start: dict[int, str] = {}
+        """Nodes whose program has ended before it was ready, with the reason."""
         self._exited: set[int] = set()
         self._leaving = False
 
@@ -91,7 +91,9 @@ class AgentControl:
 
     def await_restarts(self) -> None:
         """Waits until all agents are ready that are meant to be up."""
-        self.await_ready({*range(len(self._names))} - self._failed_to_start - self._killed_by_fault)
+        self.await_ready(
+            {*range(len(self._names))} - self._failed_to_start.keys() - self._killed_by_fault
+        )
 
     def start_runs(self, runs: Sequence[dict[str, Any]], at_ns: int) -> None:
         self.running |= {run["run"]: {**run, "at_ns": at_ns} for run in runs}
@@ -157,6 +159,8 @@ class AgentControl:
         self._await("exit", lambda: everyone - self._exited)
 
     def _spawn(self, nodes: Sequence[int]) -> None:
+        for node in nodes:
+            self._failed_to_start.pop(node, None)
         self._missed |= {node: set(self.running) for node in nodes}
         self._fleet.spawn([(node, self._namespaces[node]) for node in nodes], self._nice)
 
@@ -175,6 +179,8 @@ class AgentControl:
                     raise SessionError(self._deaths[0])
                 message = last_log_line(self._trace)
                 raise SessionError(f"{self._deaths[0]} before it was ready; {message}")
+            if action == "start again" and (failed := left & self._failed_to_start.keys()):
+                raise SessionError(f"after a restart, {self._failed_to_start[min(failed)]}")
             if time.monotonic() > deadline:
                 raise self._overdue(left, action)
 
@@ -260,7 +266,7 @@ class AgentControl:
         elif again := sorted(ready.intersection(crashed)):
             self._spawn(again)
         else:
-            self._failed_to_start |= {*crashed}
+            self._failed_to_start |= dict.fromkeys(crashed, self._deaths[-1])
 
     def _overflows(self, process: int) -> int:
         """The number of datagrams so far that found the socket of an agent full, for all agents of

@@ -162,7 +162,7 @@ class Runs:
         for number in self.active if run is None else [run]:
             self._pages[node].note(number, now_ns, name, value)
 
-    def excuse(self, run: int, now_ns: int) -> None:
+    def mark_detection_only(self, run: int, now_ns: int) -> None:
         """Records that the programs only detect failures, so no multicast counts as sent."""
         self.active[run].told.clear()
         self.note(0, _ONLY_DETECTS, 1.0, now_ns, run)

@@ -18,7 +18,13 @@ from testbed.emulator.kernel import open_ports
 from testbed.emulator.programs import _host_sandbox
 from testbed.emulator.programs._host_sandbox import Ending, HostSandbox, RunningProgram
 from testbed.emulator.programs._log import HostLog
-from testbed.emulator.programs._output_parser import Lines, OutputParser, ProgramEvent, printable
+from testbed.emulator.programs._output_parser import (
+    LONGEST,
+    Lines,
+    OutputParser,
+    ProgramEvent,
+    printable,
+)
 from testbed.emulator.programs._polling import Answers
 from testbed.emulator.programs._sent_bytes import SentBytes
 from testbed.emulator.programs._usage import children
@@ -33,6 +39,9 @@ MOST_LINES, MOST_MB = 10_000, 10
 
 MOST_UNSENT = 1 << 25
 """The most bytes that wait for a program's standard input: two of the largest payloads."""
+
+FULL = "does not read its standard input, which is full"
+CLOSED = "has closed its standard input, where ids come"
 
 USUAL = {"PYTHONUNBUFFERED": "1", "GOMAXPROCS": "1"}
 """Python would hold back its output until it has 8 kB. Go would start threads for all processors of
@@ -98,7 +107,7 @@ class HostProgram:
         self.unknown_name = ""
         """The first name in its reports that is no host's."""
         self.sent_bytes = SentBytes()
-        self.since_ns = 0
+        self.since_ns = self.payload_bytes = 0
         self.why = ""
         """The testbed's reason for ending the program, or ""."""
         self.gone = ""
@@ -140,7 +149,9 @@ class HostProgram:
         )
         for descriptor in self.life.pipes:
             os.set_blocking(descriptor, False)
-        self._lines, self._beside = Lines(), Lines()
+        # A line may hold a payload, also in hexadecimal.
+        longest = LONGEST + 2 * self.payload_bytes
+        self._lines, self._beside = Lines(longest), Lines(longest)
         self.answers = Answers()
         self.up = self.ready = False
         self.known, self.convicted = set(), set()
@@ -162,9 +173,9 @@ class HostProgram:
         """Has the program multicast by a line to its standard input. `values` are those of its
         placeholders. Returns why that was not possible, or ""."""
         if len(self.unsent) > MOST_UNSENT:
-            return "does not read its standard input, which is full"
+            return FULL
         self.unsent += f"{self.program.tell.format_map(values)}\n".encode()
-        return "" if self.feed() else "has closed its standard input, where ids come"
+        return "" if self.feed() else CLOSED
 
     def feed(self) -> bool:
         """Writes as much of `unsent` as the standard input takes. Returns whether that is open."""

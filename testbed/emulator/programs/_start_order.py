@@ -10,10 +10,10 @@ from collections.abc import Sequence
 
 from testbed.emulator.programs._node import HostProgram
 
-SHORT_NS = 1_000_000_000
-"""The head start of a program that nobody joins, or that waits for peers."""
 GRACE_NS = 5_000_000_000
 """The time in which a program that needs no peers gets from open ports to being ready."""
+SHORT_NS = 1_000_000_000
+"""The same if nobody joins the program. It is the whole head start once a host waits for peers."""
 
 
 class StartOrder:
@@ -22,29 +22,39 @@ class StartOrder:
     def __init__(self, nodes: Sequence[HostProgram], at_once: int) -> None:
         self._nodes, self._at_once = nodes, at_once
         program = nodes[0].program
-        patient = program.join or program._uses("first") or "ready" not in program.patterns
+        self._grace_ns = GRACE_NS if program.join or program._uses("first") else SHORT_NS
         # The other half of the time limit is left for meeting the peers.
-        self._head_start_ns = (program.ready_s + len(nodes)) * 1e9 / 2 if patient else SHORT_NS
+        self._longest_ns = (program.ready_s + len(nodes)) * 1e9 / 2
         self._closed_ns: dict[int, int] = {}
         """When each host was last seen with a closed port."""
 
+    def check_ports(self, now_ns: int) -> None:
+        """Call this regularly while programs wait for their start."""
+        for node in self._not_up():
+            if "ready" not in node.program.patterns or node.closed_ports():
+                self._closed_ns[node.number] = now_ns
+
     def has_room(self, now_ns: int) -> bool:
-        starting = [node.number for node in self._nodes if self._is_starting(node, now_ns)]
-        return len(starting) < self._at_once and 0 not in starting
+        starting = self._starting(now_ns)
+        return len(starting) < self._at_once and self._nodes[0] not in starting
 
     def first(self, now_ns: int) -> str:
         """The address of the host to join, or "". After a fault, that may be any host."""
-        started = (n for n in self._nodes if n.life and not self._is_starting(n, now_ns))
+        starting = self._starting(now_ns)
+        started = (node for node in self._nodes if node.life and node not in starting)
         node = min(started, key=lambda node: not node.up, default=None)
         return str(node.values["address"]) if node else ""
 
-    def _is_starting(self, node: HostProgram, now_ns: int) -> bool:
-        if node.life is None or node.up:
-            return False
-        if now_ns - node.since_ns < self._head_start_ns:
-            if "ready" not in node.program.patterns or node.closed_ports():
-                self._closed_ns[node.number] = now_ns
-            if now_ns - max(node.since_ns, self._closed_ns.get(node.number, 0)) < GRACE_NS:
-                return True
-        self._head_start_ns = SHORT_NS  # the others will wait for peers, too
-        return False
+    def _not_up(self) -> list[HostProgram]:
+        return [node for node in self._nodes if node.life and not node.up]
+
+    def _starting(self, now_ns: int) -> list[HostProgram]:
+        """The programs that hold the next ones back."""
+        nodes = self._not_up()
+        if any(self._waits_for_peers(node, now_ns) for node in nodes):
+            return [node for node in nodes if now_ns - node.since_ns < SHORT_NS]
+        return nodes
+
+    def _waits_for_peers(self, node: HostProgram, now_ns: int) -> bool:
+        open_ns = now_ns - max(node.since_ns, self._closed_ns.get(node.number, 0))
+        return open_ns >= self._grace_ns or now_ns - node.since_ns >= self._longest_ns

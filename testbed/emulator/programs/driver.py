@@ -40,7 +40,7 @@ from testbed.emulator.programs._commands import Commands, Result
 from testbed.emulator.programs._deliveries import MaelstromRuns, Multicast, Runs
 from testbed.emulator.programs._event_loop import EventLoop
 from testbed.emulator.programs._maelstrom import Cluster, MaelstromNode
-from testbed.emulator.programs._node import Group, HostProgram
+from testbed.emulator.programs._node import CLOSED, FULL, Group, HostProgram
 from testbed.emulator.programs._output_parser import ProgramEvent
 from testbed.emulator.programs._polling import Get
 from testbed.emulator.programs._start_order import StartOrder
@@ -171,6 +171,8 @@ class Driver:
 
     def _start_next(self) -> None:
         """Starts the waiting programs whose turn has come."""
+        if self._waiting:
+            self._order.check_ports(monotonic_ns())
         for node in self._queued():
             if not self._order.has_room(monotonic_ns()):
                 return
@@ -304,8 +306,11 @@ class Driver:
         if other is None or other == node.number:
             return
         self._detects |= report.kind not in self.program.patterns  # it prints our JSON
-        for kind, hosts in ((JOINED, node.known), (FAILED, node.convicted)):
-            (hosts.add if report.kind == kind else hosts.discard)(other)
+        (node.convicted.add if report.kind == FAILED else node.convicted.discard)(other)
+        if report.kind == JOINED:
+            node.known.add(other)
+        elif self.nodes[other].life is None or self.program._promises_deliveries:
+            node.known.discard(other)  # a mere detector need not readmit a host to be ready
         self._runs.note(node.number, report.kind, float(other), now_ns)
 
     def _ask(self, due_ns: int, turn: int = 0) -> None:
@@ -410,7 +415,7 @@ class Driver:
                 self._report({"is": "error", "node": node.number, "run": run, "text": node.gone})
             # A run without multicasts has a new group, so no other run has counted these.
             for other in sorted(node.convicted) if is_new and not order["messages"] else ():
-                self._runs.note(node.number, FAILED, other, monotonic_ns(), run)
+                self._runs.note(node.number, FAILED, other, at_ns - 1, run)
 
     def _count_bytes(self, run: int, _due_ns: int) -> None:
         self._sent_before[run] = [node.sent_bytes.total() for node in self.nodes]
@@ -420,7 +425,11 @@ class Driver:
         for node, before in zip(self.nodes, self._sent_before.pop(run, ()), strict=False):
             self._runs.note(node.number, _SENT_BYTES, node.sent_bytes.total() - before, now_ns, run)
         if self._detects and not self._needs_deliveries(run):
-            self._runs.excuse(run, now_ns)
+            self._runs.mark_detection_only(run, now_ns)
+        elif run in self._runs.active:
+            for node in self.nodes:
+                if node.unsent and node.life and node.number not in self._paused:
+                    self._spoil(node, run, FULL)
         self._runs.end([run])
 
     def _needs_deliveries(self, number: int) -> bool:
@@ -443,16 +452,17 @@ class Driver:
             self._commands.run(node, words, partial(self._told, node, multicast))
         elif why := node.tell(values):
             if not self._detects or self._needs_deliveries(multicast.run):
-                self._spoil(node, multicast, why)
+                self._spoil(node, multicast.run, why)
         else:
             self._runs.accept(multicast, now_ns)
             if node.unsent:
                 self._loop.forget(node.life.stdin)
-                self._loop.write(node.life.stdin, partial(self._feed, node))
+                self._loop.write(node.life.stdin, partial(self._feed, node, multicast.run))
 
-    def _feed(self, node: HostProgram, _now_ns: int) -> None:
+    def _feed(self, node: HostProgram, run: int, _now_ns: int) -> None:
         assert node.life is not None
-        node.feed()
+        if not node.feed() and node.number not in self._asked:
+            self._spoil(node, run, CLOSED)
         if not node.unsent:
             self._loop.forget(node.life.stdin)
 
@@ -463,20 +473,20 @@ class Driver:
         command = self.program.multicast[0]
         if result.status:
             node.log(f"{command} could not multicast:\n{result.said}")
-            self._spoil(node, multicast, f"could not multicast: {command} {result}")
+            self._spoil(node, multicast.run, f"could not multicast: {command} {result}")
         elif "sent" in self.program.patterns:
             if id := node.id_in(result.said):
                 self._runs.rename(multicast, id, monotonic_ns())
             else:
                 node.log(f"{command} printed:\n{result.said}")
                 why = f"could not multicast: no line of {command} matches the pattern sent"
-                self._spoil(node, multicast, why)
+                self._spoil(node, multicast.run, why)
         else:
             self._runs.accept(multicast, monotonic_ns())
 
-    def _spoil(self, node: HostProgram, multicast: Multicast, why: str) -> None:
+    def _spoil(self, node: HostProgram, run: int, why: str) -> None:
         text = f"{self.program.name} on {node.name} {why}"
-        self._report({"is": "error", "node": node.number, "run": multicast.run, "text": text})
+        self._report({"is": "error", "node": node.number, "run": run, "text": text})
 
     # The runner
 
@@ -589,6 +599,7 @@ def _provide_payload(nodes: Sequence[HostProgram], size: int, control: Path) -> 
         link = control / node.name / file.name
         link.unlink(missing_ok=True)
         link.hardlink_to(file)
+        node.payload_bytes = size
 
 
 def main(arguments: list[str]) -> int:

@@ -24,6 +24,7 @@ import signal
 import string
 from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass, field
+from functools import cache
 from pathlib import Path
 from typing import Any
 
@@ -102,11 +103,11 @@ KINDS: Mapping[str, tuple[str, str]] = {
     "folders": ("words", 'folders = ["/usr/lib/news/bin"]'),
     "start": ("words", 'start = ["program", "--name={name}"]'),
     "join": ("words", 'join = ["--join={first}"]'),
-    "hostnames": ("question", 'hostnames = "vm{01..}.example.edu", or a list of names'),
+    "hostnames": ("text or words", 'hostnames = "vm{01..}.example.edu", or a list of names'),
     "roles": ("commands", '[roles] h1-h3 = ["--server"]'),
     "once_up": ("commands", '[once_up] h1 = ["program", "init"]'),
     "beside": ("words", 'beside = ["program", "subscribe"]'),
-    "ask": ("question", 'ask = "http://{address}:8080/members", or the words of a command'),
+    "ask": ("text or words", 'ask = "http://{address}:8080/members", or the words of a command'),
     "ask_s": ("number", "ask_s = 0.5"),
     "rejoin": ("words", 'rejoin = ["program", "join", "{first}"]'),
     "multicast": ("words", 'multicast = ["program", "send", "{id}"]'),
@@ -279,7 +280,9 @@ class Program:
         if any(f"{{{placeholder}}}" in each or variable in each for _, each in self._templates()):
             return True
         readable = (Path(file) for file in self._code_files() if os.access(file, os.R_OK))
-        return any(variable.encode() in file.read_bytes() for file in readable)
+        return any(
+            variable.encode() in _variables(file, file.stat().st_mtime_ns) for file in readable
+        )
 
     def _check_payload(self, size: int) -> None:
         """Raises `UsageError` if the command `multicast` cannot hold a payload."""
@@ -309,6 +312,12 @@ class Program:
                     f"the description has no {{{name}}}, so that option is unused unless the "
                     f"program reads TESTBED_{name.upper()}"
                 )
+
+
+@cache
+def _variables(file: Path, _changed_ns: int) -> bytes:
+    """Our environment variables that a script or a binary names."""
+    return b" ".join(re.findall(rb"TESTBED_\w+", file.read_bytes()))
 
 
 def _chooses(key: str, number: int) -> bool:
@@ -455,7 +464,7 @@ def _check_kind(source: str, key: str, value: Any) -> None:
         "text": isinstance(value, str),
         "number": number,
         "words": words,
-        "question": words or isinstance(value, str),
+        "text or words": words or isinstance(value, str),
         "commands": isinstance(value, dict)
         and all(isinstance(v, list) and all(isinstance(w, str) for w in v) for v in value.values()),
         "numbers": isinstance(value, list) and all(type(each) is int for each in value),
@@ -543,7 +552,7 @@ def _check_hostnames(source: str, program: Program) -> None:
     given = program.hostnames
     if isinstance(given, str) and not _COUNTER.search(given):
         raise UsageError(
-            f"{source}: hostnames = {given!r}: no counter; write {KINDS['hostnames'][1]}"
+            f"{source}: hostnames = {given!r}: no open-ended counter; write {KINDS['hostnames'][1]}"
         )
     taken = {"localhost"}
     for number, name in enumerate([program._hostname(0)] if isinstance(given, str) else given):
