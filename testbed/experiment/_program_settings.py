@@ -15,7 +15,7 @@ from testbed.experiment.programs.description import Program
 from testbed.experiment.settings import RunSettings
 
 
-def fitted(program: Program, run: RunSettings, faults: Sequence[Fault]) -> RunSettings:
+def for_program(program: Program, run: RunSettings, faults: Sequence[Fault]) -> RunSettings:
     """The settings of a run with a program, which has its own gossip period.
 
     Raises `UsageError` for settings that do not work with programs.
@@ -59,7 +59,9 @@ def warn_of_unused(cells: Sequence[Cell], asked: Mapping[str, Any]) -> None:
 
 def _unused(program: Program, cell: Cell, asked: Mapping[str, Any]) -> Iterator[str]:
     run = cell.run
-    if run.payload_bytes != RunSettings().payload_bytes:
+    if run.messages and (
+        "payload_bytes" in asked or run.payload_bytes != RunSettings().payload_bytes
+    ):
         yield from program._unused_payload(run.payload_bytes)
     yield from program._unused_options(cell.options)
     if run.payloads:

@@ -101,7 +101,9 @@ def load(
         if network:
             _warn_of_unused(cells, tables.names("topology"))
             link_state.warn(cells)
-            _large_payloads.warn([c for c in cells if not programs.find(c.protocol_source)])
+            _large_payloads.warn(
+                [c for c in cells if c.run.messages and not programs.find(c.protocol_source)]
+            )
     except (OptionError, GraphError) as error:
         raise UsageError(f"{name}: {error}{_decimal(tables, settings, error)}") from error
     return Experiment(
@@ -165,8 +167,12 @@ def _check_topologies(names: Sequence[str]) -> None:
 
 
 def _warn_of_unused_length(name: str, cells: Sequence[Cell], asked: Mapping[str, Any]) -> None:
-    """Warns if the user gave `repeats` to saturated runs, `rounds` to other runs, or a horizon
-    beside `duration_s`."""
+    """Warns if the user gave `repeats` to saturated runs, `rounds` to other runs, a horizon
+    beside `duration_s`, or settings of multicasts to runs without any."""
+    for key in ("payload_bytes", "payloads", "interval_s", "sources"):
+        if key in asked and not any(cell.run.messages for cell in cells):
+            remark = f"warning: {key} is left out of {name}, because messages = 0"
+            warnings.warn(remark, Notice, stacklevel=2)
     for key in ("horizon_rounds", "max_horizon_rounds", "linger_rounds"):
         if key in asked and all(cell.run.duration_s for cell in cells):
             remark = f"warning: {key} is left out of {name}, because duration_s sets the length"
@@ -426,7 +432,7 @@ def _cell(
         _defaults.warn_of_lowering("sources", int(settings.sources), grid.nodes, grid)
         settings = replace(settings, sources=str(grid.nodes))
     if program is not None:
-        settings = _program_settings.fitted(program, settings, faults)
+        settings = _program_settings.for_program(program, settings, faults)
     name, filled = grid.topology, catalog.fill(grid.topology, parameters)
     own, sized = catalog.is_file(name), (grid.nodes, grid.loss_ratio)
     added_loss = grid.loss_ratio, filled.get("loss") == "per_link"
@@ -446,7 +452,7 @@ def _cell(
         nodes=grid.nodes,
         loss_ratio=grid.loss_ratio,
         timing=grid.timing if program is None else programs.TIMING,
-        run=settings._lasting(),
+        run=settings._with_duration_in_rounds(),
         faults=faults,
         network=manifest_json.to_text(build_graph(name, *sized, tuple(filled.items())))
         if own
@@ -490,6 +496,7 @@ def _cell(
             horizon_rounds=cell.run.sending_s() / cell.run.planned_round_s
             + cell.run.horizon_rounds,
             concurrent=cell.run.concurrent,
+            length_key="duration_s" if cell.run.duration_s else "horizon_rounds",
         )
     return cell
 

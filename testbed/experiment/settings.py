@@ -222,7 +222,7 @@ class RunSettings:
                     f'{setting}={value}: only streams have this setting; set kind = "stream"'
                 )
 
-    def _lasting(self) -> RunSettings:
+    def _with_duration_in_rounds(self) -> RunSettings:
         """The same with the rounds that `duration_s` amounts to."""
         if not self.duration_s:
             return self

@@ -272,7 +272,7 @@ def measured(rows: Sequence[Row], among: Sequence[Row] = ()) -> list[Column]:
             ):
                 note = "times to a notice leave out the reports that are missing"
             if figure.metric.endswith("_lateness"):
-                note = "lateness is the part of a stable latency that the testbed has added"
+                note = "lateness is about the most that the testbed has added to a stable latency"
             columns.append(Column(figure.head, cells, note=note))
     return columns
 
@@ -281,8 +281,8 @@ def _shown(rows: Sequence[Row]) -> list[Figure]:
     streams = any("delivery_ratio" in row for row in rows)
     results = [row for row in rows if figures.has_result(row)]
     wanted: tuple[str, ...]
-    if figures._only_detect(rows):
-        wanted = ("delivery_while_up", *figures._OF_DETECTORS)
+    if figures._has_detection_only(rows):
+        wanted = ("delivery_while_up", "seconds_to_last", *figures._OF_DETECTORS)
     elif streams and any("noticed" in row for row in rows):
         wanted = SHOWN_OF_MEMBERS
     elif any("maelstrom_valid" in row for row in rows):
@@ -303,8 +303,8 @@ def _shown(rows: Sequence[Row]) -> list[Figure]:
     if all("rounds_to_agreement" in row for row in rows):  # it takes the place of these
         shown = [name for name in shown if name not in ("rounds_to_half", "rounds_to_all")]
     if any(figures.figure("false_convictions").mean(row).value > 0 for row in rows):
-        shown += ["false_convictions", figures._FALSE_RATE]
-    if figures._FALSE_RATE in shown:  # the count explains the head of the rate
+        shown.append(figures._FALSE_RATE)
+    if figures._FALSE_RATE in shown and "false_convictions" not in shown:
         shown.insert(shown.index(figures._FALSE_RATE), "false_convictions")
     return figures.columns(rows, shown)
 

@@ -33,7 +33,7 @@ def preflight_check(cells: Iterable[Cell]) -> None:
             kinds = ("error", "deliver") if cell.checked else ("error",)
             history = world.history if world else []
             failures = [at.text for at in history if at.kind in kinds and at.text]
-        if failures:
+        if failures and cell.run.messages:  # the probe multicasts
             warnings.warn(
                 f"{cell.protocol} fails: {failures[0]}; `testbed check` shows the shortest "
                 "way to it",
@@ -70,7 +70,7 @@ def _setting_for_payloads(cell: Cell) -> str:
 
 def _hides_payloads(cell: Cell) -> bool:
     try:
-        return bool(_probe(cell, payload_probe.hides_payloads))
+        return bool(cell.run.messages and _probe(cell, payload_probe.hides_payloads))
     except UsageError:
         raise
     except Exception:  # `preflight_check` reports it

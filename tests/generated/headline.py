@@ -69,7 +69,7 @@ COSTS = {
     "kB a host(?: and multicast)?": ("sent_bytes", 1e-3),
     "packets? a multicast through the core": ("core_packets_per_multicast", 1),
     "messages? an operation": ("msgs_per_op", 1),
-    "false alarms? a run": ("false_convictions", 1),
+    "false convictions? a run": ("false_convictions", 1),
 }
 DID = f"(?:{'|'.join(RESULTS)})"
 DURATION = rf"{RANGE} (?:rounds?|ms|seconds?)(?: each)?"
@@ -606,7 +606,7 @@ class Headline:
         "each figure is from one run": _single_runs,
         "some runs between these two fell short": _between,
         rf"(.+) ran with ({RANGE}) hosts": _what_ran,
-        rf"hosts raised (?:up to )?({NUMBER}) false alarms? a run": _false_alarms,
+        rf"hosts made (?:up to )?({NUMBER}) false convictions? a run": _false_alarms,
         "no multicast was sent": _none_sent,
         rf"of the ({NUMBER}) hosts,( on average)? (.+) at the end": _hosts_left,
         "the experiment has the faults? (.+)": _faults,

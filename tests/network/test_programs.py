@@ -311,7 +311,7 @@ def test_a_large_payload_reaches_a_program_as_line_size_and_file(tmp_path: Path)
 bind()
 for id, payload, size, file in map(str.split, sys.stdin):
     if len(payload) == int(size) == len(open(file).read()) == 300_000:
-        print(json.dumps({"deliver": id}))
+        print(json.dumps({"deliver": id, "data": payload}))
 """
     file = node(tmp_path, source)
     file.write_text(file.read_text() + 'tell = "{id} {payload} {payload_bytes} {payload_file}"')
@@ -336,7 +336,7 @@ for id in sys.stdin:
         tmp_path, node(tmp_path, source), text=WATCH, messages=2, interval_s=0.2, repeats=1
     )
     (row,) = metrics.per_run(tables).to_dict("records")
-    assert not row["voided"] and row["false_convictions"] == 1
+    assert "no host reported" not in row["reasons"] and row["false_convictions"] == 1
     assert math.isnan(row["delivery_ratio"]) and math.isnan(row["hosts_missed"])
     assert row["sent_bytes_per_second"] * 2 * row["run_rounds"] == pytest.approx(1000)
 
@@ -346,8 +346,22 @@ def test_each_run_without_multicasts_has_a_new_group(tmp_path: Path) -> None:
     source = 'print(json.dumps({"failed": os.environ["TESTBED_PEERS"]})); bind(); time.sleep(99)'
     tables = play(tmp_path, node(tmp_path, source), text=WATCH, messages=0)
     assert metrics.per_run(tables)["false_convictions"].tolist() == [2, 2]
+    assert metrics.per_run(tables)["false_conviction_rate"].tolist() == [0, 0]
     (log,) = tmp_path.glob("results/small/latest/logs/*/h2.log")
     assert log.read_text().count("failed") > 1
+
+
+def test_a_payload_that_is_never_read_voids_the_run(tmp_path: Path) -> None:
+    file = node(tmp_path, "bind(); time.sleep(99)")
+    file.write_text(file.read_text() + 'tell = "{id} {payload}"')
+    tables = play(tmp_path, file, text=WATCH, payload_bytes=2_000_000, repeats=1)
+    assert "does not read its standard input" in tables.runs["reasons"][0]
+
+
+def test_a_program_that_cannot_restart_is_quoted(tmp_path: Path) -> None:
+    file = node(tmp_path, "os.mkdir('lock'); bind(); time.sleep(99)")
+    with pytest.raises(SessionError, match=r"after a restart, bad on h.* 'lock'"):
+        play(tmp_path, file, text=WATCH, messages=0)
 
 
 MIXED = """

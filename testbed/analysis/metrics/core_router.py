@@ -135,7 +135,7 @@ def core_bytes_per_node(tables: RunTables) -> pd.Series[float]:
 
 @metric(unit="bytes per second", of="batch", needs=streams.has_streams)
 def core_bytes_per_second(tables: RunTables) -> pd.Series[float]:
-    """The same as `core_bytes_per_node` for the whole group."""
+    """Bytes that cross the core router in a second of a stream, with their IP headers."""
     nodes = tables.runs.drop_duplicates("cell").set_index("cell")["nodes"]
     return core_bytes_per_node.compute(tables) * tables.batches["cell"].map(nodes).astype(float)
 

@@ -80,6 +80,8 @@ def false_convictions(tables: RunTables) -> pd.Series[float]:
 def false_conviction_rate(tables: RunTables) -> pd.Series[float]:
     """The `false_convictions` that a correct node makes in an hour in which it runs.
 
-    One mistake that spreads to five nodes counts five times.
+    One mistake that spreads to five nodes counts five times. Those before the run do not count.
+    A paused node does not run, and it is no mistake to take it for dead.
     """
-    return 3600 * membership.false_convictions(tables) / membership._host_seconds(tables)["correct"]
+    hours = membership._host_seconds(tables)["correct"] / 3600
+    return membership.false_convictions(tables, from_ns=0) / hours

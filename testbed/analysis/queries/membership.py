@@ -19,7 +19,7 @@ from agents.parts.membership_notes import FAILED, JOINED, LEFT
 from testbed.analysis.queries import _played_faults, notes, program_runs, streams
 from testbed.analysis.queries.by_run import of_run
 from testbed.analysis.queries.spread import of_correct
-from testbed.experiment.programs.note_names import _ONLY_DETECTS
+from testbed.experiment.programs.note_names import _ONLY_DETECTS, _UNKNOWN_HOST
 from testbed.records.tables import RunTables, cached_frame
 
 LEAVES = {"leave": "restart", "kill": "restart", "pause": "resume", "down": "up", "cut": "join"}
@@ -141,6 +141,8 @@ def _reporters(tables: RunTables, name: str) -> set[str]:
             detectors.add(program)
         elif patterns:
             detectors.discard(program)
+    if name == FAILED:  # if we understood none of its reports, then 0 would be a wrong count
+        detectors.difference_update(writers["protocol"][writers["note"] == _UNKNOWN_HOST])
     detectors.update(writers["protocol"][writers["note"] == name])
     return detectors.intersection(tables.runs["protocol"].unique())
 
@@ -151,7 +153,7 @@ def _writers(tables: RunTables) -> pd.DataFrame:
     protocols = of_run(tables, "protocol")
     rows = [
         (protocol, name)
-        for name in ((*CAUSES, _ONLY_DETECTS) if notes.has_notes(tables) else ())
+        for name in ((*CAUSES, _ONLY_DETECTS, _UNKNOWN_HOST) if notes.has_notes(tables) else ())
         for protocol in protocols.reindex(notes.named(tables.events, name)["run"].unique()).unique()
     ]
     return pd.DataFrame(rows, columns=["protocol", "note"])
@@ -287,9 +289,9 @@ def notices(tables: RunTables) -> pd.DataFrame:
     return shares.astype(float).reindex(tables.runs["run"]).where(reporting)
 
 
-def false_convictions(tables: RunTables) -> pd.Series[float]:
+def false_convictions(tables: RunTables, from_ns: float = -math.inf) -> pd.Series[float]:
     """How often a correct node takes another for dead that it can reach, or that has said goodbye.
-    NaN if the nodes report no failures."""
+    NaN if the nodes report no failures. Reports before `from_ns` are left out."""
     reporting = _reporting(tables, FAILED)
     if not reporting.any():
         return reporting.where(reporting).astype(float)
@@ -305,7 +307,7 @@ def false_convictions(tables: RunTables) -> pd.Series[float]:
             about_node |= reports["host"] == each.node
         during = reports["time_ns"].between(each.from_ns, each.until_ns)
         right |= about_node & during & (reports["run"] == each.run)
-    count = reports[~right].groupby("run").size()
+    count = reports[~right & (reports["time_ns"] >= from_ns)].groupby("run").size()
     return count.reindex(tables.runs["run"], fill_value=0).astype(float).where(reporting)
 
 

@@ -49,12 +49,17 @@ def _result(rows: Sequence[Row]) -> str:
     elif noticed:
         share = span([100 * each for each in noticed], 100, "%")
         parts.append(f"gave {share} of the failure reports that were due")
-    if rates := means(figures._FALSE_RATE):
-        parts.append(f"made {amount(figures._FALSE_RATE) if any(rates) else 'no false conviction'}")
+    if any(means(figures._FALSE_RATE)):
+        parts.append(f"made {amount(figures._FALSE_RATE)}")
+    elif any(means("false_convictions")):
+        parts.append(f"began with {amount('false_convictions')}")
+    elif means("false_convictions"):
+        parts.append("made no false conviction")
+    elif delivered := [100 * share for share in means("delivery_ratio")]:
+        parts.append(f"delivered {span(delivered, 100, '%')} of the multicasts")
     else:
-        parts.append(
-            "has no failure reports" + " (no pattern `failed`)" * figures.has_programs(rows)
-        )
+        hint = " that name a host (see the pattern `failed`)" * figures.has_programs(rows)
+        parts.append(f"has no failure reports{hint}")
     if means(figures._BANDWIDTH):
         parts.append(f"sent {amount(figures._BANDWIDTH)}")
     return f"{parts[0]}, {parts[1]}, and {parts[2]}" if parts[2:] else wording.listed(parts)

@@ -42,7 +42,7 @@ def of(
         *_faults(rows, names, shown, evident=bool(hosts)),
     ]
     is_stated = shown.topic is figures.MEMBERS and shown.cost and len(answered) == len(rows) < 3
-    if not (is_stated or figures._only_detect(rows)):
+    if not (is_stated or figures._has_detection_only(rows)):
         remarks += _false_convictions(rows)
     if answered:
         remarks += [*_lateness(answered, shown), *_backlog(answered)]
@@ -111,14 +111,15 @@ def _endings(rows: Sequence[Row], names: Sequence[str], shown: Figures) -> Itera
         rounds = figures.figure("rounds_to_all").say(figures.horizon(first))
         start = "stream" if figures.STREAM.metric in first else "multicast"
         missing = f"{rounds} after the {start}, deliveries were still missing"
-        yield f"{_runs(rows, names, stopped)} ended at horizon_rounds: {missing}"
+        key = "duration_s" if first.get("duration_s") else "horizon_rounds"
+        yield f"{_runs(rows, names, stopped)} ended at {key}: {missing}"
     for field, sentence in _ENDINGS.items():
         if any(counts := [row.get(field, 0) for row in rows]):
             yield sentence.format(runs=_runs(rows, names, counts), dead=_dead(rows))
     due = [row.get("runs_with_reports_due", 0) for row in rows]
     if any(due) and (shown.topic is figures.MEMBERS or figures.STREAM.metric in rows[0]):
         keys = "see linger_rounds and horizon_rounds"
-        keys = "see duration_s" if any(row.get("duration_s") for row in rows) else keys
+        keys = "raise duration_s" if any(row.get("duration_s") for row in rows) else keys
         yield f"{_runs(rows, names, due)} ended with failure reports outstanding; {keys}"
     window = figures.figure("window_rounds")
     silent = [healthy(row) * (window.mean(row).value == 0) for row in rows]
@@ -156,7 +157,7 @@ def _common(
 def _false_convictions(rows: Sequence[Row]) -> Iterator[str]:
     figure = figures.figure("false_convictions")
     if most := max((figure.mean(row).value for row in rows if figure.metric in row), default=0):
-        yield f"hosts raised {'up to ' * (len(rows) > 1)}{figure.say(figures.number(most))}"
+        yield f"hosts made {'up to ' * (len(rows) > 1)}{figure.say(figures.number(most))}"
 
 
 def _lateness(rows: Sequence[Row], shown: Figures) -> Iterator[str]:

@@ -116,9 +116,9 @@ _FIGURES = {
         Figure("traffic", "traffic", "message{s} a host"),
         Figure("sent_bytes", "kB sent a host", "kB a host", 1e-3),
         Figure("msgs_per_op", "msgs per op", "message{s} an operation"),
-        Figure("false_convictions", "false convictions", "false alarm{s} a run"),
-        Figure(_FALSE_RATE, "false per host-hour", "false conviction{s} a host and hour"),
-        Figure(_BANDWIDTH, "B/s sent a host", "byte{s} a second and host"),
+        Figure("false_convictions", "false convictions", "false conviction{s} a run"),
+        Figure(_FALSE_RATE, "false per host-hour", "false conviction{s} per host-hour"),
+        Figure(_BANDWIDTH, "B/s sent a host", "byte{s} per second per host"),
         Figure("core_bytes_per_second", "B/s at core"),
         Figure("median_stable_lateness", "lateness in median ms", "ms", 1e3),
         Figure("max_stable_lateness", "lateness in max ms", "ms", 1e3),
@@ -303,7 +303,7 @@ def columns(rows: Sequence[Row], shown: Sequence[str]) -> list[Figure]:
     # Of a stream, the share that arrived says more than the hosts that have all of it.
     single = not any("delivery_ratio" in row for row in rows)
     counts = [_REACHED, *lost] if lost and (single or lost != [_MISSED]) else []
-    counts = [] if _only_detect(rows) else counts
+    counts = [] if _has_detection_only(rows) else counts
     return [
         each for each in (*counts, *by_metric.values()) if any(each.metric in row for row in rows)
     ]
@@ -345,7 +345,7 @@ def stopped(row: Row, among: Sequence[Row] = ()) -> int:
     is not meant to get the multicasts of that time. So they count only `among` rows that are about
     something else."""
     of_members = all(MEMBERS.metric in each and STREAM.metric in each for each in (row, *among))
-    of_members |= MEMBERS.metric in row and _only_detect(among)
+    of_members |= MEMBERS.metric in row and _has_detection_only(among)
     return 0 if of_members else int(row.get("stopped_runs", 0))
 
 
@@ -366,7 +366,7 @@ def has_result(row: Row) -> bool:
     return bool(healthy(row) > row.get("runs_without_multicast", 0))
 
 
-def _only_detect(rows: Sequence[Row]) -> bool:
+def _has_detection_only(rows: Sequence[Row]) -> bool:
     """Whether some rows are about failure detection alone, so that nothing else can be compared."""
     return any(row.get("only_detects") for row in rows)
 
@@ -379,7 +379,7 @@ def is_saturated(rows: Sequence[Row]) -> bool:
     """Whether all nodes spread one multicast from the start, so that only the load is measured."""
     return (
         bool(rows)
-        and not _only_detect(rows)
+        and not _has_detection_only(rows)
         and all(row.get("sources") == "all" and "delivery_ratio" not in row for row in rows)
     )
 

@@ -55,7 +55,7 @@ def of(
         sentences = ["no run can be judged"]
     elif not any(map(figures.has_result, rows)):
         sentences = ["no multicast was sent"]
-    elif figures._only_detect(rows):
+    elif figures._has_detection_only(rows):
         sentences = [*_detectors.answer(rows, swept), *_remarks.of(rows, [], shown, swept)]
     elif _has_plain_answer(answered, shown):
         if len(series) > 1:

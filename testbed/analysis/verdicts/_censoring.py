@@ -13,16 +13,33 @@ import pandas as pd
 
 from agents.parts.membership_notes import FAILED, JOINED, LEFT
 from testbed.analysis import metrics
-from testbed.analysis.queries import membership, outcomes
+from testbed.analysis.queries import cell_conditions, membership, outcomes
 from testbed.experiment.expectations import Bound
 from testbed.records.tables import RunTables
 
 _REPORTS = {
     "seconds_to_conviction": FAILED,
+    "seconds_to_first_notice": FAILED,
     "seconds_to_goodbye": LEFT,
     "seconds_to_return": JOINED,
 }
 _NOTICES = ("noticed", "seconds_to_last_notice")
+
+
+def with_missing_reports(bound: Bound, rows: pd.DataFrame, tables: RunTables) -> pd.DataFrame:
+    """The rows with an infinite time where the failure report that a bound is about is missing.
+
+    A run that ends with its multicasts keeps the time of the last report that it has.
+    """
+    if bound.metric == "seconds_to_first_notice":
+        missing = rows["noticed"] == 0
+    elif bound.metric == "seconds_to_last_notice":
+        timed = [i for i, cell in cell_conditions.of(tables).items() if cell.run.duration_s]
+        fixed = rows["run"].map(outcomes.by_run(tables)["ended"]) == outcomes.FIXED
+        missing = (rows["noticed"] < 1) & (fixed | rows["cell"].isin(timed))
+    else:
+        return rows
+    return rows.assign(**{bound.metric: rows[bound.metric].mask(missing, math.inf)})
 
 
 def undecided(bound: Bound, rows: pd.DataFrame, tables: RunTables) -> pd.Series[bool]:
@@ -39,8 +56,10 @@ def _least_value(bound: Bound, rows: pd.DataFrame, tables: RunTables) -> pd.Seri
         waited_s = run.map(membership.seconds_waited(tables, _REPORTS[bound.metric]))
         return waited_s.where(values == math.inf)
     if bound.metric in _NOTICES:
-        waiting = run.map(membership.seconds_waited(tables, FAILED)).notna() & (rows["noticed"] < 1)
-        return values.where(waiting & run.map(outcomes.ended_before_horizon(tables)))
+        waited_s = run.map(membership.seconds_waited(tables, FAILED))
+        waiting = waited_s.notna() & (rows["noticed"] < 1)
+        early = values.where(waiting & run.map(outcomes.ended_before_horizon(tables)))
+        return early.mask(values == math.inf, waited_s)
     watched = run.map(outcomes.watched_rounds(tables))
     if metrics.load(bound.metric).UNIT == "seconds":
         watched = watched * rows["round_s"]

@@ -15,7 +15,7 @@ from dataclasses import replace
 import pandas as pd
 
 from testbed.analysis import metrics
-from testbed.analysis.queries import loads, outcomes
+from testbed.analysis.queries import cell_conditions, loads, outcomes, program_runs
 from testbed.analysis.stats import estimates
 from testbed.analysis.stats.estimates import Interval, Proportion
 from testbed.analysis.verdicts import _censoring
@@ -71,7 +71,7 @@ def judge(tables: RunTables) -> list[Verdict]:
 def _finding(bound: Bound, arm: Arm, nodes: int, tables: RunTables) -> Finding:
     rows = arm.rows[arm.rows["nodes"] == nodes]
     cell = Arm(arm.protocol, arm.conditions, rows, arm.options, arm.parameters, arm.faults)
-    healthy, known, trials = cell.healthy, [], 0
+    healthy, known, trials = _censoring.with_missing_reports(bound, cell.healthy, tables), [], 0
     if bound.metric in rows and len(valued := healthy.dropna(subset=bound.metric)):
         undecided = _censoring.undecided(bound, valued, tables)
         late_s = _deciding_lateness(bound, valued[~undecided])
@@ -79,7 +79,13 @@ def _finding(bound: Bound, arm: Arm, nodes: int, tables: RunTables) -> Finding:
         known, trials = valued[bound.metric][~undecided].tolist(), len(valued)
     kept = Proportion(sum(map(bound.keeps, known)), len(known))
     lacking = f"{len(healthy) - trials} of {len(healthy)} runs have no {bound.metric}"
-    left_out = (f"{lacking}, and are left out",) if 0 < trials < len(healthy) else ()
+    left_out: tuple[str, ...] = (
+        (f"{lacking}, and are left out",) if 0 < trials < len(healthy) else ()
+    )
+    if bound.metric in _LATENESS and kept.successes < kept.trials:
+        carried = healthy[healthy["run"].isin(program_runs.of_maelstrom(tables))]
+        if carried[_LATENESS[bound.metric]].isna().any():
+            left_out += ("the times include the testbed's lateness, which this network hides",)
     blocks = cell.blocks(least=1)
     if not trials and not blocks:
         blocks = (f"{arm.protocol} N={nodes}: these runs have no {bound.metric}",)
@@ -92,11 +98,13 @@ def _finding(bound: Bound, arm: Arm, nodes: int, tables: RunTables) -> Finding:
     if stopped and min(p_support, p_refute) > ALPHA:
         early = valued["run"][undecided].map(outcomes.ended_before_horizon(tables)).any()
         remedy = f"raise {'linger_rounds and ' if early else ''}horizon_rounds"
+        if cell_conditions.of(tables)[rows["cell"].iloc[0]].run.duration_s:
+            remedy = "raise duration_s"
         if short := stopped - len(late_s):
             blocks += (f"{short} of {trials} runs ended too early to tell; {remedy}",)
         if len(late_s):
             blocks += (
-                f"{len(late_s)} of {trials} runs exceed the limit by less than the testbed's own "
+                f"{len(late_s)} of {trials} runs are closer to the limit than the testbed's own "
                 f"lateness of up to {1e3 * late_s.max():.3g} ms; an idle machine is less late",
             )
         measured = None

@@ -239,6 +239,7 @@ def check(
     round_s: float | None,
     horizon_rounds: float,
     concurrent: int | None,
+    length_key: str = "horizon_rounds",
 ) -> None:
     """Raises `UsageError` for faults that do not fit the network or the run of a cell. Warns of
     a fault that never happens."""
@@ -303,7 +304,7 @@ def check(
             warnings.warn(
                 f"warning: fault {fault}: never happens, because a run ends after "
                 f"{drawing.horizon_s:g} s, so the results are without it; "
-                "choose an earlier time, or raise run.horizon_rounds",
+                f"choose an earlier time, or raise run.{length_key}",
                 Notice,
                 stacklevel=2,
             )

@@ -27,6 +27,8 @@ CLAIMS = ("membership",)
 TRUE, BELIEVED = _style.nth_style(0).colour, _style.nth_style(1).colour
 MOST = 4
 """The most groups of runs in one figure."""
+_NARROWEST = 0.003
+"""The least width of a mark, as a share of the axis. A conviction may be withdrawn at once."""
 ROOM = 16
 """The most hosts that have a row each. In a larger group, those that nothing happened to have
 none."""
@@ -75,19 +77,19 @@ def _draw(axes: Axes, tables: Sequence[RunTables], arm: Arm, name: str) -> set[s
     row = _eventful(arm.healthy).sort_values(["nodes", "run"]).iloc[0]
     run_tables, run, nodes = tables[row["directory"]], int(row["run"]), int(row["nodes"])
     truth, belief = membership.absences(run_tables, run), membership.beliefs(run_tables, run)
-    hosts = list(range(nodes))
+    hosts, length_s = list(range(nodes)), (row["stop_ns"] - row["start_ns"]) / 1e9
     if nodes > ROOM:
         hosts = sorted({each.other for each in (*truth, *belief)})
     places = {host: -place for place, host in enumerate(hosts)}  # the first host at the top
     for intervals, colour, low in ((truth, TRUE, 0.02), (belief, BELIEVED, -0.38)):
         for host, strips in _strips(intervals).items():
-            widths = [(start, end - start) for start, end, _ in strips]
+            widths = [(start, max(end - start, _NARROWEST * length_s)) for start, end, _ in strips]
             shades = [to_rgba(colour, 0.15 + 0.85 * count / (nodes - 1)) for *_, count in strips]
             axes.broken_barh(widths, (places[host] + low, 0.36), facecolors=shades)
     axes.set_yticks([*places.values()], [f"h{host + 1}" for host in hosts])
     axes.set_ylim(0.4 - len(hosts), 0.6)
-    axes.set_xlim(0, (row["stop_ns"] - row["start_ns"]) / 1e9)
-    axes.set_xlabel("seconds since the first multicast")
+    axes.set_xlim(0, length_s)
+    axes.set_xlabel("seconds since the start of the run")
     room = 72 * axes.bbox.width / axes.figure.dpi / _style.text_size()
     axes.set_title(
         _frame.fold(f"{name}, {nodes} hosts: {_summary(row.to_dict())}", room), loc="left"
@@ -99,7 +101,9 @@ def _strips(beliefs: Iterable[Belief]) -> dict[int, list[tuple[float, float, int
     """For each host, the times in which some others believe it dead, and how many do."""
     steps: dict[int, list[tuple[float, int]]] = {}
     for each in beliefs:
-        steps.setdefault(each.other, []).extend([(each.from_s, 1), (each.until_s, -1)])
+        steps.setdefault(each.other, []).extend(
+            [(each.from_s, 1), (max(each.until_s, each.from_s + 1e-9), -1)]
+        )
     strips: dict[int, list[tuple[float, float, int]]] = {}
     for host, changes in steps.items():
         count, since_s = 0, 0.0

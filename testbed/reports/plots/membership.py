@@ -30,12 +30,12 @@ def draw(tables: Sequence[RunTables]) -> Figure | dict[str, Figure] | None:
     cells = [cell for cell in _general.cells_of(having) if "false_convictions" in cell.row]
     if not cells:
         return None
-    if not figures._only_detect([cell.row for cell in cells]):
+    if not figures._has_detection_only([cell.row for cell in cells]):
         return _general.draw(cells, _general.View(y=_selection.measured(cells, _METRICS)))
     y = _selection.measured(cells, figures._OF_DETECTORS)
 
     def against(x: str) -> Figure:
-        return _general.draw(cells, _general.View(x=x, y=y), title=TITLE)
+        return _general.draw(cells, _general.View(x=x, y=y), title="failure detection")
 
     if _selection.varies(cells, "loss_ratio") and _selection.varies(cells, "nodes"):
         return {"": against("loss_ratio"), "_by_size": against("nodes")}

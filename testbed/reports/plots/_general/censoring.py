@@ -52,4 +52,7 @@ def lower_bounds(row: figures.Row, runs: pd.DataFrame) -> dict[str, LowerBound]:
         known = values[np.isfinite(values)]
         value = float(known.mean()) if len(known) else math.inf
         bounds[name] = LowerBound(value, int(unfinished.sum()), int(np.isinf(values).sum()))
+    if row.get("only_detects") and figures.figure("noticed").mean(row).value == 0:
+        never = LowerBound(math.inf, len(runs), len(runs))
+        bounds |= dict.fromkeys(("seconds_to_first_notice", "seconds_to_last_notice"), never)
     return bounds

@@ -76,8 +76,8 @@ _METRICS = {
     "updates": ("traffic with data", "messages a host"),
     "misled": ("misled replicas", ""),
     "false_convictions": ("false convictions", "per run"),
-    "false_conviction_rate": ("false convictions", "per host and hour"),
-    "sent_bytes_per_second": ("traffic", "bytes a second and host"),
+    "false_conviction_rate": ("false convictions", "per host-hour"),
+    "sent_bytes_per_second": ("traffic of a host", "bytes a second"),
     "core_bytes_per_second": ("core load", "bytes a second"),
     "traffic": ("traffic", "messages a host"),
     "sent_bytes": ("traffic", "kB a host and multicast"),
@@ -220,7 +220,7 @@ def conditions(cells: Sequence[Cell], layout: Layout) -> str:
     for state, word in (("dead", figures.dead(rows)), ("cut_off", "cut off")):
         if any(hosts := [figures.hosts(state, row) for row in rows]):
             ends = dict.fromkeys(figures.number(end, 3) for end in (min(hosts), max(hosts)))
-            aside = "" if figures._only_detect(rows) else ", which do not count as missed"
+            aside = "" if figures._has_detection_only(rows) else ", which do not count as missed"
             shared += f" Hosts {word} at the end{aside}: {' to '.join(ends)}."
     others = [
         f"{setting(name)[0]} ({_range(cells, name)})"

@@ -200,13 +200,14 @@ def _scatter(
 def default_metrics(cells: Sequence[Cell]) -> tuple[list[str], str]:
     """Time, reach and load, as the headline has them; and `Layout.flawless`."""
     rows = [cell.row for cell in cells if figures.has_result(cell.row)]
-    if figures._only_detect(rows):
+    if figures._has_detection_only(rows):
         missed = any(figures.figure("noticed").mean(row).value < 1 for row in rows)
         wanted = (
             "seconds_to_last_notice",
             *["noticed"] * missed,
             figures._FALSE_RATE,
             figures._BANDWIDTH,
+            "seconds_to_last",
         )
         return [name for name in wanted if any(name in row for row in rows)], ""
     chosen = figures.of(rows)

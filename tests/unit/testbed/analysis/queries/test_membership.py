@@ -199,3 +199,15 @@ def test_the_rate_of_false_convictions_is_for_the_time_that_witnesses_run(
     row = metrics.per_run(tables).iloc[0]
     assert row["false_conviction_rate"] == pytest.approx(3600 / running_s)
     assert (row["seconds_to_first_notice"], row["seconds_to_last_notice"]) == (2.0, 2.5)
+
+
+def test_reports_that_name_no_host_are_no_proof_of_accuracy() -> None:
+    assert measured((1.0, 0, "only_detects", 1))[2] == 0
+    assert measured((1.0, 0, "only_detects", 1), (1.0, 0, "unknown_host", 1))[2] == math.nan
+
+
+def test_without_reports_of_returns_a_new_conviction_counts() -> None:
+    tables = synthetic.members([(0.5, 0, FAILED, 3), (3.0, 0, FAILED, 3)])
+    tables = replace(tables, runs=tables.runs.assign(protocol="mine"))
+    tables.manifest["programs"] = {"mine": {"period_s": 1, "patterns": {"failed": "x"}}}
+    assert metrics.per_run(tables)["seconds_to_first_notice"].item() == 2

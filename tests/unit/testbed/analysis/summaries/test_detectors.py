@@ -30,13 +30,15 @@ def test_a_detector_is_measured_without_a_multicast(tmp_path) -> None:
     assert tables.deliveries.empty and set(tables.runs["stop_ns"]) == {20 * 10**9}
     sent = (tables.events.query("event == 'send' and run <= 2")["bytes"] + 28).sum() / 2
     assert outcome.summary[0]["sent_bytes_per_second"]["mean"] == pytest.approx(sent / (3 * 20 + 5))
+    core = tables.batches["core_bytes"][0] / 2 / 20
+    assert outcome.summary[0]["core_bytes_per_second"]["mean"] == pytest.approx(core)
     assert membership.draw([tables]).keys() == {"", "_by_size"}
 
 
 def test_false_convictions_are_shown_beside_a_stream_without_a_death(tmp_path) -> None:
     (file := tmp_path / "calm.toml").write_text('[run]\nkind = "stream"\nduration_s = 10')
     outcome = simulated(tmp_path, "protocol=swim", "nodes=6", "loss_ratio=0.5", name=str(file))
-    assert "false alarms a run" in outcome.headline
+    assert "false convictions a run" in outcome.headline
     assert "false per host-hour" in [each.head for each in text_tables.measured(outcome.summary)]
 
 
@@ -50,3 +52,15 @@ def test_a_duration_is_the_same_for_all_periods_or_is_refused() -> None:
         experiment.load("failure_detection", settings=["messages=2", "interval_s=60"])
     with pytest.raises(UsageError, match="only streams have this setting"):
         experiment.load("latency", settings=["duration_s=5"])
+
+
+@pytest.mark.parametrize(("duration_s", "verdict"), [(2, "inconclusive"), (5, "refuted")])
+def test_a_report_that_is_missing_keeps_no_bound(tmp_path, duration_s, verdict) -> None:
+    (file := tmp_path / "slow.toml").write_text(
+        f'[run]\nkind = "stream"\nmessages = 0\nduration_s = {duration_s}\n'
+        '[[faults]]\nkind = "kill"\nat_s = 1\nnodes = 1\n[expect]\n'
+        "seconds_to_first_notice = { most = 3 }\nseconds_to_last_notice = { most = 3 }"
+    )
+    bounds = simulated(tmp_path, "protocol=swim", "nodes=4", "suspicion=99", name=str(file)).bounds
+    assert [each.verdict for each in bounds] == [verdict] * 2
+    assert all(("raise duration_s" in str(each.reasons)) == (duration_s == 2) for each in bounds)
