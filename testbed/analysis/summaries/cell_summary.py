@@ -82,6 +82,10 @@ def rows(tables: RunTables) -> list[dict[str, Any]]:
                     counts = {"n": len(values), "infinite": int(np.isinf(values).sum())}
                     row[name] = describe(values) | counts
         row["only_detects"] = bool(streams._only_detect(tables)[runs["run"]].any())
+        rate = row.get("false_conviction_rate")
+        if rate and row["only_detects"] and row["false_convictions"]["sd"] == 0:
+            # Equal counts give no interval. The runs' lengths alone would feign a narrow one.
+            rate |= {"sd": 0.0, "low": rate["mean"], "high": rate["mean"]}
         row["duration_s"] = conditions.run.duration_s
         row |= _endings(tables, healthy, conditions)
         if in_ms(row) and "receive_p99_s" in tables.runs:
