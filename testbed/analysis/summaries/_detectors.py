@@ -48,7 +48,9 @@ def _result(rows: Sequence[Row]) -> str:
         parts.append(f"detected each failure on all hosts in {amount('seconds_to_last_notice')}")
     elif noticed:
         share = span([100 * each for each in noticed], 100, "%")
-        parts.append(f"gave {share} of the failure reports that were due")
+        is_mute = figures.has_programs(rows) and not any([*noticed, *means("false_convictions")])
+        hint = " (does the pattern `failed` match its logs?)" * is_mute
+        parts.append(f"gave {share} of the failure reports that were due{hint}")
     if any(means(figures._FALSE_RATE)):
         parts.append(f"made {amount(figures._FALSE_RATE)}")
     elif any(means("false_convictions")):

@@ -461,7 +461,8 @@ class Driver:
 
     def _feed(self, node: HostProgram, run: int, _now_ns: int) -> None:
         assert node.life is not None
-        if not node.feed() and node.number not in self._asked:
+        is_needed = run in self._runs.active and node.number not in self._asked | self._parting
+        if not node.feed() and is_needed:
             self._spoil(node, run, CLOSED)
         if not node.unsent:
             self._loop.forget(node.life.stdin)
