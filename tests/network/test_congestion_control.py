@@ -14,6 +14,7 @@ from testbed.emulator.kernel import namespaces
 from testbed.emulator.network import Network
 from testbed.errors import UsageError
 from testbed.progress import Progress
+from testbed.records import run_directory
 from testbed.runner import emulation
 from topologies import catalog
 
@@ -44,6 +45,18 @@ def test_connections_have_it_also_after_a_link_was_down(lan: str) -> None:
         first.intf().ifconfig("down")
         first.intf().ifconfig("up")
         assert in_use(first, near) == in_use(first, far) == {"cubic"}
+
+
+def test_a_program_gets_it_and_the_manifest_records_it(tmp_path: Path) -> None:
+    program = tmp_path / "which.toml"
+    script = "cat /proc/sys/net/ipv4/tcp_congestion_control; sleep 99"
+    program.write_text(f'start = ["sh", "-c", "{script}"]\n[patterns]\nready = "reno"')
+    settings = [f"grid.protocol={program}", "nodes=2", "congestion_control=reno"]
+    loaded = experiment.load("latency", settings=[*settings, "horizon_rounds=1"], repeats=1)
+    path = emulation.emulate(loaded, seed=1, folder=tmp_path, progress=Progress())
+    assert {log.read_text().split()[0] for log in path.glob("logs/*/h*.log")} == {"reno"}
+    (cell,) = run_directory.load(path).manifest["experiment"]["cells"]
+    assert cell["run"]["congestion_control"] == "reno"
 
 
 def test_a_name_that_the_kernel_lacks_is_refused_with_the_choices(tmp_path: Path) -> None:
