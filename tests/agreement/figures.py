@@ -84,7 +84,7 @@ OVERTAKING = _of_receipts(
     lambda rows: (rows.groupby(PATH)["time_ns"].diff() < -50e6).sum(),
 )
 CORRELATION = _of_receipts("correlation of delays", _correlation)
-WAIT = _of_receipts("mean time until read, ms", lambda rows: rows["read_ms"].mean(), 1)
+WAIT = _of_receipts("mean time until read, ms", lambda rows: rows["read_ms"].mean(), 2)
 CLOCK = _of_receipts(
     "mean lead of clocks, ms", lambda rows: (rows["round"] - rows["sent_ms"]).mean(), -1
 )

@@ -152,7 +152,7 @@ _TOGETHER = {
     ),
     "core": Row(
         "two links between routers, `delay_ms=50,loss_ratio=0.2`",
-        {ARRIVALS: 400 * 0.8**2, DELAY: 100},
+        {ARRIVALS: 400 * 0.8**2, replace(DELAY, per_late_ms=2): 100},  # each link can be late
         _probes(**_PAIR, core="delay_ms=50,loss_ratio=0.2"),
     ),
     "bursts_weather": replace(
@@ -273,6 +273,7 @@ _GOSSIP = {
         fan_out=1,
         timing="immediate",
         payload_bytes=500_000,
+        round_s=1.0,  # a guest with nfqueue takes 34 ms to send it, which voids shorter rounds
         access="rate_mbit=10",
         repeats=1,
     ),
