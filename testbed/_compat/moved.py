@@ -417,7 +417,10 @@ MOVED: dict[str, str] = {
     "runner.remote.ssh_endpoint:hire": ":worker_setup",
     "runner.remote.tunnel:to_here": ":forward_remote",
     "runner.remote.tunnel:to_there": ":forward_local",
-    "runner.simulation:*": "runner.simulation.entry runner.simulation._events",
+    "runner.simulation:*": (
+        "runner.simulation.entry runner.simulation._events runner.simulation._workloads "
+        "runner.simulation._costs"
+    ),
     "runner.simulation:ROUND_S": "experiment.settings:AUTO_ROUND_S",
     "runner.simulation:THIN_EVENTS": "runner.simulation._events:PART_EVENTS",
     "runner.sweep:*": "runner.sweep.entry",

@@ -22,7 +22,8 @@ from testbed.reports.outcome import Outcome
 from testbed.runner import _finish
 from testbed.runner.preflight import allow_encoding, preflight_check
 from testbed.runner.simulation import _rounds
-from testbed.runner.simulation._events import EventSimulation, check_size, expected_s
+from testbed.runner.simulation._costs import check_size, expected_s
+from testbed.runner.simulation._events import EventSimulation
 from testbed.simulator.sandbox import captured_output
 from testbed.simulator.sandbox.watchdog import call_time_limit, describe_hang
 

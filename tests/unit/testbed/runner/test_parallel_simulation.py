@@ -17,7 +17,7 @@ from testbed import experiment
 from testbed.progress import Progress
 from testbed.runner import simulation
 from testbed.runner._child_process import ChildProcess
-from testbed.runner.simulation import _events, _shared_state
+from testbed.runner.simulation import _costs, _events, _shared_state
 from testbed.runner.simulation._parallel import OrderedWork
 
 OWN = """
@@ -144,7 +144,7 @@ def test_a_child_writes_past_the_progress_bar(monkeypatch, capfd):
 
 
 def test_little_memory_means_one_process(tmp_path, monkeypatch, simulated_here):
-    monkeypatch.setattr(_events, "free_bytes", lambda: 300_000)
+    monkeypatch.setattr(_costs, "free_bytes", lambda: 300_000)
     files(small(), tmp_path, 2)
     assert simulated_here == [*range(1, 9)]
 

@@ -1,0 +1,93 @@
+"""Estimates the time and the memory that the event engine needs for a cell."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from agents import _large_messages
+from testbed.experiment import Cell
+from testbed.experiment.replicates import concurrency, warm_up_s
+from testbed.simulator.events.queues import TRAINS
+from testbed.simulator.memory_limit import check_memory, free_bytes
+
+HOST_BYTES = 6_000
+"""Memory for a node with its protocol object. Push takes 4,543 bytes on Python 3.11
+(benchmarks/events.py); other protocols take more."""
+
+EVENT_BYTES = 130
+"""Memory for an event, in its record and in the table."""
+
+_STEP_BYTES = 300
+"""Memory for a train of packets that waits in a queue."""
+
+_CONNECTION_STEPS = 12
+"""A TCP connection takes as much memory as so many waiting packets."""
+
+_COPIES = 5
+"""Copies of a multicast that a typical node sends: gossipsub's, with a mesh of 6."""
+
+TYPICAL_ROUNDS = 12
+"""Rounds of a typical dissemination, to estimate its time and memory."""
+
+EVENT_S = 1e-5
+"""The time of an event, for the progress bar and to divide the work."""
+
+PART_EVENTS = 500_000
+"""So many events are written to the disk at a time. With their tables they take 100 MB."""
+
+
+def saturated_runs(cell: Cell) -> int:
+    return min(concurrency(cell, cell.run.planned_round_s), cell.run.rounds)
+
+
+def expected_events(cell: Cell) -> float:
+    """A rough number of events of a cell: each round, and the send and the receipt of each
+    datagram."""
+    a_round = cell.nodes * (1 + 2 * int(cell.options.get("fan_out", 1)))
+    if cell.run.kind == "saturated":
+        return a_round * (cell.run.rounds + saturated_runs(cell) * cell.run.warmup_rounds)
+    if cell.run.kind == "stream":
+        run, round_s = cell.run, cell.run.planned_round_s
+        rounds = (warm_up_s(cell) + run.sending_s()) / round_s
+        rounds += min(TYPICAL_ROUNDS, run.horizon_rounds)
+        multicasts = run.senders(cell.nodes) * run.messages
+        return run.repeats * (a_round * rounds + 2 * cell.nodes * multicasts)
+    return a_round * cell.run.repeats * min(TYPICAL_ROUNDS, cell.run.horizon_rounds)
+
+
+def _queued_per_node(cell: Cell) -> int:
+    """Roughly how many trains or packets a node queues for one multicast."""
+    packets = _large_messages.packets(_large_messages.wire_bytes(cell.run.payload_bytes))
+    if cell.run.transport == "tcp":
+        return _COPIES * packets + min(cell.nodes, 2 * TYPICAL_ROUNDS) * _CONNECTION_STEPS
+    if packets == 1:
+        return 0
+    split = any(way.queue_packets or way.duplicate_ratio for way in cell.graph().impairments())
+    return _COPIES * (packets if split else min(packets, TRAINS))
+
+
+def expected_s(cell: Cell) -> float:
+    """Roughly how long a cell takes, for the progress bar."""
+    multicasts = cell.run.repeats * cell.run.messages
+    steps_each = 10 if cell.run.transport == "tcp" else 3  # a segment has an ACK, too
+    steps = steps_each * multicasts * cell.nodes * _queued_per_node(cell)
+    return (expected_events(cell) + steps) * EVENT_S
+
+
+def fitting_processes(cells: Sequence[Cell]) -> int:
+    """How many processes fit into half of the free memory. The other half is for protocols that
+    need more than push, and for finished parts that wait for earlier ones."""
+    nodes = max(cell.nodes * (HOST_BYTES + _STEP_BYTES * _queued_per_node(cell)) for cell in cells)
+    events = PART_EVENTS + max(expected_events(cell) / cell.run.repeats for cell in cells)
+    return free_bytes() // 2 // int(nodes + events * EVENT_BYTES)
+
+
+def check_size(cells: Sequence[Cell], *, thin: bool = False) -> None:
+    """Raises `UsageError` if there is not enough memory for the nodes, and names the size that
+    fits."""
+    events = sum(map(expected_events, cells))
+    if thin:
+        events = max(PART_EVENTS, *(expected_events(cell) / cell.run.repeats for cell in cells))
+    nodes = max(cell.nodes for cell in cells)
+    queued_bytes = _STEP_BYTES * max(map(_queued_per_node, cells))
+    check_memory(nodes, HOST_BYTES + queued_bytes + int(events * EVENT_BYTES / nodes))

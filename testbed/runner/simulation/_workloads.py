@@ -1,0 +1,255 @@
+"""Simulates a batch of runs on the event engine: single multicasts, streams or saturated runs.
+
+On hosts, several multicasts spread at the same time. Here they are simulated one after the other,
+because they do not affect each other, and their counts at the routers are added.
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Sequence
+from dataclasses import dataclass
+from itertools import pairwise
+from typing import Any
+
+import numpy as np
+import numpy.typing as npt
+
+from agents import registry
+from testbed.experiment import Cell
+from testbed.experiment.batches import Batch
+from testbed.experiment.horizon import Horizon
+from testbed.experiment.replicates import Replicate
+from testbed.progress import Progress
+from testbed.records import loads
+from testbed.records.checkpoints import Checkpoints
+from testbed.records.fidelity.packet_counts import Count
+from testbed.runner._run_tables import RunTableBuffer
+from testbed.simulator.events.engine import Simulation
+from testbed.simulator.events.fault_injector import SimulatedFaultInjector
+from testbed.simulator.events.trace_recorder import Recorder
+from testbed.simulator.events.traffic import Traffic
+from testbed.simulator.events.unicast_paths import Network
+
+IP_AND_UDP_BYTES = 28
+"""Headers that the kernel's counters include."""
+
+
+@dataclass(frozen=True)
+class PlannedBatch:
+    """Runs whose load is measured together. Each comes with the runs that share its faults."""
+
+    number: int
+    cell: Cell
+    runs: Sequence[tuple[Replicate, Batch | None]]
+    expected_s: float
+    new_network: bool
+    ends_cell: bool
+
+    @property
+    def shared(self) -> Batch:
+        """The faults of streams or saturated runs, which are the same for all of them."""
+        _, batch = self.runs[0]
+        assert batch is not None
+        return batch
+
+
+class Workloads(RunTableBuffer):
+    """Runs batches, and keeps their records until they become tables."""
+
+    def __init__(self, parts: Checkpoints | None, progress: Progress) -> None:
+        super().__init__(parts)
+        self.progress = progress
+        self._records: list[npt.NDArray[Any]] = []
+        self._at: list[npt.NDArray[np.int32]] = []
+        self._counted_s = np.inf
+        """For how long after a run of the present cell its packets are counted."""
+
+    def _run_batch(self, network: Network, batch: PlannedBatch) -> None:
+        by_kind = {"saturated": self._saturate, "stream": self._stream}
+        by_kind.get(batch.cell.run.kind, self._disseminate)(network, batch)
+
+    def _start(self, network: Network, replicate: Replicate) -> Simulation:
+        order = replicate.order
+        return Simulation(
+            network,
+            registry.load(order.protocol),
+            order.options,
+            seed=order.seed,
+            timing=order.timing,
+            round_s=order.round_s,
+            sources=order.sources if order.messages else [],
+            payload_bytes=order.payload_bytes,
+            payloads=order.payloads,
+            overlay=order.overlay,
+            check_ms=order.check_ms,
+            checked=order.checked,
+            transport=replicate.cell.run.transport,
+            messages=order.messages,
+            interval_s=order.interval_s,
+            warm_up_s=order.warm_up_s,
+            record=Recorder(order.run),
+        )
+
+    def _end(self, replicate: Replicate, simulation: Simulation) -> None:
+        simulation.stop()
+        replicate.stop_ns = simulation.now_ns
+        replicate.reasons += simulation.failures
+        records, hosts = simulation.recorder.finish()
+        self._records.append(records)
+        self._at.append(hosts)
+        self.replicates.append(replicate)
+
+    def _disseminate(self, network: Network, planned: PlannedBatch) -> None:
+        """Runs single multicasts."""
+        runs, traffic = [replicate for replicate, _ in planned.runs], Traffic()
+        for replicate, faults in planned.runs:
+            traffic.take(self._spread(network, replicate, faults).paths.traffic)
+            self.progress.advance(planned.expected_s / len(runs))
+        self.add_batch(runs, [(0, []), (sum(each.stop_ns for each in runs) // len(runs), [])])
+        # The core is sampled only in saturated runs and streams. `routers` has its load.
+        self.batches[-1] |= {"core_packets": np.nan, "core_bytes": np.nan}
+        self.add_load(runs, traffic.amounts(network.graph, loads.data_types(planned.cell)))
+
+    def _spread(self, network: Network, replicate: Replicate, faults: Batch | None) -> Simulation:
+        """Simulates one multicast to its end."""
+        cell, round_s = replicate.cell, replicate.order.round_s
+        horizon = Horizon(cell, round_s)
+        linger_ns = int(cell.run.linger_rounds * round_s * 1e9)
+        simulation = self._start(network, replicate)
+        if faults is None:
+            simulation.advance(horizon.next_ns, until_all=True)
+            while simulation.missing and horizon.check(
+                simulation.infected, None, simulation.transferring()
+            ):
+                simulation.advance(horizon.next_ns, until_all=True)
+            if simulation.infected == cell.nodes:
+                simulation.advance(min(horizon.end_ns, simulation.now_ns + linger_ns))
+        else:
+            if replicate is faults.replicates[0]:
+                self.timelines.append(faults.facts())
+            player = _injector(simulation, faults, replicate)
+            complete = player.play(horizon.next_ns)
+            while not complete and horizon.check(
+                simulation.infected, player.state, simulation.transferring()
+            ):
+                complete = player.play_on(horizon.next_ns)
+            if complete and linger_ns:
+                simulation.advance(min(horizon.end_ns, simulation.now_ns + linger_ns))
+            replicate.faulty = player.faulty
+        replicate.pending = simulation.pending()
+        self._end(replicate, simulation)
+        simulation.drain(self._counted_s)
+        return simulation
+
+    def _stream(self, network: Network, planned: PlannedBatch) -> None:
+        cell, together = planned.cell, planned.shared
+        runs, round_s = together.replicates, cell.run.planned_round_s
+        linger_ns = int(cell.run.linger_rounds * round_s * 1e9)
+        start_ns = runs[0].order.first_ns
+        if cell.faults:
+            self.timelines.append(together.facts())
+        before, after = Traffic(), Traffic()
+        for replicate in runs:
+            simulation = self._start(network, replicate)
+            replicate.start_ns = start_ns
+            player = _injector(simulation, together, replicate)
+            player.begin()
+            if start_ns:  # messages sent while the protocol warms up do not count
+                simulation.advance(start_ns - 1)
+                before.take(simulation.paths.traffic)
+            until_ns = _follow(simulation, Horizon(cell, round_s), player, start_ns)
+            simulation.advance(min(until_ns, simulation.now_ns + linger_ns))
+            replicate.faulty = frozenset(player.state.failed)
+            replicate.pending = simulation.pending()
+            simulation.drain(self._counted_s)
+            after.take(simulation.paths.traffic)
+            last_ns = simulation.now_ns - start_ns
+            self._end(replicate, simulation)
+            self.progress.advance(planned.expected_s / len(runs))
+        self.add_batch(runs, _at_core([0, last_ns], [before, after]))
+        self.add_load(runs, after.amounts(network.graph, loads.data_types(cell)))
+
+    def _saturate(self, network: Network, planned: PlannedBatch) -> None:
+        """Samples the core's counts at the end of the warm-up and of each period after it."""
+        cell, batch = planned.cell, planned.shared
+        runs, round_s = batch.replicates, cell.run.planned_round_s
+        periods = -(-cell.run.rounds // len(runs))
+        times_ns = [
+            round((cell.run.warmup_rounds + period) * round_s * 1e9)
+            for period in range(periods + 1)
+        ]
+        traffics = [Traffic() for _ in times_ns]
+        if cell.faults:
+            self.timelines.append(batch.facts())
+        for replicate in runs:
+            simulation = self._start(network, replicate)
+            if cell.faults:
+                _injector(simulation, batch, replicate).begin()
+            for traffic, time_ns in zip(traffics, times_ns, strict=True):
+                simulation.advance(time_ns)
+                traffic.take(simulation.paths.traffic)
+            self._end(replicate, simulation)
+            self.progress.advance(planned.expected_s / len(runs))
+        self.add_batch(runs, _at_core(times_ns, traffics))
+        for first, last in pairwise(loads.boundaries(periods)):
+            for traffic in traffics[first + 1 : last]:
+                traffics[last].take(traffic)
+            amounts = traffics[last].amounts(network.graph, loads.data_types(cell))
+            self.add_load(runs, amounts, times_ns[last] - times_ns[first], last - 1)
+
+
+class Tally:
+    """The packets that the core has forwarded in some runs by a certain time, by way and type."""
+
+    def __init__(self) -> None:
+        self.packets: Counter[tuple[str, str, str, int]] = Counter()
+        self.bytes: Counter[tuple[str, str, str, int]] = Counter()
+
+    def add(self, simulation: Simulation) -> None:
+        """Adds the packets that the core has forwarded so far in one run."""
+        self.add_traffic(simulation.paths.traffic)
+
+    def add_traffic(self, traffic: Traffic) -> None:
+        for sides, crossing in traffic.at_core().items():
+            for kind, number in crossing.packets.items():
+                way = (*sides, kind)
+                self.packets[way] += number
+                self.bytes[way] += crossing.bytes[kind] + IP_AND_UDP_BYTES * number
+
+    def counts(self, core: str = "") -> list[Count]:
+        """`core` is ignored, because each count has its router."""
+        return [Count(*way, n, self.bytes[way]) for way, n in sorted(self.packets.items())]
+
+
+def _follow(
+    simulation: Simulation, horizon: Horizon, player: SimulatedFaultInjector, start_ns: int
+) -> int:
+    """Simulates a stream until it is complete or stopped. Returns the time of its horizon."""
+    while True:
+        simulation.advance(start_ns + horizon.next_ns, until_settled=True)
+        done = len(simulation.nodes) - simulation.unsettled
+        if not simulation.unsettled or not horizon.check(
+            done, player.state, simulation.transferring()
+        ):
+            return start_ns + horizon.end_ns
+
+
+def _injector(simulation: Simulation, batch: Batch, run: Replicate) -> SimulatedFaultInjector:
+    return SimulatedFaultInjector(
+        simulation,
+        run.cell.faults,
+        batch.timeline,
+        seed=run.order.seed,
+        source=batch.source(run),
+        start_ns=run.start_ns,
+    )
+
+
+def _at_core(times_ns: Sequence[int], traffics: Sequence[Traffic]) -> list[tuple[int, list[Count]]]:
+    """The core's counts at some times, from the traffic since the time before."""
+    tally, samples = Tally(), []
+    for time_ns, traffic in zip(times_ns, traffics, strict=True):
+        tally.add_traffic(traffic)
+        samples.append((time_ns, tally.counts()))
+    return samples
