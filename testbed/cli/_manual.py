@@ -26,6 +26,7 @@ _STATUSES = {
     4: "a claim or a bound is open, and none is refuted",
     130: "interrupted",
     137: "killed, perhaps because the machine lacks memory",
+    143: "ended by SIGTERM",
 }
 
 

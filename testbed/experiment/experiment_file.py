@@ -189,8 +189,8 @@ class Document:
             sweep = _spelling.either(f"`testbed sweep --over {key}=...`", "testbed.sweep")
             raise UsageError(
                 f"{self.source}: [run] {key} = {value}: {len(value)} values for {len(sizes)}"
-                f" sizes; give one for each of nodes = {sizes}, or vary it with"
-                f" {sweep}"
+                f" size{'s' * (len(sizes) != 1)}; give one for each of nodes = {sizes}, or vary it"
+                f" with {sweep}"
             )
         return BySize(zip(sizes, value, strict=True))
 

@@ -81,7 +81,8 @@ def warn(cells: Sequence[Cell]) -> None:
         if several and (cell.run.concurrent or 1) > 1 and (shared := states(cell)):
             warnings.warn(
                 f"warning: concurrent = {cell.run.concurrent}: runs at the same time share the "
-                f"{_listed(shared)} on hosts, but not in the simulator; set concurrent = 1",
+                f"{_listed(shared)} on hosts, but not in the simulator; set concurrent = 1 "
+                'or "auto"',
                 Notice,
                 stacklevel=2,
             )

@@ -18,7 +18,7 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass
-from errno import errorcode
+from errno import EAGAIN, errorcode
 from pathlib import Path
 from typing import Any
 
@@ -170,6 +170,12 @@ def late(what: str, late_s: float, round_s: float, *, at: str = " at p99") -> st
     return VoidReason(message, void_reasons.LATE)
 
 
+_FULL_SEND_BUFFER = (
+    ": it sent faster than its link, and its send buffer was full, so send less at once or raise "
+    "the sysctl net.core.wmem_default"
+)
+
+
 def _refusals(events: pd.DataFrame) -> dict[int, str]:
     """The reason for each run in which the sender's own kernel refused sends."""
     refused = events[(events["event"] == "drop") & (events["reason"] == Reason.send_error)]
@@ -178,6 +184,7 @@ def _refusals(events: pd.DataFrame) -> dict[int, str]:
         node, errno = (int(sends[name].mode()[0]) for name in ("host", "value"))
         refusals[int(str(run))] = (
             f"{len(sends)} sends refused, mostly at node {node} ({errorcode.get(errno, errno)})"
+            + (_FULL_SEND_BUFFER if errno == EAGAIN else "")
         )
     return refusals
 

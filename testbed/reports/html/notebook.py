@@ -29,7 +29,11 @@ def experiment(
     """The cells that answer the question, and the verdicts of the claims that the runs decide."""
     rows = text_tables.answering(summary)[: text_tables.MOST_ROWS]
     columns, shared = text_tables.common(text_tables.of_cells(rows, summary))
-    below = [shared and f"Of all: {shared}", text_tables.explained(columns), _more(rows, summary)]
+    below = [
+        shared and f"In all rows: {shared}",
+        text_tables.explained(columns),
+        _more(rows, summary),
+    ]
     judged = wording.judgeable(verdicts)
     undecided = wording.undecided_claims(judged)
     decided = [row for row in judged if row.claim == BOUND or row.claim not in undecided]

@@ -217,6 +217,7 @@ def test_a_cell_is_frozen_and_builds_its_network_once(mine: Path) -> None:
         ("protocol.push.fanout=3", ["protocol.push.fanout", "protocol.push.fan_out"]),
         ("repeats=0", ["repeats = 0", "from 1"]),
         ("round_s=soon", ["round_s = 'soon'", '"auto"']),
+        ("concurrent=0", ["concurrent = 0", '"auto"']),
         ("kind=dissemnation", ["dissemnation", "dissemination"]),
         ("nodes", ["--set nodes", "key=value"]),
     ],
@@ -237,7 +238,7 @@ def test_a_bad_setting_is_one_line(mine: Path, setting: str, words: list[str]) -
         (
             "nodes = [8, 16, 32]",
             "nodes = 8",
-            ["repeats", "3 values for 1 sizes", "[8]", "sweep --over"],
+            ["repeats", "3 values for 1 size;", "[8]", "sweep --over"],
         ),
         ("repeats = [30", 'repeats = ["30"', ["repeats = '30'", "whole number"]),
         ("repeats = [30", "repeats = [true", ["repeats = True"]),
