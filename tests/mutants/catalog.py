@@ -1,4 +1,4 @@
-"""Deliberately wrong protocols, networks, harnesses and estimators, and what must notice each.
+"""Deliberately wrong protocols, networks, runners and estimators, and what must notice each.
 
 `patch` makes the mutant with pytest's monkeypatch; `check` names one of tests.mutants.checks. A
 mutant that goes unnoticed is a hole in the checks: close it there, not here.
@@ -29,7 +29,7 @@ from tests.mutants.members import MEMBERS
 from tests.mutants.multicasts import MULTICASTS
 from tests.mutants.patching import Patch, put, wrapped
 
-PROTOCOL, NETWORK, HARNESS, ESTIMATOR = "protocol", "network", "harness", "estimator"
+PROTOCOL, NETWORK, RUNNER, ESTIMATOR = "protocol", "network", "runner", "estimator"
 
 
 @dataclass(frozen=True)
@@ -47,7 +47,7 @@ def protocol(name: str) -> Any:
 
 
 def spoiling(change: Callable[[RunTables], RunTables]) -> Patch:
-    """A harness that records wrongly."""
+    """A runner that records wrongly."""
     return put(checks, "spoil", change)
 
 
@@ -260,7 +260,7 @@ NETWORKS = (
 )
 
 
-# Harnesses.
+# Runners.
 
 
 def _node_zero(true: Any) -> Any:
@@ -303,7 +303,7 @@ def _forgets_lateness(tables: RunTables) -> RunTables:
     return replace(tables, events=tables.events[~late])
 
 
-HARNESSES = (
+RUNNERS = (
     (
         "sources are drawn from the lower half",
         "sources",
@@ -332,7 +332,7 @@ MUTANTS = tuple(
     for kind, group in (
         (PROTOCOL, (*PROTOCOLS, *MULTICASTS, *DATABASES, *MEMBERS)),
         (NETWORK, NETWORKS),
-        (HARNESS, HARNESSES),
+        (RUNNER, RUNNERS),
         (ESTIMATOR, ESTIMATORS),
     )
     for each in group

@@ -20,7 +20,7 @@ A *mutant* is a copy of the code with a deliberate error. `make test` makes each
 first table, and fails if nothing notices its error. So the page shows which errors the testbed
 would find.
 
-The error is in a protocol, in the network, in the harness that records the runs, or in an
+The error is in a protocol, in the network, in the runner that records the runs, or in an
 estimator of the statistics. It is noticed by a verdict that differs from the verdict on the
 correct code, by the health check of the runs, or by a test. All these checks pass with the
 correct code.
@@ -47,7 +47,10 @@ A claim notices a mutant if a part of it is refuted, or cannot be judged for ano
 few runs. The experiments have the seed 1, and their shipped settings unless they are listed below.
 Only the copy runs, and only once, so parts that compare it with another protocol are left out,
 and so is the second look.
-The tables show stored results, which `python -m tests.mutants.trials` writes.
+The tables show stored results, which `python -m tests.mutants.trials` writes. `make test` judges
+a few of these mutants anew, in small runs, so that each claim about simulated runs must refute one.
+`python -m tests.mutants.broken_judges` checks these tests: it makes each claim find nothing, and
+then always hold, and expects a failure each time.
 
 | claim | mutants | noticed | by these parts |
 |---|---|---|---|

@@ -361,6 +361,7 @@ SRM = (
         "        if id not in self.held or id in self.planned",
         "        if id or id not in self.held or id in self.planned",
     ),
+    Slip("srm", "asks without a random delay", "backoffs, options.randomness)", "backoffs, False)"),
     Slip(
         "srm",
         "asks the source alone",

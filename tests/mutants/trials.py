@@ -72,7 +72,7 @@ ROLES = {"buffered_push": "push", "lpbcast": "hyparview"}
 SMALLER: dict[str, dict[str, tuple[str, ...]]] = {
     "push": {"latency": ("horizon_rounds=40",)},
     "topology_aware": {"latency": ("horizon_rounds=40",)},
-    "rumor": {"rumor_residue": ("nodes=64", "repeats=100")},
+    "rumor": {"rumor_residue": ("nodes=128", "repeats=50")},
     "clearinghouse": {
         "missed_updates": ("nodes=32", "repeats=40"),
         "deleted_item": ("nodes=16", "repeats=20"),
@@ -145,24 +145,29 @@ def all_mutants() -> Iterator[Mutant]:
         yield from mutants(protocol)
 
 
-def judged(mutant: Mutant, folder: Path) -> dict[str, list[str]]:
-    """The parts that notice the mutant, by claim."""
+def verdicts(
+    mutant: Mutant, names: Sequence[str], settings: Mapping[str, Sequence[str]], folder: Path
+) -> list[Verdict]:
+    """The verdicts of some claims on a mutant. `settings` has the experiments to simulate."""
     code = mutant.code if mutant.random else whole(mutant.protocol, mutant.code)
     code = re.sub(r"TYPE = (0x..)", lambda found: f"TYPE = {int(found[1], 16) + 0x80}", code)
     code = re.sub(r"TYPE = (\d+)\b", lambda n: f"TYPE = {int(n[1]) % 0x80 + 0x80}", code)
     code = re.sub(r" +DRAWN = .*\n", "", code)  # nobody has to declare a law
     path = folder / f"{mutant.protocol}_{mutant.key}.py"
     path.write_text(code, encoding="utf-8")
-    role, names = ROLES.get(mutant.protocol, mutant.protocol), TRIALS[mutant.protocol]
-    tables = [
-        _tables(name, mutant.smaller.get(name, ()), role, path)
-        for name in experiments(mutant.protocol)
-    ]
-    found: dict[str, list[str]] = {claim: [] for claim in names}
-    for row in claims.judge(names, tables, {role: path.stem}):
-        if _mine(row, path.stem) and _notices(row) and row.part not in found[row.claim]:
-            found[row.claim].append(row.part)
-    return found
+    role = ROLES.get(mutant.protocol, mutant.protocol)
+    tables = [_tables(name, given, role, path) for name, given in settings.items()]
+    return [row for row in claims.judge(names, tables, {role: path.stem}) if _mine(row, path.stem)]
+
+
+def judged(mutant: Mutant, folder: Path) -> dict[str, list[str]]:
+    """The parts that notice the mutant, by claim."""
+    parts: dict[str, list[str]] = {claim: [] for claim in TRIALS[mutant.protocol]}
+    settings = {name: mutant.smaller.get(name, ()) for name in experiments(mutant.protocol)}
+    for row in verdicts(mutant, [*parts], settings, folder):
+        if _notices(row) and row.part not in parts[row.claim]:
+            parts[row.claim].append(row.part)
+    return parts
 
 
 def _mine(row: Verdict, protocol: str) -> bool:
@@ -179,10 +184,12 @@ def _notices(row: Verdict) -> bool:
 
 
 def _tables(name: str, settings: Sequence[str], role: str, copy: Path) -> RunTables:
-    """The runs of an experiment in which a copy takes the place of the protocol `role`."""
+    """The runs of an experiment in which a copy takes the place of the protocol `role`. Other
+    protocols run only if a setting names them."""
     loaded = experiment.load(name, settings=settings, stand_ins={role: str(copy)})
-    cells = tuple(cell for cell in loaded.cells if cell.protocol_source == str(copy))
-    loaded = replace(loaded, cells=cells)
+    if not any(each.startswith("protocol=") for each in settings):
+        cells = tuple(cell for cell in loaded.cells if cell.protocol_source == str(copy))
+        loaded = replace(loaded, cells=cells)
     return run_directory.load(
         simulation.simulate(loaded, seed=1, folder=copy.parent, progress=Progress())
     )
