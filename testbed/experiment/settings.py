@@ -275,13 +275,12 @@ def gossips_forever(protocol: str, options: Mapping[str, Any]) -> bool:
 
 
 def check_type(info: OptionInfo, value: Any) -> None:
-    """Refuses a string in place of a number: in a file, a quoted number is a mistake. Offers
-    "auto" for a wrong value of a setting that has it."""
+    """Refuses a string in place of a number: in a file, a quoted number is a mistake."""
     if info.kind in (int, float):
         fits = isinstance(value, int | float) and not isinstance(value, bool)
     else:
         fits = isinstance(value, info.kind)
-    if not fits or (info.name in AUTO and not info.accepts(value)):
+    if not fits:
         also = '; or write "auto"' if info.name in AUTO else ""
         if isinstance(value, str) and re.fullmatch(r"[-+]?[\d.]+|true|false", value):
             also = "; write it without quotes"

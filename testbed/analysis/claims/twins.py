@@ -303,6 +303,9 @@ def _replay_finding(part: str, every_arm: Sequence[Arm]) -> Finding:
     runs = pd.concat([arm.healthy for arm in arms]).dropna(subset="replay_rounds")
     blocks = tuple(dict.fromkeys(text for arm in arms for text in arm.blocks()))
     timed = runs[np.isfinite(runs["rounds_to_all"])]
+    differing = runs.loc[runs["replay"] == DIFFERENT, "run"].tolist()
+    if differing and not blocks and len(timed) < LEAST_RUNS:
+        return _unexplained(CLAIM.finding(part, arms[0], runs=len(runs)), differing)
     if blocks or len(timed) < LEAST_RUNS:
         return CLAIM.finding(part, arms[0], blocks=blocks or (f"only {len(timed)} finished runs",))
     longer = estimates.mean(timed["rounds_to_all"] - timed["replay_rounds"])
@@ -321,10 +324,12 @@ def _replay_finding(part: str, every_arm: Sequence[Arm]) -> Finding:
         ),
     )
     finding = replace(finding, conditions=_pooled_conditions(finding, arms))
-    if differing := runs.loc[runs["replay"] == DIFFERENT, "run"].tolist():
-        why = f"lateness does not explain {len(differing)} of the runs, such as run {differing[0]}"
-        return replace(finding, p_support=1.0, p_refute=0.0, refutation=why)
-    return finding
+    return _unexplained(finding, differing) if differing else finding
+
+
+def _unexplained(finding: Finding, runs: Sequence[int]) -> Finding:
+    why = f"lateness does not explain {len(runs)} of the runs, such as run {runs[0]}"
+    return replace(finding, p_support=1.0, p_refute=0.0, refutation=why)
 
 
 def _pooled_conditions(finding: Finding, arms: Sequence[Arm]) -> dict[str, Any]:

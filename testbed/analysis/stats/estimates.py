@@ -123,6 +123,26 @@ class Proportion:
             return 1.0
         return float(scipy.special.bdtr(self.successes, self.trials, bound))
 
+    def _trials_to_decide(self, bound: float, alpha: float, most: int) -> int | None:
+        """The total number of trials that puts this share on one side of a bound, at the error rate
+        `alpha`; None for more than about `most`."""
+
+        def decides(trials: int) -> bool:
+            likely = Proportion(round(self.value * trials), trials)
+            return min(likely.p_above(bound), likely.p_below(bound)) <= alpha
+
+        if not self.trials:
+            return None
+        low = high = self.trials
+        while not decides(high):
+            low, high = high, 2 * high
+            if low > most:
+                return None
+        while high - low > 1:
+            middle = (low + high) // 2
+            low, high = (low, middle) if decides(middle) else (middle, high)
+        return high
+
 
 @dataclass(frozen=True)
 class Deviation:

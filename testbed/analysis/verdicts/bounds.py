@@ -209,19 +209,4 @@ def runs_needed(kept: Proportion, share: float) -> int | None:
 
     59 runs show that 95% keep it, if none breaks it: 0.95^59 = 0.049.
     """
-    low, high = kept.trials, max(kept.trials, 1)
-
-    def decides(runs: int) -> bool:
-        likely = Proportion(round(kept.value * runs), runs)
-        return min(likely.p_above(share), likely.p_below(share)) <= ALPHA
-
-    if not kept.trials:
-        return None
-    while not decides(high):
-        low, high = high, 2 * high
-        if low > MOST_RUNS:
-            return None
-    while high - low > 1:
-        middle = (low + high) // 2
-        low, high = (low, middle) if decides(middle) else (middle, high)
-    return high
+    return kept._trials_to_decide(share, ALPHA, MOST_RUNS)

@@ -291,7 +291,11 @@ def _more_runs(finding: Finding, level: float) -> int:
         or not 0 < high - low < math.inf > room > 0
     ):
         return 0
-    # The interval of a share near 0 or 1 lies almost wholly on one side of it.
+    if isinstance(share := finding.measured, estimates.Proportion):
+        # Near 0 or 1, its interval shrinks like 1/n and not like 1/sqrt(n).
+        trials = share._trials_to_decide(bound, (1 - level) / 2, 10**8)
+        return math.ceil(finding.runs * (trials - share.trials) / share.trials) if trials else 0
+    # An interval may be wider on one side of its value.
     return estimates.extra_runs(finding.runs, high - value if bound > value else value - low, room)
 
 

@@ -183,3 +183,4 @@ def test_further_runs_suffice_for_a_share_that_is_one() -> None:
 
     assert after(10).verdict == "inconclusive"
     assert after(10 + after(10).more_runs).verdict == "supported"
+    assert after(9 + after(10).more_runs).verdict == "inconclusive"

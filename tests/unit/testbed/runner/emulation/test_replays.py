@@ -76,6 +76,11 @@ def test_one_run_with_other_random_numbers_fails(tmp_path: Path) -> None:
     assert "does not explain 1 of the runs, such as run 5" in row.reasons[0]
 
 
+def test_a_difference_is_named_even_if_hardly_any_run_finishes(tmp_path: Path) -> None:
+    row = verdict(as_on_hosts(tmp_path, "horizon_rounds=3", wrong_run=5))
+    assert "such as run 5" in row.reasons[0]
+
+
 def test_a_run_may_only_miss_hosts_that_its_replay_misses(tmp_path: Path) -> None:
     assert set(as_on_hosts(tmp_path, "horizon_rounds=4").runs["replay"]) == {"same"}
     assert "such as run 1" in verdict(as_on_hosts(tmp_path, deaf=True)).reasons[0]
