@@ -422,7 +422,7 @@ MOVED: dict[str, str] = {
         "runner.simulation._costs"
     ),
     "runner.simulation:ROUND_S": "experiment.settings:AUTO_ROUND_S",
-    "runner.simulation:THIN_EVENTS": "runner.simulation._events:PART_EVENTS",
+    "runner.simulation:THIN_EVENTS": "runner.simulation._costs:PART_EVENTS",
     "runner.sweep:*": "runner.sweep.entry",
     "runner.validation._resumption:Ledger": ":ResumeLog",
     "runner.validation.entry:Work": ":PlanExecutor",

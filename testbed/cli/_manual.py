@@ -24,6 +24,7 @@ _STATUSES = {
     2: "an argument or an input file is wrong",
     3: "a claim is refuted, a bound is broken, or `check` found a broken promise",
     4: "a claim or a bound is open, and none is refuted",
+    129: "ended by SIGHUP: the terminal was closed",
     130: "interrupted",
     137: "killed, perhaps because the machine lacks memory",
     143: "ended by SIGTERM",

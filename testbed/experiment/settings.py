@@ -14,7 +14,7 @@ from functools import wraps
 from typing import Any, TypeVar
 
 from agents._large_messages import MAX_PAYLOAD, MAX_SMALL
-from agents.options import OptionError, OptionInfo, describe, make, option
+from agents.options import OptionError, OptionInfo, describe, make, option, parse
 from agents.timing import MODES
 
 T = TypeVar("T")
@@ -261,6 +261,11 @@ def make_settings(cls: type[T], values: Mapping[str, Any]) -> T:
     for info in describe(cls):
         if info.name in given:
             check_type(info, given[info.name])
+            if info.name in AUTO:
+                try:
+                    parse(info, given[info.name])
+                except OptionError as error:
+                    raise OptionError(f'{error}; or write "auto"') from None
     made = make(cls, given)
     return replace(made, **dict.fromkeys(auto)) if auto else made  # type: ignore[type-var]
 

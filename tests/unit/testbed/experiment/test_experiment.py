@@ -145,6 +145,7 @@ def test_full_takes_the_values_of_default_first(mine: Path) -> None:
             "protocol.push.fan_out=5",
             lambda e: {c.options["fan_out"] for c in e.cells} == {5, 3},
         ),
+        ("concurrent=4.0", lambda e: {c.run.concurrent for c in e.cells} == {4}),
         ("round_s=auto", lambda e: {c.run.round_s for c in e.cells} == {None}),
         ("run.round_s=0.2", lambda e: {c.run.round_s for c in e.cells} == {0.2}),
         ("retention=forever", lambda e: {c.options["retention"] for c in e.cells} == {"forever"}),
