@@ -49,8 +49,8 @@ Only the copy runs, and only once, so parts that compare it with another protoco
 and so is the second look.
 The tables show stored results, which `python -m tests.mutants.trials` writes. `make test` judges
 a few of these mutants anew, in small runs, so that each claim about simulated runs must refute one.
-`python -m tests.mutants.broken_judges` checks these tests: it makes each claim find nothing, and
-then always hold, and expects a failure each time.
+`python -m tests.mutants.broken_judges` checks these tests: it makes each claim's `judge` find
+nothing, and then always hold, and expects a failure each time.
 
 | claim | mutants | noticed | by these parts |
 |---|---|---|---|

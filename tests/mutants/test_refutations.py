@@ -12,7 +12,7 @@ from pathlib import Path
 import pytest
 
 from testbed.analysis import claims
-from testbed.analysis.verdicts.verdict import REFUTED
+from testbed.analysis.verdicts.verdict import REFUTED, Verdict
 from tests.mutants import trials
 
 
@@ -169,18 +169,21 @@ ELSEWHERE = {
 """The tests of the other claims, in tests/unit/testbed/analysis/claims."""
 
 
-def refuted_parts(case: Case, mistake: str, folder: Path) -> set[tuple[str, str]]:
+def judge(case: Case, mistake: str, folder: Path) -> list[Verdict]:
     mutant = next(each for each in trials.mutants(case.protocol) if each.says == mistake)
     settings = {name: words.split() for name, words in case.experiments.items()}
-    rows = trials.verdicts(mutant, [*case.refuted], settings, folder)
-    print(*(f"{row.claim} {row.part}: {row.verdict} {row.reasons}" for row in rows), sep="\n")
-    return {(row.claim, row.part) for row in rows if row.verdict == REFUTED}
+    return trials.verdicts(mutant, [*case.refuted], settings, folder)
 
 
 @pytest.mark.parametrize("case", CASES, ids=lambda case: " ".join(case.refuted))
 def test_a_mutant_is_refuted_and_the_right_protocol_is_not(case: Case, tmp_path: Path) -> None:
-    assert refuted_parts(case, case.mistake, tmp_path) >= case.refuted.items()
-    assert not refuted_parts(case, "", tmp_path)
+    wrong = judge(case, case.mistake, tmp_path)
+    assert {
+        (row.claim, row.part) for row in wrong if row.verdict == REFUTED
+    } >= case.refuted.items()
+    right = judge(case, "", tmp_path)  # most runs are too few to support it
+    assert {(row.claim, row.part) for row in right if row.runs} >= case.refuted.items()
+    assert [row for row in right if row.verdict == REFUTED] == []
 
 
 def test_no_claim_is_left_out() -> None:
