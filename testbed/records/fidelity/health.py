@@ -171,8 +171,8 @@ def late(what: str, late_s: float, round_s: float, *, at: str = " at p99") -> st
 
 
 _FULL_SEND_BUFFER = (
-    ", whose send buffer was full because it sent faster than its link, so send less at once or "
-    "raise the sysctl net.core.wmem_default"
+    ", whose send buffer was full because it sent faster than its link, so send less at once (in a "
+    "stream: a longer interval_s)"
 )
 
 

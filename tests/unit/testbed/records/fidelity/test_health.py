@@ -145,7 +145,7 @@ def test_sends_that_the_sender_s_kernel_refused_void_their_run_alone() -> None:
     judged = health.void_runs(runs(1, 2), pd.concat([ticks, refused.assign(host=5)]))
     refused, healthy = judged["reasons"]
     assert refused.startswith("3 sends refused, mostly at node 5 (EAGAIN), ") and not healthy
-    assert "net.core.wmem_default" in refused
+    assert "send less at once" in refused
     assert not health.void_only_for_lateness(health.summarize(judged, [], {}), judged), (
         "it is no lateness"
     )
