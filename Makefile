@@ -28,9 +28,13 @@ check: setup-all
 quick_tests := $(addprefix tests/unit/,test_types.py test_architecture.py test_docs.py topologies \
 	testbed/experiment testbed/analysis/verdicts)
 
-# Before a release. It needs root, and takes hours.
+# Before a release. It needs root, and takes hours. A virtual machine keeps one processor busy, but
+# may be slow, so it runs at the lowest priority beside the tests on this machine's hosts.
 test-all: test
-	$(bin)/pytest -q -m "daemons or browser or kills or places or vm"
+	nice -n 19 $(bin)/pytest -q -m "(vm or browser) and not quiet" & \
+	$(bin)/pytest -q -m "(daemons or kills or places) and not quiet"; \
+	status=$$?; wait $$! && exit $$status
+	$(bin)/pytest -q -m "(vm or places) and quiet"
 
 # Writes the lecture as a web page; `make site SITE=folder` chooses another folder.
 SITE = public

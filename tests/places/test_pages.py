@@ -96,6 +96,7 @@ def test_hosts_judge_without_the_bridge_family(debian: Debian) -> None:
     assert "hold on N emulated hosts" in debian.output("TESTBED_NFT_FAMILY=netdev make validate")
 
 
+@pytest.mark.quiet
 @pytest.mark.parametrize("debian", ["debian12"], indirect=True)
 def test_make_test_is_green(debian: Debian) -> None:
     debian.output("make test")

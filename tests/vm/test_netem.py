@@ -18,7 +18,7 @@ import pytest
 
 from tests import packages
 
-pytestmark = pytest.mark.vm
+pytestmark = [pytest.mark.vm, pytest.mark.quiet]
 
 ROOT = Path(__file__).parents[2]
 INIT = Path(__file__).with_name("uml_init.py")

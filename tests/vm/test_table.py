@@ -15,7 +15,8 @@ pytestmark = [
 ]
 
 
-@pytest.mark.parametrize("kernel", table.KERNELS)
+# Only the stock kernel has a clock that a busy machine does not disturb.
+@pytest.mark.parametrize("kernel", [pytest.param("local", marks=pytest.mark.quiet), "stock"])
 def test_every_backend_agrees_with_the_simulator(
     kernel: str, tmp_path: Path, request: pytest.FixtureRequest
 ) -> None:
