@@ -46,7 +46,8 @@ _PHRASES = {
 }
 """Phrases that are fixed before their reader is known, in constants or in stored results."""
 
-_CLASS_FILE = re.compile(rf"/\S*/{re.escape(_class_source.FOLDER)}/\w+/(\w+)\.py")
+_CLASS_FILE = re.compile(rf"/(?:(?![ '\"(]/).)*?/{re.escape(_class_source.FOLDER)}/\w+/(\w+)\.py")
+"""An absolute path. It may have spaces, but not the start of another path."""
 
 _NO_SETTINGS = {
     "quick": 'write variant="quick"',

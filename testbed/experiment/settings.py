@@ -260,14 +260,21 @@ def make_settings(cls: type[T], values: Mapping[str, Any]) -> T:
         given.setdefault("max_horizon_rounds", MAX_HORIZON_ROUNDS)
     for info in describe(cls):
         if info.name in given:
-            check_type(info, given[info.name])
-            if info.name in AUTO:
-                try:
-                    parse(info, given[info.name])
-                except OptionError as error:
-                    raise OptionError(f'{error}; or write "auto"') from None
+            _check_setting(info, given[info.name])
     made = make(cls, given)
     return replace(made, **dict.fromkeys(auto)) if auto else made  # type: ignore[type-var]
+
+
+def _check_setting(info: OptionInfo, value: Any) -> None:
+    if info.name == "max_horizon_rounds":  # its default depends on horizon_rounds
+        info = replace(info, default=None)
+    try:
+        check_type(info, value)
+        parse(info, value)
+    except OptionError as error:
+        if info.name in AUTO:
+            raise OptionError(f'{error}; or write "auto"') from None
+        raise
 
 
 _ANTI_ENTROPY = ("pull", "bayou", "refdbms", "state_gossip", "cassandra")
@@ -286,7 +293,5 @@ def check_type(info: OptionInfo, value: Any) -> None:
     else:
         fits = isinstance(value, info.kind)
     if not fits:
-        also = '; or write "auto"' if info.name in AUTO else ""
-        if isinstance(value, str) and re.fullmatch(r"[-+]?[\d.]+|true|false", value):
-            also = "; write it without quotes"
-        raise OptionError(info.refusal(value) + also)
+        quoted = isinstance(value, str) and re.fullmatch(r"[-+]?[\d.]+|true|false", value)
+        raise OptionError(info.refusal(value) + ("; write it without quotes" if quoted else ""))

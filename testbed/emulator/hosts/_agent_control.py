@@ -182,15 +182,15 @@ class AgentControl:
             if action == "start again" and (failed := left & self._failed_to_start.keys()):
                 raise SessionError(f"after a restart, {self._failed_to_start[min(failed)]}")
             if time.monotonic() > deadline:
-                raise self._overdue(left, action)
+                raise self._overdue(left, action, patience_s)
 
-    def _overdue(self, missing: set[int], action: str) -> SessionError:
+    def _overdue(self, missing: set[int], action: str, waited_s: float) -> SessionError:
         """The error about agents that do not answer."""
         rounds = "" if action == "start" else "lengthen round_s, or "
         return SessionError(
-            f"{len(missing)} of {len(self._names)} agents did not {action} within {READY_S:.0f} s, "
-            f"{self._names[min(missing)]} first; {rounds}use fewer nodes or a machine "
-            f"with less to do; {last_log_line(self._trace)}"
+            f"{len(missing)} of {len(self._names)} agents did not {action} within "
+            f"{waited_s:.0f} s, {self._names[min(missing)]} first; {rounds}use fewer nodes or a "
+            f"machine with less to do; {last_log_line(self._trace)}"
         )
 
     def send(self, command: dict[str, Any], nodes: Sequence[int] | None = None) -> None:

@@ -110,11 +110,11 @@ def _fault(where: str, table: Mapping[str, Any], folder: Path) -> Fault:
 
 def _value(where: str, name: str, value: Any) -> Any:
     if name in DOMAINS:
-        return _number(where, name, value)
+        return _number(where, name, value, DOMAINS[name])
     if name == "between_rounds":
         if not isinstance(value, list) or len(value) != 2:
             raise UsageError(f"{where}: {name} = {value!r}: write two rounds, [1, 5]")
-        low, high = (_number(where, "at_round", each) for each in value)
+        low, high = (_number(where, name, each, DOMAINS["at_round"]) for each in value)
         if low >= high:
             raise UsageError(f"{where}: {name} = {value}: the second must be the later one")
         return low, high
@@ -133,8 +133,8 @@ def _value(where: str, name: str, value: Any) -> Any:
     return _checked(where, OptionInfo(name, str, choices=SOURCE if name == "source" else ()), value)
 
 
-def _number(where: str, name: str, value: Any) -> float:
-    low, high = DOMAINS[name]
+def _number(where: str, name: str, value: Any, domain: tuple[float, float]) -> float:
+    low, high = domain
     return float(_checked(where, OptionInfo(name, float, low=low, high=high), value))
 
 

@@ -20,10 +20,10 @@ from matplotlib.figure import Figure
 import testbed
 from agents import registry
 from agents.protocols.push import Push
-from testbed import experiment
 from testbed.api._arguments import _PHRASES, in_python_terms
 from testbed.emulator import lab
 from testbed.errors import UsageError
+from testbed.experiment import experiment_file
 from testbed.records.checkpoints import Checkpoints
 from testbed.runner import emulation, simulation
 
@@ -235,6 +235,12 @@ def test_an_error_quotes_the_users_text_as_it_is(name: str, tmp_path: Path) -> N
         testbed.simulate("latency", nodes=4, resume=True, results=tmp_path / name)
 
 
+@pytest.mark.parametrize("folder", ["/home/ada", "/home/ada l/my results", "/home/o'neil (2)"])
+def test_an_error_names_a_class_and_not_its_file(folder: str) -> None:
+    message = f"see /tmp/log: 1/2 of {folder}/.sources/0a1b/Mine.py failed"
+    assert in_python_terms(message) == "see /tmp/log: 1/2 of Mine failed"
+
+
 def test_each_phrase_that_is_replaced_still_stands_in_the_source() -> None:
     files = (path for path in (ROOT / "testbed").rglob("*.py") if path.name != "_arguments.py")
     source = "".join(path.read_text() for path in files)
@@ -302,7 +308,7 @@ def test_each_function_takes_a_text_or_a_path_where_the_command_takes_a_path(
     # A simulation in place of hosts: what differs is behind the arguments.
     monkeypatch.setattr(lab, "call", lambda work, *_: work())
     monkeypatch.setattr(emulation, "run", lambda *a, pcap, **k: simulation.run(*a, **k))
-    shutil.copy(experiment.document.FOLDER / "latency.toml", "mine.toml")
+    shutil.copy(experiment_file.FOLDER / "latency.toml", "mine.toml")
     push = (registry.FOLDER / "push.py").read_text()
     Path("own.py").write_text(push.replace("0x10", "0x80"))
     result = function(
@@ -325,7 +331,7 @@ def test_the_home_folder_is_found_in_each_argument(
     here.mkdir()
     monkeypatch.setenv("HOME", str(home))
     monkeypatch.chdir(here)
-    shutil.copy(experiment.document.FOLDER / "latency.toml", home / "mine.toml")
+    shutil.copy(experiment_file.FOLDER / "latency.toml", home / "mine.toml")
     result = testbed.simulate(
         Path("~/mine.toml"), settings=SMALL, repeats=1, seed=1, results="~/results", plots=False
     )

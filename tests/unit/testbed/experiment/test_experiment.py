@@ -9,11 +9,11 @@ from pathlib import Path
 import pytest
 
 from agents import registry
-from agents.options import OptionInfo, describe
+from agents.options import OptionError, OptionInfo, describe
 from testbed import experiment
 from testbed.errors import UsageError
 from testbed.experiment import Experiment, experiment_file
-from testbed.experiment.settings import AUTO_ROUND_S
+from testbed.experiment.settings import AUTO_ROUND_S, check_type
 
 MINE = """
 [experiment]
@@ -227,6 +227,16 @@ def test_a_bad_setting_is_one_line(mine: Path, setting: str, words: list[str]) -
     line = refusal(mine, setting)
     for word in words:
         assert word in line
+
+
+def test_a_default_that_depends_on_another_setting_is_not_quoted(mine: Path) -> None:
+    assert refusal(mine, "max_horizon_rounds=-1").endswith("give a whole number from 0")
+
+
+def test_an_option_of_a_protocol_is_not_offered_auto() -> None:
+    with pytest.raises(OptionError) as error:
+        check_type(OptionInfo("round_s", float), "auto")
+    assert str(error.value) == "round_s = 'auto': give a number"
 
 
 @pytest.mark.parametrize(

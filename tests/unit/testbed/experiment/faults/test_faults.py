@@ -73,6 +73,7 @@ def test_every_kind_has_an_example_that_is_accepted() -> None:
         ({"kind": "kill", "nodes": 1, "at_s": "soon"}, "at_s = 'soon'"),
         ({"kind": "kill", "nodes": 1, "at_infected": 2}, "give a number from 0 to 1"),
         ({"kind": "kill", "nodes": 1, "between_rounds": [5, 1]}, "the later one"),
+        ({"kind": "kill", "nodes": 1, "between_rounds": [-1, 5]}, "between_rounds = -1"),
         ({"kind": "kill", "nodes": 1, "at_s": 1, "seconds": 3}, "no field seconds"),
         ({"kind": "kill", "nodes": 1, "at_s": 1, "source": "maybe"}, "source = 'maybe'"),
         ({"kind": "kill", "nodes": 1, "at_s": 1, "for_s": 1, "for_rounds": 1}, "leave one out"),
