@@ -24,9 +24,9 @@ class Piggyback:
 
     def take(self, room: int) -> bytes:
         """The news for the next message, at most `room` bytes."""
-        return b"".join(self._taken(room))
+        return b"".join(self._take_fitting(room))
 
-    def _taken(self, room: int) -> Iterator[bytes]:
+    def _take_fitting(self, room: int) -> Iterator[bytes]:
         for subject in sorted(self.rides, key=self.rides.__getitem__):
             news = self.news[subject]
             if len(news) > room:

@@ -147,7 +147,7 @@ class Mongering(Protocol):
                 return self._updates(sender, now) if self.pushes else ()
             self.hunts -= 1
             return self._contact() if self.hunts >= 0 else ()
-        return self._welcome(sender, now)
+        return self._answer_call(sender, now)
 
     def _contact(self) -> Actions:
         """Contacts the partner of this round, or another one after a rejection."""
@@ -160,7 +160,7 @@ class Mongering(Protocol):
             sends += self._updates(partner, inf)
         return sends
 
-    def _welcome(self, caller: NodeId, now: float) -> Actions:
+    def _answer_call(self, caller: NodeId, now: float) -> Actions:
         """Answers a call."""
         limit = self.options.connection_limit
         updates = self._updates(caller, now) if self.pulls and self.taken < (limit or inf) else []

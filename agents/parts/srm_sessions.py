@@ -50,7 +50,7 @@ def to_echo(peers: int) -> tuple[int, int]:
     return -(-peers // ECHOES_TOLD), HEAD.size + told * ECHO.size
 
 
-@lru_cache(maxsize=64)  # all nodes of a simulation or a crew get the same body
+@lru_cache(maxsize=64)  # all nodes of a process get the same body
 def unpack(body: bytes) -> Session:
     """Decodes the body of a session message. Raises `ValueError` if its length is wrong."""
     if len(body) < HEAD.size:

@@ -41,10 +41,10 @@ def run(
     """Runs an experiment on emulated hosts. It is given by its name or by the path of a TOML file.
 
     Further keywords are settings, such as `nodes=[16, 64]`; a list is an axis of the grid.
-    `settings` takes them as a dict, also with keys such as `"protocol.push.fan_out"`, or as texts
+    `settings` takes them as a dict, also with keys such as `"protocol.push.fan_out"`, or as strings
     `key=value`. `protocols` are names, paths or classes, and replace those of the experiment.
     `topology` is a name, a path, a Mininet `Topo` or a networkx graph. A `Path` always means a
-    file; a text is a name unless it looks like a path.
+    file; a string is a name unless it looks like a path.
 
     `variant` is "quick", "default" or "full". An interrupt keeps the finished cells, and the same
     call with `resume=True` continues. `pcap` saves the packets that reach the core router, and
@@ -128,7 +128,7 @@ def validate(
     `replace={"push": Mine}` judges your protocol by the claims about push. `simulate=True` judges
     by simulations, and `False` on hosts; the default is hosts if this machine can emulate them.
     `cluster` is the address of a Dask scheduler, and `remote` names machines that were added with
-    `testbed remote add`. The other arguments are those of `run`. All claims take 20 minutes, or
+    `testbed remote add`. The other arguments are those of `run`. All claims take 25 minutes, or
     3 minutes with `variant="quick"`.
     """
     machine.refuse_windows()
@@ -204,10 +204,10 @@ def sweep(
 ) -> Sweep:
     """Runs an experiment at each combination of the values in `over`, or at `random` many points.
 
-    `over` is a dict such as `{"fan_out": [1, 2, 4], "loss_ratio": "0..0.5/6"}`; the text is a range
-    of six points. `workers` trials run at a time: by default one on hosts, and one for each core
-    with `simulate=True`. The same call continues an interrupted sweep, and `resume=True` refuses to
-    begin a new one. The other arguments are those of `run` and `validate`.
+    `over` is a dict such as `{"fan_out": [1, 2, 4], "loss_ratio": "0..0.5/6"}`; the string is a
+    range of six points. `workers` trials run at a time: by default one on hosts, and one for each
+    core with `simulate=True`. The same call continues an interrupted sweep, and `resume=True`
+    refuses to begin a new one. The other arguments are those of `run` and `validate`.
     """
     machine.refuse_windows()
     from testbed.api._arguments import Arguments, flag, machines, whole, worded, wrong

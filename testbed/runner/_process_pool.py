@@ -40,7 +40,7 @@ class _Worker(Generic[Task]):
 
 @dataclass(frozen=True, slots=True)
 class Answer(Generic[Task]):
-    """The result of a task. Raises an exception if the task failed."""
+    """The result of a task that succeeded."""
 
     task: Task
     value: Any

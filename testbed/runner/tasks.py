@@ -151,12 +151,12 @@ def validate(
             stand_ins=stand_ins,
             seed=seed,
             resume=resume,
-            crew=crew,
+            crew=dask_workers,
             hosts=hosts is not False,
         )
 
-    with _workers(cluster, remote, simulated=False) as crew:
-        yield Task("validation", work, needs_lab=crew is None and hosts is not False)
+    with _workers(cluster, remote, simulated=False) as dask_workers:
+        yield Task("validation", work, needs_lab=dask_workers is None and hosts is not False)
 
 
 @contextmanager
@@ -187,11 +187,11 @@ def sweep(
 
     def work(progress: Progress) -> Sweep:
         return sweeps.run(
-            plan, folder=results, progress=progress, workers=at_once, crew=crew, plots=plots
+            plan, folder=results, progress=progress, workers=at_once, crew=dask_workers, plots=plots
         )
 
-    with _workers(cluster, remote, simulated=simulated) as crew:
-        yield Task(plan.name, work, needs_lab=crew is None and not simulated)
+    with _workers(cluster, remote, simulated=simulated) as dask_workers:
+        yield Task(plan.name, work, needs_lab=dask_workers is None and not simulated)
 
 
 def _workers(

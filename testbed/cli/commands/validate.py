@@ -69,7 +69,7 @@ def validate(
 
     CLAIM is a number or a name of `testbed list claims`; C1 to C23 by default.
 
-    --quick takes some 3 minutes, the default some 20, and --full hours. --full also judges
+    --quick takes some 3 minutes, the default some 25, and --full hours. --full also judges
     claims without a number, such as `twins`, which compares runs on hosts with simulated ones.
 
     With --simulate, and where hosts cannot be emulated, simulations judge the claims, as far as

@@ -122,12 +122,12 @@ def _enter(lab: Lab, host: str, command: list[str], refuse: int) -> NoReturn:
     try:
         try:
             _enter_lab(lab)
-            harness, descriptor = _known_host(lab, host)
+            runner, descriptor = _known_host(lab, host)
             ns.die_with_parent(signal.SIGKILL)
             attached = os.fork()
             if not attached:
                 ns.die_with_parent(signal.SIGHUP)
-                _enter_host(harness, descriptor)
+                _enter_host(runner, descriptor)
                 os.environ[lab_boundary.MARK] = os.readlink("/proc/self/ns/pid")
                 for number in _KEYS:
                     signal.signal(number, signal.SIG_DFL)
@@ -173,8 +173,8 @@ def _known_host(lab: Lab, host: str) -> tuple[int, int]:
     return table["pid"], hosts[host]
 
 
-def _enter_host(harness: int, descriptor: int) -> None:
-    network = os.open(f"/proc/{harness}/fd/{descriptor}", os.O_RDONLY | os.O_CLOEXEC)
+def _enter_host(runner: int, descriptor: int) -> None:
+    network = os.open(f"/proc/{runner}/fd/{descriptor}", os.O_RDONLY | os.O_CLOEXEC)
     ns.setns(network, ns.CLONE_NEWNET)
     os.close(network)
     # Like mnexec, so that /sys/class/net shows the host's interfaces and not the lab's.

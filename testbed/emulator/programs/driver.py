@@ -127,7 +127,7 @@ class Driver:
         self._deaths, ring = os.pipe2(os.O_NONBLOCK | os.O_CLOEXEC)
         signal.signal(signal.SIGCHLD, lambda *_: None)
         signal.set_wakeup_fd(ring, warn_on_full_buffer=False)
-        self._loop.read(self._deaths, self._bury)
+        self._loop.read(self._deaths, self._handle_exits)
         self._loop.read(channel.fileno(), self._obey)
         for node in nodes:
             self._loop.read(node.syslog.fileno(), partial(self._hear_syslog, node))
@@ -239,7 +239,7 @@ class Driver:
             node.why = node.why or why
             os.kill(node.life.pid, signal.SIGKILL)
 
-    def _bury(self, now_ns: int) -> None:
+    def _handle_exits(self, now_ns: int) -> None:
         """Handles the processes that have ended."""
         os.read(self._deaths, 4096)
         firsts = {node.life.pid: node for node in self.nodes if node.life is not None}

@@ -30,7 +30,6 @@ from testbed.records.fidelity import health, unsent_deliveries
 from testbed.records.tables import RunTables
 from testbed.runner import _finish, _message_types
 from testbed.runner._child_process import NoAnswer
-from testbed.runner._run_tables import flight_s
 from testbed.runner.simulation import _shared_state
 from testbed.runner.simulation._costs import (
     PART_EVENTS,
@@ -179,8 +178,7 @@ class EventSimulation(Workloads):
         if chunk[0].new_network:
             classes = {f"{a}->{b}": loss for (a, b), loss in network.graph.loss_classes().items()}
             self.add_network(boot, network.graph, composed_loss=classes)
-        rated = any(direction.rate_mbit for direction in network.graph.impairments())
-        self._counted_s = flight_s(cell) if rated else np.inf
+        self._begin_cell(network, cell)
         self._batch, done = chunk[0].number - 1, []
         for batch in chunk:
             self._run_batch(network, batch)

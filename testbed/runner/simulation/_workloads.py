@@ -24,7 +24,7 @@ from testbed.progress import Progress
 from testbed.records import loads
 from testbed.records.checkpoints import Checkpoints
 from testbed.records.fidelity.packet_counts import Count
-from testbed.runner._run_tables import RunTableBuffer
+from testbed.runner._run_tables import RunTableBuffer, flight_s
 from testbed.simulator.events.engine import Simulation
 from testbed.simulator.events.fault_injector import SimulatedFaultInjector
 from testbed.simulator.events.trace_recorder import Recorder
@@ -64,6 +64,10 @@ class Workloads(RunTableBuffer):
         self._at: list[npt.NDArray[np.int32]] = []
         self._counted_s = np.inf
         """For how long after a run of the present cell its packets are counted."""
+
+    def _begin_cell(self, network: Network, cell: Cell) -> None:
+        rated = any(direction.rate_mbit for direction in network.graph.impairments())
+        self._counted_s = flight_s(cell) if rated else np.inf
 
     def _run_batch(self, network: Network, batch: PlannedBatch) -> None:
         by_kind = {"saturated": self._saturate, "stream": self._stream}

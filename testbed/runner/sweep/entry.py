@@ -205,13 +205,13 @@ class _Running:
         place: Path,
         progress: Progress,
         workers: int,
-        crew: ClusterWorkers | None = None,
+        cluster: ClusterWorkers | None = None,
     ) -> None:
         self.plan = plan
         self.place = place
         self.progress = progress
         self.workers = workers
-        self.crew = crew
+        self.cluster = cluster
         self.notes: list[str] = []
         self._measured_s = self._expected_s = self._left_s = 0.0
 
@@ -228,9 +228,9 @@ class _Running:
                     self._count(answer, len(waiting) + len(busy))
 
     def _pool(self) -> Pool[Trial]:
-        if self.crew is None:
+        if self.cluster is None:
             return Workers(self._work)
-        return Cluster(self.crew, self._job, self._examined, self.place)
+        return Cluster(self.cluster, self._job, self._examined, self.place)
 
     def _job(self, trial: Trial) -> Job:
         simulated = self.plan.evidence == SIMULATED

@@ -95,9 +95,9 @@ def validate(
 
 
 def _validate(
-    plan: Plan, ledger: ResumeLog, folder: Path, progress: Progress, crew: ClusterWorkers | None
+    plan: Plan, ledger: ResumeLog, folder: Path, progress: Progress, cluster: ClusterWorkers | None
 ) -> Outcome:
-    work = PlanExecutor(plan, ledger, folder, progress, crew)
+    work = PlanExecutor(plan, ledger, folder, progress, cluster)
     hosts = [step for step in plan.steps if not (step.look or step.simulated)]
     progress.expect(sum(step.expected_s for step in work.left(hosts)))
     rest = [
@@ -109,7 +109,7 @@ def _validate(
             early = [name for family in plan.looks for name in plan.claims_of(family)]
             first = _judging.samples(plan, ledger.seed, early)
             ahead.begin({**first, **samples, **work.simulations()})
-        if crew is not None:  # one family alone would leave workers idle
+        if cluster is not None:  # one family alone would leave workers idle
             work.carry_out(hosts)
         families = [work.look_at(family, ahead.finished) for family in plan.looks]
         work.carry_out(hosts)
@@ -216,14 +216,14 @@ class PlanExecutor:
                     self.progress.advance(named[answer.task].expected_s)
         return late
 
-    def _hand_out(self, steps: Sequence[Step], crew: ClusterWorkers) -> None:
+    def _hand_out(self, steps: Sequence[Step], cluster: ClusterWorkers) -> None:
         """Has all steps carried out by the workers of a cluster."""
 
         def job(step: Step) -> Job:
             return Job(step.experiment, self._seed(step), tuple(sys.argv))
 
-        with Cluster[Step](crew, job, lambda _, path: path, self.folder) as pool:
-            for answer in pool.work_off(deque(steps), lambda: crew.slots):
+        with Cluster[Step](cluster, job, lambda _, path: path, self.folder) as pool:
+            for answer in pool.work_off(deque(steps), lambda: cluster.slots):
                 self.ledger.add(answer.task.name, answer.value)
                 self.progress.advance(answer.task.expected_s)
 
