@@ -12,6 +12,8 @@ from itertools import count
 from pathlib import Path
 from typing import IO, Any
 
+from tests import packages
+
 QUIET = ("gpu", "quic", "background-networking", "component-update", "sync")
 
 
@@ -58,26 +60,26 @@ class Page:
         return bytes(message)
 
 
+def command(profile: Path) -> list[str]:
+    """Headless Chromium, installed if it is missing. `profile` is a new folder for its files."""
+    words = [packages.need("chromium", "chromium"), "--headless", "--no-first-run"]
+    words += [f"--user-data-dir={profile}", *(f"--disable-{each}" for each in QUIET)]
+    return words + ["--no-sandbox"] * (os.geteuid() == 0)  # it refuses to run as root without
+
+
 @contextmanager
 def opened(address: str, profile: Path) -> Iterator[Page]:
-    """A page at an address. `profile` is a new folder for what Chromium stores."""
-    options = [
-        "--headless",
-        "--no-first-run",
-        "--remote-debugging-pipe",
-        f"--user-data-dir={profile}",
-    ]
-    options += [f"--disable-{each}" for each in QUIET]
-    options += ["--no-sandbox"] * (os.geteuid() == 0)  # chromium refuses to run as root without it
+    """A page at an address."""
+    words = [*command(profile), "--remote-debugging-pipe"]
     theirs_in, asked = os.pipe()
     said, theirs_out = os.pipe()
     # Chromium reads from 3 and writes to 4.
-    command = 'exec chromium "$@" 3<&"$IN" 4>&"$OUT" 2>/dev/null'
+    script = 'exec "$@" 3<&"$IN" 4>&"$OUT" 2>/dev/null'
     with (
         open(asked, "wb") as to,
         open(said, "rb") as back,
         subprocess.Popen(
-            ["bash", "-c", command, "chromium", *options],
+            ["bash", "-c", script, "bash", *words],
             pass_fds=(theirs_in, theirs_out),
             env={**os.environ, "IN": str(theirs_in), "OUT": str(theirs_out)},
         ) as browser,

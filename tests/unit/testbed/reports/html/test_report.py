@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import json
-import os
 import re
 import shutil
 import subprocess
@@ -21,7 +20,7 @@ from testbed.cli import main
 from testbed.records import run_directory
 from testbed.reports import html
 from testbed.reports.html import charts, epidemics, gif, network_layout
-from tests.chromium import opened
+from tests import chromium
 from topologies import catalog
 
 STORED = Path(__file__).parents[4] / "data" / "format2"
@@ -213,10 +212,7 @@ def test_a_slide_gets_the_epidemic_as_a_moving_picture(stored: Path, monkeypatch
 @pytest.mark.browser
 def test_a_browser_runs_the_script_that_the_page_allows(stored: Path) -> None:
     page = html.write(next((stored / "sweeps").iterdir()))
-    alone = ["--disable-background-networking", "--disable-component-update", "--disable-sync"]
-    root = ["--no-sandbox"] * (os.geteuid() == 0)  # without it chromium refuses to run as root
-    page_only = [f"--user-data-dir={stored}/browser", "--dump-dom", f"file://{page}#present"]
-    browser = ["chromium", "--headless", *alone, *root, *page_only]
+    browser = [*chromium.command(stored / "browser"), "--dump-dom", f"file://{page}#present"]
     shown = subprocess.run(browser, capture_output=True, text=True, timeout=120)
     for element in ("controls", "together", "present"):
         assert f'class="{element}" hidden' in page.read_text()
@@ -226,7 +222,7 @@ def test_a_browser_runs_the_script_that_the_page_allows(stored: Path) -> None:
 
 @pytest.mark.browser
 def test_arrow_keys_move_through_time_and_the_numbers_agree(stored: Path) -> None:
-    with opened(f"file://{html.write(stored / SIMULATED)}", stored / "browser") as page:
+    with chromium.opened(f"file://{html.write(stored / SIMULATED)}", stored / "browser") as page:
         packets = """
             const press = (key) => dispatchEvent(new KeyboardEvent("keydown", { key }));
             const read = () => [".state", "[data-sent]"].map((name) =>
