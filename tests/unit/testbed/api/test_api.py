@@ -235,7 +235,7 @@ def test_an_error_quotes_the_users_text_as_it_is(name: str, tmp_path: Path) -> N
         testbed.simulate("latency", nodes=4, resume=True, results=tmp_path / name)
 
 
-@pytest.mark.parametrize("folder", ["/home/ada", "/home/ada l/my results", "/home/o'neil (2)"])
+@pytest.mark.parametrize("folder", ["/data/ada", "/data/ada l/my results", "/data/o'neil (2)"])
 def test_an_error_names_a_class_and_not_its_file(folder: str) -> None:
     message = f"see /tmp/log: 1/2 of {folder}/.sources/0a1b/Mine.py failed"
     assert in_python_terms(message) == "see /tmp/log: 1/2 of Mine failed"
