@@ -83,6 +83,9 @@ def run(
         linux |= {"maskedPaths": [], "readonlyPaths": []}
     if online:
         linux["namespaces"] = [each for each in linux["namespaces"] if each["type"] != "network"]
+        # The sysfs of this network is mounted there already, and Linux refuses it a second time.
+        sysfs = next(each for each in spec["mounts"] if each["type"] == "sysfs")
+        sysfs |= {"type": "bind", "source": "/sys", "options": ["rbind", "ro"]}
     for kind in ("run", "dev/shm"):
         spec["mounts"].append({"destination": f"/{kind}", "type": "tmpfs", "source": "tmpfs"})
     spec["mounts"] = [each for each in spec["mounts"] if each["type"] != "cgroup"]

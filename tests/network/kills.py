@@ -317,13 +317,16 @@ def _below(top: Path) -> Iterator[Path]:
 
 
 def _kept(folder: Path) -> list[str]:
-    """What is wrong with a results folder: all but whole runs, links to them, and partial ones."""
+    """What is wrong with a results folder, after it is cleared as by the next command: all but
+    runs that open, whole or unfinished, and links to them."""
+    run_directory.remove_abandoned(folder)
     wrong = [f"file {path}" for path in folder.glob("*") if path.name != "killed"]
     for path in folder.glob("*/*"):
-        if not path.name.startswith(PARTIAL):
-            try:
-                run_directory.load(path.resolve())
-            except Exception as error:
-                wrong.append(f"result {path}: {error}")
-    run_directory.remove_abandoned(folder)
-    return wrong + [f"partial run {path}, locked" for path in folder.glob(f"*/{PARTIAL}*")]
+        if path.name.startswith(PARTIAL):
+            wrong.append(f"partial run {path}, locked")
+            continue
+        try:
+            run_directory.load(path.resolve())
+        except Exception as error:
+            wrong.append(f"result {path}: {error}")
+    return wrong
