@@ -66,7 +66,19 @@ class OptionInfo:
         notes = [] if self.unit in ("", *self.name.split("_")) else [f"unit: {self.unit}"]
         notes += [] if self.default in (None, "") else [f"default {self.default_words}"]
         remedy = f"{_guess(str(value), map(str, self.choices))}give {self.domain_words}"
-        return f"{self.name} = {value!r}: {remedy}" + (f" ({', '.join(notes)})" if notes else "")
+        remedy += f" ({', '.join(notes)})" if notes else ""
+        quotes = "; write it without quotes" if self._accepts_unquoted(value) else ""
+        return f"{self.name} = {value!r}: {remedy}{quotes}"
+
+    def _accepts_unquoted(self, value: Any) -> bool:
+        if not isinstance(value, str) or self.kind not in (int, float, bool):
+            return False
+        if self.kind is bool:
+            return value in ("true", "false")
+        try:
+            return self.accepts(self.kind(value))
+        except ValueError:
+            return False
 
     @property
     def domain_words(self) -> str:

@@ -4,11 +4,11 @@
 
 Each process of the chain is killed in turn. Above the command these are the shell, sudo (a shell
 script with that name), make and its recipe. Then follow the command itself, the first process of
-its lab, the payload, the agents' zygote, an agent, and the process that delays packets if the
+its lab, the payload, the agents' fork server, an agent, and the process that delays packets if the
 kernel cannot. Each of them is killed in every phase in which it exists: before there is a lab,
 while the lab is built, with agents, and after them. Afterwards there must be no process, interface,
-namespace, mount or lock, and no file outside of the results folder. Inside that folder, only
-complete runs and `.partial-*` are allowed. 200 kills take 20 minutes.
+namespace, mount or lock, and no file outside of the results folder. Inside that folder, all
+that the next command would not remove must be a run that opens. 200 kills take 20 minutes.
 """
 
 from __future__ import annotations

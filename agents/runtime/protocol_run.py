@@ -360,7 +360,7 @@ class ProtocolRun:
                     self._send(action, now_ns)
                 else:
                     self._do(action, now_ns, cause)
-        except (Exception, Hung) as error:
+        except (Exception, Hung, SystemExit) as error:
             reason = error_location.describe_error(error, self.protocol)
             self.trace.write(Event.error, self.id, now_ns, round=self.timing.k)
             self.outlet.report({"is": "error", "node": self.me, "run": self.id, "text": reason})

@@ -169,7 +169,7 @@ class SharedNode(UdpDriver):
             return
         try:
             self.start(spec)
-        except (Exception, Hung) as error:
+        except (Exception, Hung, SystemExit) as error:
             text = f"{type(error).__name__}: {error}".splitlines()[0]
             self.report({"is": "error", "node": self.node, "run": run, "text": text})
 

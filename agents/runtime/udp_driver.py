@@ -349,7 +349,7 @@ class UdpDriver:
                 return
             try:
                 self.command(json.loads(data))
-            except Exception as error:
+            except (Exception, SystemExit) as error:
                 text = f"{type(error).__name__}: {error}".splitlines()[0]
                 self.report({"is": "error", "node": self.node, "run": None, "text": text})
 

@@ -26,6 +26,7 @@ from testbed.errors import TestbedError, UsageError, suggest_names
 from testbed.experiment import experiment_file, loader, plugin_index
 from testbed.experiment.files import text
 from testbed.records import run_directory
+from testbed.runner import _plugin_exit
 from topologies import catalog
 from topologies.graph import GraphError
 
@@ -46,8 +47,8 @@ _PHRASES = {
 }
 """Phrases that are fixed before their reader is known, in constants or in stored results."""
 
-_CLASS_FILE = re.compile(rf"/(?:(?![ '\"(]/).)*?/{re.escape(_class_source.FOLDER)}/\w+/(\w+)\.py")
-"""An absolute path. It may have spaces, but not the start of another path."""
+_CLASS_FILE = re.compile(rf"/.*?/{re.escape(_class_source.FOLDER)}/\w+/(\w+)\.py")
+"""From the first slash of a message to the end of a file that was written for a class."""
 
 _NO_SETTINGS = {
     "quick": 'write variant="quick"',
@@ -63,7 +64,16 @@ def in_python_terms(message: str) -> str:
     """Replaces `_PHRASES`, and names a class in place of the file that was written for it."""
     for phrase, words in _PHRASES.items():
         message = message.replace(phrase, words)
-    return _CLASS_FILE.sub(r"\1", message)
+    return _CLASS_FILE.sub(_class_for_file, message)
+
+
+def _class_for_file(found: re.Match[str]) -> str:
+    """A path may have spaces, so only the disk tells where it begins."""
+    words = found[0]
+    for slash in re.finditer("/", words):
+        if os.path.isfile(words[slash.start() :]):
+            return words[: slash.start()] + found[1]
+    return words
 
 
 @contextmanager
@@ -80,7 +90,7 @@ def worded() -> Iterator[None]:
 
     warnings.showwarning = reworded  # type: ignore[assignment]
     try:
-        with _spelling.in_python():
+        with _spelling.in_python(), _plugin_exit.as_error():
             yield
     except (TestbedError, OptionError, GraphError, KeyboardInterrupt) as error:
         notes = [note for note in getattr(error, "__notes__", ()) if "Traceback" not in note]

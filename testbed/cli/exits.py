@@ -131,10 +131,12 @@ def print_json(document: dict[str, Any]) -> None:
 def catch_user_errors(work: Callable[[], Any]) -> int:
     """Does the work. Turns an error that the user can correct into one line and an exit code."""
     from agents.options import OptionError
+    from testbed.runner import _plugin_exit
     from topologies.graph import GraphError
 
     try:
-        return int(work() or 0)
+        with _plugin_exit.as_error():
+            return int(work() or 0)
     except click.exceptions.NoArgsIsHelpError as error:
         click.echo(error.format_message(), err=True)  # the message is the help page
         return 2

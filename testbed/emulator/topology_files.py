@@ -99,7 +99,7 @@ def _grow(path: Path, values: Mapping[str, Any]) -> Graph:
         return build(**fill(build, values))
     except GraphError:
         raise
-    except Exception as error:
+    except (Exception, SystemExit) as error:
         raise GraphError(_script_files.describe(error, path)) from error
 
 

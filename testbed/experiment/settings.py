@@ -291,7 +291,7 @@ def check_type(info: OptionInfo, value: Any) -> None:
     if info.kind in (int, float):
         fits = isinstance(value, int | float) and not isinstance(value, bool)
     else:
-        fits = isinstance(value, info.kind)
+        # A shell removes the quotes of `--set mode="2"`.
+        fits = isinstance(value, info.kind) or str(value) in info.choices
     if not fits:
-        quoted = isinstance(value, str) and re.fullmatch(r"[-+]?[\d.]+|true|false", value)
-        raise OptionError(info.refusal(value) + ("; write it without quotes" if quoted else ""))
+        raise OptionError(info.refusal(value))

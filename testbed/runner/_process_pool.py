@@ -24,6 +24,7 @@ from testbed import _spelling, machine
 from testbed.emulator.lab import GRACE_S
 from testbed.errors import TestbedError
 from testbed.records import atomic_files
+from testbed.runner import _plugin_exit
 from testbed.runner._child_process import ChildProcess, NoAnswer
 
 Task = TypeVar("Task")
@@ -158,7 +159,8 @@ def _ended(status: int) -> str:
 def _attempt(work: Callable[[Task], Any], task: Task) -> tuple[TestbedError | None, Any]:
     """The error of a task, or its result."""
     try:
-        return None, work(task)
+        with _plugin_exit.as_error():
+            return None, work(task)
     except TestbedError as error:
         return error, None
     except Exception as error:

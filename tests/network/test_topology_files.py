@@ -137,6 +137,7 @@ def test_the_topology_on_the_page_about_networks_works(write: Write) -> None:
         (TOPO.replace('"r", switch', "rooter, switch"), "mine.py: line 9: NameError: .*'rooter'"),
         (TOPO.replace('"r"', '"borderrouter"'), "borderrouter: .* 17 letters, and Linux allows 15"),
         (OURS.replace("n / 10", "n / 0"), "mine.py: line 6: ZeroDivisionError"),
+        (OURS.replace("n / 10", "exit(0)"), "mine.py: line 6: SystemExit: 0"),
         ("print 'lost'", "mine.py: line 1: this is Python 2 .*2to3"),
         ("\0".join("x = 1"), "mine.py: is UTF-16, .*save it as UTF-8"),
     ],

@@ -90,10 +90,10 @@ def check(source: str, tables: object) -> list[dict[str, Any]]:
 
 def _fault(where: str, table: Mapping[str, Any], folder: Path) -> Fault:
     kind = table.get("kind")
-    if kind not in KINDS:
+    if not isinstance(kind, str) or kind not in KINDS:
         raise UsageError(f"{where}: kind = {kind!r}; {suggest_names(str(kind), KINDS)}")
     where = f"{where}, {kind}"
-    record = KINDS[str(kind)]
+    record = KINDS[kind]
     for name in table:
         if name not in ("kind", *record.fields):
             raise UsageError(f"{where}: no field {name}; {suggest_names(name, record.fields)}")

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+import sys
 from enum import IntEnum
 from pathlib import Path
 from typing import Any, cast
@@ -261,6 +262,7 @@ def divide_by_zero() -> Actions:
     ("answer", "text"),
     [
         (divide_by_zero, "ZeroDivisionError"),
+        (sys.exit, "SystemExit"),
         ([Send(5, Word(2, 1))], r"Send to 5; there are 0\.\.4"),
         ([Send("group", Word(2, 1))], r"group 'group'; choose \"all\", or \"subnet:0\""),
         ([Send("all", Word(2, 1), ttl=0)], r"ttl=0; choose 1\.\.255"),

@@ -20,6 +20,7 @@ from matplotlib.figure import Figure
 import testbed
 from agents import registry
 from agents.protocols.push import Push
+from testbed.api import _class_source
 from testbed.api._arguments import _PHRASES, in_python_terms
 from testbed.emulator import lab
 from testbed.errors import UsageError
@@ -158,6 +159,7 @@ WRONG = [
     ("simulate", {"protocols": "epidemic"}, "topology_aware, tree"),
     ("simulate", {"loss": "30%"}, "for a share, loss_ratio = 0.3"),
     ("simulate", {"fan_out": "2"}, "write it without quotes"),
+    ("simulate", {"core_delay_ms": "5"}, "write it without quotes"),
     ("simulate", {"protocols": dict}, "a subclass of agents.api.Protocol"),
     ("simulate", {"protocols": Push.__new__(Push)}, "give the class Push, not an instance"),
     ("simulate", {"protocols": "push", "protocol": "pull"}, "give only one of them"),
@@ -235,10 +237,11 @@ def test_an_error_quotes_the_users_text_as_it_is(name: str, tmp_path: Path) -> N
         testbed.simulate("latency", nodes=4, resume=True, results=tmp_path / name)
 
 
-@pytest.mark.parametrize("folder", ["/data/ada", "/data/ada l/my results", "/data/o'neil (2)"])
-def test_an_error_names_a_class_and_not_its_file(folder: str) -> None:
-    message = f"see /tmp/log: 1/2 of {folder}/.sources/0a1b/Mine.py failed"
-    assert in_python_terms(message) == "see /tmp/log: 1/2 of Mine failed"
+@pytest.mark.parametrize("folder", ["ada", "ada l/my results", "o'neil (2)"])
+def test_an_error_names_a_class_and_not_its_file(folder: str, tmp_path: Path) -> None:
+    file = _class_source.store("Mine.py", b"", tmp_path / folder)
+    message = "./my.toml: 1/2 of protocol.{0} failed; see /tmp/log, and {0}"
+    assert in_python_terms(message.format(file)) == message.format("Mine")
 
 
 def test_each_phrase_that_is_replaced_still_stands_in_the_source() -> None:

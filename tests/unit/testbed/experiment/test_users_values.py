@@ -104,3 +104,19 @@ def test_code_that_is_too_deep_for_python_is_refused(key):
     Path("sum.py").write_text("x = 1" + "+1" * 100_000)
     with pytest.raises(UsageError, match=r"sum\.py"):
         cells(f"{key}=./sum.py")
+
+
+def test_a_choice_that_looks_like_a_number_needs_no_quotes():
+    Path("mine.py").write_text(
+        "from dataclasses import dataclass\n"
+        "from agents.options import option\n"
+        "from agents.protocols import push\n"
+        "class Mine(push.Push):\n"
+        "    @dataclass(frozen=True)\n"
+        "    class Options(push.Push.Options):\n"
+        "        mode: str = option('1', choices=('1', '2'))\n"
+    )
+    (cell,) = cells("protocol=./mine.py", "nodes=8", "mode=2")
+    assert cell.options["mode"] == "2"
+    with pytest.raises(UsageError, match="mode = 3: give 1 or 2"):
+        cells("protocol=./mine.py", "mode=3")

@@ -71,6 +71,8 @@ def test_every_kind_has_an_example_that_is_accepted() -> None:
         ({"kind": "kill", "nodes": 1, "at_s": math.inf}, "at_s = inf: give a number"),
         ({"kind": "kill", "nodes": 1, "at_s": math.nan}, "at_s = nan: give a number"),
         ({"kind": "kill", "nodes": 1, "at_s": "soon"}, "at_s = 'soon'"),
+        ({"kind": "kill", "nodes": 1, "at_s": "1"}, "; write it without quotes"),
+        ({"kind": ["kill"], "nodes": 1, "at_s": 1}, "did you mean kill"),
         ({"kind": "kill", "nodes": 1, "at_infected": 2}, "give a number from 0 to 1"),
         ({"kind": "kill", "nodes": 1, "between_rounds": [5, 1]}, "the later one"),
         ({"kind": "kill", "nodes": 1, "between_rounds": [-1, 5]}, "between_rounds = -1"),

@@ -1,0 +1,73 @@
+"""A plug-in that calls `sys.exit` never decides how a command ends."""
+
+from __future__ import annotations
+
+import signal
+import sys
+from pathlib import Path
+
+import pytest
+
+import testbed
+from testbed.cli import main
+from testbed.errors import TestbedError
+from testbed.runner._process_pool import run_parallel
+
+PROTOCOL = """\
+import argparse, signal, sys
+from agents.protocols import push
+{at_import}
+class Mine(push.Push):
+    def {method}(self, *arguments):
+        {statement}
+"""
+
+
+def protocol(folder: Path, method: str = "on_round", statement: str = "sys.exit(0)") -> str:
+    at_import = statement if method == "import" else ""
+    method = method.replace("import", "on_round")
+    text = PROTOCOL.format(at_import=at_import, method=method, statement=statement)
+    (folder / "mine.py").write_text(text)
+    return str(folder / "mine.py")
+
+
+def simulate(file: str, folder: Path) -> int:
+    small = ["--set", "nodes=8", "--repeats", "2", "--results", str(folder)]
+    return main(["simulate", "latency", "--protocol", file, *small])
+
+
+@pytest.mark.parametrize("method", ["__init__", "check", "on_round", "on_message"])
+def test_the_command_fails_and_names_the_line(method, tmp_path, capfd) -> None:
+    assert simulate(protocol(tmp_path, method), tmp_path) == 1
+    assert "SystemExit: 0 (mine.py, line 6): a plug-in must not exit" in capfd.readouterr().err
+
+
+@pytest.mark.parametrize(
+    "statement", ["sys.exit(0)", "argparse.ArgumentParser().parse_args(['x'])"]
+)
+def test_a_file_that_exits_when_it_is_imported_is_refused(statement, tmp_path, capfd) -> None:
+    assert simulate(protocol(tmp_path, "import", statement), tmp_path) == 2
+    assert "mine.py: SystemExit" in capfd.readouterr().err
+
+
+def test_the_function_raises_an_error(tmp_path) -> None:
+    with pytest.raises(TestbedError, match=r"\(mine.py, line 6\): a plug-in must not exit"):
+        testbed.simulate("latency", protocols=protocol(tmp_path), nodes=8, results=tmp_path)
+
+
+@pytest.mark.parametrize("package", ["analysis.claims", "analysis.metrics", "reports.plots"])
+def test_a_worker_names_the_line_too(package) -> None:
+    code = compile("raise SystemExit(0)", "/plugins/mine.py", "exec")
+    task = {"cell": lambda: exec(code, {"__name__": f"testbed.{package}.mine"})}
+    with pytest.raises(TestbedError, match=r"\(mine.py, line 1\): a plug-in must not exit"):
+        run_parallel(task, lambda *_: None)
+
+
+def test_the_callers_signal_handler_still_ends_the_program(tmp_path) -> None:
+    file = protocol(tmp_path, statement="signal.raise_signal(signal.SIGUSR1)")
+    former = signal.signal(signal.SIGUSR1, lambda *_: sys.exit(7))
+    try:
+        with pytest.raises(SystemExit, match="7"):
+            testbed.simulate("latency", protocols=file, nodes=8, results=tmp_path)
+    finally:
+        signal.signal(signal.SIGUSR1, former)
