@@ -28,8 +28,8 @@ check: setup-all
 quick_tests := $(addprefix tests/unit/,test_types.py test_architecture.py test_docs.py topologies \
 	testbed/experiment testbed/analysis/verdicts)
 
-# Before a release. It needs root, and takes hours. A virtual machine keeps one processor busy, but
-# may be slow, so it runs at the lowest priority beside the tests on this machine's hosts.
+# Before a release. It needs root, and takes hours. Virtual machines and browsers keep one processor
+# busy, but may be slow, so they run at the lowest priority beside the tests on this machine's hosts.
 test-all: test
 	nice -n 19 $(bin)/pytest -q -m "(vm or browser) and not quiet" & \
 	$(bin)/pytest -q -m "(daemons or kills or places) and not quiet"; \

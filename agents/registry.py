@@ -124,7 +124,7 @@ def _execute(path: Path) -> ModuleType:
         if path.parent == FOLDER:
             return import_module(f"agents.protocols.{path.stem}")
         return run_as_module(module, path.read_bytes(), str(path))
-    except (Exception, SystemExit) as error:
+    except Exception as error:
         sys.modules.pop(module.__name__, None)
         if isinstance(error, MemoryError):  # callers have their own words for that
             raise

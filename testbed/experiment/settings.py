@@ -292,6 +292,6 @@ def check_type(info: OptionInfo, value: Any) -> None:
         fits = isinstance(value, int | float) and not isinstance(value, bool)
     else:
         # A shell removes the quotes of `--set mode="2"`.
-        fits = isinstance(value, info.kind) or str(value) in info.choices
+        fits = isinstance(value, info.kind) or (type(value) is int and str(value) in info.choices)
     if not fits:
         raise OptionError(info.refusal(value))

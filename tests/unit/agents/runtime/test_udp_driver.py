@@ -255,6 +255,13 @@ def test_a_command_that_cannot_be_done_is_reported(bench: Bench, command: dict[s
     assert report["text"] and "\n" not in report["text"]
 
 
+def test_a_protocol_that_exits_is_reported(bench: Bench, tmp_path: Path) -> None:
+    (tmp_path / "mine.py").write_text("raise SystemExit(0)")
+    bench.tell(**{**START, "at_ns": 0, "protocol": str(tmp_path / "mine.py")})
+    bench.runner.step()
+    assert [report["text"] for report in bench.heard()] == ["SystemExit: 0"]
+
+
 def test_a_command_that_is_no_json_is_reported(bench: Bench) -> None:
     bench.harness.send(b"\xff{")
     bench.runner.step()

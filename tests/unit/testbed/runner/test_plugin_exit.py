@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import signal
 import sys
+from functools import partial
 from pathlib import Path
 
 import pytest
@@ -45,9 +46,17 @@ def test_the_command_fails_and_names_the_line(method, tmp_path, capfd) -> None:
 @pytest.mark.parametrize(
     "statement", ["sys.exit(0)", "argparse.ArgumentParser().parse_args(['x'])"]
 )
-def test_a_file_that_exits_when_it_is_imported_is_refused(statement, tmp_path, capfd) -> None:
-    assert simulate(protocol(tmp_path, "import", statement), tmp_path) == 2
-    assert "mine.py: SystemExit" in capfd.readouterr().err
+def test_so_it_does_if_the_file_exits_when_it_is_imported(statement, tmp_path, capfd) -> None:
+    assert simulate(protocol(tmp_path, "import", statement), tmp_path) == 1
+    assert "(mine.py, line 3): a plug-in must not exit" in capfd.readouterr().err
+
+
+def test_so_it_does_if_the_method_is_inherited(tmp_path, capfd, monkeypatch) -> None:
+    Path(protocol(tmp_path)).rename(tmp_path / "exiting_base.py")
+    monkeypatch.syspath_prepend(tmp_path)
+    (tmp_path / "heir.py").write_text("import exiting_base\nclass Heir(exiting_base.Mine): pass")
+    assert simulate(str(tmp_path / "heir.py"), tmp_path) == 1
+    assert "(exiting_base.py, line 6): a plug-in must not exit" in capfd.readouterr().err
 
 
 def test_the_function_raises_an_error(tmp_path) -> None:
@@ -63,9 +72,11 @@ def test_a_worker_names_the_line_too(package) -> None:
         run_parallel(task, lambda *_: None)
 
 
-def test_the_callers_signal_handler_still_ends_the_program(tmp_path) -> None:
-    file = protocol(tmp_path, statement="signal.raise_signal(signal.SIGUSR1)")
-    former = signal.signal(signal.SIGUSR1, lambda *_: sys.exit(7))
+@pytest.mark.parametrize("method", ["import", "on_round"])
+@pytest.mark.parametrize("handler", [lambda *_: sys.exit(7), partial(lambda n, *_: sys.exit(n), 7)])
+def test_the_callers_signal_handler_still_ends_the_program(method, handler, tmp_path) -> None:
+    file = protocol(tmp_path, method, "signal.raise_signal(signal.SIGUSR1)")
+    former = signal.signal(signal.SIGUSR1, handler)
     try:
         with pytest.raises(SystemExit, match="7"):
             testbed.simulate("latency", protocols=file, nodes=8, results=tmp_path)

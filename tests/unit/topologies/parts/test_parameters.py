@@ -29,7 +29,8 @@ def test_a_value_outside_the_domain_is_refused_with_the_domain(name: str, value:
         "depth": " (unit: levels, default 2)",
     }
     words = f"{name} = {value!r}: give {KNOWN[name].domain}{default.get(name, '')}"
-    assert str(caught.value) == words
+    quoted = "; write it without quotes" if value in ("8", "0.5") else ""
+    assert str(caught.value) == words + quoted
 
 
 @pytest.mark.parametrize(
