@@ -112,11 +112,13 @@ def grade(
     atomic_files.make(kept)
     progress.expect(len(by_file) * EACH_S)
     code = provenance.code_hash()
+    # This parses source, which early versions of Python 3.11 cannot do in two threads at once.
+    question = json.dumps(asdict(assignment.question))
     grades, documents = {}, {}
     workers = ThreadPoolExecutor(machine.processors())
     try:
         tasks = {
-            workers.submit(_graded, each, assignment, kept, code): name
+            workers.submit(_graded, each, question, kept, code): name
             for name, each in by_file.items()
         }
         for done in as_completed(tasks):
@@ -192,13 +194,12 @@ def _copy(solution: Submission, kept: Path) -> Path:
     return file
 
 
-def _graded(solution: Submission, assignment: Assignment, kept: Path, code: str) -> Any:
+def _graded(solution: Submission, question: str, kept: Path, code: str) -> Any:
     """The result of `testbed.teaching.grading.grade_one`, or what was kept of it."""
     if solution.upload.problem:
         return _refused(solution.upload.problem)
     if not solution.is_python:
         return _refused("is no Python file; its name must end with .py")
-    question = json.dumps(asdict(assignment.question))
     # Findings name the file, so equal files of two students must not share a result.
     file = kept / f"{_digest(solution.upload.data, solution.file, question, code)}.json"
     if file.is_file():

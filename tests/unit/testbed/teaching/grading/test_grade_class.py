@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+import ast
 import csv
+import threading
 from pathlib import Path
 
 import pytest
@@ -131,3 +133,17 @@ def test_a_slip_in_an_assignment_is_named(tmp_path: Path, text: str, said: str) 
     with pytest.raises(UsageError) as raised:
         assignment.load(str(file))
     assert said in str(raised.value)
+
+
+def test_only_one_thread_parses_source(tmp_path: Path, monkeypatch) -> None:
+    threads, parse = set(), ast.parse
+
+    def noted(*arguments, **keywords):
+        threads.add(threading.current_thread())
+        return parse(*arguments, **keywords)
+
+    (tmp_path / "class").mkdir()
+    (tmp_path / "class" / "push.py").write_text("")
+    monkeypatch.setattr(ast, "parse", noted)
+    grade_class.grade(tmp_path / "class", PUSH, tmp_path / "out", Progress())
+    assert threads == {threading.current_thread()}
