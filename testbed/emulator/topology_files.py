@@ -58,7 +58,7 @@ def source_of(topo: Any) -> tuple[str, str] | None:
 
 def _path(name: str) -> Path:
     path = text.user_path(name).absolute()
-    if not path.is_file():
+    if not os.path.isfile(path):
         raise GraphError(f"topology {name}: no such file; give the path of a Python file")
     return path
 

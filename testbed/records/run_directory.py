@@ -234,7 +234,7 @@ def find(name: str, results: Path) -> Path:
 def sweep(name: str, results: Path) -> Path | None:
     """The folder of the sweep that a user means by a path or a name; None if it is no sweep."""
     places = (text.user_path(name), results / name, results / "sweeps" / name)
-    return next((path.resolve() for path in places if (path / SWEEP).is_file()), None)
+    return next((path.resolve() for path in places if os.path.isfile(path / SWEEP)), None)
 
 
 def trials(folder: Path) -> tuple[int, list[tuple[dict[str, Any], Path]]]:
@@ -253,6 +253,8 @@ def trials(folder: Path) -> tuple[int, list[tuple[dict[str, Any], Path]]]:
 def _newest(experiment: Path) -> Path | None:
     """The run that `latest` points to. If that is missing, broken or a copy, the newest run by
     name."""
+    if not os.path.isdir(experiment):
+        return None
     latest = experiment / LATEST
     if latest.is_symlink() and (latest / MANIFEST).is_file():
         return latest

@@ -6,6 +6,7 @@ They have the parameters of all topologies. Each assumption about the data is a 
 from __future__ import annotations
 
 import csv
+import os
 import re
 import warnings
 from collections.abc import Callable, Sequence
@@ -38,7 +39,7 @@ _Weights = Annotated[
 def find(name: str) -> Callable[..., Graph]:
     """The `build` of a file. Raises GraphError."""
     path = text.user_path(name).absolute()
-    if not path.is_file():
+    if not os.path.isfile(path):
         raise GraphError(f"topology {name}: no such file; check the path")
     return _read(path, path.stat().st_mtime_ns, catalog.reading(str(path)))
 

@@ -43,7 +43,7 @@ class Upload(NamedTuple):
 
 def read(source: Path) -> list[Upload]:
     """All files but hidden ones and libraries, sorted. Raises `UsageError`."""
-    if not source.is_dir() and source.suffix.lower() != ".zip":
+    if not os.path.isdir(source) and source.suffix.lower() != ".zip":
         raise UsageError(f"{source}: not a folder or a .zip file; name the one with the solutions")
     uploads, size, top = [], 0, PurePosixPath()
     try:
