@@ -4,9 +4,9 @@ and `./mine.py` is a file of the user."""
 from __future__ import annotations
 
 import importlib
-import os
 import sys
 from collections.abc import Callable, Mapping
+from contextlib import suppress
 from pathlib import Path
 from typing import Any, cast
 
@@ -37,9 +37,10 @@ def builder(name: str) -> Callable[..., Graph]:
     if is_file(name) and _hooks.find_file is not None:
         return _hooks.find_file(name)
     if name not in names():
-        beside = f"{os.path.splitext(name)[0]}.py"
-        found = os.path.isfile(beside)  # pathlib raises an error for an empty or overlong name
-        hint = f"for the file, write ./{beside}" if found else suggest_names(name, names())
+        hint = suggest_names(name, names())
+        with suppress(OSError, ValueError):  # no file can have an empty or overlong name
+            if (beside := Path(name).with_suffix(".py")).is_file():
+                hint = f"for the file, write ./{beside}"
         raise GraphError(f"unknown topology {name!r}; {hint}")
     build = getattr(importlib.import_module(f"topologies.{name}"), "build", None)
     if not callable(build):
