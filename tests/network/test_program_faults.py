@@ -138,7 +138,8 @@ def test_each_fault_does_to_serf_what_it_says(tmp_path, monkeypatch, serf) -> No
     from_s, until_s = span(tables, "weather")
     inside = found["sent_s"].between(from_s, until_s - MARGIN_S)
     assert found.loc[inside & ~found["near"], "took_s"].min() > HALF_S
-    assert found.loc[inside & found["near"], "took_s"].min() < HALF_S
+    # serf itself waits up to 0.2 s for its next round. Two delayed links would take DELAY_S.
+    assert found.loc[inside & found["near"], "took_s"].min() < DELAY_S
     assert found.loc[~inside & ~found["near"], "took_s"].min() < HALF_S
     assert found["at_s"].notna().mean() > ALMOST_ALL
 
