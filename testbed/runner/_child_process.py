@@ -10,11 +10,12 @@ import os
 import pickle
 import signal
 import sys
+import threading
 import time
 import traceback
 import warnings
-from collections.abc import Callable
-from contextlib import suppress
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import Generic, NoReturn, TypeVar, cast
 
@@ -40,13 +41,17 @@ class ChildProcess(Generic[T]):
         _flush()  # or both processes would print the buffered text
         parent, (read, write) = os.getpid(), os.pipe()
         self._pipe = open(read, "rb")
+        self._pid = 0
         try:
             # Python 3.12 warns of threads. Those of Arrow and OpenBLAS are prepared for a fork.
-            with warnings.catch_warnings(action="ignore", category=DeprecationWarning):
+            quiet = warnings.catch_warnings(action="ignore", category=DeprecationWarning)
+            with _signals_deferred(), quiet:
                 self._pid = os.fork()
             if self._pid == 0:
                 _serve(task, write, parent, idle)
-        except OSError:
+        except BaseException:
+            if self._pid:
+                self.end()
             self._pipe.close()
             raise
         finally:
@@ -86,6 +91,25 @@ class ChildProcess(Generic[T]):
                 time.sleep(_POLL_S)
         self._pipe.close()
         return self._status
+
+
+@contextmanager
+def _signals_deferred() -> Iterator[None]:
+    """For a fork. Python ignores an exception in a function of `os.register_at_fork`, so Ctrl-C
+    would be lost there. Blocking the signals is not enough: another thread would receive them."""
+    parent, received, handlers = os.getpid(), [], {}
+    try:
+        if threading.current_thread() is threading.main_thread():
+            for number in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP):
+                if callable(signal.getsignal(number)):
+                    handlers[number] = signal.signal(number, lambda n, _: received.append(n))
+        yield
+    finally:
+        for number, handler in handlers.items():
+            signal.signal(number, handler)
+        if os.getpid() == parent:
+            for each in received:
+                signal.raise_signal(each)
 
 
 def silently(task: Callable[[], T]) -> Callable[[], T]:

@@ -76,3 +76,10 @@ def test_a_signal_that_ends_a_task_is_named(number: int, words: str) -> None:
 def test_a_process_that_ends_without_an_answer_is_told() -> None:
     with pytest.raises(TestbedError, match=r"^C1: its process ended with status 3; run"):
         worked(C1=lambda: os._exit(3))
+
+
+def test_ctrl_c_during_a_fork_is_not_lost() -> None:
+    armed = [signal.SIGINT]
+    os.register_at_fork(after_in_parent=lambda: armed and signal.raise_signal(armed.pop()))
+    with pytest.raises(KeyboardInterrupt):
+        worked(cell=int)
