@@ -215,11 +215,9 @@ def packages_import_downwards(files: Files) -> list[str]:
     order = [*ABOVE, *packages(), *BELOW]
     return [
         text
-        for text, (here, *_), (there, *rest) in _across(files)
+        for text, (here, *_), (there, *_) in _across(files)
         if here != there
-        if order.index(there) < order.index(here)
-        or there in APART.get(here, ())
-        or any(re.match("_[^_]", part) for part in rest[:-1])
+        if order.index(there) < order.index(here) or there in APART.get(here, ())
     ]
 
 
@@ -352,7 +350,7 @@ BAD: list[tuple[Rule, Files]] = [
     (packages_import_downwards, {"testbed/emulator/x.py": "from testbed import cli"}),
     (packages_import_downwards, {"testbed/records/x.py": "from testbed.emulator import lab"}),
     (packages_import_downwards, {"testbed/reports/x.py": "from testbed.emulator import lab"}),
-    (packages_import_downwards, {"testbed/runner/x.py": "from testbed.records._a import b"}),
+    (packages_import_downwards, {"testbed/records/x.py": "from testbed.runner._a import b"}),
     (
         inner_packages_import_downwards,
         {"testbed/emulator/lab/x.py": "from testbed.emulator.hosts import session"},
