@@ -17,6 +17,8 @@ from tests.generated import checker, generator
 from topologies import catalog
 from topologies.parts.impairments import FIELDS
 
+pytestmark = pytest.mark.long
+
 ROOT = Path(__file__).parents[2]
 SEEDS = range(80)
 FOUND = sorted(Path(__file__).with_name("found").glob("*.toml"))

@@ -19,6 +19,8 @@ import pytest
 from tests.generated import checker
 from tests.generated.generator import Case
 
+pytestmark = pytest.mark.long
+
 PUSH = 'grid.nodes = 8\nprotocol.push.retention = "forever"\nrun.repeats = 3\n'
 CUT = PUSH + 'faults = [{ kind = "partition", at_s = 0, sets = [0.5] }]'
 RIVALS = 'grid = { protocol = ["push", "pull", "push_pull"], nodes = 8 }\nrun.repeats = 3'

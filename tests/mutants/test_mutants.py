@@ -8,6 +8,8 @@ from tests.mutants import checks, page
 from tests.mutants.catalog import MUTANTS, Mutant
 from tests.mutants.checks import CHECKS, record
 
+pytestmark = pytest.mark.long
+
 
 @pytest.fixture(scope="module", autouse=True)
 def recordings() -> None:

@@ -15,6 +15,8 @@ from testbed.analysis import claims
 from testbed.analysis.verdicts.verdict import REFUTED, Verdict
 from tests.mutants import trials
 
+pytestmark = pytest.mark.long
+
 
 @dataclass(frozen=True)
 class Case:

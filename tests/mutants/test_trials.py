@@ -4,7 +4,11 @@ from __future__ import annotations
 
 from pathlib import Path
 
+import pytest
+
 from tests.mutants import trials
+
+pytestmark = pytest.mark.long
 
 MUTANTS = {mutant.key: mutant for mutant in trials.all_mutants()}
 JUDGED = {key: found for key, found in trials.kept().items() if key in MUTANTS}

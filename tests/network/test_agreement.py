@@ -14,7 +14,7 @@ from testbed.records.fidelity import health
 from testbed.runner import simulation
 from testbed.runner.emulation import emulate
 
-pytestmark = [pytest.mark.network, pytest.mark.in_lab]
+pytestmark = [pytest.mark.long, pytest.mark.network, pytest.mark.in_lab]
 
 SETTINGS = (
     *("protocol=tree,srm,rmtp,pbcast", "nodes=8", "loss_ratio=0.1"),

@@ -18,7 +18,7 @@ from testbed.emulator.kernel import namespaces
 from testbed.emulator.lab import attach
 from testbed.errors import LabError, UsageError
 
-pytestmark = pytest.mark.network
+pytestmark = [pytest.mark.long, pytest.mark.network]
 
 ROOT = Path(__file__).parents[2]
 

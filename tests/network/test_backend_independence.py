@@ -19,7 +19,7 @@ from testbed.records import run_directory
 from testbed.runner.emulation import emulate
 from topologies import two_subnets
 
-pytestmark = [pytest.mark.network, pytest.mark.in_lab]
+pytestmark = [pytest.mark.long, pytest.mark.network, pytest.mark.in_lab]
 
 
 def gossip(session: Session) -> list[str]:

@@ -17,7 +17,7 @@ from testbed.errors import UsageError
 from tests.network.traffic import Sockets, two_subnets
 from topologies.parts.elements import Impairment
 
-pytestmark = [pytest.mark.network, pytest.mark.in_lab]
+pytestmark = [pytest.mark.long, pytest.mark.network, pytest.mark.in_lab]
 
 each_family = pytest.mark.parametrize("family", bridge_hooks.FAMILIES)
 

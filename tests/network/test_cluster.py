@@ -20,7 +20,7 @@ from testbed.runner import sweep  # noqa: F401  (what a sweep without a cluster 
 from testbed.runner.remote import job_archive
 from tests.sshd import PORT, Machine
 
-pytestmark = [pytest.mark.network, pytest.mark.in_lab]
+pytestmark = [pytest.mark.long, pytest.mark.network, pytest.mark.in_lab]
 
 ROOT = Path(__file__).parents[2]
 SCHEDULER = "tcp://127.0.0.1:8786"

@@ -15,7 +15,7 @@ from tests.network import weather
 from tests.network.weather import Figure, Place, Run
 from topologies.parts.impairments import Distribution, Impairment
 
-pytestmark = pytest.mark.network
+pytestmark = [pytest.mark.long, pytest.mark.network]
 
 TESTS = 30
 PER_S = {"nftables": 40_000.0, "netem": 8_000.0, "nfqueue": 3_000.0}

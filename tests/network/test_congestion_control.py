@@ -18,7 +18,7 @@ from testbed.records import run_directory
 from testbed.runner import emulation
 from topologies import catalog
 
-pytestmark = [pytest.mark.network, pytest.mark.in_lab]
+pytestmark = [pytest.mark.long, pytest.mark.network, pytest.mark.in_lab]
 
 
 def in_use(one: Any, other: Any) -> set[str]:

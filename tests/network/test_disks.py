@@ -19,7 +19,7 @@ from testbed.records import run_directory
 from testbed.records.atomic_files import PARTIAL
 from testbed.runner import emulation
 
-pytestmark = pytest.mark.network
+pytestmark = [pytest.mark.long, pytest.mark.network]
 
 ROOT = Path(__file__).parents[2]
 REMOUNT = 0x20  # MS_REMOUNT

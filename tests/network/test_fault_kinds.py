@@ -16,7 +16,7 @@ from testbed.runner.emulation import emulate
 from testbed.runner.simulation import simulate
 from tests.network.faulty import FILE, busy, fault, heard, run, signalled, span, steps
 
-pytestmark = [pytest.mark.network, pytest.mark.in_lab]
+pytestmark = [pytest.mark.long, pytest.mark.network, pytest.mark.in_lab]
 
 
 def test_restart_resume_link_up_and_heal_end_what_other_faults_began(tmp_path: Path) -> None:

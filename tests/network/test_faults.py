@@ -20,6 +20,7 @@ from topologies import two_subnets
 pytestmark = [pytest.mark.network, pytest.mark.in_lab]
 
 
+@pytest.mark.long
 def test_the_dead_do_nothing_and_the_others_get_the_multicast(tmp_path: Path) -> None:
     tables = run(tmp_path, fault(kind="kill", at_round=0, nodes=0.5), "run.repeats=12")
     assert tables.health["unexplained"] == []
@@ -39,6 +40,7 @@ def test_the_dead_do_nothing_and_the_others_get_the_multicast(tmp_path: Path) ->
     assert first != second
 
 
+@pytest.mark.long
 def test_a_node_that_starts_again_gets_the_multicast_again(tmp_path: Path) -> None:
     tables = run(
         tmp_path,
@@ -56,6 +58,7 @@ def test_a_node_that_starts_again_gets_the_multicast_again(tmp_path: Path) -> No
     assert not voided_for(tables, [1]), list(tables.runs["reasons"])
 
 
+@pytest.mark.long
 def test_a_stopped_agent_is_silent_and_its_lateness_is_excused(tmp_path: Path) -> None:
     tables = run(tmp_path, fault(kind="pause", at_round=3, nodes=[1], for_rounds=3), linger=8)
     assert tables.health["unexplained"] == []
@@ -66,6 +69,7 @@ def test_a_stopped_agent_is_silent_and_its_lateness_is_excused(tmp_path: Path) -
     assert not voided_for(tables, [1]), list(tables.runs["reasons"])
 
 
+@pytest.mark.long
 def test_a_slow_node_is_stopped_most_of_the_time(tmp_path: Path) -> None:
     slow = fault(kind="slow", at_s=0, nodes=[1], share=0.25, period_s=0.2)
     tables = run(tmp_path, slow, linger=5)
@@ -82,6 +86,7 @@ def test_a_slow_node_is_stopped_most_of_the_time(tmp_path: Path) -> None:
     assert not voided_for(tables, [1]), list(tables.runs["reasons"])
 
 
+@pytest.mark.long
 def test_a_link_that_is_down_carries_nothing_either_way(tmp_path: Path) -> None:
     down = fault(kind="link_down", at_round=0, nodes=[1], for_rounds=5)
     tables = run(tmp_path, down, linger=3)
@@ -91,6 +96,7 @@ def test_a_link_that_is_down_carries_nothing_either_way(tmp_path: Path) -> None:
     assert mine["time_ns"].min() > 2.0e9
 
 
+@pytest.mark.long
 def test_a_flapping_link_carries_datagrams_in_its_turns_only(tmp_path: Path) -> None:
     """Down for the first half of every 0.8 s; what crosses is what came while it was up."""
     flap = fault(kind="flap", at_s=0.4, nodes=[1], share=0.5, period_s=0.8, for_s=2.4)
@@ -114,6 +120,7 @@ def test_a_flapping_link_carries_datagrams_in_its_turns_only(tmp_path: Path) -> 
     assert not voided_for(tables, [1]), list(tables.runs["reasons"])
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("where", [{"nodes": [1]}, {"router": "r2"}], ids=["host", "router"])
 def test_what_waits_for_a_link_that_goes_down_is_accounted_for(
     tmp_path: Path, where: dict[str, object]
@@ -132,6 +139,7 @@ def test_what_waits_for_a_link_that_goes_down_is_accounted_for(
     assert not voided_for(tables, {1, 4, 5, 6, 7}), list(tables.runs["reasons"])
 
 
+@pytest.mark.long
 def test_a_router_s_link_parts_two_subnets(tmp_path: Path) -> None:
     tables = run(tmp_path, fault(kind="link_down", at_round=0, router="r2"))
     assert tables.health["unexplained"] == []
@@ -140,6 +148,7 @@ def test_a_router_s_link_parts_two_subnets(tmp_path: Path) -> None:
         assert len({host // 4 for host in mine["host"]}) == 1
 
 
+@pytest.mark.long
 def test_links_change_with_the_weather(tmp_path: Path) -> None:
     (tmp_path / "day.csv").write_text("time_s,link,loss_ratio\n0,h2,1\n1.6,h2,0\n")
     tables = run(tmp_path, fault(kind="weather", at_round=1, profile="day.csv"), linger=9)
@@ -152,6 +161,7 @@ def test_links_change_with_the_weather(tmp_path: Path) -> None:
     assert came_ns.between(again[1], again[1] + 1e9).any()
 
 
+@pytest.mark.long
 def test_weather_delays_what_is_sent_from_then_on(tmp_path: Path) -> None:
     if shaping.choose(two_subnets.build(access_delay_ms=60)) is None:
         pytest.skip("no backend delays here")
@@ -176,6 +186,7 @@ def test_weather_delays_what_is_sent_from_then_on(tmp_path: Path) -> None:
     assert len(after) > 20 and min(after) > 249e6
 
 
+@pytest.mark.long
 def test_a_partition_holds_until_it_is_healed(tmp_path: Path) -> None:
     parted = fault(kind="partition", at_round=0, for_rounds=6, sets=[[0, 1, 4]], source="any")
     tables = run(tmp_path, parted, linger=2)
@@ -208,6 +219,7 @@ def test_the_loss_of_a_fault_is_what_was_asked_for(tmp_path: Path, where: dict[s
     assert share == pytest.approx(0.5, abs=0.08)
 
 
+@pytest.mark.long
 def test_churn_is_survived(tmp_path: Path) -> None:
     churn = fault(
         kind="churn", nodes=[*range(3, 8)], leave_ratio=0.1, away_rounds=1.5, for_rounds=8
@@ -235,6 +247,7 @@ class Watcher(Push):
 '''
 
 
+@pytest.mark.long
 def test_a_clock_that_is_stepped_is_seen_by_the_protocol_alone(tmp_path: Path) -> None:
     mine = tmp_path / "push.py"
     mine.write_text(CLOCK)
@@ -270,6 +283,7 @@ def test_a_clock_that_is_stepped_is_seen_by_the_protocol_alone(tmp_path: Path) -
         assert not voided_for(tables, [1, 2]), list(tables.runs["reasons"])
 
 
+@pytest.mark.long
 def test_twins_have_the_same_faults_and_rounds(tmp_path: Path) -> None:
     path = tmp_path / "mine.toml"
     several = (

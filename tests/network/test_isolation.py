@@ -18,7 +18,7 @@ from testbed.emulator.lab import attach
 from testbed.records import run_directory
 from tests import containers, packages
 
-pytestmark = pytest.mark.network
+pytestmark = [pytest.mark.long, pytest.mark.network]
 
 ROOT = Path(__file__).parents[2]
 RUN = [sys.executable, "-m", "testbed", "run", "latency", "--protocol", "push", "--json"]

@@ -19,7 +19,7 @@ from testbed.records import collector
 from tests.network.test_wide_area import both
 from topologies import two_subnets
 
-pytestmark = [pytest.mark.network, pytest.mark.in_lab]
+pytestmark = [pytest.mark.long, pytest.mark.network, pytest.mark.in_lab]
 
 ONCE = {"mode": "fire_and_forget"}  # on a slow machine, acknowledgements would come too late
 ORDER = Order(1, 1, "centralized", ONCE, "free", 5.0, [0], payload_bytes=100_000)

@@ -11,7 +11,7 @@ import pytest
 from testbed.cli import main
 from testbed.reports.text_tables import ABOUT
 
-pytestmark = pytest.mark.network
+pytestmark = [pytest.mark.long, pytest.mark.network]
 
 PAGE = (Path(__file__).parents[2] / "docs" / "teaching" / "lecture.md").read_text(encoding="utf-8")
 

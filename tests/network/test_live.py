@@ -21,7 +21,7 @@ from testbed.emulator import Topo
 from testbed.errors import Notice
 from tests.network.test_shell import SCRIPT, piped
 
-pytestmark = [pytest.mark.network, pytest.mark.filterwarnings("ignore:.* late")]
+pytestmark = [pytest.mark.long, pytest.mark.network, pytest.mark.filterwarnings("ignore:.* late")]
 
 ROOT = Path(__file__).parents[2]
 ROUND_S = 0.02

@@ -14,7 +14,7 @@ from testbed.reports.outcome import Outcome
 from testbed.runner import emulation
 from tests.network.test_programs import short_idle_times  # noqa: F401
 
-pytestmark = [pytest.mark.network, pytest.mark.in_lab]
+pytestmark = [pytest.mark.long, pytest.mark.network, pytest.mark.in_lab]
 
 NODE = f"maelstrom:python3 -S {Path(__file__).parents[1]}/data/maelstrom_node.py"
 SHORT = ("messages=2", "interval_s=0.2", "horizon_rounds=3", "linger_rounds=0")

@@ -21,7 +21,7 @@ from testbed.records import run_directory
 from testbed.records.tables import RunTables
 from testbed.runner.emulation import emulate
 
-pytestmark = [pytest.mark.network, pytest.mark.in_lab]
+pytestmark = [pytest.mark.long, pytest.mark.network, pytest.mark.in_lab]
 
 NODES, MESSAGES = 12, 5
 STREAM = f"""

@@ -27,7 +27,7 @@ from testbed.emulator.network import Network, TCIntf, TCLink
 from testbed.errors import ShapingError, UsageError
 from tests.network.mininets import running_shells, single
 
-pytestmark = [pytest.mark.network, pytest.mark.in_lab]
+pytestmark = [pytest.mark.long, pytest.mark.network, pytest.mark.in_lab]
 
 
 def pair(network: dict[str, Any] | None = None, **link: Any) -> Network:

@@ -25,7 +25,7 @@ from testbed.errors import TestbedError
 from tests.network.mininets import single
 from topologies import two_subnets
 
-pytestmark = [pytest.mark.network, pytest.mark.in_lab]
+pytestmark = [pytest.mark.long, pytest.mark.network, pytest.mark.in_lab]
 
 
 def type_into(net: Network, *lines: str) -> str:

@@ -13,7 +13,7 @@ from testbed.emulator.shell import _openflow_use
 from tests import packages
 from tests.network.test_shell import piped
 
-pytestmark = pytest.mark.network
+pytestmark = [pytest.mark.long, pytest.mark.network]
 
 LEARNING = f"{sys.executable} {Path(__file__).parents[1]}/data/learning_switch.py"
 SCRIPT = """

@@ -20,7 +20,7 @@ from testbed.records.tables import RunTables
 from testbed.runner import emulation
 from tests import packages
 
-pytestmark = [pytest.mark.network, pytest.mark.in_lab]
+pytestmark = [pytest.mark.long, pytest.mark.network, pytest.mark.in_lab]
 
 FROM_S, UNTIL_S = 1.0, 3.0
 DELAY_S = 0.2

@@ -17,7 +17,7 @@ from testbed.records import run_directory
 from testbed.runner import emulation
 from topologies import two_subnets
 
-pytestmark = [pytest.mark.network, pytest.mark.in_lab]
+pytestmark = [pytest.mark.long, pytest.mark.network, pytest.mark.in_lab]
 
 NODE = '''
 """Says what it has only if it is asked, and gives its multicasts ids of its own."""

@@ -24,6 +24,7 @@ from testbed.runner import emulation
 from tests import packages
 
 pytestmark = [
+    pytest.mark.long,
     pytest.mark.network,
     pytest.mark.in_lab,
     pytest.mark.filterwarnings("ignore:.*round_s = 0.2 is unused"),

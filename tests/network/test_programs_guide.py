@@ -15,7 +15,7 @@ from testbed.cli import main
 from testbed.records import run_directory
 from tests.network.test_programs import EXAMPLES, serf, short_idle_times  # noqa: F401
 
-pytestmark = pytest.mark.network
+pytestmark = [pytest.mark.long, pytest.mark.network]
 
 PAGE = (EXAMPLES.parent / "guides/programs.md").read_text(encoding="utf-8")
 COMMANDS = re.findall(r"^    testbed (.*?)(?: +#.*)?$", PAGE, re.M)

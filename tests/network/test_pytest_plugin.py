@@ -18,7 +18,7 @@ from mininet.topo import SingleSwitchTopo
 import testbed
 from testbed.emulator import Topo
 
-pytestmark = pytest.mark.network
+pytestmark = [pytest.mark.long, pytest.mark.network]
 
 SUITE = """
 import os, subprocess, time, pytest, testbed

@@ -12,7 +12,7 @@ from testbed.records import run_directory
 from testbed.runner.emulation import emulate
 from topologies import catalog
 
-pytestmark = [pytest.mark.network, pytest.mark.in_lab]
+pytestmark = [pytest.mark.long, pytest.mark.network, pytest.mark.in_lab]
 
 FLOODING = ["topology=grid", "nodes=9", "p=1.0", "copies=0", "repeats=4", "horizon_rounds=4"]
 

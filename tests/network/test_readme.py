@@ -79,6 +79,7 @@ def test_the_topology_script_has_its_loss() -> None:
     assert 90 < int(received) < 165  # 20% each way leave 128, with a standard deviation of 7
 
 
+@pytest.mark.long
 def test_the_experiment_with_loss_leaves_plots_and_a_page(tmp_path: Path, monkeypatch) -> None:
     monkeypatch.chdir(tmp_path)
     for command in re.findall(r"^    testbed (.*)$", README, re.M):

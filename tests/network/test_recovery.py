@@ -20,7 +20,7 @@ from testbed.runner.emulation import emulate
 from tests.network.test_multicast import Bench
 from topologies import star
 
-pytestmark = [pytest.mark.network, pytest.mark.in_lab]
+pytestmark = [pytest.mark.long, pytest.mark.network, pytest.mark.in_lab]
 
 STREAM = """
 [grid]

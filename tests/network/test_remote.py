@@ -22,7 +22,7 @@ from testbed.runner.remote import connection, machines, ssh_endpoint, tunnel
 from testbed.runner.remote.errors import RemoteError
 from tests.sshd import PORT, ROOT, Machine
 
-pytestmark = [pytest.mark.network, pytest.mark.in_lab]
+pytestmark = [pytest.mark.long, pytest.mark.network, pytest.mark.in_lab]
 
 ADDRESS = f"there@127.0.0.1:{PORT}"
 HOME = Path(".local/share/gossip-testbed")

@@ -24,7 +24,7 @@ from tests.network import faulty, test_conservation, test_multicast
 from tests.network.capture import Tcpdump
 from topologies import fat_tree
 
-pytestmark = [pytest.mark.network, pytest.mark.in_lab]
+pytestmark = [pytest.mark.long, pytest.mark.network, pytest.mark.in_lab]
 
 
 def on_links(counters, graph):

@@ -9,7 +9,7 @@ import pytest
 from tests.network.random_routes import START, captured, predicted, script
 from topologies import catalog
 
-pytestmark = pytest.mark.network
+pytestmark = [pytest.mark.long, pytest.mark.network]
 
 TRIANGLE = """
 join("h1", "r1", "10.0.1.1", "10.0.1.2")

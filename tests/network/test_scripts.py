@@ -128,6 +128,7 @@ for node, way in [
     assert (status, pings(said)) == (0, ["lost", "arrives"] * 8), said
 
 
+@pytest.mark.long
 def test_tc_changes_and_deletes_the_queue_of_a_tclink(shell):
     steps = """
 h1.cmd("tc qdisc add dev h1-eth0 root netem loss 100%"); ping(20)
@@ -144,6 +145,7 @@ h1.cmd("tc qdisc del dev h1-eth0 root"); ping(20)
     assert re.search("qdisc netem 10: dev h1-eth0 root .*loss 100%", said)
 
 
+@pytest.mark.long
 def test_tc_at_the_prompt_works_and_never_ends_the_shell(shell):
     add = "h1 tc qdisc add dev h1-eth0 root netem"
     typed = f"{add} lose 100%\n{add} loss 100%\n"
@@ -151,6 +153,7 @@ def test_tc_at_the_prompt_works_and_never_ends_the_shell(shell):
     assert (status, pings(said)) == (0, ["arrives", "lost"]), said
 
 
+@pytest.mark.long
 def test_tc_sets_the_links_of_an_experiment(read):
     commands = """
 h1.cmd("tc qdisc change dev h1-eth0 parent 5:1 netem loss 50% limit 7")
@@ -169,6 +172,7 @@ h2.popen("tc qdisc add dev h2-eth0 parent 1:1 tbf rate 1mbit burst 9k limit 9k")
     assert "the earlier loss or delay of links (h1-eth0)" in said
 
 
+@pytest.mark.long
 def test_tc_that_an_experiment_cannot_have_is_refused(write):
     command = "h1.cmd('tc qdisc add dev h1-eth0 root netem loss 10% 25%')"
     with pytest.raises(GraphError, match="`loss 10% 25%`: leave the correlation out"):
@@ -201,6 +205,7 @@ open("afterwards", "w")
     assert not Path("afterwards").exists()
 
 
+@pytest.mark.long
 def test_a_topo_has_the_arguments_that_its_script_gives(read):
     script = STAR + "if __name__ == '__main__': Mininet(Star(int(sys.argv[1]), 30)).start()"
     assert "4 hosts, 1 switch, 30% loss on 4 links" in read(script, arguments="4")[1]
@@ -208,6 +213,7 @@ def test_a_topo_has_the_arguments_that_its_script_gives(read):
     assert "left out: its main program (mine.py: line 15: IndexError" in read(script)[1]
 
 
+@pytest.mark.long
 def test_a_value_reaches_the_constructor_of_a_topo(read):
     script = """
 class Old(Topo):
@@ -228,6 +234,7 @@ if __name__ == "__main__":
 """
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     "topo",
     [
@@ -241,6 +248,7 @@ def test_a_value_keeps_the_main_program(read, topo):
     assert "4 hosts, 1 switch, 30% loss on 1 link" in read(topo + MAIN, k=4)[1]
 
 
+@pytest.mark.long
 def test_a_value_that_the_main_program_cannot_take_is_named(read):
     topo = STAR + "topos = {'t': lambda k=1: Star(2 * k)}"
     graph, said = read(topo + MAIN, k=2)
@@ -248,6 +256,7 @@ def test_a_value_that_the_main_program_cannot_take_is_named(read):
     assert "left out: topology.k" in read(topo + LAN % "", k=2)[1]
 
 
+@pytest.mark.long
 def test_arguments_that_a_script_does_not_read_are_named(read):
     script = STAR + "topos = {'star': Star}" + MAIN
     assert "left out: the arguments 'star,5'" in read(script, arguments="star,5")[1]
@@ -255,12 +264,14 @@ def test_arguments_that_a_script_does_not_read_are_named(read):
     assert "left out" not in read(parser + script, arguments="star,5")[1]
 
 
+@pytest.mark.long
 def test_a_chosen_topo_gets_the_arguments_unless_the_file_reads_them(read):
     script = STAR + MAIN.replace("Star(3)", "Star(int(sys.argv[1]))")
     assert read(script, which="Star", arguments="5")[0].nodes == 5
     assert read("seed = sys.argv[1:]" + script, which="Star", arguments="5")[0].nodes == 2
 
 
+@pytest.mark.long
 def test_arguments_reach_a_topo_as_with_mn(shell, write):
     topos = STAR + "topos = {'small': lambda size: Star(size), 'large': Star}"
     assert "small: 3 hosts" in shell(topos, "3")[1]
@@ -270,11 +281,13 @@ def test_arguments_reach_a_topo_as_with_mn(shell, write):
     assert [host.send.loss_ratio for host in graph.hosts] == [0.005] * 3
 
 
+@pytest.mark.long
 def test_a_long_measurement_is_not_waited_for(read):
     _, said = read(LAN % "" + "time.sleep(600)", wait_s=0.5)
     assert "read after 0.5 s\nmine.py: left out: what it does after mine.py: line 18" in said
 
 
+@pytest.mark.long
 def test_what_an_experiment_lacks_is_named(read):
     more = """
 net.addHost("alone"), net.addController("c1", RemoteController)
@@ -286,6 +299,7 @@ raise KeyError("result")
         assert part in said.partition("left out")[2]
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("module", ["topologies", "testbed", "topologies.topo"])
 def test_a_script_s_own_module_wins_over_ours(module, shell, read):
     file = Path(module.replace(".", "/") + ".py")
@@ -296,16 +310,19 @@ def test_a_script_s_own_module_wins_over_ours(module, shell, read):
     assert read(script)[0].nodes == 3
 
 
+@pytest.mark.long
 def test_numbers_that_mininet_takes_are_taken(read):
     graph, _ = read(LAN % "loss=0.00005, delay='10MS', jitter='5.ms', bw=0, max_queue_size=88.2")
     wanted = Impairment(loss_ratio=0.00005 / 100, delay_ms=10, jitter_ms=5, queue_packets=88)
     assert graph.hosts[0].send == wanted
 
 
+@pytest.mark.long
 def test_an_error_in_the_shell_is_one_line(shell):
     assert shell("1 / 0") == (1, "mine.py: line 9: ZeroDivisionError: division by zero\n")
 
 
+@pytest.mark.long
 def test_our_fan_out_is_lowered_for_two_hosts_and_the_user_s_is_not(write):
     settings = [f"topology={write(STAR)}"]
     with pytest.warns(Notice, match="fan_out is lowered from 2 to 1, because mine has 2 hosts"):
@@ -315,6 +332,7 @@ def test_our_fan_out_is_lowered_for_two_hosts_and_the_user_s_is_not(write):
         experiment.load("latency", settings=[*settings, "fan_out=2"], reread=False)
 
 
+@pytest.mark.long
 def test_a_script_is_read_without_the_programs_of_mininet(read, monkeypatch, tmp_path):
     for name in ("sh", "bash", "env", "stty", "mount", "unshare", "setsid", "nsenter", "grep"):
         Path(name).symlink_to(shutil.which(name))
@@ -325,6 +343,7 @@ def test_a_script_is_read_without_the_programs_of_mininet(read, monkeypatch, tmp
     assert "left out: its calls of ifconfig, route" in said
 
 
+@pytest.mark.long
 def test_python_takes_a_topo_with_its_classes(tmp_path):
     topo = SingleSwitchTopo(3, sopts={"cls": OVSSwitch})
     topo.addLink(topo.addHost("deaf"), "s1", cls=partial(TCLink, params2={"loss": 100}))
@@ -350,6 +369,7 @@ def data_files():
     return {file.name: file.read_text() for file in Path().iterdir() if not file.suffix}
 
 
+@pytest.mark.long
 def test_reading_a_script_changes_no_file_but_the_shell_does(write, shell):
     for name, text in FILES.items():
         Path(name).write_text(text)
@@ -361,6 +381,7 @@ def test_reading_a_script_changes_no_file_but_the_shell_does(write, shell):
     assert data_files().items() >= {"emptied": "", "new": "42", "appended": "420\n"}.items()
 
 
+@pytest.mark.long
 def test_a_script_can_log_into_a_tmp_with_a_mount_below_it(write):
     def read():
         namespaces.mount("tmpfs", folder, "tmpfs")
@@ -370,6 +391,7 @@ def test_a_script_can_log_into_a_tmp_with_a_mount_below_it(write):
         assert (lab.call(read), log.read()) == (2, b"")
 
 
+@pytest.mark.long
 def test_custom_overrides_the_options_of_a_link_as_in_mininet(write):
     script = """
 from mininet.link import TCLink
@@ -383,6 +405,7 @@ class Net(Topo):
     assert catalog.build(write(script)).path_loss(0, 1) == 0.5
 
 
+@pytest.mark.long
 def test_a_router_whose_class_fails_still_forwards(write):
     script = """
 from mininet.node import Node
@@ -401,6 +424,7 @@ class Net(Topo):
     assert catalog.build(write(script)).nodes == 2
 
 
+@pytest.mark.long
 def test_a_file_beside_a_mount_is_not_changed_either(write):
     """No overlay can lie on such a folder."""
 
@@ -415,6 +439,7 @@ def test_a_file_beside_a_mount_is_not_changed_either(write):
     assert lab.call(read) == ["42", "42"]
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     "use",
     [
@@ -470,6 +495,7 @@ def counted():
 COUNTERS = r"Sent (\d+) bytes (\d+) pkt \(dropped (\d+),.*\s+backlog (\w+) (\d+)p"
 
 
+@pytest.mark.long
 def test_tc_has_netem_s_default_limit_and_counters(shell):
     steps = """
 for command, datagrams in [
@@ -492,6 +518,7 @@ for command, datagrams in [
     ], output
 
 
+@pytest.mark.long
 def test_tc_shows_the_queue_of_a_tclink_and_leaves_it_full(shell):
     steps = """
 link.intf1.config(bw=0.00001, delay="1ms", max_queue_size=50)
@@ -509,6 +536,7 @@ h1.cmd("tc qdisc add dev h1-eth0 root netem limit 100")
     assert re.search("limit 100` (failed|replaces htb and netem on h1-eth0)", output)
 
 
+@pytest.mark.long
 def test_tc_prints_the_options_of_netem(shell):
     steps = """
 h1.cmd("tc qdisc add dev h1-eth0 root netem rate 1.5mbit reorder 25 loss 50 delay 8000 4ms")
@@ -527,6 +555,7 @@ print(h1.cmd("tc qdisc"), h2.cmd("tc qdisc"), h1.cmd("tc -j qdisc show dev h1-et
     ) in output
 
 
+@pytest.mark.long
 def test_netem_for_one_destination_works_or_is_refused_with_another_way(shell):
     steps = """
 h1.cmd("tc qdisc add dev h1-eth0 root handle 1: htb default 1")

@@ -34,7 +34,7 @@ from tests.network.weather import Place, placed, problem, read_stamped, stamping
 from topologies.graph import Graph
 from topologies.parts.elements import Impairment
 
-pytestmark = [pytest.mark.network, pytest.mark.in_lab]
+pytestmark = [pytest.mark.long, pytest.mark.network, pytest.mark.in_lab]
 
 RATIOS = (0.01, 0.3, 0.9)
 REPORTS = 10  # at most: IGMP reports of a bridge that has just come up are shaped as well

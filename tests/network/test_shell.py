@@ -15,7 +15,7 @@ from subprocess import PIPE, STDOUT
 
 import pytest
 
-pytestmark = pytest.mark.network
+pytestmark = [pytest.mark.long, pytest.mark.network]
 
 SCRIPT = """
 import sys

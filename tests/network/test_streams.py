@@ -16,7 +16,7 @@ from testbed.records.tables import RunTables
 from testbed.runner import simulation
 from testbed.runner.emulation import emulate
 
-pytestmark = [pytest.mark.network, pytest.mark.in_lab]
+pytestmark = [pytest.mark.long, pytest.mark.network, pytest.mark.in_lab]
 
 STREAM = """
 [experiment]

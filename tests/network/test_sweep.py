@@ -17,7 +17,7 @@ import pytest
 from testbed.records import run_directory
 from testbed.records.atomic_files import PARTIAL
 
-pytestmark = pytest.mark.network
+pytestmark = [pytest.mark.long, pytest.mark.network]
 
 ROOT = Path(__file__).parents[2]
 SMALL = ("--protocol", "push", "--set", "nodes=8", "--over", "fan_out=1,2,3", "--json")

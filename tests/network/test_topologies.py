@@ -38,6 +38,7 @@ def test_every_topology_comes_up_and_all_hosts_reach_each_other(name: str) -> No
         assert net.pingAll() == 0
 
 
+@pytest.mark.long
 @pytest.mark.in_lab
 @pytest.mark.parametrize(("name", "parameters"), UNEVEN)
 def test_uneven_networks_come_up_and_all_hosts_reach_each_other(
@@ -60,6 +61,7 @@ def test_a_datagram_crosses_as_many_routers_as_the_path_says(
             assert f"ttl={64 - crossed} " in answer
 
 
+@pytest.mark.long
 @pytest.mark.in_lab
 def test_every_router_reaches_every_address_of_every_other() -> None:
     graph = catalog.build("hierarchy", hosts=8, depth=3, fan_out=2)
@@ -73,6 +75,7 @@ def test_every_router_reaches_every_address_of_every_other() -> None:
             assert answer.count(" 0% packet loss") == len(addresses)
 
 
+@pytest.mark.long
 @pytest.mark.in_lab
 def test_a_datagram_to_nobody_is_refused_and_not_sent_in_circles() -> None:
     graph = catalog.build("hierarchy", hosts=9, depth=2, fan_out=3)
@@ -105,6 +108,7 @@ def script(name: str) -> str:
     return str(ROOT / "topologies" / f"{name}.py")
 
 
+@pytest.mark.long
 @pytest.mark.skipif(not (ROOT / ".venv").exists(), reason="no .venv; make setup")
 @pytest.mark.parametrize("name", catalog.names())
 def test_a_topology_runs_as_a_script_of_the_system_s_python(name: str) -> None:
@@ -113,6 +117,7 @@ def test_a_topology_runs_as_a_script_of_the_system_s_python(name: str) -> None:
     assert "1 received, 0% packet loss" in done.stderr  # where Mininet's output goes
 
 
+@pytest.mark.long
 @pytest.mark.skipif(os.geteuid() != 0, reason="a plain user runs all of these as one")
 @pytest.mark.skipif(not (ROOT / ".venv").exists(), reason="no .venv; make setup")
 def test_a_topology_runs_as_a_script_of_a_plain_user() -> None:
@@ -140,6 +145,7 @@ def test_a_dead_link_asked_of_a_script_is_dead() -> None:
     assert done.stderr.count(" 100% packet loss") == 1
 
 
+@pytest.mark.long
 def test_a_script_under_sudo_leaves_no_files_of_root_behind(tmp_path: Path) -> None:
     for package in ("agents", "topologies", "testbed"):
         shutil.copytree(ROOT / package, tmp_path / package, ignore=_no_bytecode)
@@ -171,6 +177,7 @@ def _mn(topo: str, *more: str) -> Any:
     return _run([*command, "--switch", "lxbr", "--controller", "none", *more])
 
 
+@pytest.mark.long
 @needs_stock
 @pytest.mark.in_lab
 @pytest.mark.parametrize(
@@ -200,6 +207,7 @@ def test_stock_mininet_uses_the_names_and_addresses_of_the_graph() -> None:
     assert "unreachable 10.0.0.4/30" in done.stderr
 
 
+@pytest.mark.long
 @needs_stock
 @pytest.mark.in_lab
 @pytest.mark.parametrize(
@@ -235,6 +243,7 @@ def _delayed() -> Graph:
     return Graph("slow", graph.routers, graph.subnets, (slow, graph.hosts[1]), graph.links)
 
 
+@pytest.mark.long
 def test_a_delay_that_no_backend_gives_ends_a_shell_with_one_line(
     capfd: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
 ) -> None:

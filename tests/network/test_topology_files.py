@@ -15,7 +15,7 @@ from testbed.errors import UsageError
 from topologies import catalog
 from topologies.parts.errors import GraphError
 
-pytestmark = pytest.mark.filterwarnings("ignore::testbed.errors.Notice")
+pytestmark = [pytest.mark.long, pytest.mark.filterwarnings("ignore::testbed.errors.Notice")]
 
 Write = Callable[[str], str]
 

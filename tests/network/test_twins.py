@@ -15,7 +15,7 @@ from testbed.runner import simulation
 from testbed.runner.emulation import emulate
 from tests.network.pairs import due, seeds
 
-pytestmark = [pytest.mark.network, pytest.mark.in_lab]
+pytestmark = [pytest.mark.long, pytest.mark.network, pytest.mark.in_lab]
 
 SETTINGS = ("nodes=8", "run.round_s=0.2", "concurrent=2", "horizon_rounds=20")
 DRAWN = {

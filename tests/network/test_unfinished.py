@@ -21,7 +21,7 @@ from testbed.progress import Progress
 from testbed.records import run_directory, unfinished
 from testbed.runner.emulation import emulate
 
-pytestmark = pytest.mark.network
+pytestmark = [pytest.mark.long, pytest.mark.network]
 
 ROOT = Path(__file__).parents[2]
 

@@ -22,7 +22,7 @@ from testbed.records.tables import RunTables
 from testbed.runner.emulation import emulate, expected_s
 from testbed.runner.emulation.load_control import LoadController
 
-pytestmark = [pytest.mark.network, pytest.mark.in_lab]
+pytestmark = [pytest.mark.long, pytest.mark.network, pytest.mark.in_lab]
 
 GENTLE = ("run.round_s=0.3", "run.datagrams_per_s=5000")
 """What a machine that is busy with other things can still keep up with."""

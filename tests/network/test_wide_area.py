@@ -12,7 +12,7 @@ from testbed.records import run_directory
 from testbed.records.tables import RunTables
 from testbed.runner import emulation, simulation
 
-pytestmark = [pytest.mark.network, pytest.mark.in_lab]
+pytestmark = [pytest.mark.long, pytest.mark.network, pytest.mark.in_lab]
 
 OVERLAYS = """
 [grid]

@@ -30,6 +30,8 @@ from agents.parts.swim_news import News, Opinion
 from agents.parts.tree_state import ANCESTORS, RANGES, Head
 from agents.wire import MAX_BODY
 
+pytestmark = pytest.mark.long
+
 U16, U32 = (st.integers(0, 2**bits - 1) for bits in (16, 32))
 IDS = st.builds(MessageId, U32, U32)
 NODES = range(1000)

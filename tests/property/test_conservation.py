@@ -7,6 +7,7 @@ from dataclasses import fields, replace
 from random import Random
 from typing import Any
 
+import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
@@ -23,6 +24,8 @@ from testbed.records.fidelity.packet_counts import (
 from topologies.graph import Graph
 from topologies.parts.elements import PERFECT, Router
 from topologies.parts.layout import lay_out
+
+pytestmark = pytest.mark.long
 
 ROUTERS = [
     Router("r0", 0, None),

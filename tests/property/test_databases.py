@@ -24,6 +24,8 @@ from testbed.simulator.sandbox.schedule import CALM_S, ClockStep, Crash, Partiti
 from testbed.teaching.checker import promises
 from testbed.teaching.checker.invariants import violations
 
+pytestmark = pytest.mark.long
+
 DATABASES = [name for name in registry.names() if registry.load(name).protocol.AGREES]
 NODES = 6
 SOURCE = 0

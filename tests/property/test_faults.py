@@ -20,6 +20,8 @@ from testbed.simulator.events.fault_injector import SimulatedFaultInjector
 from testbed.simulator.events.unicast_paths import Network
 from topologies import two_subnets
 
+pytestmark = pytest.mark.long
+
 GRAPH = two_subnets.build(hosts=8)
 NETWORK = Network(GRAPH)
 ROUND_S, HORIZON = 1.0, 12

@@ -14,6 +14,8 @@ from tests.unit.topologies.trees import forward, graphs
 from topologies import hierarchy
 from topologies.graph import Graph, Router, bridge_device, host_device, link_device, router_port
 
+pytestmark = pytest.mark.long
+
 FEW = settings(max_examples=40, deadline=None)
 
 

@@ -14,6 +14,7 @@ from benchmarks import fuzz
 from tests.fuzzing import TARGETS, Target, mutated
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("name", TARGETS)
 def test_a_decoder_takes_what_it_was_made_for(name: str) -> None:
     target = TARGETS[name]
@@ -48,6 +49,7 @@ def test_an_input_on_which_a_decoder_hangs_is_a_fault(monkeypatch: pytest.Monkey
     assert fuzz.failing(Target(hang, [b"good"]), [b"good", b"bad"]) == b"bad"
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("name", TARGETS)
 def test_a_decoder_answers_whatever_it_is_given(name: str) -> None:
     target, rng = TARGETS[name], Random(name)

@@ -16,6 +16,8 @@ from agents import registry
 from testbed.simulator.sandbox.schedule import CALM_S, Crash, Schedule
 from testbed.teaching.checker import promises
 
+pytestmark = pytest.mark.long
+
 NAMES = registry.names()
 MOST = 24
 """Variants of a protocol that are tried here; `testbed check` goes through all of them."""

@@ -14,6 +14,8 @@ from testbed.records import run_directory
 from testbed.records.tables import RunTables
 from testbed.runner import simulation
 
+pytestmark = pytest.mark.long
+
 SMALL = ("protocol=push,tree", "nodes=8", "loss_ratio=0.1", "messages=4", "concurrent=3")
 
 

@@ -7,6 +7,8 @@ import re
 from collections import defaultdict
 from pathlib import Path
 
+import pytest
+
 from testbed.analysis import metrics
 from testbed.cli import main
 from testbed.cli.commands.list import KINDS
@@ -14,6 +16,8 @@ from testbed.emulator import lab
 from testbed.runner.remote import dispatch, machines
 from testbed.teaching.grading import grade_class
 from testbed.teaching.grading.grade import Grade
+
+pytestmark = pytest.mark.long
 
 PAGE = (Path(__file__).parents[2] / "docs" / "reference" / "json.md").read_text(encoding="utf-8")
 SWEPT = "protocol.push.fan_out"

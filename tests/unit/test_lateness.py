@@ -12,6 +12,8 @@ import pytest
 from testbed.experiment import void_reasons
 from tests import lateness
 
+pytestmark = pytest.mark.long
+
 pytest_plugins = "pytester"
 ROOT = Path(lateness.__file__).parents[1]
 

@@ -14,6 +14,8 @@ from testbed.analysis import claims
 from testbed.cli import main
 from testbed.reports import plots
 
+pytestmark = pytest.mark.long
+
 DOCS = Path(__file__).parents[2] / "docs"
 PAGE = (DOCS / "teaching" / "lecture.md").read_text(encoding="utf-8")
 

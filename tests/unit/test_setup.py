@@ -16,6 +16,8 @@ from packaging.version import Version
 from tests import packages
 from topologies.script import OLDEST_PYTHON
 
+pytestmark = pytest.mark.long
+
 ROOT = Path(__file__).parents[2]
 
 # Says which Python it is, makes a .venv, and writes down which libraries it is to install.

@@ -16,7 +16,7 @@ from tests.agreement.rows import ROWS, SECTIONS
 from tests.vm import stock_kernel
 
 # At the lowest priority, a minute of processor time can take as long as all other tests.
-pytestmark = pytest.mark.timeout(3600)
+pytestmark = [pytest.mark.long, pytest.mark.timeout(3600)]
 
 NOT_BY_NETEM = ("jitter_correlation", "corrupt_ratio")
 NAMES = [

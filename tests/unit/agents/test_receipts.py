@@ -144,6 +144,7 @@ def test_a_push_that_passes_on_no_payload_is_named_by_the_simulator_and_by_check
     assert UNRECEIVED in report["findings"][0] and UNRECEIVED in report["failure"]["violations"][0]
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     ("body", "runs"), [("payload.hex().encode()", True), ("b''", True), ("payload[:-1]", False)]
 )
@@ -174,6 +175,7 @@ def test_unchecked_payloads_show_in_json_and_refuse_settings_that_need_them(tmp_
     assert "check_ms = 1 would" in " ".join(capfd.readouterr().err.split())
 
 
+@pytest.mark.long
 def test_a_push_without_payloads_is_not_supported_by_saturated_runs_either(
     tmp_path: Path, capfd: pytest.CaptureFixture[str]
 ) -> None:
@@ -187,6 +189,7 @@ def test_a_push_without_payloads_is_not_supported_by_saturated_runs_either(
     assert max(text.count(UNRECEIVED) for row in rows for text in row["reasons"]) <= 2
 
 
+@pytest.mark.long
 def test_a_push_that_damages_its_payload_keeps_no_bound(
     tmp_path: Path, capfd: pytest.CaptureFixture[str]
 ) -> None:

@@ -12,6 +12,8 @@ import pytest
 
 from testbed import commit
 
+pytestmark = pytest.mark.long
+
 ROOT = Path(__file__).parents[3]
 WHO = ["-c", "user.name=a", "-c", "user.email=a@b"]
 

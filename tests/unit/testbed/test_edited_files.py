@@ -14,6 +14,8 @@ from testbed.records import provenance, run_directory
 from testbed.runner import _finish, simulation
 from testbed.runner.emulation.networks import Emulation
 
+pytestmark = pytest.mark.long
+
 PROTOCOL = """
 from dataclasses import dataclass
 from agents.api import Deliver, Message, Protocol, Send

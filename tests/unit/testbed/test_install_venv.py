@@ -16,6 +16,8 @@ import pytest
 
 from testbed import _install_venv
 
+pytestmark = pytest.mark.long
+
 PROJECT = '[build-system]\nrequires = ["setuptools"]\n[project]\nname = "clone"\nversion = "1"\n'
 
 

@@ -115,6 +115,7 @@ def test_worked_numbers_are_found_in_running_text() -> None:
     ]
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("name", THEORY)
 def test_worked_numbers_of_a_theory_file_hold(name: str) -> None:
     module = theory_module(name)
@@ -166,6 +167,7 @@ def test_a_claim_file_registers_everything_beforehand(name: str) -> None:
     assert hasattr(module, "judge") == bool(claim.experiments)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("name", claims.names())
 def test_a_claim_predicts_each_of_its_parts(name: str) -> None:
     module = claims.load(name)
@@ -231,6 +233,7 @@ def made() -> dict[str, list[RunTables]]:
     }
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("name", metrics.names())
 def test_a_metric_has_a_unit_and_one_number_for_each_run_or_batch(name: str, made) -> None:
     metric = metrics.load(name)
@@ -245,6 +248,7 @@ def test_a_metric_has_a_unit_and_one_number_for_each_run_or_batch(name: str, mad
     assert any(whole), "there are runs to which it applies"
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("name", plots.names())
 def test_a_plot_names_its_claims_and_draws_nothing_without_runs(name: str) -> None:
     plot = plots.load(name)
@@ -254,6 +258,7 @@ def test_a_plot_names_its_claims_and_draws_nothing_without_runs(name: str) -> No
     assert plot.draw([empty]) is None
 
 
+@pytest.mark.long
 def test_a_claim_or_a_plot_that_fails_spoils_only_itself(tmp_path, monkeypatch):
     def judge(*_):
         return 1 / 0

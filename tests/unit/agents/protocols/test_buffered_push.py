@@ -16,6 +16,8 @@ from testbed.simulator.events.engine import Simulation
 from testbed.simulator.events.unicast_paths import Network
 from topologies import two_subnets
 
+pytestmark = pytest.mark.long
+
 SECOND = 1_000_000_000
 PERIOD_S = 0.25
 MESSAGES, SOURCES = 40, 4

@@ -69,6 +69,7 @@ def test_sessions_measure_the_distances() -> None:
         }
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     ("nodes", "options"), [(8, {}), (64, {"session_kbit": 64.0}), (100, {"session_s": 0.5})]
 )
@@ -96,6 +97,7 @@ def test_a_lost_last_multicast_shows_in_the_next_session_message() -> None:
     assert len(group.delivered) == 4
 
 
+@pytest.mark.long
 def test_the_first_requests_of_a_star_are_as_many_as_the_exact_formula() -> None:
     """Suppression as the formula has it: 1 + (G-1)/C2, with the repair after the first window."""
     sent, delays = [], []

@@ -278,6 +278,7 @@ def test_a_question_is_answered_by_what_is_so() -> None:
     assert leaf.on_message(ask, 5, 1.0) == [Send(5, TreeDetach(*ID))]
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(("aggregate", "end_s"), [(True, 12.0), (False, 20.0)])
 def test_a_stream_through_losses_arrives_in_a_deep_tree(aggregate: bool, end_s: float) -> None:
     """Before, when a time-out was that of the whole subtree, 32% had arrived with gathered ACKs.

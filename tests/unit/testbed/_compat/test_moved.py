@@ -16,6 +16,8 @@ from agents import _moved as of_agents
 from testbed import moved
 from topologies import _moved as of_topologies
 
+pytestmark = pytest.mark.long
+
 ROOT = Path(__file__).parents[4]
 ONCE = ROOT / "tests" / "recorded" / "modules.txt"
 """Every public module of the released versions."""

@@ -10,6 +10,8 @@ import pytest
 
 from testbed import commit
 
+pytestmark = pytest.mark.long
+
 ROOT = Path(__file__).parents[4]
 OURS = "from agents.api import Protocol; from topologies import graph; print(graph.__file__)"
 

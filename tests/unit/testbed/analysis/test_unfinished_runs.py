@@ -13,6 +13,8 @@ from testbed import Result
 from testbed.analysis.summaries.differences import Group
 from testbed.reports import text_tables
 
+pytestmark = pytest.mark.long
+
 Simulate = Callable[..., Result]
 KILL = '[[faults]]\nkind = "kill"\n'
 WAITS = """

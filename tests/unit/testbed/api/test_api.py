@@ -73,6 +73,7 @@ def test_a_stored_run_is_loaded_by_path_name_or_latest(result: testbed.Result) -
         assert loaded.verdict_table.equals(result.verdict_table)
 
 
+@pytest.mark.long
 def test_a_result_shows_itself_briefly_and_escapes_users_text(result: testbed.Result) -> None:
     assert len(repr(result)) < 500
     assert "simulated, 9 cells, 27 runs" in repr(result)
@@ -106,6 +107,7 @@ def test_two_protocols_of_a_result_are_compared(result: testbed.Result, tmp_path
         testbed.compare("push", "pull", results=tmp_path)
 
 
+@pytest.mark.long
 def test_a_sweep_has_a_row_for_each_point_and_is_loaded(tmp_path: Path) -> None:
     over = {"fan_out": range(1, 3), "loss_ratio": "0..0.2/2"}
     found = testbed.sweep(
@@ -118,6 +120,7 @@ def test_a_sweep_has_a_row_for_each_point_and_is_loaded(tmp_path: Path) -> None:
     assert "<table>" in found._repr_html_()
 
 
+@pytest.mark.long
 def test_one_claim_is_validated_and_loaded(tmp_path: Path) -> None:
     found = testbed.validate("C4", variant="quick", simulate=True, seed=1, results=tmp_path)
     assert set(found.verdict_table["claim"]) == {"C4"}
@@ -125,6 +128,7 @@ def test_one_claim_is_validated_and_loaded(tmp_path: Path) -> None:
     assert "C4" in found._repr_html_()
 
 
+@pytest.mark.long
 def test_an_interrupt_keeps_the_finished_cells(tmp_path: Path, monkeypatch) -> None:
     add = Checkpoints.add
 
@@ -258,6 +262,7 @@ BOTH = {
 }
 
 
+@pytest.mark.long
 def test_sweep_and_validate_are_functions_and_still_modules() -> None:
     """Each way comes first once: the aliases are forgotten, but not the slow modules."""
     check = """
@@ -301,6 +306,7 @@ def test_what_does_not_fit_raises_before_anything_is_written(tmp_path: Path) -> 
     assert list(tmp_path.iterdir()) == []
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("kind", [str, Path])
 @pytest.mark.parametrize("function", [testbed.run, testbed.simulate])
 def test_each_function_takes_a_text_or_a_path_where_the_command_takes_a_path(
@@ -326,6 +332,7 @@ def test_each_function_takes_a_text_or_a_path_where_the_command_takes_a_path(
     assert set(result.runs["protocol"]) == {"own"}
 
 
+@pytest.mark.long
 def test_the_home_folder_is_found_in_each_argument(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

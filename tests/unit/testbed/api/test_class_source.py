@@ -11,6 +11,8 @@ from agents.api import Deliver, Send
 from agents.protocols.push import Push
 from testbed.api import _class_source
 
+pytestmark = pytest.mark.long
+
 MESSAGES = """
 from dataclasses import dataclass
 from agents.api import Deliver, Message, Protocol, Send

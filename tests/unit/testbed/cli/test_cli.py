@@ -103,6 +103,7 @@ def test_without_a_command_the_help_is_a_page(capsys: pytest.CaptureFixture[str]
     assert capsys.readouterr().err.startswith("Usage: testbed [OPTIONS] COMMAND [ARGS]...\n\n")
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("kind", KINDS)
 def test_list_prints_one_json_document_and_nothing_else(
     kind: str, capsys: pytest.CaptureFixture[str]
@@ -223,6 +224,7 @@ def test_a_cell_without_a_valid_run_is_a_failure(cells: list[tuple[int, int]], s
 STORED = Path(__file__).parents[3] / "data" / "format2"
 
 
+@pytest.mark.long
 def test_the_home_folder_is_found_where_no_shell_replaces_its_sign(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
@@ -250,6 +252,7 @@ def test_the_home_folder_of_nobody_is_no_folder_here(capsys: pytest.CaptureFixtu
 HEAVY = ("matplotlib", "mininet", "numba", "numpy", "pandas", "rich", "scipy")
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     ("call", "prints", "needs"),
     [
@@ -327,6 +330,7 @@ main(sys.argv[1:])
 """
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     "command", [["simulate", "latency", "--set", "nodes=8"], ["run", "latency"], ["validate", "C1"]]
 )

@@ -13,6 +13,8 @@ from testbed.progress import Progress
 from testbed.records import run_directory
 from testbed.runner import simulation
 
+pytestmark = pytest.mark.long
+
 SMALL = ["simulate", "latency", "--set", "nodes=8", "--repeats", "2", "--protocol", "push"]
 
 NOTES_IMPORTS = """

@@ -17,6 +17,8 @@ from testbed.teaching.grading import assignment, grade_class
 from topologies import catalog
 from topologies.graph import GraphError
 
+pytestmark = pytest.mark.long
+
 ROOT = Path(__file__).parents[4]
 PUSH = re.sub(r" *TYPE = .*\n", "", (ROOT / "agents/protocols/push.py").read_text())
 EXPERIMENT = """

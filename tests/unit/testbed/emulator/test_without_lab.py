@@ -9,7 +9,7 @@ from testbed.errors import Notice
 from topologies import catalog
 from topologies.graph import Graph, GraphError
 
-pytestmark = pytest.mark.filterwarnings("ignore::testbed.errors.Notice")
+pytestmark = [pytest.mark.long, pytest.mark.filterwarnings("ignore::testbed.errors.Notice")]
 
 STAR = """import os
 from pathlib import Path

@@ -72,6 +72,7 @@ COMPANY = "loss_ratio=0.2,burst_packets=4,delay_ms=5,jitter_ms=1"
 """Fields without which others are refused."""
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("name", catalog.names())
 def test_each_parameter_of_a_topology_changes_the_network(name):
     for parameter in catalog.arguments(name):
@@ -253,6 +254,7 @@ def test_each_class_of_links_has_weather_of_its_own(day):
     assert len(found) == len(links)
 
 
+@pytest.mark.long
 def test_cells_that_differ_in_the_topology_have_names_of_their_own(tmp_path, capfd):
     asked = ["latency", "--protocol", "push", "--repeats", "2", "--results", str(tmp_path)]
     asked += ["--set", "nodes=9", "--set", "topology=hierarchy", "--set", "topology.fan_out=2,3"]

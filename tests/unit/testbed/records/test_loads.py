@@ -13,6 +13,8 @@ from testbed.reports import text_tables
 from tests import meshes
 from topologies import catalog
 
+pytestmark = pytest.mark.long
+
 RING = """
 from topologies.graph import Edge, Impairment, Mesh, Router, topology
 

@@ -290,6 +290,7 @@ def test_who_has_the_lock_of_a_removed_directory_leaves_its_successor_alone(
     assert abandoned.is_dir()
 
 
+@pytest.mark.long
 def test_runs_that_begin_and_clear_up_at_once_do_no_harm(tmp_path: Path) -> None:
     """As several commands in one results folder: no run loses its directory to another."""
     end = threading.Event()

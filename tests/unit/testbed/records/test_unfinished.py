@@ -16,6 +16,8 @@ from testbed.progress import Progress
 from testbed.records import run_directory, unfinished
 from testbed.runner import simulation
 
+pytestmark = pytest.mark.long
+
 SIZES = "nodes=8,12,16"
 
 

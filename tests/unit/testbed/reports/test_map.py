@@ -18,7 +18,7 @@ from testbed.reports.plots import network_map
 from testbed.runner import simulation
 from topologies import catalog
 
-pytestmark = pytest.mark.filterwarnings("ignore::testbed.errors.Notice")
+pytestmark = [pytest.mark.long, pytest.mark.filterwarnings("ignore::testbed.errors.Notice")]
 EVIL = "<b>$x$</b>"
 
 

@@ -5,8 +5,12 @@ from __future__ import annotations
 import subprocess
 import sys
 
+import pytest
+
 from testbed.records import run_directory
 from testbed.reports import plots
+
+pytestmark = pytest.mark.long
 
 
 def test_the_command_draws_the_same_pixels_as_a_program(tmp_path):

@@ -20,6 +20,8 @@ from testbed.runner._child_process import ChildProcess
 from testbed.runner.simulation import _costs, _events, _shared_state
 from testbed.runner.simulation._parallel import OrderedWork
 
+pytestmark = pytest.mark.long
+
 OWN = """
 import functools, itertools, random
 import numpy

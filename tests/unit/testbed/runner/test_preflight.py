@@ -15,6 +15,8 @@ from testbed.runner.preflight import preflight_check
 from testbed.simulator.sandbox import watchdog
 from testbed.teaching.grading import assignment
 
+pytestmark = pytest.mark.long
+
 RIGHT = assignment.answer(assignment.load("push"))
 
 

@@ -32,6 +32,8 @@ from testbed.simulator.oracles.reference import sample
 from testbed.simulator.rounds import rumor as rounds
 from topologies import two_subnets
 
+pytestmark = pytest.mark.long
+
 SECOND = 1_000_000_000
 LEAST_P = 1e-4
 HORIZON = 200

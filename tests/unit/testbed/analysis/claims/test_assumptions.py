@@ -27,6 +27,8 @@ from testbed.records.tables import RunTables
 from testbed.runner import simulation
 from topologies.formats import manifest_json
 
+pytestmark = pytest.mark.long
+
 TIMES = {"C1", "C3", "C12"}
 """They say O(log N) on any network that connects all hosts without queues."""
 LOADS = {"C11", "C12"}

@@ -20,6 +20,8 @@ from testbed.records import run_directory
 from testbed.runner import simulation
 from testbed.runner.validation import _plans
 
+pytestmark = pytest.mark.long
+
 SMALLER = {
     "latency": {8: 100, 16: 60, 32: 40, 64: 25, 256: 12},
     "in_step": {8: 100, 16: 60, 32: 30, 64: 15, 256: 10},

@@ -24,6 +24,8 @@ from testbed.simulator.rounds.curves import InfectionCurves
 from testbed.simulator.rounds.median import MedianOutcome
 from testbed.simulator.rounds.rumor import RumorOutcome
 
+pytestmark = pytest.mark.long
+
 MODELLED = [name for name in claims.names() if hasattr(claims.load(name), "model")]
 Conditions = dict[str, Any]
 Change = Callable[[Conditions], Conditions]

@@ -25,6 +25,8 @@ from testbed.records import run_directory
 from testbed.runner.simulation import simulate
 from testbed.simulator.oracles import reference
 
+pytestmark = pytest.mark.long
+
 SIZES = {8: 400, 16: 300, 32: 200, 64: 120, 128: 60}
 
 

@@ -26,6 +26,8 @@ from testbed.records.tables import RunTables
 from testbed.runner import simulation
 from tests import synthetic
 
+pytestmark = pytest.mark.long
+
 OPTIONS = {
     "timers": "fixed",
     "c1": 2.0,

@@ -20,6 +20,8 @@ from testbed.analysis.verdicts.verdict import INCONCLUSIVE, REFUTED, SUPPORTED, 
 from testbed.records.tables import RunTables
 from tests import synthetic
 
+pytestmark = pytest.mark.long
+
 RUNS = 600
 LOSS = {"loss_ratio": 0.1, "send_loss_ratio": 0.1}
 

@@ -11,6 +11,8 @@ from testbed.analysis.verdicts.verdict import NOT_RUN, REFUTED, SUPPORTED
 from testbed.reports.plots import _numbers, core_traffic
 from tests import synthetic
 
+pytestmark = pytest.mark.long
+
 
 def verdicts(tables, **stand_in: str) -> dict[str, str]:
     if stand_in:

@@ -17,6 +17,8 @@ from testbed.records import run_directory
 from testbed.records.tables import RunTables
 from testbed.runner import simulation
 
+pytestmark = pytest.mark.long
+
 FREE = ("free: form", "free: constant", "free: traffic")
 
 

@@ -15,6 +15,8 @@ from testbed.progress import Progress
 from testbed.records import run_directory
 from testbed.runner import simulation
 
+pytestmark = pytest.mark.long
+
 JUDGED = {
     ("deleted_item", "nodes=16", "repeats=2"): {"no certificate": 1.0, "certificates": 0.0},
     ("missed_updates", "nodes=16", "repeats=20", "loss_ratio=0.4"): {

@@ -20,6 +20,8 @@ from testbed.records import run_directory
 from testbed.records.tables import RunTables
 from testbed.runner import simulation
 
+pytestmark = pytest.mark.long
+
 
 def simulated(folder: Path, *settings: str) -> RunTables:
     """Small runs of the experiment; they stand for those on hosts."""

@@ -45,6 +45,7 @@ def judged(hosts: RunTables, simulated: RunTables, **columns: Any) -> list[Verdi
     return [row for row in claims.judge(["twins"], [hosts, twin]) if row.part.startswith("push:")]
 
 
+@pytest.mark.long
 def test_what_is_alike_passes() -> None:
     rows = judged(spread(HOSTS, 1), spread(TWINS, 2))
     assert [row.part for row in rows] == ["push: time", "push: sends", "push: crossings"]
@@ -54,11 +55,13 @@ def test_what_is_alike_passes() -> None:
         assert [(cell["nodes"], cell["twins"]) for cell in row.details] == [(16, 300), (32, 300)]
 
 
+@pytest.mark.long
 def test_enough_runs_that_are_alike_are_shown_to_be() -> None:
     rows = judged(spread(8 * HOSTS, 3), spread(8 * HOSTS, 4))
     assert {row.verdict for row in rows} == {SUPPORTED}
 
 
+@pytest.mark.long
 def test_a_simulator_that_applies_loss_twice_fails() -> None:
     rows = judged(spread(HOSTS, 1), spread(TWINS, 2, loss_ratio=0.51))
     time, sends, crossings = rows
@@ -68,6 +71,7 @@ def test_a_simulator_that_applies_loss_twice_fails() -> None:
     assert crossings.p_refute > 0.05  # as many a round, for more rounds
 
 
+@pytest.mark.long
 def test_an_agent_that_skips_rounds_fails() -> None:
     rows = judged(spread(HOSTS, 1, skip=0.15), spread(TWINS, 2))
     time, sends, _ = rows
@@ -76,12 +80,14 @@ def test_an_agent_that_skips_rounds_fails() -> None:
     assert sends.p_refute > 0.05  # as many datagrams as ever, later
 
 
+@pytest.mark.long
 def test_times_a_little_longer_are_no_difference() -> None:
     mine, other = (spread(8 * HOSTS, seed) for seed in (3, 4))
     assert judged(mine, other, round_s=synthetic.ROUND_S / 1.02)[0].verdict == SUPPORTED
     assert judged(mine, other, round_s=synthetic.ROUND_S / 1.1)[0].verdict == INCONCLUSIVE
 
 
+@pytest.mark.long
 def test_too_few_runs_are_not_judged() -> None:
     rows = judged(spread(5, 1), spread(TWINS, 2))
     assert {row.verdict for row in rows} == {INCONCLUSIVE}
@@ -94,6 +100,7 @@ def test_hosts_alone_are_not_judged() -> None:
     assert "no runs of push with simulated twins" in rows[0].reasons[0]
 
 
+@pytest.mark.long
 def test_the_g_test_errs_as_seldom_as_it_says() -> None:
     """Of 400 pairs of samples of one distribution, 5% or fewer fall below 0.05."""
     rng = np.random.default_rng(1)
@@ -120,6 +127,7 @@ def test_a_part_is_a_check_within_a_tenth(part: str) -> None:
     assert registered.margin.low >= 0.9 and registered.margin.high <= 1.1
 
 
+@pytest.mark.long
 def test_hosts_that_do_not_wait_in_their_queues_fail(tmp_path: Path) -> None:
     def runs(seed: int, *settings: str) -> RunTables:
         loaded = experiment.load("twins_queues", settings=["nodes=8", *settings], repeats=12)

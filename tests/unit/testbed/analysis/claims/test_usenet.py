@@ -9,6 +9,8 @@ import pytest
 from testbed.analysis import claims
 from tests import synthetic
 
+pytestmark = pytest.mark.long
+
 
 def news(*given, **named):
     return synthetic.with_settings(synthetic.news(*given, **named), run={"payload_bytes": 1200})

@@ -19,6 +19,8 @@ from testbed.progress import Progress
 from testbed.records import run_directory
 from testbed.runner import simulation
 
+pytestmark = pytest.mark.long
+
 
 @pytest.fixture(scope="module")
 def tables(tmp_path_factory):

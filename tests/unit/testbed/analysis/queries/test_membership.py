@@ -14,6 +14,8 @@ from testbed.analysis.queries import membership
 from testbed.records.tables import RunTables
 from tests import synthetic
 
+pytestmark = pytest.mark.long
+
 
 def measured(*said: tuple[float, int, str, int], back_s: float = math.inf) -> list[float]:
     row = metrics.per_run(synthetic.members(said, back_s=back_s)).iloc[0]

@@ -14,6 +14,8 @@ from testbed.records.tables import RunTables
 from testbed.runner import simulation
 from testbed.runner._finish import message_types
 
+pytestmark = pytest.mark.long
+
 AGENTS = Path(agents.__file__).parent
 INSIDE = {"tree": ("tree_messages", "tree_acks", "tree_naks")}
 """Parts that name the messages of a protocol, so that a copy has them in its own file."""

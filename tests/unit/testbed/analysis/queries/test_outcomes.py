@@ -21,6 +21,8 @@ from testbed.records.tables import RunTables
 from testbed.runner import _finish
 from testbed.runner.simulation._events import EventSimulation
 
+pytestmark = pytest.mark.long
+
 Simulate = Callable[..., RunTables]
 HOSTS = ["reached", "missed", "dead", "cut_off"]
 FOREVER = '[protocol.default]\nretention = "forever"\n'

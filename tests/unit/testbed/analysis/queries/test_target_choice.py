@@ -12,6 +12,8 @@ import pytest
 from testbed.analysis.queries.target_choice import fits_of
 from testbed.records.tables import RunTables
 
+pytestmark = pytest.mark.long
+
 NODES, RUNS, ROUNDS, FAN_OUT = 32, 8, 15, 2
 Draw = Callable[[Random, int, int, int], list[int]]
 """The targets of a node in a run and round."""

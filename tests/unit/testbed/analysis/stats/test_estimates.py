@@ -55,6 +55,7 @@ def test_a_proportion_has_the_exact_interval() -> None:
     assert high == pytest.approx(1 - 0.025 ** (1 / 100))
 
 
+@pytest.mark.long
 @given(st.integers(0, 200), st.integers(0, 200), st.floats(0.5, 0.9999), st.floats(0, 1))
 def test_a_proportion_agrees_with_scipys_binomial_test(
     successes: int, failures: int, level: float, bound: float
@@ -190,6 +191,7 @@ def test_running_a_subset_never_makes_a_test_easier() -> None:
     assert not alone.rejected
 
 
+@pytest.mark.long
 @settings(max_examples=15)  # statsmodels collects garbage at each call
 @given(st.lists(st.floats(0, 0.2), min_size=1, max_size=8), st.integers(0, 4))
 def test_holm_agrees_with_statsmodels(p_values: list[float], more: int) -> None:
@@ -230,6 +232,7 @@ def test_pooling_keeps_the_totals_and_the_least() -> None:
     assert (wanted >= 5).all()
 
 
+@pytest.mark.long
 def test_two_samples_of_one_distribution_differ_as_often_as_the_level() -> None:
     rng = np.random.default_rng(5)
     draws = (

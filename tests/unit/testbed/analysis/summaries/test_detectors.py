@@ -12,6 +12,8 @@ from testbed.reports import text_tables
 from testbed.reports.plots import membership
 from testbed.runner import simulation
 
+pytestmark = pytest.mark.long
+
 
 def simulated(folder, *settings: str, name: str = "failure_detection"):
     loaded = experiment.load(name, settings=settings, repeats=2)

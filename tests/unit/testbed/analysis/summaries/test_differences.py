@@ -16,6 +16,8 @@ from testbed.records.tables import RunTables
 from testbed.reports import text_tables
 from tests import synthetic
 
+pytestmark = pytest.mark.long
+
 TIME = ("rounds_to_all",)
 
 

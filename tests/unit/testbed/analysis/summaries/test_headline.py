@@ -124,6 +124,7 @@ def test_each_question_of_the_page_is_checked() -> None:
     assert len(QUESTIONS) == len(CHECKS)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("place", range(len(CHECKS)), ids=[each.__name__ for each in CHECKS])
 def test_the_first_line_answers_the_question(place, tmp_path, capfd, monkeypatch) -> None:
     monkeypatch.setattr(plots, "sketches", lambda *_, **__: ())
@@ -190,6 +191,7 @@ def test_chance_does_not_choose_the_cheapest(half: float, said: str) -> None:
     assert headline.of(rows).endswith(said)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(("rivals", "runs"), [(2, 2), (2, 10), (3, 3), (6, 5)])
 def test_equal_protocols_seldom_have_a_winner(rivals: int, runs: int) -> None:
     """Times are whole rounds, so the few runs of a protocol often agree."""
@@ -327,6 +329,7 @@ FOR_TEN_ROUNDS = 'horizon_rounds = 10\n[protocol.push]\nretention = "forever"'
 FAULT = '[[faults]]\nkind = "{}"\n{}'
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     ("fault", "state", "count"),
     [

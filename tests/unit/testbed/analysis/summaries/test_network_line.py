@@ -13,6 +13,8 @@ from tests import meshes
 from topologies import fat_tree, hierarchy, ring
 from topologies.graph import Impairment
 
+pytestmark = pytest.mark.long
+
 
 @pytest.mark.parametrize(
     "graph",

@@ -59,6 +59,7 @@ def test_lossless_pull_raises_the_fraction_to_the_power_of_the_pulls_plus_one() 
     assert 1 - curve[1] / 1e9 == pytest.approx(mean_field.pull_step(0.3, 3), rel=1e-6)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     ("slope", "times"),
     [
@@ -92,6 +93,7 @@ def test_exact_mean_lies_within_the_published_bounds(nodes: int) -> None:
     assert low <= mean(push_chain(nodes).rounds_to_all()) <= high
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(("fan_out", "low", "high"), [(1, 0.9, 1.1), (2, 1.1, 1.35), (4, 1.7, 2.3)])
 @pytest.mark.parametrize("nodes", [64, 256, 512])
 def test_residue_formula_is_off_by_the_factor_that_its_docstring_states(
@@ -168,6 +170,7 @@ def test_feedback_residue_is_the_end_of_the_differential_equations() -> None:
     assert susceptible == pytest.approx(rumor.feedback_coin_residue(2), abs=1e-4)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(("receivers", "c2"), [(2, 1.5), (3, 2.0), (4, 3.0)])
 def test_requests_are_what_a_grid_of_all_timers_gives(receivers: int, c2: float) -> None:
     steps = {2: 400, 3: 80, 4: 30}[receivers]

@@ -5,6 +5,8 @@ import pytest
 
 from testbed.analysis.theory.target_laws import chances, equal_pairs, fits
 
+pytestmark = pytest.mark.long
+
 NODES, DRAWS = 16, 8000
 GROUPS = [[range(8), range(NODES)]] * 8 + [[range(8, NODES), range(NODES)]] * 8
 

@@ -25,6 +25,7 @@ def verdicts(repeats: int, **expected: object) -> dict[str, object]:
     return {row.part.split()[0]: row for row in bounds.judge(tables)}
 
 
+@pytest.mark.long
 def test_a_bound_needs_as_many_runs_as_its_share_says() -> None:
     """59 runs without a break show that more than 95% keep the bound: 0.95^59 = 0.049."""
     assert verdicts(59, residue={"most": 0})["residue"].verdict == "supported"
@@ -61,6 +62,7 @@ def test_runs_without_a_value_neither_keep_nor_break_a_bound() -> None:
     assert broken.reasons[0].startswith("10 of 40 runs broke it, with 2; 60 of 100 runs have no")
 
 
+@pytest.mark.long
 def test_a_bound_does_not_hold_by_the_runs_that_finished(tmp_path) -> None:
     path = tmp_path / "mine.toml"
     path.write_text(

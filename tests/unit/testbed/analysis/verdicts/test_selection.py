@@ -20,6 +20,8 @@ from testbed.records.tables import RunTables
 from testbed.reports.plots import _style
 from tests import synthetic
 
+pytestmark = pytest.mark.long
+
 
 @pytest.fixture(scope="module")
 def tables() -> RunTables:

@@ -15,6 +15,8 @@ from testbed.records import run_directory
 from testbed.runner import simulation
 from testbed.teaching.grading import assignment
 
+pytestmark = pytest.mark.long
+
 PUSH = assignment.answer(assignment.load("push"))
 OWN_OPTIONS = PUSH.replace("    Options = RumourOptions", "    Options = Mine").replace(
     "class Push", "@dataclass(frozen=True)\nclass Mine:\n    pass\n\n\nclass Push"

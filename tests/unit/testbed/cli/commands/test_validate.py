@@ -12,6 +12,8 @@ from testbed.analysis import claims
 from testbed.emulator import abilities, lab
 from testbed.errors import LabRefused
 
+pytestmark = pytest.mark.long
+
 REFUSED = "the kernel refuses namespaces; start the container with --privileged"
 
 
@@ -42,6 +44,7 @@ def test_hosts_can_be_insisted_on(tmp_path: Path, capfd: pytest.CaptureFixture[s
     assert capfd.readouterr().err == f"testbed: {REFUSED}\n"
 
 
+@pytest.mark.short
 def test_simulations_can_be_asked_for_where_hosts_could_run(tmp_path, capfd, monkeypatch) -> None:
     monkeypatch.setattr(abilities, "obstacle", lambda: None)
     at = ["--results", str(tmp_path)]

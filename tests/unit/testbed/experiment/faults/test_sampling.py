@@ -37,6 +37,7 @@ def test_a_seed_gives_the_same_nodes_and_another_one_others() -> None:
     assert len({drawn(KILL, seed=seed).steps[0].nodes for seed in range(20)}) > 10
 
 
+@pytest.mark.long
 def test_every_node_is_hit_equally_often() -> None:
     hits = Counter(node for seed in range(4000) for node in drawn(KILL, seed=seed).steps[0].nodes)
     assert sum(hits.values()) == 4 * 4000
@@ -127,6 +128,7 @@ def test_a_fault_that_can_never_happen_is_a_warning(when: dict[str, Any], happen
         checked()
 
 
+@pytest.mark.long
 def test_a_simulation_that_ends_before_its_fault_runs_and_says_so(tmp_path: Path) -> None:
     words = "simulate nak_implosion --set nodes=6 --set messages=4 --set concurrent=1 --repeats 1"
     command = [sys.executable, "-m", "testbed", *words.split(), "--no-plots", "--results", tmp_path]

@@ -210,6 +210,7 @@ def test_a_file_of_a_variant_is_found_beside_its_experiment(tmp_path, tables):
     assert [subnet.router for subnet in graph.subnets] == ["B"]
 
 
+@pytest.mark.long
 def test_a_networkx_graph_is_a_topology(tmp_path):
     grid = nx.grid_2d_graph(2, 2)
     nx.set_edge_attributes(grid, 3, "delay_ms")

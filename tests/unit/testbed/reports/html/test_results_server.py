@@ -21,6 +21,8 @@ from testbed.runner import simulation
 from tests.chromium import opened
 from tests.unit.testbed.reports.html.test_report import EVIL, STORED, Page
 
+pytestmark = pytest.mark.long
+
 RUN = "latency/20261217T211842.221491Z-7"
 OTHER = "latency/20261217T211919.312544Z-7"
 

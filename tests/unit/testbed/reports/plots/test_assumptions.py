@@ -14,6 +14,8 @@ from testbed.reports.plots import (
     reliability,
 )
 
+pytestmark = pytest.mark.long
+
 LOSSY = {"links": "r1 loss_ratio=0.2"}
 
 

@@ -76,6 +76,7 @@ def generated_grid(model: Cell, seed: int) -> list[Cell]:
     return cells
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("seed", range(12))
 def test_every_cell_of_a_grid_is_drawn_and_all_text_can_be_read(cell: Cell, seed: int) -> None:
     cells = generated_grid(cell, seed)
@@ -102,6 +103,7 @@ def test_every_cell_of_a_grid_is_drawn_and_all_text_can_be_read(cell: Cell, seed
     assert legibility.faults(figure) == []
 
 
+@pytest.mark.long
 def test_hosts_that_are_dead_or_cut_off_are_not_hidden(tmp_path: Path) -> None:
     file = tmp_path / "split.toml"
     file.write_text(
@@ -133,6 +135,7 @@ def test_means_and_intervals_are_those_of_the_table(result: testbed.Result) -> N
     assert figure.axes[0].get_xlabel() == "packet loss (%)"
 
 
+@pytest.mark.long
 def test_stopped_runs_are_a_lower_bound_and_no_mean(result: testbed.Result) -> None:
     figure = result.plot("overview")
     bounds = [20, 20, *result.cells.query("loss_ratio == 0.99")["traffic_mean"]]
@@ -177,6 +180,7 @@ def test_an_axis_is_logarithmic_if_its_values_are(values: Sequence[float], log: 
     assert scales.of_setting(values, percent=False, random=False).log is log
 
 
+@pytest.mark.long
 def test_a_number_inside_an_impairment_is_an_axis(tmp_path: Path) -> None:
     grid = {"nodes": 4, "repeats": 1, "core": ["loss_ratio=0.1", "loss_ratio=0.2"]}
     result = testbed.simulate("latency", results=tmp_path, plots=False, **grid, **QUIET)
@@ -209,6 +213,7 @@ def test_the_callers_axes_keep_their_sizes(result: testbed.Result) -> None:
     assert axes.get_position().width > 0.75
 
 
+@pytest.mark.long
 def test_a_pdf_for_one_column_has_its_fonts_and_its_numbers(result: testbed.Result) -> None:
     options = ["--y", "traffic", "--format", "pdf", "--size", "column"]
     assert main(["plot", str(result.run_dir), *options]) == 0
@@ -220,6 +225,7 @@ def test_a_pdf_for_one_column_has_its_fonts_and_its_numbers(result: testbed.Resu
     assert "Means of 4 runs" in file.with_suffix(".txt").read_text()
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     ("over", "random", "line"), [("0..0.4/2", None, "-"), ("0..0.4", 2, "None")]
 )
@@ -270,6 +276,7 @@ def test_rare_misses_have_a_logarithmic_axis(cell: Cell, means: Sequence[float])
     assert axes.get_yscale() == "symlog" and 0.001 in axes.get_yticks()
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("lines", [3, 9])
 def test_counts_at_one_place_are_stacked_or_said_to_be_left_out(cell: Cell, lines: int) -> None:
     cells = [

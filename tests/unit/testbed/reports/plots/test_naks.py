@@ -12,6 +12,8 @@ from testbed.reports.plots import nak_backoff, nak_implosion, rmtp_status
 from tests import synthetic
 from tests.unit.testbed.analysis.claims.test_naks import everybody, joined, run, srm, stormy
 
+pytestmark = pytest.mark.long
+
 
 def reports() -> RunTables:
     parts = [synthetic.reporting(3, nodes, options="{}") for nodes in (8, 16)]

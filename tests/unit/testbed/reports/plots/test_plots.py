@@ -22,6 +22,8 @@ from tests.unit.testbed.analysis.claims import test_naks as naks
 from tests.unit.testbed.reports.plots import legibility
 from tests.unit.testbed.reports.plots.small_runs import Runs, on_hosts
 
+pytestmark = pytest.mark.long
+
 SMALL: dict[str, tuple[str, ...]] = {
     "buffer_policies": ("protocol.buffered_push.packet_limit=10,3", "messages=25", "repeats=2"),
     "deleted_item": ("nodes=8", "repeats=1"),
@@ -142,6 +144,7 @@ def figure_of(name: str, tables: list[RunTables]) -> Figure:
     return figures_of(name, tables)[0]
 
 
+@pytest.mark.short
 @pytest.mark.parametrize(
     ("name", "said"),
     [

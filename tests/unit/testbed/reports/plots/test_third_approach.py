@@ -17,6 +17,8 @@ from testbed.reports.plots import _style, third_approach
 from testbed.runner import simulation
 from tests.unit.testbed.reports.plots.test_plots import SMALL, words_of
 
+pytestmark = pytest.mark.long
+
 
 @pytest.fixture(scope="module")
 def shown(tmp_path_factory: pytest.TempPathFactory) -> RunTables:

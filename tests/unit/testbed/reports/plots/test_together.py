@@ -17,6 +17,8 @@ from testbed.reports import plots
 from testbed.reports.plots import _numbers, _style
 from tests.unit.testbed.reports.plots.small_runs import Runs, on_hosts
 
+pytestmark = pytest.mark.long
+
 SENDER = ("nodes=8", "protocol=push,tree", "messages=12", "repeats=1")
 INTERIOR = ("nodes=8", "repeats=1")
 ACKS = ("nodes=8,16", "repeats=1", "messages=2")

@@ -19,6 +19,8 @@ from testbed.records.tables import RunTables
 from testbed.runner import simulation
 from testbed.runner.emulation._replays import with_replays
 
+pytestmark = pytest.mark.long
+
 
 def as_on_hosts(
     folder: Path,

@@ -17,6 +17,8 @@ from testbed.emulator.kernel import namespaces
 from testbed.records import provenance
 from testbed.runner.remote import fork_server, job
 
+pytestmark = pytest.mark.long
+
 WORKER = """
 import pathlib, sys
 from testbed.runner.remote import fork_server

@@ -8,9 +8,13 @@ import sys
 import tarfile
 from pathlib import Path
 
+import pytest
+
 from testbed import commit
 from testbed.records import provenance
 from testbed.runner.remote import source_archive
+
+pytestmark = pytest.mark.long
 
 ROOT = Path(__file__).parents[5]
 

@@ -15,6 +15,8 @@ from testbed.records import run_directory
 from testbed.reports import text_tables
 from testbed.runner import simulation
 
+pytestmark = pytest.mark.long
+
 WAKU = Path(__file__).parents[5] / "docs/guides/waku.toml"
 
 

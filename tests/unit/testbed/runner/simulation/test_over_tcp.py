@@ -18,6 +18,8 @@ from testbed.records import run_directory
 from testbed.records.tables import RunTables
 from testbed.runner import emulation, simulation
 
+pytestmark = pytest.mark.long
+
 
 def over_tcp(folder: Path, name: str, *settings: str) -> RunTables:
     loaded = experiment.load(name, settings=["nodes=8", "transport=tcp", *settings], repeats=1)

@@ -18,6 +18,8 @@ from testbed.simulator.events.engine import Simulation
 from testbed.simulator.events.unicast_paths import Network
 from topologies import two_subnets
 
+pytestmark = pytest.mark.long
+
 TWO_SQUARES = "# a comment\n0 1\n1 2\n2 3\n3 0\n3 4\n4,5\n5 6 {}\n6 7\n7 4\n"
 FILE = """
 [experiment]

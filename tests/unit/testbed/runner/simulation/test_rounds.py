@@ -34,6 +34,7 @@ def runs(
     return metrics.per_run(tables)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("protocol", ["push", "pull", "push_pull", "topology_aware"])
 def test_the_engines_agree_with_the_event_engine(protocol: str, tmp_path: Path) -> None:
     events = runs(tmp_path, "event", protocol, *SYNC)
@@ -45,6 +46,7 @@ def test_the_engines_agree_with_the_event_engine(protocol: str, tmp_path: Path) 
         assert drawn["traffic"].isna().all(), "what an engine has not is missing, not zero"
 
 
+@pytest.mark.long
 def test_rounds_of_retention_leave_as_many_out(tmp_path: Path) -> None:
     settings = (*SYNC, "retention=infect_and_die", "fan_out=2", "linger_rounds=3")
     event, rounds = (runs(tmp_path, engine, "push", *settings) for engine in ("event", "rounds"))
@@ -66,6 +68,7 @@ def test_counts_reach_every_ipv4_address(tmp_path: Path) -> None:
     assert drawn["rounds_to_all"].between(30, 36).all()
 
 
+@pytest.mark.long
 def test_the_same_seed_gives_the_same_runs(tmp_path: Path) -> None:
     one, other = (runs(tmp_path / each, "rounds", "push", *SYNC) for each in "ab")
     assert list(one["rounds_to_all"]) == list(other["rounds_to_all"])

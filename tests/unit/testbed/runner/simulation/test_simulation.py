@@ -25,6 +25,8 @@ from testbed.records.tables import COLUMNS, RunTables
 from testbed.runner import simulation
 from testbed.simulator import memory_limit
 
+pytestmark = pytest.mark.long
+
 SMALL = """
 [experiment]
 name = "small"

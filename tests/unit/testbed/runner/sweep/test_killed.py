@@ -19,6 +19,8 @@ from testbed.runner.sweep import entry
 from testbed.runner.sweep.plan import Trial
 from tests.crashes import states
 
+pytestmark = pytest.mark.long
+
 
 class Here:
     """Stands in for `Workers`: does the tasks in this process, where each operation is seen."""

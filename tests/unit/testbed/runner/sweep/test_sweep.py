@@ -25,6 +25,8 @@ from testbed.runner.sweep import Sweep, entry
 from testbed.runner.sweep import plan as plans
 from testbed.runner.sweep.plan import Plan, Trial
 
+pytestmark = pytest.mark.long
+
 OVER = ("fan_out=1,2", "loss_ratio=0,0.3")
 
 
@@ -48,6 +50,7 @@ def without_places(found: Sweep) -> list[dict[str, Any]]:
     return [{key: value for key, value in row.items() if key != "run_dir"} for row in found.rows]
 
 
+@pytest.mark.short
 def test_each_trial_is_a_run_directory_and_a_row(tmp_path: Path) -> None:
     found = swept(tmp_path)
     assert [(row["fan_out"], row["loss_ratio"]) for row in found.rows] == [

@@ -11,6 +11,8 @@ from testbed.runner.validation import _judging, _plans
 from testbed.runner.validation._judging import Family
 from tests import synthetic
 
+pytestmark = pytest.mark.long
+
 
 def test_a_verdict_stands_once_it_has_fallen() -> None:
     plan = _plans.make(["C11"], "quick", (), {})

@@ -54,11 +54,13 @@ def test_a_validation_by_the_engines_lists_what_was_drawn(tmp_path: Path) -> Non
     assert [row["claim"] for row in written].count("C13") == 1
 
 
+@pytest.mark.long
 def test_the_same_seed_gives_the_same_numbers(tmp_path: Path) -> None:
     rows = [[row.row() for row in judged(tmp_path, seed).verdicts] for seed in (3, 3, 4)]
     assert rows[0] == rows[1] != rows[2]
 
 
+@pytest.mark.long
 def test_claims_judged_in_processes_of_their_own_find_what_they_find_in_one(
     tmp_path: Path,
 ) -> None:
@@ -87,6 +89,7 @@ def test_what_only_a_longer_validation_runs_is_no_failure_of_a_short_one() -> No
     assert found == {"load: constant": SUPPORTED, **dict.fromkeys(longer, NOT_RUN)}
 
 
+@pytest.mark.long
 def test_a_claim_sees_the_runs_of_its_own_experiments_alone() -> None:
     own, other = (
         dataclasses.replace(
@@ -105,6 +108,7 @@ def test_progress_is_told_what_was_expected(tmp_path: Path) -> None:
     assert counted.done == counted.expected > 0
 
 
+@pytest.mark.long
 def test_without_hosts_simulations_judge_what_they_can(tmp_path: Path) -> None:
     outcome = validate(
         ["C1"],
@@ -140,6 +144,7 @@ def needed() -> list[tuple[str, str]]:
     return [(name, experiment) for name, protocols in found.items() for experiment in protocols]
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(("name", "of"), needed())
 @pytest.mark.filterwarnings("error::testbed.errors.PluginWarning")
 def test_a_claim_finds_the_same_without_the_other_protocols(
@@ -165,6 +170,7 @@ def test_a_claim_finds_the_same_without_the_other_protocols(
     assert found[0] == found[1]
 
 
+@pytest.mark.long
 def test_what_chance_left_open_runs_a_second_time(tmp_path: Path, ran: list[str]) -> None:
     """Too few rounds for a load within 3% of the formula."""
     settings = ("nodes=16,24,32,48,64", "rounds=4")
@@ -179,6 +185,7 @@ def test_what_chance_left_open_runs_a_second_time(tmp_path: Path, ran: list[str]
     assert "core_load, look 2" in outcome.notes[0]
 
 
+@pytest.mark.long
 def test_simulations_get_a_second_look_too(tmp_path: Path) -> None:
     settings = ("nodes=16,24,32,48,64", "rounds=4")
     outcome = validate(
@@ -197,6 +204,7 @@ def test_simulations_get_a_second_look_too(tmp_path: Path) -> None:
     assert "core_load, look 2, simulated" in outcome.notes[0]
 
 
+@pytest.mark.long
 def test_a_family_that_registers_no_looks_gets_a_second_one(tmp_path: Path, ran: list[str]) -> None:
     """90 runs cannot show at the family's level that 95% reach everybody, but 180 can."""
     settings = ("nodes=8", "repeats=90", "linger_rounds=0")
@@ -211,6 +219,7 @@ def test_only_small_streams_run_side_by_side() -> None:
     assert {step.name for step in plan.steps if step.light} == {"slow_link", "interior_node_dies"}
 
 
+@pytest.mark.long
 def test_an_experiment_that_was_late_beside_others_runs_again_alone(
     tmp_path: Path, ran: list[str], monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -226,6 +235,7 @@ def test_an_experiment_that_was_late_beside_others_runs_again_alone(
     assert len(manifest["runs"]) == 2 and manifest["spoilt"]["at_scale"] not in manifest["runs"]
 
 
+@pytest.mark.long
 def test_runs_that_no_repetition_can_decide_are_not_repeated(
     tmp_path: Path, ran: list[str]
 ) -> None:
@@ -293,6 +303,7 @@ def test_a_quick_validation_loses_packets_and_kills_hosts() -> None:
     assert {fault.kind for cell in cells for fault in cell.faults} == {"kill"}
 
 
+@pytest.mark.long
 def test_an_open_claim_about_dead_hosts_gets_a_second_look(tmp_path: Path, ran: list[str]) -> None:
     """20 runs cannot show that 95% reach every survivor."""
     settings = ("nodes=8,16", "repeats=10")
@@ -308,6 +319,7 @@ def test_an_open_claim_about_dead_hosts_gets_a_second_look(tmp_path: Path, ran: 
     assert reach.runs == 40
 
 
+@pytest.mark.long
 def test_a_quick_validation_takes_lossless_runs_from_latency_at_both_looks(
     tmp_path: Path, ran: list[str], monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -22,6 +22,8 @@ from testbed.simulator.events.unicast_paths import Network
 from topologies import chain, star
 from topologies.graph import Graph
 
+pytestmark = pytest.mark.long
+
 SECOND = 1_000_000_000
 D_MS = 50.0
 INTERVAL_S = 5.0

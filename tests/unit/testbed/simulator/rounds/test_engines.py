@@ -28,6 +28,8 @@ from testbed.simulator.rounds import compiled, counts, uniform
 from testbed.simulator.rounds.curves import InfectionCurves, join
 from testbed.simulator.rounds.parameters import EpidemicParameters
 
+pytestmark = pytest.mark.long
+
 FAMILY = 1e-3
 
 

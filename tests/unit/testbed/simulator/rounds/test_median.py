@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import numpy as np
+import pytest
 
 from agents import registry
 from agents.protocols.push_pull import PushPullCall, PushPullItem
@@ -11,6 +12,8 @@ from testbed.simulator.events.trace_recorder import SEND, EventFields
 from testbed.simulator.events.unicast_paths import Network
 from testbed.simulator.rounds.median import spread
 from topologies.graph import Graph, Router
+
+pytestmark = pytest.mark.long
 
 NODES, RUNS = 64, 40
 

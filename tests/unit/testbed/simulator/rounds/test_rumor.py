@@ -173,6 +173,7 @@ SETTINGS: list[dict[str, Any]] = [
 ]
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("setting", SETTINGS, ids=str)
 def test_residue_updates_and_cycles_have_their_exact_joint_distribution(
     setting: dict[str, Any],
@@ -194,6 +195,7 @@ def test_residue_updates_and_cycles_have_their_exact_joint_distribution(
     assert p > FAMILY / len(SETTINGS)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("row", [row for row in PUBLISHED if row.table < 3], ids=str)
 def test_push_on_1000_sites_gives_the_published_tables(row: Row) -> None:
     blind = row.table == 2
@@ -209,6 +211,7 @@ def test_push_on_1000_sites_gives_the_published_tables(row: Row) -> None:
         assert push_counter_residue(row.k, SITES) == pytest.approx(outcome.residue.mean(), rel=0.09)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("row", [row for row in PUBLISHED if row.table == 3][:2], ids=str)
 def test_pull_on_1000_sites_gives_the_published_table(row: Row) -> None:
     outcome = rumor.spread(RumorParameters(nodes=SITES, k=row.k, protocol="pull"), 600, seed=2)
@@ -236,6 +239,7 @@ def test_any_push_leaves_e_to_the_minus_traffic(setting: dict[str, Any]) -> None
     )
 
 
+@pytest.mark.long
 def test_a_connection_limit_makes_push_better_within_its_bound_and_pull_worse() -> None:
     free, limited = (
         rumor.spread(RumorParameters(nodes=1000, k=2, limit=limit), 200, seed=6)

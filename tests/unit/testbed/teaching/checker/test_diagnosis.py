@@ -44,6 +44,7 @@ def test_there_are_thirty_wrong_solutions_of_ten_kinds_and_five_right_ones_of_pu
     assert sum("kind" not in each for each in SOLUTIONS["push"]) >= 5
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(("name", "kind", "code"), CASES)
 def test_the_first_finding_names_the_mistake(
     tmp_path: Path, name: str, kind: str | None, code: str, request: pytest.FixtureRequest
@@ -54,6 +55,7 @@ def test_the_first_finding_names_the_mistake(
     assert (first.kind if first else None) == kind, first
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("name", assignment.names())
 def test_a_model_answer_has_no_findings(tmp_path: Path, name: str) -> None:
     chosen = assignment.load(name)
@@ -62,6 +64,7 @@ def test_a_model_answer_has_no_findings(tmp_path: Path, name: str) -> None:
     assert diagnosis.diagnose(Task(registry.load(str(file)), chosen.question)).findings == []
 
 
+@pytest.mark.long
 @pytest.mark.usefixtures("impatient")
 def test_a_call_that_never_returns_is_named_with_its_line(tmp_path: Path) -> None:
     method = "def on_round(self, k, now):\n    while self.held:\n        pass\n    return []"
@@ -85,6 +88,7 @@ def test_the_smallest_run_ends_where_the_mistake_shows(tmp_path: Path) -> None:
     assert [each.node for each in delivered].count(last[0].node) == 2
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("name", registry.names())
 def test_no_shipped_protocol_has_a_mistake_of_any_gossip(name: str) -> None:
     assert [*target_choice.test(Task(registry.load(name), Requirements()))] == []
@@ -125,6 +129,7 @@ def test_check_compares_a_file_with_the_assignment_that_it_names(
     assert said["findings"][0] == "sends 1 copies of a multicast in a round, not 2"
 
 
+@pytest.mark.long
 def test_check_shows_what_a_protocol_prints_and_runs_no_code_that_opens_files(
     tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:

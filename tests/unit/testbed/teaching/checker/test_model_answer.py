@@ -32,6 +32,7 @@ def task(folder: Path, name: str, source: str) -> Task:
     return Task(registry.load(str(folder / "mine.py")), assignment.load(name).question)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     ("name", "old", "new", "points", "said"),
     [
@@ -94,6 +95,7 @@ def choose(self):
     assert text in finding.text
 
 
+@pytest.mark.long
 def test_unlucky_draws_of_a_right_solution_cost_nothing(tmp_path: Path) -> None:
     source = edited("pull", "self.held = {}", "self.held = {}; rng.seed(rng.getrandbits(60) + 119)")
     unlucky = task(tmp_path, "pull", source)
@@ -142,6 +144,7 @@ def test_a_solution_may_rename_its_messages(tmp_path: Path) -> None:
     assert not [*_differences.test(task(tmp_path, "rumor", edited("rumor", "Known", "Stale")))]
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("name", assignment.names())
 def test_edits_lose_points_and_another_style_does_not(tmp_path: Path, name: str) -> None:
     """A sample of benchmarks/edited_answers.py."""
@@ -156,6 +159,7 @@ def test_the_text_forbids_what_the_grader_takes_points_for() -> None:
     assert all("not import `random`" in assignment.load(name).text for name in assignment.names())
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     ("old", "new", "points", "said"),
     [

@@ -53,6 +53,7 @@ def test_a_dropped_check_for_duplicates_is_found(monkeypatch: pytest.MonkeyPatch
     assert "after its deliver" in wrong(registry.load("push"))
 
 
+@pytest.mark.long
 def test_receivers_that_are_not_drawn_as_declared_are_found() -> None:
     plugin = mutant("push", draw=lambda self: [self.rng.choice(self.view.groups[0]), 0])
     assert "DRAWN = 'uniform'" in wrong(plugin)
@@ -98,6 +99,7 @@ def test_randomness_of_ones_own_is_found() -> None:
     assert wrong(plugin) == "the same seed and the same messages gave other actions"
 
 
+@pytest.mark.long
 def test_a_timer_that_sets_itself_in_the_past_is_found() -> None:
     plugin = mutant(
         "push",

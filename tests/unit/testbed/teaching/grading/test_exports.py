@@ -230,6 +230,7 @@ def test_each_solution_has_a_page_of_its_own() -> None:
     assert len([*Path("out").glob("*.html")]) == len(names)
 
 
+@pytest.mark.long
 def test_the_command_grades_a_zip_file() -> None:
     Path("class.zip").write_bytes(zipped({"a_LATE_1_2_Mine.PY": RIGHT, "b.py": WRONG}))
     command = [sys.executable, "-m", "testbed", "grade", "class.zip", "--json"]

@@ -14,6 +14,8 @@ from testbed.errors import Notice, UsageError
 from testbed.progress import Progress
 from testbed.teaching.grading import assignment, grade_class
 
+pytestmark = pytest.mark.long
+
 PUSH = assignment.load("push")
 
 

@@ -52,6 +52,7 @@ def tried(code: str, folder: Path, **values: float) -> dict[str, Any]:
     return found
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("protocol", ["push", "pull", "topology_aware"])
 def test_a_run_is_that_of_the_command_with_the_same_seed(protocol: str, tmp_path: Path) -> None:
     loaded = experiment.load(
@@ -65,6 +66,7 @@ def test_a_run_is_that_of_the_command_with_the_same_seed(protocol: str, tmp_path
     assert [run.rounds_to(0.5) for run in mine] == pytest.approx(list(runs["rounds_to_half"]))
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     ("chapter", "values", "least", "most"),
     [
@@ -139,6 +141,7 @@ def test_the_lectures_page_and_the_editor_begin_with_the_same_protocol() -> None
     )
 
 
+@pytest.mark.long
 def test_each_assignment_has_its_text_and_begins_unsolved(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -149,6 +152,7 @@ def test_each_assignment_has_its_text_and_begins_unsolved(
         assert found["wrong"] and "What to mend" in found["html"], begun.name
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("name", assignment.names())
 def test_a_solved_assignment_has_nothing_to_mend(name: str, tmp_path: Path) -> None:
     asked = assignment.load(name)
@@ -199,6 +203,7 @@ def site(pyodide: Path) -> Path:
     return write(pyodide / "site", pyodide).parent
 
 
+@pytest.mark.long
 def test_the_archive_has_all_that_the_browser_needs(site: Path, tmp_path: Path) -> None:
     page = (site / "index.html").read_text("utf-8")
     for chapter in chapters.CHAPTERS:
@@ -233,6 +238,7 @@ def test_a_missing_or_other_pyodide_is_named_with_the_remedy(
     assert not (tmp_path / "site").exists()
 
 
+@pytest.mark.long
 def test_a_page_in_one_file_carries_all_that_is_beside_the_other(
     site: Path, pyodide: Path, tmp_path: Path
 ) -> None:

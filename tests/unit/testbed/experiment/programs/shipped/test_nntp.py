@@ -60,6 +60,7 @@ def alone(tmp_path: Path, test: Callable[[nntp.Server, int], Awaitable[Any]]) ->
     asyncio.run(play())
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("blind", [False, True])
 def test_an_article_gets_to_every_server_once(tmp_path: Path, capsys: Any, blind: bool) -> None:
     async def play() -> list[nntp.Server]:
@@ -170,6 +171,7 @@ def test_half_an_article_leaves_nothing_behind(tmp_path: Path) -> None:
     alone(tmp_path, test)
 
 
+@pytest.mark.long
 def test_a_client_that_never_reads_is_cut_off_and_harms_nobody(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
