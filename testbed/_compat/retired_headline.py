@@ -6,6 +6,7 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 
+from testbed.analysis.metrics._registry import shown_in
 from testbed.analysis.summaries import figures, varied
 from testbed.analysis.summaries.figures import Mean, Row
 
@@ -82,6 +83,12 @@ MISSED = ("misled", "outdated", "residue")
 """Shares of the hosts for which something went wrong."""
 IN_SECONDS = {"rounds_to_all": "seconds_to_all", "t_last": "seconds_to_last"}
 """The metrics that stand for times in rounds if protocols forward at once."""
+SHOWN = shown_in("rounds")
+SHOWN_AT_ONCE = shown_in("at_once")
+SHOWN_OF_MEMBERS = shown_in("members")
+SHOWN_OF_PROGRAMS = shown_in("programs")
+SHOWN_OF_STREAMS = shown_in("stream")
+SHOWN_OF_THEIR_STREAMS = shown_in("program_stream")
 MS = "ms"
 SCALED = {
     each.metric: (each.head, each.factor)

@@ -21,6 +21,7 @@ from rich.table import Table
 from rich.text import Text
 
 from testbed.analysis import metrics as measures
+from testbed.analysis.metrics._registry import shown_in
 from testbed.analysis.summaries import cell_summary, differences, figures, varied, wording
 from testbed.analysis.summaries.cell_summary import in_ms, names, names_in_trials
 from testbed.analysis.summaries.differences import Comparison, Group
@@ -28,49 +29,6 @@ from testbed.analysis.summaries.figures import Figure, Row
 from testbed.analysis.verdicts.verdict import Verdict
 from testbed.errors import UsageError
 
-SHOWN = (
-    *("rounds_to_half", "rounds_to_all", "residue", "outdated"),
-    *("traffic", "core_packets_per_round"),
-)
-"""Metrics in the table of a run. `--json` prints all of them."""
-SHOWN_OF_STREAMS = (
-    *("delivery_ratio", "t_last", "outdated", "different_states"),
-    *("data_per_message", "control_per_message"),
-)
-"""Metrics in the table of a run of streams."""
-SHOWN_AT_ONCE = (
-    *("residue", "seconds_to_p50", "seconds_to_p95"),
-    *("seconds_to_all", "sent_bytes", "duplicate_share"),
-)
-"""Metrics in the table of protocols that forward at once, and so have no use for rounds."""
-_SHOWN_OF_STREAMS_AT_ONCE = (
-    *("delivery_ratio", "seconds_to_last", "longest_to_last"),
-    *("data_per_message", "control_per_message"),
-)
-"""The same for streams. A percentile over all multicasts may exceed the mean time to the last host,
-so the two do not stand together."""
-SHOWN_OF_PROGRAMS = (
-    "seconds_to_half",
-    "seconds_to_all",
-    "rounds_to_all",
-    "residue",
-    "added_core_packets",
-)
-"""Metrics in the table of a run with programs, whose periods differ from those of protocols."""
-SHOWN_OF_THEIR_STREAMS = ("delivery_ratio", "seconds_to_last", "duplicates_per_message")
-_SHOWN_OF_MAELSTROM = (
-    *("delivery_ratio", "msgs_per_op", "median_stable_latency", "median_stable_lateness"),
-    *("median_to_last", "max_stable_latency", "max_stable_lateness", "longest_to_last"),
-)
-"""Each of Maelstrom's latencies stands beside our lateness, and the time until the last node."""
-SHOWN_OF_MEMBERS = (
-    "delivery_while_up",
-    "noticed",
-    "seconds_to_last_notice",
-    "seconds_to_return",
-    "false_convictions",
-)
-"""Metrics in the table of a run whose nodes report which other nodes are dead."""
 ABOUT = "~"
 """Stands before a mean whose interval would be wider than the mean itself."""
 _MORE, _NOT_YET = ">", "not yet"
@@ -78,7 +36,7 @@ _MORE, _NOT_YET = ">", "not yet"
 _SOME = re.compile(r" in \d+/\d+$")
 _SPREAD = (
     *("rounds_to_half", "rounds_to_all", "seconds_to_half", "seconds_to_all"),
-    *("seconds_to_p50", "seconds_to_p95"),
+    *("seconds_to_p50", "seconds_to_p95", "seconds_to_p99"),
 )
 """Times that are infinite only if a multicast died out, or if its run was stopped."""
 _TO_LAST = ("t_last", "seconds_to_last", "median_to_last", "longest_to_last")
@@ -277,23 +235,25 @@ def measured(rows: Sequence[Row], among: Sequence[Row] = ()) -> list[Column]:
     return columns
 
 
-def _shown(rows: Sequence[Row]) -> list[Figure]:
+def _kind_of_table(rows: Sequence[Row]) -> str:
+    """The place that a metric names in `shown_in` to get a column for these rows."""
     streams = any("delivery_ratio" in row for row in rows)
     results = [row for row in rows if figures.has_result(row)]
-    wanted: tuple[str, ...]
     if figures._has_detection_only(rows):
-        wanted = ("delivery_while_up", "seconds_to_last", *figures._OF_DETECTORS)
-    elif streams and any("noticed" in row for row in rows):
-        wanted = SHOWN_OF_MEMBERS
-    elif any("maelstrom_valid" in row for row in rows):
-        wanted = _SHOWN_OF_MAELSTROM
-    elif figures.has_programs(rows):
-        wanted = SHOWN_OF_THEIR_STREAMS if streams else SHOWN_OF_PROGRAMS
-    elif results and all(in_ms(row) and "outdated" not in row for row in results):
-        wanted = _SHOWN_OF_STREAMS_AT_ONCE if streams else SHOWN_AT_ONCE
-    else:
-        wanted = SHOWN_OF_STREAMS if streams else SHOWN
-    shown = list(wanted)
+        return "detectors"
+    if streams and any("noticed" in row for row in rows):
+        return "members"
+    if any("maelstrom_valid" in row for row in rows):
+        return "maelstrom"
+    if figures.has_programs(rows):
+        return "program_stream" if streams else "programs"
+    if results and all(in_ms(row) and "outdated" not in row for row in results):
+        return "stream_at_once" if streams else "at_once"
+    return "stream" if streams else "rounds"
+
+
+def _shown(rows: Sequence[Row]) -> list[Figure]:
+    shown = list(shown_in(_kind_of_table(rows)))
     if figures.is_saturated(rows):  # the traffic only says how long the runs were
         shown = [name for name in shown if name != "traffic"]
         if any(row.get("topology") != "two_subnets" for row in rows):

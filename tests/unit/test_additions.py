@@ -31,13 +31,13 @@ def build() -> Shape:
 from testbed.analysis.metrics import metric
 
 
-@metric(unit="nodes")
+@metric(unit="nodes", words="survivors", head="alive", shown_in={"rounds": 15, "overview": 1})
 def correct_nodes(tables):
     """Nodes that are correct at the end."""
     return tables.runs.set_index("run")["survivors"]
 
 
-@metric(unit="nodes")
+@metric(unit="nodes", shown_in="rounds")
 def failing(tables):
     """A slip."""
     return 1 / 0
@@ -60,7 +60,6 @@ CASE = """                case "reboot":
                         {}
 """
 INSERTED = {
-    "testbed/reports/text_tables.py": ("SHOWN = (", '"correct_nodes", "doubled", "failing", '),
     "testbed/experiment/faults/kinds.py": (
         "KINDS: dict[str, Kind] = {\n",
         '    "reboot": Kind(("reboot",), (*WHEN, *_NODES)),\n',
@@ -89,6 +88,13 @@ repeats = 2
 kind = "reboot"
 at_round = 1
 nodes = 3
+"""
+DRAW = """
+import sys, testbed
+result = testbed.load(sys.argv[1])
+assert list(result.runs["doubled"]) == [24, 24]
+axis = result.plot(x="nodes").axes[-1]
+assert "survivors" in axis.get_xlabel() + axis.get_ylabel()
 """
 LEFT_OUT = [
     "metrics of load.py are left out: NameError: testbed.analysis.metrics has another load; "
@@ -119,12 +125,14 @@ def test_a_topology_a_column_and_a_kind_of_fault_are_added_where_the_page_says(t
     done = subprocess.run(command, cwd=tmp_path, env=wide, capture_output=True, text=True)
     assert done.returncode == 0, done.stderr
     head, _, row = done.stdout.splitlines()[2:5]  # below the headline
-    assert re.search("correct nodes  +doubled  +rounds to half", head)
-    assert re.search(r"push +12 +0 +2 +12 +24 ", row)
+    assert re.search("rounds to half  +alive  +rounds to all", head)
+    assert re.search(r"push +12 +0 +2 +\S+ +12 ", row)
+    results = tmp_path / "results/mine/latest"
+    subprocess.run([sys.executable, "-c", DRAW, results], cwd=tmp_path, env=wide, check=True)
     said = [line for line in done.stderr.splitlines() if "left out" in line]
     assert said == [f"testbed: {line}" for line in LEFT_OUT]
 
-    manifest = json.loads((tmp_path / "results/mine/latest/manifest.json").read_text())
+    manifest = json.loads((results / "manifest.json").read_text())
     assert manifest["boots"][0]["graph"] == "tail"
     steps = [step for timeline in manifest["timelines"] for step in timeline["steps"]]
     assert {(step["do"], len(step["nodes"])) for step in steps} == {("reboot", 3)}

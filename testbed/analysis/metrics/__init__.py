@@ -17,6 +17,15 @@ down for programs, so it is missing for their runs.
 metric is missing for all runs, and is not computed. Most metrics apply to one kind of run only, and
 computing all of them would take most of the time after a small run.
 
+These arguments say how a reader sees the metric. Without them, its name and unit are shown.
+
+    words="traffic"             on an axis, and in the title of a plot
+    head="kB sent a host"       the head of its column
+    shown_as="kB a host"        the unit after a number; `{s}` ends a plural. Seconds are converted
+                                to "ms", and bytes to "kB" or "MB"
+    axis_unit="kB"              the same unit on an axis, if it needs other words there
+    shown_in=("rounds", "overview")     the tables and plots that show it by default; see `_display`
+
 A metric returns a series, indexed by run, or with a row for each row of `batches`. It is NaN where
 the metric does not apply, and infinite for something that never happened.
 """

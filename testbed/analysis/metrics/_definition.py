@@ -10,6 +10,7 @@ from typing import Literal
 
 import pandas as pd
 
+from testbed.analysis.metrics._display import Display, ShownIn, factor, ranks
 from testbed.records.tables import RunTables
 
 Compute = Callable[[RunTables], "pd.Series[float]"]
@@ -32,6 +33,7 @@ class Metric(ModuleType):
     TRACED: bool
     NEEDS: Condition
     compute: Compute
+    _display = Display()
 
     def __init__(
         self,
@@ -55,6 +57,21 @@ def metric(
     of: Literal["run", "batch"] = "run",
     traced: bool = False,
     needs: Condition = always,
+    words: str = "",
+    head: str = "",
+    shown_as: str = "",
+    axis_unit: str = "",
+    shown_in: ShownIn = (),
 ) -> Callable[[Compute], Metric]:
-    """Makes a metric of a function; `of` says what it gives a number for."""
-    return lambda compute: Metric(compute, compute.__name__, unit, of, traced, needs)
+    """Makes a metric of a function; `of` says what it gives a number for. The package's docstring
+    explains the other arguments."""
+    display = Display(words, head, shown_as, axis_unit, factor(unit, shown_as), ranks(shown_in))
+
+    def define(compute: Compute) -> Metric:
+        if display.factor != 1 and not head:
+            raise ValueError(f"{compute.__name__} is shown as {shown_as}; give a head that says so")
+        defined = Metric(compute, compute.__name__, unit, of, traced, needs)
+        defined._display = display
+        return defined
+
+    return define

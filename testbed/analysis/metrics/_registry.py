@@ -12,6 +12,7 @@ import numpy as np
 import pandas as pd
 
 from testbed.analysis.metrics._definition import Metric, always
+from testbed.analysis.metrics._display import Display
 from testbed.analysis.queries import program_runs
 from testbed.errors import UsageError, suggest_names, warn_plugin_failed
 from testbed.records.tables import RunTables, cached_frame
@@ -30,6 +31,17 @@ def load(name: str) -> Metric:
     if name not in _METRICS:
         raise UsageError(f"unknown metric {name!r}; {suggest_names(name, names())}")
     return _METRICS[name]
+
+
+def display(name: str) -> Display:
+    """It is empty for a metric that is a whole file, and for any other column of a table."""
+    return getattr(_METRICS.get(name), "_display", Metric._display)
+
+
+def shown_in(place: str) -> tuple[str, ...]:
+    """The metrics of one of `_display.PLACES`, from left to right."""
+    shown = [name for name in names() if place in display(name).ranks]
+    return tuple(sorted(shown, key=lambda name: display(name).ranks[place]))
 
 
 @cached_frame
@@ -81,10 +93,11 @@ def _joined(tables: RunTables, frame: pd.DataFrame, of: str) -> pd.DataFrame:
 
 def _read(file: str) -> None:
     """Adds the metrics of a file of this folder: its functions, or the file itself."""
-    if file in vars(_PACKAGE) or file in _EXPORTED:
+    is_public = not file.startswith("_")
+    if is_public and (file in vars(_PACKAGE) or file in _EXPORTED):
         raise NameError(f"{__package__} has another {file}; rename the file")
     module = importlib.import_module(f"{__package__}.{file}")
-    if hasattr(module, "compute"):
+    if is_public and hasattr(module, "compute"):
         if module.OF not in ("run", "batch"):
             raise ValueError(f'OF is {module.OF!r}; it must be "run" or "batch"')
         _METRICS[file] = cast(Metric, module)
@@ -97,7 +110,7 @@ def _read(file: str) -> None:
 
 _METRICS: dict[str, Metric] = {}
 for _file in pkgutil.iter_modules(_PACKAGE.__path__):
-    if not _file.name.startswith("_"):
+    if f"{__package__}.{_file.name}" != __name__:
         try:
             _read(_file.name)
         except Exception as _error:

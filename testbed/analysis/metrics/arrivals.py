@@ -28,25 +28,45 @@ from testbed.experiment.programs.note_names import _SENT_BYTES
 from testbed.records.tables import RunTables
 
 
-@metric(unit="seconds", needs=_arrivals.has_sources)
+@metric(
+    unit="seconds",
+    needs=_arrivals.has_sources,
+    words="time to reach 50% of the hosts",
+    head="ms to 50%",
+    shown_as="ms",
+    shown_in={"at_once": 20},
+)
 def seconds_to_p50(tables: RunTables) -> pd.Series[float]:
     """Time until half of the correct nodes have a multicast: the median arrival time."""
     return _arrivals.seconds_to(tables, 50)
 
 
-@metric(unit="seconds", needs=_arrivals.has_sources)
+@metric(
+    unit="seconds",
+    needs=_arrivals.has_sources,
+    words="time to reach 95% of the hosts",
+    head="ms to 95%",
+    shown_as="ms",
+    shown_in={"at_once": 30},
+)
 def seconds_to_p95(tables: RunTables) -> pd.Series[float]:
     """Time until 95% of the correct nodes have a multicast."""
     return _arrivals.seconds_to(tables, 95)
 
 
-@metric(unit="seconds", needs=_arrivals.has_sources)
+@metric(
+    unit="seconds",
+    needs=_arrivals.has_sources,
+    words="time to reach 99% of the hosts",
+    head="ms to 99%",
+    shown_as="ms",
+)
 def seconds_to_p99(tables: RunTables) -> pd.Series[float]:
     """Time until 99% of the correct nodes have a multicast."""
     return _arrivals.seconds_to(tables, 99)
 
 
-@metric(unit="seconds", needs=_arrivals.has_sources)
+@metric(unit="seconds", needs=_arrivals.has_sources, head="mean ms to arrival", shown_as="ms")
 def seconds_to_arrival(tables: RunTables) -> pd.Series[float]:
     """Mean arrival time at the correct nodes that a multicast reaches, the source included."""
     arrivals = _arrivals.times(tables)
@@ -54,7 +74,16 @@ def seconds_to_arrival(tables: RunTables) -> pd.Series[float]:
     return total / count_per_run(tables, arrivals["run"])
 
 
-@metric(unit="bytes per node and multicast", traced=True, needs=_arrivals.has_sources)
+@metric(
+    unit="bytes per node and multicast",
+    traced=True,
+    needs=_arrivals.has_sources,
+    words="traffic",
+    head="kB sent a host",
+    shown_as="kB a host",
+    axis_unit="kB a host and multicast",
+    shown_in={"at_once": 50},
+)
 def sent_bytes(tables: RunTables) -> pd.Series[float]:
     """Bytes that a node sends for a multicast, on average. A send to a group counts once.
 
@@ -73,7 +102,15 @@ def received_bytes(tables: RunTables) -> pd.Series[float]:
     return _per_node(tables, _tcp_notes.RECEIVED, datagrams)
 
 
-@metric(unit="bytes per second and node", needs=streams.has_streams)
+@metric(
+    unit="bytes per second and node",
+    needs=streams.has_streams,
+    words="traffic of a host",
+    head="B/s sent a host",
+    shown_as="byte{s} per second per host",
+    axis_unit="bytes a second",
+    shown_in={"detectors": 70},
+)
 def sent_bytes_per_second(tables: RunTables) -> pd.Series[float]:
     """Bytes that a node sends in a second of a stream while it runs, with IP headers.
 
@@ -103,7 +140,13 @@ def _per_node(tables: RunTables, direction: str, datagrams: pd.Series[float]) ->
     return each.where(recorded(tables))
 
 
-@metric(unit="ratio of copies", traced=True, needs=_arrivals.has_sources)
+@metric(
+    unit="ratio of copies",
+    traced=True,
+    needs=_arrivals.has_sources,
+    words="duplicates among the copies",
+    shown_in={"at_once": 60},
+)
 def duplicate_share(tables: RunTables) -> pd.Series[float]:
     """Share of the copies that arrive at a node which has the multicast already.
 

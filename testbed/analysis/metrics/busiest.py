@@ -14,7 +14,13 @@ from testbed.analysis.queries import loads
 from testbed.records.tables import RunTables
 
 
-@metric(unit="packets per period and run", of="batch")
+@metric(
+    unit="packets per period and run",
+    of="batch",
+    words="busiest router",
+    head="at busiest router",
+    axis_unit="packets a round",
+)
 def busiest_router_packets_per_round(tables: RunTables) -> pd.Series[float]:
     """Packets that the router with the highest mean load forwards, also within its own subnets.
 
@@ -23,7 +29,13 @@ def busiest_router_packets_per_round(tables: RunTables) -> pd.Series[float]:
     return _by_batch(tables, "router")
 
 
-@metric(unit="packets per period and run", of="batch")
+@metric(
+    unit="packets per period and run",
+    of="batch",
+    words="busiest link",
+    head="on busiest link",
+    axis_unit="packets a round",
+)
 def busiest_link_packets_per_round(tables: RunTables) -> pd.Series[float]:
     """Packets on the link between routers with the highest mean load, in both directions.
 
@@ -41,7 +53,9 @@ def busiest_router_packets_per_multicast(tables: RunTables) -> pd.Series[float]:
     return _by_batch(tables, "router", "per_multicast")
 
 
-@metric(unit="packets per multicast", of="batch")
+@metric(
+    unit="packets per multicast", of="batch", words="busiest link", axis_unit="packets a multicast"
+)
 def busiest_link_packets_per_multicast(tables: RunTables) -> pd.Series[float]:
     """Packets on the link with the highest mean load for each multicast, in both directions.
 

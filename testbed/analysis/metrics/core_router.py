@@ -20,7 +20,13 @@ from testbed.analysis.queries.spread import last_infection_ns, periods_to
 from testbed.records.tables import RunTables
 
 
-@metric(unit="packets per period and multicast", of="batch")
+@metric(
+    unit="packets per period and multicast",
+    of="batch",
+    words="core load",
+    axis_unit="packets a round",
+    shown_in={"rounds": 60},
+)
 def core_packets_per_round(tables: RunTables) -> pd.Series[float]:
     """Packets that the core router forwards in all directions while a multicast spreads.
 
@@ -46,7 +52,12 @@ def core_bytes_per_round(tables: RunTables) -> pd.Series[float]:
     return size.where(~streams.of_streams(tables) & ~idle(tables) & outcomes.measured(tables))
 
 
-@metric(unit="packets per period", of="batch")
+@metric(
+    unit="packets per period",
+    of="batch",
+    words="core load without multicasts",
+    axis_unit="packets a round",
+)
 def idle_core_packets_per_round(tables: RunTables) -> pd.Series[float]:
     """Packets that the core router forwards while nobody multicasts.
 
@@ -56,7 +67,15 @@ def idle_core_packets_per_round(tables: RunTables) -> pd.Series[float]:
     return packets.where(idle(tables))
 
 
-@metric(unit="packets per multicast", of="batch")
+@metric(
+    unit="packets per multicast",
+    of="batch",
+    words="core load",
+    head="core packets per multicast",
+    shown_as="packet{s} a multicast through the core",
+    axis_unit="packets a multicast",
+    shown_in={"programs": 50},
+)
 def added_core_packets(tables: RunTables) -> pd.Series[float]:
     """Packets that a multicast adds to those that the core router forwards anyway.
 
@@ -75,7 +94,13 @@ def added_core_packets(tables: RunTables) -> pd.Series[float]:
     return added.where(single & ~idle(tables) & outcomes.with_multicasts(tables))
 
 
-@metric(unit="packets per multicast", of="batch", needs=streams.has_streams)
+@metric(
+    unit="packets per multicast",
+    of="batch",
+    needs=streams.has_streams,
+    words="core load",
+    axis_unit="packets a planned multicast",
+)
 def core_packets_per_message(tables: RunTables) -> pd.Series[float]:
     """Packets that the core router forwards in a stream, for each multicast that was to be sent.
 
@@ -87,7 +112,14 @@ def core_packets_per_message(tables: RunTables) -> pd.Series[float]:
     return (tables.batches["core_packets"] / planned).where(counted)
 
 
-@metric(unit="packets per multicast", of="batch", needs=streams.has_streams)
+@metric(
+    unit="packets per multicast",
+    of="batch",
+    needs=streams.has_streams,
+    words="core load",
+    shown_as="packet{s} a multicast through the core",
+    axis_unit="packets a multicast",
+)
 def core_packets_per_multicast(tables: RunTables) -> pd.Series[float]:
     """Packets that the core router forwards in a stream, for each multicast that was sent.
 
@@ -102,7 +134,13 @@ def core_packets_per_multicast(tables: RunTables) -> pd.Series[float]:
     return packets.where(streams.of_streams(tables) & ~idle(tables) & (multicasts > 0))
 
 
-@metric(unit="bytes per multicast", of="batch", needs=streams.has_streams)
+@metric(
+    unit="bytes per multicast",
+    of="batch",
+    needs=streams.has_streams,
+    words="core load",
+    axis_unit="bytes a multicast",
+)
 def core_bytes_per_message(tables: RunTables) -> pd.Series[float]:
     """Bytes that cross the core router in a stream, for each multicast that was to be sent.
 
@@ -117,7 +155,13 @@ def core_bytes_per_message(tables: RunTables) -> pd.Series[float]:
     return (batches["core_bytes"] / sent).where(counted)
 
 
-@metric(unit="bytes per second and node", of="batch", needs=streams.has_streams)
+@metric(
+    unit="bytes per second and node",
+    of="batch",
+    needs=streams.has_streams,
+    words="core load",
+    axis_unit="bytes a second and host",
+)
 def core_bytes_per_node(tables: RunTables) -> pd.Series[float]:
     """Bytes that cross the core router in a second of a stream, for each node of the group.
 
@@ -133,7 +177,15 @@ def core_bytes_per_node(tables: RunTables) -> pd.Series[float]:
     return rates.where(streams.of_streams(tables) & ~idle(tables))
 
 
-@metric(unit="bytes per second", of="batch", needs=streams.has_streams)
+@metric(
+    unit="bytes per second",
+    of="batch",
+    needs=streams.has_streams,
+    words="core load",
+    head="B/s at core",
+    axis_unit="bytes a second",
+    shown_in={"detectors": 80},
+)
 def core_bytes_per_second(tables: RunTables) -> pd.Series[float]:
     """Bytes that cross the core router in a second of a stream, with their IP headers."""
     nodes = tables.runs.drop_duplicates("cell").set_index("cell")["nodes"]
@@ -159,7 +211,13 @@ def core_control_per_message(tables: RunTables) -> pd.Series[float]:
     return streams.core_per_message(tables, data=False).where(outcomes.with_multicasts(tables))
 
 
-@metric(unit="datagrams per period", traced=True, needs=spread.has_single_multicast)
+@metric(
+    unit="datagrams per period",
+    traced=True,
+    needs=spread.has_single_multicast,
+    words="load between subnets",
+    axis_unit="packets sent a round",
+)
 def core_crossings_per_round(tables: RunTables) -> pd.Series[float]:
     """Datagrams sent to another subnet until the last correct node is infected.
 

@@ -30,7 +30,9 @@ HEADERS = 28
 """Bytes of the IP and UDP headers."""
 
 
-@metric(unit="messages per node", traced=True)
+@metric(
+    unit="messages per node", traced=True, shown_as="message{s} a host", shown_in={"rounds": 50}
+)
 def traffic(tables: RunTables) -> pd.Series[float]:
     """Messages of all types that a node sends, on average.
 
@@ -40,7 +42,9 @@ def traffic(tables: RunTables) -> pd.Series[float]:
     return _per_node(tables, run[time_ns >= 0])
 
 
-@metric(unit="messages per node", traced=True)
+@metric(
+    unit="messages per node", traced=True, words="traffic with data", axis_unit="messages a host"
+)
 def updates(tables: RunTables) -> pd.Series[float]:
     """Messages with data that a node sends, on average.
 
@@ -88,13 +92,23 @@ def data_bytes(tables: RunTables) -> pd.Series[float]:
     return total / count_per_run(tables, run[data])
 
 
-@metric(unit="datagrams per multicast", traced=True, needs=streams.has_streams)
+@metric(
+    unit="datagrams per multicast",
+    traced=True,
+    needs=streams.has_streams,
+    shown_in={"stream": 50, "stream_at_once": 40},
+)
 def data_per_message(tables: RunTables) -> pd.Series[float]:
     """Datagrams with data that all nodes together send, repairs included."""
     return streams.per_message(tables, "send", data=True)
 
 
-@metric(unit="datagrams per multicast", traced=True, needs=streams.has_streams)
+@metric(
+    unit="datagrams per multicast",
+    traced=True,
+    needs=streams.has_streams,
+    shown_in={"stream": 60, "stream_at_once": 50},
+)
 def control_per_message(tables: RunTables) -> pd.Series[float]:
     """Datagrams without data that all nodes together send."""
     return streams.per_message(tables, "send", data=False)
@@ -131,7 +145,7 @@ def control_heard_per_member(tables: RunTables) -> pd.Series[float]:
     return streams.control_heard_per_member(tables)
 
 
-@metric(unit="copies per multicast", needs=streams.has_streams)
+@metric(unit="copies per multicast", needs=streams.has_streams, shown_in={"program_stream": 30})
 def duplicates_per_message(tables: RunTables) -> pd.Series[float]:
     """Copies of data that arrive at nodes which already have it.
 

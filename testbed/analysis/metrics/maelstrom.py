@@ -42,7 +42,13 @@ def _if_wanted(tables: RunTables, values: pd.Series[float]) -> pd.Series[float]:
     return values.where(values.index.isin(streams.streams(tables)["run"]) & _wanted(tables))
 
 
-@metric(unit="seconds", needs=_wanted)
+@metric(
+    unit="seconds",
+    needs=_wanted,
+    head="median stable ms",
+    shown_as="ms",
+    shown_in={"maelstrom": 30},
+)
 def median_stable_latency(tables: RunTables) -> pd.Series[float]:
     """Maelstrom's median stable latency, of the multicasts that reached all correct nodes.
 
@@ -52,13 +58,21 @@ def median_stable_latency(tables: RunTables) -> pd.Series[float]:
     return _stable_latency(tables, _stable(tables), np.mean)
 
 
-@metric(unit="seconds", needs=_wanted)
+@metric(
+    unit="seconds", needs=_wanted, head="max stable ms", shown_as="ms", shown_in={"maelstrom": 60}
+)
 def max_stable_latency(tables: RunTables) -> pd.Series[float]:
     """Maelstrom's maximum stable latency: half of its tests would print a larger one."""
     return _stable_latency(tables, _stable(tables), np.prod)
 
 
-@metric(unit="seconds", needs=_wanted)
+@metric(
+    unit="seconds",
+    needs=_wanted,
+    head="lateness in median ms",
+    shown_as="ms",
+    shown_in={"maelstrom": 40},
+)
 def median_stable_lateness(tables: RunTables) -> pd.Series[float]:
     """How much of `median_stable_latency` may be the testbed's delay in carrying messages.
 
@@ -68,7 +82,13 @@ def median_stable_lateness(tables: RunTables) -> pd.Series[float]:
     return _lateness(tables, np.mean)
 
 
-@metric(unit="seconds", needs=_wanted)
+@metric(
+    unit="seconds",
+    needs=_wanted,
+    head="lateness in max ms",
+    shown_as="ms",
+    shown_in={"maelstrom": 70},
+)
 def max_stable_lateness(tables: RunTables) -> pd.Series[float]:
     """How much of `max_stable_latency` may be the testbed's delay in carrying messages.
 
@@ -77,7 +97,13 @@ def max_stable_lateness(tables: RunTables) -> pd.Series[float]:
     return _lateness(tables, np.prod, worst=True)
 
 
-@metric(unit="messages per operation", needs=_wanted)
+@metric(
+    unit="messages per operation",
+    needs=_wanted,
+    words="traffic",
+    shown_as="message{s} an operation",
+    shown_in={"maelstrom": 20},
+)
 def msgs_per_op(tables: RunTables) -> pd.Series[float]:
     """Maelstrom's messages between servers for each operation. Half of the operations are reads."""
     return _if_wanted(tables, streams.exchanged(tables) / 2)

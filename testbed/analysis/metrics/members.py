@@ -14,7 +14,7 @@ from testbed.analysis.queries import membership
 from testbed.records.tables import RunTables
 
 
-@metric(unit="seconds", needs=membership.has_reporters)
+@metric(unit="seconds", needs=membership.has_reporters, words="time until all know of a death")
 def seconds_to_conviction(tables: RunTables) -> pd.Series[float]:
     """Time from a node's death until all correct nodes have reported it.
 
@@ -25,13 +25,23 @@ def seconds_to_conviction(tables: RunTables) -> pd.Series[float]:
     return membership.seconds_until_all_say(tables, FAILED)
 
 
-@metric(unit="ratio of (node, death) pairs", needs=membership.has_reporters)
+@metric(
+    unit="ratio of (node, death) pairs",
+    needs=membership.has_reporters,
+    words="failures reported",
+    shown_in={"members": 20, "detectors": 50},
+)
 def noticed(tables: RunTables) -> pd.Series[float]:
     """Share of the correct nodes that have reported a death, of all that should."""
     return membership.notices(tables)["share"]
 
 
-@metric(unit="seconds", needs=membership.has_reporters)
+@metric(
+    unit="seconds",
+    needs=membership.has_reporters,
+    words="time to the first failure report",
+    shown_in={"detectors": 30},
+)
 def seconds_to_first_notice(tables: RunTables) -> pd.Series[float]:
     """Time from a node's death until the first node has reported it.
 
@@ -40,7 +50,13 @@ def seconds_to_first_notice(tables: RunTables) -> pd.Series[float]:
     return membership.notices(tables)["first_s"]
 
 
-@metric(unit="seconds", needs=membership.has_reporters)
+@metric(
+    unit="seconds",
+    needs=membership.has_reporters,
+    words="time to the last failure report",
+    shown_as="second{s}",
+    shown_in={"members": 30, "detectors": 40},
+)
 def seconds_to_last_notice(tables: RunTables) -> pd.Series[float]:
     """Time from a node's death until the last node that reported it at all.
 
@@ -50,7 +66,7 @@ def seconds_to_last_notice(tables: RunTables) -> pd.Series[float]:
     return membership.notices(tables)["seconds"]
 
 
-@metric(unit="seconds", needs=membership.has_reporters)
+@metric(unit="seconds", needs=membership.has_reporters, words="time until all know of a leave")
 def seconds_to_goodbye(tables: RunTables) -> pd.Series[float]:
     """Time from a node's goodbye until all correct nodes have reported that it has left.
 
@@ -59,7 +75,7 @@ def seconds_to_goodbye(tables: RunTables) -> pd.Series[float]:
     return membership.seconds_until_all_say(tables, LEFT)
 
 
-@metric(unit="seconds", needs=membership.has_reporters)
+@metric(unit="seconds", needs=membership.has_reporters, shown_in={"members": 40})
 def seconds_to_return(tables: RunTables) -> pd.Series[float]:
     """Time from the return of a dead, absent or cut-off node until all correct nodes report it.
 
@@ -70,13 +86,27 @@ def seconds_to_return(tables: RunTables) -> pd.Series[float]:
     return membership.seconds_until_all_say(tables, JOINED)
 
 
-@metric(unit="convictions", needs=membership.has_reporters)
+@metric(
+    unit="convictions",
+    needs=membership.has_reporters,
+    shown_as="false conviction{s} a run",
+    axis_unit="per run",
+    shown_in={"members": 50},
+)
 def false_convictions(tables: RunTables) -> pd.Series[float]:
     """How often a correct node reports a failure of a node that runs, or that has said goodbye."""
     return membership.false_convictions(tables)
 
 
-@metric(unit="convictions per node and hour", needs=membership.has_reporters)
+@metric(
+    unit="convictions per node and hour",
+    needs=membership.has_reporters,
+    words="false convictions",
+    head="false per host-hour",
+    shown_as="false conviction{s} per host-hour",
+    axis_unit="per host-hour",
+    shown_in={"detectors": 60},
+)
 def false_conviction_rate(tables: RunTables) -> pd.Series[float]:
     """The `false_convictions` that a correct node makes in an hour in which it runs.
 

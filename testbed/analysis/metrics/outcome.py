@@ -30,7 +30,7 @@ def hosts_dead(tables: RunTables) -> pd.Series[float]:
     return outcomes.by_run(tables)["dead"]
 
 
-@metric(unit="nodes")
+@metric(unit="nodes", axis_unit="per run")
 def hosts_cut_off(tables: RunTables) -> pd.Series[float]:
     """Nodes that are up at the end, but have no path from a source.
 

@@ -91,7 +91,7 @@ def priority_inversions(tables: RunTables) -> pd.Series[float]:
     return notes.mean(tables, INVERSIONS)
 
 
-@metric(unit="ratio of time", needs=notes.has_notes)
+@metric(unit="ratio of time", needs=notes.has_notes, words="time awake")
 def awake_ratio(tables: RunTables) -> pd.Series[float]:
     """PBBF: share of the time in which a node is awake, on average."""
     return notes.mean(tables, AWAKE)

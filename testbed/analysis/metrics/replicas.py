@@ -15,7 +15,7 @@ from testbed.analysis.queries import bit_flips, notes, replica_agreement
 from testbed.records.tables import RunTables
 
 
-@metric(unit="states", needs=notes.has_notes)
+@metric(unit="states", needs=notes.has_notes, shown_in={"stream": 40})
 def different_states(tables: RunTables) -> pd.Series[float]:
     """How many different states the replicas end with; 1 if all agree."""
     return replica_agreement.differing(tables)
@@ -51,7 +51,12 @@ def states_while_parted(tables: RunTables) -> pd.Series[float]:
     return replica_agreement.while_parted(tables)
 
 
-@metric(unit="ratio of nodes", needs=notes.has_notes)
+@metric(
+    unit="ratio of nodes",
+    needs=notes.has_notes,
+    words="outdated replicas",
+    shown_in={"rounds": 40, "stream": 30},
+)
 def outdated(tables: RunTables) -> pd.Series[float]:
     """Share of the replicas that do not end in the state after the source's last update.
 
@@ -60,13 +65,13 @@ def outdated(tables: RunTables) -> pd.Series[float]:
     return replica_agreement.outdated(tables)
 
 
-@metric(unit="periods", needs=notes.has_notes)
+@metric(unit="periods", needs=notes.has_notes, shown_as="round{s}")
 def rounds_to_agreement(tables: RunTables) -> pd.Series[float]:
     """Time from the last update until all replicas agree for good; infinite if they never do."""
     return replica_agreement.periods(tables)
 
 
-@metric(unit="ratio of nodes", needs=bit_flips.has_flips)
+@metric(unit="ratio of nodes", needs=bit_flips.has_flips, words="misled replicas")
 def misled(tables: RunTables) -> pd.Series[float]:
     """Share of the nodes that take wrong data after a bit flips at one node.
 

@@ -33,7 +33,12 @@ def _has_time(tables: RunTables) -> pd.Series[bool]:
     return outcomes.has_multicast(tables) & (of_run(tables, "survivors") > 0)
 
 
-@metric(unit="periods", needs=spread.has_single_multicast)
+@metric(
+    unit="periods",
+    needs=spread.has_single_multicast,
+    words="time to reach half the hosts",
+    shown_in={"rounds": 10},
+)
 def rounds_to_half(tables: RunTables) -> pd.Series[float]:
     """Time until half of the correct nodes have the multicast; infinite if that never happens.
 
@@ -42,7 +47,13 @@ def rounds_to_half(tables: RunTables) -> pd.Series[float]:
     return in_periods(tables, periods_to(tables, 0.5)).where(_has_time(tables))
 
 
-@metric(unit="periods", needs=spread.has_single_multicast)
+@metric(
+    unit="periods",
+    needs=spread.has_single_multicast,
+    words="time to reach all hosts",
+    shown_as="round{s}",
+    shown_in={"rounds": 20, "programs": 30},
+)
 def rounds_to_all(tables: RunTables) -> pd.Series[float]:
     """Time until all correct nodes have the multicast; infinite if the run missed one.
 
@@ -51,19 +62,37 @@ def rounds_to_all(tables: RunTables) -> pd.Series[float]:
     return in_periods(tables, periods_to(tables, 1.0)).where(_has_time(tables))
 
 
-@metric(unit="seconds", needs=spread.has_single_multicast)
+@metric(
+    unit="seconds",
+    needs=spread.has_single_multicast,
+    words="time to reach half the hosts",
+    head="ms to half",
+    shown_as="ms",
+    shown_in={"programs": 10},
+)
 def seconds_to_half(tables: RunTables) -> pd.Series[float]:
     """The same as `rounds_to_half` in seconds; not every program has a period."""
     return seconds_to(tables, 0.5).where(_has_time(tables))
 
 
-@metric(unit="seconds", needs=spread.has_single_multicast)
+@metric(
+    unit="seconds",
+    needs=spread.has_single_multicast,
+    words="time to reach all hosts",
+    head="ms to all",
+    shown_as="ms",
+    shown_in={"at_once": 40, "programs": 20},
+)
 def seconds_to_all(tables: RunTables) -> pd.Series[float]:
     """The same as `rounds_to_all` in seconds; not every program has a period."""
     return seconds_to(tables, 1.0).where(_has_time(tables))
 
 
-@metric(unit="ratio of nodes")
+@metric(
+    unit="ratio of nodes",
+    words="hosts missed",
+    shown_in={"rounds": 30, "at_once": 10, "programs": 40},
+)
 def residue(tables: RunTables) -> pd.Series[float]:
     """Share of the correct nodes that the multicast never reached.
 
@@ -73,7 +102,7 @@ def residue(tables: RunTables) -> pd.Series[float]:
     return shares.where(no_stream(tables) & outcomes.has_multicast(tables))
 
 
-@metric(unit="ratio of nodes")
+@metric(unit="ratio of nodes", words="hosts reached")
 def reach(tables: RunTables) -> pd.Series[float]:
     """Share of all nodes that ever had the multicast, also of nodes that failed later.
 
@@ -84,7 +113,7 @@ def reach(tables: RunTables) -> pd.Series[float]:
     return shares.where(no_stream(tables) & outcomes.has_multicast(tables))
 
 
-@metric(unit="periods")
+@metric(unit="periods", words="mean time to a receiver")
 def t_ave(tables: RunTables) -> pd.Series[float]:
     """Mean delay until the multicast arrives at a node that it reaches.
 
@@ -97,7 +126,13 @@ def t_ave(tables: RunTables) -> pd.Series[float]:
     return in_periods(tables, means.reindex(tables.runs["run"]))
 
 
-@metric(unit="periods")
+@metric(
+    unit="periods",
+    words="time to the last receiver",
+    head="rounds to last",
+    shown_as="round{s}",
+    shown_in={"stream": 20},
+)
 def t_last(tables: RunTables) -> pd.Series[float]:
     """Delay until the multicast arrives at the last node that it reaches.
 

@@ -13,7 +13,12 @@ from testbed.analysis.queries import cut_off_nodes, membership, streams
 from testbed.records.tables import RunTables
 
 
-@metric(unit="ratio of (node, multicast) pairs", needs=streams.has_streams)
+@metric(
+    unit="ratio of (node, multicast) pairs",
+    needs=streams.has_streams,
+    words="multicasts delivered",
+    shown_in={"stream": 10, "stream_at_once": 10, "program_stream": 10, "maelstrom": 10},
+)
 def delivery_ratio(tables: RunTables) -> pd.Series[float]:
     """Share of the stream that arrived at the correct nodes.
 
@@ -24,7 +29,11 @@ def delivery_ratio(tables: RunTables) -> pd.Series[float]:
     return (came / due).reindex(tables.runs["run"])
 
 
-@metric(unit="ratio of (node, multicast) pairs", needs=streams.has_streams)
+@metric(
+    unit="ratio of (node, multicast) pairs",
+    needs=streams.has_streams,
+    shown_in={"members": 10, "detectors": 10},
+)
 def delivery_while_up(tables: RunTables) -> pd.Series[float]:
     """The same as `delivery_ratio` for the nodes that were up when a multicast was sent.
 
@@ -37,7 +46,14 @@ def delivery_while_up(tables: RunTables) -> pd.Series[float]:
     return share.reindex(tables.runs["run"]).astype(float)
 
 
-@metric(unit="seconds", needs=streams.has_streams)
+@metric(
+    unit="seconds",
+    needs=streams.has_streams,
+    words="time to the last receiver",
+    head="mean ms to last",
+    shown_as="ms",
+    shown_in={"stream_at_once": 20, "program_stream": 20, "detectors": 20},
+)
 def seconds_to_last(tables: RunTables) -> pd.Series[float]:
     """Delay until a multicast arrives at the last node that it reaches, on average.
 
@@ -46,7 +62,13 @@ def seconds_to_last(tables: RunTables) -> pd.Series[float]:
     return _to_last(tables).groupby("run").mean().reindex(tables.runs["run"]).astype(float)
 
 
-@metric(unit="seconds", needs=streams.has_streams)
+@metric(
+    unit="seconds",
+    needs=streams.has_streams,
+    head="median ms to last",
+    shown_as="ms",
+    shown_in={"maelstrom": 50},
+)
 def median_to_last(tables: RunTables) -> pd.Series[float]:
     """Delay until the last node that it reaches has a multicast, for half of the multicasts.
 
@@ -55,7 +77,13 @@ def median_to_last(tables: RunTables) -> pd.Series[float]:
     return _to_last(tables).groupby("run").median().reindex(tables.runs["run"]).astype(float)
 
 
-@metric(unit="seconds", needs=streams.has_streams)
+@metric(
+    unit="seconds",
+    needs=streams.has_streams,
+    head="max ms to last",
+    shown_as="ms",
+    shown_in={"stream_at_once": 30, "maelstrom": 80},
+)
 def longest_to_last(tables: RunTables) -> pd.Series[float]:
     """Longest delay between a multicast and its arrival at a node."""
     return _to_last(tables).groupby("run").max().reindex(tables.runs["run"]).astype(float)
@@ -80,7 +108,7 @@ def final_delivery_ratio(tables: RunTables) -> pd.Series[float]:
     return (came.reindex(total.index, fill_value=0) / total).reindex(tables.runs["run"])
 
 
-@metric(unit="hops", traced=True, needs=streams.has_streams)
+@metric(unit="hops", traced=True, needs=streams.has_streams, words="longest path")
 def last_hop(tables: RunTables) -> pd.Series[float]:
     """The most hops that a first copy has travelled, as a mean over the multicasts.
 

@@ -14,6 +14,7 @@ from typing import Any
 
 import numpy as np
 
+from testbed.analysis.metrics._registry import display
 from testbed.analysis.stats import estimates
 from testbed.analysis.stats.estimates import Estimate
 from testbed.analysis.summaries import wording
@@ -90,51 +91,15 @@ class Figure:
         return f"{numbers} {self.unit.format(s='s' * (numbers != '1'))}"
 
 
-_ROUNDS, _SECONDS, _CORE = "round{s}", "second{s}", "packet{s} a multicast through the core"
 _FALSE_RATE, _BANDWIDTH = "false_conviction_rate", "sent_bytes_per_second"
-_OF_DETECTORS = (
-    *("seconds_to_first_notice", "seconds_to_last_notice", "noticed"),
-    *(_FALSE_RATE, _BANDWIDTH, "core_bytes_per_second"),
-)
-"""The speed, completeness, accuracy and cost of a failure detector."""
-_FIGURES = {
-    each.metric: each
-    for each in (
-        Figure("rounds_to_all", "rounds to all", _ROUNDS),
-        Figure("rounds_to_agreement", "rounds to agreement", _ROUNDS),
-        Figure("t_last", "rounds to last", _ROUNDS),
-        Figure("seconds_to_half", "ms to half", "ms", 1e3),
-        Figure("seconds_to_all", "ms to all", "ms", 1e3),
-        Figure("seconds_to_last", "mean ms to last", "ms", 1e3),
-        Figure("seconds_to_last_notice", "seconds to last notice", _SECONDS),
-        Figure("seconds_to_p50", "ms to 50%", "ms", 1e3),
-        Figure("seconds_to_p95", "ms to 95%", "ms", 1e3),
-        Figure("median_to_last", "median ms to last", "ms", 1e3),
-        Figure("longest_to_last", "max ms to last", "ms", 1e3),
-        Figure("median_stable_latency", "median stable ms", "ms", 1e3),
-        Figure("max_stable_latency", "max stable ms", "ms", 1e3),
-        Figure("traffic", "traffic", "message{s} a host"),
-        Figure("sent_bytes", "kB sent a host", "kB a host", 1e-3),
-        Figure("msgs_per_op", "msgs per op", "message{s} an operation"),
-        Figure("false_convictions", "false convictions", "false conviction{s} a run"),
-        Figure(_FALSE_RATE, "false per host-hour", "false conviction{s} per host-hour"),
-        Figure(_BANDWIDTH, "B/s sent a host", "byte{s} per second per host"),
-        Figure("core_bytes_per_second", "B/s at core"),
-        Figure("median_stable_lateness", "lateness in median ms", "ms", 1e3),
-        Figure("max_stable_lateness", "lateness in max ms", "ms", 1e3),
-        Figure("added_core_packets", "core packets per multicast", _CORE),
-        Figure("core_packets_per_multicast", "core packets per multicast", _CORE),
-        Figure("busiest_router_packets_per_round", "at busiest router"),
-        Figure("busiest_link_packets_per_round", "on busiest link"),
-    )
-}
 _IN_MS = {"rounds_to_all": "seconds_to_all", "t_last": "seconds_to_last"}
 """What stands for a time in rounds if protocols forward at once."""
 
 
 def figure(metric: str) -> Figure:
     """Any metric, also a user's own."""
-    return _FIGURES.get(metric) or Figure(metric, wording.metric(metric))
+    shown = display(metric)
+    return Figure(metric, shown.head or wording.metric(metric), shown.shown_as, shown.factor)
 
 
 _REACHED, _MISSED, _DEAD, _CUT_OFF = HOSTS = tuple(

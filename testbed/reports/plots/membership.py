@@ -15,6 +15,11 @@ from testbed.reports.plots import _general, _selection
 TITLE = "failure detection: time, false convictions and load"
 NEEDS = "it needs runs whose hosts say whom they take for dead: the experiment failure_detection"
 CLAIMS = ("membership",)
+_OF_DETECTORS = (
+    *("seconds_to_first_notice", "seconds_to_last_notice", "noticed"),
+    *(figures._FALSE_RATE, figures._BANDWIDTH, "core_bytes_per_second"),
+)
+"""The speed, completeness, accuracy and cost of a failure detector."""
 _METRICS = (
     "seconds_to_goodbye",
     "seconds_to_conviction",
@@ -32,7 +37,7 @@ def draw(tables: Sequence[RunTables]) -> Figure | dict[str, Figure] | None:
         return None
     if not figures._has_detection_only([cell.row for cell in cells]):
         return _general.draw(cells, _general.View(y=_selection.measured(cells, _METRICS)))
-    y = _selection.measured(cells, figures._OF_DETECTORS)
+    y = _selection.measured(cells, _OF_DETECTORS)
 
     def against(x: str) -> Figure:
         return _general.draw(cells, _general.View(x=x, y=y), title="failure detection")

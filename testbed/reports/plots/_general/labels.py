@@ -9,6 +9,7 @@ from itertools import combinations
 from typing import Any
 
 from testbed.analysis import metrics
+from testbed.analysis.metrics._registry import display
 from testbed.analysis.summaries import figures
 from testbed.reports.plots import _captions, _style
 from testbed.reports.plots._general.cells import COPY, Cell, count, is_number, values
@@ -48,50 +49,6 @@ _UNITS = {
     "packets": "packets",
 }
 """By the last word of a setting's name."""
-_A_ROUND, _A_MULTICAST = "packets a round", "packets a multicast"
-_METRICS = {
-    "rounds_to_all": ("time to reach all hosts", ""),
-    "seconds_to_all": ("time to reach all hosts", ""),
-    "rounds_to_half": ("time to reach half the hosts", ""),
-    "seconds_to_half": ("time to reach half the hosts", ""),
-    "t_last": ("time to the last receiver", ""),
-    "seconds_to_last": ("time to the last receiver", ""),
-    "t_ave": ("mean time to a receiver", ""),
-    "seconds_to_first_notice": ("time to the first failure report", ""),
-    "seconds_to_last_notice": ("time to the last failure report", ""),
-    "residue": ("hosts missed", ""),
-    "hosts_cut_off": ("hosts cut off", "per run"),
-    "reach": ("hosts reached", ""),
-    "delivery_ratio": ("multicasts delivered", ""),
-    "noticed": ("failures reported", ""),
-    "outdated": ("outdated replicas", ""),
-    "seconds_to_goodbye": ("time until all know of a leave", ""),
-    "seconds_to_conviction": ("time until all know of a death", ""),
-    "core_bytes_per_node": ("core load", "bytes a second and host"),
-    "core_bytes_per_message": ("core load", "bytes a multicast"),
-    "idle_core_packets_per_round": ("core load without multicasts", _A_ROUND),
-    "duplicate_share": ("duplicates among the copies", ""),
-    "last_hop": ("longest path", ""),
-    "awake_ratio": ("time awake", ""),
-    "updates": ("traffic with data", "messages a host"),
-    "misled": ("misled replicas", ""),
-    "false_convictions": ("false convictions", "per run"),
-    "false_conviction_rate": ("false convictions", "per host-hour"),
-    "sent_bytes_per_second": ("traffic of a host", "bytes a second"),
-    "core_bytes_per_second": ("core load", "bytes a second"),
-    "traffic": ("traffic", "messages a host"),
-    "sent_bytes": ("traffic", "kB a host and multicast"),
-    "msgs_per_op": ("traffic", "messages an operation"),
-    figures.LOAD: ("core load", _A_ROUND),
-    CROSSINGS: ("load between subnets", "packets sent a round"),
-    "added_core_packets": ("core load", _A_MULTICAST),
-    "core_packets_per_message": ("core load", "packets a planned multicast"),
-    "core_packets_per_multicast": ("core load", _A_MULTICAST),
-    "busiest_link_packets_per_multicast": ("busiest link", _A_MULTICAST),
-    figures.BUSIEST["router"]: ("busiest router", _A_ROUND),
-    figures.BUSIEST["link"]: ("busiest link", _A_ROUND),
-}
-"""The words of a metric, and its unit where that differs from the metric's own."""
 _MOST_NAMED = 6
 """More values would fill a footnote."""
 _SELF_EXPLAINING = ("topology", "kind")
@@ -119,16 +76,15 @@ def setting(name: str, cells: Sequence[Cell] = ()) -> tuple[str, str]:
 
 def unit(name: str) -> str:
     """The unit of a metric's numbers, as the table has them."""
-    figure = figures.figure(name)
-    own = figure.plural if figure.factor != 1 else metrics.load(name).UNIT
-    return _METRICS.get(name, ("", ""))[1] or own.replace("period", "round")
+    own = metrics.load(name).UNIT.replace("period", "round")
+    return display(name).axis_unit or figures.figure(name).plural or own
 
 
 def metric(name: str, cells: Sequence[Cell] = ()) -> tuple[str, str]:
     """The words and the unit of a metric's axis."""
     plain = name.replace("seconds_to", "time_to").replace("rounds_to", "time_to").replace("_", " ")
     is_share = unit(name).startswith(("ratio", "share"))
-    words = _METRICS.get(name, (plain,))[0]
+    words = display(name).words or plain
     if name == CROSSINGS and all(cell.conditions.has_central_core for cell in cells):
         arrives = all(cell.conditions.loses_only_at_receivers for cell in cells)
         words = "core load" if arrives else "offered core load"

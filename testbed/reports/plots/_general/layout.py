@@ -14,6 +14,7 @@ from typing import Literal
 
 from testbed._spelling import option
 from testbed.analysis import metrics
+from testbed.analysis.metrics._registry import shown_in
 from testbed.analysis.summaries import figures
 from testbed.errors import UsageError
 from testbed.reports.plots._general.cells import COPY, Cell, count, is_numeric, values
@@ -198,8 +199,15 @@ def _scatter(
 
 
 def default_metrics(cells: Sequence[Cell]) -> tuple[list[str], str]:
-    """Time, reach and load, as the headline has them; and `Layout.flawless`."""
+    """The metrics of the headline and those that ask for a panel; and `Layout.flawless`."""
     rows = [cell.row for cell in cells if figures.has_result(cell.row)]
+    names, flawless = _headline_metrics(rows)
+    more = [name for name in shown_in("overview") if any(name in row for row in rows)]
+    return [*dict.fromkeys([*names, *more])], flawless
+
+
+def _headline_metrics(rows: Sequence[figures.Row]) -> tuple[list[str], str]:
+    """Time, reach and load."""
     if figures._has_detection_only(rows):
         missed = any(figures.figure("noticed").mean(row).value < 1 for row in rows)
         wanted = (

@@ -1,0 +1,55 @@
+"""How a reader sees a metric: its words, its unit, and the tables and plots that show it."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Mapping
+from dataclasses import dataclass, field
+
+from testbed.errors import suggest_names
+
+PLACES = (
+    # The table of a run is one of these. `reports.text_tables` chooses it.
+    "rounds",  # one multicast, which spreads in rounds
+    "stream",
+    "at_once",  # protocols that forward at once, and so have no use for rounds
+    "stream_at_once",
+    "programs",  # their periods differ from those of protocols
+    "program_stream",
+    "maelstrom",
+    "members",  # a stream whose nodes report which other nodes are dead
+    "detectors",  # failure detection alone
+    # A panel of the default plot, after those of the headline's metrics.
+    "overview",
+)
+ShownIn = str | tuple[str, ...] | Mapping[str, float]
+"""Some of `PLACES`, perhaps each with a rank. Lower ranks stand further left, and no rank last."""
+
+_FACTORS = {("seconds", "ms"): 1e3, ("bytes", "kB"): 1e-3, ("bytes", "MB"): 1e-6}
+
+
+@dataclass(frozen=True)
+class Display:
+    """The package's docstring explains the fields."""
+
+    words: str = ""
+    head: str = ""
+    shown_as: str = ""
+    axis_unit: str = ""
+    factor: float = 1.0
+    """Converts from the unit of the metric to `shown_as`."""
+    ranks: Mapping[str, float] = field(default_factory=dict)
+
+
+def factor(unit: str, shown_as: str) -> float:
+    """By the first word of each: 0.001 from "bytes per node" to "kB a host"."""
+    return _FACTORS.get((unit.partition(" ")[0], shown_as.partition(" ")[0]), 1.0)
+
+
+def ranks(shown_in: ShownIn) -> dict[str, float]:
+    """Raises `ValueError` for an unknown place."""
+    places = (shown_in,) if isinstance(shown_in, str) else shown_in
+    for place in places:
+        if place not in PLACES:
+            raise ValueError(f"shown_in: unknown place {place!r}; {suggest_names(place, PLACES)}")
+    return dict(places) if isinstance(places, Mapping) else dict.fromkeys(places, math.inf)

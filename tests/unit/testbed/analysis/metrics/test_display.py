@@ -1,0 +1,32 @@
+"""A metric carries its words, and the tables that show it."""
+
+import pytest
+
+from testbed.analysis import metrics
+from testbed.analysis.metrics import _display, _registry
+from testbed.analysis.summaries import figures
+from testbed.reports.plots._general import labels
+
+
+def test_all_arrival_times_are_shown_in_ms():
+    percentiles = [name for name in metrics.names() if name.startswith("seconds_to_p")]
+    assert len(percentiles) >= 3
+    for name in (*percentiles, "seconds_to_half", "seconds_to_all", "seconds_to_arrival"):
+        figure = figures.figure(name)
+        assert (labels.metric(name)[1], figure.factor) == ("ms", 1000)
+        assert "ms" in figure.head.split()
+
+
+def test_columns_stand_in_the_order_of_their_ranks():
+    assert _registry.shown_in("rounds")[:3] == ("rounds_to_half", "rounds_to_all", "residue")
+    assert _display.ranks("rounds")["rounds"] > _display.ranks({"rounds": 1000})["rounds"]
+
+
+def test_a_misspelt_place_is_refused():
+    with pytest.raises(ValueError, match=r"unknown place 'streams'.*stream"):
+        metrics.metric(unit="nodes", shown_in="streams")
+
+
+def test_a_converted_metric_needs_a_head_with_its_unit():
+    with pytest.raises(ValueError, match="shown as ms; give a head"):
+        metrics.metric(unit="seconds", shown_as="ms")(lambda tables: None)
