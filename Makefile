@@ -2,24 +2,28 @@
 
 bin := .venv/bin
 
-.PHONY: validate check test test-all site docs setup setup-all lock clean
+.PHONY: validate check test test-long test-all site docs setup setup-all lock clean
+.NOTPARALLEL: # tests and validations need the machine for themselves
 
 validate: setup
 	$(bin)/testbed validate --quick --registered --sudo
 
-# tests/side_by_side.py says what runs beside what. Tests that measure times (`quiet`) come last, one at
-# a time, and with them those whose runs were late before. Tests start Python some thousand times, so
-# its compiled files are kept even where the environment forbids that. All processors are busy, so
-# threads of OpenBLAS would only wait for each other.
-check test test-all: export PYTHONDONTWRITEBYTECODE =
-check test test-all: export OPENBLAS_NUM_THREADS = 1
+# Tests start Python some thousand times, so its compiled files are kept even where the environment
+# forbids that. All processors are busy, so threads of OpenBLAS would only wait for each other.
+check test test-long test-all: export PYTHONDONTWRITEBYTECODE =
+check test test-long test-all: export OPENBLAS_NUM_THREADS = 1
 test: setup-all
 	$(bin)/ruff check .
 	$(bin)/ruff format --check .
-	$(bin)/pytest -q -n auto --durations=30 -m "not quiet"
-	$(bin)/pytest -q -m quiet tests/network
+	$(bin)/python -m tests.run_tier short $(TEST_FLAGS)
 
-# Before a commit: the linter, the types, and tests that need neither hosts nor long simulations.
+test-long: setup-all
+	@echo "These tests unpack Debian 13's kernel and QEMU into .venv (160 MB to fetch), and sshd, serf,"
+	@echo "Open vSwitch and Pyodide into temporary folders. As root, they install the packages chromium,"
+	@echo "runc, bubblewrap and socat if these are missing; bubblewrap allows user namespaces by a sysctl file."
+	$(bin)/python -m tests.run_tier long $(TEST_FLAGS)
+
+# The linter, the types, and tests that need neither hosts nor long simulations.
 check: setup-all
 	$(bin)/ruff check .
 	$(bin)/ruff format --check .
@@ -28,10 +32,10 @@ check: setup-all
 quick_tests := $(addprefix tests/unit/,test_types.py test_architecture.py test_docs.py topologies \
 	testbed/experiment testbed/analysis/verdicts)
 
-# Before a release. It needs root, and takes hours. Virtual machines and browsers keep one processor
+# Before a release. It needs root, and takes hours. Virtual machines keep one processor
 # busy, but may be slow, so they run at the lowest priority beside the tests on this machine's hosts.
-test-all: test
-	nice -n 19 $(bin)/pytest -q -m "(vm or browser) and not quiet" & \
+test-all: test test-long
+	nice -n 19 $(bin)/pytest -q -m "vm and not quiet" & \
 	$(bin)/pytest -q -m "(daemons or kills or places) and not quiet"; \
 	status=$$?; wait $$! && exit $$status
 	$(bin)/pytest -q -m "(vm or places) and quiet"

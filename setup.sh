@@ -308,12 +308,14 @@ make_environment() {
         fail ".venv: belongs to another user; remove it first: sudo rm -rf '$root/.venv'"
     fi
     rm -rf .venv-old
+    size="about 240 MB of libraries to fetch, 0.9 GB on disk"
+    [ "$locks" != "$all_locks" ] || size="about 330 MB of libraries to fetch, 1.2 GB on disk"
     if is_sound; then
-        doing="bringing .venv up to date"
+        doing="bringing .venv up to date; in all $size"
     else
         ! [ -e .venv ] || mv .venv .venv-old
         rm -rf .venv-old
-        doing="making .venv with $python; about 240 MB of libraries to fetch"
+        doing="making .venv with $python; $size"
         "$python" -m venv --without-pip .venv
         : >.venv/.unfinished
     fi

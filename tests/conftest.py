@@ -1,4 +1,4 @@
-"""What all tests share: some wait to be asked for, such as `-m vm`; late ones are run again."""
+"""The plugins and settings of all tests: tiers, workers, and the repetition of late runs."""
 
 from __future__ import annotations
 
@@ -20,15 +20,8 @@ from tests.lateness import Repeats
 settings.register_profile("steady", derandomize=True, deadline=None, print_blob=True)
 settings.load_profile("steady")
 
-pytest_plugins = ["pytest_testbed"]  # also where the project is not installed
-
-WAITING = {
-    "browser": "needs chromium, which the testbed does not: pytest -m browser",
-    "vm": "boots a virtual machine; ask for it: pytest -m vm",
-    "places": "sets up a dozen systems; ask for it: pytest -m places",
-    "daemons": "runs further daemons, for minutes; ask for it: pytest -m daemons",
-    "kills": "kills commands for a minute, and waits in a whole run: pytest -m kills",
-}
+# The project's own plugin is named for places where the project is not installed.
+pytest_plugins = ["pytest_testbed", "tests.tiers"]
 
 
 def pytest_configure(config: pytest.Config) -> None:
@@ -67,12 +60,3 @@ def pytest_xdist_auto_num_workers() -> int:
 
 def pytest_xdist_make_scheduler(config: pytest.Config, log: Producer) -> Scheduling | None:
     return side_by_side.SideBySide(config, log) if config.getoption("dist") == "load" else None
-
-
-def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
-    for marker, reason in WAITING.items():
-        if marker in config.option.markexpr:
-            continue
-        for item in items:
-            if item.get_closest_marker(marker):
-                item.add_marker(pytest.mark.skip(reason=reason))

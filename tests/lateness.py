@@ -1,9 +1,11 @@
 """Runs a test again by itself if a busy machine made its runs on hosts late.
 
-Late runs say nothing. So if lateness is the only reason against the runs of a test, the test has no
-result, whether it passed or failed. It is run again with no other test beside it: at the end of the
-session, or after `pytest -n` in the next session of `pytest -m quiet`. If its runs are late even
-there, the test counts as skipped, and the reason says so.
+Late runs say nothing. So if lateness is the only reason against the runs of a test, the test is run
+again with no other test beside it, whether it passed or failed: at the end of the session, or after
+`pytest -n` in the next session of `pytest -m quiet`.
+
+The second result counts. Only a check of time is excused, and only if a plain timer beside the test
+was too late as well. A check of time raises `Late`, as `assert_healthy` does.
 
 A test that makes its runs late on purpose has the marker `late`.
 """
@@ -12,6 +14,7 @@ from __future__ import annotations
 
 import json
 from collections.abc import Generator
+from math import inf
 from pathlib import Path
 from typing import Any
 
@@ -19,9 +22,28 @@ import pandas as pd
 import pytest
 
 from testbed.records.fidelity import health
+from testbed.records.tables import RunTables
+from tests.plain_timer import PlainTimer
 
 LATE = "late"
 """The category of tests that wait to be run again, in pytest's summary and in its cache."""
+
+
+class Late(AssertionError):
+    """A check of time failed. `limit_s` is the lateness that the check allows."""
+
+    def __init__(self, text: str, limit_s: float = inf) -> None:
+        super().__init__(text)
+        self.limit_s = limit_s
+
+
+def assert_healthy(tables: RunTables) -> None:
+    """Asserts that the runs may be judged."""
+    complaints = tables.health["reasons"]
+    if health.void_only_for_lateness(tables.health, tables.runs):
+        round_s = tables.runs.loc[tables.runs["voided"], "round_s"].min()
+        raise Late("; ".join(complaints), health.MAX_LATE_SHARE * round_s)
+    assert tables.health["ok"] and not complaints, complaints
 
 
 def reasons(folder: Path) -> str:
@@ -55,6 +77,16 @@ def _only_late(run_dir: Path) -> bool:
     return bool(parts) and all(_only_late(Path(part)) for part in parts)
 
 
+def _lateness(item: pytest.Function, call: pytest.CallInfo[None]) -> str:
+    """How a test on a network was late; empty if it was on time, or late on purpose."""
+    if not item.get_closest_marker("network") or item.get_closest_marker("late"):
+        return ""
+    if call.excinfo and call.excinfo.errisinstance(Late):
+        return str(call.excinfo.value)
+    folder = item.funcargs.get("tmp_path")
+    return reasons(folder) if folder else ""
+
+
 class Repeats:
     """The plugin. `late` has the node ids of the tests whose next run is by itself."""
 
@@ -72,19 +104,32 @@ class Repeats:
                 item.add_marker("quiet")
 
     @pytest.hookimpl(wrapper=True)
+    def pytest_runtest_call(self, item: pytest.Item) -> Generator[None]:
+        if item.nodeid not in self.late:
+            return (yield)
+        timer = PlainTimer()
+        try:
+            try:
+                return (yield)
+            finally:
+                timer_late_s = timer.stop()
+        except Late as failure:
+            control = f"a plain timer was up to {timer_late_s * 1000:.1f} ms late"
+            if timer_late_s >= failure.limit_s:
+                pytest.skip(f"{item.name} was late even by itself, and {control}: {failure}")
+            failure.add_note(f"The machine was on time: {control}.")
+            raise
+
+    @pytest.hookimpl(wrapper=True)
     def pytest_runtest_makereport(
         self, item: pytest.Function, call: pytest.CallInfo[None]
     ) -> Generator[None, Any, pytest.TestReport]:
         report: pytest.TestReport = yield
-        counts = call.when == "call" and item.get_closest_marker("network")
-        folder = getattr(item, "funcargs", {}).get("tmp_path") if counts else None
-        if folder and not item.get_closest_marker("late") and (said := reasons(folder)):
-            again = item.nodeid not in self.late
+        if call.when == "call" and item.nodeid not in self.late and (said := _lateness(item, call)):
             report.outcome = "skipped"
-            where = "beside other programs" if again else "even by itself"
-            report.longrepr = (str(item.path), item.location[1] or 0, f"late {where}: {said}")
-            report.again = again
-            if again and not self.beside:
+            report.longrepr = (str(item.path), item.location[1] or 0, f"late: {said}")
+            report.again = True
+            if not self.beside:
                 self.late.append(item.nodeid)
                 item.session.items.append(item)
         return report

@@ -14,12 +14,16 @@ import pytest
 
 APT = ("apt-get", "-o", "DPkg::Lock::Timeout=120", "-q", "-y")
 
+allowed = True
+"""False in the short tier, which uses only the packages of the set-up."""
+
 fetched: Path | None = None
 """A folder in which all workers of a session keep the packages that they fetched."""
 
 
 def need(command: str, package: str) -> str:
     """The path of a command; its package is installed when it is missing, else the test skipped."""
+    _assert_allowed(package)
     found = shutil.which(command)
     if found is None and os.geteuid() == 0 and shutil.which(APT[0]):
         install = (*APT, "install", "--no-install-recommends", package)
@@ -30,6 +34,10 @@ def need(command: str, package: str) -> str:
     if found is None:
         pytest.skip(f"no {command} here: sudo apt-get install {package}")
     return found
+
+
+def _assert_allowed(package: str) -> None:
+    assert allowed, f"`make test` may not fetch {package}; give this test the marker `long`"
 
 
 def _done(command: Sequence[str], folder: Path | None = None) -> bool:
@@ -43,6 +51,7 @@ def unpacked(package: str, folder: Path) -> Path:
 
     Nothing is installed: a daemon's package would start it on the machine.
     """
+    _assert_allowed(package)
     wanted, seen = {package}, set()
     while wanted:  # each call of apt-get reads all its lists, so one call fetches many packages
         seen |= wanted
@@ -84,6 +93,7 @@ def npm(package: str, folder: Path) -> Path:
 
     Without npm the test is skipped: Debian's needs some 400 other packages.
     """
+    _assert_allowed(package)
     if shutil.which("npm") is None:
         pytest.skip("no npm here: install Node.js with npm")
     command = ("npm", "install", "--no-audit", "--no-fund", "--prefix", str(folder))

@@ -1,4 +1,4 @@
-"""What runs beside what in `make test`.
+"""What runs beside what in a tier of the tests.
 
 Tests on networks wait most of the time. So `pytest -n auto` runs `NETWORKS` of them at once, and
 all other tests beside them at the lowest priority. `pytest -m quiet` then runs the tests that

@@ -14,6 +14,7 @@ import pytest
 from agents import registry
 from testbed.experiment.faults.kinds import KINDS
 from tests.generated import checker, generator
+from tests.tiers import short_if
 from topologies import catalog
 from topologies.parts.impairments import FIELDS
 
@@ -26,7 +27,7 @@ FOUND = sorted(Path(__file__).with_name("found").glob("*.toml"))
 READER = ("recount", "screen", "tables", "headline", "bounds")
 
 
-@pytest.mark.parametrize("seed", SEEDS)
+@pytest.mark.parametrize("seed", [short_if(seed < 6, seed) for seed in SEEDS])
 def test_the_output_is_true(seed: int, tmp_path: Path) -> None:
     case = generator.draw(seed)
     report = checker.check(case, tmp_path)

@@ -16,7 +16,7 @@ PAGE = Path(__file__).parents[2] / "docs" / "internals" / "mutants.md"
 
 HEAD = """# Mutants
 
-A *mutant* is a copy of the code with a deliberate error. `make test` makes each mutant of the
+A *mutant* is a copy of the code with a deliberate error. `make test-long` makes each mutant of the
 first table, and fails if nothing notices its error. So the page shows which errors the testbed
 would find.
 
@@ -47,7 +47,7 @@ A claim notices a mutant if a part of it is refuted, or cannot be judged for ano
 few runs. The experiments have the seed 1, and their shipped settings unless they are listed below.
 Only the copy runs, and only once, so parts that compare it with another protocol are left out,
 and so is the second look.
-The tables show stored results, which `python -m tests.mutants.trials` writes. `make test` judges
+The tables show stored results, which `python -m tests.mutants.trials` writes. The tests judge
 a few of these mutants anew, in small runs, so that each claim about simulated runs must refute one.
 `python -m tests.mutants.broken_judges` checks these tests: it makes each claim's `judge` find
 nothing, and then always hold, and expects a failure each time.

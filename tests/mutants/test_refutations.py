@@ -14,6 +14,7 @@ import pytest
 from testbed.analysis import claims
 from testbed.analysis.verdicts.verdict import REFUTED, Verdict
 from tests.mutants import trials
+from tests.tiers import short_if
 
 pytestmark = pytest.mark.long
 
@@ -177,7 +178,11 @@ def judge(case: Case, mistake: str, folder: Path) -> list[Verdict]:
     return trials.verdicts(mutant, [*case.refuted], settings, folder)
 
 
-@pytest.mark.parametrize("case", CASES, ids=lambda case: " ".join(case.refuted))
+@pytest.mark.parametrize(
+    "case",
+    [short_if(not {"C1", "C11", "C12"}.isdisjoint(case.refuted), case) for case in CASES],
+    ids=lambda case: " ".join(case.refuted),
+)
 def test_a_mutant_is_refuted_and_the_right_protocol_is_not(case: Case, tmp_path: Path) -> None:
     wrong = judge(case, case.mistake, tmp_path)
     assert {

@@ -1,5 +1,5 @@
-"""What tests with real namespaces share: they are skipped where no lab can be made, with the
-reason, and a test with the marker `in_lab` runs in a lab of its own.
+"""What tests with real namespaces share: they are skipped if the machine has no namespaces, and a
+test with the marker `in_lab` runs in a lab of its own.
 
     @pytest.mark.in_lab
     def test_two_hosts_ping(tmp_path): ...
@@ -18,7 +18,7 @@ import pytest
 
 from testbed.emulator import lab
 from testbed.emulator.hosts import session
-from tests import packages
+from tests import kernel_features, packages
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:
@@ -39,10 +39,10 @@ lab_problem = cache(lab.problem)
 
 
 def pytest_runtest_setup() -> None:
-    """Skips every test below this directory where no lab can be made. The summary then has one line
-    for all of them; a fixture would give each its own."""
+    if problem := kernel_features.namespaces_problem():
+        pytest.skip(f"no namespaces here: {problem}")
     if problem := lab_problem():
-        pytest.skip(f"tests on networks: {problem}")
+        pytest.fail(f"this machine has namespaces, but no lab starts: {problem}", pytrace=False)
 
 
 @pytest.fixture(scope="session", autouse=True)

@@ -10,9 +10,9 @@ from benchmarks import agreement
 from testbed import experiment
 from testbed.progress import Progress
 from testbed.records import run_directory
-from testbed.records.fidelity import health
 from testbed.runner import simulation
 from testbed.runner.emulation import emulate
+from tests.lateness import assert_healthy
 
 pytestmark = [pytest.mark.long, pytest.mark.network, pytest.mark.in_lab]
 
@@ -21,7 +21,7 @@ SETTINGS = (
     *("messages=6", "concurrent=6"),
 )
 CELLS = {("tree", "ack"), ("tree", "nak"), ("srm", ""), ("rmtp", ""), ("pbcast", "")}
-LEVEL = 1e-4
+LEVEL = 1e-5
 """Of all figures together. A test is run often, and t-tests of a dozen skewed counts err more often
 than they say: of 15 simulated pairs one had p = 0.004."""
 
@@ -39,8 +39,8 @@ def test_streams_on_hosts_differ_in_no_figure_from_simulated_ones(tmp_path: Path
     rows = agreement.compared(emulated, simulated)
     voided = set(emulated.runs.loc[emulated.runs["voided"].astype(bool), "reasons"].map(str))
     compared = set(zip(rows["protocol"], rows["variant"], strict=True))
-    if compared < CELLS and health.void_only_for_lateness(emulated.health, emulated.runs):
-        pytest.skip(f"the machine was late with all runs of a cell: {voided}")
+    if compared < CELLS:
+        assert_healthy(emulated)
     assert compared == CELLS, voided
     differ = rows[rows["p_holm"] < LEVEL]
     assert [agreement.told(row) for row in differ.to_dict("records")] == []

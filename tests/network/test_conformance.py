@@ -1,7 +1,6 @@
 """The same checks over every backend that this kernel offers: does it give what is asked for?
 
-The quick form of benchmarks/impairments.py. Where the machine is too busy for the backend, which
-says so itself, a check is skipped: it would judge the machine.
+The quick form of benchmarks/impairments.py.
 """
 
 from __future__ import annotations
@@ -11,6 +10,7 @@ from collections.abc import Sequence
 import pytest
 
 from testbed.emulator import lab, shaping
+from tests.lateness import Late
 from tests.network import weather
 from tests.network.weather import Figure, Place, Run
 from topologies.parts.impairments import Distribution, Impairment
@@ -28,8 +28,7 @@ DELAYING = [name for name, backend in BACKENDS.items() if "delay_ms" in backend.
 @pytest.fixture(params=sorted(BACKENDS))
 def backend(request: pytest.FixtureRequest) -> str:
     name: str = request.param
-    if reason := weather.problem(name):
-        pytest.skip(f"{name}: {reason}")
+    weather.need_backend(name)
     return name
 
 
@@ -38,9 +37,9 @@ elsewhere = pytest.mark.parametrize("place", ["router", "send"])
 
 
 def judge(figures: Sequence[Figure], doubts: Sequence[str]) -> None:
-    if doubts:
-        pytest.skip(f"inconclusive: {doubts[0]}")
     wrong = [str(figure) for figure in figures if not figure.right]
+    if wrong and doubts:
+        raise Late("; ".join([*wrong, *doubts]), weather.MEDIAN_MS / 1000)
     assert not wrong, "; ".join(wrong)
 
 

@@ -8,14 +8,12 @@ import pytest
 
 from testbed import experiment
 from testbed.analysis.metrics import per_run
-from testbed.emulator import shaping
 from testbed.progress import Progress
 from testbed.records import run_directory
 from testbed.runner.emulation import emulate
 from testbed.runner.simulation import simulate
 from tests.network.faulty import FILE, busy, fault, heard, run, signalled, span, steps, voided_for
 from tests.network.pairs import due
-from topologies import two_subnets
 
 pytestmark = [pytest.mark.network, pytest.mark.in_lab]
 
@@ -127,8 +125,6 @@ def test_what_waits_for_a_link_that_goes_down_is_accounted_for(
 ) -> None:
     """Each link holds its packets for 60 ms, so that some wait whenever this one goes down."""
     delays = "[topology.two_subnets]\naccess_delay_ms = 60\ncore_delay_ms = 60\n"
-    if shaping.choose(two_subnets.build(access_delay_ms=60)) is None:
-        pytest.skip("no backend delays here")
     flap = fault(kind="flap", at_s=0.4, share=0.5, period_s=0.4, for_s=2.4, **where)
     tables = run(tmp_path, delays + flap, "run.repeats=12", "run.concurrent=12", linger=8)
     assert tables.health["unexplained"] == []
@@ -163,8 +159,6 @@ def test_links_change_with_the_weather(tmp_path: Path) -> None:
 
 @pytest.mark.long
 def test_weather_delays_what_is_sent_from_then_on(tmp_path: Path) -> None:
-    if shaping.choose(two_subnets.build(access_delay_ms=60)) is None:
-        pytest.skip("no backend delays here")
     (tmp_path / "day.csv").write_text("time_s,link,delay_ms\n0,h2>,50\n1.2,h2>,250\n")
     tables = run(tmp_path, fault(kind="weather", at_s=0, profile="day.csv"), linger=5)
     assert tables.health["unexplained"] == []

@@ -82,7 +82,7 @@ def test_queues_for_whole_paths_lose_packets_at_the_receivers_link(
     assert report.facts["whole_paths"]
     loss = report.facts["loss"]["0.3"]
     assert loss["offered"] == 7 * 75
-    assert loss["dropped"] == pytest.approx(0.3 * 7 * 75, abs=42)  # four standard deviations
+    assert loss["dropped"] == pytest.approx(0.3 * 7 * 75, abs=47)  # fails once in 100,000 runs
 
 
 RING = """

@@ -71,6 +71,7 @@ def events(folder: Path, order: Order, start_ns: int) -> pd.DataFrame:
     return found[found["run"] == order.run]
 
 
+@pytest.mark.quiet
 def test_a_killed_source_comes_back_with_what_it_stored(tmp_path: Path) -> None:
     file = tmp_path / "keeper.py"
     file.write_text(KEEPER)

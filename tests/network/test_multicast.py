@@ -253,8 +253,8 @@ def test_a_delayed_multicast_meets_each_link_once_and_its_copies_go_on(lan: Any)
     graph = Graph.grow("deep", ROUTERS, sizes, **parts)
     with Network(graph) as net:
         bench = Bench(net, graph)
-        if bench.shaping.backend != "nfqueue":
-            pytest.skip("another backend delays here")
+        if bench.shaping.backend == "netem":
+            pytest.skip("netem delays here, and not the queue process")
         for turn in range(4):
             for sender in range(graph.nodes):
                 bench.members.cast(sender, groups.ALL)

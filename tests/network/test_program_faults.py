@@ -107,6 +107,7 @@ def serf(tmp_path: Path) -> Path:
     return packages.unpacked("serf", tmp_path) / "usr/bin"
 
 
+@pytest.mark.quiet
 def test_each_fault_does_to_serf_what_it_says(tmp_path, monkeypatch, serf) -> None:
     monkeypatch.setenv("PATH", str(serf), prepend=":")
     monkeypatch.setattr("testbed.runner.emulation.networks.IDLE_S", 0.3)

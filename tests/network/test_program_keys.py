@@ -15,6 +15,7 @@ from testbed.emulator.hosts.session import Session
 from testbed.progress import Progress
 from testbed.records import run_directory
 from testbed.runner import emulation
+from tests.lateness import assert_healthy
 from topologies import two_subnets
 
 pytestmark = [pytest.mark.long, pytest.mark.network, pytest.mark.in_lab]
@@ -109,7 +110,7 @@ def test_a_program_that_must_be_asked_is_described_without_a_script(tmp_path: Pa
     )
     folder = emulation.emulate(loaded, seed=1, folder=tmp_path / "results", progress=Progress())
     tables = run_directory.load(folder)
-    assert tables.health["ok"], tables.health["reasons"]
+    assert_healthy(tables)
     mine = metrics.per_run(tables).query("protocol == 'asked'")
     assert len(mine) == 2 and (mine["delivery_ratio"] == 1).all()
     assert mine["duplicates_per_message"].isna().all()

@@ -22,6 +22,7 @@ from testbed.records import run_directory
 from testbed.records.tables import RunTables
 from testbed.runner import emulation
 from tests import packages
+from tests.lateness import assert_healthy
 
 pytestmark = [
     pytest.mark.long,
@@ -106,12 +107,12 @@ def node(folder: Path, source: str) -> Path:
     return file
 
 
-@pytest.mark.parametrize("name", ["gossip", "shell"])
+@pytest.mark.parametrize("name", [pytest.param("gossip", marks=pytest.mark.short), "shell"])
 def test_an_example_of_the_docs_reaches_everybody(tmp_path: Path, name: str) -> None:
     if name == "shell":
         packages.need("socat", "socat")
     tables = play(tmp_path, EXAMPLES / f"{name}.toml")
-    assert tables.health["ok"], tables.health["reasons"]
+    assert_healthy(tables)
     rows = metrics.per_run(tables)
     assert (rows["residue"] == 0).all() and (rows["seconds_to_all"] > 0).all()
     types = tables.manifest["message_types"]
@@ -126,7 +127,7 @@ def test_a_node_for_maelstrom_runs_unchanged_on_lossy_links(tmp_path: Path, wire
     file.write_text(f'{start}\nspeaks = "maelstrom"\nwires = "{wires}"\nperiod_s = 0.2\n')
     stream = {"kind": "stream", "messages": 10, "interval_s": 0.1, "repeats": 1}
     tables = play(tmp_path, file, loss_ratio=0.2, horizon_rounds=40, **stream)
-    assert tables.health["ok"], tables.health["reasons"]
+    assert_healthy(tables)
     (row,) = metrics.per_run(tables).to_dict("records")
     assert row["delivery_ratio"] == 1 and math.isnan(row["duplicates_per_message"])
     # Four nodes in a grid pass a multicast on at least three times, and each copy is confirmed.
@@ -138,7 +139,7 @@ def test_a_node_for_maelstrom_needs_no_file_and_survives_a_kill(tmp_path: Path) 
     stream = {"kind": "stream", "messages": 10, "interval_s": 0.2, "repeats": 1}
     command = f"maelstrom:python3 {EXAMPLES}/glomers.py"
     tables = play(tmp_path, command, text=kill + EXPERIMENT, **stream)
-    assert tables.health["ok"], tables.health["reasons"]
+    assert_healthy(tables)
     (row,) = metrics.per_run(tables).to_dict("records")
     assert row["protocol"] == "glomers" and row["final_delivery_ratio"] == 1
 
@@ -157,12 +158,13 @@ def test_a_node_for_maelstrom_that_prints_other_things_is_told_so(tmp_path: Path
     assert "echo on h1 printed 'hello' on its standard output" in str(raised.value)
 
 
+@pytest.mark.quiet
 def test_serf_finds_out_who_is_dead_and_who_is_back(tmp_path, monkeypatch, serf) -> None:
     monkeypatch.setenv("PATH", str(serf), prepend=":")
     kill = '[[faults]]\nkind = "kill"\nat_s = 0.5\nfor_s = 9.0\nnodes = 1\n'
     stream = {"kind": "stream", "messages": 11, "interval_s": 1.0, "repeats": 1}
     tables = play(tmp_path, "serf", text=kill + EXPERIMENT, **stream)
-    assert tables.health["ok"], tables.health["reasons"]
+    assert_healthy(tables)
     (row,) = metrics.per_run(tables).to_dict("records")
     assert 1 < row["seconds_to_conviction"] < 9 and row["seconds_to_return"] < 5
     assert row["false_convictions"] == 0 and row["memory_mb"] > 1
@@ -173,7 +175,7 @@ def test_whoever_leaves_in_order_is_not_taken_for_dead(tmp_path, monkeypatch, se
     leave = '[[faults]]\nkind = "leave"\nat_s = 2.0\nfor_s = 5.0\nnodes = 1\n'
     stream = {"kind": "stream", "messages": 11, "interval_s": 1.0, "repeats": 1}
     tables = play(tmp_path, "swim", "cassandra", "serf", text=leave + EXPERIMENT, **stream)
-    assert tables.health["ok"], tables.health["reasons"]
+    assert_healthy(tables)
     rows = metrics.per_run(tables).set_index("protocol")
     for name, most_s in {"swim": 0.1, "cassandra": 0.1, "serf": 3.0}.items():
         assert 0 < rows["seconds_to_goodbye"][name] < most_s, name
@@ -187,7 +189,7 @@ def test_every_article_gets_to_every_news_server_once(tmp_path, monkeypatch, inn
     # A server counts an article when the other one has answered, and the answer may be lost first.
     rounds = {"horizon_rounds": 30, "linger_rounds": 10}
     tables = play(tmp_path, "inn", nodes=3, loss_ratio=0.1, **rounds, **stream)
-    assert tables.health["ok"], tables.health["reasons"]
+    assert_healthy(tables)
     (row,) = metrics.per_run(tables).to_dict("records")
     assert row["delivery_ratio"] == 1 and math.isnan(row["duplicates_per_message"])
     (boot,) = tables.manifest["boots"]
@@ -202,7 +204,7 @@ def test_a_silence_gets_to_every_alertmanager(tmp_path, monkeypatch, alertmanage
     namespaces.mount(str(alertmanager / "share"), "/usr/share", "", namespaces.MS_BIND)
     stream = {"kind": "stream", "messages": 3, "interval_s": 0.2, "repeats": 1}
     tables = play(tmp_path, "alertmanager", nodes=3, **stream)
-    assert tables.health["ok"], tables.health["reasons"]
+    assert_healthy(tables)
     (row,) = metrics.per_run(tables).to_dict("records")
     assert row["delivery_ratio"] == 1 and math.isnan(row["duplicates_per_message"])
 
@@ -213,7 +215,7 @@ def test_a_transaction_gets_to_every_node_of_litecoin(tmp_path, monkeypatch, lit
     libraries = (litecoin / "lib").glob("*-linux-*")  # those that this machine lacks
     monkeypatch.setenv("LD_LIBRARY_PATH", ":".join(map(str, libraries)))
     tables = play(tmp_path, "litecoin", nodes=3, repeats=1, horizon_rounds=30)
-    assert tables.health["ok"], tables.health["reasons"]
+    assert_healthy(tables)
     (row,) = metrics.per_run(tables).to_dict("records")
     assert row["residue"] == 0 and row["seconds_to_all"] > 0
 
@@ -388,6 +390,6 @@ def test_inn_and_our_news_server_feed_each_other(tmp_path, monkeypatch, inn) -> 
     mixed.write_text(text.replace("{here}/inn.py", f'{folder}/mixed.py", "{shipped}'))
     stream = {"kind": "stream", "sources": "all", "messages": 3, "interval_s": 0.2, "repeats": 1}
     tables = play(tmp_path, mixed, nodes=4, horizon_rounds=60, **stream)
-    assert tables.health["ok"], tables.health["reasons"]
+    assert_healthy(tables)
     (row,) = metrics.per_run(tables).to_dict("records")
     assert row["delivery_ratio"] == 1 and math.isnan(row["duplicates_per_message"])

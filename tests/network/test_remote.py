@@ -82,6 +82,7 @@ def test_a_run_that_is_stopped_ends_the_command_that_waits_for_it(
     assert (command.returncode, "refused" in said) == (1, False)
 
 
+@pytest.mark.quiet
 def test_what_stands_in_the_way_is_said_in_a_line(sshd: Path, tmp_path: Path) -> None:
     machine = Machine(sshd, tmp_path)
 

@@ -13,10 +13,10 @@ from pathlib import Path
 import pytest
 
 from agents import registry
-from testbed.emulator import shaping
 from testbed.emulator.hosts.session import Session
 from testbed.emulator.shaping.nfqueue import Nfqueue
 from testbed.experiment.orders import Order
+from tests import kernel_features
 from tests.network.capture import Ring, Tcpdump
 from tests.unit.topologies.trees import campus
 from topologies import two_subnets
@@ -125,8 +125,7 @@ def test_a_loss_that_is_not_the_one_asked_for_is_complained_of(tmp_path: Path) -
 def test_the_books_balance_where_every_link_delays(tmp_path: Path) -> None:
     graph = two_subnets.build(hosts=6, access_delay_ms=40, core_delay_ms=60, access="jitter_ms=9")
     with Session(graph, ["push"], tmp_path, seed=3) as session:
-        if session.shaping.backend == "none":
-            pytest.skip("no backend delays here")
+        assert session.shaping.backend != "none"
         session.start([order(1)])
         session.wait_until(time.monotonic() + 0.8)
         session.stop([1])
@@ -196,9 +195,8 @@ def test_what_is_lost_where_a_fault_s_link_is_up_again_counts(tmp_path: Path) ->
 
 def test_a_queue_process_that_dies_voids_the_run(tmp_path: Path) -> None:
     graph = two_subnets.build(hosts=4, access_delay_ms=5)
-    chosen = shaping.choose(graph)
-    if chosen is not None and chosen.name != "nfqueue":
-        pytest.skip("another backend delays here")
+    if kernel_features.has_backend("netem"):
+        pytest.skip("netem delays here, and not the queue process")
     with Session(graph, ["push"], tmp_path) as session:
         session.start([order(1)])
         backend = session.shaping._backend

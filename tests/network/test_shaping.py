@@ -30,7 +30,13 @@ from testbed.emulator.shaping.nfqueue import Nfqueue
 from testbed.emulator.shaping.nftables import TABLE
 from testbed.errors import ShapingError
 from tests.network.traffic import Sockets, plausible, two_subnets
-from tests.network.weather import Place, placed, problem, read_stamped, stamping_socket
+from tests.network.weather import (
+    Place,
+    need_backend,
+    placed,
+    read_stamped,
+    stamping_socket,
+)
 from topologies.graph import Graph
 from topologies.parts.elements import Impairment
 
@@ -53,9 +59,7 @@ def loss(ratio: float) -> Impairment:
 def backend(request: pytest.FixtureRequest) -> str:
     """The name of each backend; a test is skipped for those that this kernel does not have."""
     name: str = request.param
-    reason = problem(name)
-    if reason:
-        pytest.skip(f"{name}: {reason}")
+    need_backend(name)
     return name
 
 
@@ -140,6 +144,7 @@ def test_achieved_loss_is_known_by_ratio(backend: str) -> None:
 
 
 @pytest.mark.parametrize("backend", ["netem", "nfqueue"], indirect=True)
+@pytest.mark.quiet
 def test_each_direction_of_a_link_has_its_own_rate(backend: str) -> None:
     """100 frames of 250 bytes each way at once: 8 ms each out of h1, 2 ms each into it."""
     graph = two_subnets(4, h1=Impairment(rate_mbit=1))
@@ -359,8 +364,7 @@ def test_a_program_may_impair_the_links_of_a_running_network_anew(
     own: str, backend: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Whichever backend the network has used for them itself."""
-    if reason := problem(own):
-        pytest.skip(f"{own}: {reason}")
+    need_backend(own)
     graph = two_subnets(2, h2=loss(0.5))
     with monkeypatch.context() as patched:
         patched.setattr(backend_choice, "BACKENDS", (BACKENDS[own],))

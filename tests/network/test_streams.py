@@ -45,6 +45,7 @@ RADIO = {"flood_gossip", "pbbf"}
 CASTING = [
     name for name in registry.names() if registry.load(name).protocol.GROUPS and name not in RADIO
 ]
+assert CASTING, "no protocol sends to groups"
 
 
 def both(
@@ -71,7 +72,6 @@ def test_a_stream_ends_when_everybody_has_it(tmp_path: Path) -> None:
         assert (took_s > 3 * 0.1).all() and (took_s < (3 * 0.1 + 40 * 0.2)).all()
 
 
-@pytest.mark.skipif(not CASTING, reason="no protocol sends to groups")
 def test_multicasts_of_protocols_are_accounted_for_and_cross_the_core_once(tmp_path: Path) -> None:
     for tables in both(tmp_path, CASTING):
         assert tables.health["unexplained"] == []
@@ -80,7 +80,6 @@ def test_multicasts_of_protocols_are_accounted_for_and_cross_the_core_once(tmp_p
             assert row["core_data_per_message"]["mean"] >= 1.0, row["protocol"]
 
 
-@pytest.mark.skipif(not CASTING, reason="no protocol sends to groups")
 def test_lost_multicasts_are_accounted_for(tmp_path: Path) -> None:
     emulated, _ = both(tmp_path, CASTING, loss=0.2)
     assert emulated.health["unexplained"] == []
@@ -103,7 +102,6 @@ def test_a_stream_goes_on_through_faults(fault: str, tmp_path: Path) -> None:
     assert len(tables.batches) == 4 and (tables.batches["core_packets"] > 0).all()
 
 
-@pytest.mark.skipif(not CASTING, reason="no protocol sends to groups")
 @pytest.mark.parametrize(
     "where",
     ['nodes = "source"', "nodes = 3", 'router = "r2"'],

@@ -13,6 +13,7 @@ from testbed.records import run_directory
 from testbed.records.tables import RunTables
 from testbed.runner import simulation
 from testbed.runner.emulation import emulate
+from tests.lateness import assert_healthy
 from tests.network.pairs import due, seeds
 
 pytestmark = [pytest.mark.long, pytest.mark.network, pytest.mark.in_lab]
@@ -72,5 +73,5 @@ def test_lateness_explains_every_difference_from_a_replay(tmp_path: Path) -> Non
     settings = ["nodes=8", "round_s=0.3", "loss_ratio=0.3", "protocol=push_pull"]
     loaded = experiment.load("twins", settings=settings, repeats=10)
     tables = run_directory.load(emulate(loaded, seed=7, folder=tmp_path, progress=Progress()))
-    assert tables.health["ok"]
+    assert_healthy(tables)
     assert set(tables.healthy()["replay"]) <= {"same", "late"}

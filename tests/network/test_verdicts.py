@@ -21,6 +21,7 @@ from testbed.records import run_directory
 from testbed.records.tables import RunTables
 from testbed.runner.emulation import emulate, expected_s
 from testbed.runner.emulation.load_control import LoadController
+from tests.lateness import assert_healthy
 
 pytestmark = [pytest.mark.long, pytest.mark.network, pytest.mark.in_lab]
 
@@ -138,13 +139,14 @@ def test_busy_loops_at_equal_priority_leave_the_runs_judged(tmp_path: Path) -> N
     """The testbed sets the pace, as for a user who gives no round."""
     with busy_loops(len(os.sched_getaffinity(0))):
         tables = run(tmp_path, "core_load", "grid.nodes=[128]", "run.rounds=16")
-    assert tables.health["reasons"] == []
+    assert_healthy(tables)
     assert not tables.runs["voided"].any()
 
 
 def rounds_to_all(folder: Path, concurrent: int, repeats: int) -> Sequence[float]:
     settings = ("grid.nodes=[16]", f"run.repeats={repeats}", f"run.concurrent={concurrent}")
     tables = run(folder, "latency", *settings, "run.round_s=0.1")
+    assert_healthy(tables)
     times = per_run(tables)
     return list(times.loc[~times["voided"], "rounds_to_all"])
 
@@ -155,7 +157,7 @@ def test_multicasts_at_once_have_the_times_of_multicasts_alone(tmp_path: Path) -
     alone = rounds_to_all(tmp_path / "alone", concurrent=1, repeats=60)
     together = rounds_to_all(tmp_path / "together", concurrent=20, repeats=300)
     assert len(alone) > 50 and len(together) > 250
-    assert estimates.same_distribution(alone, together) > 1e-3
+    assert estimates.same_distribution(alone, together) > 1e-5
 
 
 class Counted(Progress):

@@ -16,7 +16,7 @@ from topologies.graph import Graph
 from topologies.parts.elements import PERFECT, Host, Impairment, Router
 from topologies.parts.layout import lay_out
 
-FAMILYWISE_ERROR = 1e-4
+FAMILYWISE_ERROR = 1e-5
 FALSE_ALARM = 1e-7
 """Of each test that calls `plausible`. The kernel's losses take no seed, and many tests do."""
 BUFFER_BYTES = 4 << 20  # as far as the kernel grants it

@@ -19,6 +19,7 @@ from itertools import groupby
 from typing import Any, Literal
 
 import numpy as np
+import pytest
 from scipy import stats
 
 from agents.address_table import PORT
@@ -26,6 +27,7 @@ from testbed.emulator import lab, shaping
 from testbed.emulator.kernel.namespaces import in_netns
 from testbed.emulator.network import Network
 from testbed.emulator.shaping import backend_choice
+from tests import kernel_features
 from tests.network.traffic import BUFFER_BYTES, FAMILYWISE_ERROR, two_subnets
 from topologies.graph import Graph
 from topologies.parts.impairments import Impairment
@@ -101,6 +103,13 @@ def problem(name: str) -> str | None:
     return lab.call(lambda: backend_choice.probed(backend))
 
 
+def need_backend(name: str) -> None:
+    """Skips the test if the kernel lacks a backend, and fails it if only the testbed says so."""
+    if reason := problem(name):
+        assert not kernel_features.has_backend(name), f"the kernel has {name}, but: {reason}"
+        pytest.skip(f"{name}: {reason}")
+
+
 def placed(what: Impairment, place: Place) -> tuple[Graph, str]:
     """A graph with one impaired direction of a link, and the host whose way to h1 it is on."""
     graph = two_subnets(4)
@@ -163,6 +172,7 @@ def traverse(
                 break
             time.sleep(0.005)
         doubts = applied.complaints()
+        assert all("had no time for" in doubt for doubt in doubts), doubts
         late = applied.late_ms()
         if late > late_ms:
             doubts.append(f"packets left {late:.1f} ms late at p99, limit {late_ms:g} ms")

@@ -13,8 +13,7 @@ from pathlib import Path
 
 import pytest
 
-from testbed.emulator import lab
-from tests import containers
+from tests import containers, kernel_features
 from tests.places import standalone_python
 
 pytestmark = [pytest.mark.places, pytest.mark.timeout(1800)]
@@ -44,7 +43,7 @@ def first_results(clone: Path, python: Path) -> None:
     done("sh", "setup.sh", folder=clone, PYTHON=str(python))
     version = done(python, "--version", folder=clone)
     assert done(".venv/bin/python", "--version", folder=clone) == version
-    for command in ("simulate", "run") if lab.problem() is None else ("simulate",):
+    for command in ("simulate",) if kernel_features.namespaces_problem() else ("simulate", "run"):
         assert "results:" in done(".venv/bin/testbed", command, *SMALL, folder=clone)
 
 

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import json
 import shutil
+import signal
+import time
 from pathlib import Path
 
 import pandas as pd
@@ -11,6 +13,7 @@ import pytest
 
 from testbed.experiment import void_reasons
 from tests import lateness
+from tests.plain_timer import PlainTimer
 
 pytestmark = pytest.mark.long
 
@@ -65,6 +68,7 @@ def session(
     tables: Path, pytester: pytest.Pytester, monkeypatch: pytest.MonkeyPatch
 ) -> pytest.Pytester:
     monkeypatch.setenv("PYTHONPATH", str(ROOT))
+    monkeypatch.setenv("PYTEST_ADDOPTS", "-p no:asyncio")
     # Our packages belong to a plugin, and this process has imported them already.
     pytester.makeini("[pytest]\nfilterwarnings = ignore::pytest.PytestAssertRewriteWarning")
     pytester.makeconftest(CONFTEST.replace("TABLES", repr(str(tables))))
@@ -87,8 +91,8 @@ def test_a_late_test_runs_again_at_the_end_and_that_result_counts(
     """)
     done = session.runpytest_inprocess("-ra")
     counts = done.parseoutcomes()
-    assert counts == {"passed": 3, "failed": 3, "skipped": 1, "late": 4}
-    done.stdout.fnmatch_lines(["SKIPPED*late even by itself: it was late", "*test_wrong_on_time*"])
+    assert counts == {"passed": 3, "failed": 4, "late": 4}
+    done.stdout.fnmatch_lines(["FAILED*test_wrong_on_time*", "FAILED*test_late_again*"])
 
 
 def test_a_test_that_is_late_on_purpose_has_a_result(session: pytest.Pytester) -> None:
@@ -117,7 +121,7 @@ def test_after_tests_beside_each_other_the_late_ones_are_among_the_quiet(
     beside = session.runpytest_subprocess("-n", "1", "-m", "not quiet")
     assert beside.ret == 0 and beside.parseoutcomes() == {"passed": 1, "late": 2}
     alone = session.runpytest_inprocess("-m", "quiet")
-    assert alone.parseoutcomes() == {"passed": 2, "skipped": 1, "deselected": 1}
+    assert alone.parseoutcomes() == {"passed": 2, "failed": 1, "deselected": 1}
     assert session.runpytest_inprocess("-m", "quiet").parseoutcomes()["deselected"] == 3
 
 
@@ -146,3 +150,29 @@ def test_runs_that_cannot_be_read_leave_a_test_its_result(session: pytest.Pytest
             assert passes
     """)
     assert session.runpytest_inprocess().parseoutcomes() == {"passed": 3, "failed": 3}
+
+
+def test_a_late_timer_excuses_only_a_check_of_time_that_allows_less(
+    session: pytest.Pytester, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    stop = PlainTimer.stop
+    monkeypatch.setattr(PlainTimer, "stop", lambda timer: 0 * stop(timer) + 0.05)
+    session.makepyfile(f"""
+        import pickle, pytest
+        from tests.lateness import Late
+        pytestmark = pytest.mark.network
+        def test_excused(): raise pickle.loads(pickle.dumps(Late("slow", 0.04)))  # as from a lab
+        def test_later_than_the_machine(): raise Late("slow", 0.06)
+        def test_another_check(emulate): assert emulate("{LATE}")
+    """)
+    done = session.runpytest_inprocess("-ra")
+    assert done.parseoutcomes() == {"skipped": 1, "failed": 2, "late": 3}
+    done.stdout.fnmatch_lines(["*The machine was on time*", "SKIPPED*test_excused*50.0 ms late*"])
+
+
+def test_the_plain_timer_notices_a_pause_of_one_processor() -> None:
+    timer = PlainTimer()
+    timer.processes[-1].send_signal(signal.SIGSTOP)
+    time.sleep(0.3)
+    timer.processes[-1].send_signal(signal.SIGCONT)
+    assert timer.stop() > 0.25

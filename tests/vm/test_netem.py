@@ -71,7 +71,7 @@ def test_the_netem_backend_gives_what_is_asked_for(tmp_path: Path) -> None:
     # Skipped tests would prove nothing, but for those that the machine was too busy for.
     ended = re.search(r"^(\d+) passed(?:, (\d+) skipped)?, \d+ deselected", said, re.MULTILINE)
     assert ended and int(ended[1]) >= 17, said
-    assert int(ended[2] or 0) == len(re.findall(r"^SKIPPED .*inconclusive: ", said, re.MULTILINE))
+    assert int(ended[2] or 0) == len(re.findall(r"^Skipped .* a plain timer ", said, re.MULTILINE))
 
 
 @pytest.mark.timeout(TIMEOUT_S + 20)

@@ -1,4 +1,4 @@
-"""Real netem in every `make test`: the table's single impairments on the stock kernel."""
+"""Real netem in every `make test-long`: the table's single impairments on the stock kernel."""
 
 from __future__ import annotations
 

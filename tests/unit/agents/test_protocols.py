@@ -108,11 +108,10 @@ def test_the_same_seed_gives_the_same_actions_byte_for_byte(plugin: Plugin) -> N
 def test_another_seed_gives_other_actions(plugin: Plugin) -> None:
     drawn = group(plugin, seed=5)
     actions = list(play(drawn))
-    if all(
+    drew_nothing = all(
         node.rng.getstate() == derive(5, me, "targets").getstate() for me, node in enumerate(drawn)
-    ):
-        pytest.skip("draws nothing")
-    assert actions != list(play(group(plugin, seed=6)))
+    )
+    assert (actions == list(play(group(plugin, seed=6)))) == drew_nothing
 
 
 def test_no_node_sends_to_itself_or_to_nobody(plugin: Plugin) -> None:
@@ -170,11 +169,11 @@ def test_a_message_with_a_body_of_garbage_is_survived(plugin: Plugin) -> None:
 
 
 def test_too_many_targets_are_refused_before_a_run(plugin: Plugin) -> None:
-    if "fan_out" not in {info.name for info in describe(plugin.protocol.Options)}:
-        pytest.skip("has no fan_out")
-    with pytest.raises(OptionError, match=r"fan_out=12.*choose"):
+    known = "fan_out" in {info.name for info in describe(plugin.protocol.Options)}
+    with pytest.raises(OptionError, match=r"fan_out=12.*choose" if known else "fan_out"):
         group(plugin, seed=1, fan_out=NODES)
-    assert group(plugin, seed=1, fan_out=NODES - 1)
+    if known:
+        assert group(plugin, seed=1, fan_out=NODES - 1)
 
 
 def test_each_default_is_in_its_domain_and_explained(plugin: Plugin) -> None:

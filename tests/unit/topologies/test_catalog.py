@@ -139,6 +139,7 @@ def test_a_hierarchy_of_too_many_subnets_is_refused_before_it_is_made() -> None:
         catalog.build("hierarchy", depth=20, fan_out=10)
 
 
+@pytest.mark.quiet
 def test_8192_hosts_are_built_in_a_second_of_processor_time() -> None:
     began = time.process_time()
     graph = catalog.build("hierarchy", hosts=8192, depth=3, fan_out=8)

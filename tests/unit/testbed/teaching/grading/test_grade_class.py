@@ -13,6 +13,7 @@ from benchmarks import grading
 from testbed.errors import Notice, UsageError
 from testbed.progress import Progress
 from testbed.teaching.grading import assignment, grade_class
+from tests.tiers import short_if
 
 pytestmark = pytest.mark.long
 
@@ -111,7 +112,7 @@ def test_a_folder_without_solutions_is_refused(tmp_path: Path) -> None:
         grade_class.solutions(tmp_path / "missing")
 
 
-@pytest.mark.parametrize("name", assignment.names())
+@pytest.mark.parametrize("name", [short_if(name == "push", name) for name in assignment.names()])
 def test_a_skeleton_runs_at_once_and_earns_less_than_everything(tmp_path: Path, name: str) -> None:
     chosen = assignment.load(name)
     (tmp_path / "mine.py").write_text(assignment.skeleton(chosen))

@@ -1,0 +1,53 @@
+"""Runs the tests of a tier, for `make test` and `make test-long`.
+
+Most tests run side by side, see side_by_side.py. Then the tests that measure times, and the tests
+whose runs were late, run one at a time.
+"""
+
+from __future__ import annotations
+
+import argparse
+import os
+import subprocess
+import sys
+import time
+from collections.abc import Sequence
+
+from pytest import ExitCode
+
+from tests import kernel_features
+
+
+def run_pytest(*arguments: str) -> int:
+    return subprocess.call([sys.executable, "-m", "pytest", "-q", *arguments])
+
+
+def main(arguments: Sequence[str]) -> int:
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("tier", choices=("short", "long"))
+    parser.add_argument("--need-hosts", action="store_true", help="fail without namespaces")
+    options = parser.parse_args(arguments)
+    tier = f"--tier={options.tier}"
+    began = time.monotonic()
+
+    together = run_pytest(tier, "-n", "auto", "-m", "not quiet")
+    # The short tier has no quiet tests of its own, and only tests on networks can be late.
+    alone = run_pytest(tier, "-m", "quiet", "tests/network" if options.tier == "short" else "tests")
+    passed = together == ExitCode.OK and alone in (ExitCode.OK, ExitCode.NO_TESTS_COLLECTED)
+
+    used = os.times()
+    print(
+        f"The {options.tier} tier {'passed' if passed else 'FAILED'} in "
+        f"{time.monotonic() - began:.0f} s, with "
+        f"{used.children_user + used.children_system:.0f} s of processor time."
+    )
+    if problem := kernel_features.namespaces_problem():
+        print(f"No hosts were tested, because this machine allows no namespaces: {problem}")
+    return 0 if passed and not (problem and options.need_hosts) else 1
+
+
+if __name__ == "__main__":
+    try:
+        sys.exit(main(sys.argv[1:]))
+    except KeyboardInterrupt:
+        sys.exit(130)

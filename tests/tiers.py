@@ -1,0 +1,63 @@
+"""The plugin for `pytest --tier short` (`make test`) and `--tier long` (`make test-long`).
+
+A test is short unless it has one of `LONG_MARKERS`. The marker `short` keeps a function or a case
+of a long file in the short tier. Tests with a marker of `ON_REQUEST` are in neither tier.
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Generator
+
+import pytest
+
+from tests import packages
+
+LONG_MARKERS = {"long", "quiet", "browser"}
+ON_REQUEST = {"vm", "places", "daemons", "kills"}
+
+
+def tier_of(item: pytest.Item) -> str | None:
+    markers = _markers(item)
+    if markers & ON_REQUEST:
+        return None
+    return "long" if markers & LONG_MARKERS and "short" not in markers else "short"
+
+
+def short_if(condition: bool, value: object) -> object:
+    """A case for `parametrize` in a long file, which is in the short tier on a condition."""
+    return pytest.param(value, marks=pytest.mark.short) if condition else value
+
+
+def _markers(item: pytest.Item) -> set[str]:
+    return {marker.name for marker in item.iter_markers()}
+
+
+def pytest_addoption(parser: pytest.Parser) -> None:
+    parser.addoption("--tier", choices=("short", "long"), help="only the tests of this tier")
+
+
+def pytest_sessionstart(session: pytest.Session) -> None:
+    packages.allowed = session.config.option.tier != "short"
+
+
+@pytest.hookimpl(wrapper=True)  # before tests that were late get the marker `quiet`
+def pytest_collection_modifyitems(
+    config: pytest.Config, items: list[pytest.Item]
+) -> Generator[None]:
+    if tier := config.option.tier:
+        items[:] = [item for item in items if tier_of(item) == tier]
+        return (yield)
+    unasked = {name for name in (*ON_REQUEST, "browser") if name not in config.option.markexpr}
+    for item in items:
+        for name in _markers(item) & unasked:
+            item.add_marker(pytest.mark.skip(reason=f"runs on request: pytest -m {name}"))
+    return (yield)
+
+
+def pytest_terminal_summary(terminalreporter: pytest.TerminalReporter) -> None:
+    """A line for each reason of skips. pytest's `-rs` has one for each place."""
+    skipped = terminalreporter.stats.get("skipped", [])
+    reasons = Counter(report.longrepr[2].removeprefix("Skipped: ") for report in skipped)
+    for reason, count in reasons.most_common():
+        terminalreporter.write_line(f"Skipped ({count}): {reason}")

@@ -1,0 +1,66 @@
+"""Each test is in one tier or runs on request, and a tier's last lines say what was tested."""
+
+from __future__ import annotations
+
+import pytest
+
+from tests import kernel_features, packages, run_tier
+
+pytest_plugins = "pytester"
+
+TESTS = """
+import pytest
+from tests import packages
+from tests.tiers import short_if
+def test_plain(): pass
+def test_package(): packages.need("sh", "dash")
+@pytest.mark.long
+@pytest.mark.parametrize("case", [short_if(case == 0, case) for case in (0, 1)])
+def test_long(case): pass
+@pytest.mark.quiet
+def test_quiet(): pass
+@pytest.mark.browser
+def test_browser(): pass
+@pytest.mark.long
+@pytest.mark.vm
+def test_vm(): pass
+"""
+
+
+@pytest.mark.parametrize(
+    ("argument", "passed", "skipped", "failed"),
+    [
+        ("--tier=short", "plain long[0]", "", "package"),
+        ("--tier=long", "long[1] quiet browser", "", ""),
+        ("-mvm", "vm", "", ""),
+        ("-q", "plain package long[0] long[1] quiet", "browser vm", ""),
+    ],
+)
+def test_markers_decide_the_tier(pytester, monkeypatch, argument, passed, skipped, failed) -> None:
+    monkeypatch.setattr(packages, "allowed", packages.allowed)  # the inner session sets it
+    monkeypatch.setenv("PYTEST_DISABLE_PLUGIN_AUTOLOAD", "1")
+    pytester.makepyfile(TESTS)
+    outcomes = pytester.inline_run("-p", "tests.tiers", "-Wignore", argument).listoutcomes()
+    names = [" ".join(each.nodeid.partition("::test_")[2] for each in kind) for kind in outcomes]
+    assert names == [passed, skipped, failed]
+
+
+@pytest.mark.parametrize(
+    ("statuses", "problem", "flags", "status", "last_line"),
+    [
+        ([0, 5], None, ["--need-hosts"], 0, "The short tier passed in"),
+        ([1, 0], None, [], 1, "The short tier FAILED"),
+        ([0, 1], None, [], 1, "The short tier FAILED"),
+        ([5, 5], None, [], 1, "The short tier FAILED"),
+        ([0, 5], "refused", [], 0, "No hosts were tested"),
+        ([0, 5], "refused", ["--need-hosts"], 1, "No hosts were tested"),
+    ],
+)
+def test_the_end_of_a_tier(
+    monkeypatch, capsys, statuses, problem, flags, status, last_line
+) -> None:
+    sessions = iter(statuses)
+    monkeypatch.setattr(run_tier, "run_pytest", lambda *_: next(sessions))
+    monkeypatch.setattr(kernel_features, "namespaces_problem", lambda: problem)
+    assert run_tier.main(["short", *flags]) == status
+    assert capsys.readouterr().out.splitlines()[-1].startswith(last_line)
