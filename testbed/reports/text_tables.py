@@ -22,7 +22,7 @@ from rich.text import Text
 
 from testbed.analysis import metrics as measures
 from testbed.analysis.metrics._registry import shown_in
-from testbed.analysis.summaries import cell_summary, differences, figures, varied, wording
+from testbed.analysis.summaries import cell_summary, differences, figures, headline, wording
 from testbed.analysis.summaries.cell_summary import in_ms, names, names_in_trials
 from testbed.analysis.summaries.differences import Comparison, Group
 from testbed.analysis.summaries.figures import Figure, Row
@@ -81,8 +81,7 @@ def answering(rows: Sequence[Mapping[str, Any]]) -> Sequence[Mapping[str, Any]]:
     """The rows to show: if there are many, those that the headline compares."""
     if len(rows) <= MOST_ROWS:
         return rows
-    series: Sequence[varied.Varied | None] = varied.by_loss(rows) or [varied.of(rows)]
-    return [row for cells in series if cells for row in cells.rows] or rows
+    return headline._compared(rows) or rows
 
 
 def of_cells(rows: Sequence[Row], among: Sequence[Row] = ()) -> list[Column]:

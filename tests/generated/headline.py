@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import math
 import re
-from collections import defaultdict
+from collections import Counter, defaultdict
 from collections.abc import Callable, Sequence
 from functools import partial
 from itertools import permutations
@@ -30,7 +30,7 @@ HOSTS = rf"(?:all {NUMBER} hosts|{SOME}(?: \(all that were {UP}\))?)"
 AMOUNT = rf"(?:{HOSTS}|{SHARES} of the replicas(?: that were {UP})?)"
 NAME = r"[a-z_]+(?: \([^)]*\))?"
 LOSS = rf"(?:at {NUMBER}% |without )(?:added )?loss(?: per link)?"
-SETTING = rf"(?:{LOSS}|on lossy links|with {NUMBER} hosts|with \w+ = [\w.]+)"
+SETTING = rf"(?:{LOSS}|on lossy links|with {NUMBER} hosts|with (?:\w+ )??(?:\d )?\w+ = [\w.-]+)"
 SETTINGS = rf"(?: {SETTING})*"
 KIND = "(?:protocols|variants(?: of [a-z_]+)?)"
 
@@ -175,6 +175,7 @@ class Headline:
         self.cells, self.names, self.goes_on = cells, dict(zip(cells, names, strict=True)), goes_on
         self.scope = [cell for cell in cells if cell.kind == "saturated" or self._sends(cell)]
         """The cells that have the size and the loss with which the sentence begins."""
+        self.sending = self.scope
         self.about: list[Cell] = []
         """The cells of the answer, to which the sentences after it refer."""
         self.rest: list[Cell] = []
@@ -183,6 +184,8 @@ class Headline:
         """The cells of all answers. A question about loss has one for each protocol."""
         self.group: list[Cell] = []
         """The rivals of the last sentence."""
+        self.series = ""
+        """The name in the last sentence with two results."""
         self.topic = ""
         """The metric of their result."""
         self.samples: dict[str, dict[Cell, list[float]]] = defaultdict(dict)
@@ -191,20 +194,17 @@ class Headline:
         self.unplayed: set[str] = set()
         """The kinds of faults that sentences have named."""
         self.said: set[str] = set()
+        self.is_noisy = False
 
     @staticmethod
     def _sends(cell: Cell) -> bool:
         return any(run.sent for run in cell.runs)
 
     def check(self, sentences: Sequence[str]) -> None:
-        for place, sentence in enumerate(sentences):
+        for sentence in sentences:
             text = sentence[0].lower() + sentence[1:]
-            if held := re.match(rf"({SETTING}{SETTINGS}), ", text):
-                self.scope, text = self._with(self.scope, held[1]), text[held.end() :]
-            sizes = set(re.findall(rf"({NUMBER}) hosts", text))
-            if not place and len(sizes) == 1 and " ran with " not in text:
-                # a size that one result names holds for both
-                self.scope = self._with(self.scope, f"{sizes.pop()} hosts")
+            if re.search(DID, text) and not self.rest:
+                text = self._begin_answer(text)
             forms = ((re.fullmatch(form, text), read) for form, read in self.FORMS.items())
             found, read = next((each for each in forms if each[0]), (None, None))
             if not found or not read:
@@ -216,6 +216,22 @@ class Headline:
             self.answered += [cell for cell in self.about if cell not in self.answered]
             self.said.add(read.__name__)
         self._check_silence()
+
+    def _begin_answer(self, text: str) -> str:
+        """Each answer names its own conditions. Returns the text after them."""
+        self.scope = self.sending
+        self.samples.clear()
+        if held := re.match(rf"({SETTING}{SETTINGS}), ", text):
+            self.scope, text = self._with(self.scope, held[1]), text[held.end() :]
+        if len(sizes := set(re.findall(rf"({NUMBER}) hosts", text))) == 1:
+            # a size that one result names holds for both
+            self.scope = self._with(self.scope, f"{sizes.pop()} hosts")
+        counts = Counter(cell.protocol for cell in self.scope)
+        named = counts.keys() & set(re.findall(r"\w+", re.sub(r"\(.*?\)", "", text)))
+        if len(named) == 1 and len(counts) <= 4 and min(counts.values()) > 1:
+            # the variants of one protocol are compared with each other
+            self.scope = [cell for cell in self.scope if cell.protocol in named]
+        return text
 
     def _check_silence(self) -> None:
         """What a headline must not leave out."""
@@ -229,7 +245,7 @@ class Headline:
         due = {
             "_hosts_left": any(lost) and self.about[0].kind != "saturated",
             "_not_sent": any(not run.sent for run in runs),
-            "_unclear": "_two" in self.said and self._has_noise(),
+            "_unclear": self.is_noisy,
             "_after_delivery": not any(
                 c.values("noticed") or c.values("misled") for c in self.cells
             )
@@ -411,7 +427,10 @@ class Headline:
         self.about = [self._cell(name, did + words), self._cell(other or name, did2 + words2)]
         require(self.about[0] is not self.about[1], "both results are of one cell")
         for cell, result, took in zip(self.about, (did, did2), (time, time2), strict=True):
-            self._amounts(took, self._did(result, [cell]), [cell])
+            self.topic = self._did(result, [cell])
+            self._amounts(took, self.topic, [cell])
+        self.is_noisy |= self._has_noise()
+        self.series = name
 
     def _cost(self, cost: str) -> None:
         self._amounts(cost, "", self.about)
@@ -539,6 +558,10 @@ class Headline:
         short = (c.values(topic) and not _is_whole(c, topic) for c in others for topic in topics)
         require(any(short), "no other cell fell short")
 
+    def _threshold(self, short: str, enough: str) -> None:
+        whole = [_is_whole(self._cell(self.series, words), self.topic) for words in (short, enough)]
+        require(whole == [False, True], f"whether they fell short is the opposite of {whole}")
+
     def _within_fault(self, *runs: str) -> None:
         self._count(lambda run: bool(run.hosts["dead"] | run.hosts["cut_off"]), *runs)
 
@@ -550,7 +573,7 @@ class Headline:
     def _backlog(self, amount: str) -> None:
         waiting_kb = [
             fmean(run.handed_bytes - run.carried_bytes for run in cell.runs) / cell.nodes / 1e3
-            for cell in self.scope
+            for cell in self.answered
         ]
         require(any(shows(amount, each) for each in waiting_kb), f"it was {waiting_kb}")
 
@@ -571,7 +594,7 @@ class Headline:
         self.played |= set(_items(kinds))
 
     def _failed_source(self, state: str, *runs: str) -> None:
-        tables.check_dead(state, self.scope)
+        tables.check_dead(state, self.sending)
         self._count(lambda run: any(origin in run.hosts["dead"] for origin, _ in run.sent), *runs)
 
     def _false_alarms(self, most: str) -> None:
@@ -605,6 +628,7 @@ class Headline:
         "the difference in (.+) may be chance": _unclear,
         "each figure is from one run": _single_runs,
         "some runs between these two fell short": _between,
+        f"runs fell short({SETTINGS}), but not({SETTINGS})": _threshold,
         rf"(.+) ran with ({RANGE}) hosts": _what_ran,
         rf"hosts made (?:up to )?({NUMBER}) false convictions? a run": _false_alarms,
         "no multicast was sent": _none_sent,

@@ -68,7 +68,7 @@ def _hosts(rows: Sequence[Row], shown: Figures) -> Iterator[str]:
     states = {"dead": _dead(rows), "cut_off": f"cut off{' from some source' * several}"}
     if shown.topic is figures.SINGLE:  # the other topics have a share in place of this count
         states["missed"] = "missed"
-    for nodes in dict.fromkeys(row["nodes"] for row in rows if figures.removed(row)):
+    for nodes in sorted({row["nodes"] for row in rows if figures.removed(row)}):
         cells, parts = [row for row in rows if row["nodes"] == nodes], []
         for state, word in states.items():
             count = figures.span([figures.hosts(state, row) for row in cells], nodes)

@@ -69,6 +69,10 @@ def rows(tables: RunTables) -> list[dict[str, Any]]:
         conditions = cell_conditions.of(tables)[row["cell"]]
         row["given_round_s"] = conditions.run.round_s
         row["fault_kinds"] = [*dict.fromkeys(fault.kind for fault in conditions.faults)]
+        row["fault_settings"] = {
+            name: conditions.settings[name]
+            for name, _ in cell_conditions._fault_fields(conditions.faults)
+        }
         row["other_losses"] = conditions.other_losses
         for kind, labels in busiest.items():
             if row["cell"] in labels:

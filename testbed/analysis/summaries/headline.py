@@ -1,8 +1,8 @@
 """The answer to the question for which a run was made: measured figures, and never their causes.
 
 It is made from the rows of a summary, so the terminal, `--json` and the pages say the same.
-`varied` chooses the cells, and `figures` the numbers and their units. An answer has one of four
-forms, or is that of `_detectors`, and `_remarks` follow it:
+`varied` and `_axes` choose the cells, and `figures` the numbers and their units. The sentences of
+an answer have four forms, or are those of `_detectors`, and `_remarks` follow them:
 
     a result      Push reached all 64 hosts in 4.7 rounds (95% interval 4.3 to 5.1), for ...
     two results   Push reached all 64 hosts in 4.6 rounds without loss, and in 8.9 rounds at ...
@@ -14,12 +14,12 @@ from __future__ import annotations
 
 import math
 import re
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from itertools import permutations
 
 from testbed.analysis.stats import estimates
-from testbed.analysis.summaries import _detectors, _remarks, figures, varied, wording
+from testbed.analysis.summaries import _axes, _detectors, _remarks, figures, varied, wording
 from testbed.analysis.summaries.figures import Figure, Figures, Mean, Row, healthy, span
 from testbed.analysis.summaries.varied import Varied
 from testbed.analysis.verdicts.verdict import BOUND, Verdict
@@ -48,25 +48,72 @@ def of(
     if not rows:
         return wording.count_up(verdicts) if verdicts else "No run can be judged."
     bounds = [row for row in verdicts if row.claim == BOUND]
-    cells, shown = varied.of(rows, swept), figures.of(rows)
-    series = varied.by_loss(rows, swept) or ([cells] if cells else [])
-    answered = [row for each in series for row in _ends(each, shown).rows]
+    shown = figures.of(rows)
     if not any(map(healthy, rows)):
         sentences = ["no run can be judged"]
     elif not any(map(figures.has_result, rows)):
         sentences = ["no multicast was sent"]
     elif figures._has_detection_only(rows):
         sentences = [*_detectors.answer(rows, swept), *_remarks.of(rows, [], shown, swept)]
-    elif _has_plain_answer(answered, shown):
-        if len(series) > 1:
-            shown = replace(shown, cost=None)
-        sentences = [text for each in series for text in _answer(each, shown, gaps or {})]
+    elif parts := _parts(rows, swept, shown):
+        sentences = [text for cells, stated in parts for text in _answer(cells, stated, gaps or {})]
+        answered = _distinct(_ends(cells) for cells, _ in parts)
         sentences += _remarks.of(rows, answered, shown, swept)
     else:
         protocols = wording.listed([*dict.fromkeys(row["protocol"] for row in rows)], "protocols")
         sizes = span([row["nodes"] for row in rows])
         sentences = [f"{protocols} ran with {sizes} hosts", *_remarks.of(rows, [], shown, swept)]
     return " ".join([*[wording.sum_up(bounds) for _ in bounds[:1]], *map(_sentence, sentences)])
+
+
+def _compared(rows: Sequence[Row]) -> list[Row]:
+    """The rows that an answer is about, with those between the ends of each series."""
+    parts = [cells for cells, _ in _parts(rows, (), figures.of(rows))]
+    chosen = {*map(id, _distinct(parts or filter(None, [varied.of(rows)])))}
+    return [row for row in rows if id(row) in chosen]
+
+
+def _distinct(parts: Iterable[Varied]) -> list[Row]:
+    return [*{id(row): row for cells in parts for row in cells.rows}.values()]
+
+
+def _parts(
+    rows: Sequence[Row], swept: Sequence[str], shown: Figures
+) -> list[tuple[Varied, Figures]]:
+    """The cells and figures of each part of an answer: a comparison of the protocols, and a series
+    for each axis and protocol. Empty if no figure can be understood without the table."""
+    axes, rivals = _axes.of(rows, swept), varied.of(rows, swept)
+    plain = [
+        series
+        for series in axes.series.values()
+        if _has_plain_answer(_distinct(map(_ends, series)), shown)
+    ]
+    compared: list[Varied] = []
+    if rivals and _has_plain_answer(_ends(rivals).rows, shown):
+        has_all = plain and len(plain[0]) == axes.variants
+        # Over the size, the question is also which protocol is the best one.
+        is_contest = 1 < len(rivals.rows) == axes.variants and not figures.is_saturated(rows)
+        if not has_all or (is_contest and not varied.by_loss(rows, swept)):
+            compared = _by_protocol(rivals)
+    parts = [(cells, shown) for cells in compared]
+    for series in plain:
+        is_trade = len(series) == 1 or series[0].setting not in _axes.LOSS_AND_SIZE
+        stated = shown if is_trade and not parts else replace(shown, cost=None)
+        parts += [(cells, stated) for cells in series]
+    return parts
+
+
+def _by_protocol(cells: Varied) -> list[Varied]:
+    """If each of a few protocols has several variants, these are compared with each other."""
+    protocols: dict[str, dict[str, Row]] = {}
+    for name, row in zip(cells.names, cells.rows, strict=True):
+        protocols.setdefault(row["protocol"], {})[name] = row
+    if not 1 < len(protocols) <= wording.NAMED or min(map(len, protocols.values())) < 2:
+        return [cells]
+    return [
+        Varied([*own.values()], [*own], [""] * len(own), loss=cells.loss)
+        for own in protocols.values()
+    ]
 
 
 def _has_plain_answer(rows: Sequence[Row], shown: Figures) -> bool:
@@ -102,22 +149,28 @@ def _spared(row: Row, shown: Figures) -> float:
     return sum(runs for (_, kind), runs in late if not KINDS[kind].lifts) / healthy(row)
 
 
-def _ends(cells: Varied, shown: Figures) -> Varied:
-    """The two rows that stand for a series: the first and the last one. For an option, they are the
-    neighbours between which hosts begin or cease to be missed, unless the horizon caused that."""
+def _ends(cells: Varied) -> Varied:
+    """The two rows that stand for a series: the first and the last one."""
     if not cells.setting:
         return cells
-    whole = [shown.is_whole(row) for row in cells.rows]
+    rows, values = [cells.rows[0], cells.rows[-1]], [cells.values[0], cells.values[-1]]
+    return replace(cells, rows=rows, names=cells.names[:2], values=values)
+
+
+def _between(series: Varied, shown: Figures) -> Iterator[str]:
+    """What the ends of a series hide: where hosts begin or cease to be missed. A threshold that the
+    horizon may have caused is left out."""
+    whole = [shown.is_whole(row) for row in series.rows]
     steps = [place for place in range(1, len(whole)) if whole[place] != whole[place - 1]]
-    is_option = cells.setting not in ("nodes", "loss_ratio")
-    has_threshold = is_option and len(steps) == 1 and not any(map(figures.stopped, cells.rows))
-    ends = (steps[0] - 1, steps[0]) if has_threshold else (0, -1)
-    rows, values = [cells.rows[end] for end in ends], [cells.values[end] for end in ends]
-    return Varied(rows, cells.names[:2], values, cells.setting, cells.loss)
+    if steps and whole[0] and whole[-1]:
+        yield "some runs between these two fell short"
+    elif len(steps) == 1 and len(whole) > 2 and not any(map(figures.stopped, series.rows)):
+        short, enough = sorted((steps[0] - 1, steps[0]), key=whole.__getitem__)
+        yield f"runs fell short {series.values[short]}, but not {series.values[enough]}"
 
 
 def _answer(series: Varied, shown: Figures, gaps: _Gaps) -> list[str]:
-    cells = _ends(series, shown)
+    cells = _ends(series)
     rows = cells.rows
     if len(rows) != 2:
         first, *more = _groups(cells, shown)
@@ -127,8 +180,8 @@ def _answer(series: Varied, shown: Figures, gaps: _Gaps) -> list[str]:
             more += _chance(rows, replace(shown, time=None))
     else:
         first, *more = _two(cells, shown)
-    if all(map(shown.is_whole, rows)) and not all(map(shown.is_whole, series.rows)):
-        more.append("some runs between these two fell short")
+    if series.setting:
+        more += _between(series, shown)
     has_size = cells.setting == "nodes" or f"{rows[0]['nodes']:,} hosts" in _did(shown, rows[:1])
     has_size |= len(rows) > 2 and f"{rows[0]['nodes']:,} hosts" in first
     held = _join("" if has_size else varied.words("nodes", rows[0]), cells.loss)

@@ -1,8 +1,8 @@
 """Which cells a headline is about: those that differ only in the setting that varied.
 
 If several settings varied, the protocol and its options come first, then the loss, then the size.
-The others are held: at the largest size, and at the middle loss. But a few protocols at as many
-losses or more are a question about loss, see `by_loss`.
+The others are held: at the largest size, and at the middle loss. `_axes` has a series along each
+of them.
 """
 
 from __future__ import annotations
@@ -50,10 +50,7 @@ def of(rows: Sequence[Row], swept: Sequence[str] = ()) -> Varied | None:
         named = [pair for pair in named if pair[1]["loss_ratio"] == losses[len(losses) // 2]]
     kept = [row for _, row in named]
     differ = [key for key in _HELD if len({row[key] for row in kept}) > 1]
-    lossy = "loss_ratio" not in differ and any(row["loss_ratio"] for row in rows)
-    loss = words("loss_ratio", *kept) if lossy else ""
-    if not any(row["loss_ratio"] for row in rows) and all(map(_has_lossy_links, kept)):
-        loss = "on lossy links"
+    loss = _held_loss(kept, rows)
     settings = [_settings(row, swept) for row in kept]
     keys = [key for key in settings[0] if any(s.get(key) != settings[0][key] for s in settings)]
     if len(keys) == 1 and all(type(each.get(keys[0])) in (int, float) for each in settings):
@@ -112,6 +109,13 @@ def words(key: str, *rows: Row) -> str:
     return f"at {100 * row[key]:.4g}% {noun}" if row[key] else f"without {noun}"
 
 
+def _held_loss(rows: Sequence[Row], grid: Sequence[Row]) -> str:
+    """`Varied.loss` of some rows of a grid."""
+    if not any(row["loss_ratio"] for row in grid):
+        return "on lossy links" * all(map(_has_lossy_links, rows))
+    return words("loss_ratio", *rows) * (len({row["loss_ratio"] for row in rows}) == 1)
+
+
 def _has_lossy_links(row: Row) -> bool:
     return any(row.get("path_loss", ())) or "corruption" in row.get("other_losses", ())
 
@@ -130,5 +134,7 @@ def _settings(row: Row, swept: Sequence[str]) -> dict[str, Any]:
         return settings | {key: row[key] for key in ("protocol", *_HELD)}
     settings = {key: row.get(key) for key in CELL if key != "options"}
     settings |= row.get("options") or {}
+    if faults := row.get("fault_settings"):
+        settings |= {"faults": row["fault_kinds"], **faults}
     parameters = row.get("parameters", {})
     return settings | {f"topology.{key}": value for key, value in parameters.items()}

@@ -216,8 +216,9 @@ def test_the_only_setting_that_reaches_everybody_is_not_the_cheapest() -> None:
         for b, residue in ((12, 0), (1, 0.75), (5, 0.125))
     ]
     assert headline.of(rows) == (
-        "Push reached 7 of 8 hosts with fan_out = 5, and all 8 hosts in 1 round with fan_out = 12. "
-        "That cost 5 and 12 messages a host."
+        "Push reached 2 of 8 hosts with fan_out = 1, and all 8 hosts in 1 round with fan_out = 12. "
+        "That cost 1 and 12 messages a host. "
+        "Runs fell short with fan_out = 5, but not with fan_out = 12."
     )
 
 
