@@ -14,13 +14,9 @@ from agents._large_messages import MAX_SMALL
 from testbed.errors import Notice
 from testbed.experiment.cells import Cell
 from testbed.experiment.programs import catalog
+from topologies.parts import _effects
 
-STATES = {
-    "burst_packets": "bursts of loss",
-    "jitter_correlation": "correlated jitter",
-    "rate_mbit": "rates",
-    "queue_packets": "queues",
-}
+STATES = {name: _effects.FIELDS[name].words for name in _effects.fields(*_effects.STATE)}
 """The fields of `Impairment` that give a link a state, and their names in messages."""
 
 _AMPLE_MBIT = 1000
@@ -31,7 +27,7 @@ agent needs to send it. The fastest shipped experiment, with 20,000 small datagr
 
 def states(cell: Cell) -> list[str]:
     """The names of the states that the cell's links have, in any weather."""
-    fields = {name for each in cell.graph().impairments() for name in STATES if getattr(each, name)}
+    fields = {*_effects.used(cell.graph().impairments(), *_effects.STATE)}
     if "rate_mbit" in fields and _rates_are_ample(cell):
         fields.remove("rate_mbit")
     rows = (row for fault in cell.faults for row in fault.profile or ())

@@ -17,7 +17,7 @@ from typing import Any, NamedTuple
 
 from topologies.formats.wiring import End, Wire, Wiring, listed, of_kind, usable
 from topologies.graph import Graph, Mesh
-from topologies.parts import _mesh
+from topologies.parts import _effects, _mesh
 from topologies.parts._static_paths import StaticPath, aggregate
 from topologies.parts.checks import NAME_LENGTH, check_path
 from topologies.parts.elements import (
@@ -297,18 +297,6 @@ class _Layout:
         return self._path(tuple(nodes))
 
 
-_SHOWN = {
-    "loss_ratio": (100, "{}% loss"),
-    "delay_ms": (1, "{} ms delay"),
-    "jitter_ms": (1, "{} ms jitter"),
-    "rate_mbit": (1, "{} Mbit/s"),
-    "queue_packets": (1, "a queue of {} packets"),
-    "duplicate_ratio": (100, "{}% duplicates"),
-    "reorder_ratio": (100, "{}% reordering"),
-    "corrupt_ratio": (100, "{}% corruption"),
-}
-
-
 def _found(net: Any) -> Iterator[str]:
     kinds = Counter(about["kind"] for about in net.nodes.values() if "added" not in about)
     for kind, several in (("host", "hosts"), ("router", "routers"), ("switch", "switches")):
@@ -319,9 +307,10 @@ def _found(net: Any) -> Iterator[str]:
     wires = [wire for *_, wire in net.edges(data="wire")]
     if all(end.out.perfect for wire in wires for end in wire[:2]):
         yield "no loss or delay"
-    for name, (scale, words) in _SHOWN.items():
+    for name, field in _effects.FIELDS.items():
+        scale, words = 100 if name.endswith("_ratio") else 1, field.amount
         ways = ([getattr(end.out, name) for end in wire[:2]] for wire in wires)
-        if links := [each for each in ways if any(each)]:
+        if words and (links := [each for each in ways if any(each)]):
             values = [value * scale for each in links for value in each if value]
             span = " to ".join(dict.fromkeys(f"{each:g}" for each in (min(values), max(values))))
             one_way = " (one way)" if len(values) == len(links) else ""

@@ -14,7 +14,7 @@ from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass, fields
 from typing import Any, Literal, get_args
 
-from agents.options import OptionInfo
+from topologies.parts._impairment_field import declare, declared
 from topologies.parts.errors import GraphError, suggest_names
 
 Distribution = Literal["uniform", "normal", "pareto"]
@@ -29,41 +29,57 @@ class Impairment:
     outside its domain, nan included, and for a field that means nothing without another.
     """
 
-    loss_ratio: float = 0.0
+    loss_ratio: float = declare(0.0, "loses", low=0, high=1, words="loss", amount="{}% loss")
     """The loss in the long run, with or without bursts."""
-    burst_packets: float | None = None
+    burst_packets: float | None = declare(
+        None, "correlates", low=1, words="bursts of loss", refines="loss_ratio"
+    )
     """The mean length of bad spells, in packets (Gilbert-Elliott). None: packets are lost
     independently."""
-    bad_loss_ratio: float = 1.0
+    bad_loss_ratio: float = declare(1.0, low=0, high=1, refines="loss_ratio")
     """The loss within a bad spell."""
-    good_loss_ratio: float = 0.0
+    good_loss_ratio: float = declare(0.0, low=0, high=1, refines="loss_ratio")
     """The loss between bad spells."""
-    delay_ms: float = 0.0
+    delay_ms: float = declare(0.0, "delays", low=0, words="delay", amount="{} ms delay")
     """One way."""
-    jitter_ms: float = 0.0
+    jitter_ms: float = declare(
+        0.0, "delays", "reorders", low=0, words="jitter", amount="{} ms jitter"
+    )
     """Half the width of a uniform jitter, the standard deviation of the others."""
-    jitter_distribution: Distribution = "uniform"
+    jitter_distribution: Distribution = declare(  # noqa: RUF009
+        "uniform", kind=str, choices=get_args(Distribution), refines="jitter_ms"
+    )
     """`pareto` has the shape 3; `normal` and `pareto` are cut off at 4 standard deviations, which
     takes 0.023 of them from the mean of `pareto`."""
-    jitter_correlation: float = 0.0
+    jitter_correlation: float = declare(
+        0.0, "correlates", words="correlated jitter", refines="jitter_ms"
+    )
     """The correlation of successive jitters, as normal scores. It does not change the
     distribution."""
-    reorder_ratio: float = 0.0
+    reorder_ratio: float = declare(
+        0.0, "reorders", low=0, high=1, words="reordering", amount="{}% reordering"
+    )
     """The share of packets that skip delay and jitter, and so overtake others."""
-    duplicate_ratio: float = 0.0
+    duplicate_ratio: float = declare(
+        0.0, "copies", low=0, high=1, words="duplicates", amount="{}% duplicates"
+    )
     """The share of packets that are sent twice. The second one may be lost or late
     independently."""
-    corrupt_ratio: float = 0.0
+    corrupt_ratio: float = declare(
+        0.0, "corrupts", "loses", low=0, high=1, words="corruption", amount="{}% corruption"
+    )
     """Share of the packets in which one bit is flipped."""
-    rate_mbit: float | None = None
+    rate_mbit: float | None = declare(None, "throttles", words="rates", amount="{} Mbit/s")
     """The rate of Ethernet frames: an IP packet and 14 bytes. None means no limit. A link with a
     rate keeps the order of its packets, whatever the jitter."""
-    queue_packets: int | None = None
+    queue_packets: int | None = declare(
+        None, "overflows", kind=int, low=1, words="queues", amount="a queue of {} packets"
+    )
     """The most packets that the link holds, with delayed ones. Further packets are dropped. None
     means no limit."""
 
     def __post_init__(self) -> None:
-        for info in _DOMAINS:
+        for info in _DOMAINS.values():
             value = getattr(self, info.name)
             if value is None and info.name in _MAY_LACK:
                 continue
@@ -132,14 +148,7 @@ class Impairment:
 
 FIELDS = frozenset(field.name for field in fields(Impairment))
 _MAY_LACK = frozenset(field.name for field in fields(Impairment) if field.default is None)
-_DOMAINS = (
-    *(OptionInfo(name, float, low=0, high=1) for name in sorted(FIELDS) if name.endswith("_ratio")),
-    *(OptionInfo(name, float, low=0) for name in ("delay_ms", "jitter_ms")),
-    *(OptionInfo(name, float) for name in ("rate_mbit", "jitter_correlation")),  # open intervals
-    OptionInfo("burst_packets", float, low=1),
-    OptionInfo("queue_packets", int, low=1),
-    OptionInfo("jitter_distribution", str, choices=get_args(Distribution)),
-)
+_DOMAINS = {name: each.domain for name, each in declared(Impairment).items()}
 PERFECT = Impairment()
 
 
@@ -158,7 +167,7 @@ def field_value(name: str, value: str) -> Any:
     """The value of one field of an impairment, from its text. Raises GraphError."""
     if name not in FIELDS:
         raise GraphError(f"unknown impairment {name!r}; {suggest_names(name, FIELDS)}")
-    return value if name == "jitter_distribution" else _number(name, value)
+    return value if _DOMAINS[name].kind is str else _number(name, value)
 
 
 def _number(name: str, value: str) -> float | int | None:
@@ -169,7 +178,7 @@ def _number(name: str, value: str) -> float | int | None:
     try:
         number = float(value)
         # Programs write whole numbers as 10.0 in a column where some are missing.
-        return int(number) if name == "queue_packets" and number.is_integer() else number
+        return int(number) if _DOMAINS[name].kind is int and number.is_integer() else number
     except ValueError as error:
         remedy = "give a number, or none" if may_lack else "give a number"
         raise GraphError(f"{name} = {value!r}: {remedy}") from error

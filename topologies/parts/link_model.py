@@ -18,6 +18,7 @@ from random import Random
 from statistics import NormalDist
 from typing import NamedTuple
 
+from topologies.parts import _effects
 from topologies.parts.impairments import Distribution, Impairment
 
 LOST = -1
@@ -36,6 +37,9 @@ can hold."""
 _PARETO_SHAPE = 3.0
 _PARETO_MEAN = _PARETO_SHAPE / (_PARETO_SHAPE - 1)
 _PARETO_SD = math.sqrt(_PARETO_SHAPE / (_PARETO_SHAPE - 2)) / (_PARETO_SHAPE - 1)
+
+_is_plain = _effects.only("loss_ratio", "delay_ms", "jitter_ms", "reorder_ratio")
+_has_fixed_delay = _effects.only("loss_ratio", "delay_ms", "rate_mbit")
 
 
 class Copy(NamedTuple):
@@ -82,22 +86,11 @@ class LinkModel:
         """Changes the impairment for later packets. Packets on the link keep their times."""
         self.impairment = impairment
         self._correlated = math.sqrt(1 - impairment.jitter_correlation**2)
-        self.plain = not (
-            impairment.duplicate_ratio
-            or impairment.corrupt_ratio
-            or impairment.rate_mbit
-            or impairment.queue_packets
-        )
+        self.plain = _is_plain(impairment)
         """Whether each packet becomes one copy or none, independently of the others. Then `pass_ns`
         is enough."""
-        draws = (
-            impairment.loss_ratio
-            or impairment.jitter_ms
-            or impairment.reorder_ratio
-            or impairment.duplicate_ratio
-            or impairment.corrupt_ratio
-        )
-        self._fixed_ns = None if draws or impairment.queue_packets else self._wait_ns()
+        is_fixed = not impairment.loss_ratio and _has_fixed_delay(impairment)
+        self._fixed_ns = self._wait_ns() if is_fixed else None
         """The delay, if the link has nothing but a delay and a rate."""
 
     def pass_ns(self) -> int:

@@ -24,6 +24,7 @@ from testbed.analysis.verdicts.claim import Claim, Part
 from testbed.analysis.verdicts.selection import Arm
 from testbed.analysis.verdicts.verdict import Finding
 from testbed.records.tables import RunTables
+from topologies.parts import _effects
 from topologies.parts.link_model import FRAME_BYTES
 
 LOAD, IMPLOSION, LATENCY, ARRIVES = "load", "implosion", "latency", "arrives"
@@ -47,10 +48,8 @@ def _has_one_bottleneck(cell: Conditions) -> bool:
     others = [host.receive for host in graph.hosts]
     others += [impairment for link in graph.links for impairment in (link.up, link.down)]
     uplinks = {host.send for host in graph.hosts}
-    steady = not any(
-        impairment.jitter_ms or impairment.reorder_ratio for impairment in cell.impairments
-    )
-    return steady and len(uplinks) == 1 and not any(impairment.rate_mbit for impairment in others)
+    steady = not _effects.any_has(cell.impairments, "reorders")
+    return steady and len(uplinks) == 1 and not _effects.any_has(others, "throttles")
 
 
 _HEADERS = 80

@@ -23,6 +23,7 @@ from testbed.analysis.queries.cell_conditions import Conditions
 from testbed.analysis.queries.spread import of_correct
 from testbed.experiment.programs.note_names import ACKNOWLEDGED, FORGOTTEN, TRANSIT
 from testbed.records.tables import RunTables, cached_frame
+from topologies.parts import _effects
 
 _NAMES = ("median_stable_latency", "max_stable_latency", "maelstrom_valid", "msgs_per_op")
 _HALVINGS = 24
@@ -167,7 +168,7 @@ def _has_fixed_delays(tables: RunTables, cell: Conditions) -> bool:
     wires = program_runs.programs(tables).get(cell.protocol, {}).get("wires")
     return not (
         cell.has_queues
-        or any(way.jitter_ms for way in cell.impairments)
+        or _effects.any_has(cell.impairments, "reorders")
         or any(fault.kind in _HOLDING for fault in cell.faults)
         or (wires == "tcp" and (cell.loses_packets or cell.faults))
     )

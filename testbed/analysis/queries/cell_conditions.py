@@ -18,14 +18,15 @@ from weakref import WeakKeyDictionary
 
 import pandas as pd
 
-from agents._large_messages import packets, wire_bytes
+from agents._large_messages import MAX_SMALL, packets, wire_bytes
 from testbed.analysis.queries import faults as stored_faults
 from testbed.analysis.queries import networks
 from testbed.experiment.faults import KINDS, Fault
 from testbed.experiment.settings import RunSettings
 from testbed.records.tables import RunTables
 from topologies.graph import PERFECT, Graph, GraphError, Impairment, sizes
-from topologies.parts import _rule_version
+from topologies.parts import _effects, _rule_version
+from topologies.parts._impairment_field import Effect
 
 EFFORT = ("repeats", "rounds", "datagrams_per_s", "agents", "max_horizon_rounds")
 """Settings of `[run]` that say how much is measured, and by which processes. All other settings are
@@ -110,7 +111,7 @@ class Conditions:
             case "round_s":
                 return self._has_seconds
             case "concurrent":  # only on hosts do runs share the links
-                return self.evidence == "emulated" and self.has_queues
+                return self.evidence == "emulated" and self._runs_interfere
             case "transport":
                 return not self.is_program
             case "congestion_control":
@@ -147,7 +148,7 @@ class Conditions:
             or self.run.sending_s()
             or timed
             or any(fault.record.turns or fault.kind == "leave" for fault in self.faults)
-            or any(way.delay_ms or way.jitter_ms or way.rate_mbit for way in self.impairments)
+            or _effects.any_has(self.impairments, "delays", "throttles")
         )
 
     # The network
@@ -254,7 +255,7 @@ class Conditions:
     def delay_ms(self) -> tuple[float, float]:
         """The shortest and the longest way between two hosts, with the jitter of each link. Time in
         queues and `check_ms` are not included."""
-        if not any(way.delay_ms or way.jitter_ms for way in self.impairments):
+        if not _effects.any_has(self.impairments, "delays"):
             return 0.0, 0.0
         return networks.delay_range_ms(self.graph)
 
@@ -268,16 +269,31 @@ class Conditions:
 
     @property
     def corrupts(self) -> bool:
-        return any(way.corrupt_ratio for way in self.impairments)
+        return _effects.any_has(self.impairments, "corrupts")
 
     @property
     def duplicates(self) -> bool:
-        return any(way.duplicate_ratio for way in self.impairments)
+        return _effects.any_has(self.impairments, "copies")
 
     @property
     def has_queues(self) -> bool:
         """Whether a link has a rate, or holds only so many packets."""
-        return any(way.rate_mbit or way.queue_packets for way in self.impairments)
+        return _effects.any_has(self.impairments, *_effects.QUEUES)
+
+    @property
+    def _runs_interfere(self) -> bool:
+        """Whether runs that share the links change each other's result; see `link_state`."""
+        return (
+            self.run.payload_bytes > MAX_SMALL
+            or _effects.any_has(self.impairments, *_effects.STATE)
+            or any(_weather_has(fault, *_effects.STATE) for fault in self.faults)
+        )
+
+    @property
+    def _further_link_losses(self) -> list[str]:
+        """What loses packets on an idle link and is not in `path_loss`, such as "corruption"."""
+        names = _effects.used(self.impairments, "loses")
+        return [_effects.FIELDS[name].words for name in names if name != "loss_ratio"]
 
     @property
     def packets_a_message(self) -> int:
@@ -386,9 +402,9 @@ def loss_in_words(cells: Sequence[Conditions]) -> str:
 def _other_losses(cells: Sequence[Conditions]) -> list[str]:
     """What may lose packets besides the loss of links."""
     kinds = dict.fromkeys(fault.kind for cell in cells for fault in cell.lossy_faults)
-    limited = any(way.queue_packets for cell in cells for way in cell.impairments)
+    limited = any(_effects.any_has(cell.impairments, "overflows") for cell in cells)
     return [
-        *(["corruption"] if any(cell.corrupts for cell in cells) else []),
+        *dict.fromkeys(words for cell in cells for words in cell._further_link_losses),
         *(["any full queue"] if limited else []),
         *([f"the fault{'s' * (len(kinds) > 1)} {' and '.join(kinds)}"] if kinds else []),
     ]
@@ -396,11 +412,12 @@ def _other_losses(cells: Sequence[Conditions]) -> list[str]:
 
 def _only_delays(fault: Fault) -> bool:
     """Whether a fault is a weather that loses no packet."""
-    lossy = ("loss_ratio", "corrupt_ratio", "queue_packets")
-    rows = fault.profile or ()
-    return bool(rows) and not any(
-        value for row in rows for name, value in row.fields if name in lossy
-    )
+    return bool(fault.profile) and not _weather_has(fault, "loses", "overflows")
+
+
+def _weather_has(fault: Fault, *effects: Effect) -> bool:
+    names = _effects.fields(*effects)
+    return any(value for row in fault.profile or () for name, value in row.fields if name in names)
 
 
 def _fault_fields(faults: Sequence[Fault]) -> Iterator[tuple[str, Any]]:

@@ -12,7 +12,7 @@ from testbed.analysis.queries._path_ranges import DELAY_MS, LOSS_RATIO, over_pat
 from topologies import catalog
 from topologies.formats import manifest_json
 from topologies.graph import Graph, Impairment
-from topologies.parts import _rule_version
+from topologies.parts import _effects, _rule_version
 
 UNIMPAIRED = {
     "loss": "end_to_end",
@@ -63,7 +63,7 @@ def loss_range(network: Graph) -> tuple[float, float]:
 
 def delay_range_ms(network: Graph) -> tuple[float, float]:
     """The shortest and the longest delay between two hosts, if each link adds its jitter once."""
-    return over_paths(network, DELAY_MS._replace(of_link=lambda way: way.delay_ms + way.jitter_ms))
+    return over_paths(network, DELAY_MS._replace(of_link=_effects.delay_ms))
 
 
 def reaching_core(network: Graph) -> tuple[float, ...]:

@@ -13,6 +13,7 @@ from typing import Any
 
 from testbed.analysis.queries.cell_conditions import Conditions, loss_in_words
 from testbed.experiment.settings import MOST_PAYLOAD
+from topologies.parts import _effects
 
 
 @dataclass(frozen=True)
@@ -188,18 +189,20 @@ DATAGRAMS = Assumption(
 NO_FAULTS = only_faults()
 NO_LOSS = Assumption("nothing is lost", lambda cell: not cell.loses_packets, _loss)
 NO_LOSS_ON_LINKS = Assumption(
-    "links lose nothing", lambda cell: not (cell.path_loss[1] or cell.corrupts), _loss
+    "links lose nothing", lambda cell: not (cell.path_loss[1] or cell._further_link_losses), _loss
 )
 """Faults may still lose packets."""
 UNIFORM_LOSS = Assumption(
     "every path loses the share loss_ratio of its packets, each independently",
-    lambda cell: cell.uniform_loss == cell.loss_ratio and not (cell.has_bursts or cell.corrupts),
+    lambda cell: (
+        cell.uniform_loss == cell.loss_ratio and not (cell.has_bursts or cell._further_link_losses)
+    ),
     _loss,
 )
 """It says nothing of faults and queues."""
 LOSS_AFTER_CORE = Assumption(
     "packets are lost only on the link into their receiver",
-    lambda cell: cell.loses_only_at_receivers and not cell.corrupts,
+    lambda cell: cell.loses_only_at_receivers and not cell._further_link_losses,
     _loss,
 )
 """So routers count all packets, and no two receivers of a multicast share a loss."""
@@ -234,7 +237,7 @@ EQUAL_DELAYS = Assumption(
     lambda cell: (
         math.isclose(*cell.delay_ms)
         and cell.delay_ms[0] > 0
-        and not any(way.jitter_ms or way.reorder_ratio for way in cell.impairments)
+        and not _effects.any_has(cell.impairments, "reorders")
     ),
     lambda cell: f"{cell.delay_ms[0]:.4g} to {cell.delay_ms[1]:.4g} ms",
 )

@@ -26,6 +26,7 @@ from testbed.emulator.shaping.backend import nondefault_fields
 from testbed.emulator.shaping.backend_choice import FOR_CABLES, choose_for
 from testbed.emulator.shaping.frame_relay import BRIDGE
 from testbed.errors import ShapingError
+from topologies.parts import _effects
 from topologies.parts.elements import PERFECT, Impairment
 
 _ENDS = ("1", "2")
@@ -170,7 +171,7 @@ class Cable:
 
     def _limited(self, side: int) -> Impairment:
         what = self._impairments[side]
-        if what.queue_packets is None and (what.delay_ms or what.jitter_ms or what.rate_mbit):
+        if what.queue_packets is None and _effects.has(what, "delays", "throttles"):
             return replace(what, queue_packets=self._limits[side])
         return what
 

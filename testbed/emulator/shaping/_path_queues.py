@@ -23,6 +23,7 @@ from testbed.emulator.shaping.backend import Backend, Nodes, Port, ShapingCounts
 from testbed.emulator.shaping.nfqueue import AT_ONCE, MOST_HELD, Nfqueue, QueueProcess, _name
 from testbed.errors import ShapingError
 from topologies.graph import Graph, Impairment, bridge_device
+from topologies.parts import _effects
 from topologies.parts.elements import router_port
 
 TABLE = "testbed_paths"
@@ -34,14 +35,15 @@ socket less, the router shares its packets among several queues, by their addres
 LINKS_AN_ORDER = 1000
 """The counts of so many links fit into one answer of the process."""
 
+_is_supported = _effects.only("loss_ratio", "delay_ms", "jitter_ms", "reorder_ratio", "rate_mbit")
+
 
 def supports(graph: Graph, ports: Sequence[Port]) -> bool:
     """Whether a single wait gives all impairments of these ports."""
 
     def fits(port: Port) -> bool:
         what, last = port.impairment, port.bridged and not port.inward
-        special = what.duplicate_ratio or what.corrupt_ratio or what.queue_packets
-        return not (special or port.later) and (last or not what.loss_ratio)
+        return _is_supported(what) and not port.later and (last or not what.loss_ratio)
 
     return graph.lan == "routed" and all(map(fits, ports))
 

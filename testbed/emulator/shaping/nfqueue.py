@@ -32,6 +32,7 @@ from testbed.emulator.kernel.namespaces import in_netns
 from testbed.emulator.kernel.netlink import NetlinkError, NetlinkSocket
 from testbed.emulator.shaping.backend import Backend, Nodes, Port, ShapingCounts
 from testbed.errors import ShapingError
+from topologies.parts import _effects
 from topologies.parts.elements import Impairment
 
 MOST_HELD = 1_000_000
@@ -171,7 +172,7 @@ class Nfqueue(Backend):
     def change(self, netns: int, port: Port) -> None:
         node = self._names[netns]
         what = port.impairment
-        if node not in self._whole and (what.duplicate_ratio or what.corrupt_ratio):
+        if node not in self._whole and _effects.has(what, "copies", "corrupts"):
             raise ShapingError(
                 f"{port.words}: duplication and corruption cannot begin while traffic runs; name "
                 "them when shaping is applied"
@@ -294,7 +295,7 @@ def _needs_whole(port: Port) -> bool:
     """Whether the process must see all of a packet, because it copies, damages or resends it."""
     may_be = (port.impairment, *port.later)
     of_host = port.inward or bool(port.far)
-    return of_host or any(each.duplicate_ratio or each.corrupt_ratio for each in may_be)
+    return of_host or _effects.any_has(may_be, "copies", "corrupts")
 
 
 def plain(impairment: Impairment) -> dict[str, Any]:

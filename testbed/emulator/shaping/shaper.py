@@ -27,6 +27,7 @@ from testbed.emulator.shaping.backend_choice import _inexact_fields, choose
 from testbed.emulator.shaping.nfqueue import AT_ONCE, Nfqueue
 from testbed.errors import Notice, ShapingError
 from topologies.graph import Graph
+from topologies.parts import _effects
 from topologies.parts.elements import Impairment
 from topologies.parts.link_model import CUT
 
@@ -87,7 +88,7 @@ class Shaper:
         stateful = [
             (self._netns[port.router], port)
             for port in self._placed.values()
-            if port.impairment.burst_packets or port.impairment.jitter_correlation
+            if _effects.has(port.impairment, "correlates")
         ]
         if stateful and self._backend is not None and not self._backend.dead():
             self._backend.redraw_states(stateful)
@@ -285,12 +286,13 @@ def compare(backend: Backend, wanted: Sequence[Port], held: Mapping[str, Impairm
 
 
 def _longest_ms(impairments: Iterable[Impairment]) -> float:
-    return max((each.delay_ms + CUT * each.jitter_ms for each in impairments), default=0.0)
+    longest = (_effects.delay_ms(each) + (CUT - 1) * each.jitter_ms for each in impairments)
+    return max(longest, default=0.0)
 
 
 def _independent(what: Impairment) -> bool:
     """Whether packets are lost independently, and only losses are counted as such."""
-    return what.burst_packets is None and not what.duplicate_ratio and what.queue_packets is None
+    return what.burst_packets is None and not _effects.has(what, "copies", "overflows")
 
 
 def _same(

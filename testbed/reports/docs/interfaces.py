@@ -108,4 +108,7 @@ def _assignments(body: Sequence[ast.stmt]) -> Iterator[tuple[str, str, str, str]
         text = following.value if isinstance(following, ast.Expr) else None
         about = inspect.cleandoc(str(text.value)) if isinstance(text, ast.Constant) else ""
         if not name.startswith("_") or name == "__version__":
-            yield name, kind, ast.unparse(statement.value) if statement.value else "", about
+            default = statement.value
+            if isinstance(default, ast.Call) and ast.unparse(default.func) == "declare":
+                default = default.args[0]  # of a field of an impairment
+            yield name, kind, ast.unparse(default) if default else "", about

@@ -19,6 +19,7 @@ from testbed.analysis.queries.cell_conditions import Conditions
 from testbed.analysis.summaries import cell_summary, figures
 from testbed.records.tables import RunTables
 from testbed.reports.plots import _captions, _general, _partitions, _selection, _style
+from topologies.parts import _effects
 
 TITLE = "when the hosts have a multicast"
 NEEDS = "it needs a protocol that forwards at once, or links with a delay or a rate"
@@ -180,5 +181,6 @@ def _curves(tables: RunTables) -> list[Curve]:
 def _is_slow(tables: RunTables, index: int) -> bool:
     """Whether a link of the cell's network has a delay or a rate."""
     return any(
-        each.delay_ms or each.rate_mbit for each in cell_conditions.of(tables)[index].impairments
+        _effects.has(each, "delays", "throttles")
+        for each in cell_conditions.of(tables)[index].impairments
     )

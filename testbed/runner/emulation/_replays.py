@@ -16,6 +16,7 @@ from testbed.experiment.replicates import Replicate
 from testbed.simulator.events.engine import Simulation
 from testbed.simulator.events.replay import Datagram, Recording, replay
 from testbed.simulator.events.unicast_paths import Network
+from topologies.parts import _effects
 
 RUNS = 40
 """So many runs of each cell are replayed."""
@@ -38,12 +39,13 @@ def with_replays(
 
 def _replayable(cell: Cell, network: Network) -> bool:
     """Whether losses, lateness and hosts that never lived are all that the seed leaves open."""
-    run, copies = cell.run, any(way.duplicate_ratio for way in network.graph.impairments())
+    run = cell.run
     return (
         cell.protocol_source in twins.PROTOCOLS
         and (cell.timing, run.kind, run.sources) == ("free", "dissemination", "one")
         and run.payload_bytes <= MAX_SMALL
-        and not (run.check_ms or network.slow or network.queued or copies)
+        and not run.check_ms
+        and all(map(_effects.only("loss_ratio", "corrupt_ratio"), network.graph.impairments()))
         and all(each.kind == "kill" and 0 in (each.at_s, each.at_round) for each in cell.faults)
         and not any(each.for_s or each.for_rounds for each in cell.faults)
     )

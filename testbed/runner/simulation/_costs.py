@@ -7,7 +7,7 @@ from collections.abc import Sequence
 from agents import _large_messages
 from testbed.experiment import Cell
 from testbed.experiment.replicates import concurrency, warm_up_s
-from testbed.simulator.events.queues import TRAINS
+from testbed.simulator.events.queues import TRAINS, _keeps_trains
 from testbed.simulator.memory_limit import check_memory, free_bytes
 
 HOST_BYTES = 6_000
@@ -62,7 +62,7 @@ def _queued_per_node(cell: Cell) -> int:
         return _COPIES * packets + min(cell.nodes, 2 * TYPICAL_ROUNDS) * _CONNECTION_STEPS
     if packets == 1:
         return 0
-    split = any(way.queue_packets or way.duplicate_ratio for way in cell.graph().impairments())
+    split = not all(map(_keeps_trains, cell.graph().impairments()))
     return _COPIES * (packets if split else min(packets, TRAINS))
 
 

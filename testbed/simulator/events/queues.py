@@ -25,7 +25,13 @@ from agents.api import Message, NodeId
 from agents.wire import MAX_DATAGRAM
 from testbed.simulator.events.hops import HEADERS_BYTES
 from testbed.simulator.events.multicast_paths import NO_LIMIT, Branch, Forwards, Tree
+from topologies.parts import _effects
 from topologies.parts.link_model import FRAME_BYTES, FULL, Copy, LinkModel
+
+_keeps_trains = _effects.only(
+    "loss_ratio", "delay_ms", "jitter_ms", "reorder_ratio", "corrupt_ratio", "rate_mbit"
+)
+"""Whether a link can pass a train without splitting it into its packets."""
 
 TRAINS = 16
 """More trains are closer to single packets where messages meet, and take longer to simulate."""
@@ -163,7 +169,7 @@ class Queues:
             self._forward(train, behind)
         elif port is None or port.plain:
             self._cross(train, port, behind)
-        elif port.impairment.queue_packets or port.impairment.duplicate_ratio:
+        elif not _keeps_trains(port.impairment):
             for first, time_ns in enumerate(train.times_ns(), train.first):
                 one = Train(train.transfer, first, train.size, 1, time_ns, time_ns, train.intact)
                 self._schedule((time_ns, next(self._serials), one, port, behind))

@@ -23,6 +23,7 @@ from testbed.simulator.events.hops import AT_ONCE, Crossing, cross_port
 from testbed.simulator.events.multicast_paths import Branch, Counter, Tree, build_tree
 from testbed.simulator.events.traffic import Traffic, Way
 from topologies.graph import Graph, GraphError, Impairment, Link
+from topologies.parts import _effects
 from topologies.parts.link_model import LinkModel
 
 CACHED_WAYS = 1 << 16
@@ -34,7 +35,7 @@ class Network:
 
     def __init__(self, graph: Graph) -> None:
         impairments = graph.impairments()
-        self.slow = any(way.delay_ms or way.jitter_ms or way.rate_mbit for way in impairments)
+        self.slow = _effects.any_has(impairments, "delays", "throttles")
         """Whether some link delays packets."""
         self.queued = any(map(_has_queue, impairments))
         """Whether some link has a rate or a limit."""
@@ -270,4 +271,4 @@ class Paths(dict[int, UnicastPath]):
 
 
 def _has_queue(impairment: Impairment) -> bool:
-    return bool(impairment.rate_mbit or impairment.queue_packets)
+    return _effects.has(impairment, *_effects.QUEUES)
