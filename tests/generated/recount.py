@@ -396,7 +396,7 @@ class Run:
             convictions = self.reports("failed", witness, host)
             if not any(spell.from_s <= at_s <= spell.until_s for at_s in convictions):
                 return None
-        times = [at_s for at_s in self.reports(name, witness, host) if start_s <= at_s <= next_s]
+        times = [at_s for at_s in self.reports(name, witness, host) if start_s <= at_s <= end_s]
         if name == "failed" and self._believes_dead(witness, host, start_s):
             times = [start_s]
         own = (each for each in self.absences(witness) if each.host is not None)
@@ -415,6 +415,20 @@ class Run:
         notes = [note for note in self.notes["failed"] if note.host in self.correct]
         wrong = sum(not is_right(n.host, int(n.value), n.time_ns / 1e9) for n in notes)
         return wrong if self.cell.protocol in DETECTORS else None
+
+    @property
+    def pause_convictions(self) -> float | None:
+        def is_only_paused(witness: int, host: int, at_s: float) -> bool:
+            now = [s for s in self.spells if s.from_s <= at_s <= s.until_s]
+            hiding = (
+                s for s in now if self.hides(s, host, witness) or self.parts(s, host, witness)
+            )
+            return {spell.effect for spell in hiding} == {"pause"}
+
+        has_pause = any(s.effect == "pause" for run in self.cell.runs for s in run.spells)
+        notes = [note for note in self.notes["failed"] if note.host in self.correct]
+        count = sum(is_only_paused(n.host, int(n.value), n.time_ns / 1e9) for n in notes)
+        return count if has_pause and self.cell.protocol in DETECTORS else None
 
     @property
     def false_conviction_rate(self) -> float | None:
@@ -473,6 +487,7 @@ OF_RUN: dict[str, Callable[[Run], float | None]] = {
     "noticed": lambda run: mean(s < math.inf for each in run.detections("failed") for s in each),
     "seconds_to_last_notice": lambda run: mean(_last_notices(run)),
     "seconds_to_return": lambda run: mean(map(max, run.detections("joined"))),
+    "pause_convictions": lambda run: run.pause_convictions,
     "false_convictions": lambda run: run.false_convictions,
     "false_conviction_rate": lambda run: run.false_conviction_rate,
 }

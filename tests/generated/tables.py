@@ -102,7 +102,10 @@ def has(cell: Cell, setting: str) -> bool:
         keys = {re.split(r"[. ]", key)[-1], {"b": "fan_out", "loss": "loss_ratio"}.get(key)}
         options = cell.stated["options"]  # a hierarchy has a `fan_out`, too
         settings = options.items() if key in ("b", *options) else cell.settings
-        return any(name in keys and value in (str(mine), f"{mine}.0") for name, mine in settings)
+        return any(
+            name in keys and value.removesuffix(".0") == str(mine).removesuffix(".0")
+            for name, mine in settings
+        )
     faults = cell.all_runs[0].row.faults.replace(";", "").split()
     remaining = iter(faults)  # the words must come in this order
     in_faults = all(word in remaining for word in setting.replace(";", "").split())

@@ -32,7 +32,10 @@ def seconds_to_conviction(tables: RunTables) -> pd.Series[float]:
     shown_in={"members": 20, "detectors": 50},
 )
 def noticed(tables: RunTables) -> pd.Series[float]:
-    """Share of the correct nodes that have reported a death, of all that should."""
+    """Share of the correct nodes that have reported a death, of all that should.
+
+    A report counts only until the node is back. A later one is among the `false_convictions`.
+    """
     return membership.notices(tables)["share"]
 
 
@@ -115,3 +118,60 @@ def false_conviction_rate(tables: RunTables) -> pd.Series[float]:
     """
     hours = membership._host_seconds(tables)["correct"] / 3600
     return membership.false_convictions(tables, from_ns=0) / hours
+
+
+@metric(
+    unit="convictions",
+    needs=membership.has_reporters,
+    axis_unit="per run",
+    shown_in={"detectors": 52},
+)
+def true_convictions(tables: RunTables) -> pd.Series[float]:
+    """How often a correct node reports a failure of a node that is dead or out of its reach.
+
+    With `pause_convictions` and `false_convictions`, these are all failure reports. It is missing
+    if no run of the cell has such a node.
+    """
+    return membership._convictions_during(tables, "true")
+
+
+@metric(
+    unit="convictions",
+    needs=membership.has_reporters,
+    words="convictions of paused hosts",
+    shown_as="conviction{s} of paused hosts a run",
+    axis_unit="per run",
+    shown_in={"detectors": 54},
+)
+def pause_convictions(tables: RunTables) -> pd.Series[float]:
+    """How often a correct node reports a failure of a node that is paused at that moment.
+
+    Such a report is neither due nor false. It is missing if no run of the cell has a pause.
+    """
+    return membership._convictions_during(tables, "pause")
+
+
+@metric(
+    unit="ratio of (node, pause) pairs", needs=membership.has_reporters, words="pauses reported"
+)
+def pause_noticed(tables: RunTables) -> pd.Series[float]:
+    """Share of the correct nodes that took a paused node for dead before its pause ended.
+
+    It is missing under the fault `slow`, whose pauses are short turns.
+    """
+    return membership.notices(tables, pauses=True)["share"]
+
+
+@metric(
+    unit="seconds",
+    needs=membership.has_reporters,
+    words="time to convict a paused host",
+    shown_as="second{s}",
+    shown_in={"detectors": 45},
+)
+def seconds_to_pause_notice(tables: RunTables) -> pd.Series[float]:
+    """Time from the start of a pause until the last node that reported it as a failure.
+
+    This is the mean over the reported pauses of a run.
+    """
+    return membership.notices(tables, pauses=True)["seconds"]

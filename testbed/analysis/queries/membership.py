@@ -3,6 +3,9 @@
 A node is *away* while it is dead or paused, and from its goodbye until it is back. For the nodes on
 the other side of a partition it is away, too. Nodes report in notes who has failed, left or joined
 (`agents.parts.membership_notes`). Only the notes of correct nodes count.
+
+Each failure report has one class, by the state of its subject at that moment: *true* if that node
+is dead or out of reach, else *pause* if it is paused, else *false*.
 """
 
 from __future__ import annotations
@@ -16,7 +19,7 @@ import numpy as np
 import pandas as pd
 
 from agents.parts.membership_notes import FAILED, JOINED, LEFT
-from testbed.analysis.queries import _played_faults, notes, program_runs, streams
+from testbed.analysis.queries import _played_faults, faults, notes, program_runs, streams
 from testbed.analysis.queries.by_run import of_run
 from testbed.analysis.queries.spread import of_correct
 from testbed.experiment.programs.note_names import _ONLY_DETECTS, _UNKNOWN_HOST
@@ -33,6 +36,8 @@ _RELEASED_DETECTORS = ("cassandra", "swim")
 
 CAUSES = {FAILED: ("kill", *PARTS), LEFT: ("leave",), JOINED: ("kill", "leave", *PARTS)}
 """The kinds of absence that nodes have to report by each kind of note."""
+_CLASSES = {"pause": ("pause",), "true": CAUSES[FAILED]}
+"""The kinds of absence that give a failure report its class. The last one that applies decides."""
 
 
 class Away(NamedTuple):
@@ -182,17 +187,31 @@ def detections(tables: RunTables, name: str) -> pd.DataFrame:
 
     A node that is away is no witness: it need not report an event unless it did so before it went.
     """
+    return _detections(tables, name, CAUSES[name], away(tables))
+
+
+@cached_frame
+def _pause_detections(tables: RunTables) -> pd.DataFrame:
+    """`detections` for pauses. Runs with slow nodes have none."""
+    slow = [i for i, own in faults.by_cell(tables).items() if any(f.kind == "slow" for f in own)]
+    runs = set(tables.runs["run"][~tables.runs["cell"].isin(slow)])
+    return _detections(tables, FAILED, ["pause"], [a for a in away(tables) if a.run in runs])
+
+
+def _detections(
+    tables: RunTables, name: str, causes: Sequence[str], all_away: Sequence[Away]
+) -> pd.DataFrame:
     reports = opinions(tables, name)
     convicted = opinions(tables, FAILED)
     reports_returns = _reporting(tables, JOINED)
     runs = tables.runs.set_index("run")
     by_run: dict[int, list[Away]] = {}
-    for each in away(tables):
+    for each in all_away:
         by_run.setdefault(each.run, []).append(each)
     rows = []
     for each in chain.from_iterable(by_run.values()):
         start_ns = each.until_ns if name == JOINED else each.from_ns
-        if each.how not in CAUSES[name] or not math.isfinite(start_ns):
+        if each.how not in causes or not math.isfinite(start_ns):
             continue
         due = set(range(runs["nodes"][each.run])) - {each.node, *runs["faulty"][each.run]}
         if each.apart is not None:
@@ -202,7 +221,8 @@ def detections(tables: RunTables, name: str) -> pd.DataFrame:
         others = by_run[each.run]
         later = (o.from_ns for o in others if o.node == each.node and o.from_ns > each.from_ns)
         next_ns = min(later, default=math.inf)  # from then on, notes are about the next absence
-        first = _about(reports, each, start_ns, next_ns).groupby("host")["time_ns"].min().to_dict()
+        last_ns = each.until_ns if name == FAILED else next_ns
+        first = _about(reports, each, start_ns, last_ns).groupby("host")["time_ns"].min().to_dict()
         if name == FAILED:
             convinced = dict.fromkeys(_convinced(tables, each, others), start_ns)
             # Without reports of returns, only a new conviction shows that the old one had ended.
@@ -275,13 +295,13 @@ def seconds_waited(tables: RunTables, name: str) -> pd.Series[float]:
     return means[means.index.isin(events["run"][events["waited_s"].notna()])]
 
 
-def notices(tables: RunTables) -> pd.DataFrame:
-    """For each run, how the deaths in it got known: `share` of the nodes that reported one, and
-    `first_s` and `seconds` until the first and the last of them did, as means over the deaths."""
+def notices(tables: RunTables, *, pauses: bool = False) -> pd.DataFrame:
+    """For each run, how the deaths or `pauses` in it got known: `share` of the nodes that reported
+    one, and `first_s` and `seconds` until the first and the last of them did, as means."""
     reporting = _reporting(tables, FAILED)
-    detected = (
-        detections(tables, FAILED) if reporting.any() else pd.DataFrame(columns=Detection._fields)
-    )
+    detected = pd.DataFrame(columns=Detection._fields)
+    if reporting.any():
+        detected = _pause_detections(tables) if pauses else detections(tables, FAILED)
     each = detected.groupby("run")
     shares = pd.DataFrame({"share": each["said"].sum() / each["due"].sum()})
     shares["seconds"] = each["seconds"].mean()
@@ -292,23 +312,45 @@ def notices(tables: RunTables) -> pd.DataFrame:
 def false_convictions(tables: RunTables, from_ns: float = -math.inf) -> pd.Series[float]:
     """How often a correct node takes another for dead that it can reach, or that has said goodbye.
     NaN if the nodes report no failures. Reports before `from_ns` are left out."""
+    return _convictions(tables, "false", from_ns)
+
+
+def _convictions(tables: RunTables, kind: str, from_ns: float = -math.inf) -> pd.Series[float]:
+    """The number of failure reports of one class, by run."""
     reporting = _reporting(tables, FAILED)
     if not reporting.any():
         return reporting.where(reporting).astype(float)
-    reports = opinions(tables, FAILED)
-    right = pd.Series(False, index=reports.index)
-    for each in away(tables, overlapping=True) if len(reports) else ():
-        if each.how == "leave":
-            continue
-        about_node = reports["other"] == each.node
-        if each.apart is not None:
-            about_node &= reports["host"].isin(each.apart)
-        elif each.how == "down":  # without its link, the node itself can reach nobody
-            about_node |= reports["host"] == each.node
-        during = reports["time_ns"].between(each.from_ns, each.until_ns)
-        right |= about_node & during & (reports["run"] == each.run)
-    count = reports[~right & (reports["time_ns"] >= from_ns)].groupby("run").size()
+    reports = _classified(tables)
+    count = reports["run"][
+        (reports["kind"] == kind) & (reports["time_ns"] >= from_ns)
+    ].value_counts()
     return count.reindex(tables.runs["run"], fill_value=0).astype(float).where(reporting)
+
+
+def _convictions_during(tables: RunTables, kind: str) -> pd.Series[float]:
+    """The same for a key of `_CLASSES`, in the cells that have such an absence."""
+    runs = {each.run for each in away(tables, overlapping=True) if each.how in _CLASSES[kind]}
+    cell = of_run(tables, "cell")
+    return _convictions(tables, kind).where(cell.isin(cell[cell.index.isin(runs)]))
+
+
+@cached_frame
+def _classified(tables: RunTables) -> pd.DataFrame:
+    """The failure reports, with their class in the column `kind`."""
+    reports = opinions(tables, FAILED)
+    run, host, other, time_ns = (reports[c].to_numpy() for c in ("run", "host", "other", "time_ns"))
+    kinds = np.full(len(reports), "false", object)
+    all_away = away(tables, overlapping=True) if len(reports) else []
+    for kind, causes in _CLASSES.items():
+        for each in (each for each in all_away if each.how in causes):
+            about_node = other == each.node
+            if each.apart is not None:
+                about_node &= np.isin(host, [*each.apart])
+            elif each.how == "down":  # without its link, the node itself can reach nobody
+                about_node |= host == each.node
+            during = (run == each.run) & (each.from_ns <= time_ns) & (time_ns <= each.until_ns)
+            kinds[about_node & during] = kind
+    return reports.assign(kind=kinds)
 
 
 @cached_frame

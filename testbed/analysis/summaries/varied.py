@@ -99,7 +99,7 @@ def words(key: str, *rows: Row) -> str:
     if key == "nodes":
         return f"with {row[key]:,} hosts"
     if key != "loss_ratio":
-        return f"with {key.split('.')[-1]} = {row[key]}"
+        return f"with {key.split('.')[-1]} = {row[key]}".removesuffix(".0")
     ends = (end for each in rows for end in each.get("path_loss") or ())
     # Links and faults may lose packets of their own.
     own = any(r.get("other_losses") for r in rows) or any(abs(e - row[key]) > 1e-9 for e in ends)

@@ -16,7 +16,7 @@ TITLE = "failure detection: time, false convictions and load"
 NEEDS = "it needs runs whose hosts say whom they take for dead: the experiment failure_detection"
 CLAIMS = ("membership",)
 _OF_DETECTORS = (
-    *("seconds_to_first_notice", "seconds_to_last_notice", "noticed"),
+    *("seconds_to_first_notice", "seconds_to_last_notice", "noticed", "pause_noticed"),
     *(figures._FALSE_RATE, figures._BANDWIDTH, "core_bytes_per_second"),
 )
 """The speed, completeness, accuracy and cost of a failure detector."""

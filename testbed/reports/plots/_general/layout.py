@@ -213,6 +213,7 @@ def _headline_metrics(rows: Sequence[figures.Row]) -> tuple[list[str], str]:
         wanted = (
             "seconds_to_last_notice",
             *["noticed"] * missed,
+            "pause_noticed",
             figures._FALSE_RATE,
             figures._BANDWIDTH,
             "seconds_to_last",

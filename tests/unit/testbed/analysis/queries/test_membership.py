@@ -153,7 +153,7 @@ def test_a_partition_is_noticed_when_each_side_takes_the_other_for_dead() -> Non
 def test_whoever_notices_a_partition_late_or_never_is_counted() -> None:
     said = [(3.0, host, FAILED, other) for host, other in BOTH_WAYS if host != 3]
     row = cut_off(*said, (2.0, 0, FAILED, 1), (9.0, 3, FAILED, 0))
-    assert row["seconds_to_conviction"] == math.inf and row["noticed"] == 7 / 8
+    assert row["seconds_to_conviction"] == math.inf and row["noticed"] == 6 / 8
     # Host 0 can reach host 1 all the time, and host 3 can reach host 0 again.
     assert row["false_convictions"] == 2
 

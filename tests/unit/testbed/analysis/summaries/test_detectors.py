@@ -5,12 +5,15 @@ from __future__ import annotations
 import pytest
 
 from testbed import experiment
+from testbed.analysis.queries import notes
+from testbed.analysis.summaries import headline
 from testbed.errors import Notice, UsageError
 from testbed.progress import Progress
 from testbed.records import run_directory
 from testbed.reports import text_tables
 from testbed.reports.plots import membership
 from testbed.runner import simulation
+from tests.unit.testbed.analysis.summaries.test_headline import row as summary_row
 
 pytestmark = pytest.mark.long
 
@@ -22,10 +25,11 @@ def simulated(folder, *settings: str, name: str = "failure_detection"):
 
 def test_a_detector_is_measured_without_a_multicast(tmp_path) -> None:
     outcome = simulated(tmp_path, "nodes=4,6", "loss_ratio=0,0.5", "duration_s=20")
-    assert outcome.headline.startswith("With 4 to 6 hosts at 0% to 50% loss, swim ")
+    assert outcome.headline.startswith("Without loss and at 50% loss (6 hosts), swim ")
     assert "multicast" not in outcome.headline
     assert [column.head for column in text_tables.measured(outcome.summary)[1:]] == [
-        *("seconds to first notice", "seconds to last notice", "noticed", "false convictions"),
+        *("seconds to first notice", "seconds to last notice", "noticed"),
+        *("true convictions", "false convictions"),
         *("false per host-hour", "B/s sent a host", "B/s at core"),
     ]
     tables = run_directory.load(outcome.run_dir)
@@ -66,3 +70,42 @@ def test_a_report_that_is_missing_keeps_no_bound(tmp_path, duration_s, verdict) 
     bounds = simulated(tmp_path, "protocol=swim", "nodes=4", "suspicion=99", name=str(file)).bounds
     assert [each.verdict for each in bounds] == [verdict] * 2
     assert all(("raise duration_s" in str(each.reasons)) == (duration_s == 2) for each in bounds)
+
+
+def with_outage(folder, fault: str):
+    (file := folder / "outage.toml").write_text(
+        '[run]\nkind = "stream"\nmessages = 0\nduration_s = 25\nround_s = 1.0\n'
+        f"[[faults]]\nat_s = 2\n{fault}"
+    )
+    return simulated(folder, "protocol=swim", "nodes=10", name=str(file))
+
+
+def test_a_report_after_the_outage_is_false_and_not_due(tmp_path) -> None:
+    outcome = with_outage(tmp_path, 'kind = "partition"\nsets = ["s1"]\nfor_s = 6')
+    times_s = notes.named(run_directory.load(outcome.run_dir).events, "failed")["time_ns"] / 1e9
+    during, after = (times_s <= 8).sum() / 2, (times_s > 8).sum() / 2
+    (row,) = outcome.summary
+    assert row["true_convictions"]["mean"] == during > 0
+    assert row["false_convictions"]["mean"] == after > 0
+    assert row["noticed"]["mean"] == pytest.approx(during / (2 * 5 * 5))
+
+
+def test_the_conviction_of_a_paused_host_is_stated_with_its_time(tmp_path) -> None:
+    outcome = with_outage(tmp_path, 'kind = "pause"\nnodes = 1\nfor_s = [15, 1]')
+    reports = notes.named(run_directory.load(outcome.run_dir).events, "failed")
+    took_s = reports.groupby("run")["time_ns"].max().mean() / 1e9 - 2
+    short, long, _ = outcome.headline.split(". ")
+    assert "with pause for_s = 1, swim convicted no host during a pause" in short
+    assert f"by all 9 others in a mean of {took_s:.2g} seconds, made no false conviction" in long
+
+
+def test_figures_have_the_order_of_the_setting() -> None:
+    rows = [
+        summary_row("swim", false_conviction_rate=rate, noticed=1, seconds_to_last_notice=nodes / 2)
+        | {"nodes": nodes, "only_detects": True}
+        for nodes, rate in ((10, 12), (9, 152))
+    ]
+    assert headline.of(rows) == (
+        "With 9 hosts and with 10 hosts (without loss), swim detected each failure on all hosts in "
+        "a mean of 4.5 and 5 seconds and made 152 and 12 false convictions per host-hour."
+    )
