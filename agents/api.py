@@ -293,6 +293,21 @@ class Protocol:
         """
         return 0.0
 
+    @classmethod
+    def stops_by_itself(cls, options: Any) -> bool:
+        """Whether all nodes stop sending some time after the last multicast.
+
+        A run then continues until no node `is_gossiping`, no timer is set and no message is under
+        way, so its costs are totals. Otherwise they count until the last host has the multicast.
+        By default, a protocol stops if it defines `is_gossiping`, or has neither rounds nor timers.
+        """
+        only_reacts = cls.on_round is Protocol.on_round and cls.on_timer is Protocol.on_timer
+        return only_reacts or cls.is_gossiping is not Protocol.is_gossiping
+
+    def is_gossiping(self) -> bool:
+        """Whether a later `on_round` may send, even if no further message arrives."""
+        return type(self).on_round is not Protocol.on_round
+
     def on_start(self, now: float) -> Actions:
         """The node starts, or starts again after a crash."""
         return ()

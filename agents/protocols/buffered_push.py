@@ -55,6 +55,13 @@ class BufferedPush(Protocol):
         options = self.options
         return targets.others(self.rng, self.view, options.fan_out, options.replacement)
 
+    @classmethod
+    def stops_by_itself(cls, options: BufferOptions) -> bool:
+        return options.retention != "forever"
+
+    def is_gossiping(self) -> bool:
+        return bool(self.buffer.held)
+
     def multicast(self, payload: bytes, now: float) -> Actions:
         id, kept = self.new_id()
         return [*self.buffer.begin(id, payload, now), kept]

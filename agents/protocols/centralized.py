@@ -113,6 +113,10 @@ class Centralized(Protocol):
     def check(cls, options: CentralizedOptions, nodes: int) -> None:
         options.check()
 
+    @classmethod
+    def stops_by_itself(cls, options: CentralizedOptions) -> bool:
+        return True
+
     def multicast(self, payload: bytes, now: float) -> Actions:
         if len(payload) > MAX_PAYLOAD:
             raise ValueError(f"payload of {len(payload)} bytes; choose at most {MAX_PAYLOAD}")

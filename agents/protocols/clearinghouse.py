@@ -206,6 +206,15 @@ class Clearinghouse(Mongering):
         done: list[Action] = [Deliver(entry.id, entry.hop or None) for entry in entries]
         return [*done, *self._expire(now), Note(STATE, self.replica.state)]
 
+    @classmethod
+    def stops_by_itself(cls, options: ClearinghouseOptions) -> bool:
+        return options.anti_entropy == "none" and (
+            options.spread != "rumor" or options.direction == "push"
+        )
+
+    def is_gossiping(self) -> bool:
+        return self.options.spread == "rumor" and bool(self.hot)
+
     def multicast(self, payload: bytes, now: float) -> Actions:
         id, count = self.new_id()
         key, value = database_operations.read(id, payload)

@@ -107,6 +107,10 @@ class FloodGossip(Protocol):
             return ()
         return [SetTimer(HELLO, now + HELLO_S * self.rng.random())]
 
+    @classmethod
+    def stops_by_itself(cls, options: FloodGossipOptions) -> bool:
+        return True
+
     def multicast(self, payload: bytes, now: float) -> Actions:
         id, kept = self.new_id()
         return [*self.hold(id, payload, now), kept]

@@ -185,6 +185,9 @@ class Pbcast(Protocol):
                 f"(default {PbcastOptions.retransmission_limit})"
             )
 
+    def is_gossiping(self) -> bool:
+        return bool(self.kept)
+
     def multicast(self, payload: bytes, now: float) -> Actions:
         id, kept = self.new_id()
         self.fifo.resume(id)

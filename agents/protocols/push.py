@@ -49,6 +49,13 @@ class Push(Protocol):
         options = self.options
         return targets.others(self.rng, self.view, options.fan_out, options.replacement)
 
+    @classmethod
+    def stops_by_itself(cls, options: RumourOptions) -> bool:
+        return options.retention != "forever"
+
+    def is_gossiping(self) -> bool:
+        return bool(self.rumours.hot)
+
     def multicast(self, payload: bytes, now: float) -> Actions:
         id, kept = self.new_id()
         return [*self.rumours.begin(id, payload), kept]

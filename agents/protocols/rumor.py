@@ -99,6 +99,13 @@ class Rumor(Mongering):
     MESSAGES = (RumorCall, RumorUpdate, RumorFeedback, RumorReply)
     CALL, UPDATE, FEEDBACK, REPLY = MESSAGES
 
+    @classmethod
+    def stops_by_itself(cls, options: RumorOptions) -> bool:
+        return options.direction == "push"
+
+    def is_gossiping(self) -> bool:
+        return self.pulls or bool(self.hot)
+
     def multicast(self, payload: bytes, now: float) -> Actions:
         id, kept = self.new_id()
         return [*self.hold(id, payload, now), kept]

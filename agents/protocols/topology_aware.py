@@ -68,6 +68,13 @@ class TopologyAware(Protocol):
                 return targets.pick(self.rng, group, inner)
         return targets.pick(self.rng, *self.shells[-1])
 
+    @classmethod
+    def stops_by_itself(cls, options: RumourOptions) -> bool:
+        return options.retention != "forever"
+
+    def is_gossiping(self) -> bool:
+        return bool(self.rumours.hot)
+
     def multicast(self, payload: bytes, now: float) -> Actions:
         id, kept = self.new_id()
         return [*self.rumours.begin(id, payload), kept]

@@ -149,6 +149,10 @@ class Tree(Protocol):
             done += self._beat(branch, now)
         return done
 
+    @classmethod
+    def stops_by_itself(cls, options: TreeOptions) -> bool:
+        return options.repair == "none"  # repairs need heartbeats
+
     def multicast(self, payload: bytes, now: float) -> Actions:
         if len(payload) > MAX_PAYLOAD:
             raise ValueError(f"payload of {len(payload)} bytes; choose at most {MAX_PAYLOAD}")

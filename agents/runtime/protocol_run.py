@@ -35,6 +35,7 @@ from agents.options import OptionError, make
 from agents.receipts import Receipts
 from agents.registry import Plugin
 from agents.runtime import error_location
+from agents.runtime._activity import ActivityReporter
 from agents.runtime._pieces import Outgoing, record_read
 from agents.runtime.watchdog import Hung, Watchdog
 from agents.seeds import derive
@@ -95,7 +96,8 @@ class RunSpec(NamedTuple):
     restarts of the node in this run. `payloads` are texts to multicast instead of zeros, see
     `agents.streams.payload`. `checked` is false if the node does not know what the other nodes
     multicast, so that its deliveries cannot be checked. `overlay` is the path of an edge list.
-    A message with a payload waits `check_ms` at its receiver.
+    A message with a payload waits `check_ms` at its receiver. `until_quiet` asks for the reports of
+    `agents.runtime._activity`.
     """
 
     run: int
@@ -116,6 +118,7 @@ class RunSpec(NamedTuple):
     checked: bool = True
     overlay: str = ""
     check_ms: float = 0.0
+    until_quiet: bool = False
 
     @classmethod
     def of(cls, command: Mapping[str, Any]) -> RunSpec:
@@ -184,6 +187,7 @@ class ProtocolRun:
         """The time at which the protocol's clock was at 0."""
         self.waiting: dict[str | int, int] = {}
         """The serial of the latest wake-up asked for, by name or number."""
+        self._activity = ActivityReporter(outlet.report, me, self.id) if spec.until_quiet else None
 
     def open(self, now_ns: int) -> None:
         """Calls the protocol for the start of the run, usually some time before the start. The
@@ -360,6 +364,10 @@ class ProtocolRun:
                     self._send(action, now_ns)
                 else:
                     self._do(action, now_ns, cause)
+            if self._activity is not None:
+                timers = len(self.waiting) - (ROUND in self.waiting)
+                busy = timers or self.begun < self.mine or self.protocol.is_gossiping()
+                self._activity.update(bool(busy), self.encoded[1] if cause is None else now_ns)
         except (Exception, Hung, SystemExit) as error:
             reason = error_location.describe_error(error, self.protocol)
             self.trace.write(Event.error, self.id, now_ns, round=self.timing.k)

@@ -35,6 +35,11 @@ class Horizon:
         return self._ns(self._rounds)
 
     @property
+    def longest_ns(self) -> int:
+        """Up to this time, a complete run may wait for its protocol to stop."""
+        return self._ns(self._most_rounds)
+
+    @property
     def next_ns(self) -> int:
         halfway = self._done_at_half is None and self._rounds < self._most_rounds
         return self._ns(self._rounds / 2) if halfway else self.end_ns

@@ -34,6 +34,8 @@ class Order:
     """How long a received payload waits, see `agents.api.Protocol.on_arrival`."""
     checked: bool = True
     """See `Cell.checked`."""
+    until_quiet: bool = False
+    """Whether the run waits for its protocol to stop, see `agents.api.Protocol.stops_by_itself`."""
 
     @property
     def first_ns(self) -> int:

@@ -14,9 +14,11 @@ from random import Random
 from typing import Any
 
 from agents.options import make
+from agents.parts.retention import round_limit
 from agents.seeds import derive_seed as derive_seed
 from testbed.errors import UsageError
 from testbed.experiment import faults, link_state, void_reasons
+from testbed.experiment._termination import runs_until_quiet
 from testbed.experiment.cells import Cell
 from testbed.experiment.orders import Order
 from testbed.experiment.programs import catalog
@@ -46,7 +48,18 @@ class Replicate:
     """Nodes that are dead, stopped or cut off from the source when the run ends."""
     reasons: list[str] = field(default_factory=list)
     pending: str = ""
-    """In the simulator, `Simulation.pending` at the end of the run."""
+    """`Simulation.pending` at the end of the run. Hosts know only "nothing"."""
+    quiet_ns: int = -1
+    """The time of the last message, if the protocol had stopped by the end of the run."""
+
+    def note_quiet(self, last_message_ns: int) -> None:
+        self.quiet_ns, self.pending = max(self.start_ns, last_message_ns), "nothing"
+
+    @property
+    def window_ns(self) -> int:
+        """The time over which rates are taken. The silence after a single multicast is no part."""
+        ended = self.quiet_ns >= 0 and self.cell.run.kind != "stream"
+        return (self.quiet_ns if ended else self.stop_ns) - self.start_ns
 
     def row(self) -> dict[str, Any]:
         cell, order = self.cell, self.order
@@ -59,6 +72,8 @@ class Replicate:
             "boot": self.boot,
             "start_ns": self.start_ns,
             "stop_ns": self.stop_ns,
+            "until_quiet": order.until_quiet,
+            "quiet_ns": self.quiet_ns,
             "survivors": cell.nodes - len(self.faulty),
             "faulty": sorted(self.faulty),
             "pending": self.pending,
@@ -115,13 +130,17 @@ def spacing_s(cell: Cell) -> float:
     """Time between the starts of two successive disseminations. A program's description may say it.
     Otherwise all together send `datagrams_per_s` on average. Like a coupon collector, push needs
     (N-1) H(N-1) datagrams to reach everybody. It sends few of them in the first rounds, so many
-    disseminations can overlap.
+    disseminations can overlap. Nodes that stop after R rounds send N b R datagrams in all.
     """
     program = catalog.find(cell.protocol_source)
     if program is not None and program.apart_s is not None:
         return program.apart_s
     sends = cell.nodes * (log(cell.nodes) + EULER) / max(1 - cell.loss_ratio, 0.01)
-    return SPARE * sends / cell.run.datagrams_per_s
+    sends *= SPARE
+    if cell.options.get("retention") == "rounds" and runs_until_quiet(cell):
+        rounds = round_limit(float(cell.options.get("c", 1)), cell.nodes)
+        sends = max(sends, cell.nodes * int(cell.options.get("fan_out", 1)) * rounds)
+    return sends / cell.run.datagrams_per_s
 
 
 def warm_up_s(cell: Cell) -> float:
@@ -150,7 +169,7 @@ def replicates(
 
     `numbers` has the run numbers of the run directory.
     """
-    warming_s = warm_up_s(cell)
+    warming_s, until_quiet = warm_up_s(cell), runs_until_quiet(cell)
     for repeat in range(first, first + count):
         own = derive_seed(seed, "run", cell.index, repeat)
         drawn = Random(derive_seed(own, "source"))
@@ -171,6 +190,7 @@ def replicates(
             overlay=cell.overlay,
             check_ms=cell.run.check_ms,
             checked=cell.checked,
+            until_quiet=until_quiet,
         )
         yield Replicate(order, cell, boot)
 

@@ -115,10 +115,10 @@ class RunTableBuffer:
     ) -> None:
         """Adds a measurement of all routers and links to the latest batch, up to its row `part`.
 
-        `length_ns` is the time for which each run was measured, if not from its start to its end.
+        `length_ns` is the time for which each run was measured, if not its `window_ns`.
         """
         if length_ns is None:
-            length_ns = sum(each.stop_ns - each.start_ns for each in mine) / len(mine)
+            length_ns = sum(each.window_ns for each in mine) / len(mine)
         rounds = length_ns / 1e9 * len(mine) / mine[0].order.round_s
         batch = self._last_batch()
         self._loads.append(loads.Measurement(mine[0].cell, batch, part, rounds, amounts))

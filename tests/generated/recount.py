@@ -73,6 +73,18 @@ class Run:
         return float(self.row.stop_ns - self.row.start_ns) / 1e9
 
     @property
+    def is_quiet(self) -> bool:
+        """Whether its protocol had stopped. `test_meanings.py` checks that against longer runs."""
+        return bool(self.row.quiet_ns >= 0)
+
+    @property
+    def window_s(self) -> float:
+        if not self.is_quiet or self.cell.kind == "stream":
+            return self.seconds
+        times_ns = (e.time_ns for e in self.events if e.event in ("send", "receive", "duplicate"))
+        return float(max(times_ns, default=0)) / 1e9
+
+    @property
     def watched_s(self) -> float:
         """From the time of the last multicast to the end."""
         run = self.cell.run
@@ -563,7 +575,7 @@ class Cell:
         """The rounds of a saturated run after all hosts have fallen silent are not. Each row of
         its batch is a round."""
         if self.kind != "saturated":
-            return fmean(run.seconds / run.row.round_s for run in self.runs) >= 1
+            return fmean(run.window_s / run.row.round_s for run in self.runs) >= 1
         length = self.run["warmup_rounds"] + len(self.batches)
         silent = (
             length - math.ceil(self._last_send_round - 0.1)

@@ -55,7 +55,7 @@ def per_run(tables: RunTables) -> pd.DataFrame:
 def per_batch(tables: RunTables) -> pd.DataFrame:
     """`tables.batches` with the parameters of each cell and a column for each metric of a batch."""
     of_runs = ["run", "seed", "boot", "start_ns", "stop_ns", "voided", "reasons", "causes"]
-    of_runs.append("pending")
+    of_runs += ["pending", "quiet_ns"]
     parameters = tables.runs.drop_duplicates("cell").drop(columns=of_runs, errors="ignore")
     # A batch has its own count of runs, and may have its own rounds.
     clashing = [c for c in parameters if c in tables.batches and c != "cell"]

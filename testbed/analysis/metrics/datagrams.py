@@ -15,7 +15,7 @@ from numpy.typing import NDArray
 from agents.parts.buffer import DUPLICATES
 from agents.parts.retention import round_limit
 from testbed.analysis.metrics import metric
-from testbed.analysis.queries import _arrivals, notes, program_runs, streams
+from testbed.analysis.queries import _arrivals, _costs, notes, program_runs, streams
 from testbed.analysis.queries.by_run import (
     by_row,
     count_per_run,
@@ -40,6 +40,25 @@ def traffic(tables: RunTables) -> pd.Series[float]:
     """
     run, time_ns = events_of(tables, "send", "run", "time_ns")
     return _per_node(tables, run[time_ns >= 0])
+
+
+@metric(
+    unit="messages per node",
+    traced=True,
+    words=f"traffic {_costs.UNTIL_LAST}",
+    shown_as=f"message{{s}} a host {_costs.UNTIL_LAST}",
+    axis_unit="messages a host",
+    needs=_arrivals.has_sources,
+)
+def traffic_to_last(tables: RunTables) -> pd.Series[float]:
+    """The part of `traffic` that is sent until the last delivery.
+
+    It compares a protocol that stops by itself with one that does not.
+    """
+    run, time_ns = events_of(tables, "send", "run", "time_ns")
+    last_ns = _costs.last_delivery_ns(tables)
+    sent = _per_node(tables, run[(time_ns >= 0) & (time_ns <= by_row(last_ns, run))])
+    return sent.where(last_ns.notna())
 
 
 @metric(

@@ -240,6 +240,11 @@ def _window(tables: RunTables, rounds: pd.Series[float]) -> pd.Series[float]:
     """A cell's runs have rates if they last a round on average; programs send all the time. In a
     saturated run, the window begins after the warm-up, and ends when all hosts fall silent."""
     cell = of_run(tables, "cell")
+    if "quiet_ns" in tables.runs:  # as `Replicate.window_ns`
+        quiet_ns = of_run(tables, "quiet_ns")
+        active_s = (quiet_ns - of_run(tables, "start_ns")).astype(float) / 1e9
+        ended = (quiet_ns >= 0) & spread.no_stream(tables)
+        rounds = rounds.mask(ended, active_s / of_run(tables, "round_s"))
     long = ~(rounds.groupby(cell).transform("mean") < 1) | program_runs.runs(tables)
     saturated = of_run(tables, "kind") == "saturated"
     if not saturated.any():

@@ -13,6 +13,7 @@ from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from pathlib import Path
 from typing import Any
 
+from agents.runtime._activity import Activity
 from testbed.emulator.hosts import _kernel_counts
 from testbed.emulator.hosts._fleet import Death, Fleet, check_room, last_log_line
 from testbed.emulator.hosts._hang_detector import EXIT, HangDetector
@@ -76,6 +77,7 @@ class AgentControl:
         self._dropping: set[int] = set()
 
         # Reports that the session has not fetched yet.
+        self.activity: dict[int, Activity] = {}
         self._settled: list[tuple[int, int]] = []
         self._deaths: list[str] = []
         self._errors: list[tuple[int, str]] = []
@@ -97,12 +99,14 @@ class AgentControl:
 
     def start_runs(self, runs: Sequence[dict[str, Any]], at_ns: int) -> None:
         self.running |= {run["run"]: {**run, "at_ns": at_ns} for run in runs}
+        self.activity |= {run["run"]: Activity() for run in runs}
         for part in _parts(runs):
             self.send({"do": "start", "at_ns": at_ns, "runs": part})
 
     def stop_runs(self, runs: Sequence[int]) -> None:
         for run in runs:
             self.running.pop(run, None)
+            self.activity.pop(run, None)
         self._hangs.ask(self._fleet.pids, runs, time.monotonic())
         self.send({"do": "stop", "runs": list(runs)})
 
@@ -213,6 +217,8 @@ class AgentControl:
                 self._on_infection(report)
             elif kind == "settled":
                 self._settled.append((report["run"], report["node"]))
+            elif kind in ("busy", "quiet") and report["run"] in self.activity:
+                self.activity[report["run"]].take(report, time.monotonic_ns())
             elif kind == "ready":
                 self.ready.add(report["node"])
                 self._restore_state(report["node"])
@@ -243,6 +249,8 @@ class AgentControl:
         process = self._fleet.process_of(death.nodes[0])
         for node in death.nodes:
             self.kills[node] = self.kills.get(node, 0) + 1
+        for activity in self.activity.values():
+            activity.busy.difference_update(death.nodes)
         ready = self.ready.intersection(death.nodes)
         self.ready -= ready
         crashed = [node for node in death.nodes if node not in self._killed_by_fault]

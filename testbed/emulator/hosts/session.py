@@ -20,6 +20,7 @@ from typing import Any, Self
 
 from agents._large_messages import MAX_SMALL
 from agents.address_table import AddressTable
+from agents.runtime._activity import Activity
 from testbed.emulator import shaping
 from testbed.emulator.counters import routers
 from testbed.emulator.counters.program_ports import LoopbackCounters, PortCounters
@@ -230,6 +231,10 @@ class Session:
         """The nodes that have delivered each multicast of a stream or declared it lost, since the
         last call, as (run, node)."""
         return self._control.settlements(timeout_s)
+
+    def activity(self, run: int) -> Activity:
+        """What the agents have reported so far on a run in progress with `Order.until_quiet`."""
+        return self._control.activity[run]
 
     def deaths(self) -> list[str]:
         """Messages about agents that died since the last call. They have already been started

@@ -187,6 +187,10 @@ class State:
         it is stopped."""
         return _numbers({**self._lasting("dead"), **self._lasting("paused")}) | self.dropping
 
+    def holds_messages(self, playback: Playback) -> bool:
+        """Whether a node is paused and may continue, with the messages that wait for it."""
+        return any(playback.returning or not self.has_failed(node) for node in self.paused)
+
     def has_failed(self, node: int) -> bool:
         """Whether a node is in `failed`, without the work of making that set."""
         held = self._held["dead"], self._held["paused"], self._held["dropping"]

@@ -1,8 +1,9 @@
 """The loop for a batch of emulated multicasts: starts each of them, carries out faults, and ends
 it.
 
-A run ends when all its correct nodes have the multicast, no fault will bring more nodes back, and
-the lingering time has passed. It ends at its `Horizon` at the latest.
+A run ends when all its correct nodes have the multicast, no fault will bring more nodes back, the
+lingering time has passed, and a protocol that stops by itself has stopped.
+It ends at its `Horizon` at the latest.
 """
 
 from __future__ import annotations
@@ -19,6 +20,7 @@ from testbed.experiment.horizon import Horizon
 from testbed.experiment.link_state import fixed_concurrency, runs_interfere
 from testbed.experiment.replicates import Replicate, spacing_s
 from testbed.progress import Progress
+from testbed.runner.emulation._ending import Ending
 
 PATIENCE_S = 0.02
 """The longest wait for a message from the agents. A longer one would delay the notice of a
@@ -32,6 +34,7 @@ class Dissemination:
         self, session: Session, batch: Batch, cell: Cell, round_s: float, progress: Progress
     ) -> None:
         self.player = FaultInjector(session, cell.faults, batch.timeline, round_s)
+        self._ending = Ending(session, cell, round_s, self.player)
         self._session = session
         self._batch = batch
         self._nodes = cell.nodes
@@ -118,9 +121,12 @@ class Dissemination:
             else:
                 due = since_ns > horizon.next_ns
                 late = due and not horizon.check(len(self._has[run]), self.player.state)
-            if enough or late or replicate.reasons:
+            over = (enough or late) and not (
+                whole and self._ending.waits(replicate, horizon, now_ns)
+            )
+            if over or replicate.reasons:
                 replicate.faulty = frozenset(range(self._nodes)) - mine
-                replicate.stop_ns = now_ns
+                self._ending.end(replicate, now_ns)
                 ended.append(run)
         if ended:
             self._session.stop(ended)

@@ -33,7 +33,8 @@ from testbed.records import loads
 from testbed.records.fidelity import health
 from testbed.records.fidelity.packet_counts import Count
 from testbed.runner._run_tables import flight_s
-from testbed.runner.emulation._dissemination import Dissemination
+from testbed.runner.emulation._dissemination import PATIENCE_S, Dissemination
+from testbed.runner.emulation._ending import Ending
 from testbed.runner.emulation._tables import EmulationTables
 from testbed.runner.emulation.duration import planned_s
 from testbed.runner.emulation.load_control import LoadController
@@ -148,7 +149,7 @@ class Workloads:
         if uncounted:
             self._session.wait_until_idle()
             now_ns, after, last = at_end or self._count(cell)
-            lengths = [each.stop_ns - each.start_ns for each in batch.replicates]
+            lengths = [each.window_ns for each in batch.replicates]
             samples = [(0, before), (now_ns - since_ns, after)]
             self._tables.add_batch(batch.replicates, samples, sum(lengths) // len(lengths))
             self._tables.add_load(batch.replicates, last - load)
@@ -265,6 +266,7 @@ class Workloads:
         horizons = {number: Horizon(each.cell, round_s) for number, each in active.items()}
         until_ns = {n: each.start_ns + horizons[n].next_ns for n, each in active.items()}
         complete: set[int] = set()
+        ending = Ending(self._session, mine[0].cell, round_s, player)
         while active:
             left_s = (min(until_ns[number] for number in active) - time.monotonic_ns()) / 1e9
             left_s = min(left_s, player.next_s - player.seconds())
@@ -292,10 +294,13 @@ class Workloads:
                     until_ns[number] = min(replicate.start_ns + horizon.end_ns, now_ns + linger_ns)
                 elif now_ns >= until_ns[number] and horizon.check(done, player.state):
                     until_ns[number] = replicate.start_ns + horizon.next_ns
+                is_due = number in complete and now_ns >= until_ns[number]
+                if is_due and ending.waits(replicate, horizon, now_ns):
+                    until_ns[number] = now_ns + int(PATIENCE_S * 1e9)
                 replicate.reasons += deaths
                 if replicate.reasons or now_ns >= until_ns[number]:
+                    ending.end(replicate, now_ns)
                     self._session.stop([number])
-                    replicate.stop_ns = now_ns
                     replicate.faulty = player.faulty
                     del active[number]
 

@@ -7,7 +7,7 @@ because they do not affect each other, and their counts at the routers are added
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from itertools import pairwise
 from typing import Any
@@ -27,7 +27,7 @@ from testbed.records.fidelity.packet_counts import Count
 from testbed.runner._run_tables import RunTableBuffer, flight_s
 from testbed.simulator.events.engine import Simulation
 from testbed.simulator.events.fault_injector import SimulatedFaultInjector
-from testbed.simulator.events.trace_recorder import Recorder
+from testbed.simulator.events.trace_recorder import DUPLICATE, RECEIVE, SEND, Recorder
 from testbed.simulator.events.traffic import Traffic
 from testbed.simulator.events.unicast_paths import Network
 
@@ -95,11 +95,14 @@ class Workloads(RunTableBuffer):
             record=Recorder(order.run),
         )
 
-    def _end(self, replicate: Replicate, simulation: Simulation) -> None:
+    def _end(self, replicate: Replicate, simulation: Simulation, quiet: bool = False) -> None:
         simulation.stop()
         replicate.stop_ns = simulation.now_ns
         replicate.reasons += simulation.failures
         records, hosts = simulation.recorder.finish()
+        if quiet:
+            messages = np.isin(records["event"], (SEND, RECEIVE, DUPLICATE))
+            replicate.note_quiet(int(records["time_ns"][messages].max(initial=0)))
         self._records.append(records)
         self._at.append(hosts)
         self.replicates.append(replicate)
@@ -110,7 +113,7 @@ class Workloads(RunTableBuffer):
         for replicate, faults in planned.runs:
             traffic.take(self._spread(network, replicate, faults).paths.traffic)
             self.progress.advance(planned.expected_s / len(runs))
-        self.add_batch(runs, [(0, []), (sum(each.stop_ns for each in runs) // len(runs), [])])
+        self.add_batch(runs, [(0, []), (sum(each.window_ns for each in runs) // len(runs), [])])
         # The core is sampled only in saturated runs and streams. `routers` has its load.
         self.batches[-1] |= {"core_packets": np.nan, "core_bytes": np.nan}
         self.add_load(runs, traffic.amounts(network.graph, loads.data_types(planned.cell)))
@@ -127,8 +130,9 @@ class Workloads(RunTableBuffer):
                 simulation.infected, None, simulation.transferring()
             ):
                 simulation.advance(horizon.next_ns, until_all=True)
-            if simulation.infected == cell.nodes:
+            if complete := simulation.infected == cell.nodes:
                 simulation.advance(min(horizon.end_ns, simulation.now_ns + linger_ns))
+            quiet = _run_out(simulation, replicate, horizon, complete)
         else:
             if replicate is faults.replicates[0]:
                 self.timelines.append(faults.facts())
@@ -140,9 +144,10 @@ class Workloads(RunTableBuffer):
                 complete = player.play_on(horizon.next_ns)
             if complete and linger_ns:
                 simulation.advance(min(horizon.end_ns, simulation.now_ns + linger_ns))
+            quiet = _run_out(simulation, replicate, horizon, complete, player.holds_messages)
             replicate.faulty = player.faulty
         replicate.pending = simulation.pending()
-        self._end(replicate, simulation)
+        self._end(replicate, simulation, quiet)
         simulation.drain(self._counted_s)
         return simulation
 
@@ -162,14 +167,17 @@ class Workloads(RunTableBuffer):
             if start_ns:  # messages sent while the protocol warms up do not count
                 simulation.advance(start_ns - 1)
                 before.take(simulation.paths.traffic)
-            until_ns = _follow(simulation, Horizon(cell, round_s), player, start_ns)
+            horizon = Horizon(cell, round_s)
+            until_ns = _follow(simulation, horizon, player, start_ns)
             simulation.advance(min(until_ns, simulation.now_ns + linger_ns))
+            complete = not simulation.unsettled
+            quiet = _run_out(simulation, replicate, horizon, complete, player.holds_messages)
             replicate.faulty = frozenset(player.state.failed)
             replicate.pending = simulation.pending()
             simulation.drain(self._counted_s)
             after.take(simulation.paths.traffic)
             last_ns = simulation.now_ns - start_ns
-            self._end(replicate, simulation)
+            self._end(replicate, simulation, quiet)
             self.progress.advance(planned.expected_s / len(runs))
         self.add_batch(runs, _at_core([0, last_ns], [before, after]))
         self.add_load(runs, after.amounts(network.graph, loads.data_types(cell)))
@@ -237,6 +245,18 @@ def _follow(
             done, player.state, simulation.transferring()
         ):
             return start_ns + horizon.end_ns
+
+
+def _run_out(
+    simulation: Simulation,
+    run: Replicate,
+    horizon: Horizon,
+    complete: bool,
+    waits: Callable[[], bool] = bool,
+) -> bool:
+    """Continues a complete run until its protocol stops by itself. Returns whether it has."""
+    until_ns = run.start_ns + horizon.longest_ns if complete else simulation.now_ns
+    return run.order.until_quiet and simulation.advance_until_quiet(until_ns, waits)
 
 
 def _injector(simulation: Simulation, batch: Batch, run: Replicate) -> SimulatedFaultInjector:

@@ -105,8 +105,8 @@ class TcpTransport(DatagramTransport):
 
     @property
     def busy(self) -> bool:
-        waiting = any(stream.messages for stream in self._streams.values())
-        return bool(waiting or self.flights or self.arrived or self._queues.steps)
+        moving = self.flights or self.arrived or self._queues.steps
+        return bool(moving) or any(stream.messages for stream in self._streams.values())
 
     def send(self, node: SimulatedNode, to: NodeId, message: Message, now_ns: int) -> None:
         me = node.me

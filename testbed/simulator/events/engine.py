@@ -101,6 +101,10 @@ STANDSTILL = 1000
 """The most events at one instant for each node (and for 1,000 nodes more). After more, time would
 never pass: a timer sets itself again in the past, or two nodes answer each other without delay."""
 
+_STORM = 100_000
+"""If so many packets are under way, and ten times as many as at the last delivery, they multiply
+without end, as in a flood that forwards duplicates."""
+
 
 class StandstillError(TestbedError):
     """Virtual time stands still, because the protocol causes events without end at one instant."""
@@ -182,6 +186,8 @@ class Simulation:
         """Seconds by which the clock of a node is ahead, if a fault has changed it."""
         self._will_return: dict[NodeId, bool] = {}
         self._exempt: set[NodeId] = set()
+        self._busy: NodeId = 0
+        """The node that last kept the run from being quiet. It probably still does."""
         self._wakes: list[Wake] = []
         self._limit = STANDSTILL * (network.nodes + 1000)
         self.nodes = [self._create_node(me, 0) for me in range(network.nodes)]
@@ -274,6 +280,29 @@ class Simulation:
             if len(flat) > full:
                 self.recorder.pack()
         return True
+
+    def advance_until_quiet(self, until_ns: int, waits: Callable[[], bool] = bool) -> bool:
+        """Runs until no node will send again and nothing else `waits`, at most up to `until_ns`.
+        Returns whether the run is quiet then."""
+        flights, steps = self._transport.flights, self._steps
+        most = max(_STORM, 10 * (len(flights) + len(steps)))
+        while self._transport.busy or self._has_busy_node() or waits():
+            if self.now_ns >= until_ns or len(flights) + len(steps) > most:
+                return False
+            due = (queue[0][0] for queue in (self._wakes, flights, steps, self._calls) if queue)
+            self.advance(max(self.now_ns, min(until_ns, min(due, default=until_ns))))
+        return True
+
+    def _has_busy_node(self) -> bool:
+        for _ in self.nodes:
+            node = self.nodes[self._busy]
+            try:
+                if not node.over and (node.timers or node.protocol.is_gossiping()):
+                    return True
+            except Exception as error:
+                self._fail(node, error)
+            self._busy = (self._busy + 1) % len(self.nodes)
+        return False
 
     def pending(self) -> str:
         """What could still make a node act: "events" (a packet or a timer), only its "rounds" or a

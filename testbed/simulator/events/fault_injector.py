@@ -89,6 +89,10 @@ class SimulatedFaultInjector:
         """The nodes that are not correct now."""
         return frozenset(range(self.state.nodes)) - self.state.correct(self._source)
 
+    def holds_messages(self) -> bool:
+        """See `State.holds_messages`."""
+        return self.state.holds_messages(self._playback)
+
     def _schedule(self) -> None:
         if self._playback.next_s < float("inf"):
             due_ns = self._start_ns + round(self._playback.next_s * 1e9)

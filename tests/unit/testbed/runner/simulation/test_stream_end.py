@@ -15,6 +15,8 @@ STREAM = """
 [grid]
 protocol = "centralized"
 nodes = 8
+[protocol.centralized]
+mode = "fire_and_forget"  # a run would wait for retransmissions
 [run]
 kind = "stream"
 round_s = 1.0

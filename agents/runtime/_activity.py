@@ -1,0 +1,44 @@
+"""The reports from which the runner learns that the protocol of a run has stopped at all nodes."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping
+from typing import Any
+
+SPACING_NS = 10_000_000
+"""A node that is not busy reports its messages at most so often."""
+
+
+class ActivityReporter:
+    """The side of one node. It is busy if it will send without receiving anything."""
+
+    __slots__ = ("_busy", "_last_ns", "_node", "_report", "_reported_ns", "_run")
+
+    def __init__(self, report: Callable[[dict[str, Any]], None], node: int, run: int) -> None:
+        self._report, self._node, self._run = report, node, run
+        self._busy = False
+        self._last_ns = self._reported_ns = 0
+
+    def update(self, busy: bool, message_ns: int) -> None:
+        """`message_ns` is the time of a message that the node has sent or received."""
+        last_ns = self._last_ns = max(self._last_ns, message_ns)
+        if busy != self._busy or (not busy and last_ns > self._reported_ns + SPACING_NS):
+            self._busy, self._reported_ns = busy, last_ns
+            kind = "busy" if busy else "quiet"
+            self._report({"is": kind, "node": self._node, "run": self._run, "at_ns": last_ns})
+
+
+class Activity:
+    """The runner's side, for one run. Times are monotonic nanoseconds."""
+
+    def __init__(self) -> None:
+        self.busy: set[int] = set()
+        self.last_message_ns = self.reported_ns = 0
+
+    def take(self, report: Mapping[str, Any], now_ns: int) -> None:
+        if report["is"] == "busy":
+            self.busy.add(report["node"])
+        else:
+            self.busy.discard(report["node"])
+        self.last_message_ns = max(self.last_message_ns, report["at_ns"])
+        self.reported_ns = now_ns

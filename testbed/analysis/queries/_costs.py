@@ -1,0 +1,64 @@
+"""Up to when the costs of a run were counted.
+
+They are totals only if the protocol had stopped by the end of the run. Runs of older versions do
+not say so, and count as partial.
+"""
+
+from __future__ import annotations
+
+import math
+
+import pandas as pd
+
+from testbed.analysis.queries import outcomes
+from testbed.analysis.queries.by_run import of_run
+from testbed.analysis.queries.cell_conditions import Conditions
+from testbed.records.tables import RunTables
+
+UNTIL_LAST = "until the last host had it"
+UNTIL_END = "until the runs ended"
+
+_SLACK_ROUNDS = 0.5
+"""On hosts, a run ends a little after its last delivery."""
+
+
+def is_total(runs: pd.DataFrame) -> pd.Series[bool]:
+    """For rows of `runs`."""
+    return runs.reindex(columns=["quiet_ns"])["quiet_ns"] >= 0
+
+
+def is_cut_short(runs: pd.DataFrame) -> pd.Series[bool]:
+    """For rows of `metrics.per_run`: whether the horizon came before the end of the counting, so
+    that the costs are lower bounds. A stream's horizon is a deadline, unless its protocol stops."""
+    flags = runs.reindex(columns=["until_quiet", "censored"]).astype(float) > 0
+    return (flags["until_quiet"] | (flags["censored"] & (runs["kind"] != "stream"))) & ~is_total(
+        runs
+    )
+
+
+def counted_until(tables: RunTables, runs: pd.DataFrame, cell: Conditions) -> str:
+    """The words that follow a cost of some rows of `metrics.per_run`; "" for totals."""
+    if is_total(runs).all() or cell.engine:  # of the models, only rumor has a cost, to its end
+        return ""
+    runs = runs[runs["multicasts_sent"] > 0]
+    if runs.empty or cell.run.kind == "saturated" or any(runs.get("until_quiet", ())):
+        return UNTIL_END
+    linger = cell.run.linger_rounds
+    last_s = runs["longest_to_last" if cell.run.kind == "stream" else "seconds_to_all"]
+    after = runs["run"].map(outcomes.watched_rounds(tables)) - last_s / runs["round_s"]
+    # A run also waits for hosts that will come back, and lingers only up to its horizon.
+    as_planned = (after <= linger + _SLACK_ROUNDS) & (runs["hosts_missed"] == 0)
+    if linger:
+        as_planned &= runs["run"].map(outcomes.ended_before_horizon(tables))
+    if not (as_planned | is_cut_short(runs)).all():
+        return UNTIL_END
+    if not linger:
+        return UNTIL_LAST
+    return f"until {linger} round{'s' * (linger > 1)} after the last host had it"
+
+
+def last_delivery_ns(tables: RunTables) -> pd.Series[float]:
+    """By run; infinite if a run was stopped before it."""
+    last = tables.deliveries.groupby("run")["time_ns"].max().astype(float)
+    last = last.reindex(of_run(tables, "run").index)
+    return last.mask(outcomes.by_run(tables)["censored"] > 0, math.inf)

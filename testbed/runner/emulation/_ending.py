@@ -1,0 +1,53 @@
+"""Decides when a run on hosts ends: after the last delivery, once its protocol is quiet.
+
+Agents report whether they still have something to send, and the time of their latest message. A
+run is quiet if none has, and if a message would have arrived since the last report.
+"""
+
+from __future__ import annotations
+
+from agents.runtime._activity import SPACING_NS
+from testbed.emulator.hosts.fault_injector import FaultInjector
+from testbed.emulator.hosts.session import Session
+from testbed.emulator.shaping.backend import has_rates
+from testbed.experiment import Cell
+from testbed.experiment.horizon import Horizon
+from testbed.experiment.replicates import Replicate
+from testbed.records.fidelity.health import MAX_LATE_SHARE
+from testbed.runner._run_tables import flight_s
+
+
+class Ending:
+    """For the runs of one batch. Times are monotonic nanoseconds."""
+
+    def __init__(self, session: Session, cell: Cell, round_s: float, player: FaultInjector) -> None:
+        self._session, self._player = session, player
+        self._has_queues = has_rates(session.graph)
+        delays_change = any(fault.profile or fault.reroute_s is not None for fault in cell.faults)
+        delay_s = max(flight_s(cell), session.shaping.longest_s if delays_change else 0)
+        # An agent that is later than this share voids the run.
+        self._silence_ns = (delay_s + MAX_LATE_SHARE * round_s) * 1e9 + 2 * SPACING_NS
+        self._held_ns = 0
+        """When a link was last seen to hold a packet."""
+
+    def waits(self, replicate: Replicate, horizon: Horizon, now_ns: int) -> bool:
+        """Whether a complete run continues, because its protocol will stop but has not yet."""
+        if not replicate.order.until_quiet or now_ns > replicate.start_ns + horizon.longest_ns:
+            return False
+        return not self._is_quiet(replicate, now_ns)
+
+    def end(self, replicate: Replicate, now_ns: int) -> None:
+        """Notes the end of a run. Call it before the agents are told."""
+        replicate.stop_ns = now_ns
+        if replicate.order.until_quiet and self._is_quiet(replicate, now_ns):
+            last_ns = self._session.activity(replicate.order.run).last_message_ns
+            replicate.note_quiet(last_ns)
+
+    def _is_quiet(self, replicate: Replicate, now_ns: int) -> bool:
+        activity, state = self._session.activity(replicate.order.run), self._player.state
+        if activity.busy - state.failed or state.holds_messages(self._player.playback):
+            return False
+        if self._has_queues and self._session.shaping.held():
+            self._held_ns = now_ns
+        since_ns = max(activity.reported_ns, self._held_ns, replicate.start_ns)
+        return now_ns > since_ns + self._silence_ns
