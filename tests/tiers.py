@@ -6,6 +6,7 @@ of a long file in the short tier. Tests with a marker of `ON_REQUEST` are in nei
 
 from __future__ import annotations
 
+import re
 from collections import Counter
 from collections.abc import Generator
 
@@ -15,6 +16,7 @@ from tests import packages
 
 LONG_MARKERS = {"long", "quiet", "browser"}
 ON_REQUEST = {"vm", "places", "daemons", "kills"}
+NOTICE = re.compile(r":\d+: (Notice|PluginWarning): ")
 
 
 def tier_of(item: pytest.Item) -> str | None:
@@ -53,6 +55,14 @@ def pytest_collection_modifyitems(
         for name in _markers(item) & unasked:
             item.add_marker(pytest.mark.skip(reason=f"runs on request: pytest -m {name}"))
     return (yield)
+
+
+def pytest_sessionfinish(session: pytest.Session) -> None:
+    """Leaves the testbed's notices to its users out of the summary of warnings. A filter would also
+    hide them from tests that assert their absence."""
+    stats = session.config.pluginmanager.get_plugin("terminalreporter").stats
+    if others := [each for each in stats.pop("warnings", []) if not NOTICE.search(each.message)]:
+        stats["warnings"] = others
 
 
 def pytest_terminal_summary(terminalreporter: pytest.TerminalReporter) -> None:

@@ -58,6 +58,7 @@ console.log(python.runPython(code));
 """
 
 
+@pytest.mark.long
 def test_python_in_webassembly_records_the_same_events(pyodide: Path, tmp_path: Path) -> None:
     (tmp_path / "run.mjs").write_text(NODE)
     (tmp_path / "project.zip").write_bytes(pyodide_bundle.project())
