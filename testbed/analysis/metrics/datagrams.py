@@ -45,8 +45,8 @@ def traffic(tables: RunTables) -> pd.Series[float]:
 @metric(
     unit="messages per node",
     traced=True,
-    words=f"traffic {_costs.UNTIL_LAST}",
-    shown_as=f"message{{s}} a host {_costs.UNTIL_LAST}",
+    words="traffic until the last host had it",
+    shown_as="message{s} a host",
     axis_unit="messages a host",
     needs=_arrivals.has_sources,
 )
