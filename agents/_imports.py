@@ -150,10 +150,23 @@ class Loader:
 
     def exec_module(self, module: ModuleType) -> None:
         sys.modules[module.__name__] = import_module(self.found.name)
+        package, _, name = module.__name__.rpartition(".")
+        parent = sys.modules[package]
+        if type(parent) is ModuleType and callable(vars(parent).get(name)):
+            parent.__class__ = _KeepsFunctions
 
     def get_code(self, name: str) -> Any:
         """The code that `python -m` runs."""
         return cast(Any, self.found.loader).get_code(self.found.name)
+
+
+class _KeepsFunctions(ModuleType):
+    """A package with a function and an old module of one name. Python binds each module that it
+    imports in the package, which would hide the function."""
+
+    def __setattr__(self, name: str, value: Any) -> None:
+        if not (isinstance(value, ModuleType) and callable(vars(self).get(name))):
+            super().__setattr__(name, value)
 
 
 class _LoaderOfNames:

@@ -94,6 +94,21 @@ def test_a_patch_of_an_old_name_patches_the_module(monkeypatch):
     assert background.allowed == "patched"
 
 
+@pytest.mark.parametrize(
+    "name",
+    [
+        "testbed.network.iperf",
+        "testbed.emulator.network.iperf",
+        "testbed.sweep",
+        "testbed.validate",
+    ],
+)
+def test_a_module_does_not_hide_the_function_of_its_name(name):
+    package, _, function = name.rpartition(".")
+    code = f"import {name}; from {package} import {function} as f; print(callable(f))"
+    assert python("-c", code).stdout == "True\n"
+
+
 def test_an_old_pickle_is_read():
     from agents.runtime.stable_storage import StableStorage
 
