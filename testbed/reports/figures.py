@@ -13,6 +13,7 @@ from typing import Any
 
 from matplotlib.axes import Axes
 from matplotlib.figure import Figure
+from matplotlib.text import Text
 
 from testbed.analysis import claims
 from testbed.analysis.verdicts.verdict import Verdict
@@ -102,16 +103,33 @@ def draw(
             f"ax: plot {name} has {panels} panel{'s' * (panels > 1)}, not {len(given)}; give the "
             f"axes of plt.subplots(1, {panels}), or leave ax out"
         )
+    of_user = _with_dollars(given)
     with _style.canvases({[*made].index(figure): given}), _style.sized(_style.LENT):
         beside = _figures(tables, [str(plot)], view)[name]
     for legend in beside.legends:
         labels = [text.get_text() for text in legend.get_texts()]
         _frame.legend_above_axes(given[0], [*zip(legend.legend_handles, labels, strict=True)])
     _style.plain_powers(given)
+    for text, _ in _with_dollars(given) - of_user:
+        text.set_parse_math(False)
     root = given[0].figure
     while not isinstance(root, Figure):  # a subfigure
         root = root.figure
     return root
+
+
+def _with_dollars(given: Sequence[Axes]) -> set[tuple[Text, str]]:
+    """The texts that matplotlib may read as formulas, except its own numbers. A user's axes make
+    their titles and ticks outside our style, and so do the axes that share their ticks."""
+    texts: list[Text] = []
+    for axes in given:
+        for sibling in axes.get_shared_x_axes().get_siblings(axes):
+            texts += sibling.get_xticklabels()
+        for sibling in axes.get_shared_y_axes().get_siblings(axes):
+            texts += sibling.get_yticklabels()
+        texts += axes.findobj(Text)
+    pairs = ((text, text.get_text()) for text in texts)
+    return {(text, words) for text, words in pairs if "$" in words and "\\mathdefault" not in words}
 
 
 def _figures(

@@ -140,6 +140,8 @@ class _Plot:
         _style.footnote(figure, self._footnote(note))
         _frame.legend_above(figure, panels, self._legend())
         varied = [name for name in layout.varied(self.cells) if values(self.cells, name)[1:]]
+        # Without a role, the text of a network only follows other settings, such as the loss.
+        varied = [name for name in varied if name != "network"]
         roles = ["protocol", *self.layout.hue, *self.layout.col, *self.layout.x, *varied]
         _numbers.attach(figure, points.table(every, [*dict.fromkeys(roles)]))
         return figure
