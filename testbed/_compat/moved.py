@@ -244,6 +244,8 @@ MOVED: dict[str, str] = {
     "analysis.summaries.wording:standing": ":claim_status",
     "analysis.summaries.wording:unsettled": ":undecided_claims",
     "analysis.theory.logistic:Floats": "analysis.theory.chain:Floats",
+    "analysis.verdicts.conditions:SETTINGS": "_compat.retired_conditions:SETTINGS",
+    "analysis.verdicts.conditions:stated": "_compat.retired_conditions:stated",
     "analysis.verdicts.model_samples:Engines": ":ModelSampler",
     "analysis.verdicts.selection:having": ":tables_with_protocol",
     "analysis.verdicts.selection:marked": ":arm_rows",

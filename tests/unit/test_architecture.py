@@ -60,6 +60,26 @@ DOWNLOAD = re.compile(
     r"[^\s\"')]*(pypi|pythonhosted|debian\.org|ubuntu\.com|/simple)"
 )
 
+READ_STORED_CELLS = {
+    "testbed/analysis/claims/_replica_contents.py",
+    "testbed/analysis/metrics/core_router.py",
+    "testbed/analysis/queries/cell_conditions.py",
+    "testbed/analysis/queries/faults.py",
+    "testbed/analysis/queries/loads.py",
+    "testbed/analysis/queries/rmtp_repairs.py",
+    "testbed/analysis/queries/target_choice.py",
+    "testbed/analysis/summaries/cell_summary.py",
+    "testbed/analysis/summaries/network_line.py",
+    "testbed/analysis/verdicts/bimodal.py",
+    "testbed/analysis/verdicts/conditions.py",
+    "testbed/analysis/verdicts/proportions.py",
+    "testbed/analysis/verdicts/selection.py",
+    "testbed/analysis/verdicts/user_protocols.py",
+    "testbed/reports/html/content.py",
+    "testbed/reports/html/epidemics.py",
+    "testbed/reports/plots/perturbed_member.py",
+}
+"""The files that read the cells of a manifest. Add none: new code asks `Conditions`."""
 
 ALSO = ("testbed.sweep", "testbed.validate")
 """Old names of modules that are also the names of functions."""
@@ -175,6 +195,15 @@ def measuring_does_not_judge(files: Files) -> list[str]:
         for path, text in python(files, r"testbed/analysis/(queries|metrics)/.*\.py").items()
         for name in imports(text)
         if name.startswith(("testbed.analysis.verdicts", "testbed.analysis.claims"))
+    ]
+
+
+def conditions_come_from_one_record(files: Files) -> list[str]:
+    """A file that no longer reads the manifest's cells must leave the list, so it only shrinks."""
+    return [
+        path
+        for path, text in python(files, r"testbed/(analysis|reports)/.*\.py").items()
+        if bool(re.search(r'(\[|get\()"cells"', text)) != (path in READ_STORED_CELLS)
     ]
 
 
@@ -346,6 +375,8 @@ BAD: list[tuple[Rule, Files]] = [
         measuring_does_not_judge,
         {"testbed/analysis/queries/x.py": "import testbed.analysis.claims.load"},
     ),
+    (conditions_come_from_one_record, {"testbed/reports/x.py": 'experiment.get("cells", ())'}),
+    (conditions_come_from_one_record, {"testbed/analysis/queries/cell_conditions.py": ""}),
     (few_know_mininet, {"testbed/emulator/counters/routers.py": "from mininet.net import Mininet"}),
     (packages_import_downwards, {"testbed/emulator/x.py": "from testbed import cli"}),
     (packages_import_downwards, {"testbed/records/x.py": "from testbed.emulator import lab"}),

@@ -19,8 +19,7 @@ PLUG_INS = {
     "topologies": "build",
     "testbed.analysis.claims": "CLAIM|predict|judge|model",
     "testbed.analysis.metrics": "UNIT|OF|compute",
-    "testbed.reports.plots": "TITLE|CLAIMS|NEEDS|draw",
-    "testbed.cli.commands": "command",
+    "testbed.reports.plots": "TITLE|CLAIMS|NEEDS|draw|fits",
 }
 """Packages whose files the reference lists by their bare names, and what such a file defines."""
 Names = Mapping[str, set[str]]
@@ -68,7 +67,7 @@ def unlisted(today: Names, before: Names, reference: str) -> list[str]:
         package = module.rpartition(".")[0]
         if package in PLUG_INS and re.fullmatch(PLUG_INS[package], name):
             return True
-        if package == "testbed.analysis.metrics" and name in entries:
+        if package in ("testbed.analysis.metrics", "testbed.cli.commands") and name in entries:
             return True
         top = module.partition(".")[0]  # the reference has the name under which it is exported
         return any(each.startswith(top) and each.endswith(f".{name}") for each in entries)

@@ -1,8 +1,9 @@
 """The conditions of each cell, as one typed record: all that the result of its runs depends on.
 
-Claims, plots and summaries ask this record what the network was, and never the manifest. It has the
-settings as they were given, and what they amount to: however a loss was asked for, it is in
-`path_loss`. Runs may be pooled only if their conditions are equal.
+Claims, plots and summaries ask this record what the network was; the architecture's test lists the
+files that still read the manifest. The record has the settings as they were given, and what they
+amount to: however a loss was asked for, it is in `path_loss`. Runs may be pooled only if their
+conditions are equal.
 """
 
 from __future__ import annotations
@@ -97,7 +98,7 @@ class Conditions:
             values[f"protocol.{name}" if name in taken else name] = value
         for name, value in {**networks.UNIMPAIRED, **self.parameters}.items():
             values[f"topology.{name}" if name in taken or name in self.options else name] = value
-        values["network"] = self.network
+        values["network"] = self.network and _digest(self.network)
         if self._has_outdated_links:
             values["impairment_rule"] = self.impairment_rule
         values["faults"] = ", ".join(fault.kind for fault in self.faults)
@@ -436,5 +437,9 @@ def _short(value: Any) -> Any:
     if isinstance(value, list | tuple):
         value = json.dumps(value, default=repr, separators=(",", ":"))
     if isinstance(value, str) and len(value) > _LONGEST:
-        return f"{value[: _LONGEST // 2]}... #{hashlib.sha256(value.encode()).hexdigest()[:6]}"
+        return f"{value[: _LONGEST // 2]}... {_digest(value)}"
     return value
+
+
+def _digest(text: str) -> str:
+    return f"#{hashlib.sha256(text.encode()).hexdigest()[:6]}"

@@ -7,8 +7,13 @@ import math
 from typing import Any
 
 import pandas as pd
+import pytest
 
+from agents.options import OptionInfo, describe
+from testbed.analysis.queries import cell_conditions
 from testbed.analysis.summaries import variant_names
+from testbed.analysis.verdicts import selection
+from testbed.experiment.settings import RunSettings
 from testbed.records.tables import RunTables
 from tests import synthetic
 
@@ -81,7 +86,10 @@ def test_faults_are_told_apart_by_the_fields_in_which_they_differ() -> None:
         "kill 2 at_s = 0.5",
         "kill 2 at_s = 1.0",
     ]
-    assert names_of({}, {"faults": [KILL]}) == ["", "kill nodes source, kill at_s = 0.5"]
+    assert names_of({}, {"faults": [KILL]}) == [
+        "",
+        "kill at_s = 0.5, kill nodes source",
+    ]
 
 
 def test_parameters_of_the_topology_are_told_apart_and_texts_stand_with_their_name() -> None:
@@ -121,8 +129,57 @@ def test_what_a_plot_shows_in_another_way_names_no_variant() -> None:
 
 
 def test_a_value_too_long_for_a_name_stands_as_a_digest_of_its_own() -> None:
-    days = [[{"time_s": 0.0, "link": "access", "delay_ms": delay}] for delay in (10, 20)]
+    days = [
+        [{"time_s": 0.0, "link": "access", "fields": [["delay_ms", delay]]}] for delay in (10, 20)
+    ]
     faults = [[{"kind": "weather", "at_s": 0.0, "profile": day}] for day in days]
     first, second = names_of(*({"faults": each} for each in faults))
     assert first.startswith("weather profile #") and len(first) < 25
     assert first != second
+
+
+SITUATIONS: list[dict[str, Any]] = [
+    {"run": RUN, "parameters": {"access": "loss_ratio=0.3,burst_packets=10"}},
+    {"run": {"kind": "saturated"}},
+    {"run": RUN, "timing": ""},  # a program
+]
+"""Each setting counts in one of these."""
+
+
+@pytest.mark.parametrize(
+    "info",
+    [each for each in describe(RunSettings) if each.name not in cell_conditions.EFFORT],
+    ids=lambda info: info.name,
+)
+def test_two_values_of_a_setting_are_two_arms_and_two_variants_where_it_counts(
+    info: OptionInfo,
+) -> None:
+    other = next((each for each in info.choices if each != info.default), None)
+    other = other or (not info.default if info.kind is bool else info.default + info.kind(2))
+    counted = []
+    for cell in SITUATIONS:
+        tables = [
+            recorded(cell | {"run": cell["run"] | {info.name: value}, "overlay": edges})
+            for value in (info.default, other)
+            for edges in [value if info.name == "overlay" else ""]
+        ]
+        counted.append(any(cell_conditions.of(each)[0].counts(info.name) for each in tables))
+        frames = [each.runs[each.runs["cell"] == 0] for each in tables]
+        variants = {each["variant"].iloc[0] for each in variant_names.named(tables, frames)}
+        rows = [*map(selection.arm_rows, frames, tables, (0, 1))]
+        arms = selection.arms(rows, frames[0]["protocol"].iloc[0])
+        assert len(variants) == len(arms) == 1 + counted[-1]
+    assert any(counted)
+
+
+def test_two_lists_along_the_sizes_are_two_variants_unless_one_continues_the_other() -> None:
+    def names(*lists: dict[int, int]) -> list[set[str]]:
+        tables = [
+            recorded(*({"nodes": n, "run": RUN | {"messages": m}} for n, m in each.items()))
+            for each in lists
+        ]
+        frames = variant_names.named(tables, [runs("{}", "{}")] * 2, beside=("nodes",))
+        return [set(each["variant"]) for each in frames]
+
+    assert names({8: 20, 16: 10}, {8: 20, 16: 5}) == [{"messages 20,10"}, {"messages 20,5"}]
+    assert names({8: 20, 16: 10}, {16: 10, 32: 5}) == [{""}, {""}]
