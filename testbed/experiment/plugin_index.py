@@ -42,7 +42,7 @@ def entries(kind: str) -> list[dict[str, Any]]:
     if kind == "claims":
         return sorted(map(_claim, _plugins(FOLDERS[kind])), key=lambda claim: _number(claim["id"]))
     if kind == "metrics":
-        listed = (metric for path in _plugins(FOLDERS[kind]) for metric in _metrics(path))
+        listed = (metric for path in FOLDERS[kind].glob("*.py") for metric in _metrics(path))
         return sorted(listed, key=itemgetter("name"))
     return [{"name": path.stem, "about": first_sentence(path)} for path in _plugins(FOLDERS[kind])]
 
@@ -171,7 +171,7 @@ def _metrics(path: Path) -> Iterator[dict[str, Any]]:
         for line in file.body
         if isinstance(line, ast.Assign)
     }
-    if "UNIT" in values:
+    if "UNIT" in values and not path.stem.startswith("_"):
         unit, of = (ast.literal_eval(values[name]) for name in ("UNIT", "OF"))
         yield {"name": path.stem, "about": _about(file), "unit": unit, "of": of}
     for function in (line for line in file.body if isinstance(line, ast.FunctionDef)):
@@ -180,7 +180,7 @@ def _metrics(path: Path) -> Iterator[dict[str, Any]]:
                 given = {
                     str(each.arg): ast.literal_eval(each.value)
                     for each in call.keywords
-                    if each.arg != "needs"  # a function, not a value to show
+                    if each.arg in ("unit", "of", "traced")
                 }
                 yield {"name": function.name, "about": _about(function), "of": "run", **given}
 

@@ -5,6 +5,7 @@ import pytest
 from testbed.analysis import metrics
 from testbed.analysis.metrics import _display, _registry
 from testbed.analysis.summaries import figures
+from testbed.experiment import plugin_index
 from testbed.reports.plots._general import labels
 
 
@@ -30,3 +31,10 @@ def test_a_misspelt_place_is_refused():
 def test_a_converted_metric_needs_a_head_with_its_unit():
     with pytest.raises(ValueError, match="shown as ms; give a head"):
         metrics.metric(unit="seconds", shown_as="ms")(lambda tables: None)
+
+
+def test_the_list_has_the_metrics_of_private_files_without_their_display(tmp_path, monkeypatch):
+    (tmp_path / "_mine.py").write_text('@metric(unit="hops", words=WORDS)\ndef far(t): "Far."')
+    monkeypatch.setitem(plugin_index.FOLDERS, "metrics", tmp_path)
+    (listed,) = plugin_index.entries("metrics")
+    assert listed == {"name": "far", "about": "Far", "of": "run", "unit": "hops"}
