@@ -129,6 +129,8 @@ class View:
     must agree on without a message, such as their first overlay."""
     neighbours: tuple[NodeId, ...] | None = None
     """The node's neighbours in the edge list of `run.overlay`; None if the run has no such list."""
+    round_s: float = 1.0
+    """The length of a round, for timers that must fit it. The testbed may have chosen it."""
 
     @property
     def everyone(self) -> range:
@@ -283,6 +285,12 @@ class Protocol:
     @classmethod
     def check(cls, options: Any, nodes: int) -> None:
         """Raises `OptionError` if the options do not fit a group of `nodes` nodes."""
+
+    @classmethod
+    def misfits(cls, options: Any, round_s: float) -> dict[str, str]:
+        """The options that do not fit a round of this length, each with what a node does instead.
+        A user who has set such an option gets a warning."""
+        return {}
 
     @classmethod
     def warm_up_s(cls, options: Any, nodes: int) -> float:

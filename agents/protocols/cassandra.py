@@ -60,7 +60,8 @@ KEPT = 16
 """The latest multicasts of an endpoint that still travel. The original has about twenty application
 states."""
 PAUSE_S = 5.0
-"""After a pause of its own that is at least this long, a node convicts nobody for the same time."""
+"""After a pause of its own that is at least this long, a node convicts nobody for the same time.
+It is stated for the original's rounds of one second, and scales with the round."""
 QUARANTINE_S = 60.0
 """How long a node ignores news about an endpoint that it has forgotten. Others may still spread old
 news."""
@@ -74,11 +75,11 @@ class CassandraOptions:
         8.0, low=0.1, high=100, help="how unlikely a silence must be for a conviction, as 10^-phi"
     )
     longest_s: float = option(
-        2.0,
+        0.0,
         unit="s",
-        low=0.001,
+        low=0,
         high=1e6,
-        help="longest gap between heartbeats that counts, and the first one: two rounds",
+        help="longest gap between heartbeats that counts, and the first one; 0: two rounds",
     )
     forget_s: float = option(
         259_200.0, unit="s", low=0, high=1e9, help="how long a node remembers a dead endpoint"
@@ -141,8 +142,10 @@ class Cassandra(Protocol):
 
     def __init__(self, view: View, options: CassandraOptions, rng: Random) -> None:
         super().__init__(view, options, rng)
+        self.longest_s = options.longest_s or 2 * view.round_s
+        self.pause_s = PAUSE_S * view.round_s
         self.endpoints = {
-            node: Endpoint(0, PhiAccrualDetector(0.0, options.longest_s)) for node in view.everyone
+            node: Endpoint(0, PhiAccrualDetector(0.0, self.longest_s)) for node in view.everyone
         }
         self.mine = self.endpoints[view.me]
         self.mine.generation = 1
@@ -193,8 +196,8 @@ class Cassandra(Protocol):
 
     def on_round(self, k: int, now: float) -> Actions:
         self.round = k
-        if now - self.last_s > PAUSE_S:
-            self.mild_until = now + PAUSE_S
+        if now - self.last_s > self.pause_s:
+            self.mild_until = now + self.pause_s
         self.last_s = now
         self._grow()
         self.mine.heartbeat = self.mine.version
@@ -281,9 +284,7 @@ class Cassandra(Protocol):
             del self.forgotten[node]
         here = self.endpoints.get(node)
         if here is None:
-            here = self.endpoints[node] = Endpoint(
-                0, PhiAccrualDetector(now, self.options.longest_s)
-            )
+            here = self.endpoints[node] = Endpoint(0, PhiAccrualDetector(now, self.longest_s))
         done: list[Action] = []
         if state.generation > here.generation and state.after == 0:
             if here.generation and node not in self.dead:

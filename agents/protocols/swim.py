@@ -5,7 +5,9 @@ through all members in a random order, and then draws a new one. If no answer ar
 `timeout_s`, it asks `helpers` others to ping the member. If none of them gets an answer by the next
 round, the member is *suspected*. A member that learns of this denies it with a higher incarnation
 number. If it does not do so within `suspicion` x log10 N rounds, it is declared dead. Pings and
-answers carry these opinions, and multicasts. Each node sends each of them 4 log10 N times.
+answers carry these opinions, and multicasts. Each node sends each of them 4 ceil(log10(N + 1))
+times: 4 times with 9 nodes, and 8 times with 10. A suspicion of an earlier incarnation gets no
+second denial, as in the paper and in memberlist.
 
 A member that leaves says goodbye to all others itself, so nobody has to find out.
 
@@ -84,7 +86,7 @@ class SwimOptions:
         unit="s",
         low=0.001,
         high=1e6,
-        help="how long a node waits for an answer; less than a round",
+        help="how long a node waits for an answer; half a round if it is not less than a round",
     )
     helpers: int = option(
         3, unit="members", low=0, help="other members that also ping a silent one"
@@ -92,6 +94,11 @@ class SwimOptions:
     suspicion: int = option(
         4, low=0, high=1000, help="rounds until a suspect is declared dead, times log10 N"
     )
+
+
+def _timeout_s(options: SwimOptions, round_s: float) -> float:
+    """The helpers need the rest of the round. memberlist leaves them half of it."""
+    return options.timeout_s if options.timeout_s < round_s else round_s / 2
 
 
 class SwimPing(Message):
@@ -127,6 +134,7 @@ class Swim(Protocol):
         super().__init__(view, options, rng)
         self.patience = ceil(options.suspicion * max(1.0, log10(view.nodes)))
         self.news = Piggyback(RETRANSMIT * ceil(log10(view.nodes + 1)))
+        self.timeout_s = _timeout_s(options, view.round_s)
         self.incarnation = 0
         self.opinions: dict[NodeId, Opinion] = {}
         """Opinions that differ from `WELL`."""
@@ -144,6 +152,11 @@ class Swim(Protocol):
         self.asked: dict[NodeId, dict[NodeId, int]] = {}
         """For each member that this node pings for others: who asked, and in which of their
         rounds."""
+
+    @classmethod
+    def misfits(cls, options: SwimOptions, round_s: float) -> dict[str, str]:
+        used_s = _timeout_s(options, round_s)
+        return {} if used_s == options.timeout_s else {"timeout_s": f"waits {used_s:g} s"}
 
     def on_stored(self, key: str, value: bytes) -> None:
         if key == INCARNATION:
@@ -174,9 +187,10 @@ class Swim(Protocol):
     # Probes
 
     def on_round(self, k: int, now: float) -> Actions:
-        if now < self.due:  # after a pause, the delayed rounds would all begin at once
+        # A ping gets its time, although the rounds that a pause has delayed all begin at once.
+        if self.target is not None and now < self.due:
             return ()
-        self.due = now + self.options.timeout_s
+        self.due = now + self.timeout_s
         self.period += 1
         self.round = k
         self.asked = {}

@@ -145,7 +145,7 @@ class ProtocolRun:
         plugin.protocol.check(options, view.nodes)
         me = view.me
         listed = _read_overlay(spec.overlay, view.nodes)[me] if spec.overlay else None
-        view = View(me, view.groups, view.subnets, spec.seed, listed)
+        view = View(me, view.groups, view.subnets, spec.seed, listed, spec.round_s)
         # After a restart, the node draws new random numbers.
         life = f" {int(spec.again)}" if spec.again else ""
         self.spec = spec

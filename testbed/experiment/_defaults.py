@@ -10,6 +10,7 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Any
 
+from agents.api import Protocol
 from agents.options import OptionError, describe, make
 from testbed.errors import Notice
 from testbed.experiment import experiment_file
@@ -143,3 +144,13 @@ def _joined(numbers: Sequence[int]) -> str:
 
 def _say(note: str) -> None:
     warnings.warn(note, Notice, stacklevel=1)
+
+
+def warn_of_misfits(
+    name: str, protocol: type[Protocol], given: Mapping[str, Any], round_s: float
+) -> None:
+    """Names the `given` options of a protocol that do not fit rounds of this length."""
+    for key, instead in protocol.misfits(make(protocol.Options, given), round_s).items():
+        if key in given:
+            message = f"{key} = {given[key]} does not fit a round of {round_s:g} s, so {name}"
+            warnings.warn(f"warning: {message} {instead}; set round_s", Notice, stacklevel=2)

@@ -462,6 +462,7 @@ def _cell(
         else "",
     )
     cell.run.check(cell.nodes)
+    _defaults.warn_of_misfits(plugin.name, plugin.protocol, options, cell.run.planned_round_s)
     if cell.overlay and not plugin.protocol.OVERLAY:
         raise UsageError(
             f"{plugin.name} cannot keep to overlay = {settings.overlay!r}; give the overlay to "

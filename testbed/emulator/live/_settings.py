@@ -10,6 +10,7 @@ from typing import Any
 
 from agents.options import describe, make, option
 from testbed.errors import Notice, UsageError, suggest_names
+from testbed.experiment._defaults import warn_of_misfits
 from testbed.experiment.orders import Order
 from testbed.experiment.programs import catalog
 from testbed.experiment.programs.description import check_commands
@@ -64,6 +65,7 @@ def order(protocol: str, nodes: int, settings: Mapping[str, Any]) -> Order:
     )
     run = make(RunSettings, given("payload_bytes"))
     round_s, source = own.round_s, str(plugin.path)
+    warn_of_misfits(plugin.name, plugin.protocol, options, round_s)
     if program is not None:
         check_commands(program)
         if given("round_s", "timing"):

@@ -665,7 +665,7 @@ class Simulation:
         drawn = timing in ("free", "poisson")
         name = f" {life}" if life else ""
         known, listed = self.network.views[me], self._overlay[me] if self._overlay else None
-        view = View(me, known.groups, known.subnets, self._seed, listed)
+        view = View(me, known.groups, known.subnets, self._seed, listed, round_s)
         node = SimulatedNode(
             me,
             self.network.graph.sender_group[me] * self.network.columns,
