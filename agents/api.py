@@ -254,6 +254,13 @@ class Protocol:
     REPORTS_FAILURES: ClassVar[bool] = False
     """Whether the protocol writes a note when it takes a node for dead. Runs without any such note
     then have 0 `false_convictions`; otherwise nothing is known of them."""
+    FORGETS: ClassVar[bool] = True
+    """Whether a restarted node lacks a multicast until it delivers it again. A class that defines
+    `on_stored` is taken to store its multicasts, unless it sets this itself."""
+    KEPT_ROUNDS: ClassVar[int | None] = None
+    """The most rounds after its delivery in which a node may still send a multicast; None if there
+    is no such limit. It tells when a multicast has died out although nodes keep sending other
+    messages. A subclass must set it again."""
 
     def __init__(self, view: View, options: Any, rng: Random) -> None:
         self.view = view

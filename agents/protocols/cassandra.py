@@ -139,6 +139,7 @@ class Cassandra(Protocol):
     Options = CassandraOptions
     MESSAGES = (CassandraSyn, CassandraAck, CassandraAck2)
     REPORTS_FAILURES = True
+    FORGETS = True
 
     def __init__(self, view: View, options: CassandraOptions, rng: Random) -> None:
         super().__init__(view, options, rng)

@@ -138,6 +138,8 @@ class Gossipsub(Protocol):
         GossipsubDontWant,
     )
     OVERLAY = True
+    FORGETS = True
+    KEPT_ROUNDS = KEPT_ROUNDS
 
     def __init__(self, view: View, options: GossipsubOptions, rng: Random) -> None:
         super().__init__(view, options, rng)

@@ -44,6 +44,8 @@ class Hyparview(Overlay):
     Options = OverlayOptions
     MESSAGES = (HyparviewLinks, HyparviewData)
     LINKS = HyparviewLinks
+    FORGETS = True
+    KEPT_ROUNDS = 0
 
     def __init__(self, view: View, options: OverlayOptions, rng: Random) -> None:
         super().__init__(view, options, rng)

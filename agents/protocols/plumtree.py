@@ -103,6 +103,8 @@ class Plumtree(Overlay):
     Options = PlumtreeOptions
     MESSAGES = (PlumtreeLinks, PlumtreeData, PlumtreeHave, PlumtreeGraft, PlumtreePrune)
     LINKS = PlumtreeLinks
+    FORGETS = True
+    KEPT_ROUNDS = KEPT_ROUNDS
 
     def __init__(self, view: View, options: PlumtreeOptions, rng: Random) -> None:
         super().__init__(view, options, rng)

@@ -115,6 +115,7 @@ class StateGossip(Protocol):
     Options = StateGossipOptions
     MESSAGES = (StateGossipNews, StateGossipCompare, StateGossipStates)
     AGREES = True
+    FORGETS = True
 
     def __init__(self, view: View, options: StateGossipOptions, rng: Random) -> None:
         super().__init__(view, options, rng)

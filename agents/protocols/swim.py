@@ -129,6 +129,7 @@ class Swim(Protocol):
     Options = SwimOptions
     MESSAGES = (SwimPing, SwimAck, SwimPingRequest)
     REPORTS_FAILURES = True
+    FORGETS = True
 
     def __init__(self, view: View, options: SwimOptions, rng: Random) -> None:
         super().__init__(view, options, rng)

@@ -89,6 +89,7 @@ class Tree(Protocol):
     """Sends multicasts down a tree, and repairs the tree."""
 
     Options = TreeOptions
+    FORGETS = True
     MESSAGES = (
         TreeData,
         TreeAck,

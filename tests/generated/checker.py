@@ -93,8 +93,8 @@ class _Reader:
             step for step in run.steps if step.at_s < run.seconds - 1e-6
         ]
         return same and any(
-            (later.arrivals[name].keys() - mine.keys()) & run.hosts["missed"]
-            for name, mine in run.arrivals.items()
+            (later.kept[name].keys() - mine.keys()) & run.hosts["missed"]
+            for name, mine in run.kept.items()
         )
 
     def warnings(self) -> None:

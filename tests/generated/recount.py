@@ -32,6 +32,8 @@ TURNING = ("slow", "flap")
 """The kinds of faults whose hosts stay correct."""
 CHANCE = ("between_rounds", "each_round", "leave_ratio")
 """The settings that give a fault random times."""
+DATABASES = ("bayou", "clearinghouse", "refdbms")
+"""The protocols whose hosts still have a multicast after a restart."""
 DETECTORS = ("swim", "cassandra")
 
 Multicast = tuple[int, int]
@@ -110,9 +112,24 @@ class Run:
         return found
 
     @cached_property
+    def kept(self) -> dict[Multicast, dict[int, float]]:
+        """`arrivals`, but a restarted host needs a single multicast again."""
+        if self.cell.kind == "stream" or self.cell.protocol in DATABASES:
+            return self.arrivals
+        found = {name: dict(hosts) for name, hosts in self.arrivals.items()}
+        restarts = {e.host: e.time_ns for e in self.events if e.event == "start" and e.round}
+        for name, hosts in found.items():
+            for host, at_ns in restarts.items():
+                hosts.pop(host, None)
+                for each in self.deliveries:
+                    if each.host == host and each.time_ns >= at_ns:
+                        hosts[host] = each.time_ns / 1e9 - self.sent[name]
+        return found
+
+    @cached_property
     def delays(self) -> list[dict[int, float]]:
-        """`arrivals` at the correct hosts."""
-        return [{h: s for h, s in a.items() if h in self.correct} for a in self.arrivals.values()]
+        """`kept` at the correct hosts."""
+        return [{h: s for h, s in a.items() if h in self.correct} for a in self.kept.values()]
 
     @cached_property
     def sends(self) -> list[Row]:
@@ -148,7 +165,7 @@ class Run:
     def delivered_s(self) -> float:
         """When all hosts had all planned multicasts, or infinity."""
         planned = self.cell.sources * self.cell.run["messages"] if self.cell.kind == "stream" else 1
-        times_s = [self.sent[m] + s for m, hosts in self.arrivals.items() for s in hosts.values()]
+        times_s = [self.sent[m] + s for m, hosts in self.kept.items() for s in hosts.values()]
         complete = len(times_s) == planned * self.cell.nodes and self.cell.kind != "saturated"
         return max(times_s) if complete else math.inf
 

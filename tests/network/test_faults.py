@@ -40,11 +40,7 @@ def test_the_dead_do_nothing_and_the_others_get_the_multicast(tmp_path: Path) ->
 
 @pytest.mark.long
 def test_a_node_that_starts_again_gets_the_multicast_again(tmp_path: Path) -> None:
-    tables = run(
-        tmp_path,
-        fault(kind="kill", at_round=4, nodes=[1], for_rounds=3),
-        linger=8,
-    )
+    tables = run(tmp_path, fault(kind="kill", at_round=4, nodes=[1], for_rounds=3), linger=0)
     assert tables.health["unexplained"] == []
     kill, restart = steps(tables)
     assert (kill["do"], restart["do"]) == ("kill", "restart")
@@ -52,6 +48,7 @@ def test_a_node_that_starts_again_gets_the_multicast_again(tmp_path: Path) -> No
     assert not busy(tables, 1, 0.0, 1.6).empty
     again = tables.deliveries[tables.deliveries["host"] == 1].groupby("run").size()
     assert (again == 2).all(), "once in each life"
+    assert per_run(tables)["rounds_to_all"].between(6.9, 15).all()
     assert (tables.runs["survivors"] == 8).all()
     assert not voided_for(tables, [1]), list(tables.runs["reasons"])
 

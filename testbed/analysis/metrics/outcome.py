@@ -14,7 +14,11 @@ from testbed.records.tables import RunTables
 
 @metric(unit="nodes")
 def hosts_reached(tables: RunTables) -> pd.Series[float]:
-    """Correct nodes that have every multicast at the end, the source included."""
+    """Correct nodes that have every multicast at the end, the source included.
+
+    A node that has forgotten a single multicast in a restart must get it again. In a stream, each
+    delivery counts for good.
+    """
     return outcomes.by_run(tables)["reached"]
 
 

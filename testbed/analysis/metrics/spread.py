@@ -94,7 +94,7 @@ def seconds_to_all(tables: RunTables) -> pd.Series[float]:
     shown_in={"rounds": 30, "at_once": 10, "programs": 40},
 )
 def residue(tables: RunTables) -> pd.Series[float]:
-    """Share of the correct nodes that the multicast never reached.
+    """Share of the correct nodes that lack the multicast at the end.
 
     [Demers et al. 1987, 1.4]. Missing for a stream, which has `delivery_ratio`.
     """

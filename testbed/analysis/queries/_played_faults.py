@@ -137,6 +137,8 @@ def _delivered_s(tables: RunTables) -> pd.Series[float]:
     first_ns = tables.deliveries.groupby(["run", "origin", "sequence", "host"])["time_ns"].min()
     kind = of_run(tables, "kind")
     runs = first_ns.groupby("run").agg(["size", "max"]).reindex(kind.index)
+    lasting = spread._lasting_deliveries(tables).groupby("run")["time_ns"].agg(["size", "max"])
+    runs = runs.where(kind == "stream", lasting.reindex(kind.index), axis=0)
     planned = streams.should_send(tables.runs).set_axis(kind.index).where(kind == "stream", 1)
     complete = (runs["size"] >= planned * of_run(tables, "nodes")) & (kind != "saturated")
     return runs["max"][complete].astype(float) / 1e9
@@ -169,11 +171,14 @@ def may_return(tables: RunTables) -> pd.Series[bool]:
 
 
 def of_living(tables: RunTables, frame: pd.DataFrame) -> pd.DataFrame:
-    """The rows of hosts that are not killed for good. The frame has the columns run and host."""
-    dead = [
-        played.run << 32 | host
-        for played in _played(tables)
-        if not any(step["do"] == "restart" for step in played.timeline["steps"])
-        for host in played.agents().dead
-    ]
+    """The rows of hosts that may yet pass on what they have: they are not killed or paused for
+    good, nor dead and bound to forget. The frame has the columns run and host."""
+    forgets, returns, dead = spread._forgets(tables), may_return(tables), []
+    for played in _played(tables):
+        state, hosts = played.agents(), set[int]()
+        if forgets[played.run] or all(step["do"] != "restart" for step in played.timeline["steps"]):
+            hosts |= state.dead
+        if not returns[played.run]:
+            hosts |= state.paused
+        dead += [played.run << 32 | host for host in hosts]
     return frame[~np.isin(pair(frame["run"], frame["host"]), dead)]

@@ -271,9 +271,9 @@ def _died_out(tables: RunTables, rounds: pd.Series[float]) -> pd.Series[bool]:
     """Whether nothing could spread any more at the end of each run. In doubt it could, because
     "more than 40 rounds" is true also of a multicast that never arrives.
 
-    It has died out if no host that is up has it, if the missed hosts have declared it lost, or if
-    the simulator had nothing `pending`. It has not if hosts gossip forever, if the simulator had a
-    packet or a timer, or if a fault may still end.
+    It has died out if no host that is up has it, if the missed hosts have declared it lost, if it
+    has expired, or if nothing was `pending`. It has not if hosts gossip forever, if the simulator
+    had a packet or a timer, or if a fault may still end.
 
     Otherwise the traces must tell: the network is silent for longer than the protocol's timers.
     Hosts that keep asking may be unlucky for long, so then only a network without loss and faults
@@ -307,16 +307,33 @@ def _died_out(tables: RunTables, rounds: pd.Series[float]) -> pd.Series[bool]:
     quiet &= _last(tables, moved).notna() & ~(_backlog.by_run(tables) > 0)
     quiet = (quiet & (pending != "events")) | (pending == "nothing")
     quiet &= ~_played_faults.may_return(tables)
-    delivered = tables.deliveries
-    lost = count_per_run(tables, _played_faults.of_living(tables, delivered)["run"]) == 0
-    lost &= count_per_run(tables, delivered["run"]) > 0
+    holders = _played_faults.of_living(tables, spread._lasting_deliveries(tables))
+    lost = (count_per_run(tables, holders["run"]) == 0) & (spread.ever_reached(tables) > 0)
     lost &= idle >= least
+    lost |= _has_expired(tables, idle - least)
     given_up = _last(tables, events["event"] == "lost").notna() & ~spread.no_stream(tables)
     lost |= given_up & _before_horizon(tables, rounds)
     died_out: pd.Series[bool] = lost | (
         stops & quiet & recorded(tables) & ~program_runs.runs(tables)
     )
     return died_out
+
+
+def _has_expired(tables: RunTables, idle: pd.Series[float]) -> pd.Series[bool]:
+    """Whether no payload has moved for the protocol's `KEPT_ROUNDS`, and none still waits: for a
+    link, for a paused host, or in TCP."""
+    memory, known = tables.manifest.get("memory", {}), cell_conditions.of(tables)
+    cell = of_run(tables, "cell")
+    kept = cell.map({i: memory.get(c.protocol, {}).get("kept_rounds") for i, c in known.items()})
+    # Rounds with exponential gaps may take longer than their mean.
+    expired = idle >= kept.astype(float) * (1 + (of_run(tables, "timing") == "poisson"))
+    payloads = tables.events[streams.with_data(tables, tables.events)]
+    sent, arrived = (
+        count_per_run(tables, payloads["run"][payloads["event"].isin(kinds)])
+        for kinds in (["send"], ["receive", "duplicate"])
+    )
+    in_tcp = cell.isin([i for i, c in known.items() if c.run.transport == "tcp"]) & (sent > arrived)
+    return expired & ~(in_tcp | _played_faults.may_return(tables) | (_backlog.by_run(tables) > 0))
 
 
 def _patience_rounds(cell: Conditions) -> int:

@@ -2,6 +2,7 @@
 
 Times count from the moment at which the source is told to multicast. Only deliveries of that
 multicast count. A run must reach its correct nodes: those that are up and connected at its end.
+A node that forgets the multicast in a restart has it only from its next delivery on.
 """
 
 from __future__ import annotations
@@ -12,7 +13,7 @@ import numpy as np
 import pandas as pd
 from numpy.typing import NDArray
 
-from testbed.analysis.queries.by_run import by_row, count_per_run, events_of, of_run
+from testbed.analysis.queries.by_run import by_row, count_per_run, events_of, of_run, pair
 from testbed.records.fidelity import unsent_deliveries
 from testbed.records.tables import RunTables, cached_frame
 
@@ -45,8 +46,32 @@ def _from_one(tables: RunTables) -> pd.Series[bool]:
 def _first_deliveries(tables: RunTables) -> pd.DataFrame:
     """Columns run, host, time_ns: when each node first delivered a multicast, sorted by run and
     host."""
+    return _earliest(tables, np.ones(len(tables.deliveries), bool))
+
+
+@cached_frame
+def _lasting_deliveries(tables: RunTables) -> pd.DataFrame:
+    """The same without the deliveries of a single multicast that a restart has undone."""
+    if not tables.manifest.get("timelines"):
+        return _first_deliveries(tables)
+    run, host, time_ns, life = events_of(tables, "start", "run", "host", "time_ns", "round")
+    again = (life > 0) & (by_row((_forgets(tables) & no_stream(tables)).astype(float), run) > 0)
+    restarts = pd.Series(time_ns[again]).groupby(pair(run[again], host[again])).max()
     got = tables.deliveries
-    sent = ~unsent_deliveries.find(tables.events, got)
+    restarted_ns = restarts.reindex(pair(got["run"], got["host"])).to_numpy(float)
+    return _earliest(tables, ~(got["time_ns"].to_numpy() < restarted_ns))
+
+
+def _forgets(tables: RunTables) -> pd.Series[bool]:
+    """By run, whether a restarted node is known to lack its earlier multicasts."""
+    memory = tables.manifest.get("memory", {})
+    return of_run(tables, "protocol").isin([name for name in memory if memory[name]["forgets"]])
+
+
+def _earliest(tables: RunTables, counts: NDArray[np.bool_]) -> pd.DataFrame:
+    """Each node's first delivery among the rows of `deliveries` that count."""
+    got = tables.deliveries
+    sent = counts & ~unsent_deliveries.find(tables.events, got)
     run, host, time_ns = (got[name].to_numpy()[sent] for name in ("run", "host", "time_ns"))
     order = np.lexsort((time_ns, host, run))
     run, host, time_ns = run[order], host[order], time_ns[order]
@@ -64,8 +89,8 @@ def infections_ns(tables: RunTables, run: int) -> NDArray[np.int64]:
 
 @cached_frame
 def delays(tables: RunTables) -> pd.DataFrame:
-    """Columns run, host, delay: periods from the multicast to a node's first delivery of it."""
-    first = _first_deliveries(tables)
+    """Columns run, host, delay: periods from the multicast to a node's delivery of it."""
+    first = _lasting_deliveries(tables)
     selected = np.isin(first["run"].to_numpy(), single_source(tables)["run"].to_numpy())
     run, host, time_ns = (first[name].to_numpy()[selected] for name in ("run", "host", "time_ns"))
     _, starts, sizes = np.unique(run, return_index=True, return_counts=True)
@@ -114,7 +139,7 @@ def _faulty(tables: RunTables) -> pd.DataFrame:
 @cached_frame
 def reached(tables: RunTables) -> pd.Series[float]:
     """The number of correct nodes that have the multicast at the end of each run."""
-    return count_per_run(tables, of_correct(tables, _first_deliveries(tables))["run"])
+    return count_per_run(tables, of_correct(tables, _lasting_deliveries(tables))["run"])
 
 
 def ever_reached(tables: RunTables) -> pd.Series[float]:
@@ -156,7 +181,7 @@ def last_infection_ns(tables: RunTables) -> pd.Series[float]:
     """When the last correct node was infected, on the run's clock; infinite if one never was."""
     survivors = of_run(tables, "survivors").to_numpy(float)
     places = np.maximum(reached(tables).to_numpy(), survivors)
-    last = _nth(tables, of_correct(tables, _first_deliveries(tables)), "time_ns", places)
+    last = _nth(tables, of_correct(tables, _lasting_deliveries(tables)), "time_ns", places)
     return last.where(places > 0)
 
 

@@ -49,6 +49,8 @@ class FaultInjector:
         self.windows: list[Window] = []
         self.unplugged: set[int] = set()
         """The nodes whose link was down at some time."""
+        self.restarted: set[int] = set()
+        """The nodes that were started again since the caller last cleared this."""
         self.late = ""
         """The complaint about a step that was too late; empty if there was none."""
         self.start_ns = 0
@@ -210,6 +212,7 @@ class FaultInjector:
     def _restart(self, nodes: Sequence[int]) -> None:
         self._session.revive(nodes)
         self._starting |= set(nodes)
+        self.restarted |= set(nodes)
 
     def _pause(self, nodes: Sequence[int]) -> None:
         now_ns = time.monotonic_ns()

@@ -14,7 +14,7 @@ from collections.abc import Callable
 
 from testbed.emulator.hosts.fault_injector import FaultInjector
 from testbed.emulator.hosts.session import Session
-from testbed.experiment import Cell
+from testbed.experiment import Cell, _memory
 from testbed.experiment.batches import Batch
 from testbed.experiment.horizon import Horizon
 from testbed.experiment.link_state import fixed_concurrency, runs_interfere
@@ -50,6 +50,9 @@ class Dissemination:
         self._waiting = deque(batch.replicates)
         self._active: dict[int, Replicate] = {}
         self._has: dict[int, set[int]] = {}
+        self._had: dict[int, set[int]] = {}
+        """As `_has`, with the nodes that have forgotten the multicast."""
+        self._forgets = _memory.forgets(cell)
         self._complete_ns: dict[int, int] = {}
 
     def play(self, start: Callable[[list[Replicate]], None], over: Callable[[int], None]) -> None:
@@ -73,6 +76,7 @@ class Dissemination:
             while self._active:
                 self._listen(self.player.next_s - self.player.seconds())
                 self.player.advance()
+                self._forget()
                 over(self._stop())
         self.player.end()
 
@@ -87,12 +91,14 @@ class Dissemination:
         for replicate in started:
             self._active[replicate.order.run] = replicate
             self._has[replicate.order.run] = set()
+            self._had[replicate.order.run] = set()
 
     def _listen(self, patience_s: float) -> None:
         for run, node in self._session.infections(max(0.0, min(patience_s, PATIENCE_S))):
             if run in self._active:
                 self._has[run].add(node)
-                fraction = len(self._has[run]) / self._nodes
+                self._had[run].add(node)
+                fraction = len(self._had[run]) / self._nodes
                 self.player.playback.reached(fraction, self.player.seconds())
                 rounds = (time.monotonic_ns() - self._active[run].start_ns) / self._round_ns
                 self._progress.reached(run, len(self._has[run]), self._nodes, rounds)
@@ -102,6 +108,11 @@ class Dissemination:
         for death in self._session.deaths():
             for replicate in self._active.values():
                 replicate.reasons.append(death)
+
+    def _forget(self) -> None:
+        for nodes in self._has.values() if self._forgets else ():
+            nodes -= self.player.restarted
+        self.player.restarted.clear()
 
     def _stop(self) -> int:
         """Ends the runs that are over; returns their number."""
@@ -131,6 +142,6 @@ class Dissemination:
         if ended:
             self._session.stop(ended)
             for run in ended:
-                del self._active[run], self._has[run]
+                del self._active[run], self._has[run], self._had[run]
                 self._complete_ns.pop(run, None)
         return len(ended)

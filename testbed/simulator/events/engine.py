@@ -575,6 +575,12 @@ class Simulation:
             self._exempt.add(me)
             self.unsettled -= 1
 
+    def forget(self, me: NodeId) -> None:
+        """An infected node has lost its multicast, so its next delivery infects it again."""
+        self.nodes[me].reached = False
+        self.infected -= 1
+        self.missing += 1
+
     def restart(self, me: NodeId) -> None:
         """Starts a node again, with the values that it stored. Raises `TestbedError` if it is up.
 

@@ -19,7 +19,8 @@ from testbed.simulator.events.engine import Simulation
 class SimulatedFaultInjector:
     """The faults of one simulated run, whose timeline begins at `start_ns`.
 
-    Nodes that `source` cannot reach are not correct.
+    Nodes that `source` cannot reach are not correct. If the protocol `forgets`, a restarted node
+    must be reached again.
     """
 
     def __init__(
@@ -31,6 +32,7 @@ class SimulatedFaultInjector:
         seed: int,
         source: NodeId,
         start_ns: int = 0,
+        forgets: bool = False,
     ) -> None:
         self.state = State(simulation.network.nodes, timeline)
         self._simulation = simulation
@@ -38,6 +40,8 @@ class SimulatedFaultInjector:
         self._playback = Playback(timeline)
         self._source = source
         self._start_ns = start_ns
+        self._forgets = forgets
+        self._ever_reached: set[NodeId] = set()
         self._reached: set[NodeId] = set()
         self._correct: Set[NodeId] = frozenset()
         self._left: set[NodeId] = set()
@@ -106,9 +110,10 @@ class SimulatedFaultInjector:
     def _watch(self, node: NodeId) -> None:
         """A node has its first delivery."""
         self._reached.add(node)
+        self._ever_reached.add(node)
         self._left.discard(node)
         before_s = self._playback.next_s
-        fraction = len(self._reached) / self.state.nodes
+        fraction = len(self._ever_reached) / self.state.nodes
         self._playback.reached(fraction, self._seconds())
         self._recount()
         if self._playback.next_s < before_s:
@@ -147,7 +152,7 @@ class SimulatedFaultInjector:
                         simulation.crash(node)
                 case "restart":
                     for node in nodes:
-                        simulation.restart(node)
+                        self._restart(node)
                 case "pause":
                     for node in nodes:
                         simulation.pause(node)
@@ -184,6 +189,12 @@ class SimulatedFaultInjector:
             self._maybe_failed.clear()
         simulation.reaches = None if state.quiet else self._reaches
         simulation.forwards = self._spares if state.lossy else None
+
+    def _restart(self, node: NodeId) -> None:
+        if self._forgets and node in self._reached:
+            self._reached.remove(node)
+            self._simulation.forget(node)
+        self._simulation.restart(node)
 
     def _reaches(self, sender: NodeId, receiver: NodeId) -> bool:
         return not self.state.parted(sender, receiver) and self._spares(receiver)
