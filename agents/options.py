@@ -46,6 +46,8 @@ class OptionInfo:
     high: float | None = None
     choices: tuple[str, ...] = ()
     help: str = ""
+    words: str = ""
+    honoured_by: tuple[str, ...] = ()
 
     def accepts(self, value: Any) -> bool:
         """Whether a value has the right type and is in the domain. Strings are not converted."""
@@ -117,14 +119,22 @@ def option(
     high: float | None = None,
     choices: Sequence[str] | None = None,
     help: str = "",
+    words: str = "",
+    honoured_by: Sequence[str] = (),
 ) -> Any:
-    """Makes a field of an Options dataclass. Bounds are inclusive."""
+    """Makes a field of an Options dataclass. Bounds are inclusive.
+
+    `words` and `honoured_by` are for the testbed's own settings: their name in plots, and the
+    engines that do what they ask.
+    """
     about = {
         "unit": unit,
         "low": low,
         "high": high,
         "choices": tuple(choices or ()),
         "help": help,
+        "words": words,
+        "honoured_by": tuple(honoured_by),
     }
     return field(default=default, metadata=about)
 

@@ -31,11 +31,6 @@ def for_program(program: Program, run: RunSettings, faults: Sequence[Fault]) -> 
             f"program {program.name}: leave out the fault of the kind {inside[0]}; the testbed can "
             "change the clock, data and sends of protocols, but not of programs"
         )
-    if run.check_ms:
-        raise UsageError(
-            f"program {program.name}: leave out check_ms = {run.check_ms:g}; the testbed can hold "
-            "back the messages of protocols, but not of programs"
-        )
     program._check_payload(run.payload_bytes)
     alone = program.apart_s is None or run.kind == "stream" or faults
     at_once = run.concurrent or (1 if alone else None)
@@ -64,13 +59,10 @@ def _unused(program: Program, cell: Cell, asked: Mapping[str, Any]) -> Iterator[
     ):
         yield from program._unused_payload(run.payload_bytes)
     yield from program._unused_options(cell.options)
-    if run.payloads:
-        yield "payloads is unused, because only protocols take texts"
     if asked.get("round_s", "auto") not in ("auto", run.round_s):
         yield (
             f"round_s = {asked['round_s']} is unused, and a round counts as {run.round_s:g} s; "
             "a program's period is period_s in its description"
         )
-    for key in ("timing", "agents", "transport"):
-        if key in asked:
-            yield f"{key} is unused, because only protocols have that choice"
+    if "timing" in asked:
+        yield "timing is unused, because only protocols have that choice"

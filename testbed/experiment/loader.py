@@ -22,6 +22,7 @@ from testbed import _spelling
 from testbed.errors import Notice, PluginWarning, UsageError
 from testbed.experiment import (
     _defaults,
+    _engines,
     _large_payloads,
     _program_settings,
     _tcp_settings,
@@ -96,6 +97,7 @@ def load(
         _check_topologies(tables.names("topology"))
         _warn_of_unused_length(tables.name, cells, asked)
         grid = {key: value for key, value in tables.grid.items() if not tables.is_default(key)}
+        _engines.check_experiment(cells, asked)
         _program_settings.warn_of_unused(cells, asked | grid)
         _tcp_settings.warn_of_unused(cells)
         if network:

@@ -31,6 +31,20 @@ run on hosts that needs it all takes five minutes."""
 
 KINDS = ("dissemination", "saturated", "stream")
 
+_ENGINES = {
+    "hosts": "protocols on hosts",
+    "programs": "programs",
+    "event": "the event simulator",
+    "rounds": "the models of rounds",
+}
+"""What may carry a run out. A setting is `honoured_by` those whose results are as it asks: a
+simulator honours any `concurrent`, since its runs are independent. An engine that honours only
+some values, as of `payload_bytes` or a program's `round_s`, checks these itself."""
+_ALL = tuple(_ENGINES)
+_AGENTS = ("hosts", "event")
+_NETWORKS = ("hosts", "programs", "event")
+_PROTOCOLS = ("hosts", "event", "rounds")
+
 
 @dataclass(frozen=True, slots=True)
 class Grid:
@@ -38,9 +52,13 @@ class Grid:
 
     protocol: str = option("push", help="name of a protocol, or the path of its file")
     topology: str = option("two_subnets", help="name of a topology")
-    nodes: int = option(64, low=2, help="hosts, one agent on each")
+    nodes: int = option(64, low=2, help="hosts, one agent on each", words="number of hosts")
     loss_ratio: float = option(
-        0.0, low=0, high=1, help="loss of every path; with loss = per_link, of every link"
+        0.0,
+        low=0,
+        high=1,
+        help="loss of every path; with loss = per_link, of every link",
+        words="packet loss",
     )
     timing: str = option("free", choices=MODES, help="when a node's rounds begin")
 
@@ -65,16 +83,27 @@ def _agents_in_place_of_overlay(cls: type[T]) -> type[T]:
 class RunSettings:
     """How a cell is measured. A value may be a list along `nodes`, or a table by protocol."""
 
-    kind: str = option("dissemination", choices=KINDS, help="what is measured")
-    sources: str = option("one", help="who multicasts: one, all, or how many random nodes")
+    kind: str = option(
+        "dissemination", choices=KINDS, help="what is measured", honoured_by=_NETWORKS
+    )
+    sources: str = option(
+        "one", help="who multicasts: one, all, or how many random nodes", honoured_by=_NETWORKS
+    )
     messages: int = option(
         1,
         unit="multicasts",
         low=0,
         help="number of multicasts from each source of a stream; 0 measures only failure detection",
+        words="multicasts",
+        honoured_by=_NETWORKS,
     )
     interval_s: float = option(
-        0.0, unit="s", low=0, high=3600, help="time between two multicasts of a source"
+        0.0,
+        unit="s",
+        low=0,
+        high=3600,
+        help="time between two multicasts of a source",
+        honoured_by=_NETWORKS,
     )
     round_s: float | None = option(
         0.5,
@@ -82,54 +111,80 @@ class RunSettings:
         low=0.01,
         high=3600,
         help="gossip period; auto: the shortest that the agents keep up with",
+        words="length of a round",
+        honoured_by=_ALL,
     )
     warmup_rounds: int = option(
-        1, unit="rounds", low=0, help="saturated: rounds before the measurement"
+        1,
+        unit="rounds",
+        low=0,
+        help="saturated: rounds before the measurement",
+        honoured_by=_AGENTS,
     )
     rounds: int = option(
         100,
         unit="multicasts x periods",
         low=1,
         help="saturated: rounds measured, of all multicasts together",
+        honoured_by=_AGENTS,
     )
     horizon_rounds: int = option(
-        40, unit="rounds", low=1, help="longest time from the last multicast to the end of a run"
+        40,
+        unit="rounds",
+        low=1,
+        help="longest time from the last multicast to the end of a run",
+        honoured_by=_ALL,
     )
     linger_rounds: int = option(
-        0, unit="rounds", low=0, help="how long a run continues after all nodes have everything"
+        0,
+        unit="rounds",
+        low=0,
+        help="how long a run continues after all nodes have everything",
+        honoured_by=_NETWORKS,
     )
     repeats: int = option(
-        20, unit="runs", low=1, help="runs of each cell that is a dissemination or stream"
+        20,
+        unit="runs",
+        low=1,
+        help="runs of each cell that is a dissemination or stream",
+        honoured_by=_ALL,
     )
     concurrent: int | None = option(
         1,
         unit="runs",
         low=1,
         help="runs at once; auto: by datagrams_per_s, or 1 if links have state",
+        honoured_by=_ALL,
     )
-    datagrams_per_s: int = option(6000, low=1, help="load that concurrent = auto aims at")
+    datagrams_per_s: int = option(
+        6000, low=1, help="load that concurrent = auto aims at", honoured_by=_ALL
+    )
     payload_bytes: int = option(
         64,
         unit="bytes",
         low=0,
         high=MAX_PAYLOAD,
         help="payload of each multicast; above 1,200 bytes it takes several packets",
+        honoured_by=_ALL,
     )
     payloads: str = option(
         "",
         help="texts that a source multicasts in turn, instead of zeros, separated by semicolons: "
         "updates of a database",
+        honoured_by=_AGENTS,
     )
     overlay: str = option(
         "",
         help="file with the edges of the overlay, two nodes a line, for gossipsub, "
         "hyparview and plumtree; without it, each run draws a new overlay",
+        honoured_by=_AGENTS,
     )
     agents: str = option(
         "crew",
         choices=("shared", "crew", "process"),
         help="shared, also called crew: one process a processor drives the agents of many hosts; "
         "process: each host has its own process",
+        honoured_by=("hosts",),
     )
     check_ms: float = option(
         0.0,
@@ -137,6 +192,8 @@ class RunSettings:
         low=0,
         high=60_000,
         help="time for which a node checks a received payload, before it delivers or forwards it",
+        words="time to check a message",
+        honoured_by=_AGENTS,
     )
     max_horizon_rounds: int = option(
         0,
@@ -144,6 +201,7 @@ class RunSettings:
         low=0,
         help="the horizon doubles up to this while the multicast still spreads; "
         f"if left out, {MAX_HORIZON_ROUNDS}, or 0 (no growth) beside a given horizon_rounds",
+        honoured_by=_ALL,
     )
     duration_s: float = option(
         0.0,
@@ -151,16 +209,19 @@ class RunSettings:
         low=0,
         high=86_400,
         help="length of a stream, up to a whole round; 0: by horizon_rounds and linger_rounds",
+        honoured_by=_NETWORKS,
     )
     transport: str = option(
         "udp",
         choices=("udp", "tcp"),
         help="how the messages of protocols travel; tcp is a model, and only for the simulator",
+        honoured_by=("event",),
     )
     congestion_control: str = option(
         "cubic",
         help="of TCP on the hosts of a program: any that the kernel has, such as bbr or reno; "
         "the simulator has only cubic",
+        honoured_by=("programs",),
     )
 
     def __post_init__(self) -> None:

@@ -11,7 +11,7 @@ from agents import timing
 from agents.options import describe
 from testbed.experiment import expectations, experiment_file, loader, plugin_index
 from testbed.experiment.files import networks
-from testbed.experiment.settings import Grid, RunSettings
+from testbed.experiment.settings import _ENGINES, Grid, RunSettings
 from testbed.reports.docs import interfaces
 from testbed.reports.docs.markdown import head, table
 from topologies.graph import Impairment
@@ -63,6 +63,9 @@ sets another limit. The horizon does not grow under faults that continue past it
 run that is stopped at its horizon is `censored`.
 
 {_settings(RunSettings)}
+Some settings are not for every engine. If you change one, the others refuse it or warn.
+
+{_unhonoured()}
 | `kind` | A run is |
 | --- | --- |
 | `dissemination` | one multicast, until it has reached every host |
@@ -164,6 +167,15 @@ A command draws the plots that fit its runs. `testbed plot` draws them again fro
 
 def _settings(kind: type) -> str:
     return _options({**asdict(info), "domain": info.domain} for info in describe(kind))
+
+
+def _unhonoured() -> str:
+    infos = describe(RunSettings)
+    rows = (
+        (words, ", ".join(f"`{info.name}`" for info in infos if engine not in info.honoured_by))
+        for engine, words in _ENGINES.items()
+    )
+    return table(("Engine", "Settings that it lacks"), rows)
 
 
 def _options(options: Iterable[Mapping[str, Any]]) -> str:

@@ -11,6 +11,7 @@ from matplotlib.figure import Figure
 
 from testbed.analysis.queries.cell_conditions import UNRECORDED, Conditions, loss_in_words
 from testbed.analysis.verdicts.selection import Arm
+from testbed.experiment import _engines
 from testbed.experiment.faults import Fault
 from testbed.reports.plots import _frame, _style
 
@@ -21,9 +22,10 @@ _STATED = {
     "fan_out": "fan-out b = {}",
     "replacement": "targets drawn {} replacement",
     "retention": "retention {}",
-    "check_ms": "{:g} ms to check a message",
 }
 """The settings that are stated if all cells share them."""
+_LEFT_TO_PLOTS = ("round_s", "messages")
+"""Of `[run]`, all other settings with words are stated if they are changed and shared."""
 EVIDENCE = {"emulated": "on hosts", "simulated": "simulated"}
 _MOST_FAULTS = 2
 """Of more faults, only the kinds are named."""
@@ -42,6 +44,11 @@ def conditions(drawn: Iterable[Arm | Conditions], but: Collection[str] = ()) -> 
             value = "with" if value else "without"
         if value and not others and name not in but:
             words.append(text.format(value))
+    for info in _engines.changed(cells[0].run):
+        value, *others = {getattr(cell.run, info.name) for cell in cells}
+        if info.words and not others and info.name not in (*but, *_LEFT_TO_PLOTS):
+            amount = f"{value:g}" if isinstance(value, float) else value
+            words.append(f"{info.words} {amount} {info.unit}".strip())
     if all(cell.over_tcp for cell in cells):
         words.append("over TCP")
     controls = {cell.run.congestion_control for cell in cells if cell.is_program}

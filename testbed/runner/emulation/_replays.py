@@ -11,7 +11,8 @@ import pandas as pd
 from agents import registry
 from agents._large_messages import MAX_SMALL
 from testbed.analysis.claims import twins
-from testbed.experiment import Cell
+from testbed.analysis.queries.cell_conditions import EFFORT, WINDOW
+from testbed.experiment import Cell, _engines
 from testbed.experiment.replicates import Replicate
 from testbed.simulator.events.engine import Simulation
 from testbed.simulator.events.replay import Datagram, Recording, replay
@@ -20,6 +21,17 @@ from topologies.parts import _effects
 
 RUNS = 40
 """So many runs of each cell are replayed."""
+_SUPPORTED = (
+    *EFFORT,
+    *WINDOW,
+    "round_s",
+    "concurrent",
+    "interval_s",
+    "payload_bytes",
+    "payloads",
+    "congestion_control",
+)
+"""The settings of `[run]` that a replay follows, or that do not change the course of a run."""
 
 
 def with_replays(
@@ -42,9 +54,9 @@ def _replayable(cell: Cell, network: Network) -> bool:
     run = cell.run
     return (
         cell.protocol_source in twins.PROTOCOLS
-        and (cell.timing, run.kind, run.sources) == ("free", "dissemination", "one")
+        and cell.timing == "free"
         and run.payload_bytes <= MAX_SMALL
-        and not run.check_ms
+        and all(info.name in _SUPPORTED for info in _engines.changed(run))
         and all(map(_effects.only("loss_ratio", "corrupt_ratio"), network.graph.impairments()))
         and all(each.kind == "kill" and 0 in (each.at_s, each.at_round) for each in cell.faults)
         and not any(each.for_s or each.for_rounds for each in cell.faults)

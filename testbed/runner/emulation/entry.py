@@ -10,7 +10,7 @@ from pathlib import Path
 from testbed import _spelling
 from testbed.emulator import lab
 from testbed.errors import TestbedError
-from testbed.experiment import Experiment, link_state, without
+from testbed.experiment import Experiment, _engines, link_state, without
 from testbed.experiment.programs import catalog as programs
 from testbed.experiment.programs.description import check_commands
 from testbed.progress import Progress
@@ -43,6 +43,7 @@ def emulate(
     installed.
     """
     experiment = _without_modelled_tcp(experiment)
+    _engines.check_engine(experiment.cells, "hosts")
     for source in dict.fromkeys(cell.protocol_source for cell in experiment.cells):
         if program := programs.find(source):
             check_commands(program)

@@ -26,7 +26,7 @@ from testbed._spelling import option, setting
 from testbed.analysis import metrics
 from testbed.analysis.queries import outcomes
 from testbed.errors import UsageError
-from testbed.experiment import Cell, Experiment
+from testbed.experiment import Cell, Experiment, _engines
 from testbed.experiment.replicates import cell_columns, derive_seed
 from testbed.experiment.settings import MOST_PAYLOAD
 from testbed.progress import Progress
@@ -69,7 +69,8 @@ def simulate(
     Raises `UsageError` for a cell that the engine does not model.
     """
     for cell in experiment.cells:
-        check(cell, engine)
+        _check_model(cell, engine)
+    _engines.check_engine(experiment.cells, engine)
     run_directory.remove_abandoned(folder)
     plan = _finish.plan(experiment, seed, "simulated", engine)
     with unfinished.open_checkpoints(folder, plan, resume=resume) as parts:
@@ -90,6 +91,12 @@ def expected_s(cell: Cell) -> float:
 
 def check(cell: Cell, engine: str) -> None:
     """Raises `UsageError` for a setting that the engine does not model."""
+    _check_model(cell, engine)
+    _engines.check_engine([cell], engine)
+
+
+def _check_model(cell: Cell, engine: str) -> None:
+    """Raises `UsageError` for a protocol, network or fault that the engine does not model."""
     known = MODELLED[engine]
     source, retention = cell.protocol_source, cell.options.get("retention", "forever")
     silent = ("rounds", "infect_and_die") if cell.protocol == "push" else ()
@@ -104,10 +111,6 @@ def check(cell: Cell, engine: str) -> None:
     wrong = (
         (source not in known, f"protocol {source}", f"choose {', '.join(known)}"),
         (cell.timing != "sync", f"timing {cell.timing}", _write("timing", "sync")),
-        (cell.run.kind != "dissemination", f"kind {cell.run.kind}", "choose a dissemination"),
-        (cell.run.sources != "one", f"sources {cell.run.sources}", _write("sources", "one")),
-        (cell.run.transport == "tcp", "TCP", "leave transport out"),
-        (cell.run.check_ms > 0, "check_ms", "leave it out"),
         (cell.run.payload_bytes > MOST_PAYLOAD, "large messages", "leave payload_bytes out"),
         (bool(cell.faults), "faults", "leave them out"),
         (

@@ -14,7 +14,7 @@ from pathlib import Path
 from agents.runtime.watchdog import Hung
 from testbed import _spelling, machine
 from testbed.errors import UsageError, suggest_names
-from testbed.experiment import Experiment, without
+from testbed.experiment import Experiment, _engines, without
 from testbed.experiment.programs import catalog as programs
 from testbed.progress import Progress
 from testbed.records import run_directory, unfinished
@@ -48,6 +48,7 @@ def simulate(
     any number of `processes`.
     """
     experiment = without_programs(experiment)
+    _engines.check_engine(experiment.cells, EVENT)
     _check_congestion_control(experiment)
     check_size(experiment.cells, thin=thin)
     run_directory.remove_abandoned(folder)

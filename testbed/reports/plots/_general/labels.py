@@ -8,26 +8,24 @@ from collections.abc import Mapping, Sequence
 from itertools import combinations
 from typing import Any
 
+from agents.options import describe
 from testbed.analysis import metrics
 from testbed.analysis.metrics._registry import display
 from testbed.analysis.summaries import figures
+from testbed.experiment.settings import Grid, RunSettings
 from testbed.reports.plots import _captions, _style
 from testbed.reports.plots._general.cells import COPY, Cell, count, is_number, values
 from testbed.reports.plots._general.layout import CROSSINGS, Layout, varied
 
 _SETTINGS = {
-    "nodes": "number of hosts",
-    "loss_ratio": "packet loss",
+    **{info.name: info.words for info in describe(Grid) + describe(RunSettings) if info.words},
     "loss": "loss model",
     "fan_out": "fan-out",
     "topology.fan_out": "fan-out of the routers",
     "depth": "depth of the hierarchy",
-    "link_loss_ratio": "loss on each link",
+    "link_loss_ratio": "loss on each link between routers",
     "core.loss_ratio": "loss on the core's links",
     "access.loss_ratio": "loss on the hosts' links",
-    "round_s": "length of a round",
-    "check_ms": "time to check a message",
-    "messages": "multicasts",
 }
 """Settings whose own name says too little."""
 _OF_FAULTS = {

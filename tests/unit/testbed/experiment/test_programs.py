@@ -98,7 +98,7 @@ def test_a_claim_that_only_simulations_judge_cannot_judge_a_program() -> None:
         ("options = { pace = 1 }", "pace=2,3", "has no {pace}"),
         ("options = { mood = 1 }", "mood=2", ""),
         ('speaks = "maelstrom"', "neighbours=line", ""),
-        ("", "payloads=put a=1", "payloads is unused"),
+        ("", "payloads=put a=1", "payloads = put a=1 is unused"),
         ("", "round_s=2", "round_s = 2 is unused"),
         ("period_s = 2", "round_s=2", ""),
         ("", "timing=free", "timing is unused"),

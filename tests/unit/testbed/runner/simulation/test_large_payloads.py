@@ -77,5 +77,5 @@ def test_programs_and_models_of_rounds_refuse_them(tmp_path: Path, setting: str)
     with pytest.raises(UsageError, match=f"program serf: .*{setting.partition('=')[0]}"):
         experiment.load("latency", settings=["nodes=8", setting], protocols=["serf"])
     loaded = experiment.load("latency", settings=["nodes=8", "timing=sync", setting])
-    with pytest.raises(UsageError, match=r"does not model (check_ms|large messages)"):
+    with pytest.raises(UsageError, match=r"check_ms = 5 cannot|does not model large messages"):
         simulation.run(loaded, folder=tmp_path, progress=Progress(), engine="rounds")

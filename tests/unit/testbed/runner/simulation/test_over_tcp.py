@@ -61,7 +61,7 @@ def test_hosts_and_models_refuse_a_tcp_that_they_lack(tmp_path: Path) -> None:
     loaded = experiment.load("latency", settings=["nodes=8", "timing=sync", "transport=tcp"])
     with pytest.raises(UsageError, match="transport = tcp needs `testbed simulate`"):
         emulation.run(loaded, folder=tmp_path, progress=Progress())
-    with pytest.raises(UsageError, match="does not model TCP"):
+    with pytest.raises(UsageError, match="transport = tcp cannot take effect"):
         simulation.run(loaded, folder=tmp_path, progress=Progress(), engine="rounds")
     with pytest.raises(UsageError, match="bbr: the simulator has only cubic"):
         over_tcp(tmp_path, "latency", "congestion_control=bbr")
@@ -74,7 +74,7 @@ def test_hosts_and_models_refuse_a_tcp_that_they_lack(tmp_path: Path) -> None:
         ("push", ["congestion_control=bbr"], "bbr is unused"),
         ("srm", ["transport=tcp"], "remain datagrams"),
         ("srm", ["transport=tcp", "payload_bytes=9000", "loss_ratio=0.1"], "these messages$"),
-        ("serf", ["transport=tcp"], "transport is unused"),
+        ("serf", ["transport=tcp"], "transport = tcp is unused"),
         ("push", ["payload_bytes=9000", "loss_ratio=0.1"], "simulate with transport = tcp"),
     ],
 )

@@ -79,7 +79,7 @@ def test_the_same_seed_gives_the_same_runs(tmp_path: Path) -> None:
     [
         ("rounds", ("timing=free",), ["timing free", "--set timing=sync"]),
         ("counts", ("retention=coin",), ["retention coin", "retention=forever"]),
-        ("rounds", ("kind=saturated",), ["kind saturated"]),
+        ("rounds", ("kind=saturated",), ["kind = saturated", "--set kind=dissemination"]),
         ("counts", ("protocol=topology_aware",), ["protocol topology_aware", "push, pull"]),
         ("rounds", ("protocol=topology_aware", "topology=star"), ["topology star"]),
         (

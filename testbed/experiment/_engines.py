@@ -1,0 +1,87 @@
+"""The one check that each changed setting of `[run]` reaches what carries the run out.
+
+Each field of `RunSettings` names the engines that honour it. The others refuse any value but the
+default, because the result would belong to another experiment.
+"""
+
+from __future__ import annotations
+
+import warnings
+from collections.abc import Collection, Iterable, Iterator, Sequence
+
+from agents.options import OptionInfo, describe
+from testbed import _spelling
+from testbed.errors import Notice, UsageError
+from testbed.experiment.cells import Cell
+from testbed.experiment.programs import catalog
+from testbed.experiment.settings import _ENGINES, _PROTOCOLS, RunSettings
+
+_TOLERATED = {
+    "hosts": ("congestion_control",),
+    "programs": ("warmup_rounds", "rounds", "payloads", "agents", "transport"),
+    "event": ("agents", "congestion_control"),
+    "rounds": (
+        *("interval_s", "warmup_rounds", "rounds", "linger_rounds"),
+        *("payloads", "agents", "congestion_control"),
+    ),
+}
+"""Released commands ran with these, so they get a warning and no refusal. Add nothing."""
+_FOR_ONE_SIDE = ("agents", "transport", "congestion_control")
+"""In an experiment with protocols and programs, these are meant for those that honour them."""
+
+
+def changed(run: RunSettings) -> list[OptionInfo]:
+    """The settings that do not have their defaults."""
+    return [info for info in describe(type(run)) if getattr(run, info.name) != info.default]
+
+
+def check_experiment(cells: Sequence[Cell], asked: Collection[str] = ()) -> None:
+    """Checks what holds for any command: the settings of programs, and those that no engine of
+    protocols honours. `asked` are the user's own settings. Raises `UsageError`."""
+    programs = [catalog.find(cell.protocol_source) for cell in cells]
+    is_mixed = any(programs) and not all(programs)
+
+    def unhonoured() -> Iterator[tuple[str, str, Cell, OptionInfo]]:
+        for cell, program in zip(cells, programs, strict=True):
+            engines = ("programs",) if program else _PROTOCOLS
+            subject = f"program {program.name}" if program else "protocols"
+            # A program may use TCP although the user has asked for the default, UDP.
+            given = {*asked} & {*_FOR_ONE_SIDE} if program else set()
+            for info in describe(type(cell.run)):
+                is_set = info.name in given or getattr(cell.run, info.name) != info.default
+                is_for_others = is_mixed and info.name in _FOR_ONE_SIDE
+                if is_set and not is_for_others and {*engines}.isdisjoint(info.honoured_by):
+                    yield subject, engines[0], cell, info
+
+    _refuse_or_warn(unhonoured())
+
+
+def check_engine(cells: Sequence[Cell], engine: str) -> None:
+    """Checks the rest, for protocols on "hosts" or on an engine of `testbed simulate`. Raises
+    `UsageError`."""
+    subject = _ENGINES[engine] if engine == "hosts" else _spelling.option("engine", engine)
+    kind = "rounds" if engine == "counts" else engine
+    _refuse_or_warn(
+        (subject, kind, cell, info)
+        for cell in cells
+        if not catalog.find(cell.protocol_source)
+        for info in changed(cell.run)
+        if kind not in info.honoured_by and not {*_PROTOCOLS}.isdisjoint(info.honoured_by)
+    )
+
+
+def _refuse_or_warn(unhonoured: Iterable[tuple[str, str, Cell, OptionInfo]]) -> None:
+    remarks: dict[tuple[str, str], str] = {}
+    for subject, engine, cell, info in unhonoured:
+        setting = f"{info.name} = {getattr(cell.run, info.name)}".removesuffix(".0")
+        *others, last = [_ENGINES[each] for each in info.honoured_by] or ["no engine"]
+        where = f"it is only for {', '.join(others)}{' and ' * bool(others)}{last}"
+        if info.name not in _TOLERATED[engine]:
+            default = _spelling.setting(info.name, info.default)
+            remedy = f"write {default}" if info.default else "leave it out"
+            if engine == "rounds" and "event" in info.honoured_by:
+                remedy += f", or choose {_spelling.option('engine', 'event')}"
+            raise UsageError(f"{subject}: {setting} cannot take effect, because {where}; {remedy}")
+        remarks[subject, info.name] = f"warning: {subject}: {setting} is unused, because {where}"
+    for remark in remarks.values():
+        warnings.warn(remark, Notice, stacklevel=3)

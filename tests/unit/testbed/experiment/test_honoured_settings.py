@@ -1,0 +1,77 @@
+"""An engine honours a changed setting of `[run]`, refuses it, or says that it is unused."""
+
+from dataclasses import dataclass, replace
+
+import pytest
+
+from agents.options import describe, option
+from testbed import experiment
+from testbed.analysis.queries.cell_conditions import Conditions
+from testbed.errors import Notice, UsageError
+from testbed.experiment import _engines
+from testbed.experiment.settings import _ENGINES, RunSettings
+from testbed.progress import Progress
+from testbed.reports.plots import _captions
+from testbed.reports.plots._general import labels
+from testbed.runner import emulation, simulation
+
+
+def loaded(*settings, protocols=("push",)):
+    return experiment.load("latency", protocols=protocols, settings=["nodes=4", *settings])
+
+
+def with_new_setting(plan, *engines):
+    @dataclass(frozen=True)
+    class Extended(RunSettings):
+        nap_ms: float = option(0.0, honoured_by=engines)
+
+    cells = (replace(cell, run=Extended(nap_ms=5.0)) for cell in plan.cells)
+    return replace(plan, cells=tuple(cells))
+
+
+@pytest.mark.parametrize("info", describe(RunSettings), ids=lambda info: info.name)
+def test_a_setting_names_its_engines(info):
+    assert info.honoured_by and {*info.honoured_by} <= {*_ENGINES}
+
+
+@pytest.mark.parametrize("engine", simulation.ENGINES)
+def test_a_simulator_refuses_a_new_setting_of_hosts(engine, tmp_path):
+    plan = with_new_setting(loaded("timing=sync"), "hosts")
+    _engines.check_engine(plan.cells, "hosts")
+    with pytest.raises(UsageError, match=f"{engine}: nap_ms = 5 cannot .* on hosts; leave it out"):
+        simulation.run(plan, folder=tmp_path, progress=Progress(), engine=engine)
+
+
+def test_hosts_refuse_a_new_setting_of_the_simulator(tmp_path):
+    plan = with_new_setting(loaded(), "event")
+    with pytest.raises(UsageError, match="only for the event simulator"):
+        emulation.emulate(plan, seed=1, folder=tmp_path, progress=Progress())
+
+
+def test_a_program_refuses_a_setting_of_protocols_even_beside_one():
+    with pytest.raises(UsageError, match="program serf: check_ms = 5 cannot take effect"):
+        loaded("check_ms=5", protocols=("push", "serf"))
+
+
+@pytest.mark.parametrize(
+    ("engine", "setting"),
+    [("event", "agents=process"), ("rounds", "payloads=a"), ("counts", "linger_rounds=3")],
+)
+def test_a_setting_that_released_commands_ignored_is_named_once(engine, setting):
+    cells = loaded("loss_ratio=0,0.1", setting).cells
+    with pytest.warns(Notice, match=f"{setting.replace('=', ' = ')} is unused") as caught:
+        _engines.check_engine(cells, engine)
+    assert len(caught) == 1
+
+
+@pytest.mark.filterwarnings("error")
+def test_protocols_and_programs_may_each_have_their_own_settings():
+    cells = loaded("congestion_control=bbr", "agents=process", protocols=("push", "serf")).cells
+    _engines.check_engine(cells, "hosts")
+
+
+def test_axis_and_footnote_have_the_words_of_the_setting():
+    assert labels.setting("check_ms") == ("time to check a message", "ms")
+    slow = Conditions(run=RunSettings(check_ms=20.0))
+    assert "time to check a message 20 ms" in _captions.conditions([slow])
+    assert "check" not in _captions.conditions([slow, Conditions()])
