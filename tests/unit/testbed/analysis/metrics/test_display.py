@@ -1,5 +1,7 @@
 """A metric carries its words, and the tables that show it."""
 
+import re
+
 import pytest
 
 from testbed.analysis import metrics
@@ -10,7 +12,7 @@ from testbed.reports.plots._general import labels
 
 
 def test_all_arrival_times_are_shown_in_ms():
-    percentiles = [name for name in metrics.names() if name.startswith("seconds_to_p")]
+    percentiles = [name for name in metrics.names() if re.fullmatch(r"seconds_to_p\d+", name)]
     assert len(percentiles) >= 3
     for name in (*percentiles, "seconds_to_half", "seconds_to_all", "seconds_to_arrival"):
         figure = figures.figure(name)
