@@ -16,6 +16,7 @@ from ipaddress import IPv4Network
 from typing import Any, get_type_hints
 
 from topologies.parts import _link_settings
+from topologies.parts._core import split_core, with_core
 from topologies.parts._link_settings import UNSET
 from topologies.parts._mesh import MOST_ROUTERS, Mesh, Site, populate, spanning_tree
 from topologies.parts._precedence import general_settings, of_links, overlay
@@ -275,6 +276,7 @@ def _build_graph(
     links: OfSingleLinks = "",
     host_classes: HostClasses = "",
 ) -> Graph:
+    core_routers, core = split_core(core)
     general = general_settings(
         *(loss_ratio, loss, link_loss_ratio, access_delay_ms, core_delay_ms),
         *(access, access_up, core, core_up),
@@ -286,6 +288,7 @@ def _build_graph(
         members = sizes(hosts, hosts_per_subnet, len(edges))
         subnets = [(edge.name, size) for edge, size in zip(edges, members, strict=True)]
         network = Tree(name, *lay_out(routers, subnets, UNSET, UNSET, UNSET), lan)
+    network = with_core(network, core_routers)
     return Graph._checked(_link_settings.apply(network, general, host_classes, links))
 
 

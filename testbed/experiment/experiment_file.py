@@ -29,6 +29,7 @@ from testbed.experiment.programs import catalog
 from testbed.experiment.programs.description import MAELSTROM
 from testbed.experiment.settings import Grid, RunSettings, check_type
 from topologies import catalog as topologies
+from topologies.parts._core import only_names, split_core
 
 FOLDER = Path(__file__).parent / "shipped"
 VARIANTS = ("quick", "default", "full")
@@ -122,7 +123,15 @@ class Document:
         if re.fullmatch(r"faults\.\d+\.profile", key):
             paths = [str(self._path("profile", str(each)).absolute()) for each in as_list(value)]
             value = paths if isinstance(value, list) else paths[0]
+        earlier = {owner: own["core"] for owner, own in self.topology.items() if "core" in own}
         self.assign(key, value)
+        if only_names(value) and re.fullmatch(r"topology\.(default\.)?core", self._full(key)):
+            # Naming the core's routers must not take the impairments of the links away.
+            for owner, texts in earlier.items():
+                fields = [split_core(each)[1] for each in as_list(texts) if isinstance(each, str)]
+                if any(fields):
+                    names = ",".join(as_list(value))
+                    self.topology[owner]["core"] = [f"{names},{each}" for each in fields]
 
     def _path(self, key: str, name: str) -> Path:
         """A typed path starts in the current folder, and a path in the file beside that file.

@@ -42,6 +42,7 @@ from testbed.experiment.settings import Grid, RunSettings, check_type, make_sett
 from topologies import catalog
 from topologies.formats import manifest_json
 from topologies.graph import GraphError
+from topologies.parts._core import only_names
 
 MOST_CELLS = 10_000
 """The most cells of an experiment. The largest one that is shipped has 100; more than this are
@@ -207,7 +208,9 @@ def _warn_of_unused(cells: Sequence[Cell], topologies: Sequence[str]) -> None:
             for cell in sorted(cells, key=lambda cell: cell.nodes)
             if cell.topology == _short_name(name) and cell.parameters.get(key)
         ]
-        # A Topo of Mininet lacks `core_up`, and its `core` is the name of a router.
+        if key == "core":
+            asking = [cell for cell in asking if not only_names(cell.parameters[key])]
+        # A Topo of Mininet lacks `core_up`, and may have its own parameters of these names.
         if not asking or (key != "links" and "core_up" not in asking[0].parameters):
             continue
         for value in dict.fromkeys(str(cell.parameters[key]) for cell in asking):
@@ -384,6 +387,8 @@ def _axes(tables: Document, kind: str, name: str) -> dict[str, list[Any]]:
     known = {info.name: info.kind for info in experiment_file.describe_owner(kind, name)}
     owners: dict[str, dict[str, Any]] = getattr(tables, kind)
     values = {**owners.get(DEFAULT, {}), **owners.get(name, {})}
+    if kind == "topology" and only_names(values.get("core")):  # several routers are one core
+        values["core"] = ",".join(as_list(values["core"]))
     axes = {key: _axis(known[key], value) for key, value in values.items() if key in known}
     for key in axes:
         if not axes[key]:

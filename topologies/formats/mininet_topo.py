@@ -6,7 +6,7 @@ What the classes of its nodes and links do is left out. Experiments build the ne
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from typing import Any
 
 from topologies.formats.wiring import End, Kind, Wire, Wiring
@@ -18,8 +18,8 @@ MININETS_LENGTH = 8
 """The prefix length that Mininet gives an address without one."""
 
 
-def read(topo: Any, name: str, core: str = "") -> Graph:
-    """The Graph of a `Topo`. `core` names the core router; "" means the one in the middle.
+def read(topo: Any, name: str, core: Sequence[str] = "") -> Graph:
+    """The Graph of a `Topo`. `core` names the core's routers; "" means the one in the middle.
 
     Raises GraphError.
     """

@@ -18,6 +18,7 @@ from typing import Any, NamedTuple
 from topologies.formats.wiring import End, Wire, Wiring, listed, of_kind, usable
 from topologies.graph import Graph, Mesh
 from topologies.parts import _effects, _mesh
+from topologies.parts._core import check_names, core_names
 from topologies.parts._static_paths import StaticPath, aggregate
 from topologies.parts.checks import NAME_LENGTH, check_path
 from topologies.parts.elements import (
@@ -27,7 +28,6 @@ from topologies.parts.elements import (
     Impairment,
     Router,
     mac_of,
-    suggest_names,
 )
 from topologies.parts.layout import lay_out
 
@@ -48,11 +48,13 @@ class _Lan(NamedTuple):
     hosts: list[str]
 
 
-def convert(wiring: Wiring, name: str, core: str = "", spanning_tree: bool = True) -> Converted:
-    """`core` names the core router. "" means the router in the middle of a tree; other networks
-    then have no core. Raises GraphError."""
+def convert(
+    wiring: Wiring, name: str, core: Sequence[str] = "", spanning_tree: bool = True
+) -> Converted:
+    """`core` names the routers of the core. "" means the router in the middle of a tree; other
+    networks then have no core. Raises GraphError."""
     net, left_out = usable(wiring, spanning_tree)
-    layout = _Layout(net, name, core, _walks(net, wiring))
+    layout = _Layout(net, name, core_names(core), _walks(net, wiring))
     graph, unfit = layout.with_paths(layout.graph(), spanning_tree)
     if unfit:
         left_out.append(f"its routes ({listed(unfit)}: the experiment takes shortest paths)")
@@ -92,7 +94,7 @@ def _walks(net: Any, wiring: Wiring) -> _Walks:
 class _Layout:
     """The routers, links and subnets that the nodes of a `usable` network become."""
 
-    def __init__(self, net: Any, name: str, core: str, walks: _Walks) -> None:
+    def __init__(self, net: Any, name: str, core: Sequence[str], walks: _Walks) -> None:
         import networkx as nx  # it takes 0.2 s
 
         self._net, self._name, self._walks = net, name, walks
@@ -110,19 +112,27 @@ class _Layout:
                 self._lans.append(_Lan(self._new(f"{host}-net"), self._ends(host)[1], [host]))
         self.names = {node: self._fitting(node, "", "n") for node in self._backbone}
         self.names |= {host: self._fitting(host, "-eth0", "h") for host in self._hosts}
-        if core and core not in self._backbone:
-            known = suggest_names(core, self._backbone)
-            raise GraphError(f"core = {core!r}: no such router; {known}")
-        if not core and self._routers and nx.is_tree(self._backbone):
-            core = min(self._routers, key=self._remoteness)
-        self._core = [self.names[core]] if core else []
+        check_names(core, self._backbone)
+        self._core = [self.names[router] for router in core or self._middle()]
 
-    def _place(self, switches: list[str], core: str) -> None:
+    def _middle(self) -> list[str]:
+        """The router in the middle of a tree, among those that packets between hosts pass."""
+        import networkx as nx
+
+        if not nx.is_tree(self._backbone):
+            return []
+        first, *others = (lan.gateway.node for lan in self._lans)
+        paths = nx.single_source_shortest_path(self._backbone, first)
+        walks = {*self._walks.values(), *(tuple(paths[other]) for other in others)}
+        passed = {node for walk in walks for node in walk}
+        return sorted((each for each in self._routers if each in passed), key=self._remoteness)[:1]
+
+    def _place(self, switches: list[str], core: Sequence[str]) -> None:
         """Makes linked switches a subnet, a link of two routers, or routers of their own."""
         hosts = [host for host, switch in self._hosts.items() if switch in switches]
         wires = [wire for *_, wire in self._backbone.edges(switches, data="wire")]
         uplinks = [w.seen_from(node) for w in wires for node in w.nodes if node not in switches]
-        plain = core not in switches and len(wires) - len(uplinks) < len(switches)
+        plain = {*core}.isdisjoint(switches) and len(wires) - len(uplinks) < len(switches)
         perfect = all(wire.a.out.perfect and wire.b.out.perfect for wire in wires)
         if plain and perfect and len(uplinks) == 1 and len(self._split(hosts, switches)) < 2:
             self._backbone.remove_nodes_from(switches)
@@ -222,7 +232,7 @@ class _Layout:
         routed = counts and any(router.switch for router in routers)
         parts = drawn._replace(hosts=hosts, subnets=subnets)
         graph = Graph(self._name, *parts, "routed" if routed else "switched")
-        if self._core and not graph.has_cycles:
+        if len(self._core) == 1 and not graph.has_cycles:
             return graph
         return replace(graph, core_routers=tuple(self._core), routing="hops")
 

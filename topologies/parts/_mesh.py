@@ -13,6 +13,7 @@ from dataclasses import dataclass, replace
 from fractions import Fraction
 from itertools import accumulate, pairwise
 
+from topologies.parts._core import core_names
 from topologies.parts._next_hops import cost
 from topologies.parts.elements import (
     LISTED,
@@ -54,8 +55,8 @@ class Mesh:
     sites: Sequence[Site] | None = None
     """None: one at each router."""
     core: Sequence[str] = ()
-    """The routers of the core. A packet counts once, where it leaves the core. Without a core, the
-    metrics of the core are missing."""
+    """The routers of the core, also as "c1,c2". A packet counts once, where it leaves the core.
+    Without a core, the metrics of the core are missing."""
     routing: Metric = "delay"
     name: str | None = None
     """None: the name of the topology's file."""
@@ -63,6 +64,12 @@ class Mesh:
     """Of the spanning tree. None: the first router of the core, or else the centre of the graph."""
     hosts: int | None = None
     """The number of hosts unless another is asked for. None: 4 for each site."""
+
+    def __post_init__(self) -> None:
+        names = {router.name for router in self.routers}
+        # "AB" is also a sequence of the routers A and B.
+        if isinstance(self.core, str) and (self.core in names or not names >= {*self.core}):
+            object.__setattr__(self, "core", core_names(self.core))
 
 
 def spanning_tree(mesh: Mesh) -> list[Router]:

@@ -72,7 +72,10 @@ OfAccessUp = Annotated[
 ]
 OfCore = Annotated[
     str,
-    Domain(help="more impairments of links between routers, both ways: jitter_ms=5,rate_mbit=10"),
+    Domain(
+        help="the routers that count as the core: r1,r2; and more impairments of all links between "
+        "routers, both ways: jitter_ms=5,rate_mbit=10"
+    ),
 ]
 OfCoreUp = Annotated[str, Domain(help="in addition to `core`, towards the core router only")]
 OfSingleLinks = Annotated[
@@ -120,6 +123,8 @@ class Parameter(OptionInfo):
         """Returns the value in the parameter's type; raises GraphError. Text is not converted."""
         if value is None and self.default is None:
             return None
+        if (self.name, self.kind) == ("core", str) and isinstance(value, list | tuple):
+            value = ",".join(map(str, value))
         if not self.accepts(value):
             raise GraphError(self.refusal(value))
         return self.kind(value) if self.kind is float or isinstance(value, list) else value

@@ -27,6 +27,7 @@ from testbed.experiment.settings import RunSettings
 from testbed.records.tables import RunTables
 from topologies.graph import PERFECT, Graph, GraphError, Impairment, sizes
 from topologies.parts import _effects, _rule_version
+from topologies.parts._core import split_core
 from topologies.parts._impairment_field import Effect
 
 EFFORT = ("repeats", "rounds", "datagrams_per_s", "agents", "max_horizon_rounds")
@@ -206,7 +207,8 @@ class Conditions:
     @cached_property
     def has_central_core(self) -> bool:
         """Whether one core router gets all packets between subnets, and no others."""
-        if self.topology == "two_subnets" and not self.network:
+        named, _ = split_core(self.parameters.get("core", ""))
+        if self.topology == "two_subnets" and not (self.network or named):
             return True
         if self.engine or len(self.graph.cores) != 1 or not self.graph.follows_tree:
             return False

@@ -6,7 +6,7 @@ links, routes and rules carry the packets.
 
 from __future__ import annotations
 
-from dataclasses import replace
+from collections.abc import Collection
 from typing import Any, NamedTuple
 
 from testbed.emulator.kernel import rtnetlink
@@ -14,8 +14,10 @@ from testbed.emulator.network import Network
 from testbed.emulator.network.links import channel_of
 from testbed.errors import UsageError
 from topologies.formats import wiring_graph
+from topologies.formats._forwarding_hosts import forwarding_hosts
 from topologies.formats.wiring import End, Kind, Wire, Wiring, listed
 from topologies.graph import Graph
+from topologies.parts._core import core_names, with_core
 
 
 class Layout(NamedTuple):
@@ -27,14 +29,13 @@ class Layout(NamedTuple):
     """Where each interface of each router leads. None if the network was built from the graph."""
 
 
-def read(net: Network, hosts: list[Any], core: str) -> Layout:
+def read(net: Network, hosts: list[Any], core: Any) -> Layout:
     """`hosts` are those that do not forward. Raises `UsageError` or `GraphError`."""
     if net.graph is not None:
         graph = net.graph
         if changed := {host.name for host in hosts} ^ {host.name for host in graph.hosts}:
             raise UsageError(f"{listed(sorted(changed))}: added or deleted; use a Topo for that")
-        if core:
-            graph = replace(graph, core_routers=(graph.router(core).name,))
+        graph = with_core(graph, core_names(core))
         members = [net[host.name] for host in graph.hosts]
         return Layout(graph, members, [str(host.address) for host in graph.hosts])
     nodes = [*net.hosts, *net.routers, *net.switches]
@@ -60,6 +61,15 @@ def read(net: Network, hosts: list[Any], core: str) -> Layout:
     routers = [net[router.name] for router in graph.routers if router.name in net]
     sides = {router.name: _sides(net, graph, router, members) for router in routers}
     return Layout(graph, members, [*map(_address, members)], sides)
+
+
+def routers_among(net: Network, forwarding: Collection[str]) -> set[str]:
+    """The names of the forwarding nodes that join networks. The others are hosts."""
+    kinds = dict.fromkeys(net, "host") | dict.fromkeys(forwarding, "router")
+    kinds |= {switch.name: "switch" for switch in net.switches}
+    links = {intf.link for node in net.values() for intf in node.intfList() if intf.link}
+    ends = ((link.intf1.node.name, link.intf2.node.name) for link in links)
+    return {*forwarding} - forwarding_hosts(kinds, (e for e in ends if kinds.keys() >= {*e}))
 
 
 def _address(host: Any) -> str:

@@ -76,10 +76,9 @@ class _Instrumented(net.Network):
     def _end_hosts(self) -> list[Any]:
         self._check_running()
         self._count_at_new_routers()
+        routers = _layout.routers_among(self, self._counters)
         return [
-            host
-            for host in self.hosts
-            if host.name not in self._counters and not isinstance(host, NAT)
+            host for host in self.hosts if host.name not in routers and not isinstance(host, NAT)
         ]
 
     def start_gossip(self, protocol: Any = "push", **settings: Any) -> Gossip:
@@ -95,7 +94,7 @@ class _Instrumented(net.Network):
         | `round_s` | 0.2, and 1 ms a host above 200 hosts | the gossip period |
         | `timing`, `payload_bytes` | "free", 64 | as in experiments |
         | `seed` | random | for the agents' choices |
-        | `core` | the topology's | the router or switch that counts as the core |
+        | `core` | the topology's | the routers or switches of the core: "c1,c2", or a list |
 
         As in the experiment `latency`, the option `retention` is "forever" in place of "rounds",
         unless you give it, `c` or `k_counter`.
@@ -103,7 +102,7 @@ class _Instrumented(net.Network):
         from testbed.emulator.live.gossip import Gossip  # it loads pandas
 
         with _as_usage_error():
-            layout = _layout.read(self, self._end_hosts(), str(settings.get("core") or ""))
+            layout = _layout.read(self, self._end_hosts(), settings.get("core"))
             gossip = Gossip(self, layout, protocol, settings, self._losses)
         for earlier in self._gossips:
             earlier.stop()

@@ -26,6 +26,7 @@ from testbed.emulator.network.nodes import netns_of
 from testbed.emulator.shell import scripts, tc_emulation
 from testbed.emulator.shell._path_tracer import PathTracer, Trace
 from testbed.errors import UsageError
+from topologies.formats._forwarding_hosts import forwarding_hosts
 from topologies.formats.wiring import End, Kind, Wire, Wiring, blocked, listed
 from topologies.parts.impairments import PERFECT, Impairment, in_series
 
@@ -77,6 +78,8 @@ class _Reader:
             kinds[node.name] = self._read_node(node)
         links = [(link.intf1, link.intf2) for link in self._links]
         links = [ends for ends in links if self._ends.keys() >= {*ends}]
+        idle = forwarding_hosts(kinds, ((a.node.name, b.node.name) for a, b in links))
+        kinds |= dict.fromkeys(idle - {router.name for router in self._net.routers}, "host")
         kinds |= dict.fromkeys(self._stub_routers(kinds, links), "router")
         addressed = [n for n in self._nodes if kinds[n.name] != "switch" and self._addresses[n]]
         hosts = [node for node in addressed if kinds[node.name] == "host"]

@@ -16,12 +16,15 @@ from testbed.errors import Notice
 from topologies.formats.wiring import Wiring
 from topologies.formats.wiring_graph import convert
 from topologies.graph import Domain, Graph, GraphError, Hosts, OfSingleLinks, ReceiverLoss, impaired
+from topologies.parts._core import core_names, only_names, with_core
 from topologies.parts.parameters import Parameter, describe, fill
 
 _WAIT_S = 10.0
 """Scripts configure a network within a few seconds. A longer wait mostly sits through iperf."""
 
-_Core = Annotated[str, Domain(help="name of the core router; by default the middle of a tree")]
+_Core = Annotated[
+    str, Domain(help="the routers of the core: c1,c2; by default the middle of a tree")
+]
 _Lan = Annotated[
     Literal["auto", "routed", "switched"],
     Domain(help="whether a router also forwards and counts inside its subnets; auto: switches do"),
@@ -87,7 +90,7 @@ class ScriptTopology:
             self._readings[request] = reading.read(request)
         wiring, moment, skipped = (self.stored, "", ()) if self.stored else self._readings[request]
         if isinstance(wiring, Graph):
-            return wiring
+            return with_core(wiring, core_names(core))
         name = self.path.stem if self.stored else self.path.name
         try:
             graph, summary, left_out = convert(
@@ -131,8 +134,8 @@ def _examine(path: Path) -> ScriptTopology | None:
     if _script_files.is_build(names.get("build")):
         return None
     known = {each.name: each for each in describe(_common)}
-    if isinstance(names.get("core"), str):
-        known["core"] = replace(known["core"], default=names["core"])
+    if only_names(names.get("core")):
+        known["core"] = replace(known["core"], default=",".join(core_names(names["core"])))
     makers = _topos.makers(names)
     name = next(iter(makers)) if len(makers) == 1 else ""
     # A script may give its Topo other values than the defaults.

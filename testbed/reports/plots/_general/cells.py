@@ -16,6 +16,7 @@ from testbed.analysis.summaries.figures import Row
 from testbed.analysis.verdicts import user_protocols
 from testbed.records.tables import RunTables
 from testbed.reports.plots._general import censoring
+from topologies.parts._core import split_core
 from topologies.parts.impairments import parse
 
 _IMPAIRMENTS = ("access", "access_up", "core", "core_up")
@@ -109,7 +110,10 @@ def _varied_fields(cells: Sequence[Cell], parameter: str) -> dict[str, list[Any]
     """The values of the fields of an impairment that vary; empty unless all cells name the same
     fields, because a field that is left out need not be 0. Only a plain core is known to lose
     nothing."""
-    parsed = [parse(cell.conditions.parameters.get(parameter) or "") for cell in cells]
+    texts = [split_core(cell.conditions.parameters.get(parameter) or "") for cell in cells]
+    if len({routers for routers, _ in texts}) > 1:
+        return {}
+    parsed = [parse(fields) for _, fields in texts]
     if parameter.startswith("core") and any(parsed):
         parsed = [
             {"loss_ratio": 0.0} if not each and cell.conditions.loses_only_at_receivers else each

@@ -1,0 +1,70 @@
+"""The core has the same names in every kind of topology, and a chosen core carries packets."""
+
+from __future__ import annotations
+
+from typing import Any
+
+import pytest
+
+from testbed import experiment
+from tests.unit.topologies.formats.test_mininet_topo import wired
+from topologies import catalog
+from topologies.formats import manifest_json
+from topologies.formats._forwarding_hosts import forwarding_hosts
+from topologies.formats.wiring_graph import convert
+from topologies.graph import Edge, Graph, GraphError, Mesh, Router
+
+
+@pytest.mark.parametrize("core", ["r0,r1", "r1, r0", "r0+r1", ["r0", "r1"], ("r1", "r0")])
+def test_several_routers_are_one_core(core: Any) -> None:
+    graphs = [
+        catalog.build("hierarchy", core=core),
+        convert(wired("h1-r2 r2-r0 r0-r1 r1-r3 r3-h2"), "mine", core).graph,
+        Graph.connect(Mesh([Router("r0"), Router("r1")], [Edge("r0", "r1")], core=core)),
+    ]
+    for graph in graphs:
+        assert manifest_json.from_text(manifest_json.to_text(graph)).cores == {"r0", "r1"}
+
+
+@pytest.mark.parametrize(
+    ("value", "cores"),
+    [
+        ("r0,r1", [{"r0", "r1"}]),
+        ('["r0","r1"]', [{"r0", "r1"}]),
+        ("r0,r1,delay_ms=3", [{"r0", "r1"}]),
+        ('[["r0"],["r1"]]', [{"r0"}, {"r1"}]),
+    ],
+)
+def test_a_setting_names_the_core(value: str, cores: list[set[str]]) -> None:
+    loaded = experiment.load("latency", protocols=["push"], settings=["nodes=8", f"core={value}"])
+    assert [cell.graph().cores for cell in loaded.cells] == cores
+
+
+def test_naming_the_core_keeps_the_delays_of_an_experiment() -> None:
+    graph = experiment.load("fan_out", settings=["core=r1"]).cells[0].graph()
+    assert (graph.cores, graph.links[0].down.delay_ms) == ({"r1"}, 40)
+
+
+def test_an_unknown_router_is_refused() -> None:
+    with pytest.raises(GraphError, match="core = 'c9': no such router; there are r0"):
+        catalog.build("star", core="r0,c9")
+
+
+@pytest.mark.parametrize("links", ["h1-s1 h2-s1 s1-r1 r1-r2", "h1-s1 h2-s2 s1-s2:0.1 s2-r1"])
+def test_a_router_that_no_packet_passes_is_not_chosen(links: str) -> None:
+    assert not convert(wired(links), "mine").graph.cores
+
+
+@pytest.mark.parametrize(
+    ("links", "hosts"),
+    [
+        ("h1-s1 h2-s1 r1-s1 r1-h1", {"r1"}),
+        ("h1-s1 r1-s1 r1-h1 s1-r2 r2-h2", {"r1"}),
+        ("h1-s1 h2-s1 r1-s1 r1-h3", set()),
+        ("h1-s1 h2-s1 r1-s1 r1-s1", set()),
+        ("h1-s1 h2-s2 r1-s1 r1-s2 r2-s1 r2-s2", set()),
+    ],
+)
+def test_a_forwarding_node_that_joins_nothing_is_a_host(links: str, hosts: set[str]) -> None:
+    wiring = wired(links)
+    assert forwarding_hosts(wiring.nodes, (wire.nodes for wire in wiring.wires)) == hosts

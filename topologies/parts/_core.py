@@ -1,0 +1,52 @@
+"""The setting `core`, which names the routers of the core: "c1", "c1,c2" or ["c1", "c2"].
+
+With `@topology` the same text may also impair the links between routers: "c1,c2,delay_ms=5".
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Collection, Sequence
+from dataclasses import replace
+from typing import TypeVar
+
+from topologies.parts.errors import GraphError, suggest_names
+from topologies.parts.impairments import FIELDS
+from topologies.parts.tree import Tree
+
+Network = TypeVar("Network", bound=Tree)
+
+
+def core_names(value: object) -> tuple[str, ...]:
+    """The names in a text, a list or a node of Mininet, sorted. `+` also joins names, because `mn`
+    splits its arguments at commas."""
+    listed = value if isinstance(value, list | tuple | set | frozenset) else [value or ""]
+    names = {name.strip() for each in listed for name in re.split("[,+]", str(each))}
+    return tuple(sorted(names - {""}))
+
+
+def split_core(text: str) -> tuple[tuple[str, ...], str]:
+    """The names in a text, and its impairments."""
+    parts = text.split(",")
+    fields = [part for part in parts if "=" in part or part.strip().startswith(tuple(FIELDS))]
+    return core_names([part for part in parts if part not in fields]), ",".join(fields)
+
+
+def only_names(value: object) -> bool:
+    """Whether a value names routers, and impairs nothing."""
+    listed = value if isinstance(value, list | tuple) else [value]
+    return bool(listed) and all(
+        isinstance(each, str) and each and not split_core(each)[1] for each in listed
+    )
+
+
+def check_names(names: Sequence[str], routers: Collection[str]) -> None:
+    for name in names:
+        if name not in routers:
+            raise GraphError(f"core = {name!r}: no such router; {suggest_names(name, routers)}")
+
+
+def with_core(network: Network, names: Sequence[str]) -> Network:
+    """The network with this core; without names, with its own. Routes and groups stay."""
+    check_names(names, network.numbers)
+    return replace(network, core_routers=tuple(names)) if names else network
