@@ -9,10 +9,8 @@ b N^2 / (4 (N - 1)) packets a round with uniform choice, and 1.8 b with topology
 from __future__ import annotations
 
 import math
-from collections import defaultdict
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
-from itertools import pairwise
 from typing import Any
 
 import numpy as np
@@ -21,8 +19,9 @@ import pandas as pd
 from testbed.analysis.queries import cell_conditions, loads
 from testbed.analysis.stats import estimates
 from testbed.analysis.stats.estimates import Estimate, Interval
+from testbed.analysis.theory._network_load import network_load
+from testbed.analysis.verdicts import _predicted_load, rules, target_check
 from testbed.analysis.verdicts import assumptions as assume
-from testbed.analysis.verdicts import rules, target_check
 from testbed.analysis.verdicts.claim import Claim, Part
 from testbed.analysis.verdicts.selection import Arm, saturated
 from testbed.analysis.verdicts.verdict import Finding
@@ -50,9 +49,9 @@ CLAIM = Claim(
     assumptions=(
         "a network with cycles, with hosts at the same routers at every size",
         "every node spreads the multicast (saturated rounds)",
-        "no faults, and loss only on the way into a host",
+        "no faults; loss before a link lowers its predicted load",
     ),
-    requires=(_CYCLES, *assume.SATURATED, assume.LOSS_AFTER_CORE),
+    requires=(_CYCLES, *_predicted_load.KNOWN_LOAD, assume.CONNECTED),
     parts={
         LINKS: Part(
             says="the link farthest from its prediction carried {} times as much",
@@ -99,15 +98,8 @@ def predict(conditions: Mapping[str, Any]) -> dict[str, float]:
 
 def expected_load(graph: Graph, choice: str, fan_out: int) -> dict[tuple[str, str], float]:
     """Packets a round on each direction (from, to) that has any."""
-    loads: defaultdict[tuple[str, str], float] = defaultdict(float)
-    for senders in graph.sender_groups:
-        subnet = graph.subnet(graph.hosts[senders[0]].subnet)
-        near = sum(len(graph.span(each.name)) for each in graph.subnets_of(subnet.router))
-        pairs = graph.nodes - 1 if choice == UNIFORM else near * (graph.nodes - near)
-        for receivers in graph.receiver_groups:
-            for ends in pairwise(graph.path(senders[0], receivers[0])):
-                loads[ends] += fan_out * len(senders) * len(receivers) / pairs
-    return dict(loads)
+    links = network_load(graph, _predicted_load.LAWS[PROTOCOLS[choice]], fan_out).links
+    return {ends: packets for ends, packets in links.items() if packets}
 
 
 def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Finding]:
@@ -115,7 +107,8 @@ def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Find
     for choice, protocol in PROTOCOLS.items():
         arms = saturated(tables, stand_in.get(protocol, protocol))
         counted = [arm for arm in arms if not tables[arm.rows["directory"].iloc[0]].links.empty]
-        arms, outside = CLAIM.split(counted)
+        also = [_predicted_load.INDEPENDENT_TARGETS] * (choice == AWARE)
+        arms, outside = CLAIM.split(counted, also=also)
         findings += outside
         for arm in arms:
             findings += assess(arm, choice, _counts(arm, choice, tables))

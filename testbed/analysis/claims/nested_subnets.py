@@ -8,6 +8,7 @@ own level, and only the groups directly below the core matter for its load.
 
 from __future__ import annotations
 
+import math
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from typing import Any
@@ -15,8 +16,9 @@ from typing import Any
 from testbed.analysis.claims import uniform_core_load
 from testbed.analysis.queries.cell_conditions import Conditions
 from testbed.analysis.stats.estimates import Interval
+from testbed.analysis.theory.target_laws import NESTED
+from testbed.analysis.verdicts import _predicted_load, selection, target_check
 from testbed.analysis.verdicts import assumptions as assume
-from testbed.analysis.verdicts import selection, target_check
 from testbed.analysis.verdicts._curves import curve
 from testbed.analysis.verdicts.claim import Claim, Part
 from testbed.analysis.verdicts.rules import CORE_BY_SIZE
@@ -31,8 +33,7 @@ PROTOCOL = "topology_aware"
 def _has_branches(cell: Conditions) -> bool:
     graph = cell.graph
     tree = graph.cores == {graph.core.name} and graph.follows_tree
-    even = max(cell.subnet_sizes) - min(cell.subnet_sizes) <= 1
-    return tree and even and not graph.subnets_of(graph.core.name) and _branches(cell) > 1
+    return tree and not graph.subnets_of(graph.core.name) and _branches(cell) > 1
 
 
 def _branches(cell: Conditions) -> int:
@@ -42,7 +43,7 @@ def _branches(cell: Conditions) -> int:
 
 
 _BRANCHES = assume.Assumption(
-    "the network is a tree with equal subnets, all in branches below its core",
+    "the network is a tree with all subnets in branches below its core",
     _has_branches,
     lambda cell: cell.topology,
 )
@@ -57,8 +58,16 @@ CLAIM = Claim(
     ),
     source='lecture, "Topology-Aware Gossip": network topology is hierarchical, subnet i with n_i '
     "nodes, router load O(1)",
-    assumptions=("groups of equal size", "every node spreads (saturated rounds)"),
-    requires=(_BRANCHES, *assume.SATURATED, assume.LOSS_AFTER_CORE),
+    assumptions=(
+        "loss before the core lowers the predicted load",
+        "every node spreads (saturated rounds)",
+    ),
+    requires=(
+        _BRANCHES,
+        *_predicted_load.KNOWN_LOAD,
+        _predicted_load.USED_CORE,
+        _predicted_load.INDEPENDENT_TARGETS,
+    ),
     parts={
         LOAD: Part(
             summary="nested subnets: O(1) packets a round for each branch of the core",
@@ -97,21 +106,25 @@ def _with_branches(arm: Arm) -> Finding:
 
 def assess(arm: Arm) -> Finding:
     """The load within the margin of m b at every size (intersection-union)."""
-    if blocks := arm.blocks(least=1):
-        return CLAIM.finding(LOAD, arm, blocks=blocks)
     branches, margin = int(arm.rows["branches"].iloc[0]), CLAIM.parts[LOAD].margin
-    expected = branches * int(arm.conditions["fan_out"])
+    sent = dict.fromkeys(arm.sizes, branches * float(arm.conditions["fan_out"]))
+    expected = _predicted_load.core_by_size(arm, NESTED) if arm.cells else sent
+    if blocks := _predicted_load.blocks(arm, expected):
+        return CLAIM.finding(LOAD, arm, blocks=blocks)
+    lossy = not all(math.isclose(expected[n], sent[n]) for n in sent)
+    formula = f"{branches} b{', less the loss before the core' * lossy}"
     counted = {n: uniform_core_load.load(arm, n) for n in arm.sizes}
-    loads = {n: load.scaled(1 / expected) for n, load in counted.items()}
+    loads = {n: load.scaled(1 / expected[n]) for n, load in counted.items()}
     worst = max(loads, key=lambda n: abs(loads[n].value - 1))
     return CLAIM.finding(
         LOAD,
         arm,
         predicted=1.0,
         measured=loads[worst],
-        unit=f"core packets per round over {branches} b (the worst size, N={worst})",
+        unit=f"core packets per round over {formula} (the worst size, N={worst})",
         p_support=max(load.p_within(*margin) for load in loads.values()),
         p_refute=min(1.0, len(loads) * min(load.p_outside(*margin) for load in loads.values())),
         notes=(", ".join(f"N={n}: {load.value:.2f}" for n, load in loads.items()),),
-        curves=(curve(CORE_BY_SIZE, counted, f"predicted: {branches} b", lambda _: expected),),
+        curves=(curve(CORE_BY_SIZE, counted, f"predicted: {formula}", expected.__getitem__),),
+        summary=CLAIM.parts[LOAD].summary * lossy,  # `says` would be without the loss
     )

@@ -20,9 +20,15 @@ from typing import Any
 
 from testbed.analysis.stats import estimates, growth_fit
 from testbed.analysis.stats.estimates import Estimate, Interval
-from testbed.analysis.theory import coupon_collector
+from testbed.analysis.theory import coupon_collector, target_laws
+from testbed.analysis.verdicts import (
+    _predicted_time,
+    _size_series,
+    rules,
+    target_check,
+    user_protocols,
+)
 from testbed.analysis.verdicts import assumptions as assume
-from testbed.analysis.verdicts import rules, target_check, user_protocols
 from testbed.analysis.verdicts.claim import Claim, Part
 from testbed.analysis.verdicts.model_samples import ModelSampler, conditions
 from testbed.analysis.verdicts.selection import Arm, dissemination
@@ -58,7 +64,8 @@ CLAIM = Claim(
             margin=Interval(-math.inf, rules.EXPONENT_SUPPORTS),
             reason="exponent of the time T in N. log N has the exponent 0.24 over 8..1024 "
             "nodes, sqrt N has 0.5. Above 0.5 the claim is refuted; between 0.4 and 0.5 it is "
-            "inconclusive. These sizes cannot tell log N from N^0.25",
+            "inconclusive. These sizes cannot tell log N from N^0.25. On other networks than two "
+            "equal subnets, both bounds rise by as much as the reference's exponent does",
             plot="dissemination_time",
         ),
         LARGE: Part(
@@ -122,7 +129,7 @@ def reference_time(nodes: int, conditions: Mapping[str, Any]) -> Estimate:
 
 def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Finding]:
     protocol = stand_in.get(PROTOCOL, PROTOCOL)
-    arms = dissemination(tables, protocol)
+    arms = _size_series.joined(dissemination(tables, protocol))
     if protocol in user_protocols.protocols(tables):
         return CLAIM.each(arms, lambda arm: growth_of(user_protocols.like_push(arm)))
     return CLAIM.each(arms, assess) or CLAIM.not_run(FORM, because=f"no run of {protocol}")
@@ -165,14 +172,14 @@ def assess(arm: Arm) -> list[Finding]:
 
 def growth_of(arm: Arm) -> Finding:
     """The claim itself: how the time grows with the size."""
-    return CLAIM.finding(FORM, arm, **rules.log_growth(arm).report(exponent_of(arm)))
+    return CLAIM.finding(FORM, arm, **_predicted_time.growth(arm, target_laws.UNIFORM))
 
 
 def exponent_of(arm: Arm) -> float:
     """The predicted exponent; nan on a network that the reference does not model."""
-    if not arm.meets(*assume.LOSS_RATIO_ONLY):
+    if len(arm.sizes) < 2 or not arm.meets(*_predicted_time.MODELLED):
         return math.nan
-    return predict({**arm.conditions, "sizes": arm.sizes})[FORM]
+    return _predicted_time.reference_exponent(arm, target_laws.UNIFORM)
 
 
 def _sends_check(arm: Arm, blocks: tuple[str, ...]) -> Finding | None:
@@ -201,7 +208,9 @@ def _time_check(arm: Arm, blocks: tuple[str, ...]) -> Finding | None:
     if arm.conditions["timing"] != "free":
         return None
     ratios = rules.against_oracle(
-        arm, "rounds_to_all", lambda nodes: reference_time(nodes, arm.conditions)
+        arm,
+        "rounds_to_all",
+        lambda nodes: _predicted_time.reference_time(arm, nodes, target_laws.UNIFORM),
     )
     return _check(arm, TIME, "mean T, over the reference's", ratios, blocks)
 

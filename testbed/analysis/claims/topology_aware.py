@@ -16,22 +16,33 @@ spreads through the other subnet. So the time T grows like log N, but with a lar
 uniform choice. The ratio of the two factors tends to 1.5 in `free` timing (3/b against 2/b per ln
 N) and to 1.6 in synchronous rounds, but slowly: at 8..256 nodes it is 1.1..1.3. So the measured
 ratio is compared with the reference at the same sizes, not with the limit.
+
+On any other network, the load that `theory._network_load` predicts takes the place of 2b, and the
+reference is drawn on that network. Each branch of the core adds b packets a round, so the load is
+O(1) only for a fixed number of branches.
 """
 
 from __future__ import annotations
 
 import math
 from collections.abc import Mapping, Sequence
+from dataclasses import replace
 from typing import Any
 
-from testbed.analysis.claims.uniform_core_load import reaching_core
 from testbed.analysis.stats import estimates
 from testbed.analysis.stats.estimates import Estimate, Interval
+from testbed.analysis.theory import target_laws
 from testbed.analysis.theory.topology_aware_crossings import topology_aware_crossings
+from testbed.analysis.verdicts import (
+    _predicted_load,
+    _predicted_time,
+    _size_series,
+    rules,
+    target_check,
+)
 from testbed.analysis.verdicts import assumptions as assume
-from testbed.analysis.verdicts import rules, target_check
 from testbed.analysis.verdicts.claim import Claim, Part
-from testbed.analysis.verdicts.selection import Arm, dissemination, saturated
+from testbed.analysis.verdicts.selection import Arm, dissemination, saturated, spreading
 from testbed.analysis.verdicts.verdict import Finding
 from testbed.records.tables import RunTables
 
@@ -47,16 +58,15 @@ SLOWDOWN_FROM = 16
 """The smallest size for the slowdown. In two subnets of four nodes, the two phases cannot be
 distinguished."""
 
-_INDEPENDENT_TARGETS = assume.Assumption(
-    "targets are drawn with replacement, or a subnet has more than 20 (b - 1) hosts",
-    lambda cell: (
-        assume.WITH_REPLACEMENT.holds(cell)
-        or min(cell.subnet_sizes) > 20 * (cell.options.get("fan_out", 2) - 1)
-    ),
-    lambda cell: f"a subnet of {min(cell.subnet_sizes)} hosts",
+_GROWTH = "load: form"
+"""A further part, for networks on which the predicted load does not show O(1)."""
+_FLAT = 0.1
+"""The highest predicted exponent that counts as O(1). log N has 0.25 over 16..256 nodes."""
+
+_SUBNETS = assume.Assumption(
+    "there are two subnets or more", lambda cell: len(cell.subnet_sizes) > 1, lambda cell: "one"
 )
-"""A target that is drawn again may lie in the other subnet. With n hosts a subnet, that adds about
-(b - 1) / 2n to the load. The limit keeps it within half of the margin."""
+_AT_CORE = (_predicted_load.USED_CORE, _predicted_load.INDEPENDENT_TARGETS)
 
 CLAIM = Claim(
     id="C12",
@@ -69,23 +79,25 @@ CLAIM = Claim(
     ),
     source='lecture, "Topology-Aware Gossip": router load = O(1), dissemination time = O(log(N))',
     assumptions=(
-        "two equal subnets joined by one core router",
+        "two subnets or more, and for the load a core of one router or several",
+        "the load is O(1) only for a fixed number of subnets, or of branches of the core",
         "the load is that of one round, not of a whole dissemination",
         "for the constant load, every node spreads the multicast (saturated rounds)",
         "a message is one packet; loss before the core lowers the predicted load",
         "for the time, nodes gossip for ever (retention forever)",
     ),
-    requires=(assume.TWO_SUBNETS, assume.EQUAL_SUBNETS),
+    requires=(_SUBNETS,),
     parts={
         LOAD: Part(
-            requires=(*assume.KNOWN_CORE_LOAD, _INDEPENDENT_TARGETS),
-            summary="topology-aware choice: O(1), theory says {predicted:g}",
+            requires=(*_predicted_load.KNOWN_LOAD, *_AT_CORE),
+            summary="topology-aware choice: O(1), theory says {predicted:.3g}",
             by_size=rules.CORE_BY_SIZE,
             says="the core router carried {} packets a round, whatever the size",
             margin=Interval(0.95, 1.05),
             reason="packets a round at the core over 2b, for all sizes together, and within 20% "
             "at every size; the verdicts show the packets. If the load grew like log N, it would "
-            "double from 16 to 256 nodes",
+            "double from 16 to 256 nodes. On other networks than two subnets, the prediction from "
+            "routes and losses takes the place of 2b",
             plot="core_load",
             experiments=("core_load",),
         ),
@@ -93,14 +105,15 @@ CLAIM = Claim(
             requires=(
                 assume.setting("timing", "free", "sync", "restart", "poisson"),
                 assume.ONE_PACKET,
-                _INDEPENDENT_TARGETS,
+                *_AT_CORE,
                 assume.NO_DUPLICATES,
                 *assume.SPREADS_TO_ALL,
             ),
             margin=Interval(-math.inf, EACH_SIZE.high),
             reason="datagrams a round between the subnets until the last node is infected, over "
             "2b, at every size; the verdicts show the datagrams at the size with the most. The "
-            "bound is that of saturated rounds",
+            "bound is that of saturated rounds. On other networks than two subnets, the core's own "
+            "count is compared with its predicted load",
             experiments=("latency",),
         ),
         TIME: Part(
@@ -115,7 +128,7 @@ CLAIM = Claim(
             experiments=("latency",),
         ),
         SLOWDOWN: Part(
-            requires=(assume.FREE_TIMING, *assume.SPREADS_TO_ALL, *assume.LOSS_RATIO_ONLY),
+            requires=(*assume.SPREADS_TO_ALL, *_predicted_time.MODELLED),
             margin=Interval(0.9, 1.1),
             reason="time over that of uniform choice, over the reference's value for this ratio, "
             "which is 1.2 over 16..256 nodes; the verdicts show the first ratio. Uniform choice "
@@ -170,14 +183,20 @@ def core_packets(fan_out: int) -> float:
 
 def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Finding]:
     aware, uniform = (stand_in.get(name, name) for name in (PROTOCOL, UNIFORM))
-    spread, baselines = dissemination(tables, aware), dissemination(tables, uniform)
+    spread, baselines = (_size_series.joined(dissemination(tables, p)) for p in (aware, uniform))
 
     def slowdown(arm: Arm) -> Finding:
         return assess_slowdown(arm, next((b for b in baselines if b.matches(arm)), None))
 
-    loads = CLAIM.each(saturated(tables, aware), assess_load, LOAD)
+    def while_spreading(arm: Arm) -> Finding:
+        if arm.meets(assume.TWO_SUBNETS):
+            return assess_spreading(arm)
+        counted = _size_series.joined(spreading(tables, aware))
+        return _counted_spreading(arm, next((c for c in counted if c.cells == arm.cells), None))
+
+    loads = CLAIM.each(_size_series.joined(saturated(tables, aware)), _load_and_growth, LOAD)
     times = [
-        *CLAIM.each(spread, assess_spreading, SPREADING),
+        *CLAIM.each(spread, while_spreading, SPREADING),
         *CLAIM.each(spread, assess_time, TIME),
         *CLAIM.each(spread, slowdown, SLOWDOWN),
     ]
@@ -193,27 +212,58 @@ def _around(margin: Interval, predicted: float) -> Interval:
     return Interval(margin.low * predicted, margin.high * predicted)
 
 
+def _load_and_growth(arm: Arm) -> list[Finding]:
+    """The finding on the load. If that does not show O(1), a second finding says why."""
+    load = assess_load(arm)
+    if load.blocks:
+        return [load]
+    growth = _growing(arm) or _size_series.without_growth(CLAIM, LOAD, arm, rules.LEAST_SPAN)
+    if growth is None:
+        return [load]
+    summary = "topology-aware choice: as the routes predict"
+    return [replace(load, summary=summary), replace(growth, part=_GROWTH, margin=None)]
+
+
+def _growing(arm: Arm) -> Finding | None:
+    """The finding that theory itself predicts a growing load on these networks."""
+    expected = _predicted_load.core_by_size(arm, target_laws.NESTED)
+    if len(expected) < 2 or (predicted := _predicted_load.exponent(expected)) <= _FLAT:
+        return None
+    measured = estimates.exponent(arm.sizes, [arm.core_load(n) for n in arm.sizes]).value
+    here = f"the load is predicted to grow like N^{predicted:.2f}, and grew like N^{measured:.2f}"
+    first, last = arm.cells[0].graph, arm.cells[-1].graph
+    if len(first.subnets) < len(last.subnets):
+        assumed = "the number of subnets is fixed, because only then is the load O(1)"
+        here = f"{len(first.subnets)} to {len(last.subnets)} subnets; {here}"
+    elif last.lan == "routed" and any(map(last.subnets_of, last.cores)):
+        assumed = "the core forwards no packets within a subnet"
+    else:
+        assumed = "a fixed share of the packets between subnets gets to the core"
+    return _size_series.outside(CLAIM, LOAD, arm, assumed, here)
+
+
 def assess_load(arm: Arm) -> Finding:
-    """Core packets per round near 2b, together and at every size (intersection-union)."""
-    blocks = list(arm.blocks(least=1))
-    if len(arm.sizes) < rules.LEAST_SIZES or max(arm.sizes) < rules.LEAST_SPAN * min(arm.sizes):
-        blocks.append(
-            f"sizes {arm.sizes}: needs {rules.LEAST_SIZES} or more, the largest "
-            f"{rules.LEAST_SPAN} times the smallest"
-        )
+    """Core packets per round near their prediction, together and at every size
+    (intersection-union)."""
+    expected = _predicted_load.core_by_size(arm, target_laws.NESTED)
+    blocks = _predicted_load.blocks(arm, expected)
+    if _size_series.is_registered_series(arm):
+        blocks += _size_series.too_few_sizes(arm, rules.LEAST_SPAN)
     if blocks:
-        return CLAIM.finding(LOAD, arm, blocks=tuple(blocks))
-    sent = core_packets(int(arm.conditions["fan_out"]))
-    expected = {n: sent * reaching_core(arm, n) for n in arm.sizes}
+        return CLAIM.finding(LOAD, arm, blocks=blocks)
     rows = arm.healthy
     watched = rows["rounds"] * rows["runs"]
     predicted = float((watched * rows["nodes"].map(expected)).sum() / watched.sum())
     predicted = round(predicted, 9)
     margin = _around(CLAIM.parts[LOAD].margin, predicted)
-    pooled = arm.core_load()
+    pooled = _predicted_load.over_prediction(arm, expected).scaled(predicted)
     loads = {n: arm.core_load(n) for n in arm.sizes}
     tests = [(pooled, margin)]
     tests += [(load, _around(EACH_SIZE, expected[n])) for n, load in loads.items()]
+    notes = [", ".join(f"N={n}: {load.value:.2f}" for n, load in loads.items())]
+    if not arm.meets(assume.TWO_SUBNETS):
+        notes.append(f"predicted: {', '.join(f'{load:.2f}' for load in expected.values())}")
+        notes.append("the load is O(1) only for a fixed number of subnets, or of core branches")
     return CLAIM.finding(
         LOAD,
         arm,
@@ -223,7 +273,7 @@ def assess_load(arm: Arm) -> Finding:
         margin=margin,
         p_support=max(load.p_within(*within) for load, within in tests),
         p_refute=min(1.0, len(tests) * min(load.p_outside(*within) for load, within in tests)),
-        notes=(", ".join(f"N={n}: {load.value:.2f}" for n, load in loads.items()),),
+        notes=tuple(notes),
         details=rules.by_size(loads),
     )
 
@@ -237,26 +287,43 @@ def assess_spreading(arm: Arm) -> Finding:
         blocks = blocks or ("too few runs with traces reached every node",)
     if blocks:
         return CLAIM.finding(SPREADING, arm, blocks=blocks)
-    margin = _around(CLAIM.parts[SPREADING].margin, core_packets(int(arm.conditions["fan_out"])))
-    loads = {n: estimates.mean(each) for n, each in rates.items()}
-    most = max(loads, key=lambda n: loads[n].value)
+    sent = dict.fromkeys(rates, core_packets(int(arm.conditions["fan_out"])))
+    return _below_saturation(arm, {n: estimates.mean(each) for n, each in rates.items()}, sent)
+
+
+def _counted_spreading(arm: Arm, counted: Arm | None) -> Finding:
+    """The same from the core's own counts. The senders' traces do not tell which datagrams get to
+    the core of any network."""
+    if blocks := arm.blocks():
+        return CLAIM.finding(SPREADING, arm, blocks=blocks)
+    if counted is not None:
+        counted = replace(counted, rows=counted.healthy.dropna(subset="core_packets_per_round"))
+    if counted is None or counted.sizes != arm.sizes:
+        return CLAIM.finding(SPREADING, arm, skipped="the core's load is missing at some size")
+    loads = {n: counted.core_load(n) for n in arm.sizes}
+    return _below_saturation(arm, loads, _predicted_load.core_by_size(arm, target_laws.NESTED))
+
+
+def _below_saturation(
+    arm: Arm, loads: Mapping[int, Estimate], saturation: Mapping[int, float]
+) -> Finding:
+    margins = {n: _around(CLAIM.parts[SPREADING].margin, saturation[n]) for n in loads}
+    most = max(loads, key=lambda n: loads[n].value / saturation[n])
     return CLAIM.finding(
         SPREADING,
         arm,
         measured=loads[most],
         unit=f"core packets per round until all are infected, N={most}",
-        margin=margin,
-        p_support=max(load.p_within(*margin) for load in loads.values()),
-        p_refute=min(1.0, len(loads) * min(load.p_outside(*margin) for load in loads.values())),
+        margin=margins[most],
+        p_support=max(loads[n].p_within(*margins[n]) for n in loads),
+        p_refute=min(1.0, len(loads) * min(loads[n].p_outside(*margins[n]) for n in loads)),
         notes=(", ".join(f"N={n}: {load.value:.2f}" for n, load in loads.items()),),
     )
 
 
 def assess_time(arm: Arm) -> Finding:
     """The dissemination time grows like log N, by the rule of C1."""
-    modelled = arm.meets(*assume.LOSS_RATIO_ONLY)
-    predicted = predict({**arm.conditions, "sizes": arm.sizes})[TIME] if modelled else math.nan
-    return CLAIM.finding(TIME, arm, **rules.log_growth(arm).report(predicted))
+    return CLAIM.finding(TIME, arm, **_predicted_time.growth(arm, target_laws.NESTED))
 
 
 def assess_slowdown(arm: Arm, baseline: Arm | None) -> Finding:
@@ -276,7 +343,15 @@ def assess_slowdown(arm: Arm, baseline: Arm | None) -> Finding:
         return CLAIM.finding(SLOWDOWN, arm, blocks=blocks)
     ratios = {n: _ratio(estimates.mean(a), estimates.mean(b)) for n, (a, b) in pairs.items()}
     pooled = rules.pooled_ratio(list(ratios.values()))
-    predicted = predict({**arm.conditions, "sizes": sizes})[SLOWDOWN]
+    predicted = rules.geometric_mean(
+        [
+            _predicted_time.reference_time(arm, n, target_laws.NESTED).value
+            / _predicted_time.reference_time(baseline, n, target_laws.UNIFORM).value
+            for n in sizes
+        ]
+    )
+    if math.isnan(predicted):
+        return CLAIM.finding(SLOWDOWN, arm, blocks=("the reference does not reach every node",))
     return CLAIM.finding(
         SLOWDOWN,
         arm,

@@ -4,6 +4,9 @@ The core router's kernel counts the packets in both directions while every node 
 multicast. With two equal subnets, N/2 of the N-1 possible targets are across the core. So b N^2 /
 (2 (N-1)) datagrams cross it in a round, slightly more than b N/2. For the same reason the log-log
 slope is 0.979 over 16..256 nodes and not 1.
+
+On any other network, the load and its exponent follow from the routes and the losses, see
+`theory._network_load`. If one side of the core does not grow with N, the exponent is far below 1.
 """
 
 from __future__ import annotations
@@ -14,9 +17,9 @@ from typing import Any
 
 from testbed.analysis.stats import estimates
 from testbed.analysis.stats.estimates import Estimate, Interval
-from testbed.analysis.theory.uniform_crossings import uniform_crossings, uniform_exponent
-from testbed.analysis.verdicts import assumptions as assume
-from testbed.analysis.verdicts import rules, target_check
+from testbed.analysis.theory.target_laws import UNIFORM
+from testbed.analysis.theory.uniform_crossings import uniform_exponent
+from testbed.analysis.verdicts import _predicted_load, _size_series, rules, target_check
 from testbed.analysis.verdicts.claim import Claim, Part
 from testbed.analysis.verdicts.selection import Arm, saturated
 from testbed.analysis.verdicts.verdict import Finding
@@ -35,11 +38,11 @@ CLAIM = Claim(
     ),
     source='lecture, "Topology-Aware Gossip": core routers face O(N) load',
     assumptions=(
-        "two equal subnets joined by one core router",
+        "any network with a core of one router or several",
         "every node spreads the multicast (saturated rounds)",
         "a message is one packet; loss before the core lowers the predicted load",
     ),
-    requires=assume.KNOWN_CORE_LOAD,
+    requires=(_predicted_load.USED_CORE, *_predicted_load.KNOWN_LOAD),
     parts={
         FORM: Part(
             summary="uniform choice: O(N)",
@@ -47,7 +50,8 @@ CLAIM = Claim(
             says="the load of the core router grew like N^{}",
             margin=Interval(0.9, 1.1),
             reason="exponent of the packets a round in N. The nearest slower law, N / log N, has "
-            "the exponent 0.75 over 16..256 nodes",
+            "the exponent 0.75 over 16..256 nodes. On other networks than two equal subnets, the "
+            "margin is as wide, around the exponent that the routes predict",
             plot="core_load",
         ),
         CONSTANT: Part(
@@ -68,7 +72,7 @@ CLAIM = Claim(
         "for two equal subnets and any timing, b N^2 / (2 (N-1)) packets a round: 128.5 at N = "
         "256 and b = 1; for m subnets, slightly more than b N (1 - 1/m)",
         "an exponent of 0.979 over 16..256 nodes, because nodes do not contact themselves",
-        "loss does not matter, because it happens after the core",
+        "loss after the core, such as that of loss_ratio, does not matter",
     ),
     family="scaling",
     experiments=("core_load",),
@@ -83,46 +87,56 @@ def predict(conditions: Mapping[str, Any]) -> dict[str, float]:
 
 
 def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Finding]:
-    findings = CLAIM.each(saturated(tables, stand_in.get(PROTOCOL, PROTOCOL)), assess)
+    arms = _size_series.joined(saturated(tables, stand_in.get(PROTOCOL, PROTOCOL)))
+    findings = CLAIM.each(arms, assess)
     return findings or CLAIM.not_run(FORM, CONSTANT, because="no saturated run of push")
 
 
 def assess(arm: Arm) -> list[Finding]:
     """The findings on one arm: form and constant."""
-    blocks = list(arm.blocks(least=1))
-    if len(arm.sizes) < rules.LEAST_SIZES:
-        blocks.append(f"sizes {arm.sizes}: needs {rules.LEAST_SIZES} or more")
+    formula = _predicted_load.core_by_size(arm, UNIFORM)
+    blocks = _predicted_load.blocks(arm, formula)
+    if _size_series.is_registered_series(arm):
+        blocks += _size_series.too_few_sizes(arm)
     if blocks:
-        return [CLAIM.finding(part, arm, blocks=tuple(blocks)) for part in (FORM, CONSTANT)]
+        return [CLAIM.finding(part, arm, blocks=blocks) for part in (FORM, CONSTANT)]
     loads = {n: load(arm, n) for n in arm.sizes}
-    formula = {n: expected_load(arm, n) for n in arm.sizes}
-    predicted = predict({"sizes": arm.sizes})
-    exponent = estimates.exponent(
-        arm.sizes, [loads[n].scaled(1 / reaching_core(arm, n)) for n in loads]
-    )
-    rows = arm.healthy
-    pooled = estimates.rate(
-        rows["core_packets"], rows["rounds"] * rows["runs"] * rows["nodes"].map(formula)
-    )
-    lost = (
-        "" if all(reaching_core(arm, n) == 1 for n in loads) else ", less the loss before the core"
-    )
     each = ", ".join(f"N={n}: {loads[n].value:.1f}, formula {formula[n]:.1f}" for n in loads)
-    return [
-        CLAIM.finding(
-            part,
-            arm,
-            predicted=predicted[part],
-            measured=measured,
-            unit=unit,
-            notes=(each,),
-            details=rules.by_size(loads),
-        )
-        for part, measured, unit in (
-            (FORM, exponent, "exponent of packets per round in N"),
-            (CONSTANT, pooled, f"packets per round over b N^2 / (2 (N-1)){lost}"),
-        )
-    ]
+    shown = {"notes": (each,), "details": rules.by_size(loads)}
+    form = _size_series.without_growth(CLAIM, FORM, arm)
+    constant = CLAIM.finding(
+        CONSTANT,
+        arm,
+        predicted=1.0,
+        measured=_predicted_load.over_prediction(arm, formula),
+        unit=f"packets per round over {_formula_name(arm)}",
+        **shown,
+    )
+    return [form or CLAIM.finding(FORM, arm, **_growth(arm, loads, formula), **shown), constant]
+
+
+def _growth(
+    arm: Arm, loads: Mapping[int, Estimate], formula: Mapping[int, float]
+) -> dict[str, Any]:
+    """The fields of the finding on the exponent."""
+    predicted, margin = _predicted_load.exponent(formula), CLAIM.parts[FORM].margin
+    linear = margin.low < predicted < margin.high
+    if not (linear and arm.meets(*_predicted_load.LECTURES_NETWORK)):
+        margin = Interval(*(predicted + bound - 1 for bound in margin))
+    return {
+        "predicted": predicted,
+        "measured": estimates.exponent([*loads], [*loads.values()]),
+        "margin": margin,
+        "unit": "exponent of packets per round in N",
+        "summary": "" if linear else f"uniform choice: N^{predicted:.2f} on these networks",
+    }
+
+
+def _formula_name(arm: Arm) -> str:
+    if not arm.meets(*_predicted_load.LECTURES_NETWORK):
+        return "the prediction from routes and losses"
+    lossy = any(reaching_core(arm, nodes) < 1 for nodes in arm.sizes)
+    return f"b N^2 / (2 (N-1)){', less the loss before the core' * lossy}"
 
 
 def load(arm: Arm, nodes: int) -> Estimate:
@@ -131,8 +145,7 @@ def load(arm: Arm, nodes: int) -> Estimate:
 
 
 def expected_load(arm: Arm, nodes: int) -> float:
-    sent = uniform_crossings((nodes - nodes // 2, nodes // 2), int(arm.conditions["fan_out"]))
-    return sent * reaching_core(arm, nodes)
+    return _predicted_load.core_by_size(arm, UNIFORM)[nodes]
 
 
 def reaching_core(arm: Arm, nodes: int) -> float:

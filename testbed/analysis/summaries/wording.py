@@ -118,6 +118,7 @@ def decisive(rows: Sequence[Verdict], says: Mapping[str, str]) -> Verdict | None
 def fact(row: Verdict, words: str) -> str:
     """A sentence on what a claim is about, with the number that was measured and those that are
     allowed. `words` is `Part.says`."""
+    words = "" if row.summary else words
     if "{note}" in words and row.notes:
         text = words.format(note=row.notes[0])
     else:
@@ -137,7 +138,7 @@ def summary(row: Verdict, registered: Part | None) -> str:
     note = row.notes[0] if row.notes else ""
     loss = "half" if row.achieved_loss_ratio is None else f"{row.achieved_loss_ratio:.1%} of"
     figures = {"value": row.measured, "predicted": row.predicted, "note": note, "loss": loss}
-    return registered.summary.format(**figures)
+    return row.summary or registered.summary.format(**figures)
 
 
 def by_size(row: Verdict) -> dict[str, str]:

@@ -123,7 +123,7 @@ def rounds_needed(cell: Conditions) -> float:
     With r messages that arrive for each node and round, the infected grow by the factor 1 + r, and
     then the others fall by e^-r [Pittel 1987]. Each hop also waits for the longest delay. For 256
     nodes and r = 2, that is 11.3 rounds. Faults are taken to kill half of the nodes, and choice by
-    topology to double the time.
+    topology to take that time once for each level of groups.
     """
     arrives = (1 - cell.path_loss[1]) ** cell.packets_a_message / (2 if cell.faults else 1)
     rate, log = arrives * cell.options.get("fan_out", 2), math.log(cell.nodes)
@@ -131,7 +131,13 @@ def rounds_needed(cell: Conditions) -> float:
         return math.inf
     rounds = log / math.log1p(rate) + (log + math.log(1000)) / rate
     waits = math.log2(cell.nodes) * _late_ms(cell) / (1000 * cell.run.planned_round_s)
-    return float(rounds + waits) * (2 if cell.protocol == "topology_aware" else 1)
+    return float(rounds + waits) * (_levels(cell) if cell.protocol == "topology_aware" else 1)
+
+
+def _levels(cell: Conditions) -> int:
+    if cell.has_one_level:
+        return 2
+    return max(len(cell.graph.groups(senders[0])) for senders in cell.graph.sender_groups)
 
 
 def _horizon(cell: Conditions) -> str:
@@ -315,4 +321,4 @@ KNOWN_CORE_LOAD = (
         _loss,
     ),
 )
-"""The load of the core follows from the choice of targets and `Conditions.reaching_core`."""
+"""The formulas for two equal subnets give the core's load, with `Conditions.reaching_core`."""

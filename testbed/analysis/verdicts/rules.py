@@ -104,12 +104,12 @@ def by_size(means: Mapping[int, estimates.Estimate]) -> tuple[Mapping[str, Any],
     return tuple({"nodes": int(n), "mean": float(mean.value)} for n, mean in means.items())
 
 
-def log_growth(arm: Arm, column: str = "rounds_to_all") -> LogGrowth:
+def log_growth(arm: Arm, column: str = "rounds_to_all", higher_by: float = 0.0) -> LogGrowth:
     """Judges the growth of a time.
 
     Supported: more than `COMPLETE` of the runs reach every node, the exponent is below
     `EXPONENT_SUPPORTS`, and log N beats sqrt N by `DELTA_AIC`. Refuted: fewer runs reach every
-    node, or the exponent is above `EXPONENT_REFUTES`.
+    node, or the exponent is above `EXPONENT_REFUTES`. `higher_by` raises both bounds.
     """
     times = {n: arm.values(column, n) for n in arm.sizes}
     finished = {n: t[np.isfinite(t)] for n, t in times.items()}
@@ -132,7 +132,10 @@ def log_growth(arm: Arm, column: str = "rounds_to_all") -> LogGrowth:
         measured = estimates.exponent(list(means), list(means.values()))
         doubts, fitted = _compare_laws(means)
         notes += fitted
-        p_exponent = (measured.p_below(EXPONENT_SUPPORTS), measured.p_above(EXPONENT_REFUTES))
+        p_exponent = (
+            measured.p_below(EXPONENT_SUPPORTS + higher_by),
+            measured.p_above(EXPONENT_REFUTES + higher_by),
+        )
     least = LEAST_GROUP * max(2, arm.conditions.get("fan_out") or 0)
     if measured and measured.value > EXPONENT_REFUTES and min(times) < least:
         blocks.append(

@@ -98,6 +98,8 @@ class Finding:
     """Whether a model of the protocol gave the numbers, and not its code."""
     curves: tuple[Curve, ...] = ()
     """For the claim's pictures on the page."""
+    summary: str = ""
+    """Replaces `Part.summary` and `Part.says` where these would not be true of the network."""
 
 
 @dataclass(frozen=True)
@@ -143,6 +145,8 @@ class Verdict:
     """See `Finding.assumption`."""
     from_model: bool = False
     curves: tuple[Curve, ...] = ()
+    summary: str = ""
+    """See `Finding.summary`."""
 
     def row(self) -> dict[str, Any]:
         """The fields as plain values. Numbers that are not finite become None."""
@@ -195,7 +199,12 @@ def decide(
         tests = [f for f in members if not f.check]
         steps |= _steps(tests, parts, alpha, among)
         steps |= {id(f): _alone(f, ALPHA if tests else alpha) for f in members if f.check}
-    return [_verdict(f, *steps[id(f)], registered.get(f.claim, 0)) for f in findings]
+    # A network may add a part to a claim.
+    found = Counter(
+        c for c, part in {(f.claim, f.part) for f in findings if not f.check} if part != "all"
+    )
+    whole = {claim: max(number, found[claim]) for claim, number in registered.items()}
+    return [_verdict(f, *steps[id(f)], whole.get(f.claim, 0)) for f in findings]
 
 
 def _steps(
@@ -272,6 +281,7 @@ def _verdict(
         assumption=finding.assumption,
         from_model=finding.from_model,
         curves=finding.curves,
+        summary=finding.summary,
     )
 
 

@@ -31,7 +31,7 @@ pytestmark = pytest.mark.long
 
 TIMES = {"C1", "C3", "C12"}
 """They say O(log N) on any network that connects all hosts without queues."""
-LOADS = {"C11", "C12"}
+LOADS = {"C11", "C12", "C22", "backbone"}
 BOUNDED = {"C3"}
 """Nothing that links do makes a host send more."""
 

@@ -119,9 +119,14 @@ def test_without_push_there_is_no_slowdown_to_judge() -> None:
     assert judged(tables)["time: constant"].reasons[0].startswith("not run: no runs of push")
 
 
-def test_another_topology_is_not_judged() -> None:
-    found = judged(synthetic.core_load(rounds=100, topology="hierarchy"))
-    assert found["load: constant"].reasons[0].startswith("not run")
+@pytest.mark.parametrize(("topology", "verdict"), [("hierarchy", "supported"), ("star", "refuted")])
+def test_two_b_is_the_load_of_a_core_with_two_branches(topology: str, verdict: str) -> None:
+    assert judged(synthetic.core_load(topology=topology))["load: constant"].verdict == verdict
+
+
+def test_a_network_without_a_core_is_told_to_name_one() -> None:
+    found = judged(synthetic.core_load(rounds=100, topology="ring"))
+    assert "ring has no core; name its routers" in found["load: constant"].reasons[0]
 
 
 def test_the_whole_family_is_judged_together(spread: RunTables) -> None:

@@ -1,0 +1,68 @@
+"""The expected load of the core, of each router and of each link, while all hosts gossip.
+
+Model: in a round, host i sends b p(i, j) packets to host j, where p is the law of targets [lecture,
+"Topology-Aware Gossip"]. They follow the routes, and each link loses them independently. A router
+counts the packets that get to it, a link those that enter it, and the core those that leave it.
+
+Worked number: `hierarchy` with 16 hosts, uniform choice and b = 2 sends 16 * 2 * 8/15 packets a
+round towards the core. If each link between routers loses 10%, the core counts 81% of them: 13.8.
+"""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Mapping
+from dataclasses import dataclass
+from functools import lru_cache
+
+import numpy as np
+
+from testbed.analysis.theory._routed_paths import routed_paths
+from testbed.analysis.theory.target_laws import Floats, chances
+from topologies.graph import Graph
+
+
+@dataclass(frozen=True)
+class ExpectedLoad:
+    """Packets a round, for one multicast."""
+
+    core: float
+    """nan without a core."""
+    routers: Mapping[str, float]
+    links: Mapping[tuple[str, str], float]
+    """By direction: (from, to)."""
+
+
+@lru_cache(maxsize=64)
+def network_load(graph: Graph, law: str, fan_out: int) -> ExpectedLoad:
+    """`law` is "uniform" or "nested", see `target_laws.chances`."""
+    # The last entries are for -1, beyond the end of a path.
+    loads, core = np.zeros(len(graph.places) + 1), 0.0
+    in_core = np.array([*(router.name in graph.cores for router in graph.routers), False])
+    for paths, sent in zip(routed_paths(graph), _sent(graph, law).T, strict=True):
+        packets = fan_out * sent * paths.arriving
+        np.add.at(loads, paths.routers.ravel(), packets.ravel())
+        np.add.at(loads, paths.links.ravel(), packets.ravel())
+        leaving = in_core[paths.routers]
+        leaving[:-1] &= ~leaving[1:]
+        core += float(packets[leaving].sum())
+    return ExpectedLoad(
+        core if graph.cores else math.nan,
+        {name: float(loads[number]) for name, number in graph.numbers.items()},
+        {(a, b): float(loads[place]) for (a, b), place in graph.places.items() if a != b},
+    )
+
+
+def _sent(graph: Graph, law: str) -> Floats:
+    """The packets a round that get to their first router if b = 1, by the groups of sender and
+    receiver. One sender stands for its group, because all paths within a subnet are equal."""
+    receiver_group = np.array(graph.receiver_group)
+    sent = np.empty((len(graph.sender_groups), len(graph.receiver_groups)))
+    for place, senders in enumerate(graph.sender_groups):
+        groups = graph.groups(senders[0])
+        shares = chances(law, senders[0], groups)
+        if graph.lan == "switched":
+            shares[groups[0].start : groups[0].stop] = 0
+        passing = sum(1 - graph.hosts[node].send.loss_ratio for node in senders)
+        sent[place] = passing * np.bincount(receiver_group, shares)
+    return sent

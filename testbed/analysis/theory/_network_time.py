@@ -1,0 +1,96 @@
+"""A reference for the time that push takes to reach all hosts of any network.
+
+Model: that of `simulator.oracles.reference`, with nested groups of any size, a random source, and
+the loss and the mean delay of each path. It shares no code with the agents.
+"""
+
+from __future__ import annotations
+
+from functools import lru_cache
+
+import numpy as np
+
+from testbed.analysis.theory._routed_paths import routed_paths
+from testbed.analysis.theory.target_laws import NESTED, Floats, Ints
+from topologies.graph import Graph
+
+MOST_ROUNDS = 1000
+"""An epidemic that takes longer has an infinite time."""
+
+
+@lru_cache(maxsize=64)
+def rounds_to_all(
+    graph: Graph, law: str, fan_out: int, replacement: bool, round_s: float, runs: int
+) -> Floats:
+    """The times of so many epidemics, in rounds. The same arguments give the same times."""
+    nodes, rng = graph.nodes, np.random.default_rng([graph.nodes, law == NESTED])
+    targets, paths = _Targets(graph, law, rng), _HostPaths(graph)
+    phase, infected_at = rng.random((runs, nodes)), np.full((runs, nodes), np.inf)
+    infected_at[np.arange(runs), rng.integers(nodes, size=runs)] = 0
+    for number in range(MOST_ROUNDS):
+        tick = number + phase
+        waiting = tick < infected_at.max(axis=1, keepdims=True)
+        if not waiting.any():
+            break
+        # A host that is infected before its tick still sends in this round.
+        while (due := waiting & (infected_at < tick)).any():
+            waiting &= ~due
+            run, sender = np.nonzero(due)
+            for receiver in targets.draw(sender, fan_out, replacement):
+                passing, delay_ms = paths.between(sender, receiver)
+                arrival = tick[run, sender] + delay_ms / (1000 * round_s)
+                arrival[rng.random(len(run)) >= passing] = np.inf
+                np.minimum.at(infected_at.ravel(), run * nodes + receiver, arrival)
+    return np.asarray(infected_at.max(axis=1))
+
+
+class _Targets:
+    """Draws targets that lie outside a group of g hosts with probability 1/g. With uniform choice,
+    the only groups of a host are itself and all hosts."""
+
+    def __init__(self, graph: Graph, law: str, rng: np.random.Generator) -> None:
+        everybody = range(graph.nodes)
+        nested = [
+            [range(node, node + 1), *(graph.groups(node) if law == NESTED else [everybody])]
+            for node in everybody
+        ]
+        depth = max(map(len, nested))
+        nested = [groups + [everybody] * (depth - len(groups)) for groups in nested]
+        self._starts = np.array([[group.start for group in groups] for groups in nested])
+        self._sizes = np.array([[len(group) for group in groups] for groups in nested])
+        self._leaving = np.where(self._sizes < graph.nodes, 1 / self._sizes, 0)
+        self._rng = rng
+
+    def draw(self, senders: Ints, fan_out: int, replacement: bool) -> list[Ints]:
+        drawn: list[Ints] = []
+        for _ in range(fan_out if replacement else min(fan_out, len(self._sizes) - 1)):
+            targets = self._one(senders)
+            while drawn and not replacement and (again := (drawn == targets).any(axis=0)).any():
+                targets[again] = self._one(senders[again])
+            drawn.append(targets)
+        return drawn
+
+    def _one(self, senders: Ints) -> Ints:
+        level = (self._rng.random((len(senders), 1)) < self._leaving[senders]).sum(axis=1)
+        outer, inner = (senders, level), (senders, level - 1)
+        targets = self._starts[outer] + self._rng.integers(self._sizes[outer] - self._sizes[inner])
+        return np.asarray(targets + self._sizes[inner] * (targets >= self._starts[inner]))
+
+
+class _HostPaths:
+    """The share of the packets that arrives, and their delay in ms, from host to host."""
+
+    def __init__(self, graph: Graph) -> None:
+        self._routed = np.empty((len(graph.sender_groups), len(graph.receiver_groups), 2))
+        for place, paths in enumerate(routed_paths(graph)):
+            self._routed[:, place] = np.transpose([paths.arriving[-1], paths.delay_ms])
+        self._from, self._to = np.array([graph.sender_group, graph.receiver_group])
+        self._send, self._receive = (
+            np.array([(1 - way.loss_ratio, way.delay_ms) for way in ways])
+            for ways in zip(*((host.send, host.receive) for host in graph.hosts), strict=True)
+        )
+
+    def between(self, senders: Ints, receivers: Ints) -> tuple[Floats, Floats]:
+        routed = self._routed[self._from[senders], self._to[receivers]]
+        parts = np.array([self._send[senders], routed, self._receive[receivers]])
+        return parts[..., 0].prod(axis=0), parts[..., 1].sum(axis=0)

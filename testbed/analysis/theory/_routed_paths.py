@@ -1,0 +1,73 @@
+"""The paths between all hosts of a network, with their losses and delays, as arrays."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from itertools import zip_longest
+from typing import NamedTuple
+
+import numpy as np
+
+from testbed.analysis.theory.target_laws import Floats, Ints
+from topologies.graph import Graph
+
+
+class Paths(NamedTuple):
+    """The paths to one group of receivers: a row for each hop, and a column for each of
+    `Graph.sender_groups`. The links of the hosts are left out."""
+
+    routers: Ints
+    links: Ints
+    """The router, and the link to which it forwards, as numbers of `Graph.places`; -1 for none."""
+    arriving: Floats
+    """The share of the packets that gets to the router. The last row is for the whole path."""
+    delay_ms: Floats
+    """Of each whole path."""
+
+
+def routed_paths(graph: Graph) -> Iterator[Paths]:
+    """The paths to each of `Graph.receiver_groups`."""
+    count = len(graph.routers)
+    # The last entry is for -1.
+    passing, delay_ms = np.ones(len(graph.places) + 1), np.zeros(len(graph.places) + 1)
+    by_ends = {}
+    for (here, there), place in graph.places.items():
+        by_ends[graph.numbers[here] * count + graph.numbers[there]] = place
+        if here != there:
+            way = graph.link(here, there).leaving(here)
+            passing[place], delay_ms[place] = 1 - way.loss_ratio, way.delay_ms
+    ends, places = np.array(sorted(by_ends.items())).T
+    for routers in _static_routes(graph) if graph.static_paths else _shortest_routes(graph):
+        links = np.full_like(routers, -1)
+        found = places[np.searchsorted(ends, routers[:-1] * count + routers[1:])]
+        links[:-1] = np.where(routers[1:] < 0, -1, found)
+        arriving = np.cumprod(passing[np.roll(links, 1, axis=0)], axis=0)
+        yield Paths(routers, links, arriving, delay_ms[links].sum(axis=0))
+
+
+def _static_routes(graph: Graph) -> Iterator[Ints]:
+    for receiver, *_ in graph.receiver_groups:
+        home = (graph.router_of(graph.hosts[receiver]).name,)
+        paths = (graph.path(senders[0], receiver) or home for senders in graph.sender_groups)
+        numbered = ([graph.numbers[router] for router in path] for path in paths)
+        yield np.array([*zip_longest(*numbered, fillvalue=-1)])
+
+
+def _shortest_routes(graph: Graph) -> Iterator[Ints]:
+    """All senders take each hop together, because 1,000 subnets have a million paths."""
+    homes = [graph.numbers[graph.router_of(host).name] for host in graph.hosts]
+    starts = np.array([homes[senders[0]] for senders in graph.sender_groups])
+    parents = np.array([graph.numbers.get(router.parent or "", -1) for router in graph.routers])
+    for receiver, *_ in graph.receiver_groups:
+        if graph.has_cycles:
+            table = graph.next_hops()
+            following = np.append(table.targets[table.target_of[receiver]].hops, -1)
+        else:
+            following, below = np.append(parents, -1), homes[receiver]
+            while (above := parents[below]) >= 0:
+                following[above], below = below, above
+        following[homes[receiver]] = -1
+        hops = [starts]
+        while (routers := following[hops[-1]]).max() >= 0:
+            hops.append(routers)
+        yield np.array(hops)

@@ -1,0 +1,107 @@
+"""The load that theory predicts for a cell or an arm, and what that prediction assumes."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Mapping
+
+from testbed.analysis.queries.cell_conditions import Conditions, loss_in_words
+from testbed.analysis.stats import estimates
+from testbed.analysis.stats.estimates import Estimate
+from testbed.analysis.theory._network_load import ExpectedLoad, network_load
+from testbed.analysis.theory.target_laws import NESTED, UNIFORM
+from testbed.analysis.theory.topology_aware_crossings import topology_aware_crossings
+from testbed.analysis.theory.uniform_crossings import uniform_crossings
+from testbed.analysis.verdicts import assumptions as assume
+from testbed.analysis.verdicts.selection import Arm
+
+LAWS = {"push": UNIFORM, "topology_aware": NESTED}
+
+LEAST_PACKETS = 20
+"""The error of a smaller count is far from normal, so chance could refute a true claim."""
+
+INDEPENDENT_LOSS = assume.Assumption(
+    "links before a router lose packets independently",
+    lambda cell: cell.loses_only_at_receivers or not cell.has_bursts,
+    lambda cell: loss_in_words([cell]),
+)
+INDEPENDENT_TARGETS = assume.Assumption(
+    "targets are drawn with replacement, or a subnet has more than 20 (b - 1) hosts",
+    lambda cell: (
+        assume.WITH_REPLACEMENT.holds(cell)
+        or min(cell.subnet_sizes) > 20 * (cell.options.get("fan_out", 2) - 1)
+    ),
+    lambda cell: f"a subnet of {min(cell.subnet_sizes)} hosts",
+)
+"""For topology-aware choice. A target that is drawn again may lie in another subnet. With n hosts a
+subnet, that adds about (b - 1) / 2n to the load. The limit keeps it within half of C12's margin."""
+USED_CORE = assume.Assumption(
+    "packets between hosts pass a core",
+    lambda cell: _at_core(cell, UNIFORM, 1) > 0,
+    lambda cell: (
+        f"none gets through {', '.join(sorted(cell.graph.cores))}"
+        if not cell.engine and cell.graph.cores
+        else f"{cell.topology} has no core; name its routers with core=A,B"
+    ),
+)
+KNOWN_LOAD = (*assume.SATURATED, INDEPENDENT_LOSS)
+LECTURES_NETWORK = (assume.TWO_SUBNETS, assume.EQUAL_SUBNETS)
+
+
+def unmet(cell: Conditions) -> str:
+    """Why a cell has no prediction, as "assumes that ..."; empty if it has one."""
+    own = [INDEPENDENT_TARGETS] * (LAWS.get(cell.protocol) == NESTED)
+    return assume.unmet((assume.setting("protocol", *LAWS), *KNOWN_LOAD, *own), [cell])
+
+
+def predicted_load(cell: Conditions) -> ExpectedLoad | None:
+    """None if an assumption is `unmet`. A model of rounds has only a core."""
+    if unmet(cell):
+        return None
+    law, fan_out = LAWS[cell.protocol], int(cell.options["fan_out"])
+    if cell.engine:
+        return ExpectedLoad(_at_core(cell, law, fan_out), {}, {})
+    return network_load(cell.graph, law, fan_out)
+
+
+def core_by_size(arm: Arm, law: str) -> dict[int, float]:
+    """Packets a round through the core if all hosts gossip by this law, whatever the arm's
+    protocol does. An arm without cells has two equal subnets."""
+    cells = arm.cells or [Conditions(nodes=nodes) for nodes in arm.sizes]
+    return {cell.nodes: _at_core(cell, law, int(arm.conditions["fan_out"])) for cell in cells}
+
+
+def _at_core(cell: Conditions, law: str, fan_out: int) -> float:
+    shipped = cell.topology == "two_subnets" and not cell.network
+    if shipped and cell.has_central_core and cell.loses_only_at_receivers:
+        # The closed form needs no graph, which a model of rounds may be too large for.
+        crossings = uniform_crossings if law == UNIFORM else topology_aware_crossings
+        return crossings(cell.subnet_sizes, fan_out)
+    return math.nan if cell.engine else network_load(cell.graph, law, fan_out).core
+
+
+def exponent(predicted: Mapping[int, float]) -> float:
+    """The log-log slope of predictions over two sizes or more."""
+    exact = [Estimate(load, 0.0) for load in predicted.values()]
+    return round(estimates.exponent([*predicted], exact).value, 9) + 0.0  # never -0
+
+
+def over_prediction(arm: Arm, predicted: Mapping[int, float]) -> Estimate:
+    """The packets through the core over their prediction, for all sizes together."""
+    rows = arm.healthy
+    expected = rows["rounds"] * rows["runs"] * rows["nodes"].map(predicted)
+    return estimates.rate(rows["core_packets"], expected)
+
+
+def blocks(arm: Arm, predicted: Mapping[int, float]) -> tuple[str, ...]:
+    """Reasons against any verdict on the load of the core."""
+    if reasons := arm.blocks(least=1):
+        return reasons
+    for nodes in arm.sizes:
+        counted = arm.values("core_packets", nodes).sum()
+        rounds = arm.values("rounds", nodes) @ arm.values("runs", nodes)
+        if math.isnan(counted):
+            return (f"N={nodes}: the packets through the core were not counted",)
+        if max(counted, rounds * predicted[nodes]) < LEAST_PACKETS:
+            return (f"N={nodes}: fewer than {LEAST_PACKETS} packets at the core; raise the rounds",)
+    return ()

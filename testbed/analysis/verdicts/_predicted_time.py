@@ -1,0 +1,88 @@
+"""The time that the reference predicts on an arm's own network, and the rule for its growth."""
+
+from __future__ import annotations
+
+import math
+from typing import Any
+
+import numpy as np
+
+from testbed.analysis.stats import estimates
+from testbed.analysis.stats.estimates import Estimate, Interval
+from testbed.analysis.theory._network_time import rounds_to_all
+from testbed.analysis.theory.target_laws import NESTED, UNIFORM
+from testbed.analysis.verdicts import assumptions as assume
+from testbed.analysis.verdicts import rules, user_protocols
+from testbed.analysis.verdicts._predicted_load import LECTURES_NETWORK
+from testbed.analysis.verdicts._size_series import too_few_sizes
+from testbed.analysis.verdicts.selection import Arm
+
+MODELLED = (
+    *(assume.FREE_TIMING, assume.WHOLE_MESSAGES, assume.NO_DUPLICATES),
+    assume.Assumption(
+        f"jitter, reordering and check_ms change a delay by at most {assume.NEGLIGIBLE:.0%} of a "
+        "round",
+        lambda cell: (
+            cell.run.check_ms
+            + max(way.jitter_ms + way.reorder_ratio * way.delay_ms for way in cell.impairments)
+            <= 1000 * assume.NEGLIGIBLE * cell.run.planned_round_s
+        ),
+    ),
+)
+"""What `reference_time` assumes besides `SPREADS_TO_ALL`."""
+
+
+def reference_time(arm: Arm, nodes: int, law: str) -> Estimate:
+    """The mean rounds until all hosts have the multicast; nan if the reference does not finish."""
+    if _is_plain(arm, law):
+        return _on_two_subnets(arm, nodes, law)
+    stated, cell = user_protocols.like_push(arm).conditions, arm.cell(nodes)
+    round_s = float(arm.rows.loc[arm.rows["nodes"] == nodes, "round_s"].median())
+    runs = int(np.clip(100_000 // nodes, 50, 2000))  # the times of large groups scatter less
+    choice = law, int(stated["fan_out"]), bool(stated["replacement"])
+    times = rounds_to_all(cell.graph, *choice, round_s, runs)
+    return estimates.mean(times) if np.isfinite(times).all() else Estimate(math.nan, math.nan)
+
+
+def reference_exponent(arm: Arm, law: str) -> float:
+    """The log-log slope of `reference_time` over two sizes or more."""
+    return estimates.exponent(arm.sizes, [reference_time(arm, n, law) for n in arm.sizes]).value
+
+
+def _is_plain(arm: Arm, law: str) -> bool:
+    """Whether the times are those of two equal subnets without delay."""
+    shape = law == UNIFORM or arm.meets(*LECTURES_NETWORK)
+    return shape and arm.meets(*assume.LOSS_RATIO_ONLY)
+
+
+def _on_two_subnets(arm: Arm, nodes: int, law: str) -> Estimate:
+    stated = {**user_protocols.like_push(arm).conditions, "subnets": 2}
+    drawn = rules.reference_sample(nodes, stated, topology_aware=law == NESTED)
+    return estimates.mean(drawn.rounds_to_all)
+
+
+def growth(arm: Arm, law: str) -> dict[str, Any]:
+    """The fields of a finding on T = O(log N), by `rules.log_growth`.
+
+    The bounds of that rule are for two equal subnets. With more subnets, the smallest groups have
+    few hosts in each, and the exponent is higher although T = a + c ln N: over 8..256 hosts it is
+    0.33 for two subnets, 0.37 for four and 0.42 for eight. So the bounds rise by as much as the
+    reference does. There is no verdict if sqrt N would then pass.
+    """
+    sizes, plain = arm.sizes, _is_plain(arm, law)
+    if len(sizes) < 2 or (too_few_sizes(arm, rules.LEAST_SPAN) and not plain):
+        return rules.log_growth(arm).report(math.nan)
+    expected = reference_exponent(arm, law)
+    predicted = expected if arm.meets(*MODELLED) else math.nan
+    if plain or arm.meets(*LECTURES_NETWORK):
+        return rules.log_growth(arm).report(predicted)
+    usual = estimates.exponent(sizes, [_on_two_subnets(arm, n, law) for n in sizes]).value
+    higher = max(0.0, round(expected - usual, 2))
+    fields = rules.log_growth(arm, higher_by=higher).report(predicted)
+    if rules.EXPONENT_SUPPORTS + higher >= rules.EXPONENT_REFUTES:
+        steep = (
+            f"sizes {sizes}: on this network the reference itself has the exponent {expected:.2f}, "
+            "which does not tell log N from sqrt N; begin with more hosts in each subnet"
+        )
+        return fields | {"blocks": (*fields["blocks"], steep)}
+    return {"margin": Interval(-math.inf, rules.EXPONENT_SUPPORTS + higher)} | fields

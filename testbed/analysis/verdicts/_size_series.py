@@ -1,0 +1,97 @@
+"""Series of networks of growing size, and whether a series can show a law of growth."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import replace
+
+import pandas as pd
+
+from testbed.analysis.queries.networks import UNIMPAIRED
+from testbed.analysis.verdicts import assumptions as assume
+from testbed.analysis.verdicts import rules, selection
+from testbed.analysis.verdicts._predicted_load import LECTURES_NETWORK
+from testbed.analysis.verdicts.claim import Claim
+from testbed.analysis.verdicts.selection import Arm
+from testbed.analysis.verdicts.verdict import Finding
+
+
+def joined(arms: Sequence[Arm]) -> list[Arm]:
+    """Joins the arms that are one network at different sizes. They differ in their number of
+    subnets, or in a parameter that sets the size, such as `hosts_per_subnet`."""
+    series: list[list[Arm]] = []
+    for arm in arms:
+        free = {"round_s", *_sizing(arm, arms)}
+        for members in series:
+            if all(_continues(arm, other, free) for other in members):
+                members.append(arm)
+                break
+        else:
+            series.append([arm])
+    return [_together(members) if members[1:] else members[0] for members in series]
+
+
+def _sizing(arm: Arm, arms: Sequence[Arm]) -> set[str]:
+    """The parameters of a topology that have another value at each size, as names of settings."""
+    own, names = arm.cells[0], set()
+    cells = [cell for each in arms for cell in each.cells if cell.topology == own.topology]
+    for name in own.parameters.keys() - UNIMPAIRED.keys():
+        pairs = {(cell.nodes, str(cell.parameters.get(name))) for cell in cells}
+        if all(len({*column}) == len(pairs) for column in zip(*pairs, strict=True)):
+            names.add(f"topology.{name}" if f"topology.{name}" in own.settings else name)
+    return names
+
+
+def _continues(arm: Arm, other: Arm, free: set[str]) -> bool:
+    return {*arm.sizes}.isdisjoint(other.sizes) and len(selection.alike([arm, other], free)) == 1
+
+
+def _together(arms: Sequence[Arm]) -> Arm:
+    """The arms as one. A condition or parameter in which they differ is None."""
+    conditions, parameters = (
+        {
+            name: value if all(each.get(name) == value for each in stated) else None
+            for name, value in stated[0].items()
+        }
+        for stated in ([arm.conditions for arm in arms], [arm.parameters for arm in arms])
+    )
+    return replace(
+        arms[0],
+        conditions=conditions,
+        parameters=parameters,
+        rows=pd.concat([arm.rows for arm in arms], ignore_index=True),
+        cells=tuple(sorted((c for arm in arms for c in arm.cells), key=lambda cell: cell.nodes)),
+    )
+
+
+def too_few_sizes(arm: Arm, span: int = 1) -> tuple[str, ...]:
+    """A reason against a verdict on growth, which needs a largest size of `span` times the
+    smallest."""
+    if len(arm.sizes) >= rules.LEAST_SIZES and max(arm.sizes) >= span * min(arm.sizes):
+        return ()
+    largest = f", the largest {span} times the smallest" * (span > 1)
+    return (f"sizes {arm.sizes}: needs {rules.LEAST_SIZES} or more{largest}",)
+
+
+def is_registered_series(arm: Arm) -> bool:
+    """Whether an arm is a series of the shipped `two_subnets`. Its constants are registered for a
+    whole series. On other networks they are judged at whatever sizes there are."""
+    shipped = all(cell.topology == "two_subnets" and not cell.network for cell in arm.cells)
+    return len(arm.sizes) > 1 and shipped and arm.meets(*LECTURES_NETWORK)
+
+
+def without_growth(claim: Claim, part: str, arm: Arm, span: int = 1) -> Finding | None:
+    """The finding on growth if the sizes cannot show it. It stays open, except for a user's network
+    of one size, which may have no other."""
+    if len(arm.sizes) == 1 and any(cell.network for cell in arm.cells):
+        assumed = "there are several sizes, which growth needs"
+        return outside(claim, part, arm, assumed, f"only {arm.sizes[0]:,} hosts")
+    blocks = too_few_sizes(arm, span)
+    return claim.finding(part, arm, blocks=blocks) if blocks else None
+
+
+def outside(claim: Claim, part: str, arm: Arm, assumed: str, instead: str) -> Finding | None:
+    """The finding that a series as a whole does not meet an assumption."""
+    return claim.outside(
+        part, arm, also=[assume.Assumption(assumed, lambda _: False, lambda _: instead)]
+    )
