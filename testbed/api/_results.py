@@ -175,10 +175,11 @@ class Result(_Judged):
 
     @property
     def runs(self) -> pd.DataFrame:
-        """A row for each run, including `voided` ones, with a column for each metric."""
-        from testbed.analysis import metrics
+        """A row for each run, including `voided` ones, with a column for each metric, and its
+        `core_packets` and `core_bytes`. The runs of a program have no loads of their own."""
+        from testbed.analysis.summaries._run_loads import with_loads
 
-        return metrics.per_run(self.tables)
+        return with_loads(self.tables)
 
     @property
     def events(self) -> pd.DataFrame:

@@ -27,8 +27,8 @@ Amounts = npt.NDArray[np.int64]
 """A row for each of `Graph.places`: packets and bytes with data, then those without."""
 
 MEASUREMENTS = 10
-"""A cell's load is measured about so many times, where there is a choice. The scatter gives the
-interval of the mean. More measurements would make the tables of large networks long."""
+"""A cell's load is measured once in each run, and at least so many times if there is a choice.
+The scatter gives the interval of the mean."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -51,21 +51,23 @@ def data_types(cell: Cell) -> set[int]:
 
 def amounts_of(graph: Graph, counts: Iterable[Count], data: Container[int]) -> Amounts:
     """The sums of the kernel's counts. `data` are the `data_types`."""
-    sums = [[0, 0, 0, 0] for _ in graph.places]
+    sums: dict[int, list[int]] = {}
     for count in counts:
         column = 0 if count.type in data else 2
         for place in (count.router, count.router), (count.router, count.target(graph)):
             if place in graph.places:
-                row = sums[graph.places[place]]
+                row = sums.setdefault(graph.places[place], [0, 0, 0, 0])
                 row[column] += count.packets
                 row[column + 1] += count.bytes
-    return np.array(sums, np.int64)
+    amounts = np.zeros((len(graph.places), 4), np.int64)
+    amounts[[*sums]] = np.reshape([*sums.values()], (-1, 4))
+    return amounts
 
 
-def boundaries(periods: int, least: int = 1) -> list[int]:
-    """The periods of a saturated batch after which all routers are read, from 0. They are `least`
-    periods apart or more, if the batch is that long."""
-    parts = max(1, min(MEASUREMENTS, periods // least))
+def boundaries(periods: int, least: int = 1, runs: int = 1) -> list[int]:
+    """The periods of saturated runs after which all routers are read, from 0. They are `least`
+    periods apart or more, if the runs are that long. Each of the `runs` is measured by itself."""
+    parts = max(1, min(math.ceil(MEASUREMENTS / runs), periods // least))
     return [part * periods // parts for part in range(parts + 1)]
 
 

@@ -1,7 +1,8 @@
 """The contents of a run directory as pandas tables. Metrics, claims and plots use nothing else.
 
 A *run* is one multicast, or one stream of multicasts; statistics count runs. A *cell* is one point
-of the experiment's grid. A *batch* is a group of runs of one cell that take place at the same time.
+of the experiment's grid. A *batch* is what the routers count together: one run of the agents, or
+several runs of a program. Older versions counted several runs of the agents together, too.
 Times are in nanoseconds from the run's start. Missing data is missing, never zero.
 """
 

@@ -74,8 +74,8 @@ class RunTableBuffer:
         return int(self.batches[-1]["batch"]) if self.batches else self._batch
 
     def drop(self, runs: Set[int]) -> None:
-        """Forgets some runs, because they are repeated. The core's packets of a batch cannot be
-        divided among its runs, so all counts of their batches go, too."""
+        """Forgets some runs, because they are repeated. A program's packets cannot be divided among
+        the runs of a batch, so all counts of such a batch go, too."""
         self.replicates = [each for each in self.replicates if each.order.run not in runs]
         self.timelines = [each for each in self.timelines if runs.isdisjoint(each["runs"])]
         self.batches = [each for each in self.batches if runs.isdisjoint(_runs_of(each))]
@@ -138,7 +138,7 @@ class RunTableBuffer:
         busy_ns: int | None,
         own: Mapping[str, Any],
     ) -> None:
-        number = self._last_batch() + 1
+        number, has_core = self._last_batch() + 1, bool(cell.graph().cores)
         self.samples += collector.sample_rows(samples, number)
         for (from_ns, before), (until_ns, after) in pairwise(samples):
             packets, size = (
@@ -152,8 +152,8 @@ class RunTableBuffer:
                     "batch": number,
                     "cell": cell.index,
                     "rounds": (until_ns - from_ns if busy_ns is None else busy_ns) / 1e9 / round_s,
-                    "core_packets": packets if cell.graph().cores else math.nan,
-                    "core_bytes": size if cell.graph().cores else math.nan,
+                    "core_packets": packets if has_core else math.nan,
+                    "core_bytes": size if has_core else math.nan,
                 }
             )
 

@@ -570,8 +570,9 @@ class Cell:
                 self.sending if metric.startswith(("hosts", "traffic")) else self.runs,
             )
         elif metric == "core_packets_per_round":
-            rows = (row for place, row in enumerate(self.batches) if self.is_measured(place))
-            found = (row.core_packets / row.rounds / row.runs for row in _at_core(rows))
+            places = enumerate(self.batches)
+            rows = (row for place, row in places if self.is_measured(place % self.periods))
+            found = (row.core_packets / max(row.rounds, 1) for row in _at_core(rows))
         elif metric == "core_packets_per_multicast":
             found = (ratio(row.core_packets, self._sent_in(row)) for row in _at_core(self.batches))
         else:
@@ -588,18 +589,23 @@ class Cell:
         times = (each.time_ns / 1e9 / run.row.round_s for run in self.runs for each in run.sends)
         return float(max(times, default=math.inf))
 
+    @property
+    def periods(self) -> int:
+        """The rows of `batches` that each run has."""
+        return len(self.batches) // len(self.all_runs)
+
     def is_measured(self, place: int) -> bool:
         """The rounds of a saturated run after all hosts have fallen silent are not. Each row of
         its batch is a round."""
         if self.kind != "saturated":
             return fmean(run.window_s / run.row.round_s for run in self.runs) >= 1
-        length = self.run["warmup_rounds"] + len(self.batches)
+        length = self.run["warmup_rounds"] + self.periods
         silent = (
             length - math.ceil(self._last_send_round - 0.1)
             if self._last_send_round < math.inf
             else 0
         )
-        return place < len(self.batches) - silent
+        return place < self.periods - silent
 
     def carried(self, row: Row) -> float:
         """The packets of a row of `routers` or `links`. A link carries no more than its rate."""
@@ -622,8 +628,8 @@ class Cell:
                     totals[row.label] = sum(filter(None, self._rates(kind, row.label)))
             elif not self.is_measured(0):
                 totals[row.label] += self.carried(row)
-            elif row.rounds:
-                totals[row.label] += self.carried(row) / row.rounds
+            else:
+                totals[row.label] += self.carried(row) / max(row.rounds, 1)
         return [name for name, total in totals.items() if total >= max(totals.values()) - 1e-6]
 
     def _rates(self, kind: str, label: str) -> Iterator[float | None]:
@@ -631,10 +637,12 @@ class Cell:
         parts = defaultdict(list)
         for row in self.loads[kind]:
             if row.label == label:
-                parts[row.part].append(row)
-        for before, part in zip([-1, *sorted(parts)], sorted(parts), strict=False):
-            measured = fmean(map(self.is_measured, range(before + 1, part + 1)))
-            yield ratio(sum(map(self.carried, parts[part])), parts[part][0].rounds * measured)
+                parts[row.batch, row.part].append(row)
+        ends = sorted({part for _, part in parts})
+        before = dict(zip(ends, [-1, *ends], strict=False))
+        for (_, part), rows in parts.items():
+            measured = fmean(map(self.is_measured, range(before[part] + 1, part + 1)))
+            yield ratio(sum(map(self.carried, rows)), rows[0].rounds * measured)
 
     @property
     def path_loss(self) -> tuple[float, float]:

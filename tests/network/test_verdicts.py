@@ -89,7 +89,7 @@ def test_the_parts_of_a_long_cell_are_independent_runs(
     settings = ("nodes=16", "run.rounds=30", "run.concurrent=2", "run.round_s=0.2")
     tables = run(tmp_path, "core_load", *settings)
     batches = tables.batches.groupby("batch")
-    assert len(batches) == 3  # of 15 rounds with two multicasts each, which take 3 s
+    assert len(batches) == 3 * 2  # two multicasts at once need 15 rounds, which take 3 s
     assert (batches["runs"].first() * batches.size()).sum() == 30
     assert tables.runs["seed"].is_unique
 

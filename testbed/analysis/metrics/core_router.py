@@ -1,7 +1,8 @@
-"""The load of the core router.
+"""The load of the core, which is one router or several.
 
-Its kernel counts packets for a batch, because it cannot tell the runs of a batch apart. A packet
-that leaves through several interfaces, as a multicast does, counts once for each.
+The kernel counts each run of the agents as a batch of its own; a program's runs share a batch. A
+packet counts where it leaves the core. If it leaves through several interfaces, as a multicast
+does, it counts once for each.
 """
 
 from __future__ import annotations
@@ -13,7 +14,7 @@ import numpy as np
 import pandas as pd
 
 from testbed.analysis.metrics import metric
-from testbed.analysis.queries import networks, outcomes, spread, streams
+from testbed.analysis.queries import _single_runs, networks, outcomes, spread, streams
 from testbed.analysis.queries.by_run import by_row, count_per_run, events_of, of_run
 from testbed.analysis.queries.program_runs import idle
 from testbed.analysis.queries.spread import last_infection_ns, periods_to
@@ -28,28 +29,32 @@ from testbed.records.tables import RunTables
     shown_in={"rounds": 60},
 )
 def core_packets_per_round(tables: RunTables) -> pd.Series[float]:
-    """Packets that the core router forwards in all directions while a multicast spreads.
+    """Packets that cross the core in all directions while a multicast spreads.
 
     In a saturated run every node spreads it all the time. A program's packets may carry several
     multicasts at once, so they are counted for each period alone. Missing for a stream, and
-    outside `window_rounds`.
+    outside `window_rounds`. A run that is shorter than a round counts as one round.
     """
+    return _per_round(tables, "core_packets")
+
+
+def _per_round(tables: RunTables, column: str) -> pd.Series[float]:
     batches = tables.batches
-    packets: pd.Series[float] = batches["core_packets"] / (batches["rounds"] * batches["runs"])
-    return packets.where(~streams.of_streams(tables) & ~idle(tables) & outcomes.measured(tables))
+    rounds = np.maximum(batches["rounds"] * batches["runs"], _single_runs.least_rounds(tables))
+    rates: pd.Series[float] = batches[column] / rounds
+    return rates.where(~streams.of_streams(tables) & ~idle(tables) & outcomes.measured(tables))
 
 
 @metric(unit="bytes per period and multicast", of="batch")
 def core_bytes_per_round(tables: RunTables) -> pd.Series[float]:
     """Bytes of the packets in `core_packets_per_round`, with their IP headers.
 
-    Missing also for older and for simulated runs.
+    Missing also for older runs.
     """
     batches = tables.batches
     if "core_bytes" not in batches:
         return pd.Series(np.nan, index=batches.index)
-    size: pd.Series[float] = batches["core_bytes"] / (batches["rounds"] * batches["runs"])
-    return size.where(~streams.of_streams(tables) & ~idle(tables) & outcomes.measured(tables))
+    return _per_round(tables, "core_bytes")
 
 
 @metric(
@@ -221,7 +226,7 @@ def core_control_per_message(tables: RunTables) -> pd.Series[float]:
 def core_crossings_per_round(tables: RunTables) -> pd.Series[float]:
     """Datagrams sent to another subnet until the last correct node is infected.
 
-    This comes from the senders' traces, which tell runs apart. Each such datagram crosses the core
+    This comes from the senders' traces, not from the kernel. Each such datagram crosses the core
     router if loss strikes at the receiver's link only, as it does by default. Missing for a run
     that left a node unreached, if the hosts' subnets were not recorded, and in a network with
     cycles or without a core.

@@ -21,6 +21,7 @@ import pandas as pd
 from agents.wire import MAX_DATAGRAM, Reason
 from testbed.analysis.queries import (
     _backlog,
+    _single_runs,
     _tcp_counts,
     cell_conditions,
     networks,
@@ -58,6 +59,8 @@ class CellLoad:
     """The multicasts that were sent during each measurement."""
     carried: Floats | float = 1.0
     """The share of the counted packets that each place had the time to carry."""
+    least_rounds: Floats | float = 0.0
+    """A shorter measurement counts as so long in a rate per round."""
 
     def names(self, column: str) -> list[str]:
         """A text for each place."""
@@ -80,7 +83,7 @@ class CellLoad:
 
     def per_round(self, column: str) -> Floats:
         """`values` for each round and run. NaN outside the window."""
-        rounds = self.values("rounds") * self.measured
+        rounds = np.maximum(self.values("rounds"), self.least_rounds) * self.measured
         return self.values(column) / np.where(rounds > 0, rounds, np.nan)
 
 
@@ -94,12 +97,14 @@ def by_cell(tables: RunTables, kind: Kind) -> Iterator[CellLoad]:
     usable = ~(tables.batches["voided"].to_numpy(bool) | program_runs.idle(tables).to_numpy())
     ends = np.searchsorted(batch, table["batch"].to_numpy(int)) + table["part"].to_numpy(int)
     measured, starts, sizes = np.unique(ends, return_index=True, return_counts=True)
+    least = _single_runs.least_rounds(tables)
     for number in np.unique(cell[measured[usable[measured]]]):
         in_cell = (cell[measured] == number) & usable[measured]
         rows, batches = starts[in_cell, None] + np.arange(sizes[in_cell][0]), measured[in_cell]
         counted = dict(zip(batch[batches], runs[batches], strict=True))
         load = CellLoad(int(number), table, rows, batches, int(sum(counted.values())))
         load = replace(load, measured=_measured(tables, load), multicasts=_sent(tables, load))
+        load = replace(load, least_rounds=least[batches, None])
         yield replace(load, carried=_carried(tables, load)) if kind == "link" else load
 
 

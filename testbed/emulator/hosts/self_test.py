@@ -15,7 +15,7 @@ from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from pathlib import Path
 
-from testbed.emulator.counters import routers
+from testbed.emulator.counters import _by_run, routers
 from testbed.emulator.hosts._fault_rules import FaultRules
 from testbed.emulator.hosts.session import Session
 from testbed.emulator.kernel import bridge_hooks, namespaces, rtnetlink
@@ -45,6 +45,7 @@ def bridge() -> None:
 
 def router_counters() -> None:
     _rules(routers.table_text(keys=64, port=9), f"table ip {routers.TABLE}")
+    _rules(_by_run.table_text(keys=64), f"table ip {_by_run.TABLE}")
 
 
 def bridge_counters() -> None:

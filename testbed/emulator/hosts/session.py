@@ -21,8 +21,10 @@ from typing import Any, Self
 from agents._large_messages import MAX_SMALL
 from agents.address_table import AddressTable
 from agents.runtime._activity import Activity
+from testbed import machine
 from testbed.emulator import shaping
 from testbed.emulator.counters import routers
+from testbed.emulator.counters._by_run import RunCounters
 from testbed.emulator.counters.program_ports import LoopbackCounters, PortCounters
 from testbed.emulator.hosts import _congestion_control
 from testbed.emulator.hosts._accounting import Accounting
@@ -40,6 +42,7 @@ from testbed.emulator.network.multicast import Multicast
 from testbed.experiment.faults.weather import places
 from testbed.experiment.orders import Order, SessionReport
 from testbed.experiment.programs import catalog
+from testbed.records._core import leaving_core
 from testbed.records.fidelity.packet_counts import Count
 from testbed.records.fidelity.unplanned_loss import UnplannedLoss
 from topologies.graph import Graph, Impairment
@@ -87,6 +90,8 @@ class Session:
         self.trace = trace
         self.net: Network
         self.counters: routers.Counters
+        self.run_counters: RunCounters | None = None
+        """None for a program, whose packets name no run."""
         self.shaping: shaping.Shaper
         self.multicast: Multicast | None = None
         self._names = [host.name for host in graph.hosts]
@@ -178,6 +183,8 @@ class Session:
         stack.callback(self.shaping.close)
         if self.program is None:
             self.counters = routers.install(net, self.graph)
+            self.run_counters = RunCounters(net, self.graph, multicast=self._uses_ip_multicast)
+            stack.callback(self.run_counters.close)
         else:
             self.counters = PortCounters(net, self.graph, self.program.ports)
             self._loops = LoopbackCounters(net, self.graph)
@@ -299,7 +306,7 @@ class Session:
             with suppress(OSError):  # it has just died
                 fields = Path(f"/proc/{pid}/stat").read_bytes().rpartition(b")")[2].split()
                 ticks += int(fields[11]) + int(fields[12])  # utime and stime, see proc_pid_stat(5)
-        return ticks / os.sysconf("SC_CLK_TCK") / len(os.sched_getaffinity(0))
+        return ticks / os.sysconf("SC_CLK_TCK") / machine.processors()
 
     def wait_until_idle(self) -> None:
         """Waits until no datagram is under way. If that never happens, the report at the end says
@@ -318,7 +325,7 @@ class Session:
         read."""
         before_ns = time.monotonic_ns()
         read = (count for name in sorted(self.graph.cores) for count in self.counters.read(name))
-        counts = [count for count in read if count.target(self.graph) not in self.graph.cores]
+        counts = leaving_core(self.graph, read)
         return (before_ns + time.monotonic_ns()) // 2, counts
 
     @contextmanager

@@ -113,16 +113,16 @@ def attributes(data: bytes) -> dict[int, bytes]:
 
 
 class NetlinkSocket:
-    """A routing socket in the present network namespace of the calling thread.
+    """A socket, by default for routing, in the present network namespace of the calling thread.
 
     It stays there when the thread moves on. `where` names the namespace in errors.
     """
 
-    def __init__(self, where: str) -> None:
+    def __init__(self, where: str, protocol: int = 0) -> None:
         self.where = where
         self._sequence = 0
         try:
-            self._socket = socket.socket(socket.AF_NETLINK, socket.SOCK_RAW, 0)
+            self._socket = socket.socket(socket.AF_NETLINK, socket.SOCK_RAW, protocol)
         except OSError as error:
             raise NetlinkError("open a netlink socket", where, error.errno or 0) from error
         self._socket.setsockopt(_SOL_NETLINK, _CAP_ACK, 1)

@@ -14,7 +14,7 @@ import struct
 from collections.abc import Sequence
 
 from testbed.emulator.kernel.namespaces import in_netns
-from testbed.emulator.kernel.netlink import attribute
+from testbed.emulator.kernel.netlink import attribute, text
 from testbed.errors import TestbedError
 
 FAMILIES = {"ip": 2, "netdev": 5, "bridge": 7}
@@ -48,8 +48,14 @@ class SetSwitch:
         elements = b"".join(
             attribute(_NESTED | 1, attribute(_NESTED | 1, attribute(1, key))) for key in keys
         )
-        body = attribute(1, table.encode() + b"\0") + attribute(2, name.encode() + b"\0")
-        body += attribute(_NESTED | 3, elements)
+        self._send(kind, flags, family, _names(table, name) + attribute(_NESTED | 3, elements))
+
+    def flush(self, family: str, table: str, name: str) -> None:
+        """Empties a set. Raises `TestbedError` if the kernel refused."""
+        self._send(_DELETE, _REQUEST | _ACK, family, _names(table, name))
+        self.answer()
+
+    def _send(self, kind: int, flags: int, family: str, body: bytes) -> None:
         self._sequence += 1
         self._socket.send(
             self._message(_BEGIN, _REQUEST, struct.pack("!BBH", 0, 0, _SUBSYSTEM))
@@ -71,3 +77,7 @@ class SetSwitch:
     def _message(self, kind: int, flags: int, body: bytes) -> bytes:
         length = _HEADER.size + len(body)
         return _HEADER.pack(length, kind, flags, self._sequence, 0) + body
+
+
+def _names(table: str, name: str) -> bytes:
+    return text(1, table) + text(2, name)

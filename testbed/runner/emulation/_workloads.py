@@ -3,8 +3,8 @@
 In a *dissemination*, a number of multicasts spread at the same time, until each has reached every
 node or its horizon. In a *saturated* cell, every node spreads several multicasts, and the core
 router's counters are read in each period. In a *stream*, sources send many multicasts, and the
-core's counters are read before and after, when no datagram is under way. All other routers are read
-with the core, but less often in a saturated cell.
+counters are read before and after. All other routers are read with the core, but less often in a
+saturated cell.
 """
 
 from __future__ import annotations
@@ -14,11 +14,6 @@ import time
 from collections import deque
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
-from itertools import pairwise
-from typing import NamedTuple
-
-import numpy as np
-import numpy.typing as npt
 
 from testbed.emulator.hosts.fault_injector import FaultInjector
 from testbed.emulator.hosts.session import Session
@@ -26,15 +21,16 @@ from testbed.emulator.shaping.backend import has_rates
 from testbed.experiment import Cell, Experiment
 from testbed.experiment.batches import Batch, batches, of_saturation
 from testbed.experiment.horizon import Horizon
+from testbed.experiment.programs import catalog
 from testbed.experiment.programs.catalog import SECOND
 from testbed.experiment.replicates import Replicate, concurrency, replicates
 from testbed.progress import Progress
 from testbed.records import loads
 from testbed.records.fidelity import health
-from testbed.records.fidelity.packet_counts import Count
 from testbed.runner._run_tables import flight_s
 from testbed.runner.emulation._dissemination import PATIENCE_S, Dissemination
 from testbed.runner.emulation._ending import Ending
+from testbed.runner.emulation._load_meter import LoadMeter, Snapshot
 from testbed.runner.emulation._tables import EmulationTables
 from testbed.runner.emulation.duration import planned_s
 from testbed.runner.emulation.load_control import LoadController
@@ -46,21 +42,12 @@ STRETCH_S = 1.0
 """The shortest time for which a program's packets at the core are counted while multicasts follow
 one another. A shorter one would depend on where its gossip periods begin."""
 
-PAUSE_S = 0.01
-"""While hosts are busy, two readings of all routers are so far apart for each link. A reading takes
-0.5 ms a link, so it takes a twentieth of a processor from the agents."""
+READING_S = 0.0005
+"""A reading of all routers takes at most about so long for each link."""
 
-
-_Counts = tuple[int, Sequence[Count], loads.Amounts]
-"""A time, the core's counts, and the load of all routers and links."""
-
-
-class Reading(NamedTuple):
-    """The load of all routers and links so far."""
-
-    amounts: loads.Amounts
-    times_ns: npt.NDArray[np.int64]
-    """The monotonic time at which each router was read."""
+PAUSE_S = 20 * READING_S
+"""While hosts are busy, two readings of all routers are so far apart for each link. So they take a
+twentieth of a processor from the agents."""
 
 
 class Workloads:
@@ -85,6 +72,7 @@ class Workloads:
         self._experiment = experiment
         self._seed = seed
         self._boot = boot
+        self._meter = LoadMeter(session, tables)
 
     def batches(self, cell: Cell, round_s: float) -> Iterator[Batch]:
         """The batches of a cell. Their runs get the next free numbers."""
@@ -108,38 +96,39 @@ class Workloads:
     def spread(self, cell: Cell, batch: Batch, round_s: float) -> None:
         """Plays one batch, and counts the packets that the routers forward during that time.
 
-        A bound on a load needs several measurements. Then the runs take place in groups.
+        The runs take place in groups if the routers cannot count all of them at once, or if a bound
+        on a program's load needs several measurements.
         """
         size = len(batch.replicates)
-        if any(bound.of_mean for bound in self._experiment.expect):
+        if counters := self._session.run_counters:
+            types = len(catalog.load(cell.protocol_source).messages)
+            size = max(counters.fitting_runs(types), concurrency(cell, round_s))
+        elif any(bound.of_mean for bound in self._experiment.expect):
             size = max(1, cell.run.repeats // loads.MEASUREMENTS)
         for first in range(0, len(batch.replicates), size):
             group = replace(batch, replicates=batch.replicates[first : first + size])
             self._spread(cell, group, round_s)
 
     def _spread(self, cell: Cell, batch: Batch, round_s: float) -> None:
-        load = self._read(cell).amounts
         share = planned_s(self._experiment, cell) / cell.run.repeats
-        since_ns, before = self._session.sample_core()
+        before = self._meter.read()
         uncounted = deque(batch.replicates)
         over = 0
 
         def ended(count: int) -> None:
-            nonlocal since_ns, before, over, load
+            nonlocal before, over
             self._progress.advance(share * count)
             over += count
             if self._session.program is None or not over:
                 return
             # It sends between two runs, too, and one packet may carry several multicasts. So the
             # packets of a stretch are divided by its periods, not by its multicasts.
-            if over == len(uncounted) or time.monotonic_ns() - since_ns >= STRETCH_S * 1e9:
+            if over == len(uncounted) or time.monotonic_ns() - before.time_ns >= STRETCH_S * 1e9:
                 mine = [uncounted.popleft() for _ in range(over)]
-                now_ns, after = self._session.sample_core()
-                length_ns = now_ns - since_ns
-                self._tables.add_batch(mine, [(0, before), (length_ns, after)], length_ns // over)
-                earlier, load = load, self._read(cell).amounts
-                self._tables.add_load(mine, load - earlier, length_ns / over)
-                since_ns, before, over = now_ns, after, 0
+                after = self._meter.read()
+                each_ns = (after.time_ns - before.time_ns) // over
+                self._meter.add_totals(mine, before, after, each_ns)
+                before, over = after, 0
 
         dissemination = Dissemination(self._session, batch, cell, round_s, self._progress)
         dissemination.play(self._start, ended)
@@ -148,29 +137,15 @@ class Workloads:
         self._judge_links(batch.replicates)
         if uncounted:
             self._session.wait_until_idle()
-            now_ns, after, last = at_end or self._count(cell)
-            lengths = [each.window_ns for each in batch.replicates]
-            samples = [(0, before), (now_ns - since_ns, after)]
-            self._tables.add_batch(batch.replicates, samples, sum(lengths) // len(lengths))
-            self._tables.add_load(batch.replicates, last - load)
+            self._meter.add_totals(batch.replicates, before, at_end or self._meter.read())
 
-    def _count(self, cell: Cell) -> _Counts:
-        return *self._session.sample_core(), self._read(cell).amounts
-
-    def _count_if_queued(self, cell: Cell) -> _Counts | None:
+    def _count_if_queued(self, cell: Cell) -> Snapshot | None:
         """The counts at the end of some runs, if links have rates. Later counts would include the
         packets that still wait in queues."""
         if not has_rates(self._session.graph):
             return None
         self._session.wait_until(time.monotonic() + flight_s(cell))
-        return self._count(cell)
-
-    def _read(self, cell: Cell) -> Reading:
-        graph, counts, times_ns = self._session.graph, [], []
-        for router in graph.routers:
-            times_ns.append(time.monotonic_ns())
-            counts += self._session.counters.read(router.name)
-        return Reading(loads.amounts_of(graph, counts, loads.data_types(cell)), np.array(times_ns))
+        return self._meter.read()
 
     def _saturate(self, cell: Cell) -> None:
         """Lets every node spread `concurrent` multicasts at once, and counts packets at the
@@ -184,23 +159,17 @@ class Workloads:
         player.begin()
         self._start(replicates)
         player.start_ns = replicates[0].start_ns
-        samples, readings = [], {}
+        snapshots = []
         apart = math.ceil(PAUSE_S * len(self._session.graph.links) / round_s)
-        everywhere = loads.boundaries(periods, max(1, apart))
+        counted = at_once if self._session.run_counters else 1
+        everywhere = loads.boundaries(periods, max(1, apart), counted)
         due = replicates[0].start_ns / 1e9 + cell.run.warmup_rounds * round_s
         for period in range(periods + 1):
             self._session.wait_until(due + period * round_s)
-            now_ns, counts = self._session.sample_core()
-            samples.append((now_ns - replicates[0].start_ns, counts))
-            if period in everywhere:
-                readings[period] = self._read(cell)
-            self._progress.crossed(sum(count.packets for count in counts))
+            snapshots.append(self._meter.read(everywhere=period in everywhere))
+            self._show_core()
             if period:
                 self._progress.advance(planned_s(self._experiment, cell) / periods)
-        self._tables.add_batch(replicates, samples)
-        for (_, first), (period, last) in pairwise(readings.items()):
-            amounts, lengths_ns = last.amounts - first.amounts, last.times_ns - first.times_ns
-            self._tables.add_load(replicates, amounts, lengths_ns, period - 1)
         deaths = self._session.deaths()
         self._session.stop([replicate.order.run for replicate in replicates])
         for replicate in replicates:
@@ -210,6 +179,12 @@ class Workloads:
             player.end()
             self._note_faults(cell, batch, player)
         self._judge_links(replicates)
+        self._meter.add_periods(replicates, snapshots, everywhere)
+
+    def _show_core(self) -> None:
+        if self._progress.wants_core():
+            _, counts = self._session.sample_core()
+            self._progress.crossed(sum(count.packets for count in counts))
 
     def stream(self, cell: Cell, planned: Sequence[Batch]) -> None:
         """Runs streams, `concurrent` of them at a time. Before and after them no datagram is under
@@ -233,29 +208,26 @@ class Workloads:
                 self._session.wait_until(time.monotonic() + program.settle_s)
             player = FaultInjector(self._session, cell.faults, together.timeline, round_s, scale_s)
             self._session.wait_until_idle()
-            _, before = self._session.sample_core()
-            load = self._read(cell)
-            reading_s = (time.monotonic_ns() - load.times_ns[0]) / 1e9
+            before = self._meter.read()
             player.begin()
             self._session.shaping.redraw_states()
             self._start(mine)
             player.start_ns = mine[0].start_ns
             if mine[0].order.warm_up_s:
-                self._session.wait_until(player.start_ns / 1e9 - EVE_S - 2 * reading_s)
-                load = self._read(cell)
-                self._session.wait_until(player.start_ns / 1e9 - EVE_S)
-                _, before = self._session.sample_core()
+                reading_s = READING_S * len(self._session.graph.links)
+                self._session.wait_until(player.start_ns / 1e9 - EVE_S - reading_s)
+                before = self._meter.read()
             self._follow(mine, round_s, player)
             at_end = self._count_if_queued(cell)
             if at_end is None and (program or not cell.run.messages):
-                at_end = self._count(cell)  # the restart of dead hosts is no part of the run
+                at_end = self._meter.read()  # the restart of dead hosts is no part of the run
             player.end(restart_all=renews)
             self._note_faults(cell, together, player)
             self._session.wait_until_idle()
             self._judge_links(mine)
-            after_ns, after, last = at_end or self._count(cell)
-            self._tables.add_batch(mine, [(0, before), (after_ns - mine[0].start_ns, after)])
-            self._tables.add_load(mine, last - load.amounts)
+            after = at_end or self._meter.read()
+            each_ns = after.time_ns - mine[0].start_ns if program else 0
+            self._meter.add_totals(mine, before, after, each_ns)
             self._progress.advance(planned_s(self._experiment, cell) * len(mine) / cell.run.repeats)
 
     def _follow(self, mine: Sequence[Replicate], round_s: float, player: FaultInjector) -> None:
@@ -272,9 +244,7 @@ class Workloads:
             left_s = min(left_s, player.next_s - player.seconds())
             settled = self._session.settlements(timeout_s=min(max(left_s, 0.001), 0.5))
             player.advance()
-            if self._progress.wants_core():
-                _, counts = self._session.sample_core()
-                self._progress.crossed(sum(count.packets for count in counts))
+            self._show_core()
             deaths = self._session.deaths()
             now_ns = time.monotonic_ns()
             for number, node in settled:

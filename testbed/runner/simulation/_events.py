@@ -135,13 +135,13 @@ class EventSimulation(Workloads):
 
     def _chunks(self) -> Iterator[list[PlannedBatch]]:
         """The batches that are not done yet, in chunks of one cell and of about `_chunk_s`."""
-        numbers = count()
         for cell in self.experiment.cells:
             known = len(self._networks)
             boot, _ = self._network(cell)
             total = saturated_runs(cell) if cell.run.kind == "saturated" else cell.run.repeats
             run_s, left, chunk = expected_s(cell) / total, total, []
-            for runs, number in zip(self._batches(boot, cell), numbers, strict=False):
+            for runs in self._batches(boot, cell):
+                number = runs[0][0].order.run - 1
                 new_network, batch_s = boot == known and left == total, run_s * len(runs)
                 left -= len(runs)
                 if runs[0][0].order.run <= self._done:

@@ -1,7 +1,7 @@
 """Simulates a batch of runs on the event engine: single multicasts, streams or saturated runs.
 
 On hosts, several multicasts spread at the same time. Here they are simulated one after the other,
-because they do not affect each other, and their counts at the routers are added.
+because they do not affect each other. Each has its own counts at the routers.
 """
 
 from __future__ import annotations
@@ -37,9 +37,10 @@ IP_AND_UDP_BYTES = 28
 
 @dataclass(frozen=True)
 class PlannedBatch:
-    """Runs whose load is measured together. Each comes with the runs that share its faults."""
+    """Runs that are simulated together. Each comes with the runs that share its faults."""
 
     number: int
+    """The number of its first run in the table `batches`, where each run is a batch."""
     cell: Cell
     runs: Sequence[tuple[Replicate, Batch | None]]
     expected_s: float
@@ -109,14 +110,17 @@ class Workloads(RunTableBuffer):
 
     def _disseminate(self, network: Network, planned: PlannedBatch) -> None:
         """Runs single multicasts."""
-        runs, traffic = [replicate for replicate, _ in planned.runs], Traffic()
         for replicate, faults in planned.runs:
-            traffic.take(self._spread(network, replicate, faults).paths.traffic)
-            self.progress.advance(planned.expected_s / len(runs))
-        self.add_batch(runs, [(0, []), (sum(each.window_ns for each in runs) // len(runs), [])])
-        # The core is sampled only in saturated runs and streams. `routers` has its load.
-        self.batches[-1] |= {"core_packets": np.nan, "core_bytes": np.nan}
-        self.add_load(runs, traffic.amounts(network.graph, loads.data_types(planned.cell)))
+            traffic = self._spread(network, replicate, faults).paths.traffic
+            self._add_totals(network, replicate, Traffic(), traffic)
+            self.progress.advance(planned.expected_s / len(planned.runs))
+
+    def _add_totals(
+        self, network: Network, run: Replicate, warm_up: Traffic, traffic: Traffic
+    ) -> None:
+        samples = _at_core([0, max(1, run.stop_ns - run.start_ns)], [warm_up, traffic])
+        self.add_batch([run], samples, run.window_ns)
+        self.add_load([run], traffic.amounts(network.graph, loads.data_types(run.cell)))
 
     def _spread(self, network: Network, replicate: Replicate, faults: Batch | None) -> Simulation:
         """Simulates one multicast to its end."""
@@ -158,8 +162,8 @@ class Workloads(RunTableBuffer):
         start_ns = runs[0].order.first_ns
         if cell.faults:
             self.timelines.append(together.facts())
-        before, after = Traffic(), Traffic()
         for replicate in runs:
+            before, after = Traffic(), Traffic()
             simulation = self._start(network, replicate)
             replicate.start_ns = start_ns
             player = _injector(simulation, together, replicate)
@@ -176,11 +180,9 @@ class Workloads(RunTableBuffer):
             replicate.pending = simulation.pending()
             simulation.drain(self._counted_s)
             after.take(simulation.paths.traffic)
-            last_ns = simulation.now_ns - start_ns
             self._end(replicate, simulation, quiet)
+            self._add_totals(network, replicate, before, after)
             self.progress.advance(planned.expected_s / len(runs))
-        self.add_batch(runs, _at_core([0, last_ns], [before, after]))
-        self.add_load(runs, after.amounts(network.graph, loads.data_types(cell)))
 
     def _saturate(self, network: Network, planned: PlannedBatch) -> None:
         """Samples the core's counts at the end of the warm-up and of each period after it."""
@@ -191,24 +193,24 @@ class Workloads(RunTableBuffer):
             round((cell.run.warmup_rounds + period) * round_s * 1e9)
             for period in range(periods + 1)
         ]
-        traffics = [Traffic() for _ in times_ns]
         if cell.faults:
             self.timelines.append(batch.facts())
         for replicate in runs:
             simulation = self._start(network, replicate)
             if cell.faults:
                 _injector(simulation, batch, replicate).begin()
+            traffics = [Traffic() for _ in times_ns]
             for traffic, time_ns in zip(traffics, times_ns, strict=True):
                 simulation.advance(time_ns)
                 traffic.take(simulation.paths.traffic)
             self._end(replicate, simulation)
             self.progress.advance(planned.expected_s / len(runs))
-        self.add_batch(runs, _at_core(times_ns, traffics))
-        for first, last in pairwise(loads.boundaries(periods)):
-            for traffic in traffics[first + 1 : last]:
-                traffics[last].take(traffic)
-            amounts = traffics[last].amounts(network.graph, loads.data_types(cell))
-            self.add_load(runs, amounts, times_ns[last] - times_ns[first], last - 1)
+            self.add_batch([replicate], _at_core(times_ns, traffics))
+            for first, last in pairwise(loads.boundaries(periods, runs=len(runs))):
+                for traffic in traffics[first + 1 : last]:
+                    traffics[last].take(traffic)
+                amounts = traffics[last].amounts(network.graph, loads.data_types(cell))
+                self.add_load([replicate], amounts, times_ns[last] - times_ns[first], last - 1)
 
 
 class Tally:

@@ -36,7 +36,7 @@ def test_a_detector_is_measured_without_a_multicast(tmp_path) -> None:
     assert tables.deliveries.empty and set(tables.runs["stop_ns"]) == {20 * 10**9}
     sent = (tables.events.query("event == 'send' and run <= 2")["bytes"] + 28).sum() / 2
     assert outcome.summary[0]["sent_bytes_per_second"]["mean"] == pytest.approx(sent / (3 * 20 + 5))
-    core = tables.batches["core_bytes"][0] / 2 / 20
+    core = tables.batches["core_bytes"][:2].sum() / 2 / 20
     assert outcome.summary[0]["core_bytes_per_second"]["mean"] == pytest.approx(core)
     assert membership.draw([tables]).keys() == {"", "_by_size"}
 

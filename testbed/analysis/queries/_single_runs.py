@@ -1,0 +1,25 @@
+"""The rows of `batches` that have the counts of a single run of the agents."""
+
+from __future__ import annotations
+
+import numpy as np
+import numpy.typing as npt
+
+from testbed.analysis.queries import program_runs
+from testbed.records.tables import RunTables
+
+
+def counted_alone(tables: RunTables) -> npt.NDArray[np.bool_]:
+    """Whether each row has the packets of one run, and no others."""
+    single = (tables.batches["runs"] == 1) & ~program_runs.batches(tables)
+    return single.to_numpy(bool)
+
+
+def least_rounds(tables: RunTables) -> npt.NDArray[np.float64]:
+    """For each row, the fewest rounds by which its packets are divided.
+
+    A run that is shorter than a round sent all its packets in one round. If they were divided by
+    its length, the shortest run alone would decide the mean of its cell.
+    """
+    saturated = tables.runs["cell"][tables.runs["kind"] == "saturated"]
+    return np.where(counted_alone(tables) & ~np.isin(tables.batches["cell"], saturated), 1.0, 0.0)

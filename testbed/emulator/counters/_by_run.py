@@ -1,0 +1,153 @@
+"""Counts the agents' datagrams at every router by the run that their envelope names.
+
+The key of the set is (device in, device out, mark). nftables 1.0.2 takes no raw bytes of a packet
+in a key, so the mark holds the run and the message type while the packet is counted. They are
+copied bit by bit, because a rule cannot join two fields, and a test of one bit has no byte order.
+
+The sets are emptied after each group of runs. A datagram for which a set has no room goes to a
+plain counter, so no overflow is silent.
+"""
+
+from __future__ import annotations
+
+import struct
+from collections.abc import Mapping, Sequence
+from contextlib import ExitStack, closing
+
+from agents.address_table import PORT
+from testbed.emulator.counters.routers import FORWARD_PRIORITY, CountersError
+from testbed.emulator.kernel._nft_counters import CounterReader
+from testbed.emulator.kernel.netlink import NetlinkError
+from testbed.emulator.kernel.nft import Nft, NftError
+from testbed.emulator.kernel.nftset import SetSwitch
+from testbed.emulator.shaping.backend import Nodes
+from testbed.records.fidelity import multicast_reach
+from testbed.records.fidelity.packet_counts import Count
+from topologies.graph import Graph
+
+TABLE = "testbed_runs"
+
+MOST_KEYS = 1 << 20
+"""The size of a router's set. Only keys that occur take memory."""
+PLANNED_KEYS = 1 << 17
+"""A group of runs should not need more, because the time of a listing grows with their square."""
+
+_MARK_BYTES = (0, 7, 6, 5)
+"""The bytes of the envelope (`agents.wire`) that make the mark, from its lowest byte: the type,
+and 24 bits of the run."""
+_UDP_HEADER_BYTES = 8
+_KEY = struct.Struct("=16s16sI")
+
+
+class RunCounters:
+    """The counters by run of every router of one network. Raises `CountersError`."""
+
+    def __init__(
+        self,
+        net: Nodes,
+        graph: Graph,
+        *,
+        sides: Mapping[str, Mapping[str, str]] | None = None,
+        multicast: bool = False,
+        size: int = MOST_KEYS,
+    ) -> None:
+        """`sides` is as for `Counters`. With `multicast`, the routers' copies count, too."""
+        own = {each.name: multicast_reach.device_names(graph, each.name) for each in graph.routers}
+        self._names = own if sides is None else sides
+        self._readers: dict[str, CounterReader] = {}
+        self._switches: dict[str, SetSwitch] = {}
+        self._missed = dict.fromkeys(self._names, 0)
+        with ExitStack() as stack:
+            for router, names in self._names.items():
+                netns = net.get(router).netns
+                try:
+                    with closing(Nft(netns)) as nft:
+                        nft.change(table_text(size, [*names] if multicast else []))
+                except NftError as error:
+                    raise CountersError(
+                        f"{router}: cannot count packets by run: {error}; run `testbed doctor`"
+                    ) from error
+                reader = stack.enter_context(closing(CounterReader(netns, router, TABLE)))
+                self._readers[router] = reader
+                self._switches[router] = stack.enter_context(closing(SetSwitch(netns, router)))
+            self._sockets = stack.pop_all()
+
+    def fitting_runs(self, types: int) -> int:
+        """How many runs with so many types of messages stay within `PLANNED_KEYS` in any case."""
+        return PLANNED_KEYS // max(1, max(map(len, self._names.values())) ** 2 * types)
+
+    def read(self, router: str) -> tuple[int, dict[int, list[Count]]]:
+        """The monotonic time of the reading in ns, and the counts of each run since `clear`."""
+        try:
+            time_ns, elements = self._readers[router].elements("traffic")
+        except NetlinkError as error:
+            raise CountersError(
+                f"{router}: its counters are gone; did something flush the rules there?"
+            ) from error
+        names = self._names[router]
+        by_run: dict[int, list[Count]] = {}
+        for key, amounts in sorted(elements.items()):
+            *devices, mark = _KEY.unpack(key)
+            came, went = (device.rstrip(b"\0").decode() for device in devices)
+            run, kind = divmod(mark, 256)
+            count = Count(router, names.get(came, came), names.get(went, went), kind, *amounts)
+            by_run.setdefault(run, []).append(count)
+        return time_ns, by_run
+
+    def clear(self) -> list[str]:
+        """Empties the sets. Returns the reasons why the counts since the last call are wrong."""
+        complaints = []
+        for router, reader in self._readers.items():
+            self._switches[router].flush("ip", TABLE, "traffic")
+            before, self._missed[router] = self._missed[router], reader.packets("missed")
+            if missed := self._missed[router] - before:
+                complaints.append(
+                    f"{router}: the kernel had no room to count {missed} datagrams by run; "
+                    "lower run.concurrent"
+                )
+        return complaints
+
+    def close(self) -> None:
+        """Closes the sockets. The counters end with the namespaces."""
+        self._sockets.close()
+
+
+def table_text(keys: int, devices: Sequence[str] = ()) -> str:
+    """The commands that create the counters of one router. `devices` are all its devices if
+    multicasts can arrive: the mark of a copy names its device, and is restored."""
+    bits = "".join(
+        f"@th,{8 * (_UDP_HEADER_BYTES + byte)},8 & {1 << bit} != 0 "
+        f"meta mark set meta mark | {1 << (8 * place + bit)}\n"
+        for place, byte in enumerate(_MARK_BYTES)
+        for bit in range(8)
+    )
+    marks = multicast_reach.marks(devices)
+    inputs = {0: "iifname"} | {mark: f'"{device}"' for device, mark in marks.items()}
+    chains = "".join(
+        f"""chain from_{mark} {{
+jump marked
+update @traffic {{ {device} . oifname . meta mark }} meta mark set {mark} accept
+counter name missed meta mark set {mark}
+}}
+"""
+        for mark, device in inputs.items()
+    )
+    ways = ", ".join(f"{mark} : goto from_{mark}" for mark in marks.values())
+    return f"""table ip {TABLE}
+delete table ip {TABLE}
+table ip {TABLE} {{
+counter missed {{ }}
+set traffic {{ type ifname . ifname . mark; size {keys}; flags dynamic; counter; }}
+chain marked {{
+meta mark set 0
+{bits}}}
+{chains}chain forward {{
+type filter hook forward priority {FORWARD_PRIORITY};
+udp dport {PORT} goto from_0
+}}
+chain copies {{
+type filter hook output priority {FORWARD_PRIORITY};
+{f"udp dport {PORT} meta mark vmap {{ {ways} }}" if ways else ""}
+}}
+}}
+"""

@@ -1,0 +1,118 @@
+"""Reads the routers' counters for the runs of a session, and adds their loads to the tables.
+
+Each run of the agents has counts of its own, and becomes a batch of its own. A program's packets
+name no run, so its runs share a batch.
+"""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass, field
+from itertools import pairwise
+
+import numpy as np
+
+from testbed.emulator.hosts.session import Session
+from testbed.experiment.replicates import Replicate
+from testbed.records import loads
+from testbed.records._core import leaving_core
+from testbed.records.fidelity.packet_counts import Count
+from testbed.runner._run_tables import RunTableBuffer
+
+_ANY_RUN = -1
+"""Stands for the run of a program's packets."""
+
+
+@dataclass(frozen=True)
+class Snapshot:
+    """The counters of some routers."""
+
+    times_ns: dict[str, int] = field(default_factory=dict)
+    """The monotonic time at which each router was read."""
+    counts: dict[int, list[Count]] = field(default_factory=dict)
+    """By run."""
+
+    @property
+    def time_ns(self) -> int:
+        """When the first router was read. The core comes first."""
+        return min(self.times_ns.values())
+
+
+class LoadMeter:
+    """Measures the loads in one session."""
+
+    def __init__(self, session: Session, tables: RunTableBuffer) -> None:
+        self._session = session
+        self._tables = tables
+
+    def read(self, *, everywhere: bool = True) -> Snapshot:
+        """Reads the core, and the other routers if `everywhere`. A network without a core has its
+        root read instead, for the time."""
+        session, graph, snapshot = self._session, self._session.graph, Snapshot()
+        others = [router.name for router in graph.routers] if everywhere else []
+        for router in dict.fromkeys([*sorted(graph.cores or [graph.core.name]), *others]):
+            if session.run_counters is None:
+                time_ns, by_run = time.monotonic_ns(), {_ANY_RUN: session.counters.read(router)}
+            else:
+                time_ns, by_run = session.run_counters.read(router)
+            snapshot.times_ns[router] = time_ns
+            for run, counts in by_run.items():
+                snapshot.counts.setdefault(run, []).extend(counts)
+        return snapshot
+
+    def add_totals(
+        self, runs: Sequence[Replicate], before: Snapshot, after: Snapshot, each_ns: int = 0
+    ) -> None:
+        """Adds all packets between two readings. `each_ns` is the time for which each run was
+        measured, if that is not its own window."""
+        for key, mine in self._batches(runs):
+            window_ns = each_ns or sum(each.window_ns for each in mine) // len(mine)
+            samples = [
+                (0, self._at_core(before, key)),
+                (after.time_ns - before.time_ns, self._at_core(after, key)),
+            ]
+            self._tables.add_batch(mine, samples, window_ns)
+            self._tables.add_load(mine, self._between(before, after, key, mine), window_ns)
+        self._clear(runs)
+
+    def add_periods(
+        self, runs: Sequence[Replicate], snapshots: Sequence[Snapshot], everywhere: Sequence[int]
+    ) -> None:
+        """Adds the core's packets in each period between the readings of saturated runs.
+        `everywhere` are the places of the readings of all routers."""
+        names = [router.name for router in self._session.graph.routers]
+        for key, mine in self._batches(runs):
+            start_ns = mine[0].start_ns
+            samples = [(each.time_ns - start_ns, self._at_core(each, key)) for each in snapshots]
+            self._tables.add_batch(mine, samples)
+            for first, last in pairwise(everywhere):
+                before, after = snapshots[first], snapshots[last]
+                lengths_ns = np.array([after.times_ns[at] - before.times_ns[at] for at in names])
+                amounts = self._between(before, after, key, mine)
+                self._tables.add_load(mine, amounts, lengths_ns, last - 1)
+        self._clear(runs)
+
+    def _batches(self, runs: Sequence[Replicate]) -> Iterator[tuple[int, Sequence[Replicate]]]:
+        """The runs that are counted together, with their key in a snapshot."""
+        if self._session.run_counters is None:
+            yield _ANY_RUN, runs
+        else:
+            yield from ((each.order.run, [each]) for each in runs)
+
+    def _at_core(self, snapshot: Snapshot, key: int) -> list[Count]:
+        return leaving_core(self._session.graph, snapshot.counts.get(key, ()))
+
+    def _between(
+        self, before: Snapshot, after: Snapshot, key: int, runs: Sequence[Replicate]
+    ) -> loads.Amounts:
+        graph, data = self._session.graph, loads.data_types(runs[0].cell)
+        old, new = (loads.amounts_of(graph, at.counts.get(key, ()), data) for at in (before, after))
+        return new - old
+
+    def _clear(self, runs: Sequence[Replicate]) -> None:
+        """Makes room for the next runs. Voids these runs if a router could not count them."""
+        if self._session.run_counters is not None:
+            complaints = self._session.run_counters.clear()
+            for each in runs:
+                each.reasons += complaints[:1]

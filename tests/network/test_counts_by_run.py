@@ -1,0 +1,90 @@
+"""The kernel's counts by run, against captures and against the agents' traces."""
+
+from __future__ import annotations
+
+import socket
+import struct
+from collections import Counter
+from collections.abc import Iterator, Sequence
+from contextlib import closing
+from pathlib import Path
+
+import pytest
+
+import testbed
+from agents.address_table import PORT
+from testbed.emulator.counters._by_run import RunCounters
+from testbed.emulator.kernel.namespaces import in_netns
+from testbed.emulator.network import Network
+from tests.network.traffic import two_subnets
+
+pytestmark = pytest.mark.network
+
+
+def captured(file: Path) -> Iterator[tuple[int, int]]:
+    """The run and the IP bytes of each datagram of the agents in a capture."""
+    data, at = file.read_bytes(), 24
+    while at < len(data):
+        (size,) = struct.unpack_from("=I", data, at + 8)
+        packet, at = data[at + 36 : at + 16 + size], at + 16 + size
+        if packet[9] == socket.IPPROTO_UDP and int.from_bytes(packet[22:24]) == PORT:
+            yield int.from_bytes(packet[32:36]), len(packet)
+
+
+def test_twenty_concurrent_runs_with_loss_equal_a_capture_run_by_run(tmp_path: Path) -> None:
+    settings = ["nodes=16", "loss_ratio=0.3", "core=loss_ratio=0.2", "concurrent=20", "round_s=0.3"]
+    result = testbed.run(
+        "latency", protocols=["push"], settings=settings, repeats=20, pcap=True, results=tmp_path
+    )
+    packets, size = Counter[int](), Counter[int]()
+    (file,) = tmp_path.rglob("*.pcap")
+    for run, length in captured(file):
+        packets[run] += 1
+        size[run] += length
+    runs = result.runs.set_index("run")
+    assert len(runs) == 20
+    assert runs["core_packets"].nunique() > 5
+    assert runs["core_packets"].to_dict() == {run: packets[run] for run in runs.index}
+    assert runs["core_bytes"].to_dict() == {run: size[run] for run in runs.index}
+    assert result.summary[0]["core_packets_per_round"]["n"] == (~runs["voided"]).sum()
+
+
+def send(net: Network, envelopes: Sequence[tuple[int, int]]) -> None:
+    """Sends a datagram for each run and type through the core, and waits for it."""
+    source, target = net.hosts[0], net.hosts[-1]
+    with in_netns(source.netns):
+        sender = socket.socket(type=socket.SOCK_DGRAM)
+    with in_netns(target.netns):
+        receiver = socket.socket(type=socket.SOCK_DGRAM)
+    with sender, receiver:
+        receiver.bind(("", PORT))
+        receiver.settimeout(5)
+        for run, kind in envelopes:
+            sender.sendto(struct.pack(">BBHI", kind, 255, 65535, run), (target.IP(), PORT))
+            receiver.recv(8)
+
+
+@pytest.mark.in_lab
+def test_every_bit_of_run_and_type_is_counted_also_in_a_long_listing() -> None:
+    envelopes = [(1 << bit, 1 << bit % 8) for bit in range(24)]
+    envelopes += [(run, run % 256) for run in range(3000)]
+    graph = two_subnets(2)
+    with Network(graph) as net, closing(RunCounters(net, graph)) as counters:
+        send(net, envelopes)
+        for router in graph.routers:
+            _, by_run = counters.read(router.name)
+            counted = {(run, each.type): each.packets for run in by_run for each in by_run[run]}
+            assert counted == Counter(envelopes)
+        assert counters.clear() == []
+        assert counters.read("r0")[1] == {}
+
+
+@pytest.mark.in_lab
+def test_a_full_set_is_reported_once_and_loses_no_datagram() -> None:
+    graph = two_subnets(2)
+    with Network(graph) as net, closing(RunCounters(net, graph, size=4)) as counters:
+        send(net, [(run, 16) for run in range(7)])
+        assert "r0: the kernel had no room to count 3 datagrams by run" in counters.clear()[0]
+        send(net, [(run, 16) for run in range(7, 11)])
+        assert sorted(counters.read("r0")[1]) == [7, 8, 9, 10]
+        assert counters.clear() == []
