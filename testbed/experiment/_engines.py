@@ -14,7 +14,7 @@ from testbed import _spelling
 from testbed.errors import Notice, UsageError
 from testbed.experiment.cells import Cell
 from testbed.experiment.programs import catalog
-from testbed.experiment.settings import _ENGINES, _PROTOCOLS, RunSettings
+from testbed.experiment.settings import _ENGINES, _PROTOCOLS
 
 _TOLERATED = {
     "hosts": ("congestion_control",),
@@ -28,11 +28,6 @@ _TOLERATED = {
 """Released commands ran with these, so they get a warning and no refusal. Add nothing."""
 _FOR_ONE_SIDE = ("agents", "transport", "congestion_control")
 """In an experiment with protocols and programs, these are meant for those that honour them."""
-
-
-def changed(run: RunSettings) -> list[OptionInfo]:
-    """The settings that do not have their defaults."""
-    return [info for info in describe(type(run)) if getattr(run, info.name) != info.default]
 
 
 def check_experiment(cells: Sequence[Cell], asked: Collection[str] = ()) -> None:
@@ -65,7 +60,7 @@ def check_engine(cells: Sequence[Cell], engine: str) -> None:
         (subject, kind, cell, info)
         for cell in cells
         if not catalog.find(cell.protocol_source)
-        for info in changed(cell.run)
+        for info in cell.run._changed()
         if kind not in info.honoured_by and not {*_PROTOCOLS}.isdisjoint(info.honoured_by)
     )
 

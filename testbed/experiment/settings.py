@@ -283,6 +283,10 @@ class RunSettings:
                     f'{setting}={value}: only streams have this setting; set kind = "stream"'
                 )
 
+    def _changed(self) -> list[OptionInfo]:
+        """The settings that do not have their defaults."""
+        return [info for info in describe(type(self)) if getattr(self, info.name) != info.default]
+
     def _with_duration_in_rounds(self) -> RunSettings:
         """The same with the rounds that `duration_s` amounts to."""
         if not self.duration_s:

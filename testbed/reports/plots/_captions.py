@@ -11,7 +11,6 @@ from matplotlib.figure import Figure
 
 from testbed.analysis.queries.cell_conditions import UNRECORDED, Conditions, loss_in_words
 from testbed.analysis.verdicts.selection import Arm
-from testbed.experiment import _engines
 from testbed.experiment.faults import Fault
 from testbed.reports.plots import _frame, _style
 
@@ -44,7 +43,7 @@ def conditions(drawn: Iterable[Arm | Conditions], but: Collection[str] = ()) -> 
             value = "with" if value else "without"
         if value and not others and name not in but:
             words.append(text.format(value))
-    for info in _engines.changed(cells[0].run):
+    for info in cells[0].run._changed():
         value, *others = {getattr(cell.run, info.name) for cell in cells}
         if info.words and not others and info.name not in (*but, *_LEFT_TO_PLOTS):
             amount = f"{value:g}" if isinstance(value, float) else value

@@ -12,7 +12,7 @@ from agents import registry
 from agents._large_messages import MAX_SMALL
 from testbed.analysis.claims import twins
 from testbed.analysis.queries.cell_conditions import EFFORT, WINDOW
-from testbed.experiment import Cell, _engines
+from testbed.experiment import Cell
 from testbed.experiment.replicates import Replicate
 from testbed.simulator.events.engine import Simulation
 from testbed.simulator.events.replay import Datagram, Recording, replay
@@ -56,7 +56,7 @@ def _replayable(cell: Cell, network: Network) -> bool:
         cell.protocol_source in twins.PROTOCOLS
         and cell.timing == "free"
         and run.payload_bytes <= MAX_SMALL
-        and all(info.name in _SUPPORTED for info in _engines.changed(run))
+        and all(info.name in _SUPPORTED for info in run._changed())
         and all(map(_effects.only("loss_ratio", "corrupt_ratio"), network.graph.impairments()))
         and all(each.kind == "kill" and 0 in (each.at_s, each.at_round) for each in cell.faults)
         and not any(each.for_s or each.for_rounds for each in cell.faults)
