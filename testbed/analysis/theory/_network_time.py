@@ -65,7 +65,9 @@ class _Targets:
         drawn: list[Ints] = []
         for _ in range(fan_out if replacement else min(fan_out, len(self._sizes) - 1)):
             targets = self._one(senders)
-            while drawn and not replacement and (again := (drawn == targets).any(axis=0)).any():
+            while (
+                drawn and not replacement and (again := np.equal(drawn, targets).any(axis=0)).any()
+            ):
                 targets[again] = self._one(senders[again])
             drawn.append(targets)
         return drawn

@@ -41,7 +41,7 @@ def routed_paths(graph: Graph) -> Iterator[Paths]:
         links = np.full_like(routers, -1)
         found = places[np.searchsorted(ends, routers[:-1] * count + routers[1:])]
         links[:-1] = np.where(routers[1:] < 0, -1, found)
-        arriving = np.cumprod(passing[np.roll(links, 1, axis=0)], axis=0)
+        arriving = np.cumprod(passing[np.roll(links, 1, axis=0)], axis=0, dtype=np.float64)
         yield Paths(routers, links, arriving, delay_ms[links].sum(axis=0))
 
 
