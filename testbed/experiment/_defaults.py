@@ -15,7 +15,7 @@ from agents.options import OptionError, describe, make
 from testbed.errors import Notice
 from testbed.experiment import experiment_file
 from testbed.experiment.cells import build_graph
-from testbed.experiment.experiment_file import Document, as_list
+from testbed.experiment.experiment_file import BySize, Document, as_list
 from testbed.experiment.files import _overlays
 from testbed.experiment.programs import catalog as programs
 from testbed.experiment.settings import Grid, check_type
@@ -49,6 +49,19 @@ def parameters(tables: Document, topology: str, values: dict[str, Any]) -> dict[
                 _say(f"{each.name} is lowered from {subnets} to {least}, because nodes = {least}")
                 return {**values, each.name: least}
     return values
+
+
+def pool_rounds(tables: Document) -> None:
+    """Gives a network of one size the datagrams that a shipped experiment spreads over its sizes,
+    because the margins of a load need that many. The longest series limits the rounds."""
+    rounds = tables.run.get("rounds")
+    if not (tables.is_default("rounds") and isinstance(rounds, dict)):
+        return
+    series = [each for each in rounds.values() if isinstance(each, BySize)]
+    most = max((sum(each.values()) for each in series), default=0)
+    for each in series:
+        host_rounds = sum(nodes * number for nodes, number in each.items())
+        each.update({nodes: min(most, host_rounds // nodes) for nodes in each})
 
 
 def _objection_of_network(topology: str, values: Mapping[str, Any], nodes: int) -> str:

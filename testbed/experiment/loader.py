@@ -291,6 +291,9 @@ def _keep_sizes(tables: Document, settings: Sequence[str]) -> None:
     replaced = "topology" in chosen and "nodes" not in chosen
     if replaced and all(map(_defaults.has_own_size, tables.names("topology"))):
         tables.grid.pop("nodes", None)
+        axes = (_axes(tables, "topology", name) for name in tables.names("topology"))
+        if all(len(values) == 1 for each in axes for values in each.values()):
+            _defaults.pool_rounds(tables)
 
 
 def _short_name(topology: str) -> str:

@@ -24,6 +24,7 @@ from testbed.analysis.verdicts import _size_series, selection
 from testbed.analysis.verdicts._predicted_load import LAWS, predicted_load
 from testbed.analysis.verdicts._predicted_time import reference_time
 from testbed.analysis.verdicts.verdict import NOT_RUN, REFUTED, VERIFIED, Verdict
+from testbed.experiment import _defaults, experiment_file
 from testbed.records.tables import RunTables
 from testbed.simulator.oracles import reference
 from tests import meshes
@@ -192,3 +193,10 @@ def test_uniform_choice_in_place_of_topology_aware_is_refuted(tmp_path: Path, se
     spread = simulated(tmp_path, "latency", *given, repeats=10, protocols=[str(file)])
     rows = judged(full, spread, topology_aware="blind")
     assert rows["C12 load: constant"].verdict == REFUTED
+    assert rows["C12 load: while spreading"].verdict == REFUTED
+
+
+def test_one_size_gets_the_packets_of_the_whole_series() -> None:
+    tables = experiment_file.read("core_load", "default")
+    _defaults.pool_rounds(tables)
+    assert [rounds[16] for rounds in tables.run["rounds"].values()] == [2420, 3100]
