@@ -181,7 +181,7 @@ def load_metrics(groups: Sequence[Group], rows: Sequence[figures.Row]) -> list[s
     units = ["round", "multicast"] if per_round or figures.is_saturated(rows) else ["multicast"]
     core = ["core_packets_per_multicast", "added_core_packets"]
     if "round" in units:
-        # The senders' traces tell runs apart, which the core's counters cannot.
+        # In older run directories, only the senders' traces tell runs apart.
         traced = all(cell.has_central_core and cell.loses_only_at_receivers for cell in cells)
         core = [figures.LOAD, *["core_crossings_per_round"] * traced, *core]
 

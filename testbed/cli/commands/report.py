@@ -23,7 +23,12 @@ from testbed.cli.options import UserPathType, as_json, names_of, results_option,
     shell_complete=names_of("metrics"),
     help="The metric on the y axis; repeatable. [default: time, reach and load]",
 )
-@click.option("--hue", default="", metavar="SETTING", help="A line for each value of this setting.")
+@click.option(
+    "--hue",
+    default="",
+    metavar="SETTING",
+    help="A line for each value of this setting. With `router` or `level`, for the load of each.",
+)
 @click.option(
     "--col", default="", metavar="SETTING", help="A panel for each value of this setting."
 )

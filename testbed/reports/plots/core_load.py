@@ -6,21 +6,18 @@ size does not vary, or the lines would be too many, the general plot draws the l
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Sequence
 from itertools import compress
 from statistics import fmean
 from typing import Any
 
-import numpy as np
 from matplotlib.axes import Axes
 from matplotlib.figure import Figure
 from matplotlib.ticker import FuncFormatter, NullLocator
 
-from testbed.analysis.claims import topology_aware
 from testbed.analysis.stats import estimates
 from testbed.analysis.summaries.figures import LOAD
-from testbed.analysis.theory.topology_aware_crossings import topology_aware_crossings
-from testbed.analysis.theory.uniform_crossings import uniform_crossings, uniform_exponent
+from testbed.analysis.verdicts import _predicted_load
 from testbed.analysis.verdicts import assumptions as assume
 from testbed.analysis.verdicts.selection import Arm, saturated
 from testbed.records.tables import RunTables
@@ -74,8 +71,10 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
     axes.yaxis.set_minor_locator(NullLocator())
     axes.yaxis.set_major_formatter(FuncFormatter(lambda y, _: f"{y:g}"))
     axes.set_ylim(bottom=axes.get_ylim()[0] / 2)
-    axes.set_ylabel("core load\n(packets a round, log scale)")
-    title = TITLE if all(fitting) else "packets through the core per round"
+    axes.set_ylabel("core load while all hosts gossip\n(packets a round, log scale)")
+    cells = [cell for arm in arms for cell in arm.cells]
+    single = all(c.has_central_core or c.engine or len(c.graph.cores) == 1 for c in cells)
+    title = TITLE if single else "packets through the core per round"
     _style.title(
         figure,
         _captions.claims(compress(arms, fitting), {"push": "C11", "topology_aware": "C12"}),
@@ -96,8 +95,9 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
 
 
 def _unmet(arm: Arm) -> str:
-    own = topology_aware.CLAIM.parts[topology_aware.LOAD].requires * (arm.protocol != "push")
-    return assume.unmet((*assume.KNOWN_CORE_LOAD, *own), arm.cells)
+    if arm.protocol not in _predicted_load.LAWS:  # it has no prediction in any case
+        return assume.unmet(_predicted_load.KNOWN_LOAD, arm.cells)
+    return next(filter(None, map(_predicted_load.unmet, arm.cells)), "")
 
 
 def _rounds(arm: Arm) -> float:
@@ -114,12 +114,13 @@ def _draw_arm(
     style = {"ls": "none", "zorder": 3}
     counted = _style.intervals(axes, [*loads], loads.values(), series_style, **style)
     entries: list[tuple[Any, str]] = [(counted, _label(name, loads))]
-    smooth = np.geomspace(min(loads), max(loads), 100)
-    for formula, curve in _formula(arm) if fits else ():
+    law = _predicted_load.LAWS.get(arm.protocol)
+    if fits and law and _style.known(arm.conditions["fan_out"]):
+        predicted = dict(sorted(_predicted_load.core_by_size(arm, law).items()))
         (line,) = axes.plot(
-            smooth, [curve(n) for n in smooth], series_style.line, color=series_style.colour
+            [*predicted], [*predicted.values()], series_style.line, color=series_style.colour
         )
-        entries.append((line, formula))
+        entries.append((line, _formula(arm, predicted)))
     return entries
 
 
@@ -131,22 +132,16 @@ def _label(name: str, loads: dict[int, estimates.Estimate]) -> str:
     return f"{name}: grows like Nᵃ, a = {value:.3f} [{low:.3f}, {high:.3f}]"
 
 
-def _formula(arm: Arm) -> list[tuple[str, Callable[[float], float]]]:
-    """Name and curve of the prediction; empty for a protocol without one."""
-    if not _style.known(arm.conditions["fan_out"]):
-        return []
-    fan_out = int(arm.conditions["fan_out"])
-    arrives = {round(fmean(cell.reaching_core), 9) for cell in arm.cells}
-    share = arrives.pop()
-    if arrives:  # it depends on the size
-        return []
+def _formula(arm: Arm, predicted: dict[int, float]) -> str:
+    """The name of the prediction. Only two equal subnets have a short formula."""
+    growth = f"a = {round(_predicted_load.exponent(predicted), 3) + 0.0:.3f}"
+    arrives = set()
+    if assume.hold(assume.KNOWN_CORE_LOAD, arm.cells):
+        arrives = {round(fmean(cell.reaching_core), 9) for cell in arm.cells}
+    if len(arrives) != 1:
+        return f"predicted from the routes and losses: {growth}"
+    fan_out, share = int(arm.conditions["fan_out"]), arrives.pop()
     lost = f", less {_style.percent(1 - share)} lost before the core" * (share < 1)
     if arm.protocol == "push":
-        name = f"predicted: b N² / 2(N-1) with b = {fan_out}"
-        if len(arm.sizes) > 1:
-            name += f", a = {uniform_exponent(arm.sizes):.3f}"
-        return [(name + lost, lambda n: share * uniform_crossings((n / 2, n / 2), fan_out))]
-    if arm.protocol == "topology_aware":
-        load = topology_aware_crossings((1, 1), fan_out)
-        return [(f"predicted: 2b = {load:g}, a = 0{lost}", lambda n: share * load)]
-    return []
+        return f"predicted: b N² / 2(N-1) with b = {fan_out}, {growth}{lost}"
+    return f"predicted: 2b = {2 * fan_out}, a = 0{lost}"

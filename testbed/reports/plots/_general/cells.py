@@ -38,6 +38,8 @@ class Cell:
     """Whether the protocol is from a user's file, whatever its name."""
     signed: frozenset[str] = frozenset()
     """The metrics that are negative in some run."""
+    routers: frozenset[str] | None = None
+    """The routers whose load the row has, if `by_router` has divided the cell."""
 
     def key(self, settings: Iterable[str]) -> tuple[Any, ...]:
         """Its values of these settings; None for a setting that it lacks."""

@@ -194,6 +194,7 @@ class _Plot:
         if self.goal and self.goal.metric == panel.metric:
             scale = scale.showing(self.goal.value)
             axes.axhline(self.goal.value, **marks.goal())
+        words = f"{words} {labels.window(panel.metric, self.cells)}".strip()
         _set_axis(axes, "x" if sideways else "y", scale, words, unit, room)
         places = (self._name_axis if sideways else self._number_axis)(axes, panel, room)
         by = (*(self.layout.hue or ["protocol"]), *self.layout.shade)
@@ -273,7 +274,9 @@ class _Plot:
 
     def _footnote(self, note: str) -> str:
         every = self.points.values()
-        runs = [figures.healthy(cell.row) for cell in self.cells]
+        # The routers of a cell share its runs.
+        whole = {id(c.conditions if c.routers else c): c.row for c in self.cells}.values()
+        runs = [*map(figures.healthy, whole)]
         counts = " to ".join(f"{each:,}" for each in sorted({min(runs), max(runs)}))
         has_bars = any(point.mean.low < point.mean.high for point in every)
         bars = f", with {_style.LEVEL:.0%} intervals" * has_bars
@@ -309,7 +312,7 @@ class _Plot:
             bounds = filter(None, (point.cell.lower_bounds.get(point.metric) for point in every))
             if any(bound.left_out and math.isfinite(bound.value) for bound in bounds):
                 sentences.append("Runs without a time are left out of these points.")
-        if stopped := sum(figures.stopped(cell.row) for cell in self.cells):
+        if stopped := sum(map(figures.stopped, whole)):
             sentences.append(f"Stopped at the horizon: {stopped:,} of {sum(runs):,} runs.")
         if name := self.layout.flawless:
             rows = (cell.row for cell in self.cells if figures.has_result(cell.row))

@@ -47,9 +47,10 @@ _UNITS = {
     "packets": "packets",
 }
 """By the last word of a setting's name."""
+_WINDOWS = {"dissemination": "while the rumor spreads", "saturated": "while all hosts gossip"}
 _MOST_NAMED = 6
 """More values would fill a footnote."""
-_SELF_EXPLAINING = ("topology", "kind")
+_SELF_EXPLAINING = ("topology", "kind", "router")
 
 
 def setting(name: str, cells: Sequence[Cell] = ()) -> tuple[str, str]:
@@ -91,6 +92,14 @@ def metric(name: str, cells: Sequence[Cell] = ()) -> tuple[str, str]:
     return words, "%" if is_share else unit(name)
 
 
+def window(name: str, cells: Sequence[Cell]) -> str:
+    """When a load per round was measured, for its axis; "" for other metrics and for streams."""
+    if not re.fullmatch(r"(core|busiest|router)_\w+_per_round", name):
+        return ""
+    kinds = {cell.conditions.run.kind for cell in cells if name in cell.row}
+    return " or ".join(_WINDOWS[kind] for kind in sorted(kinds)) if kinds <= {*_WINDOWS} else ""
+
+
 def number(value: float) -> str:
     if abs(value) >= 1000 and value % 1 == 0:
         return f"{value:,.0f}"
@@ -111,6 +120,8 @@ def value_of(name: str, value: Any, bare: bool = False) -> str:
         return _captions.EVIDENCE.get(value, str(value))
     if name == "nodes":
         return f"{value:,} hosts"
+    if name == "level" and isinstance(value, str) and not bare:
+        return f"level {value}"
     if is_number(value):
         text = f"{number(100 * value)}%" if own_unit == "%" else f"{number(value)} {own_unit}"
         return (text if bare else f"{words} {text}").strip()

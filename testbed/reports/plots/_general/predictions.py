@@ -4,16 +4,21 @@ from __future__ import annotations
 
 import math
 from collections.abc import Callable
-from statistics import fmean
+
+import numpy as np
 
 from testbed.analysis.queries.cell_conditions import Conditions
 from testbed.analysis.summaries import figures
+from testbed.analysis.theory._network_load import ExpectedLoad, network_load
 from testbed.analysis.theory.final_size import infect_and_die_residue
-from testbed.analysis.theory.topology_aware_crossings import topology_aware_crossings
-from testbed.analysis.theory.uniform_crossings import uniform_crossings
+from testbed.analysis.theory.target_laws import UNIFORM
 from testbed.analysis.verdicts import assumptions as assume
 from testbed.analysis.verdicts import rules
+from testbed.analysis.verdicts._predicted_load import predicted_load
+from testbed.reports.plots._general import by_router
 from testbed.reports.plots._general.cells import Cell
+from testbed.simulator.oracles._crossings import crossings_per_round
+from testbed.simulator.oracles.reference import Sample
 
 Predict = Callable[[Cell, str], float]
 
@@ -33,25 +38,38 @@ def of(cell: Cell, metric: str) -> float:
     own = cell.conditions
     if cell.is_users or own.overlay or own.protocol not in ("push", "topology_aware"):
         return math.nan
+    if metric in (figures.LOAD, by_router.PACKETS):
+        return _load(cell, metric) if metric in cell.row else math.nan
     if metric not in _THEORIES or (metric == "residue" and figures.stopped(cell.row)):
         return math.nan
     return _THEORIES[metric](own)
 
 
 def _rounds_to_all(cell: Conditions) -> float:
-    needs = (*_ONE_MULTICAST, assume.KEEP_GOSSIPING, *assume.LOSS_RATIO_ONLY)
-    if not assume.hold(needs, [cell]) or assume.rounds_needed(cell) > MOST_ROUNDS:
+    if not _reaches_all(cell):
         return math.nan
-    aware = cell.protocol == "topology_aware"
-    if cell.timing == "sync" and not aware and cell.nodes <= MOST_NODES["chain"]:
+    if cell.timing == "sync" and cell.protocol == "push" and cell.nodes <= MOST_NODES["chain"]:
         return rules.expected_time(cell.nodes, cell.settings).value
+    return float(_reference(cell).rounds_to_all.mean()) if _has_reference(cell) else math.nan
+
+
+def _reaches_all(cell: Conditions) -> bool:
+    needs = (*_ONE_MULTICAST, assume.KEEP_GOSSIPING, *assume.LOSS_RATIO_ONLY)
+    return assume.hold(needs, [cell]) and assume.rounds_needed(cell) <= MOST_ROUNDS
+
+
+def _has_reference(cell: Conditions) -> bool:
     if cell.timing != "free" or cell.nodes > MOST_NODES["reference"]:
-        return math.nan
-    if aware and not (assume.EQUAL_SUBNETS.holds(cell) and len(cell.subnet_sizes) > 1):
-        return math.nan
+        return False
+    return cell.protocol == "push" or (
+        assume.EQUAL_SUBNETS.holds(cell) and len(cell.subnet_sizes) > 1
+    )
+
+
+def _reference(cell: Conditions) -> Sample:
+    aware = cell.protocol == "topology_aware"
     conditions = {**cell.settings, "subnets": len(cell.subnet_sizes) if aware else 2}
-    sample = rules.reference_sample(cell.nodes, conditions, topology_aware=aware)
-    return float(sample.rounds_to_all.mean())
+    return rules.reference_sample(cell.nodes, conditions, topology_aware=aware)
 
 
 def _residue(cell: Conditions) -> float:
@@ -68,15 +86,41 @@ def _residue(cell: Conditions) -> float:
     return infect_and_die_residue(cell.nodes, cell.options["fan_out"], cell.loss_ratio)
 
 
-def _core_load(cell: Conditions) -> float:
-    if not assume.hold((*assume.KNOWN_CORE_LOAD, assume.WITH_REPLACEMENT), [cell]):
+def _load(cell: Cell, metric: str) -> float:
+    own = cell.conditions
+    if (saturated := predicted_load(own)) is not None:
+        return _at_place(saturated, cell, metric)
+    if own.engine or own.run.linger_rounds or figures.stopped(cell.row):
         return math.nan
-    crossings = uniform_crossings if cell.protocol == "push" else topology_aware_crossings
-    return crossings(cell.subnet_sizes, cell.options["fan_out"]) * fmean(cell.reaching_core)
+    if not (_reaches_all(own) and _has_reference(own)) or own.options["retention"] != "forever":
+        return math.nan
+    fan_out, subnets = own.options["fan_out"], len(own.subnet_sizes)
+    if own.protocol == "push":
+        # Any pair of hosts is as likely as another, however long the run takes. So each router has
+        # its saturated load, times the share of the hosts that gossip in an average round.
+        sample = _reference(own)
+        gossiping = np.ceil(sample.sends / fan_out) / np.maximum(sample.rounds_to_all, 1)
+        whole = _at_place(network_load(own.graph, UNIFORM, fan_out), cell, metric)
+        return whole * float(gossiping.mean()) / own.nodes
+    at_core = metric == figures.LOAD or cell.routers == own.graph.cores
+    plain = own.has_central_core and own.loses_only_at_receivers and own.nodes % subnets == 0
+    if not (at_core and plain and assume.WITH_REPLACEMENT.holds(own)):
+        return math.nan
+    runs = rules.reference_runs(own.nodes)
+    return crossings_per_round(own.nodes, fan_out, subnets, own.loss_ratio, runs)
+
+
+def _at_place(load: ExpectedLoad, cell: Cell, metric: str) -> float:
+    """The load of the core, of the cell's group of routers, or of all routers."""
+    if metric == figures.LOAD:
+        return load.core
+    if cell.routers is None:
+        return sum(load.routers.values())
+    inner = sum(each for ends, each in load.links.items() if cell.routers.issuperset(ends))
+    return sum(load.routers[name] for name in cell.routers) - inner
 
 
 _THEORIES: dict[str, Callable[[Conditions], float]] = {
     "rounds_to_all": _rounds_to_all,
     "residue": _residue,
-    figures.LOAD: _core_load,
 }

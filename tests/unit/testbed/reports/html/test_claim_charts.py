@@ -6,6 +6,7 @@ import re
 import shutil
 
 import pytest
+from matplotlib.image import imsave
 
 from testbed.analysis.stats.estimates import Estimate
 from testbed.analysis.verdicts._curves import curve
@@ -71,6 +72,15 @@ def test_a_stored_claim_has_its_curves_or_else_its_numbers_as_a_picture(tmp_path
     curves, strips = re.findall("<figure.*?</figure>", text, re.S)
     assert "17, predicted 16" in curves and "0, predicted 0" in strips
     assert Page(text).elements["script"] == 1
+
+
+def test_a_validation_opens_with_latency_and_load(tmp_path):
+    (folder,) = shutil.copytree(STORED / "validation", tmp_path / "validation").glob("2*")
+    (folder / "plots").mkdir(exist_ok=True)
+    for name in ("core_load", "dissemination_time", "infection_curve"):
+        imsave(folder / "plots" / f"{name}.png", [[0, 1], [1, 0]])
+    opening = html.write(folder).read_text().partition('<h2 id="claims"')[0]
+    assert re.findall('id="plot-(.*?)"', opening) == ["dissemination_time", "core_load"]
 
 
 def test_a_protocol_has_the_colour_that_it_has_in_plots():

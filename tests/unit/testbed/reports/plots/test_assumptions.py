@@ -44,7 +44,10 @@ def words(tmp_path, monkeypatch):
 )
 def test_the_formulas_of_the_core_are_for_two_subnets(words, given, applies):
     said = words(core_load, "core_load", nodes=[16, 32], rounds=4, **given)
-    assert ("predicted:" in said) == ("C11" in said) == applies
+    by_routes = given.get("topology") == "fat_tree"
+    assert ("predicted:" in said) == applies
+    assert ("predicted from the routes" in said) == by_routes
+    assert ("C11" in said) == (applies or by_routes)
     assert ("lost before the core" in said) == (given is LOSSY)
 
 

@@ -1,0 +1,49 @@
+"""The load of all routers together. A plot can divide it by router or by level."""
+
+from __future__ import annotations
+
+import numpy as np
+import pandas as pd
+
+from testbed.analysis.metrics import metric
+from testbed.analysis.queries import loads
+from testbed.analysis.queries._router_groups import MEASURES
+from testbed.records.tables import RunTables
+
+
+@metric(
+    unit="packets per period and run", of="batch", words="router load", axis_unit="packets a round"
+)
+def router_packets_per_round(tables: RunTables) -> pd.Series[float]:
+    """Packets that the routers forward, added over all routers; `--hue router` draws each.
+
+    Missing for older runs, and outside `window_rounds`.
+    """
+    return _by_batch(tables, "router_packets_per_round")
+
+
+@metric(unit="bytes per period and run", of="batch", words="router load", axis_unit="bytes a round")
+def router_bytes_per_round(tables: RunTables) -> pd.Series[float]:
+    """Bytes of the packets in `router_packets_per_round`, with their IP headers."""
+    return _by_batch(tables, "router_bytes_per_round")
+
+
+@metric(
+    unit="packets per multicast",
+    of="batch",
+    words="router load",
+    axis_unit="packets a multicast",
+)
+def router_packets_per_multicast(tables: RunTables) -> pd.Series[float]:
+    """Packets that the routers forward for each multicast, added over all routers.
+
+    Missing for older and for saturated runs.
+    """
+    return _by_batch(tables, "router_packets_per_multicast")
+
+
+def _by_batch(tables: RunTables, name: str) -> pd.Series[float]:
+    values = np.full(len(tables.batches), np.nan)
+    for load in loads.by_cell(tables, "router"):
+        values[load.batches] = MEASURES[name](load).sum(axis=1)
+    return pd.Series(values, tables.batches.index)

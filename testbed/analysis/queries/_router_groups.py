@@ -1,0 +1,40 @@
+"""The load of a group of routers, such as a level of a hierarchy.
+
+As at the core, a packet counts where it leaves the group.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping, Set
+from dataclasses import replace
+
+from testbed.analysis.queries.loads import CellLoad, Floats
+from topologies.graph import Graph
+
+MEASURES: Mapping[str, Callable[[CellLoad], Floats]] = {
+    "router_packets_per_round": lambda load: load.per_round("packets"),
+    "router_bytes_per_round": lambda load: load.per_round("bytes"),
+    "router_packets_per_multicast": lambda load: load.per_multicast("packets"),
+}
+"""By metric, a number for each measurement and place."""
+
+
+def levels(graph: Graph) -> list[frozenset[str]]:
+    """The routers by their hops from the core, which comes first. Empty without a core."""
+    found, level, seen = [], graph.cores, set(graph.cores)
+    while level:
+        found.append(level)
+        level = frozenset(other for name in level for other in graph.adjacent(name)) - seen
+        seen |= level
+    return found
+
+
+def measurements(metric: str, group: Set[str], routers: CellLoad, links: CellLoad | None) -> Floats:
+    """The group's load in each measurement of a cell. `links` is None in a network without any."""
+    members = [name in group for name in routers.names("router")]
+    load: Floats = MEASURES[metric](replace(routers, rows=routers.rows[:, members])).sum(axis=1)
+    if links is not None and len(group) > 1:
+        ends = zip(links.names("source"), links.names("target"), strict=True)
+        inner = links.rows[:, [source in group and target in group for source, target in ends]]
+        load -= MEASURES[metric](replace(links, rows=inner, carried=1.0)).sum(axis=1)
+    return load
