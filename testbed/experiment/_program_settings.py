@@ -14,6 +14,9 @@ from testbed.experiment.programs import catalog
 from testbed.experiment.programs.description import Program
 from testbed.experiment.settings import RunSettings
 
+_SHORTEST_PERIOD_S = 0.1
+"""With shorter rounds, many runs would be late, and void."""
+
 
 def for_program(program: Program, run: RunSettings, faults: Sequence[Fault]) -> RunSettings:
     """The settings of a run with a program, which has its own gossip period.
@@ -35,6 +38,19 @@ def for_program(program: Program, run: RunSettings, faults: Sequence[Fault]) -> 
     alone = program.apart_s is None or run.kind == "stream" or faults
     at_once = run.concurrent or (1 if alone else None)
     return replace(run, round_s=program.period_s or catalog.SECOND, concurrent=at_once)
+
+
+def with_their_period(cells: Sequence[Cell]) -> tuple[Cell, ...]:
+    """The cells with the period of their programs in place of `round_s = "auto"`, if these have
+    one period that agents can keep."""
+    programs = filter(None, map(catalog.find, {cell.protocol_source for cell in cells}))
+    periods = {program.period_s for program in programs if program.period_s}
+    if len(periods) != 1 or min(periods) < _SHORTEST_PERIOD_S:
+        return tuple(cells)
+    return tuple(
+        replace(cell, run=replace(cell.run, round_s=cell.run.round_s or min(periods)))
+        for cell in cells
+    )
 
 
 def warn_of_unused(cells: Sequence[Cell], asked: Mapping[str, Any]) -> None:

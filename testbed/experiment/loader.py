@@ -91,7 +91,7 @@ def load(
         for old, new in stand_ins.items():
             _replace(tables, old, new)
         claims = plugin_index.check_claims(tables.claims) if tables.claims else ()
-        cells = tuple(_cells(tables, network))
+        cells = _program_settings.with_their_period([*_cells(tables, network)])
         if not cells:
             raise UsageError(f"{name}: [run] repeats: 0 for every protocol and size; raise one")
         _check_names(cells)

@@ -110,7 +110,7 @@ class RunSettings:
         unit="s",
         low=0.01,
         high=3600,
-        help="gossip period; auto: the shortest that the agents keep up with",
+        help="gossip period; auto: a program's period, or the shortest that agents keep up with",
         words="length of a round",
         honoured_by=_ALL,
     )

@@ -22,7 +22,15 @@ from rich.text import Text
 
 from testbed.analysis import metrics as measures
 from testbed.analysis.metrics._registry import shown_in
-from testbed.analysis.summaries import cell_summary, differences, figures, headline, wording
+from testbed.analysis.queries import _costs
+from testbed.analysis.summaries import (
+    _equal_terms,
+    cell_summary,
+    differences,
+    figures,
+    headline,
+    wording,
+)
 from testbed.analysis.summaries.cell_summary import in_ms, names, names_in_trials
 from testbed.analysis.summaries.differences import Comparison, Group
 from testbed.analysis.summaries.figures import Figure, Row
@@ -33,6 +41,8 @@ ABOUT = "~"
 """Stands before a mean whose interval would be wider than the mean itself."""
 _MORE, _NOT_YET = ">", "not yet"
 """Stand for a time that some runs were too short to show."""
+_PARTIAL = "*"
+"""Marks a cost that is no total: in the head if that holds for all rows, or else in the cell."""
 _SOME = re.compile(r" in \d+/\d+$")
 _SPREAD = (
     *("rounds_to_half", "rounds_to_all", "seconds_to_half", "seconds_to_all"),
@@ -59,6 +69,8 @@ class Column:
     """Whether it tells the rows apart, so that each part of a split table has it."""
     note: str = ""
     """Explains a sign in its cells."""
+    terms: str = ""
+    """Says how its numbers were counted. Several columns may share it."""
 
     @property
     def least(self) -> int:
@@ -162,14 +174,24 @@ def difference_texts(row: differences.Difference) -> dict[str, str]:
 
 
 def not_compared(found: Comparison) -> list[str]:
-    """A line for the cells, and for each metric, that a comparison leaves out."""
+    """A line for the cells, and for each metric, that a comparison leaves out; then the terms of
+    costs and of times in seconds."""
+    labels: dict[str, dict[str, None]] = {}
+    for row in found.rows:
+        note = row.note if row.comparable else f"no test where {row.note}"
+        notes = [other.note for other in found.rows if other.label == row.label]
+        some = f" ({notes.count(row.note)} of {len(notes)} rows)" * (len(set(notes)) > 1)
+        labels.setdefault(note, {})[row.label + some] = None
     alone = [f"{found.alone} cells have no counterpart, and are left out."] if found.alone else []
     never = "not compared where a run ended before that time"
     once = "no interval and no test where routers have one count for all runs of a cell"
     return [
         *alone,
         *(f"{wording.metric(name)}: {never}" for name in found.never),
-        *dict.fromkeys(f"{row.label}: {once}" for row in found.rows if not row.tested),
+        *dict.fromkeys(
+            f"{row.label}: {once}" for row in found.rows if row.comparable and not row.tested
+        ),
+        *(f"{', '.join(names)}: {note}" for note, names in labels.items() if note),
     ]
 
 
@@ -230,8 +252,31 @@ def measured(rows: Sequence[Row], among: Sequence[Row] = ()) -> list[Column]:
                 note = "times to a notice leave out the reports that are missing"
             if figure.metric.endswith("_lateness"):
                 note = "lateness is about the most that the testbed has added to a stable latency"
-            columns.append(Column(figure.head, cells, note=note))
+            columns.append(_with_terms(Column(figure.head, cells, note=note), figure, rows))
     return columns
+
+
+def _with_terms(column: Column, figure: Figure, rows: Sequence[Row]) -> Column:
+    """Says how long a round was for a time in seconds, and until when a cost was counted."""
+    if _equal_terms.in_seconds(figure.metric):
+        return replace(column, terms=_equal_terms.rounds_of(rows))
+    if figure.metric == figures.LOAD and not figures.is_saturated(rows):
+        ends = {row.get("cost_until", "") for row in rows} - {"", _costs.UNTIL_LAST}
+        until = _costs.UNTIL_END if len(ends) > 1 else "".join(ends)
+        return replace(column, terms=until and f"a load per round is the mean {until}")
+    if not (words := _equal_terms.partial_words(figure.metric, rows)):
+        return column
+    if words == _costs.UNTIL_LAST and any(
+        cell_summary.at_once(row) and row.get("cost_until") for row in rows
+    ):
+        words += " (linger_rounds adds the copies still under way)"
+    elif any(row.get("runs_cut_short", 0) > row.get("stopped_runs", 0) for row in rows):
+        words += " (the protocol would stop in longer runs)"
+    column = replace(column, terms=f"{_PARTIAL} marks a partial cost, counted {words}")
+    if not _equal_terms.mixes_costs(figure.metric, rows):
+        return replace(column, head=column.head + _PARTIAL)
+    marks = (_PARTIAL * bool(_equal_terms.counted_until(figure.metric, row)) for row in rows)
+    return replace(column, cells=[*map(str.__add__, column.cells, marks)])
 
 
 def _kind_of_table(rows: Sequence[Row]) -> str:
@@ -280,6 +325,8 @@ def _cell(figure: Figure, row: Row) -> str:
     if math.isfinite(estimate.value):
         ends = {"low": estimate.low, "high": estimate.high} if estimate.low <= estimate.high else {}
         text = mean({"mean": estimate.value, "low": None, "high": None, **ends})
+        if _equal_terms.is_lower_bound(figure.metric, row):
+            text = _MORE + figures.number(estimate.value).replace(",", "")
         fewer = estimate.runs < figures.healthy(row) and measures.load(figure.metric).OF == "run"
         return f"{text} (n={estimate.runs})" if fewer else text
     word = "never" if figure.metric in _SPREAD else _NOT_YET
@@ -336,7 +383,7 @@ def explained(columns: Sequence[Column]) -> str:
     """Explains the signs that the cells have; "" if they have none."""
     meanings = {
         ABOUT: "stands for about: these runs are too few for an interval",
-        _MORE: "stands for more than: runs were stopped at that time",
+        _MORE: "stands for more than: runs were stopped at that point",
         _NOT_YET: "means that runs ended before it happened",
     }
     cells = [cell for column in columns for cell in column.cells]
@@ -346,7 +393,8 @@ def explained(columns: Sequence[Column]) -> str:
         legend.append(f"{some} stands for {some.replace('/', ' of ')} runs")
     if some := next((cell for cell in cells if re.fullmatch(r"\d+ of \d+ runs", cell)), ""):
         legend.append(f"{some} means that only so many got that far")
-    return "; ".join([*legend, *dict.fromkeys(each.note for each in columns if each.note)])
+    notes = [*(each.note for each in columns), *(each.terms for each in columns)]
+    return "; ".join([*legend, *dict.fromkeys(filter(None, notes))])
 
 
 def common(columns: Sequence[Column], width: float = math.inf) -> tuple[list[Column], str]:

@@ -15,7 +15,10 @@ from tests.generated.screen import NUMBER, Screen, Untrue, number, require, show
 
 HEAD = "expected by the experiment"
 BOUND = rf"(\w+) (?:= ({NUMBER})|(?:at least ({NUMBER}))?(?: and )?(?:at most ({NUMBER}))?)"
-SUM = r"(\d+) of (\d+) bounds (?:is|are) kept(?:, (\d+) \w+ broken)?(?:, (\d+) \w+ still open)?\."
+SUM = (
+    r"(\d+) of (\d+) bounds (?:is|are) kept(?:, (\d+) \w+ broken)?(?:, (\d+) \w+ still open)?"
+    rf"(?:, with a cost counted {tables.UNTIL})?\."
+)
 ALPHA = 0.05
 
 
@@ -30,6 +33,9 @@ def check(screen: Screen, sentence: str, cells: Sequence[Cell], goes_on: tables.
         raise Untrue(f"the sentence on bounds is not understood: {sentence!r}")
     counts = [words["holds"], len(rows), words["refuted"], words["open"]]
     require([int(each or 0) for each in found.groups()] == counts, f"{sentence!r}: {dict(words)}")
+    is_partial = not all(cell.has_totals for cell in cells)
+    is_partial &= any(row[HEAD].split()[0] in tables.COSTS.split() for row in rows)
+    require(all_open or is_partial == ("counted" in sentence), f"partial costs: {is_partial}")
     breaches = {_check_row(row, cells, goes_on) for row in rows}
     told = re.findall(r"\d+ of \d+ runs broke it", screen.below)
     require(len(told) >= bool(words["refuted"]), "no line says how many runs broke a bound")
@@ -84,6 +90,8 @@ def _results(
     early = watched < high and value == math.inf
     early |= metric.endswith(("traffic", "last")) and value <= high
     keeps = low - 1e-9 <= value <= high + 1e-9
+    if metric in tables.COSTS.split() and run.row.until_quiet and not run.is_quiet and keeps:
+        return {True, False}
     if (keeps and run.ended_before_fault) or (early and run.hosts["missed"] and goes_on(run)):
         return {True, False}
     return {keeps}

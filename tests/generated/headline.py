@@ -74,7 +74,8 @@ COSTS = {
 DID = f"(?:{'|'.join(RESULTS)})"
 DURATION = rf"{RANGE} (?:rounds?|ms|seconds?)(?: each)?"
 TIME = rf"in (?:a mean of )?(?:about )?{DURATION}"
-COST = rf"{RANGE} (?:{'|'.join(COSTS)})(?: each)?"
+TERMS = rf" (?:{tables.UNTIL}|\([\w, ()=.]+ only {tables.UNTIL}\))"
+COST = rf"{RANGE} (?:{'|'.join(COSTS)})(?: each)?(?:{TERMS})?"
 NAMES = rf"{NAME}(?:(?:, | and ){NAME})*"
 RUNS = rf"({NUMBER}) of ({NUMBER}) runs?(?: overall| of ({NAMES}))?({SETTINGS})"
 ENDS = rf"({NAME}) and ({NAME}) took ({DURATION}), and ({NAME}) took ({DURATION})"
@@ -367,9 +368,21 @@ class Headline:
         """Checks a time or a cost: a number for each cell, or their range."""
         if not text:
             return []
-        values = self._measure(text.removesuffix(" each"), topic, cells)
         noun = "cost" if re.fullmatch(COST, text) else "time"
-        self.samples[noun] |= dict(zip(cells, values, strict=True))
+        terms = "".join(re.findall(TERMS, text))
+        text = text.removesuffix(terms)
+        values = self._measure(text.removesuffix(" each"), topic, cells)
+        if "message" in text and " a host" in text and terms == " until the last host had it":
+            is_mixed = any(cell.has_totals for cell in (*cells, *self.about))
+            values = [cell.values("traffic_to_last") for cell in cells] if is_mixed else values
+        elif noun == "cost" and "conviction" not in text:
+            partial = [cell for cell in cells if not cell.has_totals]
+            require(bool(terms) == bool(partial), f"{len(partial)} costs are partial")
+            require(("only" in terms) == (0 < len(partial) < len(cells)), "totals are hidden")
+            for cell in partial:
+                tables.check_until(terms, cell)
+        if "only" not in terms:  # a total and a partial cost may not be ranked
+            self.samples[noun] |= dict(zip(cells, values, strict=True))
         means = [*map(fmean, values)]
         if text.startswith("in "):
             require(("a mean of" in text) == (topic in MEANS), "a mean must be called a mean")
@@ -457,6 +470,7 @@ class Headline:
     def _winner(self, name: str, best: str, of_these: str) -> None:
         require(of_these or not self.rest, "it was not compared with all rivals")
         samples = dict(self.samples["time" if best == "fastest" else "cost"])
+        require(samples, "these figures are not on equal terms")
         mine = samples.pop(self._cell(name))
         require(all(_is_below(mine, each) for each in samples.values()), f"no winner: {samples}")
 
@@ -623,7 +637,7 @@ class Headline:
         rf"(?: were about equally fast| was clearly faster)?: they ({DID}) ({TIME})"
         rf"(?:, for ({COST}))?": _pair,
         rf"about {NUMBER} more runs of each would decide": _more_runs,
-        rf"({NAME}) was the (fastest|cheapest)( of these)?": _winner,
+        rf"({NAME}) was the (fastest|cheapest)( of these)?(?: {tables.UNTIL})?": _winner,
         f"none(?: of these)? was clearly the fastest( in so few runs)?(?:: {ENDS})?": _no_winner,
         "the difference in (.+) may be chance": _unclear,
         "each figure is from one run": _single_runs,

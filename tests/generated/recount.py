@@ -280,6 +280,13 @@ class Run:
         return sum((each.type in self.cell.data_types) == data for each in found)
 
     @property
+    def traffic_to_last(self) -> float | None:
+        if not self.deliveries:
+            return None
+        last_ns = max(each.time_ns for each in self.deliveries)
+        return sum(1 for each in self.sends if each.time_ns <= last_ns) / self.cell.nodes
+
+    @property
     def handed_bytes(self) -> int:
         """What all hosts gave to their links, with IP headers."""
         sizes = (each.bytes for each in self.sends)
@@ -495,6 +502,7 @@ OF_RUN: dict[str, Callable[[Run], float | None]] = {
     "seconds_to_p95": lambda run: run.seconds_to(0.95),
     "seconds_to_all": lambda run: run.seconds_to(1),
     "traffic": lambda run: len(run.sends) / run.cell.nodes,
+    "traffic_to_last": lambda run: run.traffic_to_last,
     "sent_bytes": lambda run: ratio(run.carried_bytes, run.cell.nodes * len(run.sent)),
     "duplicate_share": lambda run: run.duplicate_share if run.sent else None,
     "delivery_ratio": Run.delivery_ratio,
@@ -553,6 +561,10 @@ class Cell:
     def sending(self) -> list[Run]:
         """The runs with a multicast, or all runs if there are none."""
         return [run for run in self.runs if run.sent] or self.runs
+
+    @property
+    def has_totals(self) -> bool:
+        return all(run.is_quiet for run in self.runs)
 
     @property
     def settings(self) -> list[tuple[str, Any]]:

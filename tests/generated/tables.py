@@ -16,7 +16,7 @@ from tests.generated.screen import NUMBER, Screen, Untrue, number, require, show
 PLAIN = """rounds_to_half rounds_to_all rounds_to_agreement residue traffic outdated misled noticed
     different_states delivery_ratio delivery_while_up data_per_message control_per_message
     duplicate_share msgs_per_op seconds_to_last_notice seconds_to_return false_convictions
-    core_packets_per_round hosts_reached hosts_missed hosts_dead hosts_cut_off"""
+    traffic_to_last core_packets_per_round hosts_reached hosts_missed hosts_dead hosts_cut_off"""
 HEADS = {name.replace("_", " "): (name, 1.0) for name in PLAIN.split()} | {
     "false per host-hour": ("false_conviction_rate", 1),
     "rounds to last": ("t_last", 1),
@@ -35,6 +35,9 @@ HEADS = {name.replace("_", " "): (name, 1.0) for name in PLAIN.split()} | {
     "on busiest link": ("busiest_link_packets_per_round", 1),
 }
 """The metric of each column, and the factor from its unit."""
+COSTS = """traffic sent_bytes duplicate_share data_per_message control_per_message msgs_per_op
+    core_packets_per_multicast"""
+UNTIL = r"until (?:the runs ended|(?:\d+ rounds? after )?the last host had it)"
 EFFECTS = {"dead": "kill", "paused": "pause", "dropping": "drop"}
 DEAD = r"(?:dead|paused|dropping)(?: or (?:paused|dropping))*"
 
@@ -60,12 +63,13 @@ def names(screen: Screen, cells: Sequence[Cell]) -> list[str]:
 def check_cells(screen: Screen, cells: Sequence[Cell], goes_on: GoesOn) -> None:
     keys = set()
     for name, printed, cell in zip(names(screen, cells), screen.rows, cells, strict=True):
-        row = _with_shared(printed, screen.shared)
+        row = with_shared(printed, screen.shared)
         del row["protocol"]
         keys.add((name, row["nodes"], row["loss"]))
         for head, text in row.items():
             try:
-                _check_column(head, text, cell, goes_on)
+                _check_terms(head, text, cell, screen.below)
+                _check_column(head.rstrip("*"), text.rstrip("*"), cell, goes_on)
             except Untrue as error:
                 raise Untrue(f"column {head!r}: {text!r} for {cell}: {error}") from None
         counts = [number(text) for head, text in row.items() if head.startswith("hosts ") and text]
@@ -75,11 +79,11 @@ def check_cells(screen: Screen, cells: Sequence[Cell], goes_on: GoesOn) -> None:
     require(len(keys) == len(cells), "two rows have the same name, size and loss")
 
 
-def _with_shared(printed: dict[str, str], shared: str) -> dict[str, str]:
+def with_shared(printed: dict[str, str], shared: str) -> dict[str, str]:
     row = dict(printed)
     heads = "|".join(sorted([*HEADS, "nodes", "loss", "runs", "runs stopped"], key=len)[::-1])
     for part in shared.split(", ") if shared else ():
-        found = re.fullmatch(rf"(hosts {DEAD}|{heads}) ?(.*)", part)
+        found = re.fullmatch(rf"(hosts {DEAD}|(?:{heads})\*?) ?(.*)", part)
         if not found:
             raise Untrue(f"not understood: in all rows: {part}")
         head, text = found.groups()
@@ -118,6 +122,30 @@ def check_dead(words: str, cells: Sequence[Cell]) -> None:
     for run in (run for cell in cells for run in cell.runs):
         hit = {spell.host for spell in run.spells if spell.effect in effects}
         require(run.hosts["dead"] <= hit, f"hosts {run.hosts['dead'] - hit} were not {words}")
+
+
+def check_until(words: str, cell: Cell) -> None:
+    """The runs that reached all hosts ended when these words say."""
+    if "last host" in words:
+        rounds = int([*re.findall(r"\d+", words), 0][0])
+        for run in (run for run in cell.runs if run.deliveries and not run.hosts["missed"]):
+            last_s = max(run.sent[m] + max(each.values()) for m, each in run.arrivals.items())
+            after = (run.seconds - last_s) / run.row.round_s
+            require(abs(after - rounds) <= 0.5, f"run {run.row.run} went on for {after} rounds")
+
+
+def _check_terms(head: str, text: str, cell: Cell, legend: str) -> None:
+    """Just the partial costs are marked, and times in seconds come with their round."""
+    metric, _ = HEADS.get(head.rstrip("*"), ("", 1))
+    if text and metric in COSTS.split():
+        require(("*" in head + text) != cell.has_totals, f"totals: {cell.has_totals}")
+        if not cell.has_totals:
+            words = re.findall(rf"\* marks a partial cost, counted ({UNTIL})", legend)
+            require(words, "the legend does not explain the mark")
+            check_until(max(words), cell)
+    if re.search(r"\b(ms|seconds)\b", head):
+        stated = f"a round lasts {cell.runs[0].row.round_s:g} s", "rounds differ"
+        require(any(each in legend for each in stated), "the round is not stated")
 
 
 def _check_column(head: str, text: str, cell: Cell, goes_on: GoesOn) -> None:
@@ -170,12 +198,15 @@ def _check_mean(text: str, metric: str, factor: float, cell: Cell, label: str = 
         require(not text, "no run has a value")
         return
     value = fmean(values)
-    found = re.fullmatch(rf"(~?)({NUMBER})(?:±({NUMBER}))?(?: \(n=(\d+)\))?", text)
+    found = re.fullmatch(rf"([~>]?)({NUMBER})(?:±({NUMBER}))?(?: \(n=(\d+)\))?", text)
     if not found:
         raise Untrue(f"not understood; the mean is {value:.5g}")
     about, mean, half, count = found.groups()
     if metric in OF_RUN and not metric.startswith("hosts"):
         require(int(count or len(cell.runs)) == len(values), f"{len(values)} runs have a value")
+    if about == ">":
+        cut = (r.hosts["missed"] or (r.row.until_quiet and not r.is_quiet) for r in cell.runs)
+        require(any(cut), "no run was cut short")
     if about:
         right = abs(number(mean) - value) <= 0.05 * value + 1e-9
     elif half:

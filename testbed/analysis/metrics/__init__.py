@@ -17,6 +17,9 @@ down for programs, so it is missing for their runs.
 metric is missing for all runs, and is not computed. Most metrics apply to one kind of run only, and
 computing all of them would take most of the time after a small run.
 
+`@metric(..., cost=True)` marks a count that grows as long as nodes send. If the protocol had not
+stopped, headlines, tables, axes and bounds say until when it was counted.
+
 These arguments say how a reader sees the metric. Without them, its name and unit are shown.
 
     words="traffic"             on an axis, and in the title of a plot

@@ -62,10 +62,13 @@ def metric(
     shown_as: str = "",
     axis_unit: str = "",
     shown_in: ShownIn = (),
+    cost: bool = False,
 ) -> Callable[[Compute], Metric]:
     """Makes a metric of a function; `of` says what it gives a number for. The package's docstring
     explains the other arguments."""
-    display = Display(words, head, shown_as, axis_unit, factor(unit, shown_as), ranks(shown_in))
+    display = Display(
+        words, head, shown_as, axis_unit, factor(unit, shown_as), ranks(shown_in), cost
+    )
 
     def define(compute: Compute) -> Metric:
         if display.factor != 1 and not head:

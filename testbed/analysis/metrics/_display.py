@@ -39,6 +39,7 @@ class Display:
     factor: float = 1.0
     """Converts from the unit of the metric to `shown_as`."""
     ranks: Mapping[str, float] = field(default_factory=dict)
+    cost: bool = False
 
 
 def factor(unit: str, shown_as: str) -> float:

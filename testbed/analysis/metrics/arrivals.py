@@ -2,8 +2,9 @@
 
 A percentile is over all pairs of a multicast and a correct node, the source included. It is
 infinite if too few of them arrive. Bytes include the IP and UDP headers and all control messages,
-but not a warm-up. A run ends when the last node has everything, so set `linger_rounds` to count the
-copies that are still under way. Over TCP, a node's bytes are those of all its segments and ACKs.
+but not a warm-up. They are totals if the protocol stops by itself. Other runs end when the last
+node has everything, so set `linger_rounds` to count the copies that are still under way.
+Over TCP, a node's bytes are those of all its segments and ACKs.
 """
 
 from __future__ import annotations
@@ -83,6 +84,7 @@ def seconds_to_arrival(tables: RunTables) -> pd.Series[float]:
     shown_as="kB a host",
     axis_unit="kB a host and multicast",
     shown_in={"at_once": 50},
+    cost=True,
 )
 def sent_bytes(tables: RunTables) -> pd.Series[float]:
     """Bytes that a node sends for a multicast, on average. A send to a group counts once.
@@ -92,7 +94,7 @@ def sent_bytes(tables: RunTables) -> pd.Series[float]:
     return _per_node(tables, _tcp_notes.SENT, _carried_bytes(tables))
 
 
-@metric(unit="bytes per node and multicast", traced=True, needs=_arrivals.has_sources)
+@metric(unit="bytes per node and multicast", traced=True, needs=_arrivals.has_sources, cost=True)
 def received_bytes(tables: RunTables) -> pd.Series[float]:
     """Bytes that a node receives for a multicast, on average, in messages that arrive whole.
 
@@ -146,6 +148,7 @@ def _per_node(tables: RunTables, direction: str, datagrams: pd.Series[float]) ->
     needs=_arrivals.has_sources,
     words="duplicates among the copies",
     shown_in={"at_once": 60},
+    cost=True,
 )
 def duplicate_share(tables: RunTables) -> pd.Series[float]:
     """Share of the copies that arrive at a node which has the multicast already.

@@ -44,7 +44,7 @@ def busiest_link_packets_per_round(tables: RunTables) -> pd.Series[float]:
     return _by_batch(tables, "link")
 
 
-@metric(unit="packets per multicast", of="batch")
+@metric(unit="packets per multicast", of="batch", cost=True)
 def busiest_router_packets_per_multicast(tables: RunTables) -> pd.Series[float]:
     """Packets that the router with the highest mean load forwards for each multicast.
 
@@ -54,7 +54,11 @@ def busiest_router_packets_per_multicast(tables: RunTables) -> pd.Series[float]:
 
 
 @metric(
-    unit="packets per multicast", of="batch", words="busiest link", axis_unit="packets a multicast"
+    unit="packets per multicast",
+    of="batch",
+    words="busiest link",
+    axis_unit="packets a multicast",
+    cost=True,
 )
 def busiest_link_packets_per_multicast(tables: RunTables) -> pd.Series[float]:
     """Packets on the link with the highest mean load for each multicast, in both directions.

@@ -80,6 +80,7 @@ def idle_core_packets_per_round(tables: RunTables) -> pd.Series[float]:
     shown_as="packet{s} a multicast through the core",
     axis_unit="packets a multicast",
     shown_in={"programs": 50},
+    cost=True,
 )
 def added_core_packets(tables: RunTables) -> pd.Series[float]:
     """Packets that a multicast adds to those that the core router forwards anyway.
@@ -105,6 +106,7 @@ def added_core_packets(tables: RunTables) -> pd.Series[float]:
     needs=streams.has_streams,
     words="core load",
     axis_unit="packets a planned multicast",
+    cost=True,
 )
 def core_packets_per_message(tables: RunTables) -> pd.Series[float]:
     """Packets that the core router forwards in a stream, for each multicast that was to be sent.
@@ -124,6 +126,7 @@ def core_packets_per_message(tables: RunTables) -> pd.Series[float]:
     words="core load",
     shown_as="packet{s} a multicast through the core",
     axis_unit="packets a multicast",
+    cost=True,
 )
 def core_packets_per_multicast(tables: RunTables) -> pd.Series[float]:
     """Packets that the core router forwards in a stream, for each multicast that was sent.
@@ -145,6 +148,7 @@ def core_packets_per_multicast(tables: RunTables) -> pd.Series[float]:
     needs=streams.has_streams,
     words="core load",
     axis_unit="bytes a multicast",
+    cost=True,
 )
 def core_bytes_per_message(tables: RunTables) -> pd.Series[float]:
     """Bytes that cross the core router in a stream, for each multicast that was to be sent.
@@ -197,7 +201,7 @@ def core_bytes_per_second(tables: RunTables) -> pd.Series[float]:
     return core_bytes_per_node.compute(tables) * tables.batches["cell"].map(nodes).astype(float)
 
 
-@metric(unit="packets per multicast", of="batch", traced=True, needs=streams.has_streams)
+@metric(unit="packets per multicast", of="batch", traced=True, needs=streams.has_streams, cost=True)
 def core_data_per_message(tables: RunTables) -> pd.Series[float]:
     """Packets with data that the core router forwards for each multicast of a stream.
 
@@ -207,7 +211,7 @@ def core_data_per_message(tables: RunTables) -> pd.Series[float]:
     return streams.core_per_message(tables, data=True).where(outcomes.with_multicasts(tables))
 
 
-@metric(unit="packets per multicast", of="batch", traced=True, needs=streams.has_streams)
+@metric(unit="packets per multicast", of="batch", traced=True, needs=streams.has_streams, cost=True)
 def core_control_per_message(tables: RunTables) -> pd.Series[float]:
     """Packets without data that the core router forwards for each multicast of a stream.
 

@@ -2,7 +2,8 @@
 
 Datagrams with data are of types with `Message.DATA = True`; the others are requests,
 acknowledgements, digests and so on. A datagram for a group is sent once, and heard by each member.
-Counts per multicast are missing for a run that is not a stream.
+Counts per multicast are missing for a run that is not a stream. A count is a total if the
+protocol stops by itself; otherwise it ends when the last node has everything.
 """
 
 from __future__ import annotations
@@ -31,7 +32,11 @@ HEADERS = 28
 
 
 @metric(
-    unit="messages per node", traced=True, shown_as="message{s} a host", shown_in={"rounds": 50}
+    unit="messages per node",
+    traced=True,
+    shown_as="message{s} a host",
+    shown_in={"rounds": 50},
+    cost=True,
 )
 def traffic(tables: RunTables) -> pd.Series[float]:
     """Messages of all types that a node sends, on average.
@@ -62,7 +67,11 @@ def traffic_to_last(tables: RunTables) -> pd.Series[float]:
 
 
 @metric(
-    unit="messages per node", traced=True, words="traffic with data", axis_unit="messages a host"
+    unit="messages per node",
+    traced=True,
+    words="traffic with data",
+    axis_unit="messages a host",
+    cost=True,
 )
 def updates(tables: RunTables) -> pd.Series[float]:
     """Messages with data that a node sends, on average.
@@ -74,7 +83,7 @@ def updates(tables: RunTables) -> pd.Series[float]:
     return data if "data_types" in tables.manifest else data * float("nan")
 
 
-@metric(unit="messages", traced=True)
+@metric(unit="messages", traced=True, cost=True)
 def most_sends(tables: RunTables) -> pd.Series[float]:
     """Most messages that any one node sends in a run.
 
@@ -116,6 +125,7 @@ def data_bytes(tables: RunTables) -> pd.Series[float]:
     traced=True,
     needs=streams.has_streams,
     shown_in={"stream": 50, "stream_at_once": 40},
+    cost=True,
 )
 def data_per_message(tables: RunTables) -> pd.Series[float]:
     """Datagrams with data that all nodes together send, repairs included."""
@@ -127,25 +137,26 @@ def data_per_message(tables: RunTables) -> pd.Series[float]:
     traced=True,
     needs=streams.has_streams,
     shown_in={"stream": 60, "stream_at_once": 50},
+    cost=True,
 )
 def control_per_message(tables: RunTables) -> pd.Series[float]:
     """Datagrams without data that all nodes together send."""
     return streams.per_message(tables, "send", data=False)
 
 
-@metric(unit="datagrams per multicast", traced=True, needs=streams.has_streams)
+@metric(unit="datagrams per multicast", traced=True, needs=streams.has_streams, cost=True)
 def source_data_per_message(tables: RunTables) -> pd.Series[float]:
     """Datagrams with data that the sources send."""
     return streams.per_message(tables, "send", data=True, by_sources=True)
 
 
-@metric(unit="datagrams per multicast", traced=True, needs=streams.has_streams)
+@metric(unit="datagrams per multicast", traced=True, needs=streams.has_streams, cost=True)
 def source_control_per_message(tables: RunTables) -> pd.Series[float]:
     """Datagrams without data that the sources send."""
     return streams.per_message(tables, "send", data=False, by_sources=True)
 
 
-@metric(unit="datagrams per multicast", traced=True, needs=streams.has_streams)
+@metric(unit="datagrams per multicast", traced=True, needs=streams.has_streams, cost=True)
 def source_heard_control_per_message(tables: RunTables) -> pd.Series[float]:
     """Datagrams without data that the sources hear.
 
@@ -154,7 +165,7 @@ def source_heard_control_per_message(tables: RunTables) -> pd.Series[float]:
     return streams.control_heard(tables, by_sources=True)
 
 
-@metric(unit="datagrams per multicast", traced=True, needs=streams.has_streams)
+@metric(unit="datagrams per multicast", traced=True, needs=streams.has_streams, cost=True)
 def control_heard_per_member(tables: RunTables) -> pd.Series[float]:
     """Datagrams without data that a node hears, on average over all nodes but the sources.
 
@@ -164,7 +175,12 @@ def control_heard_per_member(tables: RunTables) -> pd.Series[float]:
     return streams.control_heard_per_member(tables)
 
 
-@metric(unit="copies per multicast", needs=streams.has_streams, shown_in={"program_stream": 30})
+@metric(
+    unit="copies per multicast",
+    needs=streams.has_streams,
+    shown_in={"program_stream": 30},
+    cost=True,
+)
 def duplicates_per_message(tables: RunTables) -> pd.Series[float]:
     """Copies of data that arrive at nodes which already have it.
 

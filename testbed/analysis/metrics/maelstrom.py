@@ -104,6 +104,7 @@ def max_stable_lateness(tables: RunTables) -> pd.Series[float]:
     words="traffic",
     shown_as="message{s} an operation",
     shown_in={"maelstrom": 20},
+    cost=True,
 )
 def msgs_per_op(tables: RunTables) -> pd.Series[float]:
     """Maelstrom's messages between servers for each operation. Half of the operations are reads."""

@@ -29,7 +29,7 @@ def processor(tables: RunTables) -> pd.Series[float]:
     return notes.mean(tables, PROCESSOR)
 
 
-@metric(unit="messages per multicast", needs=streams.has_streams)
+@metric(unit="messages per multicast", needs=streams.has_streams, cost=True)
 def exchanged_per_message(tables: RunTables) -> pd.Series[float]:
     """Messages between nodes, answers included.
 

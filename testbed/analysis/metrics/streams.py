@@ -9,7 +9,7 @@ import numpy as np
 import pandas as pd
 
 from testbed.analysis.metrics import metric
-from testbed.analysis.queries import _costs, cut_off_nodes, membership, streams
+from testbed.analysis.queries import _costs, cut_off_nodes, membership, outcomes, streams
 from testbed.records.tables import RunTables
 
 
@@ -213,7 +213,8 @@ def busiest_node(tables: RunTables) -> pd.Series[float]:
     sent = streams.multicasts(tables)
     events = tables.events
     selected = events["event"].isin(["send", "receive", "duplicate"]) & (events["time_ns"] >= 0)
-    selected &= events["time_ns"] <= events["run"].map(_costs.last_delivery_ns(tables))
+    until_ns = _costs.last_delivery_ns(tables).where(outcomes.by_run(tables)["missed"] == 0)
+    selected &= ~(events["time_ns"] > events["run"].map(until_ns))
     busiest = events[selected].groupby(["run", "host"]).size().groupby("run").max()
     each = busiest / sent.groupby("run").size()
     return each.reindex(tables.runs["run"]).astype(float)

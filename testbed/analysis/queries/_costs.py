@@ -6,8 +6,6 @@ not say so, and count as partial.
 
 from __future__ import annotations
 
-import math
-
 import pandas as pd
 
 from testbed.analysis.queries import outcomes
@@ -17,6 +15,8 @@ from testbed.records.tables import RunTables
 
 UNTIL_LAST = "until the last host had it"
 UNTIL_END = "until the runs ended"
+COUNTED = "counted "
+"""Begins the note of a bound on a partial cost."""
 
 _SLACK_ROUNDS = 0.5
 """On hosts, a run ends a little after its last delivery."""
@@ -58,7 +58,6 @@ def counted_until(tables: RunTables, runs: pd.DataFrame, cell: Conditions) -> st
 
 
 def last_delivery_ns(tables: RunTables) -> pd.Series[float]:
-    """By run; infinite if a run was stopped before it."""
+    """By run; missing without a delivery."""
     last = tables.deliveries.groupby("run")["time_ns"].max().astype(float)
-    last = last.reindex(of_run(tables, "run").index)
-    return last.mask(outcomes.by_run(tables)["censored"] > 0, math.inf)
+    return last.reindex(of_run(tables, "run").index)

@@ -67,6 +67,8 @@ class Conditions:
     engine: str = ""
     """The model of rounds that drew the runs; empty if the protocol's code ran."""
     impairment_rule: int = _rule_version.LATEST
+    rounds_s: tuple[float, ...] = ()
+    """The lengths of a round that its runs had. A program without a period has none."""
 
     def __eq__(self, other: object) -> bool:
         return isinstance(other, Conditions) and not differences([self, other])
@@ -334,8 +336,21 @@ def of(tables: RunTables) -> Mapping[int, Conditions]:
             for cell in cells.values():
                 cell["run"] = {"congestion_control": UNRECORDED, **cell.get("run", {})}
         origin = tables.evidence, str(tables.manifest.get("engine", ""))
-        _made[tables] = {index: from_cell(cell, *origin) for index, cell in cells.items()}
+        rounds = _rounds_s(tables)
+        _made[tables] = {
+            index: replace(from_cell(cell, *origin), rounds_s=rounds.get(index, ()))
+            for index, cell in cells.items()
+        }
     return _made[tables]
+
+
+def _rounds_s(tables: RunTables) -> dict[int, tuple[float, ...]]:
+    programs, found = tables.manifest.get("programs", {}), dict[int, tuple[float, ...]]()
+    columns = (tables.runs.get(name, ()) for name in ("cell", "protocol", "round_s"))
+    for cell, protocol, round_s in dict.fromkeys(zip(*columns, strict=False)):
+        if protocol not in programs or programs[protocol].get("period_s"):
+            found[cell] = (*found.get(cell, ()), round_s)
+    return found
 
 
 _made: WeakKeyDictionary[RunTables, dict[int, Conditions]] = WeakKeyDictionary()

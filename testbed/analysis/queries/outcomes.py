@@ -67,7 +67,7 @@ ARRIVAL_TIMES = (
 )
 """Metrics over the hosts that were reached so far. In a stopped run, they could still grow."""
 GROWING_COSTS = ("traffic", "updates", "most_sends", "sent_bytes", "received_bytes")
-"""So could these, unless the run is a stream."""
+"""Some of the metrics with `cost=True`, which could grow too."""
 
 
 @cached_frame

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from itertools import compress
 
-from testbed.analysis.summaries import figures, varied, wording
+from testbed.analysis.summaries import _equal_terms, figures, varied, wording
 from testbed.analysis.summaries.figures import Figures, Row, healthy
 from testbed.experiment.faults.kinds import KINDS
 
@@ -45,7 +45,7 @@ def of(
     if not (is_stated or figures._has_detection_only(rows)):
         remarks += _false_convictions(rows)
     if answered:
-        remarks += [*_lateness(answered, shown), *_backlog(answered)]
+        remarks += [*_rounds(answered, shown), *_lateness(answered, shown), *_backlog(answered)]
     if len(answered) == 1 and (shown.is_whole(answered[0]) or figures.is_saturated(answered)):
         remarks += _busiest(answered[0])
     return remarks
@@ -158,6 +158,20 @@ def _false_convictions(rows: Sequence[Row]) -> Iterator[str]:
     figure = figures.figure("false_convictions")
     if most := max((figure.mean(row).value for row in rows if figure.metric in row), default=0):
         yield f"hosts made {'up to ' * (len(rows) > 1)}{figure.say(figures.number(most))}"
+
+
+def _rounds(rows: Sequence[Row], shown: Figures) -> Iterator[str]:
+    """The lengths of rounds, if they differ, or if a rival has none. A time in rounds needs them
+    only if they differ between rivals, and not just with the load of the machine."""
+    if not (shown.time and any(map(shown.is_whole, rows))):
+        return
+    if _equal_terms.in_seconds(shown.time.metric):
+        is_due = len(set(map(_equal_terms.has_round, rows))) > 1 or _equal_terms.pacing_rounds(rows)
+    else:
+        is_given = any(row.get("given_round_s") for row in rows)
+        is_due = is_given and _equal_terms.rounds_distort("seconds_to_all", rows)
+    if is_due:
+        yield _equal_terms.rounds_of(rows)
 
 
 def _lateness(rows: Sequence[Row], shown: Figures) -> Iterator[str]:

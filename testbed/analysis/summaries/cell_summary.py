@@ -15,7 +15,15 @@ import pandas as pd
 
 from agents.parts.membership_notes import FAILED
 from testbed.analysis import metrics
-from testbed.analysis.queries import cell_conditions, loads, membership, networks, outcomes, streams
+from testbed.analysis.queries import (
+    _costs,
+    cell_conditions,
+    loads,
+    membership,
+    networks,
+    outcomes,
+    streams,
+)
 from testbed.analysis.queries.by_run import events_of
 from testbed.analysis.queries.cell_conditions import Conditions
 from testbed.analysis.queries.networks import path_loss
@@ -68,6 +76,7 @@ def rows(tables: RunTables) -> list[dict[str, Any]]:
             row["path_loss"] = loss
         conditions = cell_conditions.of(tables)[row["cell"]]
         row["given_round_s"] = conditions.run.round_s
+        row["has_period"] = bool(conditions.rounds_s)
         row["fault_kinds"] = [*dict.fromkeys(fault.kind for fault in conditions.faults)]
         row["fault_settings"] = {
             name: conditions.settings[name]
@@ -122,6 +131,8 @@ def _endings(tables: RunTables, healthy: pd.DataFrame, cell: Conditions) -> dict
         "stopped_runs": len(stopped),
         # On hosts, a run is stopped some milliseconds after its horizon.
         "stopped_after_rounds": math.floor(stopped.min() + 1e-6) if stopped.notna().any() else None,
+        "cost_until": _costs.counted_until(tables, healthy, cell),
+        "runs_cut_short": int(_costs.is_cut_short(healthy).sum()),
         "runs_without_multicast": int((runs["ended"] == outcomes.NO_MULTICAST).sum()),
         "runs_before_fault": int((runs["faults_unplayed"] > 0).sum()),
         "late_faults": {

@@ -6,14 +6,15 @@ Holm's procedure keeps the probability of any false difference below 5%. The int
 difference has the level that the procedure gives it, so a reader can see the verdict in it.
 
 On hosts, a router has one count for all runs that go on together. A difference of such single
-counts is shown, but not tested.
+counts is shown, but not tested. Nor is a total against a partial cost, or seconds at rounds that
+differ by our own choice.
 """
 
 from __future__ import annotations
 
 import math
 from collections.abc import Iterator, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Any
 
 import numpy as np
@@ -22,7 +23,14 @@ from testbed.analysis import metrics
 from testbed.analysis.queries import cell_conditions
 from testbed.analysis.stats import estimates
 from testbed.analysis.stats.estimates import Estimate, Interval
-from testbed.analysis.summaries import cell_summary, figures, headline, varied, wording
+from testbed.analysis.summaries import (
+    _equal_terms,
+    cell_summary,
+    figures,
+    headline,
+    varied,
+    wording,
+)
 from testbed.analysis.summaries.figures import Figure, Mean
 from testbed.analysis.summaries.headline import ALIKE
 from testbed.analysis.verdicts.selection import distinguishing_conditions
@@ -69,6 +77,10 @@ class Difference:
     """How many more runs of each would decide an open difference, if they are like these."""
     level: float = 1 - ALPHA
     """The level of the interval from `low` to `high`."""
+    note: str = ""
+    """Until when a partial cost was counted, or the rounds behind a time in seconds."""
+    comparable: bool = True
+    """Whether the two means are on equal terms. If not, they are not tested."""
 
     @property
     def figure(self) -> Figure:
@@ -151,7 +163,16 @@ def compare(first: Group, second: Group, wanted: Sequence[str]) -> Comparison:
             if (a, name) in samples[0] and (b, name) in samples[1]:
                 values = samples[0][a, name], samples[1][b, name]
                 table_rows.append((a, name, int(one[a]["nodes"]), label, *values))
-    differences = [_difference(a, b) for *_, a, b in table_rows]
+    ones, others = ({r["cell"]: r for r in cell_summary.rows(g.tables)} for g in (first, second))
+    labels = first.protocol or "A", second.protocol or "B"
+    sides_of = {
+        a: [{**ones[a], "protocol": labels[0]}, {**others[b], "protocol": labels[1]}]
+        for a, b in pairs
+    }
+    terms = {(cell, name): _terms(name, sides_of[cell]) for cell, name, *_ in table_rows}
+    differences = [
+        _difference(a, b, terms[cell, name]["comparable"]) for cell, name, *_, a, b in table_rows
+    ]
     tested = [each.p_outside(0, 0) for each in differences if not math.isnan(each.se)]
     holm, untested = (
         iter(estimates.holm(tested, len(tested), ALPHA)),
@@ -159,7 +180,7 @@ def compare(first: Group, second: Group, wanted: Sequence[str]) -> Comparison:
     )
     steps = [untested if math.isnan(each.se) else next(holm) for each in differences]
     by_cell = {
-        (cell, name): _row(name, nodes, label, a, b, *judged)
+        (cell, name): replace(_row(name, nodes, label, a, b, *judged), **terms[cell, name])
         for (cell, name, nodes, label, a, b), judged in zip(
             table_rows, zip(differences, steps, strict=True), strict=True
         )
@@ -168,7 +189,7 @@ def compare(first: Group, second: Group, wanted: Sequence[str]) -> Comparison:
     alone = len(one) + len(other) - 2 * len(pairs)
     never = [name for name in wanted if _never(first, name) or _never(second, name)]
     names = (first.name, second.name)
-    answer = _headline(first, second, dict(pairs), by_cell)
+    answer = _headline(labels, [ones[a] for a in sorted(sides_of)], sides_of, by_cell)
     return Comparison(names, changed, rows, alone, tuple(never), answer)
 
 
@@ -196,21 +217,18 @@ def load_metrics(groups: Sequence[Group], rows: Sequence[figures.Row]) -> list[s
 
 
 def _headline(
-    first: Group,
-    second: Group,
-    pairs: Mapping[int, int],
+    names: tuple[str, str],
+    ones: Sequence[figures.Row],
+    pairs: Mapping[int, Sequence[figures.Row]],
     differences: Mapping[tuple[int, str], Difference],
 ) -> str:
     """The sentence of one run with both, on one pair of cells. If the groups compare something
     themselves, it only counts the differences."""
-    names = first.protocol or "A", second.protocol or "B"
-    ones = [row for row in cell_summary.rows(first.tables) if row["cell"] in pairs]
-    others = {row["cell"]: row for row in cell_summary.rows(second.tables)}
     if len(set(cell_summary.names(ones))) != 1:
         return _counted(names, [*differences.values()], len(pairs), figures.is_saturated(ones))
     twins = [{**row, "protocol": name} for name in names for row in ones]
     one = cells.rows[0] if (cells := varied.of(twins)) else twins[0]
-    other = {**others[pairs[one["cell"]]], "protocol": names[1]}
+    _, other = pairs[one["cell"]]
     gaps = {
         (row.metric, row.nodes): Mean(row.difference, row.low, row.high, min(row.runs))
         for (cell, _), row in differences.items()
@@ -224,6 +242,7 @@ def _counted(
 ) -> str:
     """Counts the clear differences. The widest gap without a test comes first, or the count would
     seem to deny it."""
+    rows = [row for row in rows if row.comparable]
     untested = [row for row in rows if not row.tested]
     clear = sum(row.verdict in (HIGHER, LOWER) for row in rows)
     count = (
@@ -316,8 +335,23 @@ def _never(group: Group, name: str) -> bool:
     return name in runs and bool(np.isinf(runs[name].to_numpy(float)).any())
 
 
-def _difference(one: estimates.Floats, other: estimates.Floats) -> Estimate:
-    if min(len(one), len(other)) < FEWEST:
+def _terms(metric: str, pair: Sequence[figures.Row]) -> dict[str, Any]:
+    """The fields `note` and `comparable` of a difference."""
+    if _equal_terms.in_seconds(metric):
+        distorted = _equal_terms.rounds_distort(metric, pair)
+        return {"note": _equal_terms.rounds_of(pair), "comparable": not distorted}
+    if any(_equal_terms.is_lower_bound(metric, row) for row in pair):
+        return {"note": "horizon_rounds cut the count short", "comparable": False}
+    words = figures.figure(metric).counted(pair)
+    if _equal_terms.mixes_costs(metric, pair):
+        return {"note": f"one is a total and one is not {words}", "comparable": False}
+    return {"note": words and f"counted {words}", "comparable": True}
+
+
+def _difference(
+    one: estimates.Floats, other: estimates.Floats, comparable: bool = True
+) -> Estimate:
+    if min(len(one), len(other)) < FEWEST or not comparable:
         return Estimate(float(other.mean() - one.mean()), math.nan)
     return estimates.combine([-1.0, 1.0], [estimates.mean(one), estimates.mean(other)])
 

@@ -15,9 +15,10 @@ from typing import Any
 import numpy as np
 
 from testbed.analysis.metrics._registry import display
+from testbed.analysis.queries._costs import UNTIL_LAST
 from testbed.analysis.stats import estimates
 from testbed.analysis.stats.estimates import Estimate
-from testbed.analysis.summaries import wording
+from testbed.analysis.summaries import _equal_terms, wording
 from testbed.analysis.summaries.cell_summary import LEVEL, has_large_messages, in_ms
 
 Row = Mapping[str, Any]
@@ -86,12 +87,17 @@ class Figure:
         """The unit without a number."""
         return self.unit.format(s="s")
 
+    def counted(self, rows: Sequence[Row]) -> str:
+        """What follows the unit of a cost that is no total in all these rows; otherwise ""."""
+        return UNTIL_LAST if self.metric == _TO_LAST else _equal_terms.cost_words(self.metric, rows)
+
     def say(self, numbers: str) -> str:
         """One number or several, with the unit."""
         return f"{numbers} {self.unit.format(s='s' * (numbers != '1'))}"
 
 
 _FALSE_RATE, _BANDWIDTH = "false_conviction_rate", "sent_bytes_per_second"
+_TO_LAST = "traffic_to_last"
 _IN_MS = {"rounds_to_all": "seconds_to_all", "t_last": "seconds_to_last"}
 """What stands for a time in rounds if protocols forward at once."""
 
@@ -185,12 +191,26 @@ class Figures:
         """Whether nothing went wrong in any run."""
         return self.topic is not None and self.topic.best is not None and self.share(row) == 1
 
+    def ranking(self, rows: Sequence[Row]) -> Figures:
+        """With a cost by which these rows can be ranked, or with none."""
+        if not (self.cost and _equal_terms.mixes_costs(self.cost.metric, rows)):
+            return self
+        counts = all(_TO_LAST in row and not has_large_messages(row) for row in rows)
+        return replace(self, cost=figure(_TO_LAST) if counts else None)
+
+    def narrowed(self, rows: Sequence[Row]) -> Figures:
+        """For some of the rows: their own costs, if these are on equal terms."""
+        is_shared = self.cost and self.cost.metric == _TO_LAST
+        if is_shared and not _equal_terms.mixes_costs("traffic", rows):
+            return replace(self, cost=figure("traffic"))
+        return self
+
     def best(self, rows: Sequence[Row]) -> list[Row]:
         """The rows that no other one beats: by being worse in nothing, and better in something."""
         if self.topic is None:
             return list(rows)
         sign = 1 if self.topic.best is None else -1
-        measures = [each for each in (self.time, self.cost) if each]
+        measures = [each for each in (self.time, self.ranking(rows).cost) if each]
         points = [(sign * self.share(r), *(m.mean(r).value for m in measures)) for r in rows]
         return [
             row
@@ -212,19 +232,20 @@ def of(rows: Sequence[Row]) -> Figures:
     topic = next((each for each in topics if rows and first([each.metric])), None)
     if topic is None:
         return Figures(None, None, None)
-    # Programs have periods of their own, so their rounds cannot be compared.
-    times = [name for name in topic.times if has_programs(rows) and name.startswith("seconds")]
+    by_rounds = _equal_terms.rounds_distort("seconds_to_all", rows)
+    by_seconds = has_programs(rows) and not by_rounds
+    times = [name for name in topic.times if by_seconds and name.startswith("seconds")]
     time, cost = first([*times, *topic.times]), first(topic.costs)
     # If all rounds are "auto", their lengths only follow the load of the machine.
     given = {row["nodes"] for row in rows if row.get("given_round_s")}
     periods = {
         (r["nodes"], r.get("given_round_s") or r["round_s"]) for r in rows if r["nodes"] in given
     }
-    rounds_differ = len(periods) > len(dict(periods))
+    rounds_differ = len(periods) > len(dict(periods)) and not by_rounds
     if time and rounds_differ and time.metric == "rounds_to_agreement":
         time = None
     if time and time.metric in _IN_MS and (rounds_differ or all(map(in_ms, rows))):
-        time = first([_IN_MS[time.metric], time.metric])
+        time = time if by_rounds else first([_IN_MS[time.metric], time.metric])
     counted = cost and cost.metric in ("traffic", "core_packets_per_multicast")
     # A count would weigh all messages alike. Beside a time in ms, the table has bytes anyway.
     large = counted and any(map(has_large_messages, rows))
@@ -232,6 +253,12 @@ def of(rows: Sequence[Row]) -> Figures:
         cost = first(["sent_bytes"]) or cost
     if cost and cost.metric == "sent_bytes" and any("delivery_ratio" in row for row in rows):
         cost = replace(cost, unit="kB a host and multicast")
+    if (
+        cost
+        and cost.metric == "traffic"
+        and {r.get("cost_until") for r in rows} == {"", UNTIL_LAST}
+    ):
+        cost = first([_TO_LAST]) or cost
     return Figures(topic, time, cost)
 
 

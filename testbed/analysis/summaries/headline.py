@@ -19,7 +19,15 @@ from dataclasses import replace
 from itertools import permutations
 
 from testbed.analysis.stats import estimates
-from testbed.analysis.summaries import _axes, _detectors, _remarks, figures, varied, wording
+from testbed.analysis.summaries import (
+    _axes,
+    _detectors,
+    _equal_terms,
+    _remarks,
+    figures,
+    varied,
+    wording,
+)
 from testbed.analysis.summaries.figures import Figure, Figures, Mean, Row, healthy, span
 from testbed.analysis.summaries.varied import Varied
 from testbed.analysis.verdicts.verdict import BOUND, Verdict
@@ -171,7 +179,7 @@ def _between(series: Varied, shown: Figures) -> Iterator[str]:
 
 def _answer(series: Varied, shown: Figures, gaps: _Gaps) -> list[str]:
     cells = _ends(series)
-    rows = cells.rows
+    rows, shown = cells.rows, shown.narrowed(cells.rows)
     if len(rows) != 2:
         first, *more = _groups(cells, shown)
     elif not any(cells.values) and (rivals := [*_rivals(cells, shown, gaps)]):
@@ -210,12 +218,13 @@ def _groups(cells: Varied, shown: Figures) -> Iterator[str]:
 def _winners(rows: Mapping[str, Row], shown: Figures, among: str) -> Iterator[str]:
     """Without a winner in time, it names the first two and the last, so a tie hides no loser."""
     alpha = _ALPHA / 2 / len(rows)  # any rival could come first by chance, in time or in cost
-    cost = shown.cost if _cost(shown, [*rows.values()]) else None
+    cost = _ranked_cost(shown, [*rows.values()])
     for figure in filter(None, [shown.time, cost]):
         means = {name: figure.mean(row) for name, row in rows.items()}
         first, second, *others = sorted(means, key=lambda name: means[name].value)
         if all(means[first].is_below(means[name], alpha) for name in (second, *others)):
-            yield f"{first} was the {'cheapest' if figure is cost else 'fastest'}{among}"
+            best = f"{first} was the {'cheapest' if figure is cost else 'fastest'}{among}"
+            yield _join(best, figure.counted([*rows.values()]))
         elif figure is not cost:
             text = f"none{among} was clearly the fastest"
             if not _may_be_chance([means[first], means[second]]):
@@ -277,7 +286,9 @@ def _rivals(cells: Varied, shown: Figures, gaps: _Gaps) -> Iterator[str]:
 
 
 def _can_be_ranked(shown: Figures, rows: Sequence[Row]) -> bool:
-    """A rival that had fewer hosts to reach, or met fewer faults, would win by that."""
+    """A rival that had fewer hosts to reach, fewer faults or a shorter round would win by that."""
+    if shown.time and _equal_terms.rounds_distort(shown.time.metric, rows):
+        return False
     tasks = {(figures.removed(row), _spared(row, shown)) for row in rows}
     return len(tasks) == 1 and bool(_time(shown, rows)) and min(map(healthy, rows)) > 1
 
@@ -291,7 +302,7 @@ def _chance(rows: Sequence[Row], shown: Figures) -> Iterator[str]:
     stated = {
         noun: None if by_size else figures.figure(shown.topic.metric),
         "time": shown.time if _time(shown, rows) else None,
-        "cost": shown.cost if _cost(shown, rows) else None,
+        "cost": _ranked_cost(shown, rows),
     }
     unclear = [
         noun
@@ -379,7 +390,17 @@ def _cost(shown: Figures, rows: Sequence[Row]) -> str:
     if shown.cost is None or any(map(figures.stopped, rows)):
         return ""
     counted = shown.topic is figures.MEMBERS or all(shown.cost.mean(row).value for row in rows)
-    return _amount(shown.cost, rows) if counted else ""
+    if not (counted and (amount := _amount(shown.cost, rows))):
+        return ""
+    return _join(amount, shown.cost.counted(rows))
+
+
+def _ranked_cost(shown: Figures, rows: Sequence[Row]) -> Figure | None:
+    """The stated cost, unless it is a total in only some rows, or a lower bound."""
+    if not (shown.cost and _cost(shown, rows)) or _equal_terms.mixes_costs(shown.cost.metric, rows):
+        return None
+    is_cut = any(_equal_terms.is_lower_bound(shown.cost.metric, row) for row in rows)
+    return None if is_cut else shown.cost
 
 
 def _amount(figure: Figure, rows: Sequence[Row]) -> str:

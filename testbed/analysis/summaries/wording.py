@@ -7,6 +7,7 @@ from collections import Counter
 from collections.abc import Mapping, Sequence
 from typing import Any
 
+from testbed.analysis.queries import _costs
 from testbed.analysis.stats.estimates import Interval
 from testbed.analysis.verdicts.claim import Part
 from testbed.analysis.verdicts.selection import distinguishing_conditions
@@ -333,6 +334,9 @@ def _kept(bounds: Sequence[Verdict]) -> str:
     if counts["still open"] == len(bounds):
         return f"The {f'{len(bounds)} bounds are' if len(bounds) > 1 else 'bound is'} still open"
     clauses = [f"{n} {'is' if n == 1 else 'are'} {word}" for word, n in counts.items() if n]
+    if terms := {note for row in bounds for note in row.notes if note.startswith(_costs.COUNTED)}:
+        words = terms.pop() if len(terms) == 1 else _costs.COUNTED + _costs.UNTIL_END
+        clauses.append(f"with a cost {words}")
     return ", ".join(
         [f"{kept} of {len(bounds)} bounds {'is' if kept == 1 else 'are'} kept", *clauses]
     )

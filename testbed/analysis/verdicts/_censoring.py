@@ -1,8 +1,8 @@
 """Which runs ended too early to keep a bound or to break it.
 
 A share such as `residue` is judged as it is at the horizon, which is the user's deadline. So is the
-cost of a stream. A time, and the cost of a single multicast, could still have grown. A run that
-ended before a fault does not show that a bound is kept under that fault.
+cost of a stream whose protocol never stops. A time, and any other cost, could still have grown. A
+run that ended before a fault does not show that a bound is kept under that fault.
 """
 
 from __future__ import annotations
@@ -13,7 +13,8 @@ import pandas as pd
 
 from agents.parts.membership_notes import FAILED, JOINED, LEFT
 from testbed.analysis import metrics
-from testbed.analysis.queries import cell_conditions, membership, outcomes
+from testbed.analysis.metrics._registry import display
+from testbed.analysis.queries import _costs, cell_conditions, membership, outcomes
 from testbed.experiment.expectations import Bound
 from testbed.records.tables import RunTables
 
@@ -63,10 +64,8 @@ def _least_value(bound: Bound, rows: pd.DataFrame, tables: RunTables) -> pd.Seri
     watched = run.map(outcomes.watched_rounds(tables))
     if metrics.load(bound.metric).UNIT == "seconds":
         watched = watched * rows["round_s"]
-    single = rows["kind"] != "stream"
-    grows = (single & (bound.metric in outcomes.GROWING_COSTS)) | (
-        bound.metric in outcomes.ARRIVAL_TIMES
-    )
+    grows = (rows["censored"] > 0) & (bound.metric in (*outcomes.ARRIVAL_TIMES, "traffic_to_last"))
+    grows |= _costs.is_cut_short(rows) & display(bound.metric).cost
     unfinished = (values == math.inf) & (rows["died_out"] == 0)
     longer = watched + 1e-6  # more than 9 rounds are not "at most 9"
-    return values.where(grows & (rows["censored"] > 0)).mask(unfinished, longer)
+    return values.where(grows).mask(unfinished, longer)

@@ -15,7 +15,8 @@ from dataclasses import replace
 import pandas as pd
 
 from testbed.analysis import metrics
-from testbed.analysis.queries import cell_conditions, loads, outcomes, program_runs
+from testbed.analysis.metrics._registry import display
+from testbed.analysis.queries import _costs, cell_conditions, loads, outcomes, program_runs
 from testbed.analysis.stats import estimates
 from testbed.analysis.stats.estimates import Interval, Proportion
 from testbed.analysis.verdicts import _censoring
@@ -112,10 +113,15 @@ def _finding(bound: Bound, arm: Arm, nodes: int, tables: RunTables) -> Finding:
     if trials and p_refute > ALPHA and alone.all():
         blocks += ("no run had a receiver that was up and connected",)
     broken = kept.trials - kept.successes
+    conditions = cell_conditions.of(tables)[rows["cell"].iloc[0]]
+    stated = str(bound)
+    if display(bound.metric).cost and (until := _costs.counted_until(tables, healthy, conditions)):
+        stated += f" {until}"
+        left_out += (f"{_costs.COUNTED}{until}",)
     return Finding(
         claim=BOUND,
         part=str(bound),
-        statement=f"{bound}, in at least {bound.share:.4g} of the runs",
+        statement=f"{stated}, in at least {bound.share:.4g} of the runs",
         source="the experiment",
         expected="supported",
         conditions={

@@ -10,6 +10,7 @@ import numpy as np
 from matplotlib.figure import Figure
 
 from testbed.analysis.queries.cell_conditions import UNRECORDED, Conditions, loss_in_words
+from testbed.analysis.summaries._equal_terms import round_words
 from testbed.analysis.verdicts.selection import Arm
 from testbed.experiment.faults import Fault
 from testbed.reports.plots import _frame, _style
@@ -32,9 +33,11 @@ _PANELS_SHARE = 0.8
 """Of the height of a canvas. Title, legend and footnote are added to that."""
 
 
-def conditions(drawn: Iterable[Arm | Conditions], but: Collection[str] = ()) -> str:
+def conditions(
+    drawn: Iterable[Arm | Conditions], but: Collection[str] = (), *, in_seconds: bool = False
+) -> str:
     """A sentence with the settings that all share, except those `but`, and with their loss, delay
-    and faults."""
+    and faults. A plot `in_seconds` also gets the length of a round."""
     cells = [cell for each in drawn for cell in (each.cells if isinstance(each, Arm) else [each])]
     words = [_style.either((EVIDENCE[cell.evidence] for cell in cells), "and")]
     for name, text in _STATED.items():
@@ -72,6 +75,9 @@ def conditions(drawn: Iterable[Arm | Conditions], but: Collection[str] = ()) -> 
     if len(faults) > _MOST_FAULTS or any(len(cell.faults) > _MOST_FAULTS for cell in cells):
         faults = {", ".join(sorted({fault.kind for cell in cells for fault in cell.faults}))}
     named = "" if faults == {"none"} else f" Faults: {_style.either(faults)}."
+    rounds = round_words((cell.protocol, each) for cell in cells for each in cell.rounds_s)
+    if in_seconds and rounds:
+        named += f" {rounds[0].upper()}{rounds[1:]}."
     return f"Conditions: {', '.join(words)}.{named}"
 
 

@@ -24,6 +24,7 @@ from testbed.analysis import metrics
 from testbed.analysis.queries import cell_conditions
 from testbed.analysis.stats import estimates
 from testbed.analysis.summaries import variant_names
+from testbed.analysis.summaries._equal_terms import partial_words
 from testbed.analysis.theory import k_ary_tree
 from testbed.analysis.verdicts.assumptions import (
     NO_DUPLICATES,
@@ -33,7 +34,7 @@ from testbed.analysis.verdicts.assumptions import (
     hold,
 )
 from testbed.records.tables import RunTables
-from testbed.reports.plots import _captions, _lines, _selection, _style
+from testbed.reports.plots import _captions, _general, _lines, _selection, _style
 
 TITLE = "what acknowledgements cost the sender"
 NEEDS = (
@@ -109,6 +110,10 @@ def _figure(
     _style.title(figure, "C15", asked.title)
     label = "predicted slope, at a fitted height" if asked.column == "t_last_ms" else "predicted"
     omitted = " Points that are 0 or infinite are not drawn." * (len(rows) < len(numbers))
+    if asked.column != "t_last_ms":
+        summary = [cell.row for cell in _general.cells_of(tables)]
+        if words := partial_words(asked.column, summary):
+            omitted += f" Protocols that had not stopped count {words}."
     _style.footnote(figure, f"{grey}{omitted} {_footnote(tables, numbers)}".strip())
     _captions.legend(figure, axes, [(crosses, label)] if rows[predicted].notna().any() else [])
     return figure

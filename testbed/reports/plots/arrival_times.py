@@ -82,7 +82,8 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
     runs = _style.means((len(c.shares) for c in curves), _style.LEVEL if has_bands else None)
     _style.footnote(
         figure,
-        f"{runs}.{''.join(dict.fromkeys(notes))}{_absent(curves)} {_captions.conditions(cells)}"
+        f"{runs}.{''.join(dict.fromkeys(notes))}{_absent(curves)} "
+        f"{_captions.conditions(cells, in_seconds=True)}"
         f"{_selection.left_out(tables, cells)}",
     )
     _captions.legend(figure, axes, [*entries, *((line, text) for text, line in healing.items())])

@@ -60,7 +60,7 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
         figure,
         "Each panel has the first run in which a host was out of reach or taken for dead. "
         "The darker, the more of the other hosts: pale is one of them, dark is all. "
-        f"{_captions.conditions(shown)}" + _style.left_out(len(arms) - len(shown)),
+        f"{_captions.conditions(shown, in_seconds=True)}" + _style.left_out(len(arms) - len(shown)),
     )
     _captions.legend(figure, panels, entries)
     return figure

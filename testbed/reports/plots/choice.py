@@ -16,6 +16,7 @@ from matplotlib.ticker import FuncFormatter, LogLocator, NullLocator
 
 from testbed.analysis.queries import cell_conditions
 from testbed.analysis.summaries import cell_summary, figures, varied
+from testbed.analysis.summaries._equal_terms import in_seconds
 from testbed.analysis.summaries.figures import Mean, Row
 from testbed.records.tables import RunTables
 from testbed.reports import plots
@@ -54,6 +55,7 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
     if figures._has_detection_only(rows):
         return None
     cells, stated = varied.of(rows), figures.of(rows)
+    stated = stated.ranking(cells.rows if cells else rows)
     if cells is None or stated.time is None or stated.cost is None:
         return None
     ways = [
@@ -64,10 +66,13 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
     best = [variant for variant in ways if variant.row in stated.best(cells.rows)]
     if len({variant.row["protocol"] for variant in ways}) < FEWEST:
         return None
-    costs = {stated.cost.plural: [variant.cost.value for variant in ways]}
-    if all(COPIES in variant.row for variant in ways):  # repairs are among them
+    compared = [variant.row for variant in ways]
+    label = f"{stated.cost.plural}\n{stated.cost.counted(compared)}".rstrip()
+    costs = {label: [variant.cost.value for variant in ways]}
+    if all(COPIES in row for row in compared):  # repairs are among them
+        counted = figures.figure(COPIES).counted(compared)
         spare = [variant.row[COPIES]["mean"] / variant.row["nodes"] for variant in ways]
-        costs["needless copies of each multicast at a host"] = spare
+        costs[f"needless copies of each multicast at a host\n{counted}".rstrip()] = spare
     figure, panels = _style.canvas(len(costs), width=9.6 if len(costs) > 1 else 7.8)
     axes: list[Axes] = panels if len(costs) > 1 else [panels]
     for panel, (words, values) in zip(axes, costs.items(), strict=True):
@@ -82,7 +87,7 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
     _style.footnote(
         figure,
         f"{grey * (len(best) < len(ways))}{_style.means(runs, _style.LEVEL)}. "
-        f"{_captions.conditions(drawn)}",
+        f"{_captions.conditions(drawn, in_seconds=in_seconds(stated.time.metric))}",
     )
     return figure
 

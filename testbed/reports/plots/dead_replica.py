@@ -41,7 +41,7 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
         figure,
         f"{counts}, over all replicas. Dotted: the kill. Writers: {run.sources}, "
         f"each with {run.messages} updates, one every {run.interval_s:g} s. "
-        f"{_captions.conditions(arms)}{_style.left_out(left_out)} {grey}",
+        f"{_captions.conditions(arms, in_seconds=True)}{_style.left_out(left_out)} {grey}",
     )
     return figure
 

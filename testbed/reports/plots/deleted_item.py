@@ -49,7 +49,7 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
     _style.footnote(
         figure,
         f"{_style.means(len(arm.healthy) for arm in every)}. Dotted: the last update. Grey: "
-        f"the outage. {_captions.conditions(every)}{_style.left_out(left_out)}",
+        f"the outage. {_captions.conditions(every, in_seconds=True)}{_style.left_out(left_out)}",
     )
     _captions.legend(figure, panels, _style.labelled(panels[0], ()))
     return figure

@@ -78,7 +78,7 @@ def _footnote(shown: pd.DataFrame, numbers: pd.DataFrame) -> str:
         f"predicted: {_style.either(f'{n:.0f}' for n in trees['below'])} hosts cut off. One "
         f"source, a multicast every {_style.either(f'{s:g}' for s in shown['interval_s'])} s, "
         f"heartbeats of {_style.either(f'{s:g}' for s in trees['heartbeat_s'])} s. "
-        f"{_captions.conditions(shown['conditions'], ['nodes'])}"
+        f"{_captions.conditions(shown['conditions'], ['nodes'], in_seconds=True)}"
     )
 
 

@@ -52,7 +52,7 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
         f"{_style.means([len(arm.healthy)])}. {'Grey: the partition. ' * bool(outages)}"
         "The primary may still move a tentative booking. Each writer makes "
         f"{'a booking' if count == 1 else f'{count} bookings'}, from 0 s on. "
-        f"{_captions.conditions([arm])}{_style.left_out(left_out)}",
+        f"{_captions.conditions([arm], in_seconds=True)}{_style.left_out(left_out)}",
     )
     return figure
 

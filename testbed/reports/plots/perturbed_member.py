@@ -135,7 +135,7 @@ def _footnote(cells: Sequence[Cell]) -> str:
         f"n = {_style.either(len(cell.others) for cell in cells)} runs, in windows of {BIN_S:g} "
         "s. A member is stopped once in every "
         f"{periods} s; who sleeps: nodes = {places}. "
-        f"Sources: {sources}. {_captions.conditions(drawn)}"
+        f"Sources: {sources}. {_captions.conditions(drawn, in_seconds=True)}"
     )
 
 

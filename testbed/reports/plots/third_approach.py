@@ -20,10 +20,10 @@ from matplotlib.ticker import FuncFormatter, LogLocator, NullLocator
 from agents import registry
 from agents.options import describe, make
 from testbed.analysis.queries import cell_conditions, program_runs
-from testbed.analysis.summaries import protocol_costs, variant_names
+from testbed.analysis.summaries import _equal_terms, protocol_costs, variant_names
 from testbed.records.tables import RunTables
 from testbed.reports import plots
-from testbed.reports.plots import _captions, _lines, _style
+from testbed.reports.plots import _captions, _general, _lines, _style
 
 TITLE = "What does a multicast cost by each protocol, and what arrives?"
 NEEDS = "it needs streams of two protocols or more, such as the experiment third_approach"
@@ -48,25 +48,25 @@ GROWTH = {
         "at_source",
         "What does one multicast cost its sender?",
         "packets sent and heard",
-        ("pace", "reports"),
+        ("pace", "reports", "partial", "control"),
     ),
     "_control": Question(
         "control",
         "How many control packets does one multicast need?",
         "control packets of all hosts",
-        ("reports", "sessions"),
+        ("reports", "sessions", "control"),
     ),
     "_core": Question(
         "core",
         "How many packets does one multicast send through the core router?",
         "packets through the core router",
-        ("sessions", "programs"),
+        ("sessions", "programs", "partial"),
     ),
     "_time": Question(
         "t_last_s",
         "How long does a multicast take to the last host?",
         "seconds to the last host",
-        ("pace", "order"),
+        ("pace", "order", "rounds"),
     ),
 }
 """The figures, by the suffix of the plot's name."""
@@ -195,6 +195,7 @@ def _labels(tables: Sequence[RunTables]) -> dict[str, str]:
         "all": f"{first['messages']:g} multicasts every {first['interval_s']:g} s.",
         **_not_alike(runs),
         **_never_quiet(tables),
+        **_terms(tables),
         "unjudged": _unjudged(tables),
     }
 
@@ -223,6 +224,21 @@ def _not_alike(runs: pd.DataFrame) -> dict[str, str]:
     if ordered := sorted({_style.words(each) for each, own in chosen if _in_order(each, own)}):
         notes["order"] = f"In order, waiting for what is missing: {', '.join(ordered)}."
     return notes
+
+
+def _terms(tables: Sequence[RunTables]) -> dict[str, str]:
+    """Sentences on the time in which packets were counted, and on the length of a round."""
+    rows = [cell.row for cell in _general.cells_of(tables)]
+    partial = {_style.words(row["protocol"]) for row in rows if row["cost_until"]}
+    until, rounds = (
+        _equal_terms.partial_words("core_packets_per_multicast", rows),
+        _equal_terms.rounds_of(rows),
+    )
+    return {
+        "control": "Control packets count while the source sends.",
+        "partial": until and f"No totals, but counted {until}: {', '.join(sorted(partial))}.",
+        "rounds": rounds and f"{rounds[0].upper()}{rounds[1:]}.",
+    }
 
 
 def _never_quiet(tables: Sequence[RunTables]) -> dict[str, str]:

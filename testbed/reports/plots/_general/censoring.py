@@ -14,7 +14,7 @@ import numpy as np
 import pandas as pd
 
 from testbed.analysis.queries import outcomes
-from testbed.analysis.summaries import figures
+from testbed.analysis.summaries import _equal_terms, figures
 
 _FROM_START = ("rounds_to_half", "rounds_to_all", "seconds_to_half", "seconds_to_all")
 """Times that exceed the horizon of a run that was stopped before them."""
@@ -33,10 +33,14 @@ def lower_bounds(row: figures.Row, runs: pd.DataFrame) -> dict[str, LowerBound]:
     flags = runs.reindex(columns=["censored", "hosts_cut_off"]).to_numpy(float).T > 0
     stopped, cut_off = flags[0] & bool(figures.stopped(row)), flags[1]
     is_single = "delivery_ratio" not in row
-    growing = (*outcomes.ARRIVAL_TIMES, *(outcomes.GROWING_COSTS if is_single else ()))
+    growing = (*outcomes.ARRIVAL_TIMES, "traffic_to_last")
     bounds = {}
     for name, summary in row.items():
-        if not (name in runs and isinstance(summary, dict) and "infinite" in summary):
+        if not (isinstance(summary, dict) and "infinite" in summary):
+            continue
+        if name not in growing and _equal_terms.is_lower_bound(name, row):
+            bounds[name] = LowerBound(summary["mean"], min(row["runs_cut_short"], summary["n"]), 0)
+        if name not in runs or name in bounds:
             continue
         values = runs[name].to_numpy(float, copy=True)
         unfinished = np.isinf(values) | (stopped & (name in growing))

@@ -186,7 +186,7 @@ class _Plot:
 
     def _panel(self, axes: Axes, panel: _Panel, room: Sequence[float]) -> None:
         sideways = self.is_dots or not is_numeric(self.cells, panel.x[0])
-        words, unit = labels.metric(panel.metric, self.cells)
+        words, unit = labels.axis(panel.metric, self.cells)
         every = [self.points[panel.metric, cell] for cell in self.cells]
         scale = scales.of_metric(every, unit == "%")
         if unit == "ms" and scale.high > LONG_MS:

@@ -11,7 +11,7 @@ from typing import Any
 from agents.options import describe
 from testbed.analysis import metrics
 from testbed.analysis.metrics._registry import display
-from testbed.analysis.summaries import figures
+from testbed.analysis.summaries import _equal_terms, figures
 from testbed.experiment.settings import Grid, RunSettings
 from testbed.reports.plots import _captions, _style
 from testbed.reports.plots._general.cells import COPY, Cell, count, is_number, values
@@ -100,6 +100,13 @@ def window(name: str, cells: Sequence[Cell]) -> str:
     return " or ".join(_WINDOWS[kind] for kind in sorted(kinds)) if kinds <= {*_WINDOWS} else ""
 
 
+def axis(name: str, cells: Sequence[Cell]) -> tuple[str, str]:
+    """As `metric`, but a cost that is no total says until when it was counted."""
+    words, own_unit = metric(name, cells)
+    counted = _equal_terms.cost_words(name, [cell.row for cell in cells])
+    return f"{words} {counted}".rstrip(), own_unit
+
+
 def number(value: float) -> str:
     if abs(value) >= 1000 and value % 1 == 0:
         return f"{value:,.0f}"
@@ -178,7 +185,8 @@ def title(cells: Sequence[Cell], layout: Layout) -> str:
 def conditions(cells: Sequence[Cell], layout: Layout) -> str:
     """What all cells share, and the settings that vary without a role."""
     roles = (*layout.x, *layout.hue, *layout.shade, *layout.col)
-    shared = _captions.conditions(cell.conditions for cell in cells)
+    timed = any(map(_equal_terms.in_seconds, layout.y)) and "round_s" not in roles
+    shared = _captions.conditions((cell.conditions for cell in cells), in_seconds=timed)
     if count(cells, ["protocol"]) == 1:
         shared = f"Protocol: {_style.words(cells[0].conditions.protocol)}. {shared}"
     rows = [cell.row for cell in cells if figures.has_result(cell.row)]

@@ -129,7 +129,7 @@ def test_one_count_for_all_runs_is_shown_without_a_test(tmp_path: Path) -> None:
     assert core.verdict == differences.LOWER
     assert link.first > link.second and link.verdict == differences.OPEN
     assert text_tables.of_differences(comparison)[-1].cells[-1] == "no test"
-    assert "one count for all runs" in text_tables.not_compared(comparison)[-1]
+    assert "one count for all runs" in text_tables.not_compared(comparison)[0]
 
 
 def test_a_gap_without_a_test_leads_the_headline_and_names_its_cell(tmp_path: Path) -> None:

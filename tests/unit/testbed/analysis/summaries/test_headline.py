@@ -49,7 +49,7 @@ def push_or_pull(tables: RunTables) -> str:
     cost = [sends(tables, protocol=name) / 64 / 20 for name in ("pull", "push")]
     return (
         rf"Pull was faster than push: they reached all 64 hosts in {pull:.2g} and {push:.2g} "
-        rf"rounds, for {cost[0]:.2g} and {cost[1]:.2g} messages a host\."
+        rf"rounds, for {cost[0]:.2g} and {cost[1]:.2g} messages a host until the last host had it\."
     )
 
 
@@ -308,10 +308,12 @@ def test_a_detector_is_not_blamed_for_outages_that_it_may_ignore() -> None:
     assert headline.of([row("swim", noticed=0)]) == "Swim ran with 8 hosts."
 
 
-def test_an_automatic_round_is_not_compared_with_a_given_one() -> None:
+def test_only_given_rounds_are_compared_in_seconds() -> None:
     push = row("push", rounds_to_all=2, seconds_to_all=4) | {"round_s": 2, "given_round_s": 2}
     pull = row("pull", rounds_to_all=4, seconds_to_all=2) | {"round_s": 0.5, "given_round_s": None}
-    assert headline.of([push, pull]).startswith("Pull was faster than push")
+    assert "in 2 and 4 rounds. Rounds differ (2 s for push, 0.5 s for" in headline.of([push, pull])
+    given = pull | {"given_round_s": 0.5}
+    assert headline.of([push, given]).startswith("Pull was faster than push")
 
 
 def test_a_cell_without_a_healthy_run_is_named() -> None:

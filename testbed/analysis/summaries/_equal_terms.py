@@ -1,0 +1,102 @@
+"""Whether the costs and the seconds of some rows can be compared, and the words that say so."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping, Sequence
+from itertools import compress
+from typing import Any
+
+from testbed.analysis import metrics
+from testbed.analysis.metrics._registry import display
+from testbed.analysis.queries._costs import UNTIL_END
+from testbed.analysis.summaries import cell_summary, wording
+
+Row = Mapping[str, Any]
+
+_OF_DETECTORS = tuple(
+    f"seconds_to_{event}"
+    for event in ("conviction", "first_notice", "last_notice", "goodbye", "return")
+)
+"""A program's probes have a period of their own, so these have no counterpart in its rounds."""
+
+
+def counted_until(metric: str, row: Row) -> str:
+    """The words for a partial cost; "" for a total, and for any other metric."""
+    return row.get("cost_until", "") if display(metric).cost and metric in row else ""
+
+
+def is_lower_bound(metric: str, row: Row) -> bool:
+    """Whether the horizon cut a cost short in some run."""
+    if metric == "traffic_to_last":
+        return bool(row.get("stopped_runs"))
+    return bool(counted_until(metric, row) and row.get("runs_cut_short") and row[metric]["mean"])
+
+
+def mixes_costs(metric: str, rows: Iterable[Row]) -> bool:
+    """Whether some rows have a total, and others a partial cost."""
+    return len({bool(counted_until(metric, row)) for row in rows if metric in row}) > 1
+
+
+def partial_words(metric: str, rows: Iterable[Row]) -> str:
+    """Words that are true of all partial costs; "" if there is none."""
+    words = {counted_until(metric, row) for row in rows} - {""}
+    return UNTIL_END if len(words) > 1 else "".join(words)
+
+
+def cost_words(metric: str, rows: Sequence[Row]) -> str:
+    """What follows the costs of some rows: `until the last host had it`. Beside totals, it names
+    the partial ones: `(pull only until the last host had it)`."""
+    words = partial_words(metric, rows)
+    if not mixes_costs(metric, rows):
+        return words
+    rows = [row for row in rows if metric in row]
+    is_partial = [bool(counted_until(metric, row)) for row in rows]
+    for names in ([row["protocol"] for row in rows], cell_summary.names(rows)):
+        if len(set(zip(names, is_partial, strict=True))) == len(set(names)):
+            partial = [*dict.fromkeys(compress(names, is_partial))]
+            return f"({wording.listed(partial, 'of them')} only {words})"
+    return f"(some only {words})"
+
+
+def in_seconds(metric: str) -> bool:
+    """Whether a metric is a time in seconds, or a rate per second."""
+    return "second" in metrics.load(metric).UNIT
+
+
+def has_round(row: Row) -> bool:
+    return "round_s" in row and row.get("has_period", True)
+
+
+def pacing_rounds(rows: Iterable[Row]) -> list[Row]:
+    """The rows whose times follow their round, if these rounds differ."""
+    paced = [row for row in rows if has_round(row) and not cell_summary.at_once(row)]
+    return paced if len({f"{row['round_s']:.3g}" for row in paced}) > 1 else []
+
+
+def rounds_distort(metric: str, rows: Iterable[Row]) -> bool:
+    """Whether a metric differs with rounds that are not part of the question: those of "auto", or
+    a protocol's beside a program's period."""
+    paced = pacing_rounds(rows) if in_seconds(metric) else []
+    is_program = {row.get("timing", "") is None for row in paced}
+    detects = metric in _OF_DETECTORS or any(row.get("only_detects") for row in paced)
+    is_auto = (row.get("timing", "") is not None and not row.get("given_round_s") for row in paced)
+    return any(is_auto) or (len(is_program) > 1 and not detects)
+
+
+def round_words(rounds: Iterable[tuple[str, float]]) -> str:
+    """From protocols and their rounds in seconds: `a round lasts 0.2 s`, or a warning."""
+    protocols: dict[float, dict[str, None]] = {}
+    for protocol, round_s in rounds:
+        protocols.setdefault(float(f"{round_s:.3g}"), {})[protocol] = None
+    if len(protocols) < 2:
+        return "".join(f"a round lasts {round_s:g} s" for round_s in protocols)
+    names = [name for each in protocols.values() for name in each]
+    lengths = f"{min(protocols):g} to {max(protocols):g} s"
+    if len(names) == len(set(names)) <= wording.NAMED:
+        lengths = ", ".join(f"{s:g} s for {wording.listed([*own])}" for s, own in protocols.items())
+    return f"rounds differ ({lengths}), and times in seconds depend on them"
+
+
+def rounds_of(rows: Iterable[Row]) -> str:
+    """`round_words` of some rows."""
+    return round_words((row["protocol"], row["round_s"]) for row in rows if has_round(row))

@@ -1,0 +1,155 @@
+"""A cost is a total or says that it is not, and seconds are compared only at equal rounds."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+import testbed
+from testbed import Result, experiment
+from testbed.analysis.summaries import cell_summary, headline
+from testbed.analysis.summaries.differences import Group
+from testbed.records.tables import RunTables
+from testbed.reports import text_tables
+from testbed.reports.plots import _general
+from testbed.reports.plots._general import labels, layout
+
+pytestmark = pytest.mark.long
+
+UNTIL = "until the last host had it"
+BOUND = "[expect]\ntraffic = { most = 12, share = 0.5 }"
+FLOOD = """
+from dataclasses import make_dataclass
+from agents.api import Deliver, Message, Protocol, Send
+
+class Copy(Message):
+    pass
+
+class Flood(Protocol):
+    Options = make_dataclass("Options", [], frozen=True)
+    MESSAGES = (Copy,)
+    has_it = False
+
+    def multicast(self, payload, now):
+        return self.on_message(Copy(self.view.me, 1, body=payload), self.view.me, now)
+
+    def on_message(self, message, sender, now):
+        had_it, self.has_it = self.has_it, True
+        sends = [Send(host, message) for host in self.view.everyone if host != self.view.me]
+        return AGAIN if had_it else [Deliver(message.id), *sends]
+"""
+REMINDER = """
+from agents.protocols import push
+
+class Reminder(push.Push):
+    def on_round(self, k, now):
+        return super().on_round(k, now)
+"""
+
+
+def simulate(folder: Path, text: str = "", **settings: Any) -> Result:
+    (folder / "mine.toml").write_text(text or "grid.nodes = 16")
+    settings = {"nodes": 16, "repeats": 6, **settings}
+    return testbed.simulate(folder / "mine.toml", seed=1, results=folder, **settings)
+
+
+def table(rows: Any) -> dict[str, list[str]]:
+    return {each.head: [*each.cells] for each in text_tables.of_cells(rows)}
+
+
+def compared(tables: RunTables, *metrics: str) -> Any:
+    one, other = (Group(name, tables, name) for name in tables.runs["protocol"].unique())
+    return text_tables.compared(one, other, metrics)
+
+
+@pytest.mark.short
+def test_push_costs_its_fan_out_times_its_rounds(tmp_path: Path) -> None:
+    result = simulate(tmp_path, BOUND, fan_out=[2, 8])
+    assert result.headline.startswith("1 of 2 bounds is kept, 1 is broken. ")
+    assert result.headline.endswith("That cost 12 and 48 messages a host.")
+    older = replace(
+        result.tables, runs=result.tables.runs.drop(columns=["quiet_ns", "until_quiet"])
+    )
+    assert "traffic*" in table(cell_summary.rows(older))
+
+
+@pytest.mark.parametrize(
+    ("linger", "words"),
+    [(0, UNTIL), (1, "until 1 round after the last host had it"), (40, "until the runs ended")],
+)
+def test_a_partial_cost_says_so_everywhere(linger: int, words: str, tmp_path: Path) -> None:
+    result = simulate(tmp_path, BOUND, retention="forever", linger_rounds=linger)
+    assert f"with a cost counted {words}." in result.headline
+    assert f"messages a host {words}." in result.headline
+    assert f"counted {words}" in text_tables.explained(text_tables.of_cells(result.summary))
+    assert labels.axis("traffic", _general.cells_of([result.tables]))[0] == f"traffic {words}"
+
+
+def test_a_total_is_not_ranked_against_a_partial_cost(tmp_path: Path) -> None:
+    result = simulate(tmp_path, protocols=["push", "pull"])
+    assert f"messages a host {UNTIL}" in result.headline and "12" not in result.headline
+    total, partial = table(result.summary)["traffic"]
+    assert total == "12" and partial.endswith("*")
+    found = compared(result.tables, "traffic", "traffic_to_last")
+    assert [row.tested for row in found.rows] == [False, True]
+    assert f"(pull only {UNTIL})" in text_tables.not_compared(found)[0]
+    stream = simulate(tmp_path, protocols=["push", "pull", "centralized"], kind="stream")
+    assert f"(pull only {UNTIL})" in stream.headline and "cheapest" not in stream.headline
+
+
+def test_a_cost_that_the_horizon_cut_short_is_a_lower_bound(tmp_path: Path) -> None:
+    result = simulate(tmp_path, BOUND, fan_out=4, horizon_rounds=3)
+    assert result.headline.startswith("The bound is still open.")
+    assert table(result.summary)["traffic*"][0].startswith(">")
+
+
+@pytest.mark.parametrize(
+    ("code", "is_total"),
+    [(FLOOD + "AGAIN = []", True), (FLOOD.replace("AGAIN", "sends"), False), (REMINDER, False)],
+    ids=["flood", "flood without end", "subclass with rounds of its own"],
+)
+def test_whether_a_users_protocol_has_totals(code: str, is_total: bool, tmp_path: Path) -> None:
+    (tmp_path / "own.py").write_text(code)
+    (row,) = simulate(
+        tmp_path, protocols=tmp_path / "own.py", access="delay_ms=5", repeats=1
+    ).summary
+    assert (not row["cost_until"]) == is_total == (row["traffic"]["mean"] == 15)
+
+
+def test_rounds_that_we_chose_decide_no_comparison(tmp_path: Path) -> None:
+    text = "[run]\nround_s = { push = 0.1, topology_aware = 0.3 }"
+    given = simulate(tmp_path, text, protocols=["push", "topology_aware"])
+    warning = "ounds differ (0.1 s for push, 0.3 s for topology_aware)"
+    assert "Push was faster" in given.headline and warning in given.headline
+    assert compared(given.tables, "seconds_to_all").rows[0].verdict == "higher"
+
+    push, other = given.summary
+    assert " ms" not in headline.of([push, {**other, "timing": None}])  # beside a program
+
+    auto = replace(given.tables)
+    for cell in auto.manifest["experiment"]["cells"]:
+        cell["run"]["round_s"] = None
+    found = compared(auto, "seconds_to_all")
+    assert not found.rows[0].tested and " ms" not in found.headline
+    assert warning in text_tables.not_compared(found)[0]
+    cells = _general.cells_of([auto])
+    assert warning in labels.conditions(
+        cells, layout.of(cells, _general.View(y=("seconds_to_all",)))
+    )
+
+
+@pytest.mark.short
+@pytest.mark.parametrize(
+    ("period", "setting", "round_s"),
+    [("period_s = 0.2", "auto", 0.2), ("period_s = 0.2", "1", 1), ("", "auto", None)],
+)
+def test_auto_takes_the_period_of_a_program(
+    period: str, setting: str, round_s: float | None, tmp_path: Path
+) -> None:
+    (tmp_path / "node.toml").write_text(f'start = ["true"]\n{period}')
+    protocols = [str(tmp_path / "node.toml"), "push"]
+    loaded = experiment.load("latency", protocols=protocols, settings=[f"round_s={setting}"])
+    assert {cell.run.round_s for cell in loaded.cells if cell.protocol == "push"} == {round_s}
