@@ -8,6 +8,7 @@
 
 require_relative "vagrant/box"
 require_relative "vagrant/container_key"
+require_relative "vagrant/results_guard"
 require_relative "vagrant/transfer"
 
 CPUS = Integer(ENV.fetch("TESTBED_CPUS", "2"))
@@ -16,6 +17,7 @@ MEMORY_MB = Integer(ENV.fetch("TESTBED_MEMORY_MB", "4096"))
 # The step of `vagrant up` that copies the project into the machine.
 class CopyProject < Vagrant.plugin("2", :provisioner)
   def provision
+    ResultsGuard.started(@machine) # no trigger runs if a later step fails
     Transfer.upload(@machine)
   end
 end
@@ -75,7 +77,16 @@ Vagrant.configure("2") do |config|
   config.trigger.after :ssh_run do |trigger|
     trigger.ruby { |_, machine| Transfer.fetch(machine) }
   end
-  config.trigger.before [:halt, :suspend, :reload, :destroy] do |trigger|
-    trigger.ruby { |_, machine| Transfer.fetch(machine) }
+  config.trigger.after [:up, :resume, :reload] do |trigger|
+    trigger.ruby { |_, machine| ResultsGuard.started(machine) }
+  end
+  config.trigger.before [:halt, :suspend] do |trigger|
+    trigger.ruby { |_, machine| ResultsGuard.before_stop(machine) }
+  end
+  config.trigger.before :reload do |trigger|
+    trigger.ruby { |_, machine| ResultsGuard.before_reload(machine) }
+  end
+  config.trigger.before :destroy do |trigger|
+    trigger.ruby { |_, machine| ResultsGuard.before_deletion(machine, "destroy") }
   end
 end

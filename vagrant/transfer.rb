@@ -4,138 +4,142 @@
 # user's computer needs neither rsync nor tar, which Windows lacks, nor a folder that the provider
 # shares, which would be too slow and poor in features for a run.
 
-require "fileutils"
-require "open3"
-require "rubygems/package"
-require "stringio"
-require "tempfile"
+require "securerandom"
+require "tmpdir"
 require "zlib"
+require_relative "project_archive"
+require_relative "results_folder"
+require_relative "tar"
 
 module Transfer
   PROJECT = File.expand_path("..", __dir__)
   THERE = "/vagrant"
-
-  # What is made anew in the machine, or stays where it was made.
-  LEFT_OUT = %r{(\A|/)(\.git|\.vagrant|\.venv(-old|-python)?|__pycache__|\.\w+_cache|\.hypothesis|build|dist|node_modules|[^/]+\.egg-info)(/|\z)|\Apublic(/|\z)|\Aresults/(?!README)}
+  NAMED = 10 # files that get a line of their own; on a full disk, thousands fail
 
   # Unpacks the project over an earlier copy. Files that were deleted here are deleted there, and
-  # files that were made there stay.
+  # files that were made there stay. Python overlooks an edit that keeps the size and the second
+  # of a file, so the compiled copies of edited files are removed.
   UNPACK = <<~SH.freeze
-    set -e
+    trap 'rm -f $work.*' EXIT
     sudo mkdir -p #{THERE}
     sudo chown "$(id -u):$(id -g)" #{THERE}
     cd #{THERE}
     mkdir -p results
-    if [ -f .copied ]; then tr '\\n' '\\0' <.copied | xargs -0 rm -f --; fi
-    tar -xzf /tmp/gossip-testbed.tar.gz
-    tar -tzf /tmp/gossip-testbed.tar.gz >.copied
-    rm /tmp/gossip-testbed.tar.gz
+    touch .copied
+    sums() { grep -a '[.]py$' .copied | xargs -rd '\\n' sha1sum -- 2>/dev/null | sort; }
+    sums >$work.sums
+    grep -av '/$' .copied | xargs -rd '\\n' rm -f -- || true # tar names a file that it cannot replace
+    tar --quoting-style=literal -tzf $work.tar.gz >.copied
+    status=0
+    tar --warning=no-timestamp -xzf $work.tar.gz || status=$?
+    sums | comm -23 $work.sums - | cut -c 43- | while IFS= read -r file; do
+      sudo rm -f "$(dirname "./$file")/__pycache__/$(basename "./$file" .py)".*.pyc
+    done
+    exit $status
   SH
 
-  # Packs what is new below results/ since the last copy: whole runs, and single files. A rename
-  # makes a run whole, which changes the time of its folder but not of its files. File times may be
-  # a little older than the clock, hence the two seconds.
+  # Packs what is new below results/. `.fetched` has a record "VERSION NAME" for each file that has
+  # arrived, so nothing depends on the machine's clock. The archive begins with the errors of the
+  # search and the new records. A manifest makes its run whole, so it follows the other files. All
+  # links come last, because the copy for an old link may need the new files.
   PACK = <<~SH.freeze
-    cd #{THERE}/results 2>/dev/null || exit 0
-    [ -e ../.fetched ] || touch -d @0 ../.fetched
-    touch -d '2 seconds ago' ../.fetching
-    find . -name '.partial-*' -prune -o -cnewer ../.fetched \\
-      '(' -type f -o -type d -exec test -f '{}/manifest.json' ';' ')' -print0 >/tmp/gossip-testbed.new
-    [ -s /tmp/gossip-testbed.new ] || exit 0
-    tar --format=ustar --exclude='.partial-*' --null -T /tmp/gossip-testbed.new \\
-      -czf /tmp/gossip-testbed-results.tar.gz || [ $? -eq 1 ] # 1: a file was being written
+    mkdir $work
+    cd $work
+    results=#{THERE}/results
+    [ -d $results ] || { results=$work/none; mkdir none; }
+    echo 'files that the search has missed' >errors
+    (cd $results && sudo find . -mindepth 1 -ignore_readdir_race -name '.partial-*' -prune -o -path ./README.md \\
+      -o -type d -printf 'd %p\\0' -o -type f,l -printf '%y,%s,%C@ %p\\0') >found 2>>errors &&
+      : >errors # sudo also warns of a host name that it cannot resolve
+    sort -z found >all
+    cat #{THERE}/.fetched 2>/dev/null | comm -z -23 all - >new
+    { sed -z '/^l/d; /manifest.json$/d' new; sed -zn '/^[^l].*manifest.json$/p' new; sed -zn '/^l/p' all; } |
+      cut -z -d ' ' -f 2- >names
+    sudo tar --format=pax --hard-dereference --ignore-failed-read --no-recursion -cz errors new \\
+      -C $results --null --no-unquote -T $work/names >results.tar.gz || [ $? -eq 1 ] # 1: a file was being written
+  SH
+
+  # If this fails, as on a full disk, the same files are copied once more.
+  REMEMBER = <<~SH.freeze
+    cd $work
+    touch failed
+    comm -z -23 all failed >#{THERE}/.fetching && mv #{THERE}/.fetching #{THERE}/.fetched || true
   SH
 
   module_function
 
-  # Copies the project there, with the commit that only git here knows.
   def upload(machine)
-    Tempfile.create("gossip-testbed", binmode: true) do |file|
-      pack(file)
-      file.flush
-      machine.communicate.upload(file.path, "/tmp/gossip-testbed.tar.gz")
+    work = temporary_name
+    Dir.mktmpdir do |folder|
+      archive = File.join(folder, "project.tar.gz")
+      Zlib::GzipWriter.open(archive) do |gzip|
+        ProjectArchive.new(PROJECT, gzip) { |line| machine.ui.warn("project: #{line}") }.write
+      end
+      machine.communicate.upload(archive, "#{work}.tar.gz")
     end
-    run(machine, UNPACK)
+    run(machine, work, UNPACK)
+  end
+
+  # Copies new results here, and returns whether all have arrived. Never raises an error, so that a
+  # machine can always be switched off.
+  def fetch(machine)
+    raise "the machine gives no answer" unless machine.state.id == :running && machine.communicate.ready?
+
+    problems = Dir.mktmpdir { |folder| download(machine, folder) }
+    problems.first(NAMED).each { |problem| machine.ui.warn("results: not copied: #{problem.scrub}") }
+    machine.ui.warn("results: not copied: #{problems.size - NAMED} more files") if problems.size > NAMED
+    machine.ui.warn("results: these files are still in #{THERE}/results; all others have arrived") if problems.any?
+    problems.empty?
+  rescue StandardError => error
+    machine.ui.warn("results: not copied (#{error.message.scrub.strip.lines.last}); they are still in #{THERE}/results")
+    false
+  end
+
+  # Returns a line for each file that has not arrived. The next call tries these files again.
+  def download(machine, folder)
+    work = temporary_name
+    archive, list = File.join(folder, "results.tar.gz"), File.join(folder, "failed")
+    run(machine, work, PACK)
+    machine.communicate.download("#{work}/results.tar.gz", archive)
+    results = ResultsFolder.new(File.join(PROJECT, "results")) { |line| machine.ui.warn("results: #{line}") }
+    failed, problems = Zlib::GzipReader.open(archive) { |gzip| unpack(gzip, results) }
+    if failed.any?
+      File.binwrite(list, failed.map { |record| "#{record}\0" }.join)
+      machine.communicate.upload(list, "#{work}/failed")
+    end
+    run(machine, work, REMEMBER)
+    problems
+  ensure
+    machine.communicate.test("rm -rf #{work}")
+  end
+
+  # Returns the records of the files that have not arrived, and the lines that say why.
+  def unpack(archive, results)
+    errors, missing, reasons = [], {}, {}
+    Tar.read(archive) do |entry, content|
+      name = entry.name.b.chomp("/")
+      if name == "errors" then errors = content.to_a.join.lines(chomp: true)
+      elsif name == "new" then missing = content.to_a.join.split("\0").to_h { |record| [record.partition(" ").last, record] }
+      elsif entry.kind == :link then results.link(entry, new: missing.key?(name))
+      else results.write(entry, content)
+      end
+      missing.delete(name)
+    rescue SystemCallError => error
+      reasons[name] = SystemCallError.new(nil, error.errno).message.b
+    end
+    missing.each_key { |name| reasons[name] ||= "the machine cannot read it" }
+    lines = errors + reasons.map { |name, reason| "#{name.delete_prefix('./')} (#{reason})" }
+    [missing.values, lines.map { |line| line.force_encoding("UTF-8") }]
+  end
+
+  # Each copy has files of its own in the machine, because two commands may run at once.
+  def temporary_name
+    "/tmp/gossip-testbed-#{SecureRandom.hex(6)}"
   end
 
   # In a subshell: Vagrant types the script into a login shell, where `set -e` would also end the
   # shell's logout file, and make an error of it.
-  def run(machine, script)
-    machine.communicate.execute("(\n#{script})")
-  end
-
-  def pack(file)
-    gzip = Zlib::GzipWriter.new(file)
-    Gem::Package::TarWriter.new(gzip) do |tar|
-      files.each { |name| add(tar, name, File.binread(File.join(PROJECT, name))) }
-      add(tar, "testbed/commit.txt", commit)
-    end
-    gzip.finish
-  end
-
-  def add(tar, name, content)
-    tar.add_file_simple(name, 0o644, content.bytesize) { |entry| entry.write(content) }
-  end
-
-  def files
-    top = Dir.children(PROJECT).reject { |name| name =~ LEFT_OUT } # .venv has 40,000 files
-    found = top + top.flat_map { |name| Dir.glob("#{name}/**/*", base: PROJECT) }
-    found = found.reject { |name| name =~ LEFT_OUT || name == "testbed/commit.txt" }
-    found.select { |name| File.file?(File.join(PROJECT, name)) }
-  end
-
-  # As testbed/commit.py reads it.
-  def commit
-    head = git("rev-parse", "HEAD") or return "unknown\n"
-    changes = git("status", "--porcelain", "--untracked-files=no")
-    "#{head.strip} #{changes&.empty? ? 'clean' : 'modified'}\n"
-  end
-
-  def git(*arguments)
-    output, status = Open3.capture2("git", "-C", PROJECT, *arguments, err: File::NULL)
-    output if status.success?
-  rescue SystemCallError # no git here
-    nil
-  end
-
-  # Copies new results here. Never raises an error, so that a machine can always be ended.
-  def fetch(machine)
-    unless machine.state.id == :running && machine.communicate.ready?
-      return if machine.state.id == :not_created
-
-      return machine.ui.warn("results: the machine gives no answer; runs since the last copy are in it alone")
-    end
-    machine.communicate.execute("rm -f /tmp/gossip-testbed-results.tar.gz")
-    run(machine, PACK)
-    return unless machine.communicate.test("test -f /tmp/gossip-testbed-results.tar.gz")
-
-    Dir.mktmpdir do |folder|
-      archive = File.join(folder, "results.tar.gz")
-      machine.communicate.download("/tmp/gossip-testbed-results.tar.gz", archive)
-      unpack(archive)
-    end
-    machine.communicate.execute("mv #{THERE}/.fetching #{THERE}/.fetched")
-  rescue StandardError => error
-    machine.ui.warn("results: not copied (#{error.message.strip.lines.last}); they are still in #{THERE}/results")
-  end
-
-  # The manifest makes a run whole, so it is written last.
-  def unpack(archive)
-    manifests = {}
-    Zlib::GzipReader.open(archive) do |gzip|
-      Gem::Package::TarReader.new(gzip).each do |entry|
-        path = File.expand_path(entry.full_name, File.join(PROJECT, "results"))
-        next unless entry.file? && path.start_with?(File.join(PROJECT, "results", ""))
-        next if path == File.join(PROJECT, "results", "README.md")
-
-        File.basename(path) == "manifest.json" ? manifests[path] = entry.read : write(path, entry.read)
-      end
-    end
-    manifests.each { |path, content| write(path, content) }
-  end
-
-  def write(path, content)
-    FileUtils.mkdir_p(File.dirname(path))
-    File.binwrite(path, content || "")
+  def run(machine, work, script)
+    machine.communicate.execute("(\nset -e\nexport LC_ALL=C\nwork=#{work}\n#{script})")
   end
 end

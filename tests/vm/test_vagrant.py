@@ -102,13 +102,13 @@ def cycle(guest: Guest) -> None:
 
     simulate = ".venv/bin/python -m testbed simulate latency --protocol push --set nodes=8"
     done("ssh", "-c", f"cd /vagrant && {simulate} --repeats 2 --seed 1")
-    (manifest,) = results.glob("latency/*/manifest.json")
+    (manifest,) = results.glob("latency/2*/manifest.json")
     said = json.loads(manifest.read_text())
     head = subprocess.run(
         ["git", "-C", guest.clone, "rev-parse", "HEAD"], capture_output=True, text=True
     )
     assert (said["commit"], said["modified"]) == (head.stdout.strip(), True)
-    assert list(manifest.parent.glob("plots/*.png"))
+    assert list(results.glob("latency/latest/plots/*.png"))
 
     done("ssh", "-c", "exit 3", status=3)
     partial = there / "results" / "latency" / ".partial-1"
@@ -121,4 +121,6 @@ def cycle(guest: Guest) -> None:
     done("halt")
     done("up")
     guest.end()
-    assert "gives no answer" in done("destroy", "-f")
+    assert "gives no answer" in done("destroy", "-f", status=1)
+    os.environ["TESTBED_DISCARD_RESULTS"] = "1"
+    done("destroy", "-f")
