@@ -148,7 +148,8 @@ def catch_user_errors(work: Callable[[], Any]) -> int:
     except TestbedError as error:
         return say(_noted(str(error), error), 1)
     except (click.Abort, KeyboardInterrupt) as error:
-        return say(_noted("interrupted", error), INTERRUPTED)
+        wrapped = error.__cause__ if isinstance(error, click.Abort) else None
+        return say(_noted("interrupted", wrapped or error), INTERRUPTED)
     except BrokenPipeError:  # `testbed list protocols | head`
         os.dup2(os.open(os.devnull, os.O_WRONLY), sys.stdout.fileno())
         return 0

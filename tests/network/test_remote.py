@@ -7,6 +7,7 @@ import os
 import pty
 import re
 import select
+import signal
 import socket
 import subprocess
 import sys
@@ -17,7 +18,7 @@ import pytest
 
 from testbed import cli
 from testbed.emulator.kernel import namespaces as ns
-from testbed.records import run_directory
+from testbed.records import run_directory, unfinished
 from testbed.runner.remote import connection, machines, ssh_endpoint, tunnel
 from testbed.runner.remote.errors import RemoteError
 from tests.sshd import PORT, ROOT, Machine
@@ -83,6 +84,39 @@ def test_a_run_that_is_stopped_ends_the_command_that_waits_for_it(
 
 
 @pytest.mark.quiet
+@pytest.mark.long
+def test_a_program_of_two_files_is_interrupted_and_resumed(sshd: Path, tmp_path: Path) -> None:
+    machine = added(sshd, tmp_path)
+    program = (ROOT / "docs/programs/gossip.py").read_text()
+    (machine.here / "node.py").write_text(f"import settings\n{program}")
+    (machine.here / "settings.py").write_text("")
+    (machine.here / "node.toml").write_text('start = ["python3", "{here}/node.py"]')
+    run = ["run", "lab1", "latency", "--protocol", "./node.toml"]
+    run += ["--set", "nodes=4,6", "--repeats", "2"]
+    assert "no run of latency on lab1 is unfinished" in machine.remote(*run, "--resume")[2]
+
+    signal.signal(signal.SIGINT, signal.default_int_handler)  # a background job ignores it
+    command = machine.start(*run, "--seed", "5")
+    home = machine.there / HOME
+    while not any(map(unfinished.newest_first, home.glob("jobs/*/results/latency"))):
+        assert command.poll() is None, command.stderr.read()
+        time.sleep(0.02)
+    command.send_signal(signal.SIGINT)
+    assert "finished runs are kept on lab1" in command.communicate(timeout=60)[1]
+    (kept,) = home.glob("interrupted/*/results/latency/unfinished-*")
+
+    assert "another --seed;" in machine.remote(*run, "--resume", "--seed", "6")[2]
+    (machine.here / "settings.py").write_text("EDITED = True")
+    assert "another code;" in machine.remote(*run, "--resume")[2]
+    (machine.here / "settings.py").write_text("")
+    status, out, err = machine.remote(*run, "--resume", "--junit", "r.xml", "--json")
+    assert status == 0, err
+    assert kept.name == f"unfinished-{Path(json.loads(out)['run_dir']).name}"
+    assert [row["protocol"] for row in json.loads(out)["summary"]].count("node") == 2
+    assert "<error" not in (machine.here / "r.xml").read_text()
+    assert not [*home.glob("jobs/*"), *home.glob("interrupted/*")]
+
+
 def test_what_stands_in_the_way_is_said_in_a_line(sshd: Path, tmp_path: Path) -> None:
     machine = Machine(sshd, tmp_path)
 

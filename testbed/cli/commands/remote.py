@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import os
-import secrets
 import sys
 from collections.abc import Sequence
 from pathlib import Path
@@ -17,7 +16,9 @@ from testbed.cli.options import (
     as_json,
     check_results,
     experiment_options,
+    junit_option,
     results_option,
+    resume_option,
     seed_option,
 )
 from testbed.errors import UsageError
@@ -117,13 +118,23 @@ def setup(machine: str) -> int:
 @machine_argument
 @experiment_options
 @seed_option()
-def run(machine: str, results: Path, as_json: bool, seed: int | None, **asked: Any) -> int:
+@resume_option
+@junit_option
+def run(
+    machine: str,
+    results: Path,
+    as_json: bool,
+    seed: int | None,
+    resume: bool,
+    junit: Path | None,
+    **asked: Any,
+) -> int:
     """Runs an experiment on the hosts of another machine.
 
     EXPERIMENT is a shipped name or the path of a TOML file.
 
     If the connection breaks, the run continues, and `testbed remote fetch` gets its results later.
-    Ctrl-C ends the run.
+    Ctrl-C ends the run, and keeps its finished cells on that machine for --resume.
     """
     from testbed import experiment, progress
     from testbed.runner.remote import dispatch, machines
@@ -135,13 +146,14 @@ def run(machine: str, results: Path, as_json: bool, seed: int | None, **asked: A
         run_dir = dispatch.run(
             target,
             loaded,
-            seed=secrets.randbits(32) if seed is None else seed,
+            seed=seed,
             command=sys.argv,
             folder=results,
             progress=bar,
+            resume=resume,
         )
     (outcome,) = _concluded([run_dir])
-    return present(outcome, as_json)
+    return present(outcome, as_json, junit)
 
 
 def _concluded(run_dirs: Sequence[Path]) -> list[Outcome]:

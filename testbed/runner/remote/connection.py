@@ -7,7 +7,8 @@ and from files, never from an argument.
 The machine must show the host key that a file of known hosts has for it. For an unknown machine,
 `add` may ask the user whether its key is right. A key that has changed is always refused.
 
-If the user's ssh keeps a connection to the machine open, that one is used, as ssh does.
+If the user's ssh keeps a connection to the machine open, that one is used, as ssh does. Otherwise
+paramiko logs in. If it cannot, ssh itself does, and has the last word on the cause of a failure.
 """
 
 from __future__ import annotations
@@ -18,17 +19,20 @@ import logging
 import os
 import re
 import shlex
+import shutil
 import socket
 import subprocess
 import tempfile
 from collections.abc import Callable, Collection, Iterator, Sequence
+from contextlib import ExitStack, suppress
 from pathlib import Path
 from types import TracebackType
 from typing import Any
 
 import paramiko
 
-from testbed.runner.remote import ssh_endpoint
+from testbed.runner.remote import _login_errors, ssh_endpoint
+from testbed.runner.remote._private_master import LoginError, PrivateMaster
 from testbed.runner.remote.control_master import Master
 from testbed.runner.remote.errors import LostError, RemoteError, UnreachableError
 from testbed.runner.remote.machines import Machine
@@ -47,6 +51,9 @@ AGENT = "SSH_AUTH_SOCK"
 
 _BLOCK = 65536
 
+_ACCEPTS_NEW = ("accept-new", "no", "off", "false")
+"""With these values of `StrictHostKeyChecking`, the user trusts unknown machines."""
+
 # paramiko raises its errors, and would also print them.
 logging.getLogger("paramiko").addHandler(logging.NullHandler())
 
@@ -60,7 +67,7 @@ class Connection:
     def __init__(self, machine: Machine, client: Any) -> None:
         self.machine = machine
         self.master = client if isinstance(client, Master) else None
-        """The connection of the user's own ssh, if this is one."""
+        """The connection of ssh, unless paramiko has logged in."""
         self._client = client
 
     def __enter__(self) -> Connection:
@@ -93,7 +100,9 @@ class Connection:
         read = f"import sys; exec(sys.stdin.buffer.read({len(source)}))"
         channel = self.channel(shlex.join(["python3", "-c", read, request, *arguments]))
         try:
-            channel.sendall(source + data)
+            channel.sendall(source)
+            for start in range(0, len(data), _BLOCK):  # each call has its own timeout
+                channel.sendall(data[start : start + _BLOCK])
             channel.shutdown_write()
         except OSError:  # it may answer before it has read everything
             pass
@@ -150,6 +159,8 @@ class Connection:
         words = (output + channel.recv_stderr(_BLOCK)).decode(errors="replace").strip()
         last = words.splitlines()[-1] if words else f"status {channel.recv_exit_status()}"
         remedy = "does it have Python? sudo apt-get install python3"
+        if "python3" not in words:
+            remedy = "does your account there run commands? Try `python3 -V` through ssh"
         return RemoteError(f"{self.machine.name}: gives no answer ({last[:200]}); {remedy}")
 
 
@@ -159,33 +170,40 @@ def _then(first: bytes, rest: Iterator[bytes]) -> Iterator[bytes]:
     yield from rest
 
 
-class _UnknownKeyError(Exception):
-    """The machine's key is not in any file of known hosts, and the user does not trust it."""
+class _ParamikoError(Exception):
+    """paramiko did not log in. The text names the cause and the remedy."""
+
+
+class _ChangedKeyError(_ParamikoError):
+    """A file of known hosts has another key for the machine, or revokes this one."""
+
+
+class _UnknownKeyError(_ParamikoError):
+    """paramiko finds the machine in no file of known hosts."""
+
+    def __init__(self, machine: Machine, name: str, key: Any) -> None:
+        shown = f"{key.get_name()} {key.fingerprint}"
+        super().__init__(
+            f"{name} shows an unknown key, {shown}; compare it, and accept it: "
+            f"testbed remote add {machine.name} {machine}"
+        )
+        self.question = f"{name} shows the key {shown}"
+        self.line = f"{name} {key.get_name()} {key.get_base64()}\n"
 
 
 class _Policy(paramiko.MissingHostKeyPolicy):  # type: ignore[misc]
-    """Decides whether to trust the key of an unknown machine."""
+    """Refuses the key of an unknown machine, unless the user checks no keys."""
 
-    def __init__(
-        self, file: Path, checking: str, trust: Trust | None, revoked: Collection[str]
-    ) -> None:
-        self._file = file
+    def __init__(self, machine: Machine, unchecked: bool, revoked: Collection[str]) -> None:
+        self._machine = machine
+        self._unchecked = unchecked
         self._revoked = revoked
-        self._checking = checking
-        self._trust = trust
 
     def missing_host_key(self, client: Any, name: str, key: Any) -> None:
-        shown = f"{key.get_name()} {key.fingerprint}"
         if key.get_base64() in self._revoked:
-            raise _UnknownKeyError(f"which is @revoked: {shown}")
-        if self._checking in ("no", "off", "false"):  # `vagrant ssh-config` says so
-            return
-        new = self._checking == "accept-new"
-        if not new and (self._trust is None or not self._trust(f"{name} shows the key {shown}")):
-            raise _UnknownKeyError(shown)
-        self._file.parent.mkdir(mode=0o700, parents=True, exist_ok=True)
-        with open(self._file, "a", encoding="ascii") as lines:
-            lines.write(f"{name} {key.get_name()} {key.get_base64()}\n")
+            raise _ChangedKeyError(_login_errors.REVOKED)
+        if not self._unchecked:
+            raise _UnknownKeyError(self._machine, name, key)
 
 
 def connect(machine: Machine, trust: Trust | None = None) -> Connection:
@@ -195,26 +213,65 @@ def connect(machine: Machine, trust: Trust | None = None) -> Connection:
         master = Master(path)
         if master.works(CONNECT_S):
             return Connection(machine, master)
+    try:
+        try:
+            return Connection(machine, _log_in(machine, options))
+        except _UnknownKeyError as unknown:
+            if not (_accepts_new(options) or (trust and trust(unknown.question))):
+                raise
+            _remember(_known_hosts(options)[0], unknown.line)
+            return Connection(machine, _log_in(machine, options))
+    except _ParamikoError as error:
+        raise UnreachableError(f"{machine.name}: {error}") from error
+    except LoginError as error:
+        problem = _login_errors.of_ssh(machine, str(error))
+        raise UnreachableError(f"{machine.name}: {problem}") from error
+
+
+def _log_in(machine: Machine, options: dict[str, Any]) -> Any:
+    """paramiko's client, or else a master of ssh. A key is unknown only if ssh agrees, because ssh
+    understands more lines of known hosts."""
+    try:
+        return _by_paramiko(machine, options)
+    except _ParamikoError as error:
+        if not shutil.which("ssh"):
+            raise
+        failure = error
+    accept_new = _accepts_new(options) and not isinstance(failure, _ChangedKeyError)
+    target = _as_arguments(options) if machine.vagrant else _address(machine)
+    try:
+        return PrivateMaster(target, options, accept_new)
+    except LoginError as error:
+        if isinstance(failure, _UnknownKeyError) and _login_errors.UNKNOWN_KEY.search(str(error)):
+            raise failure from error
+        raise
+
+
+def _by_paramiko(machine: Machine, options: dict[str, Any]) -> Any:
+    """A client that has logged in. Raises `_ParamikoError`."""
+    if options.get("revokedhostkeys", "none") != "none":
+        raise _ParamikoError("only ssh reads RevokedHostKeys; install openssh-client")
     host = options.get("hostname", machine.host)
     port = int(options.get("port", PORT))
-    user = options.get("user", getpass.getuser())
-    files = [Path(name).expanduser() for name in _words(options, "userknownhostsfile")]
-    files = files or [Path("~/.ssh/known_hosts").expanduser()]
-    client = paramiko.SSHClient()
-    revoked = _load_hosts(client, [*files, *map(Path, _words(options, "globalknownhostsfile"))])
-    checking = options.get("stricthostkeychecking", "ask")
-    client.set_missing_host_key_policy(_Policy(files[0], checking, trust, revoked))
+    user = options.get("user") or getpass.getuser()
     keys = [os.path.expanduser(name) for name in options.get("identityfile", [])]
     only = options.get("identitiesonly", "no") in ("yes", "true")
     where = f"{host} port {port}"
     # An alias is the name of the machine in the files of known hosts, without a port.
     alias = options.get("hostkeyalias")
     before = os.environ.get(AGENT)
+    client, on_failure = paramiko.SSHClient(), ExitStack()
     try:
         os.environ[AGENT] = _agent(options)
-        reached = _proxy(options, host, port)
-        if alias and reached is None:
-            reached = socket.create_connection((host, port), CONNECT_S)
+        files = _known_hosts(options)
+        revoked = _load_hosts(client, [*files, *map(Path, _words(options, "globalknownhostsfile"))])
+        unchecked = _accepts_new(options) and files == [Path(os.devnull)]  # as Vagrant says
+        client.set_missing_host_key_policy(_Policy(machine, unchecked, revoked))
+        if reached := _proxy(options, host, port):
+            on_failure.callback(reached.process.terminate)
+        elif alias:
+            reached = on_failure.enter_context(socket.create_connection((host, port), CONNECT_S))
+        on_failure.callback(client.close)
         client.connect(
             alias or host,
             PORT if alias else port,
@@ -228,50 +285,68 @@ def connect(machine: Machine, trust: Trust | None = None) -> Connection:
             banner_timeout=CONNECT_S,
             auth_timeout=CONNECT_S,
         )
-    except _UnknownKeyError as error:
-        words = f"{where} shows an unknown key, {error}; compare it, and accept it"
-        problem = f"{words}: testbed remote add {machine.name} {machine}"
+    except _ParamikoError:
+        raise
     except paramiko.BadHostKeyException as error:
-        name = host if port == PORT else f"[{host}]:{port}"
-        words = f"the key of {where} has changed, to {error.key.fingerprint}; if the machine was"
-        problem = f"{words} set up anew, remove the old key: ssh-keygen -R {shlex.quote(name)}"
-    except (socket.gaierror, UnicodeError):  # Python refuses some names without a look-up
-        problem = f"unknown host {host}; name another: testbed remote add {machine.name} USER@HOST"
-    except (OSError, EOFError, paramiko.SSHException) as error:
-        transport = client.get_transport()
-        if transport is not None and transport.initial_kex_done:
-            problem = (
-                f"{where} accepts none of your keys for {user}; copy one there (ssh-copy-id), or "
-                "unlock yours (ssh-add)"
-            )
-        else:
-            if isinstance(error, paramiko.ssh_exception.NoValidConnectionsError):
-                error = next(iter(error.errors.values()))
-            reason = getattr(error, "strerror", None) or str(error) or "no answer"
-            problem = f"{where} cannot be reached ({reason}); is it on, and does it run sshd?"
+        name = alias or (host if port == PORT else f"[{host}]:{port}")
+        raise _ChangedKeyError(_login_errors.changed_key(name, error.key.fingerprint)) from error
+    except socket.gaierror:
+        problem = _login_errors.unknown_host(machine, host)
+    except paramiko.AuthenticationException:
+        problem = _login_errors.refused_keys(where, user)
+    except paramiko.ssh_exception.NoValidConnectionsError as error:
+        problem = _login_errors.unreachable(where, next(iter(error.errors.values())).strerror)
+    except TimeoutError:
+        problem = _login_errors.unreachable(where, "no answer")
+    except Exception as error:  # paramiko fails in many ways on files that only ssh understands
+        problem = f"no login at {where} ({error}); install openssh-client, which knows more ways"
     else:
         client.get_transport().set_keepalive(15)
-        return Connection(machine, client)
+        on_failure.pop_all()
+        return client
     finally:
-        os.environ.pop(AGENT)
+        os.environ.pop(AGENT, None)
         if before is not None:
             os.environ[AGENT] = before
-    client.close()
-    raise UnreachableError(f"{machine.name}: {problem}")
+        with suppress(OSError):  # the proxy may have ended
+            on_failure.close()
+    raise _ParamikoError(problem)
+
+
+def _accepts_new(options: dict[str, Any]) -> bool:
+    return options.get("stricthostkeychecking") in _ACCEPTS_NEW
+
+
+def _known_hosts(options: dict[str, Any]) -> list[Path]:
+    """The user's files of known hosts. New keys belong into the first one."""
+    names = _words(options, "userknownhostsfile") or ["~/.ssh/known_hosts"]
+    return [Path(name).expanduser() for name in names]
+
+
+def _remember(file: Path, line: str) -> None:
+    try:
+        file.parent.mkdir(mode=0o700, parents=True, exist_ok=True)
+        with open(file, "ab") as lines:
+            cut = lines.tell() and not file.read_bytes().endswith(b"\n")
+            lines.write((f"\n{line}" if cut else line).encode())
+    except OSError as error:
+        raise _ParamikoError(f"{file}: {error.strerror}; make it writable for the key") from error
 
 
 def _load_hosts(client: Any, files: Sequence[Path]) -> set[str]:
     """Loads the keys of known hosts. Returns the revoked keys.
 
-    paramiko knows no lines with marks (sshd(8)). Certificates of an authority do not count here, so
-    such a machine needs a key of its own in the file.
+    paramiko knows no lines with marks (sshd(8)), and fails on damaged lines, which ssh skips.
     """
-    lines = [line for file in files if file.is_file() for line in file.read_text().splitlines()]
+    texts = (file.read_text("ascii", "ignore") for file in files if file.is_file())
+    lines = [line for text in texts for line in text.splitlines()]
     revoked = {line.split()[3] for line in lines if re.match(r"@revoked(\s+\S+){3}", line)}
     with tempfile.NamedTemporaryFile("w") as plain:
         for line in lines:
             if not line.startswith("@") and revoked.isdisjoint(line.split()):
-                plain.write(f"{line}\n")
+                with suppress(paramiko.hostkeys.InvalidHostKey, paramiko.SSHException, ValueError):
+                    paramiko.hostkeys.HostKeyEntry.from_line(line.strip())
+                    plain.write(f"{line}\n")
         plain.flush()
         client.load_system_host_keys(plain.name)
     return revoked
@@ -297,10 +372,8 @@ def _options(machine: Machine) -> dict[str, Any]:
     """The options that ssh would use to reach a machine. Their names are ssh's, in lower case."""
     if machine.vagrant:
         return _vagrant(machine)
-    given = ["-p", str(machine.port)] if machine.port else []
-    given += ["-l", machine.user] if machine.user else []
     try:
-        command = ["ssh", "-G", *given, "--", machine.host]
+        command = ["ssh", "-G", *_address(machine)]
         result = subprocess.run(command, capture_output=True, text=True, check=False)
     except FileNotFoundError:
         file = Path("~/.ssh/config").expanduser()
@@ -311,8 +384,23 @@ def _options(machine: Machine) -> dict[str, Any]:
     if result.returncode:
         last = (result.stderr.strip().splitlines() or ["ssh -G fails"])[-1]
         raise UnreachableError(f"{machine.name}: {last}; correct ~/.ssh/config")
-    lines = [line for line in result.stdout.splitlines() if not line.startswith("host ")]
+    # ssh has found the canonical name already, and paramiko refuses an option without a value.
+    lines = re.findall(r"^(?!host |canonical)\w+ +\S.*", result.stdout, re.MULTILINE)
     return _lookup(machine, "\n".join(["Host *", *lines]), machine.host)
+
+
+def _address(machine: Machine) -> list[str]:
+    """The arguments of ssh that name a machine."""
+    port = ["-p", str(machine.port)] if machine.port else []
+    user = ["-l", machine.user] if machine.user else []
+    return [*port, *user, "--", machine.host]
+
+
+def _as_arguments(options: dict[str, Any]) -> list[str]:
+    """The arguments of ssh for a machine that has only these options."""
+    keys = [f"-i{file}" for file in options.get("identityfile", [])]
+    others = [f"-o{name}={value}" for name, value in options.items() if isinstance(value, str)]
+    return ["-F", "none", *keys, *others, "--", options["hostname"]]
 
 
 def _vagrant(machine: Machine) -> dict[str, Any]:

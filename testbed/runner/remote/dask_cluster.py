@@ -262,6 +262,7 @@ class Cluster(Pool[Task]):
         self._job = job
         self._keep = keep
         self._to = to
+        self._said: set[str] = set()
         self._busy: dict[Any, tuple[Task, float, set[str]]] = {}
         """The task of each job, its beginning, and the workers that may run it."""
 
@@ -277,7 +278,7 @@ class Cluster(Pool[Task]):
     def _start(self, task: Task, began: float) -> None:
         future = self._cluster.client.submit(
             dask_worker.perform,
-            job_archive.pack(self._job(task)),
+            job_archive.pack(self._job(task), self._said),
             workers=list(self._cluster.workers),
             resources={} if self._cluster.simulated else {dask_worker.LAB: 1},
             pure=False,

@@ -8,16 +8,19 @@ before the rename that completes the copy. Only then does it remove the remote d
 from __future__ import annotations
 
 import hashlib
+import io
+import json
 import secrets
 import shlex
 import sys
+import tarfile
 import time
 from collections.abc import Callable, Iterator, Sequence
 from datetime import UTC, datetime
 from pathlib import Path
 from typing import Any, TypeVar
 
-from testbed.errors import TestbedError
+from testbed.errors import TestbedError, UsageError
 from testbed.experiment import Experiment
 from testbed.progress import Progress, relay_progress
 from testbed.records import provenance
@@ -29,10 +32,16 @@ from testbed.runner.remote.job import Job
 from testbed.runner.remote.machines import Machine
 
 PATIENCE_S = 300.0
-"""For this long, the command tries to connect again after the connection broke. The remote run
-continues in any case."""
+"""For this long, the command tries to connect again each time the connection breaks. The remote
+run continues in any case."""
 
 _PAUSE_S = 2.0
+
+_FRUITLESS = 10
+"""A request that loses so many connections in a row without progress would fail for ever."""
+
+_SAME = {"settings": "setting", "code": "code", "seed": "--seed"}
+"""What must be equal so that a command continues a job, in words."""
 
 _Answer = TypeVar("_Answer")
 
@@ -41,35 +50,71 @@ def run(
     machine: Machine,
     experiment: Experiment,
     *,
-    seed: int,
+    seed: int | None,
     command: Sequence[str],
     folder: Path,
     progress: Progress,
+    resume: bool = False,
 ) -> Path:
     """Runs an experiment on a remote machine. Returns the copy of its run directory below `folder`.
 
-    Ctrl-C also ends the remote run. Raises `RemoteError` if the run cannot be started, if it fails,
-    or if the connection stays lost.
+    Ctrl-C also ends the remote run. Its finished cells stay there, and `resume` continues after
+    them. Raises `RemoteError` if the run cannot be started, if it fails, or if the connection stays
+    lost.
     """
     name = f"{datetime.now(UTC).strftime('%Y%m%dT%H%M%S')}-{secrets.token_hex(4)}"
     line = _Line(machine)
-    data = job_archive.pack(Job(experiment, seed, tuple(command)))
+    job = Job(experiment, secrets.randbits(32) if seed is None else seed, tuple(command))
+    data = job_archive.pack(job)
+    line()  # a Ctrl-C during the login has nothing to end
     try:
-        # This request is repeated if the connection breaks. The job still starts only once.
-        line.ask("start", name, provenance.code_hash(), data=data)
+        # These requests are repeated if the connection breaks. The job still starts only once.
+        if resume:
+            name = _resumable(line, data, any_seed=seed is None)
+            line.ask("start", name, provenance.code_hash(), "again")
+        else:
+            line.ask("start", name, provenance.code_hash(), data=data)
         return follow(line, name, folder, progress)
-    except KeyboardInterrupt:
-        line.ask("end", name)
+    except KeyboardInterrupt as interrupt:
+        _end(line, name, interrupt)
         raise
     finally:
         line.close()
 
 
+def _resumable(line: _Line, data: bytes, any_seed: bool) -> str:
+    """The name of the newest job there that equals the job in an archive. Raises `UsageError`."""
+    with tarfile.open(fileobj=io.BytesIO(data)) as archive:
+        about = archive.extractfile(job_archive.ABOUT)
+        assert about is not None
+        wanted = json.load(about)
+    same = [key for key in _SAME if not (any_seed and key == "seed")]
+    there, others = line.ask("look"), []
+    jobs = {job["id"]: job for job in (*there["jobs"], *there["interrupted"])}
+    for name, job in sorted(jobs.items(), reverse=True):
+        if job.get("experiment") == wanted["experiment"]:
+            others.append(", ".join(_SAME[key] for key in same if job.get(key) != wanted[key]))
+            if not others[-1]:
+                return str(name)
+    run = f"run of {wanted['experiment']} on {line.machine.name}"
+    if others:
+        remedy = "use the same, or start without --resume"
+        raise UsageError(f"--resume: the {run} was started with another {others[0]}; {remedy}")
+    raise UsageError(f"--resume: no {run} is unfinished; start without --resume")
+
+
+def _end(line: _Line, name: str, cause: BaseException) -> None:
+    """Ends a job. If it has results, they stay there, and a note at the `cause` says so."""
+    if line.ask("end", name, "keep")["kept"]:
+        kept = f"finished runs are kept on {line.machine.name}"
+        cause.add_note(f"{kept}; the same `testbed remote run` with --resume continues")
+
+
 def fetch(machine: Machine, folder: Path, progress: Progress) -> list[Path]:
     """Waits for the remote run in progress, if there is one, and fetches all finished runs.
 
-    Failed runs are removed from the remote machine. If all runs have failed, raises a `RemoteError`
-    with the reason.
+    Of a failed run, only finished cells stay on the remote machine. If all runs have failed, raises
+    a `RemoteError` with the reason.
     """
     line = _Line(machine)
     fetched, failures = [], []
@@ -96,7 +141,7 @@ def stop(machine: Machine) -> int:
     with connect(machine) as connection:
         running = [job["id"] for job in connection.ask("look")["jobs"] if job["alive"]]
         for name in running:
-            connection.ask("end", name)
+            connection.ask("end", name, "keep")
     return len(running)
 
 
@@ -105,6 +150,8 @@ class _Line:
 
     def __init__(self, machine: Machine) -> None:
         self.machine = machine
+        self.losses = 0
+        """The connections that the current request has lost since it last made progress."""
         self._connection: Connection | None = None
 
     def __call__(self) -> Connection:
@@ -125,22 +172,23 @@ class _Line:
 
         If the first connection fails, that is an error at once.
         """
-        lost_at = None
+        lost_at, self.losses = None, 0
         while True:
             try:
                 return request()
             except LostError as error:
                 failure: RemoteError = error
+                lost_at = time.monotonic()
+                self.losses += 1
+                if self.losses == 1:
+                    text = "connection lost; a run there continues; connecting again"
+                    print(f"testbed: {self.machine.name}: {text}", file=sys.stderr)
             except UnreachableError as error:
                 if lost_at is None:
                     raise
                 failure = error
             self.close()
-            if lost_at is None:
-                lost_at = time.monotonic()
-                text = "connection lost; a run there continues; connecting again"
-                print(f"testbed: {self.machine.name}: {text}", file=sys.stderr)
-            if time.monotonic() - lost_at > PATIENCE_S:
+            if time.monotonic() - lost_at > PATIENCE_S or self.losses == _FRUITLESS:
                 pick_up = f"fetch the run later: testbed remote fetch {self.machine.name}"
                 raise LostError(f"{failure}; {pick_up}") from failure
             time.sleep(_PAUSE_S)
@@ -154,15 +202,16 @@ def follow(line: _Line, name: str, folder: Path, progress: Progress) -> Path:
     def listen() -> None:
         _, blocks = line().stream("follow", name, str(log.offset))
         for block in blocks:
+            line.losses = 0
             log.hear(block)
 
     line.keep(listen)
     job = next((job for job in line.ask("look")["jobs"] if job["id"] == name), None)
-    if job is None:
-        raise RemoteError(f"{line.machine.name}: the run was stopped: testbed remote stop")
-    if "run" not in job:
-        line.ask("end", name)
-        raise RemoteError(f"{line.machine.name}: {job['error']}")
+    if job is None or "run" not in job:
+        problem = job["error"] if job else "the run was stopped: testbed remote stop"
+        failure = RemoteError(f"{line.machine.name}: {problem}")
+        _end(line, name, failure)
+        raise failure
     try:
         path = line.keep(lambda: _fetched(line(), job, folder))
     except ResultsError as error:

@@ -6,6 +6,8 @@ directory, and `ended.json` with the path of the run directory or an error.
 `ssh_endpoint` starts a job for `testbed remote`. Such a job continues if the connection breaks.
 `fork_server` starts a job in a cluster. Such a job ends with the worker, which holds the job's
 standard input open. So does a job with `--tied`.
+
+A job that is started again in the same folder continues after its last finished cell.
 """
 
 from __future__ import annotations
@@ -23,6 +25,7 @@ from testbed.emulator import lab
 from testbed.errors import TestbedError
 from testbed.experiment import Experiment
 from testbed.progress import RemoteProgress
+from testbed.records import unfinished
 
 FILE = "job.pickle"
 
@@ -64,12 +67,18 @@ def _run(folder: Path) -> Path:
     expected_s = simulation.expected_s if job.simulated else emulation.expected_s
     progress.expect(sum(map(expected_s, job.experiment.cells)))
     carry_out = simulation.simulate if job.simulated else emulation.emulate_in_lab
-    return carry_out(
+    place = folder / "results" / job.experiment.name
+    resume = bool(unfinished.newest_first(place))
+    run = carry_out(
         _settled(job.experiment, folder),
         seed=job.seed,
         folder=folder / "results",
         progress=progress,
+        resume=resume,
     )
+    if resume and unfinished.newest_first(place):
+        print("testbed: the machine's software has changed, so all cells ran again", flush=True)
+    return run
 
 
 def _settled(experiment: Experiment, folder: Path) -> Experiment:

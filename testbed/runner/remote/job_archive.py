@@ -9,67 +9,88 @@ from __future__ import annotations
 import hashlib
 import io
 import json
+import os
 import pickle
 import re
 import tarfile
+import warnings
 from collections.abc import Callable
 from dataclasses import replace
 from datetime import UTC, datetime
 from pathlib import Path
 from typing import Any
 
+from testbed.errors import Notice
 from testbed.experiment.programs.description import MAELSTROM
-from testbed.records import atomic_files, run_directory
-from testbed.runner.remote import source_archive
+from testbed.records import atomic_files, provenance, run_directory
+from testbed.runner.remote import _program_files, source_archive
 from testbed.runner.remote.errors import RemoteError
 from testbed.runner.remote.job import FILE, Job
 
 ABOUT = "about.json"
 
 _NAME = re.compile(r"\w[\w.-]*")
-"""The names that are accepted from another machine for files and folders."""
+"""The names that are accepted from another machine for an experiment and a run."""
 
 
-def pack(job: Job) -> bytes:
-    """The archive of a job's folder."""
-    cells, files = [], {}
-    for cell in job.experiment.cells:
-        if cell.protocol_source.startswith(f"{MAELSTROM}:"):
+def pack(job: Job, said: set[str] | None = None) -> bytes:
+    """The archive of a job's folder. Warns of files beside a program that are not in it. Jobs that
+    share the set `said` give each warning once."""
+    try:
+        return _pack(job, set() if said is None else said)
+    except OSError as error:
+        raise RemoteError(f"{error.filename}: {error.strerror}, so it cannot be sent") from error
+
+
+def _pack(job: Job, said: set[str]) -> bytes:
+    files: dict[str, Path] = {}
+    moved = {}
+    for source in dict.fromkeys(cell.protocol_source for cell in job.experiment.cells):
+        if source.startswith(f"{MAELSTROM}:"):
             raise RemoteError(
-                f"{cell.protocol_source}: its files are unknown; describe the node in a TOML file, "
+                f"{source}: its files are unknown; describe the node in a TOML file, "
                 'start = ["{here}/my-node"], which is sent with the files that it names'
             )
-        path = Path(cell.protocol_source)
-        if path.is_absolute():
-            # Files beside two protocols may have the same name, so each has its own folder.
-            source = f"protocols/{hashlib.sha256(str(path).encode()).hexdigest()[:8]}/{path.name}"
-            files[source] = path
-            files |= _named(path, source)
-            cell = replace(cell, protocol_source=source)
-        cells.append(cell)
+        if os.path.isabs(source):
+            protocol = Path(os.path.normpath(source))
+            places = _places(protocol, said)
+            moved[source] = places[protocol]
+            files |= {place: path for path, place in places.items()}
+    cells = (
+        replace(cell, protocol_source=moved.get(cell.protocol_source, cell.protocol_source))
+        for cell in job.experiment.cells
+    )
     sent = replace(job, experiment=replace(job.experiment, cells=tuple(cells)))
+    settings = json.dumps(job.experiment.manifest(), sort_keys=True, default=str)
     about = {
         "experiment": job.experiment.name,
         "started": datetime.now(UTC).isoformat(timespec="seconds"),
-        "sources": {source: str(path) for source, path in files.items()},
+        "sources": {place: source for source, place in moved.items()},
+        "seed": job.seed,
+        "settings": hashlib.sha256(settings.encode()).hexdigest(),
+        "code": provenance.code_hash(files.values()),
     }
     out = io.BytesIO()
     with tarfile.open(fileobj=out, mode="w:gz") as archive:
-        source_archive.add(archive, FILE, pickle.dumps(sent))
         source_archive.add(archive, ABOUT, json.dumps(about).encode())
-        for source, path in files.items():
-            source_archive.add(archive, source, path.read_bytes(), path.stat().st_mode & 0o777)
+        source_archive.add(archive, FILE, pickle.dumps(sent))
+        for place, path in files.items():
+            state = path.stat()
+            mode = state.st_mode & 0o777
+            source_archive.add(archive, place, path.read_bytes(), mode, state.st_mtime)
     return out.getvalue()
 
 
-def _named(program: Path, source: str) -> dict[str, Path]:
-    """The files that a program's description names with `{here}`. The keys are their paths in the
-    job's folder."""
-    if program.suffix != ".toml":
-        return {}
-    names = re.findall(r"\{here\}/([\w./-]+)", program.read_text(encoding="utf-8"))
-    files = {f"{source.rpartition('/')[0]}/{name}": program.parent / name for name in names}
-    return {place: path for place, path in files.items() if path.is_file() and ".." not in place}
+def _places(protocol: Path, said: set[str]) -> dict[Path, str]:
+    """The files that travel with a protocol, and their paths in the job's folder."""
+    files, notice = _program_files.choose(protocol)
+    if notice and notice not in said:
+        said.add(notice)
+        warnings.warn(notice, Notice, stacklevel=1)
+    # Files beside two protocols may have the same name, so each has its own folder.
+    folder = f"protocols/{hashlib.sha256(bytes(protocol)).hexdigest()[:8]}"
+    top = os.path.commonpath([file.parent for file in files])
+    return {file: f"{folder}/{file.relative_to(top)}" for file in sorted(files)}
 
 
 def receive(folder: Path, about: dict[str, Any], run: str, fill: Callable[[Path], object]) -> Path:
@@ -95,7 +116,7 @@ def receive(folder: Path, about: dict[str, Any], run: str, fill: Callable[[Path]
 def safe_path(folder: Path, file: str) -> Path:
     """The path for a file below `folder`; makes the folders above it. Another machine has chosen
     the name, so it is checked."""
-    if not all(map(_NAME.fullmatch, file.split("/"))):
+    if "\0" in file or {"", ".", ".."} & {*file.split("/")}:
         raise RemoteError(f"{file!r}: not the name of a file in a run directory")
     path = folder / file
     path.parent.mkdir(parents=True, exist_ok=True)

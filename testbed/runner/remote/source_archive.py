@@ -25,11 +25,14 @@ def pack() -> bytes:
     return out.getvalue()
 
 
-def add(archive: tarfile.TarFile, name: str, data: bytes, mode: int = 0o644) -> None:
+def add(
+    archive: tarfile.TarFile, name: str, data: bytes, mode: int = 0o644, time_s: float = 0
+) -> None:
     """Adds a file to an archive. By default all users may read it."""
     entry = tarfile.TarInfo(name)
     entry.size = len(data)
     entry.mode = mode
+    entry.mtime = time_s
     archive.addfile(entry, io.BytesIO(data))
 
 

@@ -7,12 +7,14 @@ before the answer.
 
 Each job has a folder `jobs/ID`. `job.pickle` and `protocols/` were sent with the job, `log` has its
 output, and `ended.json` has its result. The job holds a lock on its folder as long as it runs.
+A job that was ended with finished cells waits in `interrupted/ID` until it is started again.
 """
 
 from __future__ import annotations
 
 import errno
 import fcntl
+import glob
 import hashlib
 import json
 import os
@@ -23,11 +25,13 @@ import subprocess
 import sys
 import tarfile
 import time
+from contextlib import suppress
 from typing import Any
 
 HOME = os.path.expanduser("~/.local/share/gossip-testbed")
 CODE = os.path.join(HOME, "code")
 JOBS = os.path.join(HOME, "jobs")
+_INTERRUPTED = os.path.join(HOME, "interrupted")
 STAMP = os.path.join(CODE, ".code")
 """The file with the hash of the code. It exists only if the set-up was finished."""
 
@@ -50,8 +54,10 @@ class Refused(Exception):
 
 
 def look() -> None:
-    """Answers with the hash of the code and a list of the jobs, oldest first."""
-    answer({"code": _text(STAMP), "jobs": [_job(name) for name in _jobs()]})
+    """Answers with the hash of the code, the jobs, and the interrupted jobs, oldest first."""
+    jobs = [_job(name) for name in _jobs()]
+    interrupted = [_about(os.path.join(_INTERRUPTED, name)) for name in _jobs(_INTERRUPTED)]
+    answer({"code": _text(STAMP), "jobs": jobs, "interrupted": interrupted})
 
 
 def install() -> None:
@@ -89,39 +95,48 @@ def finish(code: str) -> None:
     answer({})
 
 
-def start(name: str, code: str) -> None:
-    """Starts a job. Standard input has the archive of its folder. Does nothing if the job
-    exists."""
+def start(name: str, code: str, again: str = "") -> None:
+    """Starts a job. Standard input has the archive of its folder. Does nothing if the job exists.
+
+    With `again`, continues a job that was interrupted. Its plan has the paths of its protocols, so
+    it gets its old folder back.
+    """
     signal.signal(signal.SIGHUP, signal.SIG_IGN)  # from here on, the connection may break
     folder = os.path.join(JOBS, name)
-    if not os.path.isdir(folder):
+    if not os.path.isdir(folder) or (again and not _alive(name)):
         _check_code(code)
         _check_idle()
         _check_room("start")
-        new = os.path.join(JOBS, ".partial-" + name)
-        os.makedirs(new, exist_ok=True)
-        _unpack(new)
-        os.rename(new, folder)
-        lock = os.open(folder, os.O_RDONLY)
-        fcntl.flock(lock, fcntl.LOCK_EX)
-        with open(os.path.join(folder, "log"), "wb") as log:
-            job = subprocess.Popen(
-                [
-                    os.path.join(CODE, ".venv", "bin", "python"),
-                    "-m",
-                    "testbed.runner.remote.job",
-                    folder,
-                ],
-                cwd=CODE,
-                stdin=subprocess.DEVNULL,
-                stdout=log,
-                stderr=log,
-                pass_fds=[lock],  # the lock ends with the last process that has it
-                start_new_session=True,
-            )
-        with open(os.path.join(folder, "pid"), "w") as pid:
-            pid.write(str(job.pid))
+        if not again:
+            new = os.path.join(JOBS, ".partial-" + name)
+            os.makedirs(new, exist_ok=True)
+            _unpack(new)
+            os.rename(new, folder)
+        elif not os.path.isdir(folder):
+            os.rename(os.path.join(_INTERRUPTED, name), folder)
+        if "run" not in _job(name):
+            _launch(folder)
     answer({})
+
+
+def _launch(folder: str) -> None:
+    lock = os.open(folder, os.O_RDONLY)
+    fcntl.flock(lock, fcntl.LOCK_EX)
+    with suppress(FileNotFoundError):
+        os.remove(os.path.join(folder, "ended.json"))
+    python = os.path.join(CODE, ".venv", "bin", "python")
+    with open(os.path.join(folder, "log"), "wb") as log:
+        job = subprocess.Popen(
+            [python, "-m", "testbed.runner.remote.job", folder],
+            cwd=CODE,
+            stdin=subprocess.DEVNULL,
+            stdout=log,
+            stderr=log,
+            pass_fds=[lock],  # the lock ends with the last process that has it
+            start_new_session=True,
+        )
+    with open(os.path.join(folder, "pid"), "w") as pid:
+        pid.write(str(job.pid))
 
 
 def follow(name: str, offset: str) -> None:
@@ -161,9 +176,10 @@ def results(name: str) -> None:
     send(digest.hexdigest().encode())
 
 
-def end(name: str) -> None:
-    """Ends a job as Ctrl-C would, and removes it with its results."""
-    folder = os.path.join(JOBS, name)
+def end(name: str, keep: str = "") -> None:
+    """Ends a job as Ctrl-C would, and removes it. With `keep`, a job with results is put aside
+    instead. Answers whether it is kept."""
+    folder, aside = os.path.join(JOBS, name), os.path.join(_INTERRUPTED, name)
     if os.path.isdir(folder):
         deadline = time.monotonic() + END_S
         if _alive(name):
@@ -172,8 +188,18 @@ def end(name: str) -> None:
             if time.monotonic() > deadline:
                 raise Refused(f"{name} does not end; kill its process on that machine")
             time.sleep(0.1)
-        shutil.rmtree(folder)
-    answer({})
+        with suppress(FileNotFoundError):  # another command may end the same job
+            if keep and _has_results(folder):
+                os.makedirs(_INTERRUPTED, exist_ok=True)
+                os.rename(folder, aside)
+            else:
+                shutil.rmtree(folder)
+    answer({"kept": os.path.isdir(aside)})
+
+
+def _has_results(folder: str) -> bool:
+    """Whether a job has a run directory, whole or unfinished."""
+    return bool(glob.glob(os.path.join(glob.escape(folder), "results", "*", "*", "*")))
 
 
 def _unpack(folder: str) -> None:
@@ -183,15 +209,20 @@ def _unpack(folder: str) -> None:
         archive.extractall(folder)
 
 
-def _jobs() -> list[str]:
-    names = os.listdir(JOBS) if os.path.isdir(JOBS) else []
+def _jobs(folder: str = JOBS) -> list[str]:
+    names = os.listdir(folder) if os.path.isdir(folder) else []
     return sorted(name for name in names if not name.startswith("."))
+
+
+def _about(folder: str) -> dict[str, Any]:
+    about = json.loads(_text(os.path.join(folder, "about.json")) or "{}")
+    return {"id": os.path.basename(folder), **about}
 
 
 def _job(name: str) -> dict[str, Any]:
     folder = _folder(name)
     alive = _alive(name)
-    job = {"id": name, "alive": alive, **json.loads(_text(os.path.join(folder, "about.json")))}
+    job = {"alive": alive, **_about(folder)}
     ended = _text(os.path.join(folder, "ended.json"))
     if ended:
         job.update(json.loads(ended))

@@ -1,0 +1,107 @@
+"""Chooses the files that travel with a user's protocol or program.
+
+A description may lie in a home folder, so its folder is not sent as a whole. The files and folders
+that it names with `{here}` are sent. So is each file beside them whose name stands in a file that
+is sent, as in `import settings` or `source ./lib.sh`. That works for any language, but misses names
+that a program computes. Therefore a notice names the files that stay.
+"""
+
+from __future__ import annotations
+
+import os
+import re
+from collections.abc import Iterable, Iterator
+from contextlib import suppress
+from pathlib import Path
+
+from testbed.experiment.programs import catalog
+
+_MODULES = {".py", ".js", ".mjs", ".cjs", ".ts", ".rb", ".lua", ".pm", ".class", ".beam", ".so"}
+"""Code names these files without their suffix."""
+
+_IMPLIED = {"__init__.py", "__main__.py", "index.js", "package.json"}
+"""An interpreter reads these files although no code names them."""
+
+_NEVER_NEEDED = {"__pycache__", ".git"}
+_SYSTEM = ("/usr/", "/bin/", "/sbin/", "/etc/")
+
+_LARGEST_SOURCE = 2**20
+"""A larger file is data or a compiled program, in which short names occur by chance."""
+
+_NAMED = 10
+"""So many names fit into a notice."""
+
+
+def choose(protocol: Path) -> tuple[set[Path], str]:
+    """The files to send, and a notice about those that stay; "" if none stays."""
+    sent, left = {protocol}, set[Path]()
+    remedy = "make them importable on the other machine"
+    if protocol.suffix.lower() == ".toml":
+        sent, left = _with_mentioned({protocol, *_named(protocol)})
+        remedy = "if it needs one, add a line `# {here}/NAME` to that file"
+    code = {Path(os.path.normpath(file)) for file in catalog.files(str(protocol))}
+    left |= {file for file in code - sent if not str(file).startswith(_SYSTEM)}
+    left.discard(protocol.with_name("results"))
+    if not left:
+        return sent, ""
+    first = sorted(left, key=lambda path: (path not in code, path.suffix not in _MODULES, path))
+    names = ", ".join(str(path).removeprefix(f"{protocol.parent}/") for path in first[:_NAMED])
+    more = f" and {len(left) - _NAMED} more" if len(left) > _NAMED else ""
+    return sent, f"{protocol.name} is sent without {names}{more}; {remedy}"
+
+
+def _named(description: Path) -> Iterator[Path]:
+    """The files that a description names with `{here}`, and those in the folders that it names."""
+    text = description.read_text(encoding="utf-8", errors="replace")
+    for rest in re.findall(r"\{here\}/(?=([^\"'\n]+))", text):
+        # A name may have blanks, and other words may follow it. The longest one that exists counts.
+        ends = [match.start() for match in re.finditer(r"[^\w./-]|$", rest)]
+        paths = (Path(os.path.normpath(f"{description.parent}/{rest[:end]}")) for end in ends[::-1])
+        path = next(filter(os.path.exists, paths), None)
+        if path and path not in description.parents:
+            yield from _below(path, ())
+
+
+def _below(path: Path, above: tuple[Path, ...]) -> Iterator[Path]:
+    if os.path.isfile(path):
+        yield path
+    elif os.path.isdir(path) and (real := path.resolve()) not in above:
+        for entry in _entries([path]):
+            yield from _below(entry, (*above, real))
+
+
+def _with_mentioned(named: set[Path]) -> tuple[set[Path], set[Path]]:
+    """These files with all that they mention, and the other entries of their folders. Hidden files
+    may have secrets, so a mention does not send them."""
+    sent, text = {*named}, _text(named)
+    folders = {file.parent for file in named}
+    left = _entries(folders) - named - folders
+    seen = {folder.resolve() for folder in folders}
+    while found := {path for path in left if path.name[0] != "." and _mentions(text, path)}:
+        files = {*filter(os.path.isfile, found)}
+        below = {path for path in found if os.path.isdir(path) and path.resolve() not in seen}
+        seen |= {folder.resolve() for folder in below}
+        sent |= files
+        text += _text(files)
+        left = (left - found) | _entries(below)
+    return sent, {path for path in left if path.name[0] != "." or _mentions(text, path)}
+
+
+def _mentions(text: bytes, path: Path) -> bool:
+    module = path.name.partition(".")[0] if path.suffix in _MODULES else ""
+    name = os.fsencode(module or path.name)
+    whole = rb"(?<!\w)%s(?!\w)" % re.escape(name)
+    return path.name in _IMPLIED or (name in text and re.search(whole, text) is not None)
+
+
+def _text(files: Iterable[Path]) -> bytes:
+    small = (file for file in files if file.stat().st_size <= _LARGEST_SOURCE)
+    return b"".join(file.read_bytes() + b"\n" for file in small)
+
+
+def _entries(folders: Iterable[Path]) -> set[Path]:
+    entries: set[Path] = set()
+    for folder in folders:
+        with suppress(PermissionError):
+            entries |= {path for path in folder.iterdir() if path.name not in _NEVER_NEEDED}
+    return entries

@@ -1,0 +1,45 @@
+"""Which files travel with a program."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+import pytest
+
+from testbed.runner.remote._program_files import choose
+
+
+def chosen(folder: Path, word: str, files: dict[str, str]) -> tuple[set[Path], str]:
+    for name, text in {"my.toml": f'start = ["sh", "{word}"]', **files}.items():
+        (folder / name).parent.mkdir(parents=True, exist_ok=True)
+        (folder / name).write_text(text)
+    return choose(folder / "my.toml")
+
+
+@pytest.mark.parametrize(
+    ("word", "files"),
+    [
+        ("{here}/a.py", {"a.py": "import b", "b.py": "open('c.json')", "c.json": ""}),
+        ("{here}/a.py", {"a.py": "from p import b", "p/b.py": "", "p/__init__.py": ""}),
+        ("{here}/src/a.js", {"src/a.js": "require('./b')", "src/b.js": ""}),
+        (
+            "{here}/größe 1.sh -c {here}/.conf",
+            {"größe 1.sh": ". lib.sh", "lib.sh": "", ".conf": ""},
+        ),
+        ("{here}/../a.py", {"../a.py": "import b", "../b.py": ""}),
+        ("--data={here}/data", {"data/1": "", "data/more/2": ""}),
+        ("java -cp {here} Node", {"Node.class": "\0Node$1\1", "Node$1.class": ""}),
+    ],
+)
+def test_the_files_that_a_program_names_travel_with_it(tmp_path, word, files) -> None:
+    folder = tmp_path.resolve() / "program"
+    wanted = {(folder / name).resolve() for name in ("my.toml", *files)}
+    assert chosen(folder, word, files) == (wanted, "")
+
+
+def test_other_files_stay_and_are_named(tmp_path: Path) -> None:
+    others = dict.fromkeys([".env", ".ssh/key", "secrets.txt", "plugin7.py", "results/a"], "")
+    files = {"a.py": "import secrets; load('.env', f'plugin{n}')", **others}
+    sent, notice = chosen(tmp_path, "{here}/a.py", files)
+    assert {file.name for file in sent} == {"a.py", "my.toml"}
+    assert notice.startswith("my.toml is sent without plugin7.py, .env, secrets.txt; ")
