@@ -1,10 +1,12 @@
-"""What the testbed asks of the operating system outside a lab, on Linux and on macOS."""
+"""What the testbed asks of the operating system, on Linux and on macOS."""
 
 from __future__ import annotations
 
+import math
 import os
 import sys
 
+from testbed import _control_groups
 from testbed.errors import UsageError
 
 
@@ -26,12 +28,13 @@ def refuse_windows() -> None:
 
 
 def processors() -> int:
-    """The number of processors that this process may use."""
-    if hasattr(os, "sched_getaffinity"):
-        return len(os.sched_getaffinity(0))
-    return os.cpu_count() or 1
+    """The number of processors that this process may use. A container's quota is rounded up."""
+    if not hasattr(os, "sched_getaffinity"):
+        return os.cpu_count() or 1
+    return math.ceil(min([len(os.sched_getaffinity(0)), *_control_groups.processor_quotas()]))
 
 
 def memory_bytes() -> int:
-    """All memory of the machine, free or not."""
-    return os.sysconf("SC_PAGE_SIZE") * os.sysconf("SC_PHYS_PAGES")
+    """All memory of the machine, or of the container if that has less; free or not."""
+    installed = os.sysconf("SC_PAGE_SIZE") * os.sysconf("SC_PHYS_PAGES")
+    return min([installed, *(limit for limit, _ in _control_groups.memory_limits())])

@@ -5,6 +5,7 @@ from __future__ import annotations
 import sys
 from pathlib import Path
 
+from testbed import _control_groups
 from testbed.errors import UsageError
 
 
@@ -29,13 +30,7 @@ def free_bytes(root: Path = Path("/")) -> int:
     except FileNotFoundError:
         return sys.maxsize
     free = int(fields[fields.index("MemAvailable:") + 1]) * 1024
-    group = root / "sys/fs/cgroup"
-    try:
-        limit = (group / "memory.max").read_text(encoding="ascii").strip()
-        used = int((group / "memory.current").read_text(encoding="ascii"))
-    except (OSError, ValueError):
-        return free  # there is no version-2 control group, or it is the root, which has no limit
-    return free if limit == "max" else min(free, max(int(limit) - used, 0))
+    return min([free, *(left for _, left in _control_groups.memory_limits(root))])
 
 
 def _gigabytes(count: int) -> str:

@@ -136,6 +136,7 @@ def test_a_lab_may_open_as_many_files_as_it_is_allowed_to() -> None:
 
 def test_a_lab_has_its_own_run_with_the_users_directories_in_it() -> None:
     kept = [name for name in ("media", "user") if Path("/run", name).is_dir()]
+    kept += [".testbed-cgroups"] if Path("/sys/fs/cgroup").is_dir() else []
     assert sorted(lab.call(lambda: os.listdir("/run"))) == sorted(["lock", *kept])
 
 

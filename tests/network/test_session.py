@@ -13,6 +13,7 @@ from pathlib import Path
 import pytest
 
 from agents import registry
+from testbed import machine
 from testbed.emulator.hosts.session import Session
 from testbed.emulator.shaping.nfqueue import Nfqueue
 from testbed.experiment.orders import Order
@@ -219,7 +220,7 @@ def test_each_core_gets_as_many_crews_as_asked_for_each_in_a_session_of_its_own(
     graph = two_subnets.build(hosts=64)
     with Session(graph, ["push"], tmp_path, crews_per_core=2) as session:
         pids = [*session.fleet.pids.values()]
-        assert len(pids) == 2 * len(os.sched_getaffinity(0))
+        assert len(pids) == 2 * machine.processors()
         assert [os.getsid(pid) for pid in pids] == pids
         spread(session, 0.5)
         assert session.finish().complaints == []

@@ -30,7 +30,16 @@ KNOWS_MININET = re.compile(
 )
 PURE_FOLDERS = r"testbed/(analysis/(queries|metrics|theory|claims)|reports/plots)/.*\.py"
 ABOVE = ("__main__", "_compat")
-BELOW = ("_live_hooks", "commit", "_install_venv", "progress", "machine", "errors", "_spelling")
+BELOW = (
+    "_live_hooks",
+    "commit",
+    "_install_venv",
+    "progress",
+    "machine",
+    "_control_groups",
+    "errors",
+    "_spelling",
+)
 """The modules beside the packages of the architecture page's table, from top to bottom."""
 APART = {
     "analysis": {"emulator"},

@@ -133,17 +133,14 @@ def _python() -> Check:
 
 
 def _capacity() -> Check:
+    from testbed.simulator.memory_limit import free_bytes
+
     cores = machine.processors()
-    memory_kb = _available_kb()
+    memory_kb = free_bytes() // 1024
     hosts = min(memory_kb // HOST_KB, cores * HOSTS_PER_CORE)
     detail = f"{cores} cores, {memory_kb // 2**20} GiB free: about {hosts} hosts at 0.5 s a round"
     remedy = "use smaller sizes (--set nodes=...) or a longer round (--set run.round_s=...)"
     return Check("256 hosts", "validate --quick", False, hosts >= 256, detail, remedy)
-
-
-def _available_kb() -> int:
-    with open("/proc/meminfo", encoding="ascii") as lines:
-        return next(int(line.split()[1]) for line in lines if line.startswith("MemAvailable:"))
 
 
 # A program, its Debian package, and its purpose.

@@ -7,7 +7,6 @@ Nodes are assigned to the processes in turn, so that each process has a part of 
 from __future__ import annotations
 
 import json
-import os
 import socket
 import subprocess
 import time
@@ -19,6 +18,7 @@ from typing import Any
 
 from agents.address_table import AddressTable
 from agents.runtime import _launcher
+from testbed import machine
 from testbed.emulator.hosts._fleet import BATCH, Death
 from testbed.errors import TestbedError
 
@@ -218,7 +218,7 @@ class SharedProcesses:
 
 def processors() -> int:
     """The number of processors that this process may use."""
-    return len(os.sched_getaffinity(0))
+    return machine.processors()
 
 
 def _wait() -> None:

@@ -9,13 +9,14 @@ import warnings
 
 import pytest
 
+from testbed import machine
 from testbed.runner import background
 
 
 @pytest.fixture(autouse=True)
 def two_processors(monkeypatch):
     monkeypatch.setattr(background, "allowed", True)
-    monkeypatch.setattr(os, "sched_getaffinity", lambda _: {0, 1})
+    monkeypatch.setattr(machine, "processors", lambda: 2)
 
 
 def done(task):
@@ -37,7 +38,7 @@ def no_fork():
     "patch",
     [
         (background, "allowed", False),
-        (os, "sched_getaffinity", lambda _: {0}),
+        (machine, "processors", lambda: 1),
         (os, "fork", no_fork),
     ],
     ids=["library", "one processor", "too many processes"],

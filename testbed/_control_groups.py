@@ -1,0 +1,80 @@
+"""The limits of a container or a service: those of this process's control groups, and of the groups
+above them.
+
+The files are described in Linux's `admin-guide/cgroup-v2`, and for version 1 in
+`admin-guide/cgroup-v1/memory` and `scheduler/sched-bwc`. Swap space is left out.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from contextlib import suppress
+from pathlib import Path
+
+IN_LAB = "run/.testbed-cgroups"
+"""In a lab, whose own /sys hides the groups, this link leads to them."""
+
+_ROOT = Path("/")
+
+_MEMORY = (
+    ("memory.max", "memory.current", ("active_file", "inactive_file", "slab_reclaimable")),
+    (
+        "memory.limit_in_bytes",
+        "memory.usage_in_bytes",
+        ("total_active_file", "total_inactive_file"),
+    ),
+)
+"""For versions 2 and 1: the limit, the use, and the caches in `memory.stat` that the kernel gives
+back. `file` and `cache` will not do, because they include the files of a tmpfs."""
+
+_NO_LIMIT = 2**62
+"""Version 1 shows a larger number for a group without a limit of memory."""
+
+
+def folder(root: Path = _ROOT) -> Path:
+    """The folder with all groups."""
+    with suppress(PermissionError):
+        if (root / IN_LAB).is_symlink():
+            return root / IN_LAB
+    return root / "sys/fs/cgroup"
+
+
+def processor_quotas(root: Path = _ROOT) -> Iterator[float]:
+    """The quota of each group that has one, in processors."""
+    for group in _groups("cpu", root):
+        for files in (("cpu.max",), ("cpu.cfs_quota_us", "cpu.cfs_period_us")):
+            words = [word for name in files for word in _text(group / name).split()]
+            if len(words) == 2 and words[0].isdecimal():  # no quota is "max" or -1
+                yield int(words[0]) / int(words[1])
+
+
+def memory_limits(root: Path = _ROOT) -> Iterator[tuple[int, int]]:
+    """The limit and the free memory of each group that has a limit, in bytes."""
+    for group in _groups("memory", root):
+        for limit_file, use_file, caches in _MEMORY:
+            text = _text(group / limit_file).strip()
+            if text.isdecimal() and (limit := int(text)) < _NO_LIMIT:
+                lines = map(str.split, _text(group / "memory.stat").splitlines())
+                cached = sum(int(size) for name, size in lines if name in caches)
+                used = max(int(_text(group / use_file) or 0) - cached, 0)
+                yield limit, max(limit - used, 0)
+
+
+def _groups(controller: str, root: Path) -> set[Path]:
+    """The folders that may have limits. Not all exist: a container may see its own group at the
+    top, under the name that the group has outside."""
+    top = folder(root)
+    folders = {top}
+    for line in _text(root / "proc/self/cgroup").splitlines():
+        _, controllers, name = line.split(":", 2)
+        if not controllers or controller in controllers.split(","):
+            mount, own = top / controller if controllers else top, Path(name.lstrip("/"))
+            folders |= {mount / group for group in (own, *own.parents)}
+    return folders
+
+
+def _text(path: Path) -> str:
+    try:
+        return path.read_text("utf-8", "surrogateescape")
+    except OSError:
+        return ""
