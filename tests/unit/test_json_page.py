@@ -118,6 +118,7 @@ def test_the_page_names_the_fields_that_are_printed(tmp_path, capfd, monkeypatch
         ("grades", grade_class.document([Grade("mine.py", True, 10, ())])),
         ("doctor", printed("doctor")),
         ("results", simulated),
+        ("list-of-results", printed("list", "results", *at)),
         ("fetched-runs", printed("remote", "fetch", "lab1", *at)),
         ("machines", printed("remote", "list")),
         ("plots", printed("plot", "latest", "infection_curve", *at)),

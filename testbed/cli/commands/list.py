@@ -1,30 +1,45 @@
-"""`testbed list`: the protocols, topologies and other plug-ins that there are."""
+"""`testbed list`: the protocols, topologies and other plug-ins, or the stored results."""
 
 from __future__ import annotations
 
 from collections.abc import Sequence
-from typing import Any
+from dataclasses import asdict
+from pathlib import Path
+from typing import TYPE_CHECKING, Any
 
 import click
 
 from testbed.cli.exits import print_json
-from testbed.cli.options import (
-    as_json,
-)
+from testbed.cli.options import as_json, results_option
 from testbed.errors import UsageError, suggest_names
 
+if TYPE_CHECKING:
+    from testbed.records._listing import StoredResult
+
 KINDS = ("protocols", "programs", "topologies", "experiments", "claims", "metrics", "plots")
+_CHOICES = (*KINDS, "results")
+
+_MOST_VALUES = 4
+"""Of more values of a setting, only the first and the last are shown."""
 
 
 @click.command("list")
-@click.argument("kind", metavar="|".join(KINDS), shell_complete=lambda *_: list(KINDS))
+@click.argument("kind", metavar="|".join(_CHOICES), shell_complete=lambda *_: list(_CHOICES))
+@results_option
 @as_json
-def list_(kind: str, as_json: bool) -> int:
-    """Lists all protocols, topologies and so on, with their options."""
+def list_(kind: str, as_json: bool, results: Path = Path("results")) -> int:
+    """Lists all protocols, topologies and so on, with their options.
+
+    `results` lists the stored runs, sweeps and validations, the newest last. `testbed plot` and
+    `testbed report` take their names.
+    """
+    if kind == "results":
+        _list_results(results, as_json)
+        return 0
     from testbed.experiment import plugin_index
 
     if kind not in KINDS:
-        raise UsageError(f"unknown kind {kind}; {suggest_names(kind, KINDS)}")
+        raise UsageError(f"unknown kind {kind}; {suggest_names(kind, _CHOICES)}")
     entries = plugin_index.entries(kind)
     if as_json:
         print_json({"schema": 1, "kind": kind, "entries": entries})
@@ -43,3 +58,44 @@ def show(listed: Sequence[dict[str, Any]]) -> None:
             default, unit = option["default"], f" {option['unit']}" if option["unit"] else ""
             value = "unset" if default is None else '""' if default == "" else f"{default}{unit}"
             click.echo(f"    {option['name']} = {value}  ({option['domain']})  {option['help']}")
+
+
+def _list_results(folder: Path, as_json: bool) -> None:
+    from testbed.records._listing import stored_results
+
+    stored = stored_results(folder)
+    if as_json:
+        print_json({"schema": 1, "kind": "results", "entries": [*map(asdict, stored)]})
+    elif not stored:
+        click.echo(f"No results in {folder}; run an experiment, or name a folder with --results.")
+    else:
+        rows = [("name", "date (UTC)", "ran", "size", "varied"), *map(_row, stored)]
+        widths = [max(map(len, column)) for column in zip(*rows, strict=True)]
+        for row in rows:
+            line = "  ".join(map("{:{}{}}".format, row, "<<<><", widths)).rstrip()
+            click.echo("".join(letter if letter.isprintable() else "?" for letter in line))
+        click.echo(f"{_size(sum(each.size_bytes for each in stored))} in all")
+
+
+def _row(result: StoredResult) -> tuple[str, ...]:
+    varied = "  ".join(_setting(*each) for each in result.varied.items()) or "-"
+    return (
+        result.name,
+        result.date[:16].replace("T", " "),
+        result.evidence.replace("emulated", "on hosts") or "-",
+        _size(result.size_bytes),
+        varied if result.state == "complete" else f"{varied}  ({result.state})",
+    )
+
+
+def _setting(name: str, values: Sequence[Any]) -> str:
+    if len(values) > _MOST_VALUES:
+        return f"{name}={values[0]},...,{values[-1]} ({len(values)})"
+    return f"{name}={','.join(map(str, values))}" if values else name
+
+
+def _size(size_bytes: int) -> str:
+    for unit, factor in (("GB", 1e9), ("MB", 1e6)):
+        if size_bytes >= factor:
+            return f"{size_bytes / factor:.1f} {unit}"
+    return f"{size_bytes / 1e3:.0f} kB"

@@ -1,0 +1,149 @@
+"""Lists the runs, sweeps and validations of a results folder. It reads no tables."""
+
+from __future__ import annotations
+
+import json
+import os
+from collections.abc import Iterable, Mapping, Sequence
+from contextlib import suppress
+from dataclasses import dataclass, field, replace
+from datetime import UTC, datetime
+from pathlib import Path
+from typing import Any
+
+from testbed.errors import TestbedError, UsageError
+from testbed.records import run_directory, schema_checks, unfinished
+from testbed.records.atomic_files import PARTIAL
+from testbed.records.checkpoints import LINES
+
+_GRID = ("protocol", "topology", "nodes", "loss_ratio", "timing")
+_GROUPS = {"parameters": "topology.", "options": "", "run": ""}
+"""The tables of a cell, each with the prefix that its keys have in `--set`."""
+_TOO_LONG = ("faults", "network")
+"""Settings that are listed without their values."""
+
+
+@dataclass(frozen=True)
+class StoredResult:
+    """docs/reference/json.md describes the fields."""
+
+    name: str
+    date: str
+    size_bytes: int
+    evidence: str = ""
+    varied: Mapping[str, list[Any]] = field(default_factory=dict)
+    state: str = "complete"
+
+
+def stored_results(results: Path) -> list[StoredResult]:
+    """The oldest first. A damaged result is listed as unreadable."""
+    try:
+        folders = [*results.iterdir()]
+    except FileNotFoundError:
+        return []
+    except OSError as error:
+        raise UsageError(
+            f"results folder {results}: {error.strerror}; name another one with --results"
+        ) from error
+    found = []
+    for path in (path for folder in folders for path in folder.glob("*")):
+        with suppress(FileNotFoundError):  # a run that ends meanwhile removes its folder
+            if _is_result(path):
+                found.append(_read(path))
+    return sorted(found, key=lambda each: (each.date, each.name))
+
+
+def _is_result(path: Path) -> bool:
+    if path.name.startswith(PARTIAL) or (path.name == run_directory.LATEST and path.is_symlink()):
+        return False
+    files = (run_directory.MANIFEST, run_directory.SWEEP, LINES)
+    return any(os.path.isfile(path / name) for name in files)
+
+
+def _read(path: Path) -> StoredResult:
+    date = _date(path).isoformat(timespec="seconds")
+    result = StoredResult(f"{path.parent.name}/{path.name}", date, _size_bytes(path))
+    try:
+        if run_directory.is_complete_run(path):
+            manifest = schema_checks.document(path / run_directory.MANIFEST)
+            if "experiment" in manifest:
+                return _of_run(result, manifest)
+            return _of_validation(result, manifest, path.parents[1])
+        if unfinished.is_unfinished(path):
+            with (path / LINES).open("rb") as lines:
+                return replace(_of_run(result, json.loads(lines.readline())), state="unfinished")
+        return _of_sweep(result, path)
+    except (TestbedError, OSError, ValueError, LookupError, TypeError, AttributeError):
+        return replace(result, state="unreadable")
+
+
+def _of_run(result: StoredResult, manifest: Mapping[str, Any]) -> StoredResult:
+    varied = _varied([_settings(cell) for cell in manifest["experiment"]["cells"]])
+    return replace(result, evidence=str(manifest["evidence"]), varied=varied)
+
+
+def _of_validation(
+    result: StoredResult, manifest: Mapping[str, Any], results: Path
+) -> StoredResult:
+    evidence = set() if manifest["runs"] else {"simulated"}  # models need no runs
+    for run in manifest["runs"]:
+        with suppress(TestbedError):  # the run was deleted
+            file = run_directory.relocated_run(run, results) / run_directory.MANIFEST
+            evidence.add(schema_checks.document(file)["evidence"])
+    claims = {"claims": [*manifest["claims"]]}
+    return replace(result, evidence=" and ".join(sorted(evidence)), varied=claims)
+
+
+def _of_sweep(result: StoredResult, path: Path) -> StoredResult:
+    plan = schema_checks.document(path / run_directory.SWEEP)
+    points = [trial["point"] for trial in sorted(plan["trials"], key=lambda each: each["index"])]
+    varied = {key: _distinct(point[key] for point in points) for key in points[0]}
+    finished = run_directory.complete_runs(path)
+    if finished:  # each trial has a grid of its own
+        varied = {**_of_run(result, schema_checks.document(finished[0])).varied, **varied}
+    state = "complete" if len(finished) >= len(points) else "unfinished"
+    return replace(result, evidence=str(plan["evidence"]), varied=varied, state=state)
+
+
+def _settings(cell: Mapping[str, Any]) -> dict[str, Any]:
+    settings = {key: cell[key] for key in _GRID}
+    for group, prefix in _GROUPS.items():
+        settings |= {prefix + key: value for key, value in cell[group].items()}
+    return settings | {key: cell.get(key) for key in _TOO_LONG}
+
+
+def _varied(cells: Sequence[Mapping[str, Any]]) -> dict[str, list[Any]]:
+    """Leaves out settings that follow from earlier ones, such as the defaults of each protocol."""
+    varied = {}
+    points: list[tuple[str, ...]] = [()] * len(cells)
+    keys = dict.fromkeys(key for cell in cells for key in cell)
+    for key in sorted(keys, key=_TOO_LONG.__contains__):
+        values = _distinct(cell[key] for cell in cells if key in cell)
+        if len(values) > 1:
+            finer = [(*at, repr(cell.get(key))) for at, cell in zip(points, cells, strict=True)]
+            if key in _GRID or len({*finer}) > len({*points}):
+                varied[key], points = [] if key in _TOO_LONG else values, finer
+    return varied
+
+
+def _distinct(values: Iterable[Any]) -> list[Any]:
+    return [*{repr(value): value for value in values}.values()]
+
+
+def _date(path: Path) -> datetime:
+    """From the name if that has one, because a copy has new times."""
+    with suppress(ValueError):
+        stamp = path.name.removeprefix(unfinished.PREFIX).partition("-")[0]
+        return datetime.strptime(stamp, "%Y%m%dT%H%M%S.%fZ").replace(tzinfo=UTC)
+    if trials := run_directory.complete_runs(path):
+        return _date(trials[0].parent)
+    return datetime.fromtimestamp(path.stat().st_mtime, UTC)
+
+
+def _size_bytes(path: Path) -> int:
+    """As `du` counts it."""
+    blocks = 0
+    for entry in (path, *path.rglob("*")):
+        with suppress(OSError):
+            blocks += entry.lstat().st_blocks
+    return blocks * 512
