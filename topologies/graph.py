@@ -15,7 +15,7 @@ from functools import wraps
 from ipaddress import IPv4Network
 from typing import Any, get_type_hints
 
-from topologies.parts import _link_settings
+from topologies.parts import _link_settings, _script_hint
 from topologies.parts._core import split_core, with_core
 from topologies.parts._link_settings import UNSET
 from topologies.parts._mesh import MOST_ROUTERS, Mesh, Site, populate, spanning_tree
@@ -232,6 +232,7 @@ def topology(shape: Callable[..., Shape | RadioShape | Mesh]) -> Callable[..., G
     The function takes only the parameters of this topology. `build` also takes the parameters that
     all topologies have, such as `hosts` and `loss_ratio`.
     """
+    _script_hint.print_if_only_defined(shape)
     hosts, *common = list(inspect.signature(_build_graph).parameters.values())[2:]
     own = inspect.signature(shape).parameters
     signature = inspect.Signature([hosts, *own.values(), *common])

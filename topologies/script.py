@@ -46,10 +46,15 @@ def ready(file: str, arguments: Sequence[str] | None = None) -> tuple[Graph, lis
     from topologies import catalog
     from topologies.parts.elements import GraphError
 
+    topology, path = name, Path(file).resolve()
+    if path.is_file() and path.parent != catalog.FOLDER.resolve():  # a user's copy of a topology
+        _enter_environment(name, file)
+        importlib.import_module("testbed")  # lets the catalog read files
+        topology = str(path)
     try:
-        values, commands = _parse(name, sys.argv[1:] if arguments is None else arguments)
+        values, commands = _parse(topology, sys.argv[1:] if arguments is None else arguments)
         _enter_environment(name, file)  # a network with cycles needs networkx
-        return catalog.build(name, **values), commands
+        return catalog.build(topology, **values), commands
     except GraphError as error:
         print(f"{name}: {error}", file=sys.stderr)
         sys.exit(USAGE)
@@ -76,7 +81,7 @@ def _parse(name: str, arguments: Sequence[str]) -> tuple[dict[str, Any], list[st
     from topologies.parts.elements import GraphError, suggest_names
 
     parser = _Parser(
-        prog=f"{name}.py",
+        prog=f"{Path(name).stem}.py",
         description=f"Opens Mininet's command line on the topology {name}.",
         allow_abbrev=False,
     )

@@ -76,7 +76,9 @@ def script(name: str) -> Path | None:
         ) from None
     imports = (node for node in ast.walk(tree) if isinstance(node, ast.ImportFrom))
     names = {f"{node.module}.{each.name}" for node in imports for each in node.names}
-    return None if "topologies.graph.topology" in names else path
+    builds = (n for n in tree.body if isinstance(n, ast.FunctionDef) and n.name == "build")
+    decorators = {ast.unparse(each).split(".")[-1] for n in builds for each in n.decorator_list}
+    return None if "topologies.graph.topology" in names or "topology" in decorators else path
 
 
 @lru_cache
