@@ -85,6 +85,8 @@ class LinkInfo:
     """The index of the other end of a veth pair."""
     master: int = 0
     """The index of the bridge whose port it is."""
+    carrier: bool = False
+    """Whether both ends are up."""
 
 
 def _mac(value: str) -> bytes:
@@ -322,6 +324,7 @@ def _info(answer: bytes) -> LinkInfo:
         alias=fields.get(_IFLA_IFALIAS, b"").rstrip(b"\0").decode(errors="replace"),
         peer=struct.unpack("=I", fields.get(_IFLA_LINK, bytes(4)))[0],
         master=struct.unpack("=I", fields.get(_IFLA_MASTER, bytes(4)))[0],
+        carrier=carrier,
     )
 
 

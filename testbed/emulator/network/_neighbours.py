@@ -10,6 +10,7 @@ from __future__ import annotations
 import warnings
 from collections import defaultdict
 from collections.abc import Iterator
+from functools import cache
 from typing import Any
 
 from testbed.emulator.kernel import rtnetlink
@@ -36,13 +37,15 @@ def fill(net: Network) -> None:
                 device = devices[intf] = rtnetlink.link(channel, intf.name)
                 for address in rtnetlink.addresses(channel).get(device.index, ()):
                     owners[address.ip] = device
+        entry = cache(rtnetlink.neighbour)  # the hosts of a graph share an index, and so requests
         for intf, device in devices.items():
             others = [(ip, owner.mac) for ip, owner in owners.items() if owner is not device]
             if others:
+                requests = [entry(device.index, *each, "its LAN") for each in others]
                 with channel_of(intf.node) as channel:
-                    channel.ask(
-                        [rtnetlink.neighbour(device.index, *each, intf.name) for each in others]
-                    )
+                    channel.ask(requests)
+                if net.graph:
+                    intf.setup = (*dict.fromkeys((*intf.setup, *requests)),)
 
 
 def problems(net: Network) -> list[str]:

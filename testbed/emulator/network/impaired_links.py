@@ -14,11 +14,12 @@ import random
 import threading
 from collections.abc import Sequence
 from dataclasses import replace
-from typing import Any, NamedTuple
+from typing import Any, ClassVar, NamedTuple
 
 from testbed.emulator.kernel import namespaces, rtnetlink, sysctls
 from testbed.emulator.kernel.netlink import NetlinkError, NetlinkSocket
 from testbed.emulator.network import cleanup
+from testbed.emulator.network._carrier import CarrierWatcher
 from testbed.emulator.network.links import wait_until_up
 from testbed.emulator.network.nodes import netns_of
 from testbed.emulator.shaping import Port, Shaper, ShapingCounts
@@ -70,6 +71,14 @@ class QueueCounts(NamedTuple):
 
 class Cable:
     """Joins two new interfaces. `Node` and `Nodes` of `testbed.emulator.shaping` at once."""
+
+    _carrier: ClassVar[CarrierWatcher | None] = None
+
+    @classmethod
+    def pass_carrier(cls) -> None:
+        """From now on, an interface loses its carrier while the other end of its cable is down.
+        That takes a thread."""
+        cls._carrier = cls._carrier or CarrierWatcher(_ENDS)
 
     def __init__(self, plugs: Sequence[Plug]) -> None:
         """Makes the interfaces. Raises TestbedError, for example if a name is taken."""
@@ -201,6 +210,8 @@ class Cable:
         if not self._settled:
             self._settled = True
             self._apply()
+        if self._carrier:
+            self._carrier.update(self.netns)
         with namespaces.in_netns(self.netns), NetlinkSocket(self.name) as channel:
             for end in _ENDS:
                 wait_until_up(channel, end)
@@ -215,6 +226,8 @@ class Cable:
         if self.netns < 0:
             return
         del _cables[self._index]
+        if self._carrier:
+            self._carrier.forget(self.netns)
         for complaint in self._shaping.complaints():
             _log.warning("%s", complaint)
         self._shaping.close()

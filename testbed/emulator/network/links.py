@@ -19,7 +19,7 @@ from mininet.log import warn
 
 from testbed.emulator.kernel import namespaces, rtnetlink
 from testbed.emulator.kernel.netlink import NetlinkError, NetlinkSocket, Request
-from testbed.emulator.network import cleanup
+from testbed.emulator.network import _dropped_entries, cleanup
 from testbed.emulator.network.nodes import Node, netns_of
 from testbed.errors import TestbedError, UsageError
 from topologies.parts.checks import NAME_LENGTH
@@ -101,13 +101,17 @@ class Intf(mininet.link.Intf):
     def _switch(self, up: bool) -> None:
         with channel_of(self.node) as channel:
             index = rtnetlink.link(channel, self.name).index
+            if not up:
+                _dropped_entries.save(channel, self)
             channel.ask([rtnetlink.switch(index, up, self.name), *(self.setup if up else ())])
+            _dropped_entries.restore(channel, self)
         if up and isinstance(self.link, Link) and self.link.made:
             self.link.settle()
 
     def setIP(self, ipstr: str, prefixLen: int | None = None) -> str:
         """Gives the interface this address (`10.0.0.1/8`, or the length as a second argument) and
-        removes all others."""
+        removes all others. If it is the first address already, addresses and routes stay, as with
+        ifconfig."""
         if "/" in ipstr:
             self.ip, _, self.prefixLen = ipstr.partition("/")
         elif prefixLen is None:
@@ -115,16 +119,18 @@ class Intf(mininet.link.Intf):
         else:
             self.ip, self.prefixLen = ipstr, str(prefixLen)
         with channel_of(self.node) as channel:
-            index = rtnetlink.link(channel, self.name).index
-            rtnetlink.forget_addresses(channel, index, self.name)
-            own = ipaddress.IPv4Address(self.ip)
-            channel.ask(
-                [
-                    rtnetlink.switch(index, True, self.name),
-                    rtnetlink.address(index, own, int(self.prefixLen), self.name),
-                    *self.setup,
-                ]
-            )
+            device = rtnetlink.link(channel, self.name)
+            own, length = ipaddress.IPv4Address(self.ip), int(self.prefixLen)
+            old = rtnetlink.addresses(channel).get(device.index)
+            same = old and str(old[0]) == f"{own}/{length}"
+            if old and not same:
+                _dropped_entries.save(channel, self, f"lost the address {old[0]}")
+                rtnetlink.forget_addresses(channel, device.index, self.name)
+            if not (same and device.up):
+                up = rtnetlink.switch(device.index, True, self.name)
+                address = rtnetlink.address(device.index, own, length, self.name)
+                channel.ask([up, address, *self.setup])
+                _dropped_entries.restore(channel, self)
         if isinstance(self.node, Node):
             self.node.add_waiting_route()
         return ""

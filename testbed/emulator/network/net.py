@@ -108,6 +108,8 @@ class Network(mininet.net.Mininet):
             )
             self.hosts.append(node)
             self.nameToNode[host.name] = node
+        for name in world.namespaces:
+            self.nameToNode[name]._as_built = True
         for end in world.bridges:
             _address(Intf.existing(*self._place(end, ports), None), end)
         for wire in world.wires:

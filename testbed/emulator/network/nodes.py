@@ -25,6 +25,7 @@ from mininet.log import warn
 
 from testbed.emulator.kernel import namespaces, rtnetlink, sysctls
 from testbed.emulator.kernel.netlink import NetlinkError, NetlinkSocket
+from testbed.emulator.network import _dropped_entries
 from testbed.emulator.network.bulk_build import namespace_problem
 from testbed.errors import TestbedError, UsageError
 
@@ -46,6 +47,9 @@ class Node(mininet.node.Node):
     ended = False
     waiting_route: Any = None
     """The default route that cannot be added yet."""
+    _as_built = False
+    """Whether it is a node of a graph whose routes and ARP entries are all the testbed's. Then a
+    fault need not list them before it sets a link down."""
     _starting = False
     _shell: subprocess.Popen[bytes] | None = None
     _pid: int | None = None
@@ -81,7 +85,7 @@ class Node(mininet.node.Node):
             self._processes = []
             self._netns = self._open_namespace()
             return
-        self._starting = True
+        self._starting, self._as_built = True, False
         try:
             super().startShell(mnopts)
         finally:
@@ -123,6 +127,19 @@ class Node(mininet.node.Node):
         self._processes = [old for old in self._processes if old.poll() is None]
         self._processes.append(process)
         return process
+
+    def sendCmd(self, *args: Any, **params: Any) -> None:
+        """As Mininet's."""
+        self._started()
+        _dropped_entries.before_command(self, args)
+        super().sendCmd(*args, **params)
+
+    def monitor(self, *args: Any, **params: Any) -> str:
+        """As Mininet's."""
+        output: str = super().monitor(*args, **params)
+        if not self.waiting:
+            _dropped_entries.after_command(self)
+        return output
 
     @property
     def shell(self) -> subprocess.Popen[bytes] | None:
@@ -211,6 +228,7 @@ class Node(mininet.node.Node):
 
     def setARP(self, ip: str, mac: str) -> str:
         """Adds a permanent neighbour, on the interface that leads to it."""
+        self._as_built = False
         address = ipaddress.IPv4Address(ip)
         with self.channel() as channel:
             index = rtnetlink.device_to(channel, address)
@@ -223,7 +241,7 @@ class Node(mininet.node.Node):
         If nothing leads to the gateway yet, the route waits until the node has an address in its
         network.
         """
-        self.waiting_route = None
+        self.waiting_route, self._as_built = None, False
         words = str(intf).split() if " " in str(intf) else ["dev", str(intf)]
         fields = dict(zip(words[::2], words[1::2], strict=False))
         if len(words) % 2 or not fields.keys() <= {"dev", "via"} or ":" in fields.get("via", ""):
@@ -255,6 +273,7 @@ class Node(mininet.node.Node):
 
     def setHostRoute(self, ip: str, intf: Any) -> str:
         """Adds a route to one host straight out of an interface."""
+        self._as_built = False
         with self.channel() as channel:
             index = rtnetlink.link(channel, str(intf)).index
             channel.ask([rtnetlink.route(ipaddress.IPv4Network(ip), None, index, str(intf))])

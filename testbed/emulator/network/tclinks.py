@@ -158,9 +158,9 @@ class CabledLink(Link):
         self.cable = Cable([Plug(name1, mac1, node1), Plug(name2, mac2, node2)])
 
     def settle(self) -> None:
-        super().settle()
         if self.cable:
             self.cable.settle()
+        super().settle()
 
     def stop(self) -> None:
         super().stop()

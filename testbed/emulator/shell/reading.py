@@ -38,6 +38,7 @@ from testbed.emulator.network.tclinks import CabledLink
 from testbed.emulator.shell import (
     _discarded_writes,
     _live_network,
+    _machine_interfaces,
     _topos,
     _unbuilt_topo,
     scripts,
@@ -322,6 +323,7 @@ class _Run:
         switches = dict.fromkeys(scripts.SWITCHES, _Switch)
         scripts.prepare({**switches, **remote, "Mininet": _Mininet, "Link": CabledLink})
         _simplify_interfaces()
+        _machine_interfaces.install(_left_out.append)
         _Mininet.failed_classes = dict(self._request.plain)
         for kind, problem in self._request.plain:
             _left_out.append(f"the node class {kind}, which a plain one replaces ({problem})")

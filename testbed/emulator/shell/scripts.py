@@ -13,6 +13,7 @@ import sys
 import threading
 import traceback
 from collections.abc import Callable, Iterable, Mapping, Sequence
+from contextlib import ExitStack
 from pathlib import Path
 from types import ModuleType
 from typing import Any, ClassVar, NoReturn
@@ -26,8 +27,9 @@ import mininet.node
 import mininet.nodelib
 
 from testbed.emulator import _script_files, network
+from testbed.emulator.network.impaired_links import Cable
 from testbed.emulator.network.tclinks import CabledLink
-from testbed.emulator.shell import _topos, tc_emulation
+from testbed.emulator.shell import _machine_interfaces, _topos, tc_emulation
 from testbed.emulator.shell.mininet_cli import Commands
 from testbed.errors import TestbedError, UsageError
 from topologies.formats import wiring
@@ -49,6 +51,9 @@ _STAND_INS = {
     "mn": "exit 0",  # `mn -c` would delete files of other programs, and the lab is clean
     "sudo": 'while [ "${1#-}" != "$1" ]; do shift; done; exec "$@"',  # a lab's user is root already
 }
+
+_at_end = ExitStack()
+"""Callbacks for the end of the script."""
 
 
 class Switch(network.Bridge):
@@ -183,7 +188,9 @@ def run(
         classes = choose(path, arguments) if choose else {}
         prepare(classes)
         tc_emulation.install(failed, impossible)
-        with _script_files.own_modules(path):
+        _machine_interfaces.install(lambda interface: _say(f"left out: {interface}"))
+        Cable.pass_carrier()
+        with _at_end, _script_files.own_modules(path):
             names = _script_files.execute(path, ModuleType("__main__"), arguments)
             if not networks:
                 _open_topo(_topos.choose(names, arguments, "", classes))
@@ -255,4 +262,5 @@ def add_command(name: str, text: str) -> None:
 
 
 def _say(text: str) -> None:
-    print(f"{Path(sys.argv[0]).name}: {text}", file=sys.stderr, flush=True)
+    # One write, because threads call this while the script prints.
+    print(f"{Path(sys.argv[0]).name}: {text}\n", end="", file=sys.stderr, flush=True)

@@ -1,0 +1,77 @@
+"""Linux drops the routes and ARP entries of an interface that goes down or loses its address.
+
+Static ARP is restored when the interface returns. A script's own routes are only named: Mininet
+loses them too, so scripts add them again, or rely on a route with a higher metric.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterable
+from contextlib import suppress
+from ipaddress import IPv4Address
+from typing import Any, NamedTuple
+from weakref import WeakKeyDictionary
+
+from mininet.log import warn
+
+from testbed.emulator.kernel import _static_entries, rtnetlink
+from testbed.emulator.kernel.netlink import CREATE, EXCL, NetlinkError, NetlinkSocket
+
+
+class _Entries(NamedTuple):
+    routes: list[str]
+    neighbours: dict[IPv4Address, str]
+    cause: str
+
+
+_saved: WeakKeyDictionary[Any, _Entries] = WeakKeyDictionary()
+"""By interface, until it is up again."""
+
+
+def save(channel: NetlinkSocket, intf: Any, cause: str = "went down") -> None:
+    """Notes the entries of an interface, unless it is down already."""
+    device = rtnetlink.link(channel, intf.name)
+    if device.up and not getattr(intf.node, "_as_built", False):
+        routes = _static_entries.routes(channel, device.index)
+        _saved[intf] = _Entries(routes, _static_entries.neighbours(channel, device.index), cause)
+
+
+def restore(channel: NetlinkSocket, intf: Any) -> None:
+    """If the interface is up again, restores its static ARP and its `setup`, and names the routes
+    that are still missing. Entries that the script has made meanwhile stay."""
+    if intf not in _saved or not (device := rtnetlink.link(channel, intf.name)).up:
+        return
+    saved = _saved.pop(intf)
+    present = _static_entries.neighbours(channel, device.index)
+    missing = [entry for entry in saved.neighbours.items() if entry[0] not in present]
+    channel.ask([rtnetlink.neighbour(device.index, *entry, intf.name) for entry in missing])
+    for request in getattr(intf, "setup", ()):
+        with suppress(NetlinkError):  # it exists, or is named below
+            channel.ask([request._replace(flags=CREATE | EXCL)])
+    routes = {*_static_entries.routes(channel, device.index)}
+    if lost := [route for route in saved.routes if route not in routes]:
+        warn(
+            f"{intf.node}: Linux dropped these routes when {intf} {saved.cause}: "
+            f"{', '.join(lost)}; to get one back: {intf.node} ip route add {lost[0]} dev {intf}\n"
+        )
+
+
+def before_command(node: Any, parts: Iterable[Any]) -> None:
+    """Saves the entries of the interfaces that a command for the node's shell may set down. Later
+    is too late: Linux sends no notification about the IPv4 routes that it drops."""
+    words = {*re.findall(r"[\w.-]+", " ".join(map(str, parts)))}
+    for intf in node.intfList() if "down" in words else ():
+        if intf.name in words:
+            with node.channel() as channel, suppress(NetlinkError):  # deleted or renamed
+                save(channel, intf)
+
+
+def after_command(node: Any) -> None:
+    """Restores the entries of the node's interfaces that are up again."""
+    for intf in node.intfList() if _saved else ():
+        if intf in _saved:
+            with node.channel() as channel, suppress(NetlinkError):  # deleted or renamed
+                restore(channel, intf)
+                if getattr(intf.link, "made", False):
+                    intf.link.settle()

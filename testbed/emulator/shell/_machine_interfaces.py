@@ -1,0 +1,45 @@
+"""Unconnected stand-ins for interfaces of the machine, as in `Intf("eth1", node=switch)`.
+
+A lab has none of them. With a stand-in, the rest of the script's network works.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from contextlib import suppress
+from typing import Any
+
+from testbed.emulator.kernel import namespaces, rtnetlink
+from testbed.emulator.kernel.netlink import NetlinkError, NetlinkSocket
+from testbed.emulator.network import Bridge, Intf
+from testbed.emulator.network.links import channel_of, check_name
+
+
+def install(left_out: Callable[[str], None]) -> None:
+    """Lets `Intf` and `Bridge.attach` make stand-ins, and tells `left_out` of each."""
+    make: Callable[..., None] = Intf.__init__
+    attach = Bridge.attach
+
+    def provide(name: str, node: Any) -> None:
+        check_name(name, node)
+        with channel_of(node) as own, NetlinkSocket("lab") as lab:
+            for channel in (own, lab):
+                with suppress(NetlinkError):
+                    rtnetlink.link(channel, name)
+                    return
+            with open(namespaces.network()) as here:
+                lab.ask([rtnetlink.veth(name, 0, None, "unplugged%d", 0, None, here.fileno())])
+        left_out(f"{name} of {node} (a lab has none of the machine's interfaces)")
+
+    def init(intf: Intf, name: str, node: Any = None, *args: Any, **params: Any) -> None:
+        if node and not params.keys() & {"link", "moveIntfFn"} and params.get("up", True):
+            provide(name, node)
+        make(intf, name, node, *args, **params)
+
+    def attach_any(self: Bridge, intf: Any) -> None:
+        if isinstance(intf, str):
+            provide(intf, self)
+        attach(self, intf)
+
+    Intf.__init__ = init  # type: ignore[method-assign, assignment]
+    Bridge.attach = attach_any  # type: ignore[method-assign]
