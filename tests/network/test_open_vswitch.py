@@ -108,6 +108,57 @@ def test_switches_beyond_the_default_controller_forward(installed, tmp_path, mon
     assert "s17 learns by itself" in said and "bytes from 10.0.0.17" in said, said
 
 
+BURSTS = """
+import os, signal, socket, time
+from pathlib import Path
+from testbed.emulator.kernel.namespaces import in_netns
+
+net.staticArp()
+s1.dpctl("add-flow", "actions=normal")
+daemon = int(Path("/run/openvswitch/ovs-vswitchd.pid").read_text())
+with in_netns(h1.netns):
+    sender = socket.socket(type=socket.SOCK_DGRAM)
+for count in 150, 9000:
+    os.kill(daemon, signal.SIGSTOP)
+    for _ in range(count):
+        sender.sendto(bytes(1000), (h2.IP(), 9))
+    os.kill(daemon, signal.SIGCONT)
+    h1.cmd("ping -c1 -w20", h2.IP())
+    print("arrived", h2.cmd("awk '/^Udp: [0-9]/{print $3}' /proc/net/snmp"))
+"""
+
+
+def test_a_burst_arrives_or_is_counted(installed, tmp_path: Path) -> None:
+    said = shell(tmp_path, "controller=None", BURSTS)
+    small, both = map(int, re.findall(r"arrived (\d+)", said))
+    counted = sum(int(n.replace(",", "")) for n in re.findall(r"([\d,]+) from s1-eth1", said))
+    assert small == 150  # the default buffer holds 93
+    assert counted and 0 <= both + counted - 9150 < 10  # pings and IPv6 are dropped, too
+    assert "no effect" not in said and "tunnel" not in said
+
+
+@pytest.mark.long
+def test_the_send_buffer_is_large_before_the_first_frame(installed, tmp_path: Path) -> None:
+    rules = "print(s1.cmd('ss -0amn; ip link')); s1.dpctl('add-flow', 'actions=normal')"
+    said = shell(tmp_path, "controller=None", rules)
+    default = int(Path("/proc/sys/net/core/wmem_default").read_text())
+    assert [int(size) > default for size in re.findall(r",tb(\d+)", said)] == [True] * 4, said
+    assert "spare" not in said
+
+
+@pytest.mark.long
+def test_settings_without_effect_are_named_once(installed, tmp_path: Path) -> None:
+    rules = """
+s1.vsctl("set interface s1-eth1 ingress_policing_rate=2000")
+s1.vsctl("set port s1-eth2 qos=@q -- --id=@q create qos type=linux-htb queues:1=@a",
+         "-- --id=@a create queue other-config:max-rate=2000000")
+s1.vsctl("add-port s1 v1 -- set interface v1 type=vxlan options:remote_ip=127.0.0.2")
+"""
+    said = shell(tmp_path, "", rules)
+    for words in ("s1-eth1: ingress policing", "set_queue and", "v1: in userspace, a tunnel"):
+        assert said.count(words) == 1, said
+
+
 def test_on_bridges_a_line_says_what_has_no_effect(tmp_path: Path, monkeypatch) -> None:
     monkeypatch.setenv("TESTBED_OVS", "0" if shutil.which("ovs-vswitchd") else "")
     said = shell(tmp_path, "", DROP, "sh ovs-vsctl show\n")

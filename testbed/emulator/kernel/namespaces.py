@@ -36,7 +36,7 @@ _CLONE_PARENT = 0x00008000
 _SIGCHLD = 17  # of Linux on every machine but MIPS, SPARC and Alpha
 # x86-64 has its own table of call numbers; ARM64 and RISC-V share the generic one.
 _SYS_CLONE = 56 if platform.machine() == "x86_64" else 220
-_SYS_PIDFD_OPEN = 434  # in every table, like all newer calls
+_SYS_PIDFD_OPEN, _SYS_PIDFD_GETFD = 434, 438  # in every table, like all newer calls
 
 _libc = ctypes.CDLL(None, use_errno=True)
 _libc.mount.argtypes = (
@@ -86,6 +86,16 @@ def mount(source: str, target: str, kind: str, flags: int = 0, data: str = "") -
 def pidfd_open(pid: int) -> int:
     """Returns a descriptor of a process, which becomes readable when the process ends."""
     return _checked(_libc.syscall(_SYS_PIDFD_OPEN, pid, 0, 0, 0, 0), "pidfd_open")
+
+
+def _copy_descriptor(pid: int, descriptor: int) -> int:
+    """Duplicates a descriptor of another process, see pidfd_getfd(2). It needs Linux 5.6."""
+    process = pidfd_open(pid)
+    try:
+        copy = _libc.syscall(_SYS_PIDFD_GETFD, process, descriptor, 0, 0, 0)
+        return _checked(copy, "pidfd_getfd")
+    finally:
+        os.close(process)
 
 
 def die_with_parent(number: int) -> None:

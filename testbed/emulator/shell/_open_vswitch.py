@@ -25,6 +25,7 @@ from testbed.emulator import network
 from testbed.emulator.kernel import namespaces, open_ports
 from testbed.emulator.network.nodes import netns_of
 from testbed.emulator.shell import _openflow_use, scripts
+from testbed.emulator.shell._datapath_monitor import DatapathMonitor
 from testbed.emulator.shell.scripts import _say
 from testbed.errors import TestbedError, UsageError
 
@@ -53,6 +54,8 @@ done
 exec {real} "$@"
 """
 
+_monitor = DatapathMonitor(FOLDER, _say)
+
 
 def classes(script: Path, arguments: Sequence[str]) -> dict[str, Any]:
     """Starts Open vSwitch if the script needs it, and returns the classes that replace Mininet's.
@@ -70,6 +73,8 @@ def classes(script: Path, arguments: Sequence[str]) -> dict[str, Any]:
             scripts.add_command(name, f"echo '{message}' >&2; exit 1")
         return {}
     _start_daemons()
+    _monitor.start()
+    scripts._at_end.callback(_monitor.check)
     _say(f"Open vSwitch runs in userspace, for {uses or f'{CHOICE}=1'}")
     by_name: dict[str, Any] = dict.fromkeys(
         ("OVSSwitch", "OVSKernelSwitch", "UserSwitch"), OVSSwitch
@@ -127,6 +132,12 @@ class OVSSwitch(mininet.node.OVSSwitch):  # type: ignore[misc]
         if controllers and not real:
             self.failMode = "standalone"
         super().start(real)
+        if not self.batch:
+            _monitor.enlarge_buffers()
+
+    def attach(self, intf: Any) -> None:
+        super().attach(intf)
+        _monitor.enlarge_buffers()
 
 
 class OVSBridge(OVSSwitch, mininet.node.OVSBridge):  # type: ignore[misc]
@@ -212,7 +223,15 @@ class Mininet(scripts.Mininet):
     ) -> None:
         super().__init__(topo, switch, host, controller, *more, **params)
 
-    build, start = network.Network.build, network.Network.start
+    build = network.Network.build
+
+    def start(self) -> None:
+        network.Network.start(self)
+        _monitor.enlarge_buffers()
+
+    def stop(self) -> None:
+        _monitor.check()  # while the ports exist
+        super().stop()
 
     def addLink(self, *args: Any, **params: Any) -> Any:
         link = super().addLink(*args, **params)
