@@ -72,8 +72,8 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
     axes.yaxis.set_major_formatter(FuncFormatter(lambda y, _: f"{y:g}"))
     axes.set_ylim(bottom=axes.get_ylim()[0] / 2)
     axes.set_ylabel("core load while all hosts gossip\n(packets a round, log scale)")
-    cells = [cell for arm in arms for cell in arm.cells]
-    single = all(c.has_central_core or c.engine or len(c.graph.cores) == 1 for c in cells)
+    drawn = [cell for arm in arms for cell in arm.cells]
+    single = all(c.has_central_core or c.engine or len(c.graph.cores) == 1 for c in drawn)
     title = TITLE if single else "packets through the core per round"
     _style.title(
         figure,

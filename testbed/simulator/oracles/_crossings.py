@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from functools import lru_cache
 from random import Random
+from typing import Any
 
 import numpy as np
 
@@ -28,7 +29,7 @@ def crossings_per_round(
     """The mean of the runs, each until its last infection and for a round at least. Targets are
     drawn with replacement, and `subnets` must divide `nodes`."""
     conditions = _typed(nodes, fan_out, True, subnets, True, loss_ratio, np.inf, np.inf, 0, 0, 1)
-    epidemic = _reference_loop.epidemic if _is_for_python(runs * nodes) else _compiled()
+    epidemic: Any = _reference_loop.epidemic if _is_for_python(runs * nodes) else _compiled()
     infected_at, (parent, *scratch) = np.empty(nodes), _scratch(nodes)
     size, (times, ends), total = nodes // subnets, _room(0), 0.0
     for key, *phases in zip(*_begin(Random(nodes), runs, nodes), strict=True):

@@ -1,0 +1,35 @@
+"""From the kernel's counts by run to the tables."""
+
+from __future__ import annotations
+
+from itertools import count
+from types import SimpleNamespace
+from typing import Any
+
+from testbed import experiment
+from testbed.experiment.replicates import replicates
+from testbed.records.fidelity.packet_counts import Count
+from testbed.runner._run_tables import RunTableBuffer
+from testbed.runner.emulation._load_meter import LoadMeter, Snapshot
+
+
+def measured(*complaints: str) -> RunTableBuffer:
+    """Three runs, of which the second one sent nothing. Run 9 is over, and its packets are late."""
+    cell, tables = experiment.load("latency").cells[0], RunTableBuffer()
+    counters = SimpleNamespace(clear=lambda: [*complaints])
+    session: Any = SimpleNamespace(graph=cell.graph(), run_counters=counters)
+    tables.replicates = [*replicates(1, count(1), 0, cell, 3, 0.1)]
+    counts = {run: [Count("r0", "r1", "r2", 16, 10 * run, 0)] for run in (1, 3, 9)}
+    before, after = Snapshot({"r0": 0}), Snapshot({"r0": 1}, counts)
+    LoadMeter(session, tables).add_totals(tables.replicates, before, after)
+    return tables
+
+
+def test_a_repeated_run_leaves_the_loads_of_the_others() -> None:
+    tables = measured()
+    tables.drop({1})
+    assert {row["first_run"]: row["core_packets"] for row in tables.batches} == {2: 0, 3: 30}
+
+
+def test_counters_without_room_void_their_runs() -> None:
+    assert [each.reasons for each in measured("no room").replicates] == [["no room"]] * 3
