@@ -33,6 +33,7 @@ def router_bytes_per_round(tables: RunTables) -> pd.Series[float]:
     of="batch",
     words="router load",
     axis_unit="packets a multicast",
+    cost=True,
 )
 def router_packets_per_multicast(tables: RunTables) -> pd.Series[float]:
     """Packets that the routers forward for each multicast, added over all routers.

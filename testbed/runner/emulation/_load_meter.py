@@ -79,7 +79,7 @@ class LoadMeter:
     def add_periods(
         self, runs: Sequence[Replicate], snapshots: Sequence[Snapshot], everywhere: Sequence[int]
     ) -> None:
-        """Adds the core's packets in each period between the readings of saturated runs.
+        """Adds the core's packets between each two readings of saturated runs.
         `everywhere` are the places of the readings of all routers."""
         names = [router.name for router in self._session.graph.routers]
         for key, mine in self._batches(runs):

@@ -26,6 +26,7 @@ from testbed.experiment.programs.catalog import SECOND
 from testbed.experiment.replicates import Replicate, concurrency, replicates
 from testbed.progress import Progress
 from testbed.records import loads
+from testbed.records._core import read_periods
 from testbed.records.fidelity import health
 from testbed.runner._run_tables import flight_s
 from testbed.runner.emulation._dissemination import PATIENCE_S, Dissemination
@@ -163,10 +164,12 @@ class Workloads:
         apart = math.ceil(PAUSE_S * len(self._session.graph.links) / round_s)
         counted = at_once if self._session.run_counters else 1
         everywhere = loads.boundaries(periods, max(1, apart), counted)
+        at_core = read_periods(cell, everywhere)
         due = replicates[0].start_ns / 1e9 + cell.run.warmup_rounds * round_s
         for period in range(periods + 1):
             self._session.wait_until(due + period * round_s)
-            snapshots.append(self._meter.read(everywhere=period in everywhere))
+            if period in at_core:
+                snapshots.append(self._meter.read(everywhere=period in everywhere))
             self._show_core()
             if period:
                 self._progress.advance(planned_s(self._experiment, cell) / periods)
@@ -179,7 +182,7 @@ class Workloads:
             player.end()
             self._note_faults(cell, batch, player)
         self._judge_links(replicates)
-        self._meter.add_periods(replicates, snapshots, everywhere)
+        self._meter.add_periods(replicates, snapshots, [*map(at_core.index, everywhere)])
 
     def _show_core(self) -> None:
         if self._progress.wants_core():

@@ -22,6 +22,7 @@ from testbed.experiment.horizon import Horizon
 from testbed.experiment.replicates import Replicate
 from testbed.progress import Progress
 from testbed.records import loads
+from testbed.records._core import read_periods
 from testbed.records.checkpoints import Checkpoints
 from testbed.records.fidelity.packet_counts import Count
 from testbed.runner._run_tables import RunTableBuffer, flight_s
@@ -189,10 +190,9 @@ class Workloads(RunTableBuffer):
         cell, batch = planned.cell, planned.shared
         runs, round_s = batch.replicates, cell.run.planned_round_s
         periods = -(-cell.run.rounds // len(runs))
-        times_ns = [
-            round((cell.run.warmup_rounds + period) * round_s * 1e9)
-            for period in range(periods + 1)
-        ]
+        everywhere = loads.boundaries(periods, runs=len(runs))
+        at_core = read_periods(cell, everywhere)
+        times_ns = [round((cell.run.warmup_rounds + period) * round_s * 1e9) for period in at_core]
         if cell.faults:
             self.timelines.append(batch.facts())
         for replicate in runs:
@@ -206,7 +206,7 @@ class Workloads(RunTableBuffer):
             self._end(replicate, simulation)
             self.progress.advance(planned.expected_s / len(runs))
             self.add_batch([replicate], _at_core(times_ns, traffics))
-            for first, last in pairwise(loads.boundaries(periods, runs=len(runs))):
+            for first, last in pairwise(map(at_core.index, everywhere)):
                 for traffic in traffics[first + 1 : last]:
                     traffics[last].take(traffic)
                 amounts = traffics[last].amounts(network.graph, loads.data_types(cell))

@@ -76,6 +76,15 @@ def test_each_saturated_run_has_the_mean_of_its_rounds(tmp_path: Path) -> None:
 
 
 @pytest.mark.long
+def test_a_core_with_many_links_is_read_less_often_and_misses_nothing(tmp_path: Path) -> None:
+    settings = "topology=star", "subnets=16", "nodes=16", "concurrent=5", "run.rounds=100"
+    result = simulate(tmp_path, *settings, experiment="core_load")
+    assert len(result.tables.batches) == 10
+    assert [*result.runs[LOAD]] == pytest.approx([2 * 16] * 5)  # every packet crosses
+    assert result.routers["packets_per_round"].max() == pytest.approx(2 * 16)
+
+
+@pytest.mark.long
 def test_cores_side_by_side_add_up(tmp_path: Path) -> None:
     result = simulate(tmp_path, "topology=leaf_spine", "nodes=8", "repeats=5")
     spines = result.routers[result.routers["router"].str.startswith("spine")]
