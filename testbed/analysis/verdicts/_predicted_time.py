@@ -70,11 +70,14 @@ def growth(arm: Arm, law: str) -> dict[str, Any]:
     reference does. There is no verdict if sqrt N would then pass.
     """
     sizes, plain = arm.sizes, _is_plain(arm, law)
-    if len(sizes) < 2 or (too_few_sizes(arm, rules.LEAST_SPAN) and not plain):
+    modelled, registered = arm.meets(*MODELLED), plain or arm.meets(*LECTURES_NETWORK)
+    # A model of rounds has no network, and its groups may be too large for a reference.
+    unfit = too_few_sizes(arm, rules.LEAST_SPAN) or any(cell.engine for cell in arm.cells)
+    if len(sizes) < 2 or (unfit and not plain) or (registered and not modelled):
         return rules.log_growth(arm).report(math.nan)
     expected = reference_exponent(arm, law)
-    predicted = expected if arm.meets(*MODELLED) else math.nan
-    if plain or arm.meets(*LECTURES_NETWORK):
+    predicted = expected if modelled else math.nan
+    if registered:
         return rules.log_growth(arm).report(predicted)
     usual = estimates.exponent(sizes, [_on_two_subnets(arm, n, law) for n in sizes]).value
     higher = max(0.0, round(expected - usual, 2))

@@ -10,8 +10,10 @@ from pathlib import Path
 from random import Random
 from typing import Any
 
+import pandas as pd
 import pytest
 
+import testbed
 from agents import registry
 from testbed.analysis import claims
 from testbed.analysis.queries import cell_conditions, loads
@@ -194,6 +196,40 @@ def test_uniform_choice_in_place_of_topology_aware_is_refuted(tmp_path: Path, se
     rows = judged(full, spread, topology_aware="blind")
     assert rows["C12 load: constant"].verdict == REFUTED
     assert rows["C12 load: while spreading"].verdict == REFUTED
+
+
+def test_no_reference_is_drawn_for_the_huge_groups_of_a_model(tmp_path: Path) -> None:
+    given: dict[str, Any] = {"engine": "counts", "timing": "sync", "nodes": [16, 2**32]}
+    result = testbed.simulate(
+        "latency", protocols="push", repeats=10, plots=False, results=tmp_path, seed=1, **given
+    )
+    (form,) = (row for row in claims.judge(["C1"], [result.tables]) if row.part == "form")
+    assert "needs 5 or more" in form.reasons[0]
+
+
+@pytest.mark.long
+@pytest.mark.parametrize(
+    ("power", "verdict"), [(0, "supported"), (0.1, "inconclusive"), (0.3, REFUTED)]
+)
+def test_eight_subnets_raise_the_bounds_of_the_time_but_pass_no_power_law(
+    power: float, verdict: str
+) -> None:
+    cells = tuple(
+        cell_conditions.Conditions("topology_aware", {}, "star", {"subnets": 8}, nodes)
+        for nodes in (8, 16, 32, 64, 256)
+    )
+    runs = [
+        {"nodes": cell.nodes, "rounds_to_all": time * cell.nodes**power}
+        for cell in cells
+        for time in reference.sample(
+            cell.nodes, 2, runs=200, topology_aware=True, subnets=8
+        ).rounds_to_all
+    ]
+    rows = pd.DataFrame(runs).assign(voided=False, unhealthy="", round_s=1.0)
+    stated = {"evidence": "emulated", "fan_out": 2, "replacement": True, "loss_ratio": 0.0}
+    arm = selection.Arm("topology_aware", stated, rows, cells=cells)
+    (row,) = claims.decide_claims([claims.load("C12").assess_time(arm)])
+    assert row.measured > 0.4 and row.verdict == verdict
 
 
 def test_one_size_gets_the_packets_of_the_whole_series() -> None:
