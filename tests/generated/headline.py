@@ -267,7 +267,8 @@ class Headline:
     def _has_noise(self) -> bool:
         """Whether two stated times, or two shares of one size, differ by no more than chance."""
         one, other = self.about
-        for noun in ("time", "coverage")[: 1 + (one.nodes == other.nodes)]:
+        gap = abs(_mean(one, "hosts_dead") - _mean(other, "hosts_dead"))
+        for noun in ("time", "coverage")[: 1 + (one.nodes == other.nodes and gap < 1)]:
             pair = [self.samples[noun].get(cell, []) for cell in self.about]
             if min(map(len, pair)) > 1 and max(map(stdev, pair)) > 1e-6:
                 low, high = sorted(pair, key=fmean)
@@ -303,7 +304,7 @@ class Headline:
         return exact or [cell for cell in cells if tables.describes(name, cell)]
 
     def _cell(self, name: str, words: str = "") -> Cell:
-        found = self._named(self._with(self.scope, words), name)
+        found = self._with(self._named(self.scope, name), words)
         require(len(found) == 1, f"{name!r} with {words!r} fits {len(found)} cells")
         return found[0]
 

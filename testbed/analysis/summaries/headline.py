@@ -296,8 +296,9 @@ def _can_be_ranked(shown: Figures, rows: Sequence[Row]) -> bool:
 def _chance(rows: Sequence[Row], shown: Figures) -> Iterator[str]:
     """Names the figures of an answer that differ, but not clearly."""
     assert shown.topic is not None
-    # Counts of hosts differ with the size anyway.
-    by_size = shown.topic is figures.SINGLE and rows[0]["nodes"] != rows[-1]["nodes"]
+    # Counts of hosts differ with the size and with the dead hosts anyway.
+    first, last = (row["nodes"] - figures.hosts("dead", row) for row in (rows[0], rows[-1]))
+    by_size = shown.topic is figures.SINGLE and abs(first - last) >= 1
     noun = "coverage" if shown.topic.whole else "load"
     stated = {
         noun: None if by_size else figures.figure(shown.topic.metric),

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from testbed.analysis.summaries import headline
+from testbed.analysis.summaries import cell_summary, headline
 from tests.unit.testbed.analysis.summaries.test_headline import FAULT, SMALL, row, simulated
 
 
@@ -71,3 +71,14 @@ def test_a_fault_goes_from_the_fewest_to_the_most_dead_hosts(tmp_path) -> None:
     said = headline.of(simulated(tmp_path, SMALL.format('protocol = ["pull", "srm"]', fault)))
     assert "Pull reached 14 of 16 hosts" in said and "srm reached 14 of 16 hosts" in said
     assert said.count("with kill nodes = 0.125, and 8 of 16 hosts") == 2
+
+
+def test_fewer_hosts_for_more_deaths_are_no_chance() -> None:
+    rows = [
+        row("push", 3, hosts_dead=dead)
+        | {"faults": f"kill {dead}"}
+        | {"residue": cell_summary.describe([0, 0, dead / 12]), "dead": dead}
+        for dead in (1, 6)
+    ]
+    said = headline.of(rows, swept=["dead"])
+    assert "with dead = 6" in said and "chance" not in said
