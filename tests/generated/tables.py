@@ -129,7 +129,10 @@ def check_until(words: str, cell: Cell) -> None:
     if "last host" in words:
         rounds = int([*re.findall(r"\d+", words), 0][0])
         for run in (run for run in cell.runs if run.deliveries and not run.hosts["missed"]):
-            last_s = max(run.sent[m] + max(each.values()) for m, each in run.arrivals.items())
+            last_s = max(
+                run.sent[m] + max([*each.values(), *run.kept[m].values()])
+                for m, each in run.arrivals.items()
+            )
             after = (run.seconds - last_s) / run.row.round_s
             require(abs(after - rounds) <= 0.5, f"run {run.row.run} went on for {after} rounds")
 
