@@ -283,7 +283,7 @@ def _setting(cells: Sequence[Cell], role: str, name: str) -> str:
         return matches[0]
     if matches:
         raise UsageError(f"{option(role, name)}: it may mean {' or '.join(matches)}; name one")
-    known = {each for cell in cells for each in cell.settings}
+    known = {each for cell in cells for each in cell.settings} | {"router", "level"}
     begun = [each for each in differing if each.startswith(name)]
     guess = f" did you mean {' or '.join(begun)}?" if begun else _guess(name, [*known])
     problem = f"these runs have no such setting;{guess}"
