@@ -194,8 +194,8 @@ class _Plot:
         if self.goal and self.goal.metric == panel.metric:
             scale = scale.showing(self.goal.value)
             axes.axhline(self.goal.value, **marks.goal())
-        words = f"{words} {labels.window(panel.metric, self.cells)}".strip()
-        _set_axis(axes, "x" if sideways else "y", scale, words, unit, room)
+        window = labels.window(panel.metric, self.cells)
+        _set_axis(axes, "x" if sideways else "y", scale, words, unit, room, window)
         places = (self._name_axis if sideways else self._number_axis)(axes, panel, room)
         by = (*(self.layout.hue or ["protocol"]), *self.layout.shade)
         series, drawn = groups(panel.cells, by), []
@@ -327,11 +327,18 @@ class _Plot:
 
 
 def _set_axis(
-    axes: Axes, name: str, scale: scales.Scale, words: str, unit: str, room: Sequence[float]
+    axes: Axes,
+    name: str,
+    scale: scales.Scale,
+    words: str,
+    unit: str,
+    room: Sequence[float],
+    window: str = "",
 ) -> None:
     axis, length = (axes.xaxis, room[0]) if name == "x" else (axes.yaxis, room[1])
     scale.apply(axis, name, length)
     remark = ", ".join(filter(None, [unit, "log scale" * scale.log]))
     parts = [words, f"({remark})"] if remark else [words]
     fits = _frame.text_width(" ".join(parts)) <= length - 1
-    axis.set_label_text((" " if fits else "\n").join(_frame.fold(p, length) for p in parts))
+    label = (" " if fits else "\n").join(_frame.fold(p, length) for p in parts)
+    axis.set_label_text(f"{label}\n{_frame.fold(window, length)}" if window else label)

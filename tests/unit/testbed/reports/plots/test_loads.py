@@ -36,7 +36,7 @@ def hierarchy(tmp_path_factory: pytest.TempPathFactory) -> testbed.Result:
 
 def test_each_router_has_a_line_with_its_count_and_its_prediction(hierarchy) -> None:
     points, label = drawn(hierarchy, View(hue="router"))
-    assert label.startswith("router load while all hosts gossip")
+    assert label.endswith("while all hosts gossip")
     points["router"] = points["router"].str.removesuffix(" (core)")
     both = points.merge(hierarchy.routers, on=["protocol", "nodes", "router"])
     assert len(both) == 2 * 2 * 7
@@ -76,6 +76,6 @@ def test_the_load_while_the_rumor_spreads_is_predicted(tmp_path: Path) -> None:
     settings = ["nodes=8", "loss_ratio=0,0.4", "repeats=300"]
     result = testbed.simulate("latency", settings=settings, seed=1, results=tmp_path)
     points, label = drawn(result, View(y=(LOAD,)))
-    assert label.startswith("core load while the rumor spreads")
+    assert label == "core load (packets a round) while the rumor spreads"
     assert [*points["n"]] == [300] * 4
     assert_predicted(points)
