@@ -306,12 +306,12 @@ def _shown(rows: Sequence[Row]) -> list[Figure]:
         shown = [name for name in shown if name != "different_states"]
     if all("rounds_to_agreement" in row for row in rows):  # it takes the place of these
         shown = [name for name in shown if name not in ("rounds_to_half", "rounds_to_all")]
-    if any(figures.figure("pause_convictions").mean(row).value > 0 for row in rows):
-        shown.append("pause_convictions")
     if any(figures.figure("false_convictions").mean(row).value > 0 for row in rows):
         shown.append(figures._FALSE_RATE)
     if figures._FALSE_RATE in shown and "false_convictions" not in shown:
         shown.insert(shown.index(figures._FALSE_RATE), "false_convictions")
+    if any(figures.figure("pause_convictions").mean(row).value > 0 for row in rows):
+        shown.append("pause_convictions")
     return figures.columns(rows, shown)
 
 

@@ -16,7 +16,8 @@ from tests.generated.screen import NUMBER, Screen, Untrue, number, require, show
 PLAIN = """rounds_to_half rounds_to_all rounds_to_agreement residue traffic outdated misled noticed
     different_states delivery_ratio delivery_while_up data_per_message control_per_message
     duplicate_share msgs_per_op seconds_to_last_notice seconds_to_return false_convictions
-    traffic_to_last core_packets_per_round hosts_reached hosts_missed hosts_dead hosts_cut_off"""
+    traffic_to_last core_packets_per_round hosts_reached hosts_missed hosts_dead hosts_cut_off
+    pause_convictions"""
 HEADS = {name.replace("_", " "): (name, 1.0) for name in PLAIN.split()} | {
     "false per host-hour": ("false_conviction_rate", 1),
     "rounds to last": ("t_last", 1),
