@@ -101,9 +101,9 @@ STANDSTILL = 1000
 """The most events at one instant for each node (and for 1,000 nodes more). After more, time would
 never pass: a timer sets itself again in the past, or two nodes answer each other without delay."""
 
-_STORM = 100_000
-"""If so many packets are under way, and ten times as many as at the last delivery, they multiply
-without end, as in a flood that forwards duplicates."""
+_STORM = 10_000
+"""If a protocol without rounds and timers has so many packets under way, and ten times as many as
+at the last delivery, they multiply without end, as in a flood that forwards duplicates."""
 
 
 class StandstillError(TestbedError):
@@ -285,7 +285,9 @@ class Simulation:
         """Runs until no node will send again and nothing else `waits`, at most up to `until_ns`.
         Returns whether the run is quiet then."""
         flights, steps = self._transport.flights, self._steps
-        most = max(_STORM, 10 * (len(flights) + len(steps)))
+        only_reacts = self._plugin.protocol.on_round is Protocol.on_round
+        only_reacts &= self._plugin.protocol.on_timer is Protocol.on_timer
+        most = max(_STORM, 10 * (len(flights) + len(steps))) if only_reacts else inf
         while self._transport.busy or self._has_busy_node() or waits():
             if self.now_ns >= until_ns or len(flights) + len(steps) > most:
                 return False
