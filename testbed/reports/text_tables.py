@@ -271,7 +271,7 @@ def _with_terms(column: Column, figure: Figure, rows: Sequence[Row]) -> Column:
     ):
         words += " (linger_rounds adds the copies still under way)"
     elif any(row.get("runs_cut_short", 0) > row.get("stopped_runs", 0) for row in rows):
-        words += " (the protocol would stop in longer runs)"
+        words += " (the protocol had not stopped yet; see horizon_rounds)"
     column = replace(column, terms=f"{_PARTIAL} marks a partial cost, counted {words}")
     if not _equal_terms.mixes_costs(figure.metric, rows):
         return replace(column, head=column.head + _PARTIAL)

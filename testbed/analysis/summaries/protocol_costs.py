@@ -17,7 +17,7 @@ import numpy as np
 import pandas as pd
 
 from testbed.analysis import metrics
-from testbed.analysis.queries import program_runs, streams
+from testbed.analysis.queries import _costs, cell_conditions, program_runs, streams
 from testbed.analysis.stats import estimates
 from testbed.analysis.stats.estimates import Estimate
 from testbed.analysis.summaries import variant_names
@@ -179,6 +179,7 @@ def _by_type(events: pd.DataFrame, runs: pd.DataFrame) -> pd.Series[int]:
 def _rows(tables: RunTables, runs: pd.DataFrame) -> Iterator[dict[str, Any]]:
     """One row for each cell, in which measured values are `Estimate`s."""
     batches, pairs = _healthy(tables), streams.pairs(tables)
+    conditions = cell_conditions.of(tables)
     for cell, cell_runs in runs.groupby("cell"):
         own = batches[batches["cell"] == cell]
         waited = pairs[pairs["run"].isin(cell_runs["run"])]["delay_s"]
@@ -186,6 +187,7 @@ def _rows(tables: RunTables, runs: pd.DataFrame) -> Iterator[dict[str, Any]]:
             **{name: cell_runs.iloc[0][name] for name in ARM},
             "runs": len(cell_runs),
             "multicasts": int(cell_runs.iloc[0]["messages"]),
+            "cost_until": _costs.counted_until(tables, cell_runs, conditions[int(str(cell))]),
             "median_s": waited.median(),
             "p95_s": waited.quantile(0.95),
             **{name: _mean(cell_runs, parts) for name, parts in OF_RUN.items()},

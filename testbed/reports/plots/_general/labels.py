@@ -101,10 +101,12 @@ def window(name: str, cells: Sequence[Cell]) -> str:
 
 
 def axis(name: str, cells: Sequence[Cell]) -> tuple[str, str]:
-    """As `metric`, but a cost that is no total says until when it was counted."""
+    """As `metric`, with the words for a partial cost, and a warning of unequal rounds."""
     words, own_unit = metric(name, cells)
-    counted = _equal_terms.cost_words(name, [cell.row for cell in cells])
-    return f"{words} {counted}".rstrip(), own_unit
+    rows = [cell.row for cell in cells]
+    if _equal_terms.rounds_distort(name, rows):
+        return f"{words} at unequal rounds", own_unit
+    return f"{words} {_equal_terms.cost_words(name, rows)}".rstrip(), own_unit
 
 
 def number(value: float) -> str:

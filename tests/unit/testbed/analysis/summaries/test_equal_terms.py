@@ -136,6 +136,7 @@ def test_rounds_that_we_chose_decide_no_comparison(tmp_path: Path) -> None:
     assert not found.rows[0].tested and " ms" not in found.headline
     assert warning in text_tables.not_compared(found)[0]
     cells = _general.cells_of([auto])
+    assert labels.axis("seconds_to_all", cells)[0].endswith("at unequal rounds")
     assert warning in labels.conditions(
         cells, layout.of(cells, _general.View(y=("seconds_to_all",)))
     )
