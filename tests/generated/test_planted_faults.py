@@ -98,7 +98,7 @@ FAULTS = {
         "analysis.queries._backlog.has_fixed_rates",
         "return rated",
         "return False",
-        "table: column 'kB sent a host*'",
+        r"table: column 'kB sent a host\*'",
     ),
     "a time has the wrong unit": Fault(
         PUSH,

@@ -13,6 +13,8 @@ from testbed.analysis.summaries import cell_summary, wording
 
 Row = Mapping[str, Any]
 
+_NAMED = 2
+"""More names would not fit on an axis."""
 _OF_DETECTORS = tuple(
     f"seconds_to_{event}"
     for event in ("conviction", "first_notice", "last_notice", "goodbye", "return")
@@ -49,13 +51,25 @@ def cost_words(metric: str, rows: Sequence[Row]) -> str:
     words = partial_words(metric, rows)
     if not mixes_costs(metric, rows):
         return words
+    names = _partial_names(metric, rows)
+    return f"({wording.listed(names) if 0 < len(names) <= _NAMED else 'some'} only {words})"
+
+
+def partial_footnote(metric: str, rows: Sequence[Row]) -> str:
+    """A sentence with the names for which `cost_words` has no room; otherwise ""."""
+    names = _partial_names(metric, rows) if mixes_costs(metric, rows) else []
+    text = f"Counted only {partial_words(metric, rows)}: {', '.join(names)}."
+    return text if len(names) > _NAMED else ""
+
+
+def _partial_names(metric: str, rows: Sequence[Row]) -> list[str]:
+    """The protocols, or else variants, with partial costs; none if these also have totals."""
     rows = [row for row in rows if metric in row]
     is_partial = [bool(counted_until(metric, row)) for row in rows]
     for names in ([row["protocol"] for row in rows], cell_summary.names(rows)):
         if len(set(zip(names, is_partial, strict=True))) == len(set(names)):
-            partial = [*dict.fromkeys(compress(names, is_partial))]
-            return f"({wording.listed(partial, 'of them')} only {words})"
-    return f"(some only {words})"
+            return [*dict.fromkeys(compress(names, is_partial))]
+    return []
 
 
 def in_seconds(metric: str) -> bool:

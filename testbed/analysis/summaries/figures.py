@@ -191,13 +191,6 @@ class Figures:
         """Whether nothing went wrong in any run."""
         return self.topic is not None and self.topic.best is not None and self.share(row) == 1
 
-    def ranking(self, rows: Sequence[Row]) -> Figures:
-        """With a cost by which these rows can be ranked, or with none."""
-        if not (self.cost and _equal_terms.mixes_costs(self.cost.metric, rows)):
-            return self
-        counts = all(_TO_LAST in row and not has_large_messages(row) for row in rows)
-        return replace(self, cost=figure(_TO_LAST) if counts else None)
-
     def narrowed(self, rows: Sequence[Row]) -> Figures:
         """For some of the rows: their own costs, if these are on equal terms."""
         is_shared = self.cost and self.cost.metric == _TO_LAST
@@ -206,11 +199,16 @@ class Figures:
         return self
 
     def best(self, rows: Sequence[Row]) -> list[Row]:
-        """The rows that no other one beats: by being worse in nothing, and better in something."""
+        """The rows that no other one beats: by being worse in nothing, and better in something.
+        A total and a partial cost never beat each other."""
         if self.topic is None:
             return list(rows)
+        if (cost := self.cost) and _equal_terms.mixes_costs(cost.metric, rows):
+            totals = [row for row in rows if not _equal_terms.counted_until(cost.metric, row)]
+            best = self.best(totals) + self.best([row for row in rows if row not in totals])
+            return [row for row in rows if row in best]
         sign = 1 if self.topic.best is None else -1
-        measures = [each for each in (self.time, self.ranking(rows).cost) if each]
+        measures = [each for each in (self.time, self.cost) if each]
         points = [(sign * self.share(r), *(m.mean(r).value for m in measures)) for r in rows]
         return [
             row

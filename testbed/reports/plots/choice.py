@@ -16,7 +16,7 @@ from matplotlib.ticker import FuncFormatter, LogLocator, NullLocator
 
 from testbed.analysis.queries import cell_conditions
 from testbed.analysis.summaries import cell_summary, figures, varied
-from testbed.analysis.summaries._equal_terms import in_seconds
+from testbed.analysis.summaries._equal_terms import in_seconds, mixes_costs, partial_footnote
 from testbed.analysis.summaries.figures import Mean, Row
 from testbed.records.tables import RunTables
 from testbed.reports import plots
@@ -55,7 +55,6 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
     if figures._has_detection_only(rows):
         return None
     cells, stated = varied.of(rows), figures.of(rows)
-    stated = stated.ranking(cells.rows if cells else rows)
     if cells is None or stated.time is None or stated.cost is None:
         return None
     ways = [
@@ -82,12 +81,15 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
     where = f"{ways[0].row['nodes']:,} hosts {cells.loss}".strip()
     _style.title(figure, "", f"{TITLE} of {len(ways)}? Best is down and left. {where}")
     grey = f"Small marks: another one is at least as good in time, {stated.cost.plural} and reach. "
+    if mixes_costs(stated.cost.metric, compared):
+        grey += "Totals and partial costs are ranked apart. "
     drawn = [cell_conditions.of(tables[0])[variant.row["cell"]] for variant in ways]
     runs = {variant.time.runs for variant in ways}
     _style.footnote(
         figure,
         f"{grey * (len(best) < len(ways))}{_style.means(runs, _style.LEVEL)}. "
-        f"{_captions.conditions(drawn, in_seconds=in_seconds(stated.time.metric))}",
+        f"{_captions.conditions(drawn, in_seconds=in_seconds(stated.time.metric))} "
+        f"{partial_footnote(stated.cost.metric, compared)}".rstrip(),
     )
     return figure
 

@@ -236,7 +236,7 @@ def _terms(tables: Sequence[RunTables]) -> dict[str, str]:
     )
     return {
         "control": "Control packets count while the source sends.",
-        "partial": until and f"No totals, but counted {until}: {', '.join(sorted(partial))}.",
+        "partial": until and f"Counted only {until}: {', '.join(sorted(partial))}.",
         "rounds": rounds and f"{rounds[0].upper()}{rounds[1:]}.",
     }
 

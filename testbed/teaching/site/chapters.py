@@ -120,9 +120,15 @@ COLUMNS = {
     "all": Column("rounds to all", _mean(lambda run: run.rounds_to(1.0)), "rounds"),
     "formula": Column("all, by the formula", _predicted, "rounds"),
     "missed": Column("left out", _mean(lambda run: 100 * run.missed), "%"),
-    "sends": Column("packets a host sends", _mean(lambda run: run.sends / run.asked.nodes)),
-    "source": Column("packets of the source", _mean(lambda run: run.source_sends)),
-    "core": Column("packets at the core, in all rounds", _mean(lambda run: len(run.epidemic.core))),
+    "sends": Column(
+        "packets a host sends until all have it", _mean(lambda run: run.sends / run.asked.nodes)
+    ),
+    "source": Column(
+        "packets of the source until all have it", _mean(lambda run: run.source_sends)
+    ),
+    "core": Column(
+        "packets at the core until all have it", _mean(lambda run: len(run.epidemic.core))
+    ),
 }
 
 ALIKE = 0.15

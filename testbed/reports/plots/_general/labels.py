@@ -204,7 +204,8 @@ def conditions(cells: Sequence[Cell], layout: Layout) -> str:
         if "." in name or any(cell.conditions.counts(name) for cell in cells)
     ]
     also = f" The points also differ in {listed(others)}." if others else ""
-    return shared + also
+    partial = dict.fromkeys(_equal_terms.partial_footnote(name, rows) for name in layout.y)
+    return " ".join(filter(None, [shared + also, *partial]))
 
 
 def _range(cells: Sequence[Cell], name: str) -> str:

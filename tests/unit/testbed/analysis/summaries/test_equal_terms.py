@@ -10,7 +10,7 @@ import pytest
 
 import testbed
 from testbed import Result, experiment
-from testbed.analysis.summaries import cell_summary, headline
+from testbed.analysis.summaries import cell_summary, figures, headline
 from testbed.analysis.summaries.differences import Group
 from testbed.records.tables import RunTables
 from testbed.reports import text_tables
@@ -98,6 +98,8 @@ def test_a_total_is_not_ranked_against_a_partial_cost(tmp_path: Path) -> None:
     assert f"(pull only {UNTIL})" in text_tables.not_compared(found)[0]
     stream = simulate(tmp_path, protocols=["push", "pull", "centralized"], kind="stream")
     assert f"(pull only {UNTIL})" in stream.headline and "cheapest" not in stream.headline
+    best = figures.of(stream.summary).best(stream.summary)
+    assert [row["protocol"] for row in best] == ["pull", "centralized"]
 
 
 def test_a_cost_that_the_horizon_cut_short_is_a_lower_bound(tmp_path: Path) -> None:
@@ -108,15 +110,20 @@ def test_a_cost_that_the_horizon_cut_short_is_a_lower_bound(tmp_path: Path) -> N
 
 @pytest.mark.parametrize(
     ("code", "is_total"),
-    [(FLOOD + "AGAIN = []", True), (FLOOD.replace("AGAIN", "sends"), False), (REMINDER, False)],
+    [
+        (FLOOD + "AGAIN = []", True),
+        (FLOOD.replace("AGAIN", "sends * (self.view.nodes > 16)"), False),
+        (REMINDER, False),
+    ],
     ids=["flood", "flood without end", "subclass with rounds of its own"],
 )
 def test_whether_a_users_protocol_has_totals(code: str, is_total: bool, tmp_path: Path) -> None:
+    """A flood that never ends in a small group would be refused before the run."""
     (tmp_path / "own.py").write_text(code)
     (row,) = simulate(
-        tmp_path, protocols=tmp_path / "own.py", access="delay_ms=5", repeats=1
+        tmp_path, protocols=tmp_path / "own.py", access="delay_ms=5", repeats=1, nodes=20
     ).summary
-    assert (not row["cost_until"]) == is_total == (row["traffic"]["mean"] == 15)
+    assert (not row["cost_until"]) == is_total == (row["traffic"]["mean"] == 19)
 
 
 def test_rounds_that_we_chose_decide_no_comparison(tmp_path: Path) -> None:
