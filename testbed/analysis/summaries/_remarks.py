@@ -166,7 +166,8 @@ def _rounds(rows: Sequence[Row], shown: Figures) -> Iterator[str]:
     if not (shown.time and any(map(shown.is_whole, rows))):
         return
     if _equal_terms.in_seconds(shown.time.metric):
-        is_due = len(set(map(_equal_terms.has_round, rows))) > 1 or _equal_terms.pacing_rounds(rows)
+        is_due = len(set(map(_equal_terms.has_round, rows))) > 1
+        is_due |= bool(_equal_terms.pacing_rounds(rows))
     else:
         is_given = any(row.get("given_round_s") for row in rows)
         is_due = is_given and _equal_terms.rounds_distort("seconds_to_all", rows)

@@ -335,8 +335,8 @@ def _kept(bounds: Sequence[Verdict]) -> str:
         return f"The {f'{len(bounds)} bounds are' if len(bounds) > 1 else 'bound is'} still open"
     clauses = [f"{n} {'is' if n == 1 else 'are'} {word}" for word, n in counts.items() if n]
     if terms := {note for row in bounds for note in row.notes if note.startswith(_costs.COUNTED)}:
-        words = terms.pop() if len(terms) == 1 else _costs.COUNTED + _costs.UNTIL_END
-        clauses.append(f"with a cost {words}")
+        until = terms.pop() if len(terms) == 1 else _costs.COUNTED + _costs.UNTIL_END
+        clauses.append(f"with a cost {until}")
     return ", ".join(
         [f"{kept} of {len(bounds)} bounds {'is' if kept == 1 else 'are'} kept", *clauses]
     )
