@@ -84,7 +84,8 @@ def test_a_full_set_is_reported_once_and_loses_no_datagram() -> None:
     graph = two_subnets(2)
     with Network(graph) as net, closing(RunCounters(net, graph, size=4)) as counters:
         send(net, [(run, 16) for run in range(7)])
-        assert "r0: the kernel had no room to count 3 datagrams by run" in counters.clear()[0]
+        counters.read("r0")
+        assert "r0: counted 7 datagrams, 4 of them by run" in counters.clear()[0]
         send(net, [(run, 16) for run in range(7, 11)])
         assert sorted(counters.read("r0")[1]) == [7, 8, 9, 10]
         assert counters.clear() == []

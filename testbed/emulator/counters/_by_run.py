@@ -4,8 +4,8 @@ The key of the set is (device in, device out, mark). nftables 1.0.2 takes no raw
 in a key, so the mark holds the run and the message type while the packet is counted. They are
 copied bit by bit, because a rule cannot join two fields, and a test of one bit has no byte order.
 
-The sets are emptied after each group of runs. A datagram for which a set has no room goes to a
-plain counter, so no overflow is silent.
+The sets are emptied after each group of runs. A plain counter of the same datagrams checks
+every reading, because a full set drops keys silently.
 """
 
 from __future__ import annotations
@@ -56,7 +56,9 @@ class RunCounters:
         self._names = own if sides is None else sides
         self._readers: dict[str, CounterReader] = {}
         self._switches: dict[str, SetSwitch] = {}
-        self._missed = dict.fromkeys(self._names, 0)
+        self._cleared = dict.fromkeys(self._names, 0)
+        """The plain counter of each router when its set was emptied."""
+        self._complaints: dict[str, str] = {}
         with ExitStack() as stack:
             for router, names in self._names.items():
                 netns = net.get(router).netns
@@ -79,11 +81,17 @@ class RunCounters:
     def read(self, router: str) -> tuple[int, dict[int, list[Count]]]:
         """The monotonic time of the reading in ns, and the counts of each run since `clear`."""
         try:
+            due = self._readers[router].packets("datagrams") - self._cleared[router]
             time_ns, elements = self._readers[router].elements("traffic")
         except NetlinkError as error:
             raise CountersError(
                 f"{router}: its counters are gone; did something flush the rules there?"
             ) from error
+        if (keyed := sum(packets for packets, _ in elements.values())) < due:
+            self._complaints[router] = (
+                f"{router}: counted {due} datagrams, {keyed} of them by run; the set of counters "
+                "is full or was changed during the run; lower run.concurrent"
+            )
         names = self._names[router]
         by_run: dict[int, list[Count]] = {}
         for key, amounts in sorted(elements.items()):
@@ -95,16 +103,11 @@ class RunCounters:
         return time_ns, by_run
 
     def clear(self) -> list[str]:
-        """Empties the sets. Returns the reasons why the counts since the last call are wrong."""
-        complaints = []
+        """Empties the sets. Returns the reasons why readings since the last call are wrong."""
         for router, reader in self._readers.items():
             self._switches[router].flush("ip", TABLE, "traffic")
-            before, self._missed[router] = self._missed[router], reader.packets("missed")
-            if missed := self._missed[router] - before:
-                complaints.append(
-                    f"{router}: the kernel had no room to count {missed} datagrams by run; "
-                    "lower run.concurrent"
-                )
+            self._cleared[router] = reader.packets("datagrams")
+        complaints, self._complaints = [*self._complaints.values()], {}
         return complaints
 
     def close(self) -> None:
@@ -126,8 +129,8 @@ def table_text(keys: int, devices: Sequence[str] = ()) -> str:
     chains = "".join(
         f"""chain from_{mark} {{
 jump marked
-update @traffic {{ {device} . oifname . meta mark }} meta mark set {mark} accept
-counter name missed meta mark set {mark}
+update @traffic {{ {device} . oifname . meta mark }}
+counter name datagrams meta mark set {mark}
 }}
 """
         for mark, device in inputs.items()
@@ -136,7 +139,7 @@ counter name missed meta mark set {mark}
     return f"""table ip {TABLE}
 delete table ip {TABLE}
 table ip {TABLE} {{
-counter missed {{ }}
+counter datagrams {{ }}
 set traffic {{ type ifname . ifname . mark; size {keys}; flags dynamic; counter; }}
 chain marked {{
 meta mark set 0
