@@ -76,18 +76,26 @@ def too_few_sizes(arm: Arm, span: int = 1) -> tuple[str, ...]:
 def is_registered_series(arm: Arm) -> bool:
     """Whether an arm is a series of the shipped `two_subnets`. Its constants are registered for a
     whole series. On other networks they are judged at whatever sizes there are."""
+    return len(arm.sizes) > 1 and _is_registered(arm)
+
+
+def _is_registered(arm: Arm) -> bool:
     shipped = all(cell.topology == "two_subnets" and not cell.network for cell in arm.cells)
-    return len(arm.sizes) > 1 and shipped and arm.meets(*LECTURES_NETWORK)
+    return shipped and arm.meets(*LECTURES_NETWORK)
 
 
 def without_growth(claim: Claim, part: str, arm: Arm, span: int = 1) -> Finding | None:
-    """The finding on growth if the sizes cannot show it. It stays open, except for a user's network
-    of one size, which may have no other."""
-    if len(arm.sizes) == 1 and any(cell.network for cell in arm.cells):
-        assumed = "there are several sizes, which growth needs"
-        return outside(claim, part, arm, assumed, f"only {arm.sizes[0]:,} hosts")
-    blocks = too_few_sizes(arm, span)
-    return claim.finding(part, arm, blocks=blocks) if blocks else None
+    """The finding on growth if the sizes cannot show it. On `two_subnets` it stays open. Another
+    network may have no further sizes, so the claim is judged without this part."""
+    if not (blocks := too_few_sizes(arm, span)):
+        return None
+    if _is_registered(arm):
+        return claim.finding(part, arm, blocks=blocks)
+    assumed = (
+        f"there are several sizes to show growth: {rules.LEAST_SIZES} or more, the largest "
+        f"{rules.LEAST_SPAN} times the smallest"
+    )
+    return outside(claim, part, arm, assumed, f"only {', '.join(map(str, arm.sizes))} hosts")
 
 
 def outside(claim: Claim, part: str, arm: Arm, assumed: str, instead: str) -> Finding | None:

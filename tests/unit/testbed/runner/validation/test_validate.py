@@ -239,7 +239,7 @@ def test_an_experiment_that_was_late_beside_others_runs_again_alone(
 def test_runs_that_no_repetition_can_decide_are_not_repeated(
     tmp_path: Path, ran: list[str]
 ) -> None:
-    settings = ("nodes=16", "rounds=10")  # one size shows no growth
+    settings = ("nodes=8,16", "rounds=10")  # two sizes show no growth
     outcome = validate(
         ["C11"], folder=tmp_path, progress=Progress(), variant="quick", settings=settings, seed=1
     )
