@@ -22,6 +22,9 @@ if TYPE_CHECKING:
     from testbed.analysis.verdicts.verdict import Verdict
     from testbed.records.tables import RunTables
 
+_BRIEF = 160
+"""The repr of a result has the sentences of its headline that begin within so many characters."""
+
 
 def _worded() -> AbstractContextManager[None]:
     from testbed.api import _arguments
@@ -231,7 +234,9 @@ class Result(_Judged):
     def __repr__(self) -> str:
         size = f"{_count(len(self.summary), 'cell')}, {_count(len(self.tables.runs), 'run')}"
         health = "" if self.tables.health["ok"] else ", not healthy"
-        return f"<Result {self.run_dir}: {self.tables.evidence}, {size}{health}. {self.headline}>"
+        answer, cut, _ = self.headline[_BRIEF:].partition(". ")
+        answer = self.headline[:_BRIEF] + answer + ". ..." * bool(cut)
+        return f"<Result {self.run_dir}: {self.tables.evidence}, {size}{health}. {answer}>"
 
     def _repr_html_(self) -> str:
         from testbed.reports.html import notebook
