@@ -599,7 +599,6 @@ SWIM = (
         "tells nobody whom it convicts",
         "        self.news.put(node, swim_news.opinion(node, opinion))\n",
         "",
-        {"membership": "a gap: the shipped runs do not refute it, and time is not judged"},
     ),
 )
 
