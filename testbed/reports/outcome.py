@@ -3,14 +3,14 @@
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Any
 
 from rich.box import SIMPLE_HEAD
 from rich.table import Table
 
-from testbed.analysis.summaries import headline, wording
+from testbed.analysis.summaries import _kinds, headline, wording
 from testbed.analysis.verdicts.verdict import BOUND, NOT_RUN, REFUTED, Verdict
 from testbed.reports import _validation_screen, text_tables
 from testbed.reports.terminal import Terminal
@@ -44,6 +44,8 @@ class Outcome:
     """The engine of simulated runs; empty for runs on hosts."""
     details: bool = False
     """Whether `show` prints all parts of the claims of a validation."""
+    shows_open: bool = False
+    """Whether `show` also prints the claims of an experiment that are still open."""
 
     @property
     def headline(self) -> str:
@@ -82,7 +84,10 @@ class Outcome:
         console = Terminal()
         console.say(self.headline, style="bold")
         if not self.brief:
-            self._show_summary(console)
+            for kind, rows in _kinds.divided(self.summary).items():
+                if kind:
+                    console.say(f"\n{kind}:", style="bold")
+                replace(self, summary=[*map(dict, rows)])._show_summary(console)
 
     def _show_rest(self) -> None:
         console = Terminal()
@@ -124,8 +129,9 @@ class Outcome:
     def _show_verdicts(self, console: Terminal) -> None:
         # The user asked for the verdicts of a validation, and for those on bounds. Those of an
         # experiment stand there if its runs decide the claim, or if more runs would.
-        asked = self.verdicts if self.brief else wording.judgeable(self.verdicts)
-        open_claims = [] if self.brief else wording.undecided_claims(asked)
+        shows_all = self.brief or self.shows_open
+        asked = self.verdicts if shows_all else wording.judgeable(self.verdicts)
+        open_claims = [] if shows_all else wording.undecided_claims(asked)
         settled = [row for row in asked if row.claim == BOUND or row.claim not in open_claims]
         run = _each_check_once([row for row in settled if row.verdict != NOT_RUN])
         bounds = [row for row in run if row.claim == BOUND]

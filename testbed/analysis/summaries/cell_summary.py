@@ -99,6 +99,7 @@ def rows(tables: RunTables) -> list[dict[str, Any]]:
         if rate and row["only_detects"] and row["false_convictions"]["sd"] == 0:
             # Equal counts give no interval. The runs' lengths alone would feign a narrow one.
             rate |= {"sd": 0.0, "low": rate["mean"], "high": rate["mean"]}
+        row["live"] = "script" in tables.manifest
         row["duration_s"] = conditions.run.duration_s
         row |= _endings(tables, healthy, conditions)
         if in_ms(row) and "receive_p99_s" in tables.runs:

@@ -23,6 +23,7 @@ from testbed.analysis.summaries import (
     _axes,
     _detectors,
     _equal_terms,
+    _kinds,
     _remarks,
     figures,
     varied,
@@ -55,6 +56,11 @@ def of(
     """
     if not rows:
         return wording.count_up(verdicts) if verdicts else "No run can be judged."
+    if "" not in (kinds := _kinds.answering(rows)):
+        return " ".join(
+            of(own) if any(map(healthy, own)) else _sentence(f"no run {kind} can be judged")
+            for kind, own in kinds.items()
+        )
     bounds = [row for row in verdicts if row.claim == BOUND]
     shown = figures.of(rows)
     if not any(map(healthy, rows)):

@@ -18,7 +18,7 @@ from pathlib import Path
 from typing import Any, TypeVar
 
 from testbed.analysis import claims
-from testbed.analysis.summaries import cell_summary, figures, headline, varied, wording
+from testbed.analysis.summaries import _kinds, cell_summary, figures, headline, varied, wording
 from testbed.analysis.verdicts.claim import Part as RegisteredPart
 from testbed.analysis.verdicts.verdict import BOUND, INCONCLUSIVE, NOT_RUN, Verdict
 from testbed.records import run_directory, schema_checks
@@ -245,9 +245,16 @@ def of(run_dir: Path) -> tuple[Content, list[RunTables]]:
         headline=headline.of([] if validated else summaries[0], verdicts),
         validated=validated,
         claims=_claims(
-            verdicts if validated else wording.judgeable(verdicts), manifest.get("left_out") or ()
+            verdicts
+            if validated or manifest.get("script", {}).get("shows_open")
+            else wording.judgeable(verdicts),
+            manifest.get("left_out") or (),
         ),
-        experiments=[_runs(*each) for each in zip(tables, summaries, strict=True)],
+        experiments=[
+            _runs(each, rows, kind)
+            for each, summary in zip(tables, summaries, strict=True)
+            for kind, rows in _kinds.divided(summary).items()
+        ],
         epidemics=shown,
         left_out=len(animations) - len(shown),
         health=health,
@@ -415,14 +422,14 @@ def _unjudged(rows: Sequence[Verdict], parts: Mapping[str, RegisteredPart]) -> l
     return left if judged else []
 
 
-def _runs(tables: RunTables, rows: Sequence[Mapping[str, Any]]) -> Runs:
+def _runs(tables: RunTables, rows: Sequence[Mapping[str, Any]], kind: str = "") -> Runs:
     experiment = tables.manifest["experiment"]
     answering = text_tables.answering(rows)
     columns = text_tables.of_cells(answering, rows)
     table, shared = text_tables.common(columns)
     remarks = [text_tables.explained(columns), *text_tables.repeated(tables.health)]
     return Runs(
-        name=experiment["name"],
+        name=", ".join(filter(None, [experiment["name"], kind])),
         description=str(experiment.get("description", "")),
         simulated=tables.evidence == "simulated",
         table=table,

@@ -9,7 +9,7 @@ import base64
 from collections.abc import Mapping, Sequence
 from typing import Any
 
-from testbed.analysis.summaries import wording
+from testbed.analysis.summaries import _kinds, wording
 from testbed.analysis.summaries.differences import Comparison
 from testbed.analysis.verdicts.verdict import BOUND, NOT_RUN, Verdict
 from testbed.reports import text_tables
@@ -27,17 +27,22 @@ def experiment(
     png: bytes | None,
 ) -> str:
     """The cells that answer the question, and the verdicts of the claims that the runs decide."""
+    cells = [_cells(rows, kind) for kind, rows in _kinds.divided(summary).items()]
+    judged = wording.judgeable(verdicts)
+    undecided = wording.undecided_claims(judged)
+    decided = [row for row in judged if row.claim == BOUND or row.claim not in undecided]
+    return _html(headline, [*cells, _verdicts(decided)], remarks, png)
+
+
+def _cells(summary: Rows, kind: str) -> tuple[list[text_tables.Column], list[str]]:
     rows = text_tables.answering(summary)[: text_tables.MOST_ROWS]
     columns, shared = text_tables.common(text_tables.of_cells(rows, summary))
-    below = [
+    return columns, [
+        kind.capitalize(),
         shared and f"In all rows: {shared}",
         text_tables.explained(columns),
         _more(rows, summary),
     ]
-    judged = wording.judgeable(verdicts)
-    undecided = wording.undecided_claims(judged)
-    decided = [row for row in judged if row.claim == BOUND or row.claim not in undecided]
-    return _html(headline, [(columns, below), _verdicts(decided)], remarks, png)
 
 
 def validation(

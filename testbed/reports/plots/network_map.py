@@ -78,6 +78,8 @@ def _panels(tables: Sequence[RunTables]) -> Iterator[list[_Panel]]:
     frames = []
     for place, one in enumerate(tables):
         links, runs = loads.links(one).groupby("cell")["link"].nunique(), one.healthy()
+        if (saturated := runs["kind"] == "saturated").any():  # live gossip also saves its rumors
+            runs = runs[saturated | ~runs["protocol"].isin(runs["protocol"][saturated])]
         frames.append(runs[runs["cell"].isin(links.index[links > 2])].assign(place=place))
     for topology in dict.fromkeys(name for frame in frames for name in frame["topology"]):
         selected = [frame[frame["topology"] == topology] for frame in frames]

@@ -8,7 +8,7 @@ from matplotlib.figure import Figure
 
 from testbed.records.tables import RunTables
 from testbed.reports.plots import _general
-from testbed.reports.plots._general import by_router, layout
+from testbed.reports.plots._general import by_kind, by_router, layout
 
 TITLE = "time, reach and load against the setting that varies"
 NEEDS = "it needs runs that differ in a setting, or a metric that --y names"
@@ -20,5 +20,6 @@ def draw(tables: Sequence[RunTables], view: _general.View | None = None) -> Figu
 
 
 def of_cells(cells: Sequence[_general.Cell], view: _general.View, note: str = "") -> Figure | None:
+    cells, view = by_kind.assigned(cells, view)
     fits = view.is_chosen or (len(cells) > 1 and layout.default_metrics(cells)[0])
     return _general.draw(cells, view, note=note) if fits else None

@@ -40,6 +40,11 @@ class Cell:
     """The metrics that are negative in some run."""
     routers: frozenset[str] | None = None
     """The routers whose load the row has, if `by_router` has divided the cell."""
+    metrics: frozenset[str] | None = None
+    """The only metrics that are drawn of it; None for all."""
+
+    def shows(self, metric: str) -> bool:
+        return self.metrics is None or metric in self.metrics
 
     def key(self, settings: Iterable[str]) -> tuple[Any, ...]:
         """Its values of these settings; None for a setting that it lacks."""
@@ -91,8 +96,8 @@ def comparable(cells: Sequence[Cell]) -> list[Cell]:
     for name in {name for each in settings for name in each if name.endswith(".nodes")}:
         _mark_shares(settings, name)
     copies: dict[frozenset[Any], int] = {}
-    for each in settings:
-        key = frozenset(each.items())
+    for cell, each in zip(cells, settings, strict=True):
+        key = frozenset([*each.items(), cell.metrics])
         each[COPY] = copies[key] = copies.get(key, 0) + 1
     return [replace(cell, settings=each) for cell, each in zip(cells, settings, strict=True)]
 

@@ -81,7 +81,7 @@ class _Plot:
     def points(self) -> Mapping[tuple[str, Cell], Point]:
         predicts = self.layout.kind != "scatter" and len(self.cells) <= MOST_PREDICTED
         predict = self.predict if predicts else None
-        pairs = product(self.layout.y, self.cells)
+        pairs = ((name, cell) for name in self.layout.y for cell in self._having(name))
         return {(name, cell): points.of(cell, name, predict) for name, cell in pairs}
 
     @cached_property
@@ -146,6 +146,9 @@ class _Plot:
         _numbers.attach(figure, points.table(every, [*dict.fromkeys(roles)]))
         return figure
 
+    def _having(self, metric: str) -> list[Cell]:
+        return [cell for cell in self.cells if cell.shows(metric)]
+
     def _legend(self) -> _frame.Entries:
         explanations = marks.explanations([*self.points.values()], self.is_dots)
         is_single = len(values(self.cells, "protocol")) == 1 and not self.layout.shade
@@ -186,8 +189,8 @@ class _Plot:
 
     def _panel(self, axes: Axes, panel: _Panel, room: Sequence[float]) -> None:
         sideways = self.is_dots or not is_numeric(self.cells, panel.x[0])
-        words, unit = labels.axis(panel.metric, self.cells)
-        every = [self.points[panel.metric, cell] for cell in self.cells]
+        words, unit = labels.axis(panel.metric, self._having(panel.metric))
+        every = [self.points[panel.metric, cell] for cell in self._having(panel.metric)]
         scale = scales.of_metric(every, unit == "%")
         if unit == "ms" and scale.high > LONG_MS:
             scale, unit = replace(scale, divisor=1e3), "s"
@@ -198,8 +201,8 @@ class _Plot:
         _set_axis(axes, "x" if sideways else "y", scale, words, unit, room, window)
         places = (self._name_axis if sideways else self._number_axis)(axes, panel, room)
         by = (*(self.layout.hue or ["protocol"]), *self.layout.shade)
-        series, drawn = groups(panel.cells, by), []
-        step = 0 if sideways or self.layout.shade else min(DODGE, 3 * DODGE / len(series))
+        series, drawn = groups([c for c in panel.cells if c.shows(panel.metric)], by), []
+        step = 0 if sideways or self.layout.shade else min(DODGE, 3 * DODGE / (len(series) or 1))
         for order, members in enumerate(series.values()):
             pen = marks.Pen(axes, sideways, step * (order - (len(series) - 1) / 2))
             first = members[0]
@@ -210,7 +213,7 @@ class _Plot:
             name = labels.group(first, by, self.cells)
             pen.series([at for at, _ in placed], [point for _, point in placed], style, name)
             drawn += placed
-        if self.layout.kind != "scatter":
+        if self.layout.kind != "scatter" and series:
             self.omitted_counts += pen.write_counts(drawn, room, self.styles)
         if self.layout.col:
             name = labels.group(panel.cells[0], self.layout.col, self.cells)
@@ -242,7 +245,9 @@ class _Plot:
         if len(panel.x) == 1 and panel.x != ("protocol",):
             axes.set_ylabel(_frame.fold(labels.setting(panel.x[0])[0], room[1] + 2))
         places = {}
-        for key, members in groups(panel.cells, panel.x).items():
+        for key, members in groups(
+            [c for c in panel.cells if c.shows(panel.metric)], panel.x
+        ).items():
             ordered = [cell for series in self.series for cell in series if cell in members]
             for at, cell in enumerate(ordered, 1):
                 places[cell] = [[*names].index(key) - 0.5 + at / (len(ordered) + 1)]
@@ -265,7 +270,10 @@ class _Plot:
     def _unpredicted(self) -> Iterator[str]:
         """A sentence for each metric that has predictions at only some cells."""
         for name in self.layout.y:
-            has = {cell: math.isfinite(self.points[name, cell].predicted) for cell in self.cells}
+            has = {
+                cell: math.isfinite(self.points[name, cell].predicted)
+                for cell in self._having(name)
+            }
             having = [cell.settings for cell in has if has[cell]]
             lacking = [cell.settings for cell in has if not has[cell]]
             if having and lacking:
@@ -275,7 +283,8 @@ class _Plot:
     def _footnote(self, note: str) -> str:
         every = self.points.values()
         # The routers of a cell share its runs.
-        whole = {id(c.conditions if c.routers else c): c.row for c in self.cells}.values()
+        cells = self._having(self.layout.y[0])
+        whole = {id(c.conditions if c.routers else c): c.row for c in cells}.values()
         runs = [*map(figures.healthy, whole)]
         counts = " to ".join(f"{each:,}" for each in sorted({min(runs), max(runs)}))
         has_bars = any(point.mean.low < point.mean.high for point in every)
@@ -285,6 +294,8 @@ class _Plot:
             sentences = [f"Means over rounds in which every host spreads a multicast{bars}."]
         elif max(runs) == 1 and has_bars:
             sentences = [f"Single runs{bars}."]
+        if len({figures.is_saturated([cell.row]) for cell in self.cells if cell.metrics}) > 1:
+            sentences.append("The load is a mean over the counted rounds.")
         if any(point.is_rough for point in every):
             sentences.append("Pale bars: the runs are too few for a useful interval.")
         if any(point.is_binomial for point in every):

@@ -1,0 +1,36 @@
+"""Divides the cells of a result by what they measure. Only live gossip saves several kinds of run
+together, and their figures must not be compared."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from testbed.analysis.summaries import figures
+from testbed.analysis.summaries.figures import Row
+
+SPREADING, SATURATED, IDLE = "while a rumor spreads", "while all hosts gossip", "without a rumor"
+
+
+def of(row: Row) -> str:
+    return (
+        IDLE if row.get("only_detects") else SATURATED if figures.is_saturated([row]) else SPREADING
+    )
+
+
+def divided(rows: Sequence[Row]) -> dict[str, Sequence[Row]]:
+    """The rows by the words for their kind; under "" unless live gossip has mixed them."""
+    kinds = {
+        kind: [row for row in rows if of(row) == kind] for kind in (SPREADING, SATURATED, IDLE)
+    }
+    if sum(map(bool, kinds.values())) < 2 or not any(row.get("live") for row in rows):
+        return {"": rows}
+    return {kind: own for kind, own in kinds.items() if own}
+
+
+def answering(rows: Sequence[Row]) -> dict[str, Sequence[Row]]:
+    """The same without the single rumors that have only prepared a series of loads."""
+    kinds = divided(rows)
+    rumors = sum(row["runs"] for row in kinds.get(SPREADING, ()))
+    if 2 < rumors == len(kinds.get(SATURATED, ())):
+        del kinds[SPREADING]
+    return kinds
