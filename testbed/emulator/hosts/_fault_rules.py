@@ -82,6 +82,12 @@ class FaultRules:
         self._sets = sets
         self._on = set()
 
+    def add_partition(self, fault: int, sides: Sequence[frozenset[int]], *, alone: bool) -> None:
+        """Adds the rules of one partition, switched off. If it is `alone`, all other rules go."""
+        for name in self._routers:
+            commands = [*self._switch_sets(fault), *self._parted(name, fault, sides), ""]
+            self._nft[name].change((self._forget(name) if alone else "") + "\n".join(commands))
+
     def switch(self, fault: int, on: bool) -> None:
         """Switches the rules of a fault on or off at every router."""
         self._change(self._family, f"on_{fault}", [_IPV4], on)
@@ -164,13 +170,16 @@ class FaultRules:
         text = [f"add set ip {TABLE} down {{ type ipv4_addr; }}"]
         text += [f"add rule ip {TABLE} out ip daddr @down goto cut"]
         for place, fault in enumerate(faults):
-            for family in (self._family, "ip"):
-                text.append(f"add set {family} {TABLE} on_{place} {{ type ether_type; }}")
+            text += self._switch_sets(place)
             if fault.sets is not None:
                 text += self._parted(router, place, timeline.sides[place])
             elif fault.loss_ratio is not None:
                 text += self._lossy(router, place, fault, timeline.targets[place])
         return "\n".join(text) + "\n"
+
+    def _switch_sets(self, place: int) -> list[str]:
+        families = self._family, "ip"
+        return [f"add set {each} {TABLE} on_{place} {{ type ether_type; }}" for each in families]
 
     def _parted(self, router: str, place: int, sides: Sequence[frozenset[int]]) -> list[str]:
         named = set().union(*sides)

@@ -23,7 +23,7 @@ from testbed.emulator.hosts import _kernel_counts
 from testbed.emulator.hosts.session import Session
 from testbed.emulator.network.multicast import Port
 from testbed.experiment.faults import Fault
-from testbed.experiment.faults.timeline import Playback, State, Step, Timeline, link_of
+from testbed.experiment.faults.timeline import ENDS, Playback, State, Step, Timeline, link_of
 from testbed.experiment.faults.weather import Weather, places
 from testbed.records.fidelity import health
 from testbed.records.fidelity.expected_lateness import Window
@@ -78,7 +78,8 @@ class FaultInjector:
         }
         if any(step.effect and step.effect.on in ("link", "path") for step in timeline.steps):
             session.rules.arrange(faults, timeline)
-        session.detours.prepare(timeline.detours())
+        if timeline.steps:
+            session.detours.prepare(timeline.detours())
 
     @property
     def played(self) -> list[dict[str, Any]]:
@@ -114,6 +115,18 @@ class FaultInjector:
         now_ns = time.monotonic_ns()
         self._excuse_overflows([node for node, at in self._catching_up.items() if at <= now_ns])
         self._do(self.playback.take(self.seconds()))
+
+    def inject(
+        self, do: str, nodes: Sequence[int] = (), sides: Sequence[frozenset[int]] = ()
+    ) -> int:
+        """Does a step now that the timeline lacks, and returns its time. A "cut" has `sides`. A
+        step that ends an effect ends that of all faults."""
+        fault = len(self._faults) + len(self._done)
+        if sides:
+            self._session.rules.add_partition(fault, sides, alone=self.state.quiet)
+            self.state.add_sides(fault, sides)
+        self._do([Step(self.seconds(), do, tuple(nodes), fault, lifts=do in ENDS)])
+        return self._done[-1][0]
 
     def end(self, *, restart_all: bool = False) -> None:
         """Undoes all faults, and waits until all agents run again and no link holds packets of the

@@ -196,6 +196,10 @@ class State:
         held = self._held["dead"], self._held["paused"], self._held["dropping"]
         return any(each.get(node, set()) - self._turns for each in held)
 
+    def add_sides(self, fault: int, sides: Sequence[frozenset[int]]) -> None:
+        """For a partition that the timeline lacks."""
+        self._sides[fault] = self._numbered(sides)
+
     def apply(self, step: Step) -> tuple[Key, ...]:
         """Applies a step. Returns the places where it changes something: nodes, a router, or
         faults."""
