@@ -77,6 +77,18 @@ def _draw_spreads(gossips: Any) -> Any:
     return spread_plot.draw(gossips)
 
 
+def _read_wiring(net: Any, has_cycles: bool) -> Any:
+    from testbed.emulator.shell import _live_network
+
+    return _live_network.read_for_gossip(net, has_cycles)
+
+
+def _save(*arguments: Any, **options: Any) -> Any:
+    from testbed.api._save import save
+
+    return save(*arguments, **options)
+
+
 def _prepare() -> None:
     wheel_imports.install()  # first, because the rest imports the packages that it finds
     from testbed import _live_hooks
@@ -87,6 +99,7 @@ def _prepare() -> None:
     sys.modules["testbed"].__class__ = _Package
     _hooks.find_file = _find_topology_file
     _live_hooks.protocol_source, _live_hooks.draw_spreads = _protocol_source, _draw_spreads
+    _live_hooks.read_wiring, _live_hooks.save = _read_wiring, _save
 
 
 _prepare()

@@ -225,6 +225,26 @@ class Result(_Judged):
 
         return loads.access_links(self.tables)
 
+    def show(self) -> None:
+        """Prints the headline, the table, the verdicts and the paths, as `testbed run` does."""
+        from testbed.reports import figures
+        from testbed.reports.outcome import Outcome
+
+        manifest, health = self.tables.manifest, dict(self.tables.health)
+        drawn = {path.stem: path for path in (self.run_dir / "plots").glob("*.png")}
+        ranked = figures.ranked(drawn, self._tables(), self.verdicts) if drawn else []
+        Outcome(
+            run_dir=self.run_dir,
+            experiment=manifest["experiment"]["name"],
+            seed=manifest["seed"],
+            health=health | {"reasons": _in_python_terms(health["reasons"])},
+            summary=self.summary,
+            verdicts=self.verdicts,
+            plots={name: drawn[name] for name in ranked},
+            notes=tuple(_in_python_terms(self.notes)),
+            shows_open=bool(manifest.get("script", {}).get("shows_open")),
+        ).show()
+
     def _remarks(self) -> list[str]:
         from testbed.reports.text_tables import repeated
 

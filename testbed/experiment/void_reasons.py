@@ -5,11 +5,15 @@ from __future__ import annotations
 from collections.abc import Iterable
 
 LATE, FAILED, STOPPED, OTHER = "late", "failed", "stopped", "other"
+_CUT_SHORT, _UNDESCRIBED = "cut_short", "undescribed"
+"""Only runs of live gossip have these two."""
 
 REMEDIES = {
     FAILED: "to mend the protocol; `testbed check` finds the shortest way to its error",
     STOPPED: "to let agents run; faults of the kind `pause` stop them on purpose, and "
     "`python -m agents` runs one for a debugger",
+    _CUT_SHORT: "to wait for each rumor, without a timeout",
+    _UNDESCRIBED: "a network that changes only by the commands for loss, links and faults",
     LATE: "a longer round (--set run.round_s=...), fewer datagrams_per_s or nodes, or an idle "
     "machine",
 }

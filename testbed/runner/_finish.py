@@ -14,9 +14,10 @@ from testbed.analysis import claims
 from testbed.analysis.queries import loads, networks, notes, program_runs
 from testbed.analysis.summaries import cell_summary, network_line
 from testbed.analysis.verdicts import bounds, user_protocols
+from testbed.analysis.verdicts.selection import LEAST_RUNS
 from testbed.experiment import Experiment, _memory
 from testbed.experiment.programs import catalog, note_names
-from testbed.records import atomic_files, provenance, run_directory, unfinished
+from testbed.records import _selection, atomic_files, provenance, run_directory, unfinished
 from testbed.records.atomic_files import ResultsError
 from testbed.records.checkpoints import Checkpoints
 from testbed.records.run_directory import KeptElsewhere, RunDirectory
@@ -183,7 +184,11 @@ def _judged(measured: Outcome, tables: RunTables) -> Outcome:
     final, experiment = measured.run_dir, tables.manifest["experiment"]
     named = experiment.get("claims", [])
     chosen = claims.files(named) if named else []
-    found = [finding for name in chosen for finding in claims.on_experiment(name, tables)]
+    fit, few, script = tables, [], tables.manifest.get("script", {})
+    if chosen and script.get("only_loads"):
+        fit = _selection.of_runs(tables, [*tables.runs["run"][tables.runs["kind"] == "saturated"]])
+        few = [f"only loads are judged; times need {LEAST_RUNS} multicasts at each size"]
+    found = [finding for name in chosen for finding in claims.on_experiment(name, fit)]
     judged = claims.decide_claims([*found, *claims.of_programs([tables])]) + measured.bounds
     verdicts = [row for row in judged if row.runs or row.assumption]
     unfit = unjudged(experiment["cells"], chosen, {row.claim for row in verdicts})
@@ -194,6 +199,7 @@ def _judged(measured: Outcome, tables: RunTables) -> Outcome:
         notes=(
             *network_line.of_runs([tables]),
             *unfit,
+            *(few if tables.runs["nodes"].nunique() > 1 or script.get("claims") else ()),
             *user_protocols.compared([tables]),
             *_printed(final),
             *_counts(tables),

@@ -92,6 +92,10 @@ def test_switches_count_each_multicast_apart(start_network) -> None:
     assert net["h1"].cmd("ip -4 neigh").count("PERMANENT") == 3
     assert [gossip.multicast(host).wait().core_packets for host in ("h1", "h2")] == [2, 2]
     assert totals(gossip).items() >= {"s2": 6, "s2->s1": 4, "s1->s3": 4, "s3->s1": 0}.items()
+    net.set_loss(1)
+    gossip = net.start_gossip("push", core="s1")
+    gossip.multicast()
+    assert "of several rumors" in str(gossip.multicast())
 
 
 def test_a_count_is_for_the_time_of_one_rumor_or_says_otherwise(start_network) -> None:
@@ -104,10 +108,13 @@ def test_a_count_is_for_the_time_of_one_rumor_or_says_otherwise(start_network) -
     gossip.kill("h3")
     assert spread.core_packets < packets_at_deadline
     net.set_loss(1)
-    gossip.multicast()
-    assert "of several rumors" in str(gossip.multicast())
+    before = net.forwarded()
+    both = [gossip.multicast(), gossip.multicast()]
     with pytest.warns(Notice, match="the load is that of 2 rumors"):
-        gossip.core_load(1)
+        gossip.core_load(20)
+    gossip.stop()
+    assert min(each.core_packets for each in both) > 0
+    assert sum(each.core_packets for each in both) <= net.forwarded() - before
 
 
 class Broken(Push):
@@ -182,18 +189,19 @@ def test_the_prompt_of_a_mininet_script_gossips(tmp_path: Path, monkeypatch) -> 
     assert "h2-eth0: takes no loss" in output
 
 
+@pytest.mark.late  # with such short rounds they may be
 def test_the_examples_run_under_the_python_of_the_system(testbed_lab, tmp_path: Path) -> None:
     """As one script, with smaller sizes and shorter rounds."""
     names = ("latency", "core_load", "loss")
     scripts = ((ROOT / f"examples/{name}.py").read_text() for name in names)
-    text = "matplotlib.pyplot.close()\n".join(scripts).replace("round_s=0.2", "round_s=0.02")
-    text = text.replace("import pandas", "import matplotlib.pyplot, pandas")
+    text = "".join(scripts).replace("round_s=0.2", "round_s=0.05")
     (tmp_path / "small.py").write_text(re.sub(r"= \((\d+, [\d.]+), .*\), \d+", r"= (\1), 2", text))
     (tmp_path / "testbed.py").symlink_to(ROOT / "examples/testbed.py")
     python = shutil.which("python3", path=os.defpath) or sys.executable
     caller = 0 if Path("/proc/self/uid_map").read_text().split()[2] == "1" else 1000
     sudo = os.environ | {"SUDO_UID": str(caller), "SUDO_GID": str(caller)}
     subprocess.run([python, "small.py"], cwd=tmp_path, env=sudo, check=True)
-    owners = {path.name: path.stat().st_uid for path in (tmp_path / "results").iterdir()}
-    assert owners == {f"{name}.{kind}": caller for name in names for kind in ("png", "csv")}
+    assert {path.lstat().st_uid for path in (tmp_path / "results").rglob("*")} == {caller}
+    runs = [len(testbed.load(tmp_path / f"results/my_{name}").runs) for name in names]
+    assert runs == [4, 8, 4]
     assert not (tmp_path / "__pycache__").exists()

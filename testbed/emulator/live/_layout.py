@@ -6,6 +6,8 @@ links, routes and rules carry the packets.
 
 from __future__ import annotations
 
+import re
+from collections import defaultdict
 from collections.abc import Collection
 from typing import Any, NamedTuple
 
@@ -22,11 +24,31 @@ from topologies.parts._core import core_names, with_core
 
 class Layout(NamedTuple):
     graph: Graph
+    """Its routers are those that count."""
     hosts: list[Any]
     """Mininet's hosts, by node number."""
     addresses: list[str]
     sides: dict[str, dict[str, str]] | None = None
     """Where each interface of each router leads. None if the network was built from the graph."""
+    group: Graph | None = None
+    """The graph with the agents' numbers, subnets and groups, if that is another one."""
+
+    def numbered_as(self, group: Graph) -> Layout:
+        """`group` has the same hosts, by their names."""
+        old = {host.name: node for node, host in enumerate(self.hosts)}
+        nodes = [old[host.name] for host in group.hosts]
+        hosts, addresses = [self.hosts[n] for n in nodes], [self.addresses[n] for n in nodes]
+        return self._replace(hosts=hosts, addresses=addresses, group=group)
+
+    def subnets(self) -> dict[str, list[int]]:
+        """The nodes of each subnet, by its name, and by that of a switch with hosts."""
+        graph = self.group or self.graph
+        nodes: defaultdict[str, list[int]] = defaultdict(list)
+        for host in graph.hosts:
+            nodes[host.subnet].append(host.node)
+            if (router := graph.router_of(host)).switch:
+                nodes[router.name].append(host.node)
+        return {**nodes}
 
 
 def read(net: Network, hosts: list[Any], core: Any) -> Layout:
@@ -107,3 +129,8 @@ def flat(nodes: tuple[Any, ...]) -> list[Any]:
     """Arguments that are nodes, or lists of nodes."""
     lists = (each if isinstance(each, list | tuple | set) else [each] for each in nodes)
     return [node for each in lists for node in each]
+
+
+def natural(name: str) -> list[Any]:
+    """A key that sorts h2 before h10."""
+    return [int(part) if part.isdecimal() else part for part in re.split(r"(\d+)", name)]

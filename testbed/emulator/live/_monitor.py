@@ -1,29 +1,46 @@
 """Records a live session in a thread, whatever the script or the prompt does meanwhile.
 
-It reads all counters once a round, and when a multicast begins or has reached every host. Of the
-agents' traces it keeps only the lateness, so gossip can go on for hours.
+It reads all counters once a round, and when a multicast begins or has reached every host. It keeps
+only so many of a run's records, so gossip can go on for hours.
 """
 
 from __future__ import annotations
 
+import itertools
+import math
 import mmap
 import threading
 import time
+import warnings
 from bisect import bisect
+from collections import deque
+from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, field, replace
 from operator import attrgetter
 from pathlib import Path
 from typing import NamedTuple
 
 import numpy as np
 
-from agents.trace import Event
+from agents.parts.membership_notes import FAILED, JOINED
+from agents.trace import Event, Record
+from testbed.emulator.hosts.fault_injector import FaultInjector
+from testbed.emulator.live import _interrupts
+from testbed.emulator.live._changes import Change, ChangeListener
+from testbed.emulator.live._description import Description
+from testbed.emulator.live._measurement import Load
+from testbed.emulator.live._recorded_faults import record
 from testbed.emulator.live._session import LiveSession
-from testbed.errors import TestbedError
+from testbed.errors import Notice, TestbedError
+from testbed.experiment.faults import KINDS
+from testbed.experiment.faults.timeline import State, Timeline
 from testbed.experiment.orders import Order
+from testbed.experiment.programs import catalog
 from testbed.records import collector, loads
+from testbed.records._core import leaving_core
 from testbed.records.fidelity import health
+from testbed.records.fidelity.packet_counts import Count
 
 POLL_S = 0.004
 """Agents send their reports every 5 ms."""
@@ -33,25 +50,40 @@ rounds out, and does not make the agents late."""
 _PIECE = 2000
 """Records to read at a time. A shared trace ends with up to 4 MB of zeros, too many for each
 round."""
+MOST_RECORDS = 1_000_000
+"""Of one run: 52 MB. Push needs a third of them to reach 8,192 hosts."""
+SILENT_ROUNDS = 2
+"""A host that gossips sends in every round. Twice that allows for any phase."""
 _TIMED = [Event[kind] for _, kinds in health.GATES.values() for kind in kinds]
 
 
 class Sample(NamedTuple):
     time_ns: int
-    core_packets: int
-    amounts: loads.Amounts
-    """Packets and bytes so far, for each of `Graph.places`."""
+    load: Load
+    by_run: Mapping[int, Load]
+    """Empty if the counters know no runs."""
     events: int
     """Rounds, receipts and starts since the sample before."""
     late_events: int
     worst_late_s: float
 
 
+class Opinion(NamedTuple):
+    """A failure detector's note that another node has failed, or is back."""
+
+    time_ns: int
+    node: int
+    other: int
+    failed: bool
+    other_is_up: bool
+
+
 @dataclass(eq=False)
 class Run:
-    """One multicast."""
+    """One multicast, or a failure detector without one."""
 
-    number: int
+    order: Order
+    network: Description
     start_ns: int
     arrivals_ns: dict[int, int]
     alive: frozenset[int]
@@ -59,17 +91,66 @@ class Run:
     """One from its start, and one for each round until it is stopped."""
     end: Sample | None = None
     """From the moment at which it had reached all live hosts, or was stopped."""
-    abandoned: bool = False
-    """Whether a deadline or Ctrl-C has ended the wait for it."""
+    closed: Sample | None = None
+    """The same, but from the kill if a kill has completed the run."""
+    given_up: Sample | None = None
+    """From the end of the latest wait for it."""
     overlaps: bool = False
-    """Whether another multicast was gossiped at the same time."""
+    """Whether its counts include the packets of another multicast."""
+    sent_ns: int = 0
+    """When a host last sent for it, or tried to."""
+    late_links: str = ""
+    steps: list[tuple[int, int, int]] = field(default_factory=list)
+    """(time, node, 1 or -1): a live host with the rumor came or went. Without `arrivals_ns`."""
+    opinions: list[Opinion] = field(default_factory=list)
+    records: list[collector.Piece] = field(default_factory=list)
+    room: int = MOST_RECORDS
+    full_ns: float = math.inf
+    """From when on `records` lacks some."""
+    tap: list[collector.Piece] | None = None
+    """Gets all further records, while the core's load is counted."""
+
+    @property
+    def number(self) -> int:
+        return self.order.run
+
+    def load(self, sample: Sample) -> Load:
+        return sample.by_run.get(self.number, sample.load)
+
+    def core_packets(self, sample: Sample) -> int:
+        """From its start to a sample."""
+        return self.load(sample).core_packets - self.load(self.samples[0]).core_packets
+
+    def round_of(self, time_ns: int) -> float:
+        return (time_ns - self.start_ns) / 1e9 / self.order.round_s
+
+    def keep(self, piece: collector.Piece) -> None:
+        records = piece[0]
+        sends = np.isin(records["event"], [Event.send, Event.drop])
+        self.sent_ns = int(records["time_ns"][sends].max(initial=self.sent_ns))
+        if self.tap is not None:
+            self.tap.append(piece)
+        if self.room > 0:
+            self.records.append(piece)
+            self.room -= len(records)
+        else:
+            self.full_ns = min(self.full_ns, records["time_ns"].min())
 
 
 class Monitor:
     """Hold `lock` to use the session, or to read the runs."""
 
-    def __init__(self, session: LiveSession, round_s: float) -> None:
-        self.session, self.round_s = session, round_s
+    def __init__(self, session: LiveSession, listener: ChangeListener, order: Order) -> None:
+        self.session, self._listener = session, listener
+        self.round_s = round_s = order.round_s
+        self.injector = FaultInjector(session, (), Timeline((), (), {}, {}, {}), round_s)
+        self.changes = [*listener.at_start]
+        plugin = catalog.load(order.protocol)
+        self._data = {kind for kind, message in plugin.messages.items() if message.DATA}
+        self.detects_failures = plugin.protocol.REPORTS_FAILURES or bool(
+            session.program and FAILED in session.program.patterns
+        )
+        self._forgets = plugin.protocol.FORGETS
         self.lock = threading.RLock()
         self.alive = frozenset(range(session.graph.nodes))
         self.running: list[Run] = []
@@ -91,37 +172,106 @@ class Monitor:
         if self._closed.is_set():
             raise TestbedError("this gossip has stopped; start it again")
 
-    def start(self, order: Order) -> Run:
-        """Returns when the source has the multicast."""
+    def start(self, orders: Sequence[Order], network: Description) -> list[Run]:
+        """Returns when the sources have their multicasts."""
+        session = self.session
         with self.lock:
-            silent = self.session.fleet.rests and not self.running
             before = self.sample()
-            start_ns = self.session.start([order])
-            arrivals_ns = self.session.arrivals_ns[order.run]
-            run = Run(order.run, start_ns, arrivals_ns, self.alive, [before], abandoned=True)
-            self.running.append(run)
-            for each in self.running:
-                each.overlaps |= len(self.running) > 1
+            if session.run_counters:
+                before = before._replace(by_run={each.run: self._load([]) for each in orders})
+            exact = before.by_run or (session.fleet.rests and not self.gossiping())
+            start_ns = session.start(orders)
+            first = before._replace(time_ns=start_ns)
+            runs = [
+                Run(each, network, start_ns, session.arrivals_ns[each.run], self.alive, [first])
+                for each in orders
+            ]
+            self.running += runs
             self._due_ns = start_ns + self._round_ns
-        time.sleep(max(0, start_ns - time.monotonic_ns()) / 1e9)
+        try:
+            time.sleep(max(0, start_ns - time.monotonic_ns()) / 1e9)
+        except KeyboardInterrupt:  # the caller gets no runs, so it could never stop them
+            self.stop(runs)
+            raise
         # A reading at the start itself may come after the source's first packets.
-        run.samples[0] = before._replace(time_ns=start_ns) if silent else self.sample()
-        run.abandoned = False
-        return run
+        for run in () if exact else runs:
+            run.samples[0] = self.sample()
+        return runs
 
     def stop(self, runs: list[Run]) -> None:
         with self.lock:
+            self.notice_changes()
             self.session.stop([run.number for run in runs])
             last = self.sample()
             for run in runs:
-                run.end = run.end or last
+                run.end, run.closed = run.end or last, run.closed or last
+                run.records = between(run.records, 0, run.closed.time_ns)
             self.running = [run for run in self.running if run not in runs]
+            if self.session.run_counters and not (self.running or self.failure):
+                for complaint in self.session.run_counters.clear():
+                    warnings.warn(f"the counts are too low: {complaint}", Notice, stacklevel=4)
 
-    def kill(self, nodes: set[int]) -> None:
+    def reopen(self, run: Run) -> None:
+        """Follows a complete run again, if a host has restarted since."""
         with self.lock:
-            doomed, self.alive = sorted(nodes & self.alive), self.alive - nodes
-            self.session.kill(doomed)
+            since_ns = run.closed.time_ns if run.closed and run in self.running else math.inf
+            if any(each.kind == "restart" and each.time_ns > since_ns for each in self.changes):
+                run.end = run.closed = None
+                run.arrivals_ns = self.session.arrivals_ns[run.number]
+                self._follow_runs()
+
+    def inject(self, change: Change) -> None:
+        """Carries out a kill, a restart, a partition or its healing."""
+        with _interrupts.postponed(), self.lock:
+            step, *_ = KINDS[change.kind].steps
+            sides = [frozenset(side) for side in change.sides]
+            time_ns = self.injector.inject(step, change.nodes, sides)
+            for run, node in itertools.product(self.running, change.nodes):
+                if node in (arrivals_ns := self.session.arrivals_ns[run.number]):
+                    if change.kind == "kill":
+                        run.steps.append((time_ns, node, -1))
+                    else:
+                        came_ns = arrivals_ns.pop(node) if self._forgets else time_ns
+                        run.steps.append((came_ns, node, 1))
+            self.changes.append(replace(change, time_ns=time_ns))
+            self.alive = frozenset(range(self.session.graph.nodes)) - self.injector.state.dead
+            self.session.await_ready([*self.alive.intersection(change.nodes)])
+            self.injector.advance()
             self._follow_runs()
+
+    def notice_changes(self, *, own_queues: bool = False) -> None:
+        with self.lock:
+            if not self._closed.is_set():
+                self.changes += self._listener.reported(own_queues=own_queues)
+                self.changes += self._listener.of_impairments()
+
+    def faults(self, run: Run) -> State:
+        """Which hosts are up now, and which can reach each other."""
+        now_ns = time.monotonic_ns()
+        return record([*self.changes], run.network.graph, now_ns, now_ns, self.round_s).state
+
+    def convictions(self, run: Run) -> Iterator[tuple[int, int, set[tuple[int, int]]]]:
+        """The start and end of each round of a run, and the pairs of a live node and a node that it
+        then took for dead. The set changes in place."""
+        with self.lock:
+            kills = [each for each in self.changes if each.kind == "kill"]
+            events: list[Opinion | Change] = [*run.opinions, *kills]
+            news = deque(sorted(events, key=attrgetter("time_ns")))
+            times_ns = [each.time_ns for each in run.samples]
+        pairs: set[tuple[int, int]] = set()
+        for since_ns, until_ns in itertools.pairwise(times_ns):
+            while news and news[0].time_ns <= until_ns:
+                if isinstance(each := news.popleft(), Change):
+                    pairs -= {pair for pair in pairs if pair[0] in each.nodes}
+                else:
+                    (pairs.add if each.failed else pairs.discard)((each.node, each.other))
+            yield since_ns, until_ns, pairs
+
+    def gossiping(self, rounds: float = SILENT_ROUNDS) -> list[Run]:
+        """The runs that have begun or sent within so many rounds. A program may always send."""
+        read_ns = self._all[-1].time_ns
+        since_ns = read_ns - rounds * self._round_ns if self.session.fleet.rests else 0
+        return [run for run in self.running if max(run.start_ns, run.sent_ns) > since_ns]
 
     def close(self) -> None:
         self._closed.set()
@@ -132,14 +282,36 @@ class Monitor:
         with self.lock:
             if self.failure or self._closed.is_set():
                 return self._all[-1]
-            graph, before_ns = self.session.graph, time.monotonic_ns()
-            counts = self.session.read_counters()
+            before_ns = time.monotonic_ns()
+            counts, by_run = self.session.read_counters(), self.session.read_by_run()
             time_ns = (before_ns + time.monotonic_ns()) // 2
-            at_core = (count for count in counts if count.router in graph.cores)
-            core = sum(each.packets for each in at_core if each.target(graph) not in graph.cores)
-            amounts = loads.amounts_of(graph, counts, ())[:, 2:].copy()
-            self._all.append(Sample(time_ns, core, amounts, *self._read_traces()))
+            lateness, own = self._read_traces(), {}
+            for run in self.running:
+                if by_run is not None:
+                    own[run.number] = self._load(by_run[run.number])
+                elif run.end is None:
+                    run.overlaps |= any(other is not run for other in self.gossiping())
+            self._all.append(Sample(time_ns, self._load(counts), own, *lateness))
             return self._all[-1]
+
+    def sample_rounds(self, rounds: float) -> list[Sample]:
+        """Reads now, and then at even intervals for so many rounds: each round if time allows."""
+        began_ns = time.thread_time_ns()
+        samples = [self.sample()]
+        apart = math.ceil((1 + _REST) * (time.thread_time_ns() - began_ns) / self._round_ns)
+        parts = max(1, int(rounds / max(1, apart)))
+        for part in range(1, parts + 1):
+            due_ns = samples[0].time_ns + rounds * self._round_ns * part / parts
+            if (left_ns := due_ns - time.monotonic_ns()) > 0 or part == parts:
+                time.sleep(max(0, left_ns) / 1e9)
+                samples.append(self.sample())
+        self.notice_changes()
+        return samples
+
+    def _load(self, counts: Sequence[Count]) -> Load:
+        graph = self.session.layout.graph
+        at_core = (count for count in counts if count.router in graph.cores)
+        return Load(leaving_core(graph, at_core), loads.amounts_of(graph, counts, self._data))
 
     def lateness(self, first: Sample, last: Sample) -> str:
         """Why an experiment would void the time between two samples; empty if it would not."""
@@ -165,7 +337,11 @@ class Monitor:
         return bisect(self._all, time_ns, key=attrgetter("time_ns"))
 
     def _read_traces(self) -> tuple[int, int, float]:
-        pieces = collector.pieces(self.session.trace, self._offsets, _PIECE)
+        pieces = [*collector.pieces(self.session.trace, self._offsets, _PIECE)]
+        for run, (records, hosts, _) in itertools.product(self.running, pieces):
+            if (own := records["run"] == run.number).any():
+                run.keep(piece := (records[own], hosts[own], 0))
+                run.opinions += self._opinions(piece) if self.detects_failures else ()
         values = [records["value"][np.isin(records["event"], _TIMED)] for records, *_ in pieces]
         late_s = np.concatenate([np.empty(0), *values]) / 1e9
         for path, size in self._offsets.items():
@@ -173,11 +349,22 @@ class Monitor:
         late = int((late_s >= health.MAX_LATE_SHARE * self.round_s).sum())
         return len(late_s), late, float(late_s.max(initial=0))
 
+    def _opinions(self, piece: collector.Piece) -> Iterator[Opinion]:
+        records, hosts, _ = piece
+        notes = records["event"] == Event.note
+        for fields, node in zip(records[notes].tolist(), hosts[notes].tolist(), strict=True):
+            note = Record(*fields)
+            if note.name in (FAILED, JOINED) and note.value in range(self.session.graph.nodes):
+                other, at_ns = int(note.value), note.time_ns
+                own = [c.kind for c in self.changes if other in c.nodes and c.time_ns <= at_ns]
+                yield Opinion(at_ns, node, other, note.name == FAILED, own[-1:] != ["kill"])
+
     def _watch(self) -> None:
         while not (self._closed.wait(POLL_S) or self.failure):
             try:
                 with self.lock:
                     self.failure = next(iter(self.session.deaths()), "")
+                    self.changes += self._listener.reported()
                     self._follow_runs()
                     if time.monotonic_ns() >= self._due_ns:
                         self._record_round()
@@ -189,18 +376,33 @@ class Monitor:
             if run.end is None:
                 run.alive = self.alive
                 if run.alive <= run.arrivals_ns.keys():
+                    self.notice_changes()
                     now = self.sample()
+                    run.arrivals_ns = {**run.arrivals_ns}  # a restart must not change its figures
                     # If a kill has completed the run, its last arrival may be long ago.
                     place = self._after(max(run.arrivals_ns[node] for node in run.alive))
-                    run.end = self._all[place] if place < len(self._all) else now
+                    end = self._all[place] if place < len(self._all) else now
+                    killed = any(c.nodes and c.time_ns > end.time_ns for c in self.changes)
+                    run.closed, run.end = now if killed else end, end
 
     def _record_round(self) -> None:
         began_ns = time.thread_time_ns()
         sample = self.sample()
+        if any(run.end is None or run.tap is not None for run in self.running):
+            self.notice_changes()
         for samples in (self.samples, *(run.samples for run in self.running)):
             samples.append(sample)
         rested_ns = sample.time_ns + _REST * (time.thread_time_ns() - began_ns)
         self._due_ns += ((rested_ns - self._due_ns) // self._round_ns + 1) * self._round_ns
+
+
+def between(pieces: Sequence[collector.Piece], from_ns: int, to_ns: int) -> list[collector.Piece]:
+    """The records after one time, up to another."""
+    return [
+        (records[within], hosts[within], torn)
+        for records, hosts, torn in pieces
+        if (within := (from_ns < records["time_ns"]) & (records["time_ns"] <= to_ns)).any()
+    ]
 
 
 def _release(trace: Path, size: int) -> None:

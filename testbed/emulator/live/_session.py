@@ -5,16 +5,19 @@ from __future__ import annotations
 import os
 import socket
 from collections import defaultdict
-from contextlib import ExitStack
+from contextlib import ExitStack, closing
+from functools import cached_property
 from pathlib import Path
 from types import SimpleNamespace
 from typing import Any
 
 from agents.address_table import PORT
+from testbed.emulator.counters._by_run import RunCounters
 from testbed.emulator.counters._switch_ports import SwitchCounter
 from testbed.emulator.counters.program_ports import PortCounters
 from testbed.emulator.counters.routers import Counters
 from testbed.emulator.hosts._fault_rules import FaultRules
+from testbed.emulator.hosts._partition_rules import PartitionRules
 from testbed.emulator.hosts.session import Session
 from testbed.emulator.kernel.namespaces import in_netns
 from testbed.emulator.live._layout import Layout
@@ -31,14 +34,14 @@ class LiveSession(Session):
     def __init__(self, net: Network, layout: Layout, order: Order, trace: Path) -> None:
         graph = layout.graph
         super().__init__(
-            graph,
+            layout.group or graph,
             [order.protocol],
             trace,
             seed=order.seed,
             options=order.options,
             payload_bytes=order.payload_bytes,
         )
-        self.net, self._layout = net, layout
+        self.net, self.layout = net, layout
         self._names = [host.name for host in layout.hosts]
         self._addresses = layout.addresses
         self.arrivals_ns: defaultdict[int, dict[int, int]] = defaultdict(dict)
@@ -54,8 +57,8 @@ class LiveSession(Session):
             stack.callback(os.close, descriptor := netns_of(node))
             return descriptor
 
-        graph, sides = self.graph, self._layout.sides
-        self._namespaces = [netns(host) for host in self._layout.hosts]
+        graph, sides = self.layout.graph, self.layout.sides
+        self._namespaces = [netns(host) for host in self.layout.hosts]
         if self.program is None:
             self._check_ports()
         self.shaping = Shaper(self.net, None, [])  # the network has its own
@@ -73,6 +76,10 @@ class LiveSession(Session):
         else:
             self.counters = PortCounters(nodes, graph, self.program.ports, sides)
         stack.callback(self.counters.close)
+        if self.program is None and not self._switches:
+            multicast = self._uses_ip_multicast
+            self.run_counters = RunCounters(nodes, graph, sides=sides, multicast=multicast)
+            stack.callback(self.run_counters.close)
         if self._uses_ip_multicast and self._routers:  # switches flood multicasts by themselves
             if len(self._routers) < len(graph.routers):
                 raise UsageError(
@@ -81,7 +88,15 @@ class LiveSession(Session):
                 )
             stack.callback(Multicast(nodes, graph, sides).close)
         if graph.near:
-            stack.callback(FaultRules(self.net, graph).close)
+            self._rules = FaultRules(self.net, graph)
+            stack.callback(self._rules.close)
+
+    @cached_property
+    def rules(self) -> Any:
+        if self.layout.sides is None:
+            return super().rules
+        rules = PartitionRules(self._names, self._namespaces, self._addresses)
+        return self._stack.enter_context(closing(rules))
 
     def _check_ports(self) -> None:
         for name, netns in zip(self._names, self._namespaces, strict=True):
@@ -99,3 +114,13 @@ class LiveSession(Session):
     def read_counters(self) -> list[Count]:
         counts = [count for name in self._routers for count in self.counters.read(name)]
         return counts + [count for switch in self._switches for count in switch.read()]
+
+    def read_by_run(self) -> defaultdict[int, list[Count]] | None:
+        """None for a program, and if switches count: their counters know no runs."""
+        if self.run_counters is None:
+            return None
+        by_run: defaultdict[int, list[Count]] = defaultdict(list)
+        for name in self._routers:
+            for run, counts in self.run_counters.read(name)[1].items():
+                by_run[run] += counts
+        return by_run

@@ -11,9 +11,11 @@ import math
 import tempfile
 import time
 import warnings
-from collections.abc import Callable, Iterator, Mapping
+from collections import Counter
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import ExitStack, suppress
 from dataclasses import replace
+from itertools import accumulate
 from numbers import Real
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
@@ -23,14 +25,18 @@ import pandas as pd
 
 from agents.seeds import derive_seed
 from testbed import _live_hooks
-from testbed.emulator.live import _settings
-from testbed.emulator.live._layout import Layout, flat
+from testbed.emulator.live import _interrupts, _settings
+from testbed.emulator.live._changes import Change, ChangeListener
+from testbed.emulator.live._description import Describer, Description
+from testbed.emulator.live._layout import Layout, flat, natural
+from testbed.emulator.live._measuring import Measurer
 from testbed.emulator.live._monitor import POLL_S, Monitor, Run, Sample
+from testbed.emulator.live._recorded_faults import in_force
 from testbed.emulator.live._session import LiveSession
 from testbed.emulator.network import Network
 from testbed.errors import Notice, TestbedError, UsageError, suggest_names
 from testbed.experiment.programs import catalog
-from testbed.experiment.settings import MAX_HORIZON_ROUNDS, RunSettings
+from testbed.experiment.settings import MAX_HORIZON_ROUNDS, RunSettings, gossips_forever
 from testbed.records.fidelity import health
 from topologies.formats.wiring import listed
 
@@ -38,6 +44,8 @@ if TYPE_CHECKING:
     from matplotlib.figure import Figure
 
 _PATIENCE_ROUNDS = RunSettings().horizon_rounds
+_DIED_OUT_S = 10.0
+"""A rumor that no host has sent for so long, and for `_PATIENCE_ROUNDS`, has died out."""
 _QUIET_S = 0.03
 _DRAIN_S = 2.0
 """After a run, the counters must stand still for `_QUIET_S`. This is the longest wait for that."""
@@ -67,8 +75,14 @@ class Gossip:
         settings: Mapping[str, Any],
         losses: Callable[[], Mapping[tuple[str, str], float]],
     ) -> None:
-        self._net, self._layout, self._losses = net, layout, losses
-        self._names: list[str] = [host.name for host in layout.hosts]
+        self._net: Any = net
+        self._describer = Describer(net, self._net._origin, layout)
+        self._layout, self._losses = self._describer.layout, losses
+        self._names: list[str] = [host.name for host in self._layout.hosts]
+        self._sort_keys = [*map(natural, self._names)]
+        self._links_read_ns = 0
+        self._idle: Run | None = None
+        """The run of a failure detector before the first multicast."""
         with ExitStack() as stack:
             folder = tempfile.TemporaryDirectory(prefix="testbed-", dir="/run")
             self._folder = Path(stack.enter_context(folder))
@@ -77,7 +91,7 @@ class Gossip:
             self._stack = stack.pop_all()
         plugin = catalog.load(source)
         nested = any(kind.DRAWN == "nested" for kind in plugin.messages.values())
-        if nested and len(layout.graph.subnets) == 1:
+        if nested and len((self._layout.group or layout.graph).subnets) == 1:
             text = f"all hosts are in one subnet, so {plugin.name} chooses its targets uniformly"
             warnings.warn(text, Notice, stacklevel=3)
         self.protocol = plugin.name
@@ -87,63 +101,142 @@ class Gossip:
     def _start(self) -> None:
         with self._stack as stack:
             session = LiveSession(self._net, self._layout, self._order, self._folder)
-            self._monitor = Monitor(stack.enter_context(session), self.round_s)
+            stack.enter_context(session)
+            listener = ChangeListener(self._net, self._net._impairments)
+            stack.callback(listener.close)
+            self._monitor = Monitor(session, listener, self._order)
             stack.callback(self._monitor.close)
             stack.callback(self._finish)
             self._stack = stack.pop_all()
-        self._has_core = bool(session.graph.cores) and session.graph.cores <= session.counted
+        cores = self._layout.graph.cores
+        self._has_core = bool(cores) and cores <= session.counted
+        self._measurer = Measurer(self._monitor, self._order)
         atexit.register(self.stop)
+        if self._monitor.detects_failures:
+            (self._idle,) = self._begin([0], messages=0)
 
     def multicast(self, source: Any = None) -> Spread:
         """Sends a rumor from a host, by default the first live one, about 0.1 s after the call. It
         does not wait for the spread.
 
-        Each multicast is a run of its own, with fresh protocol state on all hosts. Earlier
-        multicasts end here if they have reached all hosts, or if `wait` has given up on them.
+        Each multicast is a run of its own, with fresh protocol state on all hosts. Earlier rumors
+        end here if they have reached all live hosts, or have died out. The others go on.
         """
-        monitor = self._monitor
-        monitor.check()
-        node = min(monitor.alive) if source is None else self._node(source)
-        if node not in monitor.alive:
-            raise UsageError(f"{source} was killed; name a live host, or start the gossip again")
-        self._end([run for run in monitor.running if run.end or run.abandoned])
-        number = len(monitor.session.arrivals_ns) + 1
-        seed = derive_seed(self._order.seed, "run", number)
-        run = monitor.start(replace(self._order, run=number, seed=seed, sources=[node]))
-        self.spreads.append(Spread(self, run, self._names[node]))
-        return self.spreads[-1]
+        return self._multicast([] if source is None else [self._node(source)])[0]
 
     def kill(self, *hosts: Any) -> None:
-        """Crashes the agents of these hosts. The hosts stay on the network and answer pings."""
+        """Crashes the agents of these hosts, or of a subnet. The hosts still answer pings."""
         self._monitor.check()
-        nodes = {*map(self._node, flat(hosts))}
+        nodes = self._nodes(hosts)
         if nodes >= self._monitor.alive:
             raise UsageError("no host would be left; leave one alive, or stop the gossip")
-        self._monitor.kill(nodes)
+        self._hit("kill", nodes & self._monitor.alive)
+
+    def restart(self, *hosts: Any) -> None:
+        """Starts killed agents again, by default all. An agent keeps only what its protocol has
+        stored. To follow a complete rumor to these hosts, `wait` for it again."""
+        self._monitor.check()
+        dead = self._monitor.injector.state.dead
+        nodes = self._nodes(hosts) if hosts else dead
+        if nodes and not nodes & dead:
+            raise UsageError(f"{listed(self._named(nodes))}: not killed; kill a host first")
+        self._hit("restart", nodes & dead)
+
+    def partition(self, *sides: Any) -> None:
+        """Drops all packets between the sides, until `heal` or the end of this gossip.
+
+        A side is a subnet, a router with the hosts below it, or a list. Single hosts are one side
+        together, and so are all hosts that are not named. As in experiments, a packet is dropped at
+        its receiver, so the core still counts it. A second partition adds to the first.
+        """
+        self._monitor.check()
+        single = [side for side in sides if str(side) in self._names]
+        named = [*[single] * bool(single), *(side for side in sides if side not in single)]
+        groups = [self._nodes([side], routers=True) for side in named]
+        counted = Counter(node for group in groups for node in group)
+        if twice := self._named(node for node in counted if counted[node] > 1):
+            raise UsageError(f"{listed(twice)}: on two sides; name each host once")
+        if not all(groups) or len(groups) + (len(counted) < len(self._names)) < 2:
+            example = min(self._layout.subnets(), key=natural)
+            raise UsageError(f"a partition needs hosts on two sides; name some, such as {example}")
+        parted = tuple(tuple(sorted(group)) for group in groups)
+        self._monitor.inject(Change("partition", "partition", sides=parted))
+
+    def heal(self) -> None:
+        """Ends all partitions. Links that are down stay down."""
+        self._monitor.check()
+        if self._monitor.injector.state.cuts:
+            self._monitor.inject(Change("heal", "heal"))
+        else:
+            warnings.warn("there is no partition to heal", Notice, stacklevel=2)
 
     def core_load(self, rounds: float = 20) -> float:
         """Waits for so many rounds, and returns the packets a round that the core has forwarded.
-        After `multicast().wait()`, that is the load while all hosts gossip."""
-        duration_s = _positive("rounds", rounds) * self.round_s
+        After `multicast().wait()`, that is the load while all hosts gossip. Before the first
+        multicast, it is the idle load of a failure detector."""
+        monitor, rounds = self._monitor, _positive("rounds", rounds)
         if not self._has_core:
-            routers = suggest_names("", self._monitor.session.counted)
+            routers = suggest_names("", monitor.session.counted)
             raise UsageError(f"the network has no core; start the gossip with core=NAME: {routers}")
-        if not self.spreads:
+        if not (self.spreads or self._idle):
             raise UsageError("no host has a rumor to gossip; call multicast().wait() first")
-        self._monitor.check()
-        if (rumors := len(self._monitor.running)) > 1:
-            text = f"the load is that of {rumors} rumors; wait for each before the next multicast"
+        monitor.check()
+        network, runs = self._describe(), [*monitor.running]
+        if not gossips_forever(self.protocol, self.options):
+            runs = monitor.gossiping() or runs[-1:]
+        rumors = [spread for spread in self.spreads if spread._run in runs]
+        missing = [name for spread in rumors for name in spread._lacking()]
+        if len(rumors) > 1:
+            text = f"the load is that of {len(rumors)} rumors; stop all but one"
             warnings.warn(text, Notice, stacklevel=2)
-        elif missing := self.spreads[-1].missing:
+        elif missing:
             text = f"not all hosts gossip yet, so the load is lower; missing: {listed(missing)}"
             warnings.warn(text, Notice, stacklevel=2)
-        first = self._monitor.sample()
-        time.sleep(duration_s)
-        last = self._monitor.sample()
-        self._monitor.check()
-        late = self._monitor.lateness(first, last) or self._monitor.silence(first, last)
-        _warn_if_late(late or self._late_links())
-        return (last.core_packets - first.core_packets) / self._rounds(last.time_ns - first.time_ns)
+        self._late_links()
+        first, last, late = self._measurer.count(runs, network, rounds, missing, self._late_links)
+        _warn_if_late(monitor.lateness(first, last) or late)
+        packets = last.load.core_packets - first.load.core_packets
+        if len(monitor.running) == 1:  # the reading that is saved, a moment after that of all runs
+            packets = runs[0].core_packets(last) - runs[0].core_packets(first)
+        return packets / ((last.time_ns - first.time_ns) / 1e9 / self.round_s)
+
+    def convictions(self) -> pd.DataFrame:
+        """A row for each time that a failure detector, such as `swim`, took a host for dead.
+
+        | Column | Meaning |
+        |---|---|
+        | `time_s`, `round` | since the agents started |
+        | `host`, `convicted` | which host convicted which |
+        | `alive` | whether the convicted agent was running, perhaps behind a partition |
+        """
+        monitor, names = self._monitor, self._names
+        if not monitor.detects_failures:
+            raise UsageError(f"{self.protocol} detects no failures; start swim or cassandra")
+        monitor.sample()
+        rows = [
+            (time_s, time_s / self.round_s, names[each.node], names[each.other], each.other_is_up)
+            for each in sorted(each for run in self._runs() for each in run.opinions if each.failed)
+            for time_s in [(each.time_ns - monitor.samples[0].time_ns) / 1e9]
+        ]
+        return pd.DataFrame(rows, columns=["time_s", "round", "host", "convicted", "alive"])
+
+    def save(
+        self,
+        name: str = "live",
+        *,
+        claims: str | Iterable[str] | None = None,
+        results: str | Path = "results",
+        plots: bool = True,
+    ) -> Any:
+        """Writes this gossip's runs into a run directory below `results/NAME`, and returns its
+        `Result`. Each multicast is a run, and each `core_load` a saturated one. It also works after
+        the network has stopped.
+
+        Further saves of the same script under this name join that directory; no run is stored
+        twice. Each save judges all its runs again, and draws their `plots`, which takes seconds.
+        The default `claims` are those among C1, C5, C11 and C12 that the runs are about.
+        """
+        return self._save([self], name, claims=claims, results=results, plots=plots)
 
     def counts(self) -> pd.DataFrame:
         """The agents' packets at each router and on each link between routers: once a round, and
@@ -163,24 +256,24 @@ class Gossip:
         _warn_if_late(monitor.lateness(samples[0], samples[-1]) or self._late_links())
         places = self._places()
         since_ns = np.repeat([each.time_ns - samples[0].time_ns for each in samples], len(places))
-        amounts = np.concatenate([each.amounts[[*places.values()]] for each in samples])
+        amounts = np.concatenate([each.load.amounts[[*places.values()]] for each in samples])
         return pd.DataFrame(
             {
                 "time_s": since_ns / 1e9,
                 "round": since_ns / 1e9 / self.round_s,
                 "kind": ["link" if "->" in name else "router" for name in places] * len(samples),
                 "name": [*places] * len(samples),
-                "packets": amounts[:, 0],
-                "bytes": amounts[:, 1],
+                "packets": amounts[:, 0] + amounts[:, 2],
+                "bytes": amounts[:, 1] + amounts[:, 3],
             }
         )
 
     def plot(self, *others: Gossip) -> Figure:
         """The hosts reached and the core's load over time, for each multicast of this gossip and of
-        the `others`."""
+        the `others`. It marks faults and changes of links, and shows a detector's convictions."""
         if not all(isinstance(each, Gossip) for each in others):
             raise UsageError('plot takes only other gossips; write plot().savefig("spread.png")')
-        gossips = [each for each in (self, *others) if each.spreads]
+        gossips = [each for each in (self, *others) if each._runs()]
         if not gossips:
             raise UsageError("nothing to plot; multicast a rumor first")
         figure: Figure = _live_hooks.draw_spreads(gossips)
@@ -193,36 +286,97 @@ class Gossip:
 
     def __repr__(self) -> str:
         options = "".join(f", {key}={value}" for key, value in self.options.items())
-        graph = self._layout.graph
+        graph = self._monitor.session.graph
         subnets = f"{len(graph.subnets)} subnet{'s' * (len(graph.subnets) > 1)}"
         core = f"core {listed(sorted(graph.cores))}" if graph.cores else "no core"
         network = f"{graph.nodes} hosts in {subnets}, {core}"
         return f"{self.protocol} on {network}\nround_s={self.round_s:g}{options}"
 
+    def _multicast(self, sources: Sequence[int]) -> list[Spread]:
+        """Starts a rumor at each node, all at once; by default at the first live one."""
+        monitor = self._monitor
+        monitor.check()
+        sources = sources or self._in_order(monitor.alive)[:1]
+        if dead := listed(self._named({*sources} - monitor.alive)):
+            raise UsageError(f"{dead} was killed; name a live host, or restart it")
+        living = monitor.gossiping(max(_PATIENCE_ROUNDS, _DIED_OUT_S / self.round_s))
+        self._end([r for r in monitor.running if r.end or r is self._idle or r not in living])
+        runs = zip(self._begin(sources), sources, strict=True)
+        spreads = [Spread(self, run, self._names[node]) for run, node in runs]
+        self.spreads += spreads
+        return spreads
+
+    def _begin(self, sources: Sequence[int], messages: int = 1) -> list[Run]:
+        first, order = len(self._monitor.session.arrivals_ns) + 1, self._order
+        orders = [
+            replace(order, run=number, seed=seed, sources=[node], messages=messages)
+            for number, node in enumerate(sources, first)
+            for seed in [derive_seed(order.seed, "run", number)]
+        ]
+        return self._monitor.start(orders, self._describe())
+
+    def _runs(self) -> list[Run]:
+        return [*filter(None, [self._idle]), *(spread._run for spread in self.spreads)]
+
+    def _describe(self) -> Description:
+        self._monitor.notice_changes()
+        return self._describer.describe(self._net._impairments(), [*self._monitor.changes])
+
+    def _hit(self, kind: str, nodes: set[int]) -> None:
+        if nodes:
+            names = ", ".join(self._named(nodes)) if len(nodes) <= 3 else f"{len(nodes)} hosts"
+            self._monitor.inject(Change(kind, f"{kind} {names}", tuple(sorted(nodes))))
+
+    @staticmethod
+    def _save(gossips: Sequence[Gossip], name: str, **options: Any) -> Any:
+        measurements = []
+        for gossip in gossips:
+            gossip._late_links()
+            measurements += gossip._measurer.measurements(gossip._runs())
+        if not measurements:
+            raise UsageError("nothing to save; multicast a rumor first")
+        with _interrupts.postponed():
+            return _live_hooks.save(name, measurements, **options)
+
     def _late_links(self) -> str:
-        """How late delayed packets have left since the last call; empty if they were on time."""
-        shaping = self._net.shaping
-        if not (shaping and self._monitor.running):
+        """How late delayed packets have left since the last call; empty if they were on time. The
+        runs of that time keep it."""
+        if not self._monitor.running:
             return ""
-        late = health.late("links were", shaping.late_ms() / 1e3, self.round_s)
-        return str(late or "; ".join(shaping.complaints()))
+        shapers = self._net._shapers()
+        late_s = max((each.late_ms() for each in shapers), default=0) / 1e3
+        late = health.late("links were", late_s, self.round_s)
+        late = late or "; ".join(self._net.shaping.complaints() if self._net.shaping else ())
+        for run in self._monitor.running:
+            if run.closed is None or run.closed.time_ns > self._links_read_ns:
+                run.late_links = run.late_links or late
+        self._links_read_ns = time.monotonic_ns()
+        return late
 
     def _finish(self) -> None:
+        monitor = self._monitor
         with suppress(TestbedError):  # the user may have flushed the counters
-            self._end(self._monitor.running)
-            self._monitor.sample()
+            self._end(monitor.running)
+            monitor.sample()
+        with suppress(TestbedError), monitor.lock:
+            monitor.injector.inject("join")
+        monitor.running = []
+        self._describer.remember(monitor.changes)
 
     def _end(self, runs: list[Run]) -> None:
         """Stops runs, and waits for their last packets, which must not count for the next run."""
         monitor, shaping = self._monitor, self._net.shaping
         if not runs:
             return
+        self._late_links()
         monitor.stop(runs)
         deadline_s, before = time.monotonic() + _DRAIN_S, monitor.sample()
-        while monitor.session.fleet.rests and not monitor.running and time.monotonic() < deadline_s:
+        quiet = monitor.session.fleet.rests and not monitor.gossiping()
+        while quiet and time.monotonic() < deadline_s:
             time.sleep(_QUIET_S)
             now = monitor.sample()
-            if np.array_equal(now.amounts, before.amounts) and not (shaping and shaping.held()):
+            still = np.array_equal(now.load.amounts, before.load.amounts)
+            if still and not (shaping and shaping.held()):
                 return
             before = now
 
@@ -230,8 +384,7 @@ class Gossip:
         """The row of each counted router and link in a sample."""
         return {
             source if source == target else f"{source}->{target}": row
-            for (source, target), row in self._layout.graph.places.items()
-            if source in self._monitor.session.counted
+            for (source, target), row in self._measurer.places.items()
         }
 
     def _node(self, host: Any) -> int:
@@ -239,13 +392,31 @@ class Gossip:
             raise UsageError(f"unknown host {host}; {suggest_names(str(host), self._names)}")
         return self._names.index(str(host))
 
-    def _rounds(self, duration_ns: int) -> float:
-        return duration_ns / 1e9 / self.round_s
+    def _nodes(self, names: Iterable[Any], *, routers: bool = False) -> set[int]:
+        """The nodes of hosts, of subnets, and perhaps those below `routers`."""
+        graph, known = self._monitor.session.graph, self._layout.subnets()
+        for name in graph.numbers if routers else ():
+            own = [node for subnet in graph.subnets_of(name) for node in graph.span(subnet.name)]
+            known.setdefault(name, own if graph.has_cycles else [*graph.below(name)])
+        known |= {name: [node] for node, name in enumerate(self._names)}
+        names = [*map(str, flat((*names,)))]
+        if unknown := [name for name in names if name not in known]:
+            hosts, subnets = self._named(range(graph.nodes)), (s.name for s in graph.subnets)
+            choices = f"name hosts ({listed(hosts)}) or subnets ({listed(subnets)})"
+            raise UsageError(f"unknown host {unknown[0]}; {choices}")
+        return {node for name in names for node in known[name]}
+
+    def _in_order(self, nodes: Iterable[int]) -> list[int]:
+        """By their names. Their numbers follow the routers."""
+        return sorted(nodes, key=self._sort_keys.__getitem__)
+
+    def _named(self, nodes: Iterable[int]) -> list[str]:
+        return [self._names[node] for node in self._in_order(nodes)]
 
 
 class Spread:
     """One multicast, from `Gossip.multicast`. Its figures are final once it has reached all live
-    hosts. `print` shows them in one line."""
+    hosts, unless you wait again after a restart. `print` shows them in one line."""
 
     source: str
     """The host that sent it."""
@@ -253,7 +424,6 @@ class Spread:
     def __init__(self, gossip: Gossip, run: Run, source: str) -> None:
         self._gossip, self._monitor, self._run = gossip, gossip._monitor, run
         self.source = source
-        self._late_links = ""
         self._losses = gossip._losses()
 
     def wait(self, timeout_s: float | None = None) -> Spread:
@@ -270,6 +440,10 @@ class Spread:
         _warn_if_late(self.late)
         return self
 
+    def stop(self) -> None:
+        """Ends this rumor on all hosts. Its figures stay."""
+        self._gossip._end([run for run in self._monitor.running if run is self._run])
+
     @property
     def reached(self) -> int:
         """The number of live hosts that have the rumor, with its source."""
@@ -278,8 +452,7 @@ class Spread:
     @property
     def missing(self) -> list[str]:
         """The names of the live hosts that lack the rumor."""
-        nodes = self._run.alive - self._arrivals().keys()
-        return [self._gossip._names[node] for node in sorted(nodes)]
+        return self._gossip._named(self._run.alive - self._arrivals().keys())
 
     @property
     def rounds(self) -> float:
@@ -287,38 +460,45 @@ class Spread:
         return math.inf if self.missing else max(self._arrivals().values())
 
     @property
+    def seconds(self) -> float:
+        """The same time in seconds."""
+        return self.rounds * self._gossip.round_s
+
+    @property
     def core_packets(self) -> int | None:
-        """The agents' packets through the core in that time, read some milliseconds after it; None
-        without a core. Multicasts that spread at the same time are counted together. If a kill
-        has completed the multicast, the reading is up to a round after the last arrival."""
-        packets = self._last().core_packets - self._run.samples[0].core_packets
-        return packets if self._gossip._has_core else None
+        """Its packets through the core in that time, read some milliseconds after it; None without
+        a core. With a program or a switch that counts, simultaneous rumors are counted together. If
+        a kill has completed the multicast, the reading is up to a round after the last arrival."""
+        return self._run.core_packets(self._last()) if self._gossip._has_core else None
 
     @property
     def late(self) -> str:
         """How the machine was too busy for these figures; empty if it kept up."""
-        return self._monitor.lateness(self._run.samples[0], self._last()) or self._late_links
+        return self._monitor.lateness(self._run.samples[0], self._last()) or self._run.late_links
 
     def arrivals(self) -> pd.DataFrame:
-        """A row for each live host: `host`, `subnet`, and the `round` in which it got the rumor, as
-        a fraction. That is NaN for a missing host."""
-        graph, rounds = self._gossip._layout.graph, self._arrivals()
+        """A row for each live host, in the order of names: `host`, `subnet`, and when it got the
+        rumor, as a fractional `round` and in `seconds`. Both are NaN for a missing host."""
+        gossip, graph, rounds = self._gossip, self._monitor.session.graph, self._arrivals()
         rows = [
-            (self._gossip._names[node], graph.host(node).subnet, rounds.get(node, math.nan))
-            for node in sorted(self._run.alive)
+            (gossip._names[node], graph.host(node).subnet, rounds.get(node, math.nan))
+            for node in gossip._in_order(self._run.alive)
         ]
-        return pd.DataFrame(rows, columns=["host", "subnet", "round"])
+        table = pd.DataFrame(rows, columns=["host", "subnet", "round"])
+        return table.assign(seconds=table["round"] * gossip.round_s)
 
     def __repr__(self) -> str:
         text = f"the rumor of {self.source} reached {self.reached} of {len(self._run.alive)} hosts"
         missing, core = self.missing, self.core_packets
         rounds = self._round_of(self._last().time_ns) if missing else self.rounds
         text += f" {'after' if missing else 'in'} {rounds:.1f} rounds"
-        if rounds < 1:
-            text += f" ({rounds * self._gossip.round_s * 1e3:.1f} ms)"
+        seconds = rounds * self._gossip.round_s
+        text += f" ({seconds * 1e3:.1f} ms)" if rounds < 1 else f" ({seconds:.2f} s)"
         if core is not None:
             text += f", with {core:,} packet{'s' * (core != 1)} through the core"
             text += " (of several rumors)" * self._run.overlaps
+        if missing and self._run.end:
+            text += ", and has ended"
         return f"{text}; missing: {listed(missing)}" if missing else text
 
     def _follow(self, timeout_s: float | None = None) -> Iterator[None]:
@@ -328,6 +508,7 @@ class Spread:
         limit_s = MAX_HORIZON_ROUNDS * self._gossip.round_s
         if timeout_s is not None:
             limit_s = timeout_s and _positive("timeout_s", timeout_s)
+        self._monitor.reopen(run)
         try:
             while run.end is None and time.monotonic() - began_s < limit_s:
                 self._monitor.check()
@@ -338,11 +519,21 @@ class Spread:
                 time.sleep(2 * POLL_S)
                 yield
         finally:
-            run.abandoned = True
+            run.given_up = run.given_up if run.end else self._last()
         if self._monitor.failure:
             self._monitor.check()
-        if run in self._monitor.running:
-            self._late_links = self._late_links or self._gossip._late_links()
+        self._gossip._late_links()
+
+    def _lacking(self) -> list[str]:
+        """`missing`, with the hosts that have restarted since the rumor was complete."""
+        having = self._monitor.session.arrivals_ns[self._run.number].copy()
+        return self._gossip._named(self._monitor.alive - having.keys())
+
+    def _is_cut_off(self) -> bool:
+        """Whether partitions and broken links keep the rumor from all hosts that are missing."""
+        state, having = self._monitor.faults(self._run), self._arrivals()
+        missing = self._run.alive - having.keys()
+        return bool(missing and having) and all(state.parted(a, b) for a in having for b in missing)
 
     def _remarks(self) -> list[str]:
         """Its conditions and its flaws, for a legend."""
@@ -350,6 +541,7 @@ class Spread:
         span = " to ".join(dict.fromkeys(f"{100 * each:.3g}%" for each in ratios[:1] + ratios[-1:]))
         killed = len(self._gossip._names) - len(self._run.alive)
         remarks = {
+            **dict.fromkeys(self._cuts(), True),
             f"links with {span} loss": ratios,
             f"{killed} killed": killed,
             f"{len(self.missing)} missed": self.missing,
@@ -358,18 +550,31 @@ class Spread:
         }
         return [text for text, applies in remarks.items() if applies]
 
-    def _core_counts(self) -> list[tuple[float, int]]:
-        """(round, packets through the core so far), once a round until the run was stopped."""
-        samples = [*self._run.samples]
-        zero = samples[0].core_packets
-        return [(self._round_of(each.time_ns), each.core_packets - zero) for each in samples]
+    def _cuts(self) -> list[str]:
+        """The partitions and broken links at its start, in words."""
+        before = [each for each in self._monitor.changes if each.time_ns <= self._run.start_ns]
+        return [each.words for each in in_force(before) if each.kind != "kill"]
+
+    def _curve(self) -> tuple[list[float], list[int]]:
+        """The rounds at which the number of live hosts with the rumor changed, and that number."""
+        run, steps = self._run, self._history()
+        if run.closed and run.start_ns < self._gossip.spreads[-1]._run.start_ns:
+            steps = [step for step in steps if step[0] <= run.closed.time_ns]
+        rounds = [0.0, *(run.round_of(at_ns) for at_ns, *_ in steps)]
+        return rounds, [*accumulate((step for *_, step in steps), initial=0)]
+
+    def _history(self) -> list[tuple[int, int, int]]:
+        """`Run.steps`, with the present arrivals, in the order of time."""
+        with self._monitor.lock:
+            arrivals_ns = self._monitor.session.arrivals_ns[self._run.number].items()
+            return sorted([*self._run.steps, *((at_ns, node, 1) for node, at_ns in arrivals_ns)])
 
     def _arrivals(self) -> dict[int, float]:
         times_ns = self._run.arrivals_ns.copy()
         return {node: self._round_of(times_ns[node]) for node in self._run.alive & times_ns.keys()}
 
     def _round_of(self, time_ns: int) -> float:
-        return self._gossip._rounds(time_ns - self._run.start_ns)
+        return self._run.round_of(time_ns)
 
     def _last(self) -> Sample:
         return self._run.end or self._monitor.sample()

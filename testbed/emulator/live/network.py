@@ -13,6 +13,7 @@ from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, closing, contextmanager, suppress
 from dataclasses import replace
+from functools import cached_property
 from numbers import Real
 from pathlib import Path
 from socket import AF_INET, SOCK_DGRAM
@@ -28,6 +29,7 @@ from testbed.emulator.counters.routers import PROTOCOLS
 from testbed.emulator.kernel import namespaces
 from testbed.emulator.kernel.nft import NftError
 from testbed.emulator.live import _layout
+from testbed.emulator.live._description import Origin
 from testbed.emulator.network import _neighbours, net
 from testbed.emulator.network.nodes import netns_of
 from testbed.emulator.network.tclinks import TCLink
@@ -52,6 +54,12 @@ class _Instrumented(net.Network):
     """The methods that `Network` shares with the network of a prompt."""
 
     _running = False
+
+    @cached_property
+    def _origin(self) -> Origin:
+        if self.graph is not None:
+            return Origin(self.graph.name)
+        return Origin(type(self.topo).__name__ if self.topo else "script")
 
     def _instrument(self) -> None:
         self._running = True
@@ -128,10 +136,16 @@ class _Instrumented(net.Network):
     def set_loss(self, loss_ratio: float, *hosts: Any) -> None:
         """Sets the loss (0..1) of the last link into these hosts, by default into all hosts.
 
-        It replaces the loss that this direction of the link had. Delay and rate stay.
+        A subnet stands for its hosts. It replaces the loss that this direction of the link had.
+        Delay and rate stay.
         """
-        ends = {*map(self._name, _layout.flat(hosts) if hosts else self._end_hosts())}
+        everyone = {*map(str, self._end_hosts())}
+        ends = {*map(str, _layout.flat(hosts))} if hosts else everyone
+        subnets = self._subnets() if ends - everyone else {}
+        ends = {self._name(host) for name in ends for host in subnets.get(name, [name])}
         self._change(lambda _, receiver: receiver in ends, loss_ratio, "these hosts")
+        if ends == everyone:
+            self._origin.loss_ratio = float(loss_ratio)
 
     def set_link_loss(self, loss_ratio: float, one: Any, other: Any) -> None:
         """Sets the loss (0..1) of the link between two nodes, in both directions."""
@@ -175,24 +189,51 @@ class _Instrumented(net.Network):
             raise UsageError(f"unknown node {node}; {suggest_names(str(node), self)}")
         return str(node)
 
+    def _subnets(self) -> dict[str, list[Any]]:
+        """The hosts of each subnet; none if the network is not fit for gossip."""
+        with suppress(GraphError, UsageError), warnings.catch_warnings(action="ignore"):
+            known = self._gossips and self._gossips[-1]._layout
+            layout = known or _layout.read(self, self._end_hosts(), "")
+            return {name: [layout.hosts[n] for n in own] for name, own in layout.subnets().items()}
+        return {}
+
+    @contextmanager
+    def _changing_links(self) -> Iterator[None]:
+        """The gossip notes the body's changes as one, and knows that new queues are ours."""
+        with ExitStack() as stack:
+            for gossip in self._gossips[-1:]:
+                stack.enter_context(gossip._monitor.lock)
+                gossip._monitor.notice_changes()
+                stack.callback(gossip._monitor.notice_changes, own_queues=True)
+            yield
+
     def _change(self, chosen: _Ways, loss_ratio: float, named: str) -> None:
         self._check_running()
         change = self._change_cables if self.graph is None else self._change_ports
-        with _as_usage_error():
+        with _as_usage_error(), self._changing_links():
             if not change(chosen, _checked(loss_ratio)):
                 raise UsageError(f"{named}: there is no such link; name neighbours")
 
     def _losses(self) -> dict[tuple[str, str], float]:
         """The loss of each lossy direction of a link, by its sender and receiver."""
-        losses = {}
+        ways = self._impairments().items()
+        return {direction: way.loss_ratio for direction, way in ways if way.loss_ratio}
+
+    def _impairments(self) -> dict[tuple[str, str], Impairment]:
+        ways = {}
         for port in self._graph_ports(lambda *_: True).values() if self.graph else ():
             direction = (port.to, port.router) if port.inward else (port.router, port.to)
-            losses[direction] = port.impairment.loss_ratio
-        for link in self.links:
-            for intf in (link.intf1, link.intf2) if getattr(link, "cable", None) else ():
-                impairment = link.cable.impairment(link.cable.side(intf.name, intf.node))
-                losses[intf.node.name, _layout.peer(intf).name] = impairment.loss_ratio
-        return {direction: ratio for direction, ratio in losses.items() if ratio}
+            ways[direction] = port.impairment
+        for link in [*self.links]:
+            cable, ends = getattr(link, "cable", None), (link.intf1, link.intf2)
+            if cable and all(ends):  # another thread may be deleting it
+                for side, (near, far) in enumerate((ends, ends[::-1])):
+                    ways[near.node.name, far.node.name] = cable.impairment(side)
+        return ways
+
+    def _shapers(self) -> list[Shaper]:
+        cables = (link.cable for link in self.links if getattr(link, "cable", None))
+        return [*filter(None, [self.shaping]), *(cable._shaping for cable in cables)]
 
     def _graph_ports(self, chosen: _Ways) -> dict[tuple[str, str], Port]:
         assert self.graph is not None
@@ -243,7 +284,9 @@ class _Instrumented(net.Network):
             raise UsageError(f"{intf}: no option {key}; {suggest_names(key, intf._TC_OPTIONS)}")
         with _as_usage_error():
             impairment = of_tclink(options)
-        self._reshape({key: replace(port, impairment=impairment) for key, port in ports.items()})
+        changed = {key: replace(port, impairment=impairment) for key, port in ports.items()}
+        with self._changing_links():
+            self._reshape(changed)
 
     def _change_cables(self, chosen: _Ways, loss_ratio: float, add: bool = False) -> bool:
         senders = [
@@ -294,6 +337,7 @@ class Network(_Instrumented):
             parameters = {"link": TCLink, **parameters}
         else:
             topology = _graph(topology, nodes, self._first_loss, parameters)
+            self._origin = Origin(topology.name, parameters)
             for override in topology.overrides:
                 warnings.warn(f"{topology.name}: {override}", Notice, stacklevel=2)
             parameters, self._first_loss = {"shaped": False}, 0.0
@@ -303,6 +347,7 @@ class Network(_Instrumented):
                 "testbed.in_lab(function), or in pytest use the fixture start_network"
             )
         super().__init__(topology, **parameters)
+        self._origin.loss_ratio = float(loss_ratio)
 
     def start(self) -> None:
         """Builds the network, applies its loss and starts the counters."""

@@ -3,18 +3,17 @@
 from __future__ import annotations
 
 import importlib
+import re
 import shlex
-import signal
-import threading
-from collections import Counter
 from collections.abc import Iterable
 from contextlib import suppress
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from agents.options import OptionError
-from testbed.emulator.live import _settings
+from testbed.emulator.live import _interrupts, _settings
 from testbed.emulator.live.network import _Instrumented
+from testbed.emulator.shell import _progress_tables
 from testbed.errors import UsageError, suggest_names
 from testbed.experiment.programs import catalog
 from testbed.records import atomic_files, lab_boundary
@@ -23,13 +22,15 @@ from topologies.formats.wiring import listed
 if TYPE_CHECKING:
     from testbed.emulator.live.gossip import Gossip, Spread
 
-NAMES = ("gossip", "rumor", "loss", "kill", "counters", "plot")
-GREETING = f"Gossip commands: {', '.join(NAMES)}. Begin with `gossip push`, or `help gossip`."
+NAMES = (
+    *("gossip", "rumor", "watch", "loss", "kill", "restart", "partition", "heal"),
+    *("counters", "plot", "save"),
+)
+GREETING = (
+    f"Gossip commands: {', '.join(NAMES)}.\n"
+    "Begin with `gossip push`, then `rumor`. `help COMMAND` explains each."
+)
 
-_COLUMNS = 8
-"""The most subnets that get a column each."""
-_IDLE_ROUNDS = 5
-"""Further rounds without a new host get no row."""
 _LOAD_ROUNDS = 20
 """The mean of topology-aware gossip then has a standard deviation of 0.4 packets."""
 
@@ -56,67 +57,93 @@ class GossipCommands:
             _import_whole("pandas")
             settings = dict(word.split("=", 1) for word in words)
             self._print(self.mn.start_gossip(protocol, **settings))
+            if self._gossip()._idle:
+                self._print("the hosts probe each other now; `watch` shows convictions and load")
 
     def do_rumor(self, line: str) -> None:
-        """Multicast a rumor, and show for each round how many hosts of each subnet have it.
-        Usage: rumor [HOST]
-        Hosts gossip it until the next rumor. Ctrl-C ends only the display."""
-        gossip = self._gossip()
-        spread = gossip.multicast(line.strip() or None)
-        self._print_rounds(spread)
-        self._print(spread)
-        if spread.late:
-            self._print(f"*** {spread.late}; the figures may be off: lengthen round_s")
-        saturated = gossip.options.get("retention") == "forever" and not spread.missing
-        if saturated and spread.core_packets is not None:
-            self._print(f"all hosts gossip now; counting for {_LOAD_ROUNDS} rounds ...")
-            self._print(f"the core forwards {gossip.core_load(_LOAD_ROUNDS):.1f} packets a round")
-        elif not spread.missing:
+        """Multicast rumors, and show for each round how many hosts of each subnet have them.
+        Usage: rumor [HOST ...]        a rumor from each host, by default from the first
+               rumor [HOST ...] &      without the display; `watch` shows it later
+               rumor stop [HOST ...]   end the rumors of these hosts, by default all
+        A rumor that has reached all hosts ends at the next `rumor`. Ctrl-C ends only the display.
+        """
+        gossip, words = self._gossip(), line.strip().removesuffix("&").split()
+        if words[:1] == ["stop"] and "stop" not in self.mn:
+            spreads = self._rumors(words[1:])
+            for spread in spreads:
+                spread.stop()
+            self._print("\n".join(map(str, spreads)) or "no rumor is going on")
+            return
+        spreads = gossip._multicast(gossip._in_order(gossip._nodes(words)))
+        if line.strip().endswith("&"):
+            self._print(f"sent from {listed(each.source for each in spreads)}; `watch` shows it")
+            return
+        self._show(spreads)
+        if any(spread.missing for spread in spreads):
+            return
+        alone = len(gossip._monitor.running) == 1
+        if gossip.options.get("retention") == "forever" and gossip._has_core and alone:
+            self._count_load("all hosts gossip now")
+        else:
             self._print("`counters` shows whether hosts go on sending")
 
-    def _print_rounds(self, spread: Spread) -> None:
-        sizes = Counter(spread.arrivals()["subnet"])
-        columns = [*sizes] if len(sizes) <= _COLUMNS else ["subnets"]
-        heads = ["round", *columns, "hosts", *["core packets"] * (spread.core_packets is not None)]
-        narrowest = 2 * len(str(sizes.total())) + 1
+    def do_watch(self, line: str) -> None:
+        """Show rumors again and follow them, such as after `heal` or `restart`. For a failure
+        detector, also show whom the hosts take for dead, and the core's load.
+        Usage: watch [HOST ...]   the rumors of these hosts; by default all that go on"""
+        gossip = self._gossip()
+        spreads = self._rumors(line.split()) or gossip.spreads[-1:]
+        if not (spreads or gossip._idle):
+            raise UsageError("there is no rumor yet; type `rumor` first")
+        self._show(spreads)
+        if gossip._monitor.detects_failures and gossip._monitor.running:
+            for row in _progress_tables.of_detector(gossip):
+                self._print(row)
+            if gossip._has_core:
+                self._count_load("the hosts go on probing")
 
-        def print_row(*cells: object) -> None:
-            pairs = zip(cells, heads, strict=False)
-            self._print("  ".join(f"{cell:>{max(len(head), narrowest)}}" for cell, head in pairs))
+    def _rumors(self, names: list[str]) -> list[Spread]:
+        """The rumors that go on. For named hosts without one, their latest rumor."""
+        gossip = self._gossip()
+        sources = gossip._named(gossip._nodes(names))
+        own = [each for each in gossip.spreads if each.source in sources or not names]
+        if names and not own:
+            raise UsageError(f"no rumor came from {listed(names)}; `rumor {names[0]}` sends one")
+        going = [each for each in own if each._run in gossip._monitor.running]
+        latest = {each.source: each for each in own if names}
+        return [each for each in own if each in going or each in latest.values()]
 
-        def print_round(label: str, until: float, packets: int) -> None:
-            arrivals = spread.arrivals()
-            reached = Counter(arrivals["subnet"][arrivals["round"] <= until])
-            cells = [f"{reached[name]}/{size}" for name, size in sizes.items()]
-            cells = cells if len(sizes) <= _COLUMNS else [f"{len(reached)}/{len(sizes)}"]
-            print_row(label, *cells, f"{reached.total()}/{sizes.total()}", packets)
+    def _show(self, spreads: list[Spread]) -> None:
+        for spread in spreads:
+            for row in _progress_tables.of_spread(spread):
+                self._print(row)
+            self._print(spread)
+            if spread.late:
+                self._print(f"*** {spread.late}; the figures may be off: lengthen round_s")
+        if waiting := [each for each in spreads if each.missing and not each._run.end]:
+            if not all(each._is_cut_off() for each in waiting):
+                self._print("`watch` waits again, and `rumor stop` gives up")
+            else:
+                mend = "heal" if self._gossip()._monitor.injector.state.cuts else "link A B up"
+                self._print(f"the missing hosts are cut off; type `{mend}`, then `watch`")
 
-        print_row(*heads)
-        printed, before = 1, 0
-        for _ in spread._follow():
-            for until, packets in spread._core_counts()[printed:]:
-                if until >= spread.rounds:
-                    break
-                idle_rounds = until - max(spread._arrivals().values(), default=0)
-                if idle_rounds < _IDLE_ROUNDS:
-                    print_round(f"{until:.0f}", until, packets - before)
-                elif idle_rounds < _IDLE_ROUNDS + 1:
-                    print_row("...")
-                printed, before = printed + 1, packets
-        if not spread.missing:
-            print_round(f"{spread.rounds:.1f}", spread.rounds, (spread.core_packets or 0) - before)
+    def _count_load(self, state: str) -> None:
+        self._print(f"{state}; counting for {_LOAD_ROUNDS} rounds ...")
+        packets = self._gossip().core_load(_LOAD_ROUNDS)
+        self._print(f"the core forwards {packets:.1f} packets a round")
 
     def do_loss(self, line: str) -> None:
         """Replace the share of packets that are lost, as 0.3 or 30%, and list all losses.
         Usage: loss SHARE              on the way into every host
-               loss SHARE HOST         on the way into one host
+               loss SHARE HOST         on the way into one host, or into those of a subnet
                loss SHARE NODE NODE    on the link between two nodes, in both directions
                loss                    only list them"""
         if line.strip():
             share, *nodes = line.split()
             if len(nodes) > 2:
-                raise UsageError("name one host, or the two ends of a link")
-            change = self.mn.set_link_loss if len(nodes) == 2 else self.mn.set_loss
+                raise UsageError("name one host or subnet, or the two ends of a link")
+            is_link = len(nodes) == 2 and all(node in self.mn for node in nodes)
+            change = self.mn.set_link_loss if is_link else self.mn.set_loss
             change(_ratio(share), *nodes)
         losses, hosts = self.mn._losses(), {host.name for host in self.mn._end_hosts()}
         for ratio in sorted({*losses.values()}):
@@ -132,13 +159,55 @@ class GossipCommands:
             self._print("no loss is set")
 
     def do_kill(self, line: str) -> None:
-        """Crash the agents of hosts. The next `gossip` starts all agents again.
+        """Crash the agents of hosts, or of a subnet, until `restart` or the next `gossip`.
         Usage: kill HOST [HOST ...]"""
         if not line.split():
             raise UsageError("write `kill HOST [HOST ...]`")
+        self._gossip().kill(*line.split())
+        self._print_agents(hint=self._gossip()._monitor.detects_failures)
+
+    def do_restart(self, line: str) -> None:
+        """Start killed agents again. With most protocols, they have forgotten all rumors.
+        Usage: restart [HOST ...]   hosts or subnets; by default all"""
+        self._gossip().restart(*line.split())
+        self._print_agents(hint=True)
+
+    def _print_agents(self, *, hint: bool) -> None:
+        monitor = self._gossip()._monitor
+        then = "; `watch` shows what follows" if hint and monitor.running else ""
+        self._print(f"live agents: {len(monitor.alive)} of {monitor.session.graph.nodes}{then}")
+
+    def do_partition(self, line: str) -> None:
+        """Drop all packets between groups of hosts, until `heal` or the next `gossip`.
+        Usage: partition s1              a subnet, or the hosts below a router, against the rest
+               partition h1 h2           these hosts against the rest
+               partition h1 h2 | s2      several sides; the rest is one more
+        Example: partition s1, rumor h1, heal, watch, plot, each on a line of its own"""
         gossip = self._gossip()
-        gossip.kill(*line.split())
-        self._print(f"live agents: {len(gossip._monitor.alive)} of {len(gossip._names)}")
+        if "|" in line:
+            gossip.partition(*(side.replace(",", " ").split() for side in line.split("|")))
+        else:
+            words = re.sub(r"\s*,\s*", ",", line).split()
+            gossip.partition(*(word.split(",") if "," in word else word for word in words))
+        state, left = gossip._monitor.injector.state, gossip._in_order(range(len(gossip._names)))
+        sides = []
+        while left:
+            sides.append(listed(gossip._named(n for n in left if not state.parted(left[0], n))))
+            left = [node for node in left if state.parted(left[0], node)]
+        self._print(f"sides: {' | '.join(sides)}; `heal` joins them")
+
+    def do_heal(self, line: str) -> None:
+        """End all partitions. A link that is down needs `link A B up`.
+        Usage: heal"""
+        monitor = self._gossip()._monitor
+        if line.strip():
+            raise UsageError("it ends all partitions; write `heal` alone")
+        if not monitor.injector.state.cuts:
+            raise UsageError("there is no partition; for a link that is down, write `link A B up`")
+        self._gossip().heal()
+        self._print(
+            "the partition has ended" + "; `watch` shows what follows" * any(monitor.running)
+        )
 
     def do_counters(self, line: str) -> None:
         """Print the agents' packets at routers and on the links between them, since `gossip`.
@@ -157,7 +226,7 @@ class GossipCommands:
         self._print(table.to_string(index_names=False))
 
     def do_plot(self, line: str) -> None:
-        """Save a plot of all rumors so far: the hosts reached, and the core's load.
+        """Save a plot of all rumors so far: the hosts reached, the core's load, and the faults.
         Usage: plot [FILE]   .png, .pdf or .svg; by default results/spread.png"""
         self._gossip()
         path = Path(" ".join(shlex.split(line)) or "results/spread.png").expanduser()
@@ -175,6 +244,15 @@ class GossipCommands:
             raise error.keeping("name another file") from None
         self._print(f"saved {path}")
 
+    def do_save(self, line: str) -> None:
+        """Store all rumors and loads so far as a result, for `testbed plot` and `testbed report`.
+        Usage: save [NAME]   by default in results/live; a further save joins the first"""
+        name, *others = shlex.split(line) or ["live"]
+        if others:
+            raise UsageError("write `save NAME`, with one name")
+        self._gossip()._save(self.mn._gossips, name).show()
+        self._print(f"saved; `testbed report {shlex.quote(name)}` makes its page")
+
     def complete_gossip(self, text: str, line: str, begin: int, _end: int) -> list[str]:
         _, *words = line[:begin].split()
         if not words:
@@ -185,7 +263,7 @@ class GossipCommands:
         return []
 
     def complete_rumor(self, text: str, *_: Any) -> list[str]:
-        return _beginning(text, map(str, self.mn.hosts))
+        return _beginning(text, [*map(str, self.mn.hosts), *self.mn._subnets()])
 
     def complete_loss(self, text: str, *_: Any) -> list[str]:
         return _beginning(text, self.mn)
@@ -193,7 +271,7 @@ class GossipCommands:
     def complete_counters(self, text: str, *_: Any) -> list[str]:
         return _beginning(text, self.mn._counters)
 
-    complete_kill = complete_rumor
+    complete_watch = complete_restart = complete_partition = complete_kill = complete_rumor
 
     def _gossip(self) -> Gossip:
         if not self.mn._gossips:
@@ -216,16 +294,8 @@ def _ratio(share: str) -> float:
 
 def _import_whole(module: str) -> None:
     """Puts Ctrl-C off, because a library that was loaded by half cannot be loaded again."""
-    if threading.current_thread() is not threading.main_thread():
-        return
-    pressed: list[int] = []
-    handler = signal.signal(signal.SIGINT, lambda number, _: pressed.append(number))
-    try:
+    with _interrupts.postponed():
         importlib.import_module(module)
-    finally:
-        signal.signal(signal.SIGINT, handler)
-    if pressed:
-        raise KeyboardInterrupt
 
 
 def _beginning(text: str, names: Iterable[str]) -> list[str]:

@@ -9,6 +9,7 @@ import os
 from collections import defaultdict
 from collections.abc import Iterable, Iterator
 from contextlib import closing, contextmanager
+from dataclasses import replace
 from ipaddress import IPv4Interface
 from itertools import permutations
 from pathlib import Path
@@ -36,6 +37,11 @@ like the square."""
 _MOST_SAMPLED = 64
 """The same where packets have no choice of paths, so that only gaps in the routes can be found."""
 
+_FIREWALL = "firewall rules ({})"
+_MULTIPATH = "multipath routes ({}: a pair of hosts keeps one path)"
+_SOME_PACKETS = "queues for only some packets ({})"
+_UNTRACED = f"the routes of more than {_MOST_TRACED} hosts ({{}} take shortest paths)"
+
 _Traces = dict[tuple[str, str], Trace | None]
 
 
@@ -45,9 +51,18 @@ def read(net: network.Network) -> Wiring:
         return _Reader(net).wiring()
 
 
+def read_for_gossip(net: network.Network, has_cycles: bool) -> Wiring:
+    """The same, but `left_out` has only what may drop or divert the packets of agents."""
+    reader = _Reader(net, _MOST_TRACED if has_cycles else _MOST_SAMPLED)
+    with impaired_links.changing:
+        wiring = reader.wiring()
+    remarks = reader.remarks([_FIREWALL, _MULTIPATH, _SOME_PACKETS, *[_UNTRACED] * has_cycles])
+    return replace(wiring, left_out=remarks)
+
+
 class _Reader:
-    def __init__(self, net: network.Network) -> None:
-        self._net = net
+    def __init__(self, net: network.Network, most_traced: int = 0) -> None:
+        self._net, self._most_traced = net, most_traced or _MOST_TRACED
         self._left: defaultdict[str, list[str]] = defaultdict(list)
         self._addresses: dict[Any, list[IPv4Interface]] = {}
         self._ends: dict[Any, End] = {}
@@ -97,13 +112,16 @@ class _Reader:
             kinds,
             [Wire(self._ends[a], self._ends[b], not self._down & {a, b}) for a, b in links],
             {pair: trace.routers if trace else None for pair, trace in traces.items()},
-            [words.format(listed(names)) for words, names in self._left.items() if names],
+            self.remarks(self._left),
             {
                 pair: tuple(place[intf] for intf in trace.interfaces)
                 for pair, trace in traces.items()
                 if trace
             },
         )
+
+    def remarks(self, kinds: Iterable[str]) -> list[str]:
+        return [words.format(listed(self._left[words])) for words in kinds if self._left[words]]
 
     def _stub_routers(self, kinds: dict[str, Kind], links: list[tuple[Any, Any]]) -> list[str]:
         """The nodes that forward and are linked to a router, unless the hosts forward as well."""
@@ -139,13 +157,11 @@ class _Reader:
             if addresses and node.inNamespace:
                 self._left["VLANs, tunnels or other interfaces ({})"].append(node.name)
             if _has_rules(netns):
-                self._left["firewall rules ({})"].append(node.name)
+                self._left[_FIREWALL].append(node.name)
             if (node.params.get("cpu") or 0) > 0 or node.params.get("cores") is not None:
                 self._left["limits of the processor ({})"].append(node.name)
             if _routing.has_multipath(channel):
-                self._left["multipath routes ({}: a pair of hosts keeps one path)"].append(
-                    node.name
-                )
+                self._left[_MULTIPATH].append(node.name)
             if _routing.has_rules_by_service(channel):
                 remark = "routes for other protocols and ports than those of the agents ({})"
                 self._left[remark].append(node.name)
@@ -182,7 +198,7 @@ class _Reader:
         netems = device.netems(queues)
         for qdisc in queues.qdiscs:
             if qdisc not in queues.common:
-                self._left["queues for only some packets ({})"].append(f"{qdisc.kind} on {intf}")
+                self._left[_SOME_PACKETS].append(f"{qdisc.kind} on {intf}")
             elif netem := netems.get(qdisc):
                 if netem.problem:
                     raise UsageError(f"{intf}: netem in an experiment: {netem.problem}")
@@ -207,11 +223,10 @@ class _Reader:
         switches = [node.name for node in self._nodes if isinstance(node, Switch)]
         loops = {*blocked(switches, [(one.node.name, other.node.name) for one, other in live])}
         has_choices = self._forwarding or any(len(host.intfs) > 1 for host in hosts)
-        number = min(len(hosts), _MOST_TRACED if has_choices else _MOST_SAMPLED)
+        number = min(len(hosts), self._most_traced if has_choices else _MOST_SAMPLED)
         traced = [hosts[at * len(hosts) // number] for at in range(number)]
         if has_choices:
-            remark = f"the routes of more than {_MOST_TRACED} hosts ({{}} take shortest paths)"
-            self._left[remark] = [host.name for host in hosts if host not in traced]
+            self._left[_UNTRACED] = [host.name for host in hosts if host not in traced]
         open_links = [ends for at, ends in enumerate(live) if at not in loops]
         address = {host: self._addresses[host][0].ip.packed for host in traced}
         with PathTracer(open_links, self._proxies) as tracer:
@@ -245,4 +260,5 @@ def _has_rules(netns: int) -> bool:
         return False
     with closing(nft.Nft(netns)) as rules:
         names = [each["table"]["name"] for each in rules.listed("tables") if "table" in each]
-    return any(name != "testbed_forwarded" for name in names)  # that table only counts
+    # The testbed's other tables count packets, or belong to live gossip.
+    return any(name == "testbed_nat" or not name.startswith("testbed_") for name in names)

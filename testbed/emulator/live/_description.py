@@ -1,0 +1,136 @@
+"""A running network as the cell of an experiment has it: a graph with its present impairments.
+
+A network that Mininet has built is read as `testbed run` reads a script. Links that are down are
+faults, and no part of the description.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, field, replace
+from typing import Any
+
+from testbed import _live_hooks
+from testbed.emulator.live._changes import Change, Impairments
+from testbed.emulator.live._layout import Layout
+from testbed.emulator.network import Network
+from testbed.errors import TestbedError
+from topologies.formats import wiring_graph
+from topologies.formats.wiring import Wiring, listed
+from topologies.graph import Graph, GraphError
+
+
+@dataclass
+class Origin:
+    """What the user has asked of a network, as far as its nodes do not tell."""
+
+    topology: str
+    parameters: Mapping[str, Any] = field(default_factory=dict)
+    loss_ratio: float = 0.0
+    """The latest loss into all hosts."""
+    undescribed: str = ""
+    """A change to a network from a graph that the graph cannot have."""
+
+
+@dataclass(frozen=True)
+class Description:
+    topology: str
+    parameters: Mapping[str, Any]
+    loss_ratio: float
+    graph: Graph
+    """Its hosts have the agents' numbers."""
+    undescribed: str = ""
+    """What acts on the packets, and is missing here."""
+
+
+class Describer:
+    def __init__(self, net: Network, origin: Origin, layout: Layout) -> None:
+        self._net, self._origin = net, origin
+        self._routed: Wiring | None = None
+        """The latest reading with all links up."""
+        self.layout = layout
+        """With the hosts and groups of an experiment on this network."""
+        self._graph, self._undescribed = layout.graph, ""
+        self._changes = 0
+        if net.graph is None:
+            self._graph, self._undescribed = self._read()
+            if self._graph is not layout.graph:
+                self.layout = layout.numbered_as(self._graph)
+
+    def remember(self, changes: Sequence[Change]) -> None:
+        """Keeps the first change that no fault describes, also for later gossips."""
+        words = (each.words for each in changes if not each.kind)
+        self._origin.undescribed = self._origin.undescribed or next(words, "")
+
+    def describe(self, impairments: Impairments, changes: Sequence[Change]) -> Description:
+        """It reads the network again only after further `changes` of it."""
+        self.remember(changes)
+        origin, new = self._origin, {each.kind for each in changes[self._changes :]}
+        if self._net.graph is not None:
+            self._graph, self._undescribed = _impaired(self._graph, impairments), origin.undescribed
+        elif new & {"", "weather", "link_up"} or self._undescribed:
+            graph, self._undescribed = self._read()
+            if _groups(graph) == _groups(self._graph):
+                self._graph = graph
+            else:
+                self._undescribed = "other subnets than at the start of the gossip"
+        self._changes = len(changes)
+        loss_ratio = origin.loss_ratio
+        least = min(host.receive.loss_ratio for host in self._graph.hosts)
+        if not 0 < loss_ratio <= least + 1e-9:
+            loss_ratio = _loss_of_all_paths(self._graph)
+        return Description(
+            origin.topology, origin.parameters, loss_ratio, self._graph, self._undescribed
+        )
+
+    def _read(self) -> tuple[Graph, str]:
+        """The graph, and what it lacks."""
+        shape = self.layout.graph
+        try:
+            wiring = self._with_links_up(_live_hooks.read_wiring(self._net, shape.has_cycles))
+            core = ",".join(sorted(shape.cores))
+            graph = wiring_graph.convert(wiring, self._origin.topology, core).graph
+        except (GraphError, OSError, TestbedError) as error:
+            return self._graph, f"this network ({error})"
+        if others := {host.name for host in graph.hosts} ^ {*map(str, self.layout.hosts)}:
+            return self._graph, f"the hosts {listed(sorted(others))}"
+        gaps = [" to ".join(pair) for pair, route in wiring.routes.items() if route is None]
+        lacking = [f"the lack of a route from {listed(gaps)}"] if gaps else []
+        return graph, " and ".join([*wiring.left_out, *lacking])
+
+    def _with_links_up(self, wiring: Wiring) -> Wiring:
+        if all(wire.up for wire in wiring.wires):
+            self._routed = wiring
+            return wiring
+        routes: dict[tuple[str, str], tuple[str, ...] | None]
+        routes = {pair: route for pair, route in wiring.routes.items() if route is not None}
+        if self._routed and len(self._routed.wires) == len(wiring.wires):
+            routes = {**self._routed.routes, **routes}
+            wiring = replace(wiring, paths={**self._routed.paths, **wiring.paths})
+        return replace(wiring, routes=routes, wires=[w._replace(up=True) for w in wiring.wires])
+
+
+def _impaired(graph: Graph, now: Impairments) -> Graph:
+    hosts = tuple(
+        replace(host, receive=now[router, host.name], send=now[host.name, router])
+        for host in graph.hosts
+        for router in [graph.router_of(host).name]
+    )
+    links = tuple(
+        replace(link, down=now[link.upper, link.lower], up=now[link.lower, link.upper])
+        for link in graph.links
+    )
+    same = (hosts, links) == (graph.hosts, graph.links)
+    return graph if same else replace(graph, hosts=hosts, links=links)
+
+
+def _loss_of_all_paths(graph: Graph) -> float:
+    """The loss into each host, if it is the same for all and the only loss; otherwise 0."""
+    others = [host.send for host in graph.hosts]
+    others += [way for link in graph.links for way in (link.up, link.down)]
+    losses = {host.receive.loss_ratio for host in graph.hosts}
+    return 0.0 if len(losses) > 1 or any(way.loss_ratio for way in others) else max(losses)
+
+
+def _groups(graph: Graph) -> list[tuple[str, object]]:
+    return [(host.name, graph.groups(host.node)) for host in graph.hosts]

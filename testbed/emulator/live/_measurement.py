@@ -1,0 +1,52 @@
+"""One run of live gossip, as the data from which `testbed.runner._saving` makes its rows."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
+from typing import NamedTuple
+
+from testbed.emulator.live._description import Description
+from testbed.emulator.live._recorded_faults import RecordedFaults
+from testbed.experiment.orders import Order
+from testbed.experiment.settings import RunSettings
+from testbed.records import collector, loads
+from testbed.records.fidelity.expected_lateness import Window
+from testbed.records.fidelity.packet_counts import Count
+
+
+class Load(NamedTuple):
+    """The kernel's counts up to some time."""
+
+    core: Sequence[Count]
+    """The packets that have left the core."""
+    amounts: loads.Amounts
+
+    @property
+    def core_packets(self) -> int:
+        return sum(count.packets for count in self.core)
+
+
+@dataclass(frozen=True)
+class Measurement:
+    """A multicast, a count of the core's load, or the time in which a failure detector was idle."""
+
+    title: str
+    """Such as "the rumor of h1"."""
+    order: Order
+    gossip_seed: int
+    code: bytes
+    """The file of a protocol that the user has written."""
+    settings: RunSettings
+    network: Description
+    faults: RecordedFaults
+    start_ns: int
+    stop_ns: int
+    records: Sequence[collector.Piece]
+    loads: Sequence[tuple[int, Load]]
+    """Each with its monotonic time. Empty if the counters could not tell this run from another."""
+    places: Mapping[tuple[str, str], int]
+    """The row of each counted router and link in the amounts of a load."""
+    restarts: Sequence[Window]
+    reasons: Sequence[str]
+    """Why it is void, apart from what its records show."""

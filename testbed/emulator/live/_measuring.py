@@ -1,0 +1,199 @@
+"""Decides which stretch of a live run is stored, as which kind of run, and whether it is void."""
+
+from __future__ import annotations
+
+import warnings
+from collections.abc import Callable, Iterator, Sequence
+from dataclasses import replace
+from pathlib import Path
+
+import numpy as np
+
+from agents.trace import Event
+from testbed.emulator.live import _recorded_faults
+from testbed.emulator.live._description import Description
+from testbed.emulator.live._measurement import Measurement
+from testbed.emulator.live._monitor import (
+    MOST_RECORDS,
+    SILENT_ROUNDS,
+    Monitor,
+    Run,
+    Sample,
+    between,
+)
+from testbed.errors import Notice
+from testbed.experiment import void_reasons
+from testbed.experiment.orders import Order
+from testbed.experiment.settings import MAX_HORIZON_ROUNDS, RunSettings, gossips_forever
+from testbed.experiment.void_reasons import VoidReason
+from testbed.records import collector
+from topologies.formats.wiring import listed
+
+
+class Measurer:
+    def __init__(self, monitor: Monitor, order: Order) -> None:
+        self._monitor, session = monitor, monitor.session
+        places = session.layout.graph.places.items()
+        self.places = {place: row for place, row in places if place[0] in session.counted}
+        own = order.protocol.endswith(".py") and session.program is None
+        self._seed = order.seed
+        self._code = Path(order.protocol).read_bytes() if own else b""
+        self._settings = RunSettings(
+            round_s=order.round_s,
+            payload_bytes=order.payload_bytes,
+            max_horizon_rounds=MAX_HORIZON_ROUNDS,
+        )
+        # Whether a user's protocol stops by itself, only its records can tell.
+        forever = gossips_forever(order.protocol, order.options)
+        forever |= own and "retention" not in order.options
+        self._saturates = forever and not (monitor.detects_failures or session.program)
+        self._loads: list[Measurement] = []
+        self._counted: set[Run] = set()
+        self._left_out = ""
+
+    def count(
+        self,
+        runs: Sequence[Run],
+        network: Description,
+        rounds: float,
+        missing: Sequence[str],
+        late_links: Callable[[], str],
+    ) -> tuple[Sample, Sample, str]:
+        """Reads the counters for some rounds, and keeps a saturated run for each rumor. Returns the
+        first and the last reading, and the lateness that the agents have not recorded."""
+        monitor, alive = self._monitor, self._monitor.alive
+        try:
+            for run in runs:
+                run.tap = []
+            first, *_, last = samples = monitor.sample_rounds(rounds)
+            tapped = [
+                replace(run, network=network, alive=alive, records=[*(run.tap or ())])
+                for run in runs
+            ]
+        finally:
+            for run in runs:
+                run.tap = None
+        monitor.check()
+        self._counted.update(runs)
+        late = monitor.silence(first, last) * bool(runs) or late_links()
+        reasons = [VoidReason(late, void_reasons.LATE)] if late else []
+        for run in (run for run in tapped if run.order.messages):
+            if not self._saturates:
+                self._left_out = "that needs a protocol that gossips a rumor forever"
+            elif missing:
+                self._left_out = f"{listed(missing)} lacked the rumor"
+            elif len(runs) > 1 and not last.by_run:
+                self._left_out = "it is that of several rumors"
+            else:
+                self._loads.append(self._saturated(run, samples, reasons))
+        return first, last, late
+
+    def measurements(self, runs: Sequence[Run]) -> list[Measurement]:
+        """Those of all runs and counts so far, in the order of time."""
+        if self._left_out:
+            text = f"a count of the core's load is not saved, because {self._left_out}"
+            warnings.warn(text, Notice, stacklevel=4)
+            self._left_out = ""
+        later = (o for r in runs if r.closed for o in r.opinions if o.time_ns > r.closed.time_ns)
+        if any(opinion.failed for opinion in later):
+            text = "convictions after a complete rumor are not saved; kill before the first rumor"
+            warnings.warn(text, Notice, stacklevel=4)
+        with self._monitor.lock:
+            self._monitor.notice_changes()
+            return sorted([*self._of_runs(runs), *self._loads], key=lambda each: each.stop_ns)
+
+    def _of_runs(self, runs: Sequence[Run]) -> Iterator[Measurement]:
+        now = self._monitor.sample()
+        for run in runs:
+            last, superseded = run.closed or now, run.start_ns < runs[-1].start_ns
+            if run.order.messages:
+                # Changes that were made for later rumors are no faults of one that stood still.
+                moved_ns = max(run.arrivals_ns.values(), default=0)
+                stuck = superseded and not run.alive <= run.arrivals_ns.keys()
+                if stuck and run.given_up and moved_ns <= run.given_up.time_ns:
+                    last = run.given_up
+                yield self._dissemination(run, last)
+            elif not superseded or run in self._counted or any(o.failed for o in run.opinions):
+                yield self._idle(run, last)
+
+    def _dissemination(self, run: Run, last: Sample) -> Measurement:
+        source = int(run.order.sources[0])
+        title = f"the rumor of {self._monitor.session.layout.hosts[source]}"
+        made = self._from_start(title, run, last, self._settings)
+        rounds = run.round_of(last.time_ns)
+        unreached = made.faults.state.correct(source) - run.arrivals_ns.keys()
+        sending = run.sent_ns > last.time_ns - SILENT_ROUNDS * run.order.round_s * 1e9
+        sending |= not run.sent_ns  # it is too young, or a program's
+        if unreached and sending and rounds < self._settings.horizon_rounds:
+            early = f"it was still spreading after {rounds:.1f} rounds"
+            return replace(
+                made, reasons=[*made.reasons, VoidReason(early, void_reasons._CUT_SHORT)]
+            )
+        return made
+
+    def _idle(self, run: Run, last: Sample) -> Measurement:
+        settings = replace(self._settings, kind="stream", messages=0)
+        return self._from_start("the time without a rumor", run, last, settings)
+
+    def _from_start(self, title: str, run: Run, last: Sample, settings: RunSettings) -> Measurement:
+        reasons = [run.late_links] if run.late_links else []
+        if run.full_ns <= last.time_ns:
+            reasons.append(f"only its first {MOST_RECORDS:,} events are kept")
+        if self._monitor.failure and not run.alive <= run.arrivals_ns.keys():
+            reasons.append(VoidReason(self._monitor.failure, void_reasons.FAILED))
+        made = self._measurement(title, run, [run.samples[0], last], settings, reasons)
+        return replace(made, loads=[]) if run.overlaps else made
+
+    def _saturated(
+        self, run: Run, samples: Sequence[Sample], reasons: Sequence[str]
+    ) -> Measurement:
+        """Its warm-up is the round before the count, of which it has no events. As in an
+        experiment, every live host has a delivery at its start."""
+        round_ns = round(run.order.round_s * 1e9)
+        first, last = samples[0], samples[-1]
+        settings = replace(self._settings, kind="saturated", sources="all", warmup_rounds=1)
+        hosts = np.array(sorted(run.alive), np.int32)
+        held = np.zeros(len(hosts), collector.RECORD)
+        held["time_ns"], held["event"] = first.time_ns - round_ns, Event.deliver
+        held["origin"], held["peer"], held["parent"] = run.order.sources[0], -1, -1
+        records = [(held, hosts, 0), *between(run.records, first.time_ns, last.time_ns)]
+        run = replace(run, start_ns=first.time_ns, records=records)
+        return self._measurement("the core's load", run, samples, settings, reasons, round_ns)
+
+    def _measurement(
+        self,
+        title: str,
+        run: Run,
+        samples: Sequence[Sample],
+        settings: RunSettings,
+        reasons: Sequence[str],
+        warm_up_ns: int = 0,
+    ) -> Measurement:
+        monitor, stop_ns, start_ns = self._monitor, samples[-1].time_ns, run.start_ns - warm_up_ns
+        changes = [
+            replace(each, time_ns=start_ns) if start_ns < each.time_ns <= run.start_ns else each
+            for each in monitor.changes
+        ]
+        faults = _recorded_faults.record(
+            changes, run.network.graph, start_ns, stop_ns, monitor.round_s
+        )
+        if undescribed := listed(filter(None, [run.network.undescribed, *faults.undescribed])):
+            reason = f"no experiment can describe {undescribed}"
+            reasons = [*reasons, VoidReason(reason, void_reasons._UNDESCRIBED)]
+        counted = all((core, core) in self.places for core in run.network.graph.cores)
+        return Measurement(
+            title=title,
+            order=run.order,
+            gossip_seed=self._seed,
+            code=self._code,
+            settings=settings,
+            network=run.network,
+            faults=faults,
+            start_ns=start_ns,
+            stop_ns=stop_ns,
+            records=between(run.records, 0, stop_ns),
+            loads=[(each.time_ns, run.load(each)) for each in samples if counted],
+            places=self.places,
+            restarts=[*monitor.injector.windows],
+            reasons=reasons,
+        )

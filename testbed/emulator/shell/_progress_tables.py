@@ -1,0 +1,103 @@
+"""The lines that the prompt prints, round by round, while a rumor spreads or a detector decides."""
+
+from __future__ import annotations
+
+import time
+from collections import Counter
+from collections.abc import Iterator
+from itertools import chain, islice
+from typing import TYPE_CHECKING
+
+from topologies.formats.wiring import listed
+
+if TYPE_CHECKING:
+    from testbed.emulator.live.gossip import Gossip, Spread
+
+_COLUMNS = 8
+"""The most subnets that get a column each."""
+_IDLE_ROUNDS = 5
+"""Further rounds without a new host get no row."""
+_DETECTOR_ROUNDS = 60
+"""How long a detector is watched without news. Cassandra takes 30 to 45 rounds to convict."""
+
+
+def of_spread(spread: Spread) -> Iterator[str]:
+    """From its start, until it is complete, overdue, or cut off from the missing hosts."""
+    monitor, run = spread._monitor, spread._run
+    monitor.reopen(run)
+    sizes = Counter(spread.arrivals()["subnet"])
+    columns = [*sizes] if len(sizes) <= _COLUMNS else ["subnets"]
+    heads = ["round", *columns, "hosts", *["core packets"] * (spread.core_packets is not None)]
+    narrowest = 2 * len(str(sizes.total())) + 1
+
+    def row(*cells: object) -> str:
+        pairs = zip(cells, heads, strict=False)
+        return "  ".join(f"{cell:>{max(len(head), narrowest)}}" for cell, head in pairs)
+
+    def changes(since: float, until: float) -> str:
+        return listed(c.words for c in monitor.changes if since < run.round_of(c.time_ns) <= until)
+
+    def of_round(label: str, since: float, until: float, packets: int) -> str:
+        has = {node: step > 0 for at, node, step in spread._history() if run.round_of(at) <= until}
+        reached = Counter(monitor.session.graph.host(n).subnet for n in run.alive if has.get(n))
+        cells = [f"{reached[name]}/{size}" for name, size in sizes.items()]
+        cells = cells if len(sizes) <= _COLUMNS else [f"{len(reached)}/{len(sizes)}"]
+        text = row(label, *cells, f"{reached.total()}/{sizes.total()}", packets)
+        return f"{text}  {changes(since, until)}".rstrip()
+
+    yield row(*heads)
+    printed, skipping, since, before = 1, False, 0.0, 0
+    for _ in chain(spread._follow(), [None]):
+        new = run.samples[printed:]
+        for sample in new:
+            until, packets = run.round_of(sample.time_ns), run.core_packets(sample)
+            if until >= spread.rounds:
+                break
+            latest = max((each for each in spread._arrivals().values() if each <= until), default=0)
+            shown = until - latest < _IDLE_ROUNDS or changes(since - _IDLE_ROUNDS, until)
+            if shown:
+                yield of_round(f"{until:.0f}", since, until, packets - before)
+            elif not skipping:
+                yield row("...")
+            printed, skipping, since, before = printed + 1, not shown, until, packets
+        if new and skipping and spread._is_cut_off():
+            break
+    if not spread.missing:
+        rounds = spread.rounds
+        yield of_round(f"{rounds:.1f}", since, rounds, (spread.core_packets or 0) - before)
+
+
+def of_detector(gossip: Gossip) -> Iterator[str]:
+    """A line for each round in which the convictions changed, until all of them are right."""
+    monitor = gossip._monitor
+    run, printed = monitor.running[-1], 0
+    before: set[tuple[int, int]] = set()
+    news_s = time.monotonic()
+    while time.monotonic() - news_s < _DETECTOR_ROUNDS * gossip.round_s:
+        monitor.check()
+        for since_ns, until_ns, convictions in islice(monitor.convictions(run), printed, None):
+            place = f"round {run.round_of(until_ns):.0f}"
+            if words := listed(
+                c.words for c in monitor.changes if since_ns < c.time_ns <= until_ns
+            ):
+                yield f"{place}: {words}"
+            if convictions != before:
+                yield f"{place}: {_convicted(gossip, convictions)}"
+                news_s = time.monotonic()
+            printed, before = printed + 1, set(convictions)
+        state = monitor.faults(run)
+        pairs = ((node, other) for node in monitor.alive for other in range(state.nodes))
+        if before == {(a, b) for a, b in pairs if b not in monitor.alive or state.parted(a, b)}:
+            yield "all hosts know " + ("who is dead or cut off" if before else "that all are alive")
+            return
+        time.sleep(gossip.round_s)
+    yield f"no news for {_DETECTOR_ROUNDS} rounds; {_convicted(gossip, before)}"
+
+
+def _convicted(gossip: Gossip, convictions: set[tuple[int, int]]) -> str:
+    votes = Counter(other for _, other in convictions)
+    each = (
+        f"{gossip._names[node]} by {votes[node]} host{'s' * (votes[node] > 1)}"
+        for node in gossip._in_order(votes)
+    )
+    return f"convicted: {listed(each)}" if votes else "no host is convicted"

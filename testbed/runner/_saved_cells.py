@@ -1,0 +1,131 @@
+"""The cells of a script's runs. A script has no grid, so its axes are found in its networks.
+
+Tables, plots and claims tell cells apart by their settings. If a script varies something that has
+no setting, such as the loss of a link in its `Topo`, that becomes a parameter of the topology.
+"""
+
+from __future__ import annotations
+
+import json
+from collections import defaultdict
+from collections.abc import Hashable, Mapping, Sequence
+from contextlib import suppress
+from dataclasses import asdict, replace
+from functools import lru_cache
+from typing import Any
+
+from testbed.analysis.queries import faults
+from testbed.emulator.live._measurement import Measurement
+from testbed.experiment import Cell
+from testbed.experiment.programs import catalog as programs
+from testbed.experiment.settings import RunSettings
+from topologies import catalog
+from topologies.formats import manifest_json
+from topologies.graph import PERFECT, Graph, GraphError
+
+_FIELDS = ("loss_ratio", "delay_ms", "jitter_ms", "rate_mbit")
+_OF_RUNS = ("round_s", "payload_bytes")
+_VARIANT = "variant"
+
+_text = lru_cache(maxsize=8)(manifest_json.to_text)
+
+
+def of_measurement(measured: Measurement) -> Cell:
+    """It has the text of its network, unless a shipped topology gives that network."""
+    order, network = measured.order, measured.network
+    cell = Cell(
+        index=0,
+        protocol=programs.load(order.protocol).name,
+        protocol_source=order.protocol,
+        options=order.options,
+        topology=network.topology,
+        parameters=json.loads(json.dumps(dict(network.parameters), default=_plain)),
+        nodes=network.graph.nodes,
+        loss_ratio=network.loss_ratio,
+        timing=programs.TIMING if programs.find(order.protocol) else order.timing,
+        run=measured.settings,
+        faults=tuple(replace(fault, source=fault.policy) for fault in measured.faults.faults),
+    )
+    if network.topology in catalog.names():
+        with suppress(GraphError):
+            cell = replace(cell, parameters=catalog.fill(network.topology, network.parameters))
+            if _text(cell.graph()) == _text(network.graph):
+                return cell
+    return replace(cell, network=_text(network.graph))
+
+
+def _plain(value: Any) -> Any:
+    """NumPy's values as Python's, and other objects as texts."""
+    return value.tolist() if hasattr(value, "tolist") else str(value)
+
+
+def of_manifest(stored: Mapping[str, Any], derived: Sequence[str]) -> Cell:
+    """Without the parameters that `told_apart` has `derived`."""
+    parameters = {
+        name: tuple(value) if isinstance(value, list) else value
+        for name, value in stored["parameters"].items()
+        if name not in derived
+    }
+    run = RunSettings(**stored["run"])
+    return Cell(
+        **{**stored, "parameters": parameters, "run": run, "faults": faults.of_cell(stored)}
+    )
+
+
+def identity(cell: Cell) -> str:
+    """Equal for the cells of runs that are repeats of one another."""
+    run = replace(cell.run, repeats=1, rounds=1)
+    same = replace(cell, index=0, run=run, network=cell.network or _text(cell.graph()))
+    return json.dumps(asdict(same), sort_keys=True, default=str)
+
+
+def told_apart(cells: Sequence[Cell]) -> tuple[list[Cell], list[str]]:
+    """The cells with further parameters, and the names of these."""
+    features = [_features(cell) for cell in cells]
+
+    def varies(name: str, *, over_sizes: bool) -> bool:
+        values = defaultdict(set)
+        for cell, own in zip(cells, features, strict=True):
+            values[_series(cell), over_sizes or cell.nodes].add(own[name])
+        return any(len(each) > 1 for each in values.values())
+
+    names = [name for name in features[0] if varies(name, over_sizes=name.endswith("loss_ratio"))]
+    networks: defaultdict[Hashable, dict[Graph, int]] = defaultdict(dict)
+    for cell, own in zip(cells, features, strict=True):
+        alike = networks[_series(cell), cell.nodes, *(own[name] for name in names)]
+        own[_VARIANT] = alike.setdefault(cell.graph(), len(alike) + 1)
+    if varies(_VARIANT, over_sizes=False):
+        names.append(_VARIANT)
+    if not (names or any(cell.network for cell in cells)):
+        return [*cells], names
+    return [
+        replace(
+            cell,
+            parameters={**cell.parameters, **{name: own[name] for name in names}},
+            network=cell.network or _text(cell.graph()),
+        )
+        for cell, own in zip(cells, features, strict=True)
+    ], names
+
+
+def _series(cell: Cell) -> Hashable:
+    parameters = json.dumps(dict(cell.parameters), sort_keys=True, default=str)
+    return cell.topology, parameters, cell.loss_ratio, cell.timing
+
+
+def _features(cell: Cell) -> dict[str, float]:
+    """The largest impairments of links, without the cell's `loss_ratio`, and settings of the run
+    that have one value in an experiment."""
+    graph, passing = cell.graph(), 1 - cell.loss_ratio
+    of_hosts = {host.send for host in graph.hosts}
+    for way in {host.receive for host in graph.hosts}:
+        own_loss = max(0.0, 1 - (1 - way.loss_ratio) / passing) if passing else 0.0
+        of_hosts.add(
+            replace(way, loss_ratio=round(own_loss, 9), burst_packets=PERFECT.burst_packets)
+        )
+    of_routers = {way for link in graph.links for way in (link.up, link.down)}
+    return {
+        f"{place}_link_{name}": max((getattr(way, name) or 0.0 for way in ways), default=0.0)
+        for place, ways in (("router", of_routers), ("host", of_hosts))
+        for name in _FIELDS
+    } | {name: getattr(cell.run, name) for name in _OF_RUNS}

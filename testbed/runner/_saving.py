@@ -1,0 +1,309 @@
+"""Writes the runs of live gossip as an ordinary run directory, and joins further saves to it.
+
+The directory itself is the only state, so the saves may come from several labs. A run is known by
+its seed and its start. If it has gone on since it was saved, its rows are replaced.
+"""
+
+from __future__ import annotations
+
+import os
+import shlex
+import shutil
+import sys
+import warnings
+from collections import Counter
+from collections.abc import Mapping, Sequence
+from contextlib import ExitStack, closing, suppress
+from dataclasses import replace
+from itertools import pairwise
+from pathlib import Path
+from typing import Any
+
+import numpy as np
+import pandas as pd
+
+from testbed import _live_hooks
+from testbed.analysis.verdicts.selection import LEAST_RUNS
+from testbed.emulator.live._measurement import Measurement
+from testbed.errors import Notice, UsageError
+from testbed.experiment import Cell, Experiment
+from testbed.experiment.batches import Batch
+from testbed.experiment.replicates import Replicate, cell_columns
+from testbed.records import (
+    _selection,
+    atomic_files,
+    collector,
+    loads,
+    run_directory,
+    schema_checks,
+    unfinished,
+)
+from testbed.records.checkpoints import Checkpoints
+from testbed.records.fidelity import health
+from testbed.records.fidelity.expected_lateness import Window, without_expected_lateness
+from testbed.records.run_directory import MANIFEST, RunDirectory
+from testbed.records.tables import COLUMNS, RunTables
+from testbed.reports.outcome import Outcome
+from testbed.runner import _finish, _message_types, _saved_cells
+from testbed.runner._run_tables import RunTableBuffer
+from topologies.graph import Graph
+
+_DERIVED = ("plots", "report.html", "verdicts.json", run_directory.HEADLINE)
+"""The files of a run directory that further runs make wrong."""
+
+
+def save(
+    name: str,
+    measurements: Sequence[Measurement],
+    folder: Path,
+    claims: tuple[str, ...] | None,
+    *,
+    draws: bool,
+) -> Outcome:
+    """`claims` are None for those of the last save, or else for the default ones."""
+    with ExitStack() as stack:
+        with atomic_files.catch_write_errors(folder / name):
+            stack.callback(os.close, atomic_files.locked(folder / name))
+        earlier = _earlier(folder / name)
+        joined = _Joined(run_directory.load(earlier) if earlier else None, measurements)
+        with closing(joined.parts(name, claims)) as parts:
+            final = _write(parts, folder, earlier, measurements)
+        outcome = _finish.conclude(final, draws=draws)
+    for line in joined.void:
+        warnings.warn(line, Notice, stacklevel=1)
+    return outcome
+
+
+def _earlier(place: Path) -> Path | None:
+    """The run directory that this script has saved there."""
+    for manifest in sorted(place.glob(f"[0-9]*/{MANIFEST}"), reverse=True):
+        with suppress(schema_checks.RunError):
+            if schema_checks.document(manifest).get("script", {}).get("id") == _live_hooks.SCRIPT:
+                return manifest.parent
+    return None
+
+
+class _Joined:
+    """The stored runs and the new ones, with one numbering of their cells."""
+
+    def __init__(self, stored: RunTables | None, measurements: Sequence[Measurement]) -> None:
+        self._stored = stored
+        self._script: Mapping[str, Any] = stored.manifest["script"] if stored else {}
+        rows = stored.runs.to_dict("records") if stored else []
+        kept = {(row["seed"], row["start_ns"]): row for row in rows}
+        self._new = [
+            each
+            for each in measurements
+            if kept.get((each.order.seed, each.start_ns), {}).get("stop_ns") != each.stop_ns
+        ]
+        for each in self._new:
+            kept.pop((each.order.seed, each.start_ns), None)
+        self._kept_runs = {row["run"] for row in kept.values()}
+        self._cells: dict[str, Cell] = {}
+        used = {row["cell"] for row in kept.values()}
+        self._moved = {
+            cell["index"]: self._index(_saved_cells.of_manifest(cell, self._script["parameters"]))
+            for cell in (stored.manifest["experiment"]["cells"] if stored else ())
+            if cell["index"] in used
+        }
+        """The new index of each stored cell."""
+        self._indices = [self._index(_saved_cells.of_measurement(each)) for each in self._new]
+        self._repeats = Counter([*(self._moved[r["cell"]] for r in kept.values()), *self._indices])
+        self.void: list[str] = []
+        """Lines on the new runs that are void."""
+
+    def _index(self, cell: Cell) -> int:
+        for other in self._cells.values():
+            if other.protocol == cell.protocol and other.protocol_source != cell.protocol_source:
+                remedy = "rename one, or save under another name"
+                raise UsageError(f"two different protocols are called {cell.protocol}; {remedy}")
+        numbered = replace(cell, index=len(self._cells))
+        return self._cells.setdefault(_saved_cells.identity(cell), numbered).index
+
+    def parts(self, name: str, claims: tuple[str, ...] | None) -> Checkpoints:
+        cells, derived = _saved_cells.told_apart([*self._cells.values()])
+        cells = [replace(c, run=replace(c.run, repeats=self._repeats[c.index])) for c in cells]
+        asked = self._script.get("claims") if claims is None else claims
+        judged = _default_claims(cells) if asked is None else tuple(asked)
+        about = "Runs of live gossip, from a script or the prompt"
+        experiment = Experiment(name, about, judged, (), "default", tuple(cells))
+        seed = self._stored.manifest["seed"] if self._stored else self._new[0].gossip_seed
+        plan = _finish.plan(experiment, seed, "emulated") | {
+            "command": shlex.join(sys.orig_argv),
+            "script": {
+                "id": _live_hooks.SCRIPT,
+                "parameters": derived,
+                "claims": asked,
+                "shows_open": bool(asked) or len({(c.nodes, c.loss_ratio) for c in cells}) > 2,
+                "only_loads": _has_only_loads(cells),
+            },
+        }
+        parts = Checkpoints(None, plan)
+        if self._stored and self._kept_runs:
+            self._copy(self._stored, experiment, parts)
+        if self._new:
+            tables = _NewRuns(parts)
+            for each, index in zip(self._new, self._indices, strict=True):
+                tables.add(each, cells[index])
+            self.void = _void_lines(self._new, tables.write(experiment))
+        return parts
+
+    def _copy(self, stored: RunTables, experiment: Experiment, parts: Checkpoints) -> None:
+        stored, tables = _selection.of_runs(stored, self._kept_runs), {}
+        batches, boots = stored.batches["batch"], {*stored.runs["boot"]}
+        for name in COLUMNS:
+            table: pd.DataFrame = getattr(stored, name)
+            if "cell" in table:
+                table = table.assign(cell=table["cell"].map(self._moved))
+            if "type" in table and len(table) and table["type"].max() >= _message_types.NEXT:
+                table = table.assign(type=np.fmod(table["type"], _message_types.NEXT))
+            tables[name] = table
+        parameters = {cell.index: cell_columns(cell)["parameters"] for cell in experiment.cells}
+        tables["runs"] = tables["runs"].assign(parameters=tables["runs"]["cell"].map(parameters))
+        parts.add(
+            _message_types.renumber_types(experiment, tables),
+            run=max(self._kept_runs),
+            batch=int(max(batches, default=-1)),
+            boots=[each for each in stored.manifest["boots"] if each["boot"] in boots],
+            timelines=[
+                {**each, "cell": self._moved[each["cell"]]}
+                for each in stored.manifest["timelines"]
+                if self._kept_runs.issuperset(each["runs"])
+            ],
+        )
+
+
+class _NewRuns(RunTableBuffer):
+    def __init__(self, parts: Checkpoints) -> None:
+        super().__init__(parts)
+        self._run = parts.last("run", 0)
+        self._boots: dict[Graph, int] = {}
+        self._events = [collector.no_events()]
+        self._restarts: dict[int, Sequence[Window]] = {}
+        self._unplugged: dict[int, frozenset[int]] = {}
+
+    def add(self, measured: Measurement, cell: Cell) -> None:
+        self._run = run = self._run + 1
+        if (graph := cell.graph()) not in self._boots:
+            self._boots[graph] = max(self._kept, default=-1) + 1 + len(self._boots)
+            self.add_network(self._boots[graph], graph)
+        _, timeline, state, _ = measured.faults
+        faulty = state.failed
+        if cell.run.kind == "dissemination":
+            faulty = {*range(cell.nodes)} - state.correct(int(measured.order.sources[0]))
+        replicate = Replicate(
+            replace(measured.order, run=run),
+            cell,
+            self._boots[graph],
+            measured.start_ns,
+            measured.stop_ns,
+            faulty=frozenset(faulty),
+            reasons=[*measured.reasons],
+        )
+        self.replicates.append(replicate)
+        if cell.faults:
+            self.timelines.append(Batch(timeline, [replicate]).facts())
+        downs = (step for step in timeline.steps if step.do == "down")
+        self._unplugged[run] = frozenset(node for step in downs for node in step.nodes)
+        self._restarts[run] = measured.restarts
+        records, hosts, _ = collector._together(measured.records)
+        records["run"] = run
+        self._events.append(collector.frame(records, hosts, pd.Series({run: measured.start_ns})))
+        if measured.loads:
+            self._add_loads(measured, replicate)
+
+    def _add_loads(self, measured: Measurement, run: Replicate) -> None:
+        readings = measured.loads
+        self.add_batch([run], [(at_ns - run.start_ns, load.core) for at_ns, load in readings])
+        places = {
+            ends: row for ends, row in measured.places.items() if ends[::-1] in measured.places
+        }
+        rows = np.array([places.get(place, -1) for place in run.cell.graph().places])
+        for first, last in pairwise(loads.boundaries(len(readings) - 1)):
+            (from_ns, before), (until_ns, after) = readings[first], readings[last]
+            # `write` leaves out the places without counters, which get -1 here.
+            amounts = np.where(rows[:, None] < 0, -1, (after.amounts - before.amounts)[rows])
+            self.add_load([run], amounts, until_ns - from_ns, last - 1)
+
+    def write(self, experiment: Experiment) -> pd.DataFrame:
+        """Adds the runs to the parts. Returns their table."""
+        runs = pd.DataFrame([replicate.row() for replicate in self.replicates])
+        events = pd.concat(self._events, ignore_index=True)
+        runs = health.void_runs(
+            runs, without_expected_lateness(events, runs, self._restarts, self._unplugged)
+        )
+        tables = self.shared_tables(runs)
+        for name in tables.keys() & {"routers", "links"}:
+            counted = tables[name][tables[name]["packets"] >= 0]
+            tables[name] = counted.sort_values("batch", kind="stable")  # cells take turns here
+        tables |= {"runs": runs, "events": events, "deliveries": collector.deliveries(events)}
+        self._add_part(_message_types.renumber_types(experiment, tables), self._run, ())
+        return runs
+
+
+def _has_only_loads(cells: Sequence[Cell]) -> bool:
+    """Whether the multicasts are too few for any verdict, and only prepared counts of the load."""
+    repeats = (cell.run.repeats for cell in cells if cell.run.kind == "dissemination")
+    loaded = any(cell.run.kind == "saturated" for cell in cells)
+    return loaded and max(repeats, default=0) < LEAST_RUNS
+
+
+def _default_claims(cells: Sequence[Cell]) -> tuple[str, ...]:
+    spreading = [cell for cell in cells if cell.run.kind == "dissemination"]
+    if _has_only_loads(cells):
+        spreading = []
+    sizes = len({cell.nodes for cell in spreading}) > 1
+    losses = len({cell.loss_ratio for cell in spreading}) > 1
+    loaded = any(cell.run.kind == "saturated" for cell in cells)
+    fits = {"C1": sizes, "C5": losses, "C11": loaded, "C12": loaded or sizes}
+    return tuple(claim for claim in fits if fits[claim])
+
+
+def _void_lines(measurements: Sequence[Measurement], runs: pd.DataFrame) -> list[str]:
+    """A line for each cause."""
+    titled = runs.assign(title=[each.title for each in measurements])
+    lines = []
+    for _, void in titled[titled["voided"]].groupby("causes"):
+        first, more = void.iloc[0], f" and {len(void) - 1} more" if len(void) > 1 else ""
+        which = f"run {first['run']} ({first['protocol']}, {first['title']}){more}"
+        lines.append(f"{which}: saved, but not judged: {health.first_reasons(first['reasons'])}")
+    return lines
+
+
+def _write(
+    parts: Checkpoints, folder: Path, earlier: Path | None, measurements: Sequence[Measurement]
+) -> Path:
+    """Writes the run directory in the place of the `earlier` one. That one has another name
+    meanwhile, so a crash leaves at least one of them whole."""
+    manifest = unfinished.manifest(parts)
+    state = unfinished.health(parts, parts.table("runs"))
+    sources = {Path(each.order.protocol).name: each.code for each in measurements if each.code}
+    aside = earlier and earlier.with_name(earlier.name.replace("Z-", "-before-", 1))
+
+    def fill(directory: RunDirectory) -> None:
+        with atomic_files.catch_write_errors(directory.partial):
+            if earlier and earlier.exists():  # for its sources, and the user's own files
+                outdated = shutil.ignore_patterns(*_DERIVED, *(f"{n}.parquet" for n in COLUMNS))
+                shutil.copytree(earlier, directory.partial, True, outdated, dirs_exist_ok=True)
+            for name, code in sources.items():
+                atomic_files.make(directory.partial / "sources")
+                (directory.partial / "sources" / name).write_bytes(code)
+            parts.save(directory.partial)
+            directory.write_json("health.json", state)
+            directory.write_json(MANIFEST, manifest)
+            if aside and directory.final == earlier:
+                run_directory._load_finished(directory.partial)  # only a readable one replaces it
+                earlier.rename(aside)
+
+    name, seed = manifest["experiment"]["name"], manifest["seed"]
+    try:
+        with run_directory.new_run(folder, name, seed, earlier.name if earlier else None) as run:
+            final = run_directory.write_run(run, fill)
+    except BaseException:
+        if earlier and aside and aside.exists() and not earlier.exists():
+            aside.rename(earlier)
+        raise
+    for old in {earlier, aside} - {final}:
+        if old and old.exists():
+            run_directory.discard(old)
+    return final

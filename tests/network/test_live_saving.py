@@ -1,0 +1,184 @@
+"""`Gossip.save`: live runs as an ordinary run directory."""
+
+from __future__ import annotations
+
+import errno
+import os
+import signal
+from pathlib import Path
+
+import pytest
+
+import testbed
+from agents.protocols.push import Push
+from testbed.analysis.queries import cell_conditions
+from testbed.emulator import Topo
+from testbed.errors import Notice
+from testbed.records.checkpoints import Checkpoints
+from tests.network.test_live import ROUND_S
+
+pytestmark = [
+    pytest.mark.network,
+    pytest.mark.late,  # with such short rounds they may be; no test here needs a verdict
+    pytest.mark.filterwarnings("ignore:.* late", "ignore:.*missing", "ignore:.*not judged"),
+]
+
+
+@pytest.fixture(autouse=True)
+def in_own_folder(tmp_path: Path, monkeypatch) -> None:
+    monkeypatch.chdir(tmp_path)
+
+
+def save(gossip: testbed.Gossip) -> testbed.Result:
+    return gossip.save("mine", claims=[], plots=False)
+
+
+def folders() -> list[str]:
+    return sorted(path.name for path in Path("results/mine").iterdir())
+
+
+class Line(Topo):
+    def build(self, loss: float = 0, uplink_loss: float = 0) -> None:
+        core = self.addRouter("r0")
+        for side in 1, 2:
+            self.addLink(self.addRouter(f"r{side}"), core, loss=loss)
+            self.addLink(self.addSwitch(f"s{side}"), f"r{side}", loss=uplink_loss)
+            for number in side, side + 2:
+                self.addLink(self.addHost(f"h{number}"), f"s{side}")
+
+
+class Mine(Push):
+    pass
+
+
+def test_saves_join_and_have_the_live_counts(start_network) -> None:
+    net = start_network("two_subnets", nodes=6)
+    gossip = net.start_gossip("push", round_s=ROUND_S)
+    gossip.multicast().wait(30)
+    first = save(gossip)
+    (first.run_dir / "notes.txt").write_text("mine")
+    for loss in 0, 0.3, 0:
+        net.set_loss(loss)
+        gossip.multicast().wait(30)
+    load = gossip.core_load(10)
+    net.stop()
+    result = save(gossip)
+    assert folders() == [first.run_dir.name, "latest"]
+    assert (result.run_dir / "notes.txt").exists()
+    runs, batches = testbed.load("mine").runs, result.tables.batches.groupby("first_run").sum()
+    assert [*runs["cell"]] == [0, 0, 1, 0, 2]
+    assert [*runs["loss_ratio"]] == [0, 0, 0.3, 0, 0]
+    assert [*runs["kind"]] == [*["dissemination"] * 4, "saturated"]
+    assert [*runs["hosts_reached"]] == [6] * 5
+    assert [*runs["rounds_to_all"][:4]] == pytest.approx([each.rounds for each in gossip.spreads])
+    assert [*batches["core_packets"]][:4] == [each.core_packets for each in gossip.spreads]
+    assert batches["core_packets"][5] / batches["rounds"][5] == pytest.approx(load)
+
+
+@pytest.mark.long
+def test_changes_during_a_run_are_its_faults(start_network) -> None:
+    net = start_network("two_subnets", nodes=6)
+    gossip = net.start_gossip("push", round_s=ROUND_S)
+    gossip.kill("h2")
+    gossip.partition("s1")
+    spread = gossip.multicast().wait()
+    outcome = ["hosts_reached", "hosts_dead", "hosts_cut_off"]
+    assert save(gossip).runs[outcome].to_numpy().tolist() == [[2, 1, 3]]
+    for state in "down", "up":
+        net.configLinkStatus("r0", "r1", state)
+        spread.wait(0.1)
+    gossip.restart()
+    net.set_link_loss(0.1, "r0", "r2")
+    gossip.heal()
+    spread.wait(30)
+    result = save(gossip)
+    assert result.runs[outcome].to_numpy().tolist() == [[6, 0, 0]]
+    assert result.runs["causes"][0] in ("", "late")
+    kinds = [fault.kind for fault in cell_conditions.of(result.tables)[0].faults]
+    assert kinds == ["kill", "partition", "link_down", "link_up", "restart", "heal", "weather"]
+    assert result.report().exists()
+
+
+@pytest.mark.long
+def test_a_rumor_that_died_out_keeps_the_conditions_that_it_had(start_network) -> None:
+    net = start_network("two_subnets", nodes=4, loss_ratio=1)
+    gossip = net.start_gossip("centralized", mode="fire_and_forget", round_s=ROUND_S)
+    gossip.multicast().wait()
+    net.set_loss(0)
+    gossip.multicast().wait(30)
+    runs = save(gossip).runs[["loss_ratio", "faults", "hosts_reached"]]
+    assert runs.to_numpy().tolist() == [[1, "", 1], [0, "", 4]]
+
+
+@pytest.mark.long
+@pytest.mark.parametrize(("topology", "size"), [("two_subnets", {"nodes": 4}), (Line, {})])
+@pytest.mark.parametrize(
+    ("command", "words"),
+    [("nft add table ip mine", "firewall rules"), ("ip route add blackhole {}", "route")],
+)
+def test_other_changes_void_the_runs(start_network, topology, size, command, words) -> None:
+    net = start_network(topology, **size)
+    gossip = net.start_gossip("push", round_s=ROUND_S)
+    gossip.multicast().wait(30)
+    assert not net["r0"].cmd(command.format(net["h4"].IP()))
+    gossip.multicast().wait(30)
+    with pytest.warns(Notice, match=f"run 2 .* not judged: no experiment can describe .*{words}"):
+        runs = save(gossip).runs
+    assert [*runs["causes"].str.contains("undescribed")] == [False, True]
+
+
+@pytest.mark.long
+def test_a_late_or_unfinished_run_is_void(start_network) -> None:
+    net = start_network("two_subnets", nodes=4, loss_ratio=1)
+    gossip = net.start_gossip("push", round_s=0.1)
+    spread = gossip.multicast()
+    for number in signal.SIGSTOP, signal.SIGCONT:
+        os.kill(gossip._monitor.session.fleet.pids[0], number)
+        spread.wait(0.3)
+    assert save(gossip).runs["causes"][0] == "cut_short late"
+
+
+@pytest.mark.long
+def test_a_loop_over_the_loss_of_a_topo_has_that_loss_as_its_axis(start_network) -> None:
+    for loss in 10, 20:
+        net = start_network(Line(loss, uplink_loss=5))
+        gossip = net.start_gossip(Mine, round_s=ROUND_S)
+        spread = gossip.multicast().wait(30)
+        net.stop()
+        result = save(gossip)
+    cells = cell_conditions.of(result.tables)
+    assert [cell.parameters for cell in cells.values()] == [
+        {"router_link_loss_ratio": ratio} for ratio in (0.1, 0.2)
+    ]
+    assert cells[1].path_loss == pytest.approx((0, 1 - (0.8 * 0.95) ** 2))
+    names = result.hosts.query("boot == 1").set_index("node")["name"]
+    order = result.deliveries.query("run == 2").sort_values("time_ns")["host"].map(names)
+    assert [*order] == [*spread.arrivals().sort_values("round")["host"]]
+    assert {*result.tables.routers["router"]} == {"r0", "r1", "r2"}
+    assert (result.run_dir / "sources/Mine.py").exists()
+
+
+@pytest.mark.long
+def test_a_failed_or_interrupted_save_loses_nothing(start_network, monkeypatch) -> None:
+    gossip = start_network("two_subnets", nodes=4).start_gossip("push", round_s=ROUND_S)
+    with pytest.raises(testbed.UsageError, match="nothing to save"):
+        save(gossip)
+    gossip.multicast().wait(30)
+    for name in "../up", "", "latest":
+        with pytest.raises(testbed.UsageError, match="name"):
+            gossip.save(name)
+    name, write = save(gossip).run_dir.name, Checkpoints.save
+    gossip.multicast().wait(30)
+
+    def full(*_: object) -> None:
+        raise OSError(errno.ENOSPC, "No space left on device")
+
+    def interrupted(parts: Checkpoints, folder: Path) -> None:
+        signal.raise_signal(signal.SIGINT)
+        write(parts, folder)
+
+    for fault, error, runs in (full, testbed.TestbedError, 1), (interrupted, KeyboardInterrupt, 2):
+        monkeypatch.setattr(Checkpoints, "save", fault)
+        with pytest.raises(error):
+            save(gossip)
+        assert (folders(), len(testbed.load("mine").runs)) == ([name, "latest"], runs)
