@@ -197,7 +197,7 @@ class _Plot:
         if self.goal and self.goal.metric == panel.metric:
             scale = scale.showing(self.goal.value)
             axes.axhline(self.goal.value, **marks.goal())
-        window = labels.window(panel.metric, self.cells)
+        window = labels.window(panel.metric, self._having(panel.metric))
         _set_axis(axes, "x" if sideways else "y", scale, words, unit, room, window)
         places = (self._name_axis if sideways else self._number_axis)(axes, panel, room)
         by = (*(self.layout.hue or ["protocol"]), *self.layout.shade)
