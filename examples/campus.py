@@ -6,9 +6,9 @@ from testbed.emulator import Topo
 
 class Campus(Topo):
     def build(self, hosts):
-        self.addLink(*self.addRouters("c0", "c1"), loss=5)
+        self.addLink(*self.addRouters("c1", "c2"), loss=5)
         for n in range(2):
-            self.addLink(self.addRouter(f"d{n}"), f"c{n}", loss=2)
+            self.addLink(self.addRouter(f"d{n}"), f"c{n + 1}", loss=2)
         for n in range(4):
             self.addLink(self.addRouter(f"a{n}"), f"d{n // 2}", loss=1)
             self.addLink(self.addSwitch(f"s{n}"), f"a{n}")
@@ -18,7 +18,7 @@ class Campus(Topo):
 for hosts in 8, 16, 32, 64, 128:
     with testbed.Network(Campus(hosts)) as net:
         for protocol, rounds in ("push", 30), ("topology_aware", 150):
-            gossip = net.start_gossip(protocol, fan_out=6, round_s=0.2, core=["c0", "c1"])
+            gossip = net.start_gossip(protocol, fan_out=6, round_s=0.2, core=["c1", "c2"])
             gossip.multicast().wait()
             print(f"{protocol}, {hosts} hosts: {gossip.core_load(rounds):.1f} packets a round")
             result = gossip.save("campus", claims=["C11", "C12"])
