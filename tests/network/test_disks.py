@@ -23,6 +23,20 @@ pytestmark = [pytest.mark.long, pytest.mark.network]
 
 ROOT = Path(__file__).parents[2]
 REMOUNT = 0x20  # MS_REMOUNT
+FULL_AT_THE_FIRST_PLOT = """
+import os, sys
+from matplotlib.figure import Figure
+from testbed.__main__ import main
+
+def savefig(*args, save=Figure.savefig, **kwargs):
+    os.system("cat /dev/zero >>'{disk}/filler' 2>/dev/null")
+    save(*args, **kwargs)
+
+Figure.savefig = savefig
+sys.exit(main())
+"""
+"""The command, with a disk that fills up at a known moment. A size could not choose that moment,
+because a busy machine repeats runs and stores more."""
 
 
 @pytest.fixture(autouse=True)
@@ -34,9 +48,9 @@ def spare(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     return folder
 
 
-def said(*words: str) -> tuple[int, str]:
+def said(*words: str, start: tuple[str, ...] = ("-m", "testbed")) -> tuple[int, str]:
     """Exit status of a command, and what it says on standard error."""
-    command = [sys.executable, "-m", "testbed", *words]
+    command = [sys.executable, *start, *words]
     done = subprocess.run(command, cwd=ROOT, capture_output=True, text=True)
     return done.returncode, done.stderr
 
@@ -137,20 +151,19 @@ def test_a_disk_that_is_full_when_plots_are_drawn_keeps_the_run(tmp_path: Path) 
 
 
 def test_a_validation_whose_disk_was_full_goes_on_and_runs_nothing_again(tmp_path: Path) -> None:
-    """Its plots find no room: 80 kB of a run, or twice that on a busy machine, and 170 of them."""
     disk = tmp_path / "disk"
     words = ["validate", "C11", "--quick", "--results", str(disk), "--set", "protocol=push"]
     words += ["--set", "nodes=8,16", "--set", "rounds=2", "--set", "round_s=0.2"]
 
     def full_then_larger() -> tuple[int, str, list[str], int]:
-        status, text = said(*words)
+        status, text = said(*words, start=("-c", FULL_AT_THE_FIRST_PLOT.format(disk=disk)))
         larger(disk)
         before = sorted(path.name for path in disk.glob("core_load/2*"))
         later, _ = said(*words, "--resume")
         assert sorted(path.name for path in disk.glob("core_load/2*")) == before
         return status, text, before, later
 
-    status, text, runs, later = on_a_disk(disk, "200k", full_then_larger)
+    status, text, runs, later = on_a_disk(disk, "4m", full_then_larger)
     assert (status, text.count("\n"), later) == (1, 1, 4)
     assert "No space left on device; make room; finished experiments are kept: --res" in text
     assert runs
