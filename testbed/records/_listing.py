@@ -11,6 +11,7 @@ from datetime import UTC, datetime
 from pathlib import Path
 from typing import Any
 
+from testbed import _spelling
 from testbed.errors import TestbedError, UsageError
 from testbed.records import run_directory, schema_checks, unfinished
 from testbed.records.atomic_files import PARTIAL
@@ -43,7 +44,8 @@ def stored_results(results: Path) -> list[StoredResult]:
         return []
     except OSError as error:
         raise UsageError(
-            f"results folder {results}: {error.strerror}; name another one with --results"
+            f"results folder {results}: {error.strerror}; "
+            f"name another one with {_spelling.results()}"
         ) from error
     found = []
     for path in (path for folder in folders for path in folder.glob("*")):

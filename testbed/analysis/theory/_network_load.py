@@ -17,7 +17,7 @@ from functools import lru_cache
 
 import numpy as np
 
-from testbed.analysis.theory._routed_paths import routed_paths
+from testbed.analysis._routed_paths import routed_paths
 from testbed.analysis.theory.target_laws import Floats, chances
 from topologies.graph import Graph
 

@@ -2,6 +2,8 @@
 
 Model: that of `simulator.oracles.reference`, with nested groups of any size, a random source, and
 the loss and the mean delay of each path. It shares no code with the agents.
+
+Reference: lecture, "Topology-Aware Gossip", for the choice of targets in nested groups.
 """
 
 from __future__ import annotations
@@ -10,7 +12,7 @@ from functools import lru_cache
 
 import numpy as np
 
-from testbed.analysis.theory._routed_paths import routed_paths
+from testbed.analysis._routed_paths import routed_paths
 from testbed.analysis.theory.target_laws import NESTED, Floats, Ints
 from topologies.graph import Graph
 

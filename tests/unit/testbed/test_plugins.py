@@ -50,6 +50,7 @@ def with_loads(tables: RunTables) -> RunTables:
     """The same with two routers, and two directions of a link, that carry what the core does."""
     rows = tables.batches.assign(part=tables.batches.groupby("batch").cumcount())
     rows = rows.assign(packets=rows["core_packets"], router="r", link="l", label="")
+    rows["bytes"] = rows["packets"] * synthetic.DATAGRAM_BYTES
     rows = rows.loc[rows.index.repeat(2)]
     return replace(tables, routers=rows, links=rows)
 
@@ -214,6 +215,7 @@ def made() -> dict[str, list[RunTables]]:
             replace(members, runs=members.runs.assign(start_ns=0, stop_ns=9 * 10**9)),
             synthetic.flipped((100, 0, 7.0), (200, 0, 8.0)),
             synthetic.flipped((100, 0, 7.0), (300, 0, 8.0), at_ns=250),
+            synthetic.members([(3.0, host, "failed", 3) for host in range(3)], how=("pause",)),
             synthetic.noted((MEMORY, 6.5), (PROCESSOR, 0.1), (AWAKE, 0.5)),
             *(
                 synthetic.members(

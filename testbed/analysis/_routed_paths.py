@@ -7,8 +7,8 @@ from itertools import zip_longest
 from typing import NamedTuple
 
 import numpy as np
+from numpy.typing import NDArray
 
-from testbed.analysis.theory.target_laws import Floats, Ints
 from topologies.graph import Graph
 
 
@@ -16,12 +16,12 @@ class Paths(NamedTuple):
     """The paths to one group of receivers: a row for each hop, and a column for each of
     `Graph.sender_groups`. The links of the hosts are left out."""
 
-    routers: Ints
-    links: Ints
+    routers: NDArray[np.int64]
+    links: NDArray[np.int64]
     """The router, and the link to which it forwards, as numbers of `Graph.places`; -1 for none."""
-    arriving: Floats
+    arriving: NDArray[np.float64]
     """The share of the packets that gets to the router. The last row is for the whole path."""
-    delay_ms: Floats
+    delay_ms: NDArray[np.float64]
     """Of each whole path."""
 
 
@@ -45,7 +45,7 @@ def routed_paths(graph: Graph) -> Iterator[Paths]:
         yield Paths(routers, links, arriving, delay_ms[links].sum(axis=0))
 
 
-def _static_routes(graph: Graph) -> Iterator[Ints]:
+def _static_routes(graph: Graph) -> Iterator[NDArray[np.int64]]:
     for receiver, *_ in graph.receiver_groups:
         home = (graph.router_of(graph.hosts[receiver]).name,)
         paths = (graph.path(senders[0], receiver) or home for senders in graph.sender_groups)
@@ -53,7 +53,7 @@ def _static_routes(graph: Graph) -> Iterator[Ints]:
         yield np.array([*zip_longest(*numbered, fillvalue=-1)])
 
 
-def _shortest_routes(graph: Graph) -> Iterator[Ints]:
+def _shortest_routes(graph: Graph) -> Iterator[NDArray[np.int64]]:
     """All senders take each hop together, because 1,000 subnets have a million paths."""
     homes = [graph.numbers[graph.router_of(host).name] for host in graph.hosts]
     starts = np.array([homes[senders[0]] for senders in graph.sender_groups])
