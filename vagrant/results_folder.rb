@@ -4,14 +4,16 @@
 # such as `latest` becomes a copy of its run.
 
 require "fileutils"
+require "find"
 require "pathname"
 require "set"
 
 class ResultsFolder
-  # The file that marks a folder as the copy for a link. No other folder is ever replaced.
+  # The file that marks a folder as the copy for a link, and lists its files. No other folder is
+  # ever replaced.
   MARK = ".copy-for-link"
 
-  # The block gets a line for each link that is left out.
+  # The block gets a line for each link that is left out, and for edits that are saved.
   def initialize(path, &warn)
     FileUtils.mkdir_p(path)
     @root = File.realpath(path).force_encoding("UTF-8")
@@ -43,6 +45,7 @@ class ResultsFolder
 
     replace(path) do |partial|
       link_or_copy(target, partial)
+      save_edits(path) if copy?(path)
       FileUtils.rm_r(path) if copy?(path) || File.symlink?(path)
     end
   end
@@ -53,7 +56,30 @@ class ResultsFolder
     File.symlink(Pathname(target).relative_path_from(File.dirname(path)), path)
   rescue SystemCallError, NotImplementedError
     FileUtils.cp_r(target, path, preserve: true)
-    File.write(File.join(path, MARK), "") if File.directory?(path)
+    File.binwrite(File.join(path, MARK), versions(path).keys.join("\0")) if File.directory?(path)
+  end
+
+  # A file that the user has added to a copy, or edited there, exists nowhere else.
+  def save_edits(copy)
+    copied = File.binread(File.join(copy, MARK)).split("\0").to_set
+    edited = versions(copy).reject { |version, _| copied.include?(version) }.values
+    return if edited.empty?
+
+    saved = "#{copy}-edits-#{Time.now.utc.strftime('%Y%m%dT%H%M%S.%6NZ')}"
+    edited.each do |name|
+      FileUtils.mkdir_p(File.dirname(File.join(saved, name)))
+      FileUtils.cp(File.join(copy, name), File.join(saved, name), preserve: true)
+    end
+    @warn.call("#{File.basename(copy)} is replaced; the files that you changed in it are in #{saved}".scrub)
+  end
+
+  # The names of the files below a folder. Each key has the size, the time and the name.
+  def versions(folder)
+    files = Find.find(folder).select { |file| File.file?(file) } - [File.join(folder, MARK)]
+    files.to_h do |file|
+      name = file.delete_prefix("#{folder}/")
+      ["#{File.size(file)} #{File.mtime(file).to_r} #{name}".b, name]
+    end
   end
 
   def replace(path)

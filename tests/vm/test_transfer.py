@@ -128,6 +128,21 @@ def test_latest_is_the_newest_run_with_its_newest_plots(pair: Pair, system: str)
     assert os.listdir(latest.with_name("1") / "plots") == ["1.png"]
 
 
+@pytest.mark.parametrize("locale", ["C", "C.UTF-8"])
+def test_edits_in_the_copy_for_latest_are_saved(pair: Pair, locale: str, monkeypatch) -> None:
+    monkeypatch.setenv("LC_ALL", locale)
+    pair.run("1")
+    pair.do(WINDOWS + FETCH)
+    edits = {"größe.txt": "added", "plots/1.png": "edited"}
+    for name, text in edits.items():
+        put(pair.here / "results/latency/latest" / name, text)
+    pair.run("2")
+    said = pair.do(WINDOWS + FETCH)
+    (saved,) = pair.here.glob("results/latency/latest-edits-*")
+    assert saved.name in said
+    assert {str(file.relative_to(saved)): file.read_text() for file in saved.rglob("*.*")} == edits
+
+
 def test_a_link_replaces_no_folder_and_does_not_lead_out_of_the_results(pair: Pair) -> None:
     mine = put(pair.here / "results/latency/latest/notes")
     pair.run("1")
