@@ -44,7 +44,8 @@ def choose(protocol: Path) -> tuple[set[Path], str]:
     left.discard(protocol.with_name("results"))
     if not left:
         return sent, ""
-    first = sorted(left, key=lambda path: (path not in code, path.suffix not in _MODULES, path))
+    first = sorted(left, key=lambda path: (not _may_be_secret(path), path))
+    first.sort(key=lambda path: (path not in code, path.suffix not in _MODULES))
     names = ", ".join(str(path).removeprefix(f"{protocol.parent}/") for path in first[:_NAMED])
     more = f" and {len(left) - _NAMED} more" if len(left) > _NAMED else ""
     return sent, f"{protocol.name} is sent without {names}{more}; {remedy}"
@@ -71,13 +72,12 @@ def _below(path: Path, above: tuple[Path, ...]) -> Iterator[Path]:
 
 
 def _with_mentioned(named: set[Path]) -> tuple[set[Path], set[Path]]:
-    """These files with all that they mention, and the other entries of their folders. Hidden files
-    may have secrets, so a mention does not send them."""
+    """These files with all that they mention, and the other entries of their folders."""
     sent, text = {*named}, _text(named)
     folders = {file.parent for file in named}
     left = _entries(folders) - named - folders
     seen = {folder.resolve() for folder in folders}
-    while found := {path for path in left if path.name[0] != "." and _mentions(text, path)}:
+    while found := {path for path in left if _mentions(text, path) and not _may_be_secret(path)}:
         files = {*filter(os.path.isfile, found)}
         below = {path for path in found if os.path.isdir(path) and path.resolve() not in seen}
         seen |= {folder.resolve() for folder in below}
@@ -85,6 +85,13 @@ def _with_mentioned(named: set[Path]) -> tuple[set[Path], set[Path]]:
         text += _text(files)
         left = (left - found) | _entries(below)
     return sent, {path for path in left if path.name[0] != "." or _mentions(text, path)}
+
+
+def _may_be_secret(path: Path) -> bool:
+    """Whether a mention is too little to send a file: it is hidden, or it is data without a suffix.
+    Code and comments have words such as `key` and `token` by chance."""
+    is_data = os.path.isfile(path) and not os.access(path, os.X_OK)
+    return path.name[0] == "." or (is_data and not path.suffix)
 
 
 def _mentions(text: bytes, path: Path) -> bool:

@@ -43,3 +43,12 @@ def test_other_files_stay_and_are_named(tmp_path: Path) -> None:
     sent, notice = chosen(tmp_path, "{here}/a.py", files)
     assert {file.name for file in sent} == {"a.py", "my.toml"}
     assert notice.startswith("my.toml is sent without plugin7.py, .env, secrets.txt; ")
+
+
+def test_a_plain_word_sends_a_program_but_no_data(tmp_path: Path) -> None:
+    (tmp_path / "helper").touch(0o755)
+    code = "run('./helper', body['key'])  # pass the token on"
+    files = {"a.py": code, "b.txt": "", "key": "", "token": ""}
+    sent, notice = chosen(tmp_path, "{here}/a.py", files)
+    assert {file.name for file in sent} == {"a.py", "helper", "my.toml"}
+    assert notice.startswith("my.toml is sent without key, token, b.txt; ")
