@@ -97,6 +97,9 @@ class Repeats:
         if self.cache and not self.beside:
             self.late = self.cache.get(LATE, [])
 
+    def pytest_sessionstart(self, session: pytest.Session) -> None:
+        self.session = session
+
     @pytest.hookimpl(tryfirst=True)
     def pytest_collection_modifyitems(self, items: list[pytest.Item]) -> None:
         for item in items:
@@ -141,5 +144,12 @@ class Repeats:
         late = terminalreporter.stats.get(LATE, [])
         for report in late:
             terminalreporter.write_line(f"LATE, to be run again: {report.nodeid}")
+        waiting = [report.nodeid for report in late] if self.beside else []
         if self.cache:
-            self.cache.set(LATE, [report.nodeid for report in late] if self.beside else [])
+            self.cache.set(LATE, waiting)  # only warns if it cannot write
+        stored = self.cache.get(LATE, []) if self.cache else []
+        if {*waiting} - {*stored} and not hasattr(self.session.config, "workerinput"):
+            terminalreporter.write_line(
+                "FAILED: late tests cannot run again without a cache; make .pytest_cache writable."
+            )
+            self.session.exitstatus = self.session.exitstatus or pytest.ExitCode.TESTS_FAILED

@@ -125,6 +125,18 @@ def test_after_tests_beside_each_other_the_late_ones_are_among_the_quiet(
     assert session.runpytest_inprocess("-m", "quiet").parseoutcomes()["deselected"] == 3
 
 
+def test_a_session_fails_if_it_cannot_store_its_late_tests(session: pytest.Pytester) -> None:
+    (session.path / ".pytest_cache").touch()  # even root cannot write below a file
+    session.makepyfile(f"""
+        import pytest
+        @pytest.mark.network
+        def test_late(emulate): assert emulate("{LATE}")
+    """)
+    beside = session.runpytest_subprocess("-n", "1")
+    assert beside.ret == pytest.ExitCode.TESTS_FAILED
+    beside.stdout.fnmatch_lines(["*make .pytest_cache writable*"])
+
+
 @pytest.mark.parametrize(("cause", "expected"), [(LATE, "busy"), (OTHER, ""), (BOTH, "")])
 def test_a_validation_is_late_if_its_runs_are(
     tables: Path, tmp_path: Path, cause: str, expected: str
