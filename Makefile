@@ -20,7 +20,8 @@ test: setup-all
 test-long: setup-all
 	@echo "These tests unpack Debian 13's kernel and QEMU into .venv (160 MB to fetch), and sshd, serf,"
 	@echo "Open vSwitch and Pyodide into temporary folders. As root, they install the packages chromium,"
-	@echo "runc, bubblewrap and socat if these are missing; bubblewrap allows user namespaces by a sysctl file."
+	@echo "runc, bubblewrap, socat, ruby and perl if these are missing. The package bubblewrap allows"
+	@echo "user namespaces by a sysctl file."
 	$(bin)/python -m tests.run_tier long $(TEST_FLAGS)
 
 # The linter, the types, and tests that need neither hosts nor long simulations.
