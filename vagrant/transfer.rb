@@ -29,7 +29,12 @@ module Transfer
     sums() { grep -a '[.]py$' .copied | xargs -rd '\\n' sha1sum -- 2>/dev/null | sort; }
     sums >$work.sums
     grep -av '/$' .copied | xargs -rd '\\n' rm -f -- || true # tar names a file that it cannot replace
+    grep -a '/$' .copied | grep -avx results/ | sort >$work.folders
     tar --quoting-style=literal -tzf $work.tar.gz >.copied
+    sort .copied | comm -23 $work.folders - | sort -r | while IFS= read -r folder; do
+      sudo rm -rf "./${folder}__pycache__"
+      rmdir "./$folder" 2>/dev/null || true # it has files that were made there
+    done
     status=0
     tar --warning=no-timestamp -xzf $work.tar.gz || status=$?
     sums | comm -23 $work.sums - | cut -c 43- | while IFS= read -r file; do

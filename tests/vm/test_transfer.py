@@ -95,6 +95,23 @@ def test_an_edit_of_the_same_size_and_time_removes_the_compiled_copy(pair: Pair)
     assert [copy.exists() for copy in compiled] == [False, True]
 
 
+def test_a_deleted_folder_stays_only_for_files_that_were_made_there(pair: Pair) -> None:
+    names = ("now a file", "now a link", "-gone", "used", "results")
+    for name in names:
+        put(pair.here / name / "src/a.py")
+    pair.do(UPLOAD)
+    put(pair.there / "now a link/src/__pycache__/a.x.pyc")
+    made = put(pair.there / "used/src/notes")
+    for name in names:
+        shutil.rmtree(pair.here / name)
+    put(pair.here / "now a file", "new")
+    (pair.here / "now a link").symlink_to("now a file")
+    assert pair.do(UPLOAD) == ""
+    assert (pair.there / "now a link").read_text() == "new"
+    assert not (pair.there / "-gone").exists()
+    assert made.exists() and (pair.there / "results").is_dir()
+
+
 def test_from_windows_the_first_line_decides_the_run_bit(pair: Pair) -> None:
     texts = {"script": "#!/bin/sh\n", "crlf": "#!/bin/sh\r\n", "built": "\x7fELF", "text": "# no"}
     for name, text in texts.items():
