@@ -39,6 +39,7 @@ SET_UPS = {
     "PKCS 8": "key id_ecdsa -t ecdsa -m PKCS8; cp id_ecdsa.pub $allowed",
     "proxy with a variable": "say ProxyCommand '$NOTHING' $gate",
     "pattern": PATTERN,
+    "setting in Latin-1": r"printf 'SetEnv TOWN=K\366ln\n' >>config",
     "cut line": CUT_LINE,
     "old key beside the new": f"cp known_hosts new; {OTHER_KEY}; cat new >>known_hosts",
     "accept-new": "rm known_hosts; say StrictHostKeyChecking accept-new",
@@ -59,6 +60,13 @@ def prepared(sshd: Path, folder: Path, script: str, settings: str = "") -> Machi
 @pytest.mark.parametrize("name", SET_UPS)
 def test_the_testbed_logs_in_where_ssh_does(sshd: Path, tmp_path: Path, name: str) -> None:
     prepared(sshd, tmp_path, SET_UPS[name])
+    with connection.connect(LAB1) as connected:
+        assert connected.ask("look")["jobs"] == []
+
+
+def test_a_machine_may_ask_for_two_keys(sshd: Path, tmp_path: Path) -> None:
+    script = "key id_ecdsa -t ecdsa; cat id_ecdsa.pub >>$allowed"
+    prepared(sshd, tmp_path, script, "AuthenticationMethods publickey,publickey")
     with connection.connect(LAB1) as connected:
         assert connected.ask("look")["jobs"] == []
 

@@ -285,6 +285,8 @@ def _by_paramiko(machine: Machine, options: dict[str, Any]) -> Any:
             banner_timeout=CONNECT_S,
             auth_timeout=CONNECT_S,
         )
+        if not client.get_transport().is_authenticated():  # paramiko stops after the first key
+            raise _ParamikoError(f"{where} asks for more than one key; install openssh-client")
     except _ParamikoError:
         raise
     except paramiko.BadHostKeyException as error:
@@ -374,7 +376,7 @@ def _options(machine: Machine) -> dict[str, Any]:
         return _vagrant(machine)
     try:
         command = ["ssh", "-G", *_address(machine)]
-        result = subprocess.run(command, capture_output=True, text=True, check=False)
+        result = subprocess.run(command, capture_output=True, errors="surrogateescape", check=False)
     except FileNotFoundError:
         file = Path("~/.ssh/config").expanduser()
         text = file.read_text() if file.is_file() else ""
