@@ -82,6 +82,8 @@ class Document:
     """The last parts of the keys that the user has changed."""
     _own_protocols: set[str] = field(default_factory=set)
     """The names of the protocols that the grid has or had."""
+    _typed_core: Any = None
+    """The user's value of `core`, if the experiment's impairments were added to it."""
 
     def is_default(self, name: str) -> bool:
         """Whether a value is that of a shipped experiment, and not the user's."""
@@ -125,12 +127,14 @@ class Document:
             value = paths if isinstance(value, list) else paths[0]
         earlier = {owner: own["core"] for owner, own in self.topology.items() if "core" in own}
         self.assign(key, value)
+        if key.rpartition(".")[2] == "core":
+            self._typed_core = None
         if only_names(value) and re.fullmatch(r"topology\.(default\.)?core", self._full(key)):
             # Naming the core's routers must not take the impairments of the links away.
             for owner, texts in earlier.items():
                 fields = [split_core(each)[1] for each in as_list(texts) if isinstance(each, str)]
                 if any(fields):
-                    names = ",".join(as_list(value))
+                    self._typed_core, names = value, ",".join(as_list(value))
                     self.topology[owner]["core"] = [f"{names},{each}" for each in fields]
 
     def _path(self, key: str, name: str) -> Path:

@@ -390,13 +390,35 @@ def _axes(tables: Document, kind: str, name: str) -> dict[str, list[Any]]:
     known = {info.name: info.kind for info in experiment_file.describe_owner(kind, name)}
     owners: dict[str, dict[str, Any]] = getattr(tables, kind)
     values = {**owners.get(DEFAULT, {}), **owners.get(name, {})}
-    if kind == "topology" and only_names(values.get("core")):  # several routers are one core
-        values["core"] = ",".join(as_list(values["core"]))
+    if kind == "topology" and tables._typed_core and "core_up" not in known:
+        values["core"] = tables._typed_core  # its `core` takes no impairments
     axes = {key: _axis(known[key], value) for key, value in values.items() if key in known}
     for key in axes:
         if not axes[key]:
             raise UsageError(f"{tables.source}: {kind}.{name}.{key} = []: name at least one")
+    if kind == "topology" and only_names(axes.get("core")):
+        axes["core"] = _cores(name, known, axes)
     return axes
+
+
+def _cores(topology: str, known: Collection[str], axes: Mapping[str, list[Any]]) -> list[str]:
+    """The values of `core` for a list of names. Several routers are one core. In a network of
+    Mininet, routers that cannot be one core get a cell each."""
+    names, joined = axes["core"], ",".join(axes["core"])
+    if "core_up" in known or len(names) == 1:
+        return [joined]
+    if "loops" not in known:  # a user's `build`, in which `core` may mean anything
+        return names
+    for parameters in _product({**axes, "core": [joined]}):
+        try:
+            catalog.build(topology, **parameters)
+        except GraphError as error:
+            for name in names:  # raises if the mistake is another one
+                catalog.build(topology, **{**parameters, "core": name})
+            remark = f"warning: core = {joined}: each router gets a cell of its own; {error}"
+            warnings.warn(remark, Notice, stacklevel=1)
+            return names
+    return [joined]
 
 
 def _product(axes: Mapping[str, Sequence[Any]]) -> Iterator[dict[str, Any]]:

@@ -65,6 +65,8 @@ class ScriptTopology:
     fixed: bool = True
     _readings: dict[reading.Request, reading.Reading] = field(default_factory=dict)
     _graphs: dict[tuple[reading.Request, str, str], Graph] = field(default_factory=dict)
+    _listed_core: str | None = None
+    """The names in the file's list `core`. A script may have that list for another purpose."""
 
     def __call__(self, **given: Any) -> Graph:
         values = fill(self, given)
@@ -73,7 +75,7 @@ class ScriptTopology:
         asked = values["wait_s"], values["arguments"], values["which"], changed, self.topo
         key = reading.Request(self.path, *asked), values["core"], values["loops"]
         if key not in self._graphs:
-            self._graphs[key] = self._graph(*key)
+            self._graphs[key] = self._with_usable_core(*key)
         graph = self._graphs[key]
         if values["hosts"] not in (None, graph.nodes):
             raise GraphError(
@@ -82,6 +84,16 @@ class ScriptTopology:
         if values["lan"] != "auto":
             graph = replace(graph, lan=values["lan"])
         return impaired(graph, values["links"], values["loss_ratio"])
+
+    def _with_usable_core(self, request: reading.Request, core: str, loops: str) -> Graph:
+        try:
+            return self._graph(request, core, loops)
+        except GraphError as error:
+            if core != self._listed_core:
+                raise
+            graph = self._graph(request, "", loops)
+            warnings.warn(f"warning: the list `core` is left out of {error}", Notice, stacklevel=1)
+            return graph
 
     def _graph(self, request: reading.Request, core: str, loops: str) -> Graph:
         if self.stored and (request.arguments or request.which):
@@ -144,10 +156,9 @@ def _examine(path: Path) -> ScriptTopology | None:
         if (kind := type(each.default)) in (int, float, str, tuple) and each.name not in known:
             default = None if is_script else each.default
             known[each.name] = Parameter(each.name, kind, default)
-    stored = names.get("wiring")
-    return ScriptTopology(
-        path, (*known.values(),), name, stored if type(stored) is Wiring else None
-    )
+    stored = names["wiring"] if type(names.get("wiring")) is Wiring else None
+    listed = None if isinstance(names.get("core"), str) else known["core"].default or None
+    return ScriptTopology(path, (*known.values(),), name, stored, _listed_core=listed)
 
 
 def source_of(make: Callable[[], Any], name: str) -> str:

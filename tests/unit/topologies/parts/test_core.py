@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+from pathlib import Path
 from typing import Any
 
 import pytest
 
 from testbed import experiment
+from testbed.errors import Notice, UsageError
 from tests.unit.topologies.formats.test_mininet_topo import wired
 from topologies import catalog
 from topologies.formats import manifest_json
@@ -43,6 +45,48 @@ def test_a_setting_names_the_core(value: str, cores: list[set[str]]) -> None:
 def test_naming_the_core_keeps_the_delays_of_an_experiment() -> None:
     graph = experiment.load("fan_out", settings=["core=r1"]).cells[0].graph()
     assert (graph.cores, graph.links[0].down.delay_ms) == ({"r1"}, 40)
+
+
+def chain(folder: Path, more: str = "") -> str:
+    """The setting for a network of Mininet with three routers in a row."""
+    (folder / "chain.py").write_text(
+        "from topologies.formats.wiring import End, Impairment, Wire, Wiring\n"
+        f"wiring = {wired('h1-r1 r1-r2 r2-r3 r3-h2 r3-h3')!r}\n{more}"
+    )
+    return f"topology={folder / 'chain.py'}"
+
+
+def cores_of(*settings: str, name: str = "latency") -> list[frozenset[str]]:
+    loaded = experiment.load(name, protocols=["push"], settings=settings)
+    return [cell.graph().cores for cell in loaded.cells]
+
+
+@pytest.mark.filterwarnings("ignore::testbed.errors.Notice")
+class TestNetworksOfMininet:
+    def test_routers_that_cannot_be_one_core_get_a_cell_each(self, tmp_path: Path) -> None:
+        assert cores_of(chain(tmp_path), "core=r1,r2") == [{"r1", "r2"}]
+        with pytest.warns(Notice, match="each router gets a cell of its own"):
+            assert cores_of(chain(tmp_path), "core=r1,r3") == [{"r1"}, {"r3"}]
+        with pytest.raises(UsageError, match="'r9': no such router"):
+            cores_of(chain(tmp_path), "core=r1,r9")
+
+    @pytest.mark.parametrize("listed", [["r1", "r3"], ["10.0.0.1"]])
+    def test_a_list_that_is_no_core_is_left_out(self, tmp_path: Path, listed: list[str]) -> None:
+        with pytest.warns(Notice, match="the list `core` is left out"):
+            assert cores_of(chain(tmp_path, f"core = {listed}")) == [{"r2"}]
+
+    def test_a_name_replaces_the_impairments_of_an_experiment(self, tmp_path: Path) -> None:
+        (file := tmp_path / "mine.toml").write_text('[topology]\ncore = "delay_ms=5"\n')
+        assert cores_of(chain(tmp_path), "core=r1", name=str(file)) == [{"r1"}]
+
+
+def test_a_users_own_parameter_called_core_is_an_axis(tmp_path: Path) -> None:
+    (file := tmp_path / "mine.py").write_text(
+        "from topologies import star\n"
+        "def build(hosts: int = 8, loss_ratio: float = 0.0, core: str = 'fast'):\n"
+        "    return star.build(hosts, core_delay_ms={'fast': 1, 'slow': 9}[core])\n"
+    )
+    assert len(cores_of(f"topology={file}", "nodes=8", "core=fast,slow")) == 2
 
 
 def test_an_unknown_router_is_refused() -> None:
