@@ -182,3 +182,16 @@ def test_a_stored_run_needs_no_file(write: Write) -> None:
     (cell, _) = json.loads(json.dumps(loaded.manifest()))["cells"]
     assert cell["topology"] == "mine"
     assert networks.graph(cell) == loaded.cells[0].graph()
+
+
+def test_a_router_may_have_the_name_of_mininets_controller(write: Write) -> None:
+    name = write("""
+from testbed.emulator import Topo
+
+class Star(Topo):
+    def build(self):
+        router = self.addRouter("c0")
+        for host in ("h1", "h2"):
+            self.addLink(self.addHost(host), router)
+""")
+    assert catalog.build(name).cores == {"c0"}

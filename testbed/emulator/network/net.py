@@ -183,7 +183,10 @@ class Network(mininet.net.Mininet):
         """Like Mininet's. If no class is named, there is no controller, because a `Bridge` needs
         none."""
         controller = controller or self.controller or NullController
-        return super().addController(name, controller, **params)
+        added = super().addController(name, controller, **params)
+        # Mininet calls its default controller c0. A router of that name keeps it, as a host does.
+        self.nameToNode.update({each.name: each for each in self.routers if each.name == name})
+        return added
 
     def start(self) -> None:
         """Builds the network if that is not done, and starts its switches and controllers.
