@@ -221,7 +221,8 @@ def unjudged(
     Shipped experiments have networks that fit their claims. A claim about protocols that did not
     run is not named.
     """
-    brought = {cell["topology"]: networks.graph(cell) for cell in cells if cell.get("network")}
+    graphs = ((cell["topology"], networks.graph(cell)) for cell in cells if cell.get("network"))
+    brought = {(name, graph.cores): graph for name, graph in graphs}
     protocols = {cell["protocol"] for cell in cells}
     # A protocol from a file may stand in for that of a claim.
     own = any(cell.get("protocol_source", "").endswith(".py") for cell in cells)
@@ -230,7 +231,7 @@ def unjudged(
         if claim.id not in judged and (own or not about or about & protocols):
             assumed = "".join(f"\n  - {each}" for each in claim.assumptions)
             yield f"{claim.id} is not judged here. It assumes:{assumed}"
-    for name, graph in brought.items():
+    for (name, _), graph in brought.items():
         counts = [len(graph.span(subnet.name)) for subnet in graph.subnets]
         if len(counts) > 8:
             ends = sorted({min(counts), max(counts)})

@@ -22,5 +22,12 @@ def test_assumptions_that_a_network_does_not_meet_are_said() -> None:
     assert [*unjudged([{**cell, "protocol": "push"}], CHOSEN, {"C1"})] == [network]
 
 
+def test_each_core_of_a_network_is_named() -> None:
+    texts = (manifest_json.to_text(catalog.build("star", core=core)) for core in ("r0", "r1"))
+    cells = [{"topology": "mine", "protocol": "push", "network": text} for text in texts]
+    lines = [line.partition(";")[0] for line in unjudged(cells, [], set())]
+    assert lines == ["mine: core router r0", "mine: core router r1"]
+
+
 def test_nothing_is_said_about_shipped_topologies() -> None:
     assert not [*unjudged([{"topology": "star", "protocol": "push", "network": ""}], CHOSEN, set())]
