@@ -1,0 +1,60 @@
+"""The testbed's purpose from end to end: agents on a hierarchy with loss, the core's counters, the
+verdicts on latency and load, and their plots."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+import pytest
+from matplotlib.image import imread
+
+import testbed
+from testbed.analysis.verdicts.verdict import REFUTED, SUPPORTED
+from tests.lateness import assert_healthy
+
+pytestmark = pytest.mark.network
+
+SIZES = [8, 16, 32, 64, 128]
+
+
+def validate(claims: list[str], folder: Path, **settings):
+    validation = testbed.validate(
+        claims, variant="quick", simulate=False, seed=1, results=folder, progress=False, **settings
+    )
+    for result in validation.experiments:
+        assert result.tables.evidence == "emulated"
+        assert_healthy(result.tables)
+    return validation
+
+
+def test_latency_and_load_hold_on_a_hierarchy_with_loss(tmp_path: Path) -> None:
+    validation = validate(
+        ["C1", "C11", "C12"], tmp_path, topology="hierarchy", loss_ratio=0.2, nodes=SIZES
+    )
+    rows = {(row.claim, row.part): row for row in validation.verdicts if row.evidence == "emulated"}
+    assert {("C1", "form"), ("C11", "form"), ("C12", "load: constant")} <= {*rows}
+    # The kernel's losses take no seed, and so few runs leave these two open now and then.
+    for part in ("time: form", "time: constant"):
+        row = rows.pop(("C12", part))
+        assert row.verdict != REFUTED
+        assert row.measured == pytest.approx(row.predicted, abs=1.5 * (row.high - row.low))
+    assert {key: row.reasons for key, row in rows.items() if row.verdict != SUPPORTED} == {}
+
+    # By hand: N hosts send 2 packets a round. A uniform target is in the other half with the chance
+    # N/2 in N - 1, and a topology-aware one with 1 in N/2. Packets are lost behind the core.
+    cells = testbed.load(tmp_path / "core_load" / "latest").summary
+    assert len(cells) == 2 * len(SIZES)
+    for cell in cells:
+        expected = cell["nodes"] ** 2 / (cell["nodes"] - 1) if cell["protocol"] == "push" else 4
+        measured = cell["core_packets_per_round"]["mean"]
+        assert measured == pytest.approx(expected, rel=0.2)  # five standard errors, or more
+
+    for name in ("core_load", "dissemination_time"):
+        assert imread(validation.run_dir / "plots" / f"{name}.png")[..., :3].std() > 0
+
+
+@pytest.mark.long
+def test_all_parts_of_c12_hold_on_the_lectures_two_subnets(tmp_path: Path) -> None:
+    verdicts = {row.part: row.verdict for row in validate(["C12"], tmp_path).verdicts}
+    assert {"load: constant", "time: form", "time: constant"} <= {*verdicts}
+    assert {*verdicts.values()} == {SUPPORTED}, verdicts
