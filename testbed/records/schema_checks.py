@@ -12,6 +12,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from testbed.errors import UsageError
+from testbed.experiment.faults import kinds as fault_kinds
 from testbed.records.tables import AMOUNTS, COLUMNS
 
 if TYPE_CHECKING:
@@ -35,6 +36,7 @@ NUMBER, WHOLE, TEXT, TABLE = "a number", "a whole number", "a string", "a JSON o
 OPTIONAL, PAIR = "a number or null", "two numbers or null"
 EITHER = "a number, two of them, or null"
 TRUTH = "true or false"
+_FAULT, _PROFILE, _SETTING = "a kind of fault", "rows of weather or null", "a name and a value"
 _LIMIT = 2**63
 """The largest number allowed in a manifest. Real ones are far smaller. Numbers like 1e308, or with
 400 digits, would overflow later."""
@@ -48,6 +50,9 @@ KINDS: dict[str, Callable[[Any], bool]] = {
     PAIR: lambda value: value is None or _pair(value),
     EITHER: lambda value: KINDS[OPTIONAL](value) or _pair(value),
     TRUTH: lambda value: isinstance(value, bool),
+    _FAULT: lambda value: isinstance(value, str) and value in fault_kinds.KINDS,
+    _PROFILE: lambda value: value is None or not any(_misfits(value, [_WEATHER])),
+    _SETTING: lambda value: isinstance(value, list) and len(value) == 2,
 }
 
 
@@ -55,6 +60,7 @@ def _pair(value: Any) -> bool:
     return isinstance(value, list) and len(value) == 2 and all(map(KINDS[OPTIONAL], value))
 
 
+_WEATHER = {"time_s": NUMBER, "link": TEXT, "fields": [_SETTING]}
 _STEP = {"do": TEXT, "nodes": [WHOLE]}
 _CELL = {
     "index": WHOLE,
@@ -65,10 +71,12 @@ _CELL = {
     "nodes": WHOLE,
     "loss_ratio": NUMBER,
     "timing": TEXT,
+    "network?": TEXT,
+    "overlay?": TEXT,
     "impairment_rule?": WHOLE,
     "left_out?": [TEXT],
     "run": {"kind": TEXT, "messages": WHOLE, "interval_s": NUMBER},
-    "faults": [{"kind": TEXT, "at_s": OPTIONAL, "for_s": OPTIONAL}],
+    "faults": [{"kind": _FAULT, "at_s": OPTIONAL, "for_s": OPTIONAL, "profile?": _PROFILE}],
 }
 MANIFEST = {
     "experiment": {"name": TEXT, "cells": [_CELL]},
