@@ -84,7 +84,16 @@ def _with_mentioned(named: set[Path]) -> tuple[set[Path], set[Path]]:
         sent |= files
         text += _text(files)
         left = (left - found) | _entries(below)
+    left |= {path for file in sent for path in _mentioned_above(file)} - sent
     return sent, {path for path in left if path.name[0] != "." or _mentions(text, path)}
+
+
+def _mentioned_above(file: Path) -> Iterator[Path]:
+    """The files and folders that a file names by a path such as `../common/util`."""
+    for name in {*re.findall(r"\.\./[\w./-]*\w", os.fsdecode(_text([file])))}:
+        for suffix in ("", *_MODULES):
+            if os.path.exists(path := os.path.normpath(f"{file.parent}/{name}{suffix}")):
+                yield Path(path)
 
 
 def _may_be_secret(path: Path) -> bool:

@@ -52,3 +52,16 @@ def test_a_plain_word_sends_a_program_but_no_data(tmp_path: Path) -> None:
     sent, notice = chosen(tmp_path, "{here}/a.py", files)
     assert {file.name for file in sent} == {"a.py", "helper", "my.toml"}
     assert notice.startswith("my.toml is sent without key, token, b.txt; ")
+
+
+def test_a_file_above_the_description_is_named_until_it_is_sent(tmp_path: Path) -> None:
+    (tmp_path / "mine").mkdir()
+    (shared := tmp_path / "util.js").touch()
+    (tmp_path / "mine/node.js").write_text("require('../util')")
+    description = tmp_path / "mine/node.toml"
+    description.write_text('start = ["sh", "{here}/node.js"]\n')
+    sent, notice = choose(description)
+    assert shared not in sent and f"sent without {shared};" in notice
+    description.write_text(description.read_text() + "# {here}/../util.js\n")
+    sent, notice = choose(description)
+    assert shared in sent and not notice
