@@ -36,17 +36,17 @@ delaying = pytest.mark.parametrize("backend", DELAYING, indirect=True)
 elsewhere = pytest.mark.parametrize("place", ["router", "send"])
 
 
-def judge(figures: Sequence[Figure], doubts: Sequence[str]) -> None:
+def judge(figures: Sequence[Figure], run: Run) -> None:
     wrong = [str(figure) for figure in figures if not figure.right]
-    if wrong and doubts:
-        raise Late("; ".join([*wrong, *doubts]), weather.MEDIAN_MS / 1000)
+    if wrong and run.doubts:
+        raise Late("; ".join([*wrong, *run.doubts]), run.late_limit_s)
     assert not wrong, "; ".join(wrong)
 
 
 def measure(backend: str, measure: weather.Measure, place: Place = "receive") -> None:
-    def inside() -> tuple[list[Figure], list[str]]:
+    def inside() -> tuple[list[Figure], Run]:
         run = Run(backend, place=place)
-        return measure(run), run.doubts
+        return measure(run), run
 
     judge(*lab.call(inside))
 

@@ -5,12 +5,13 @@ from __future__ import annotations
 
 from pathlib import Path
 
+import pandas as pd
 import pytest
 from matplotlib.image import imread
 
 import testbed
 from testbed.analysis.verdicts.verdict import REFUTED, SUPPORTED
-from tests.lateness import assert_healthy
+from testbed.emulator import abilities
 
 pytestmark = pytest.mark.network
 
@@ -23,8 +24,14 @@ def validate(claims: list[str], folder: Path, **settings):
     )
     for result in validation.experiments:
         assert result.tables.evidence == "emulated"
-        assert_healthy(result.tables)
+        # The testbed chooses the pace, so a busy machine is no excuse here.
+        assert result.tables.health["reasons"] == []
     return validation
+
+
+def test_the_testbed_finds_no_obstacle_where_the_machine_has_namespaces() -> None:
+    """With an obstacle, validations would only simulate, and `start_network` would skip."""
+    assert abilities.obstacle() is None
 
 
 def test_latency_and_load_hold_on_a_hierarchy_with_loss(tmp_path: Path) -> None:
@@ -32,7 +39,8 @@ def test_latency_and_load_hold_on_a_hierarchy_with_loss(tmp_path: Path) -> None:
         ["C1", "C11", "C12"], tmp_path, topology="hierarchy", loss_ratio=0.2, nodes=SIZES
     )
     rows = {(row.claim, row.part): row for row in validation.verdicts if row.evidence == "emulated"}
-    assert {("C1", "form"), ("C11", "form"), ("C12", "load: constant")} <= {*rows}
+    assert {("C1", "form"), ("C1", "check: time"), ("C1", "check: sends")} <= {*rows}
+    assert {("C11", "form"), ("C11", "constant"), ("C12", "load: constant")} <= {*rows}
     # The kernel's losses take no seed, and so few runs leave these two open now and then.
     for part in ("time: form", "time: constant"):
         row = rows.pop(("C12", part))
@@ -51,6 +59,8 @@ def test_latency_and_load_hold_on_a_hierarchy_with_loss(tmp_path: Path) -> None:
 
     for name in ("core_load", "dissemination_time"):
         assert imread(validation.run_dir / "plots" / f"{name}.png")[..., :3].std() > 0
+        points = pd.read_csv(validation.run_dir / "plots" / f"{name}.csv")
+        assert points["low"].count() >= len(cells)
 
 
 @pytest.mark.long

@@ -391,6 +391,8 @@ class Run:
     def __init__(self, backend: str, seed: int = 1, place: Place = "receive") -> None:
         self.backend, self.seed, self.place = backend, seed, place
         self.doubts: list[str] = []
+        self.late_limit_s = math.inf
+        """A timer that is so late excuses the figures. Counts have no excuse."""
         self.slowest_per_s = math.inf
         """Of the samples so far."""
 
@@ -411,6 +413,7 @@ class Run:
 
     def paced(self, what: Impairment, count: int, per_s: float, size: int = 64) -> Sample:
         """The same for figures of time: doubted if the backend is late or the rate not reached."""
+        self.late_limit_s = MEDIAN_MS / 1000
         sample = self(what, count, per_s, size, late_ms=P99_MS)
         if sample.per_s < PACE * per_s:
             self.doubts.append(

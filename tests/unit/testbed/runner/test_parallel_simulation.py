@@ -44,9 +44,9 @@ def simulated_here(monkeypatch):
     monkeypatch.setattr(_events, "PART_EVENTS", 300)
     runs, end = [], _events.EventSimulation._end
 
-    def noted(self, replicate, simulation):
+    def noted(self, replicate, *rest):
         runs.append(replicate.order.run)
-        end(self, replicate, simulation)
+        end(self, replicate, *rest)
 
     monkeypatch.setattr(_events.EventSimulation, "_end", noted)
     return runs
