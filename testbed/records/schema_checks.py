@@ -60,7 +60,7 @@ def _pair(value: Any) -> bool:
     return isinstance(value, list) and len(value) == 2 and all(map(KINDS[OPTIONAL], value))
 
 
-_WEATHER = {"time_s": NUMBER, "link": TEXT, "fields": [_SETTING]}
+_WEATHER: dict[str, Any] = {"time_s": NUMBER, "link": TEXT, "fields": [_SETTING]}
 _STEP = {"do": TEXT, "nodes": [WHOLE]}
 _CELL = {
     "index": WHOLE,
