@@ -7,8 +7,10 @@ import json
 import math
 from collections import Counter
 from collections.abc import Iterable, Mapping, Sequence
+from copy import deepcopy
 from itertools import groupby
 from typing import Any
+from weakref import WeakKeyDictionary
 
 import numpy as np
 import pandas as pd
@@ -48,6 +50,16 @@ def rows(tables: RunTables) -> list[dict[str, Any]]:
     because a node was missed. The mean of the other runs would hide that. `n` counts the runs or
     batches that have a value, and `infinite` those of them.
     """
+    if tables not in _known:
+        _known[tables] = _rows(tables)
+    return deepcopy(_known[tables])
+
+
+_known: WeakKeyDictionary[RunTables, list[dict[str, Any]]] = WeakKeyDictionary()
+"""The screen, the plots and the page all ask for the rows."""
+
+
+def _rows(tables: RunTables) -> list[dict[str, Any]]:
     per_run = metrics.per_run(tables)
     per_batch = metrics.per_batch(tables)
     names: dict[str, list[str]] = {"run": [], "batch": []}
