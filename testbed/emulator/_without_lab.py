@@ -6,13 +6,12 @@ import builtins
 import io
 import os
 import pickle
-import signal
 import sys
-import tempfile
 from collections.abc import Callable
 from typing import Any, TypeVar, cast
 
 from testbed.emulator import lab
+from testbed.emulator.kernel._child_process import ChildProcess, NoAnswer
 from testbed.errors import LabRefused
 from topologies.parts.errors import GraphError
 
@@ -32,26 +31,15 @@ def call(in_lab: Callable[[], _Result], otherwise: Callable[[], _Result]) -> _Re
         return lab.call(in_lab)
     except LabRefused:
         pass
-    sys.stdout.flush()
-    sys.stderr.flush()
-    with tempfile.TemporaryFile() as result:
-        if not (child := os.fork()):
-            try:
-                os.write(result.fileno(), _outcome(otherwise))
-                sys.stdout.flush()
-            finally:
-                os._exit(0)
-        try:
-            status = os.waitstatus_to_exitcode(os.waitpid(child, 0)[1])
-        except BaseException:
-            os.kill(child, signal.SIGKILL)
-            os.waitpid(child, 0)
-            raise
-        result.seek(0)
-        written = result.read()
-    if not written:
-        raise GraphError(f"the topology's process ended with status {status}; run its file alone")
-    returned, value = pickle.loads(written)
+    child = ChildProcess(lambda: _outcome(otherwise))
+    try:
+        returned, value = pickle.loads(child.answer())
+    except NoAnswer:
+        status = child.end(grace_s=1)  # it closes its pipe just before it has a status
+        problem = f"the topology's process ended with status {status}; run its file alone"
+        raise GraphError(problem) from None
+    finally:
+        child.end()
     if not returned:
         raise value
     return cast(_Result, value)

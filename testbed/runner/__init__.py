@@ -7,6 +7,6 @@ experiment at many points, and `remote/` sends experiments to other machines.
 
 `tasks` is what the command and the Python functions call.
 `preflight` tries users' protocols before a long run. `background` does a task on a second
-processor and `_process_pool` many tasks on all, each in a `_child_process`.
+processor and `_process_pool` many tasks on all, each in a forked process.
 `fast_imports` loads the large libraries, and `_plugin_exit` makes an error of `sys.exit`.
 """

@@ -21,11 +21,11 @@ from multiprocessing.connection import wait
 from typing import Any, Generic, Self, TypeVar
 
 from testbed import _spelling, machine
+from testbed.emulator.kernel._child_process import ChildProcess, NoAnswer
 from testbed.emulator.lab import GRACE_S
 from testbed.errors import TestbedError
 from testbed.records import atomic_files
 from testbed.runner import _plugin_exit
-from testbed.runner._child_process import ChildProcess, NoAnswer
 
 Task = TypeVar("Task")
 

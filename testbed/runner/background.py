@@ -11,7 +11,7 @@ from contextlib import contextmanager, suppress
 from typing import TypeVar
 
 from testbed import machine
-from testbed.runner._child_process import ChildProcess, NoAnswer, silently
+from testbed.emulator.kernel._child_process import ChildProcess, NoAnswer, silently
 
 T = TypeVar("T")
 

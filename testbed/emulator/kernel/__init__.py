@@ -1,1 +1,1 @@
-"""Interfaces to the kernel: namespaces, netlink, nftables, sysctls."""
+"""Interfaces to the kernel: namespaces, netlink, nftables, sysctls, forked processes."""

@@ -19,6 +19,7 @@ import pandas as pd
 
 from agents import registry
 from testbed.analysis import metrics
+from testbed.emulator.kernel._child_process import NoAnswer
 from testbed.experiment import Cell, Experiment
 from testbed.experiment.batches import Batch, batches, of_saturation
 from testbed.experiment.programs import catalog
@@ -29,7 +30,6 @@ from testbed.records.checkpoints import Checkpoints
 from testbed.records.fidelity import health, unsent_deliveries
 from testbed.records.tables import RunTables
 from testbed.runner import _finish, _message_types
-from testbed.runner._child_process import NoAnswer
 from testbed.runner.simulation import _shared_state
 from testbed.runner.simulation._costs import (
     PART_EVENTS,

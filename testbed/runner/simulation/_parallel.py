@@ -14,7 +14,7 @@ from itertools import islice
 from multiprocessing.connection import wait
 from typing import Generic, TypeVar
 
-from testbed.runner._child_process import ChildProcess, NoAnswer, silently
+from testbed.emulator.kernel._child_process import ChildProcess, NoAnswer, silently
 
 Item = TypeVar("Item")
 Result = TypeVar("Result")

@@ -2,6 +2,9 @@
 
 A protocol should keep its state in its object. One that has a counter or a random generator in its
 module must be simulated in a single process: forked ones would all draw the same numbers.
+
+This is a guess from pickled globals and closures, and no such guess can be complete. Add no further
+cases: the remedy for other state is to move it into the protocol's object.
 """
 
 from __future__ import annotations

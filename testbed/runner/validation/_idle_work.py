@@ -14,7 +14,7 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Any, Self
 
-from testbed.runner._child_process import ChildProcess
+from testbed.emulator.kernel._child_process import ChildProcess
 
 
 class IdleWork:

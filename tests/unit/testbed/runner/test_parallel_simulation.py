@@ -14,9 +14,9 @@ from rich.file_proxy import FileProxy
 
 from agents import registry
 from testbed import experiment
+from testbed.emulator.kernel._child_process import ChildProcess
 from testbed.progress import Progress
 from testbed.runner import simulation
-from testbed.runner._child_process import ChildProcess
 from testbed.runner.simulation import _costs, _events, _shared_state
 from testbed.runner.simulation._parallel import OrderedWork
 
