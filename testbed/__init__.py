@@ -13,6 +13,8 @@ from testbed.api import (
     Result,
     Sweep,
     Validation,
+    _hooks,  # noqa: F401
+    _lazy_exports,  # noqa: F401
     compare,
     in_lab,
     load,
@@ -24,8 +26,8 @@ from testbed.api import (
 )
 from testbed.errors import LabError, TestbedError, UsageError
 
-if TYPE_CHECKING:  # `_startup` loads them on first use
-    from testbed._compat.startup import __version__
+if TYPE_CHECKING:  # `_lazy_exports` loads them on first use
+    from testbed.api._lazy_exports import __version__
     from testbed.emulator.live.gossip import Gossip, Spread
     from testbed.emulator.live.network import Network
 

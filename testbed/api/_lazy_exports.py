@@ -1,0 +1,51 @@
+"""Loads `testbed.Network`, `Gossip`, `Spread` and `__version__` on first use, so that importing
+`testbed` needs no Mininet."""
+
+from __future__ import annotations
+
+import sys
+from types import ModuleType
+from typing import Any
+
+from testbed import commit
+
+__version__: str
+"""The version of the package, such as "0.1.0"."""
+
+
+class _Package(ModuleType):
+    """The class of the package `testbed`."""
+
+    @property
+    def __version__(self) -> str:
+        import tomllib
+
+        project = tomllib.loads(commit.set_up_file("pyproject.toml").read_text("utf-8"))
+        return str(project["project"]["version"])
+
+    @property
+    def Network(self) -> type:
+        from testbed import machine
+
+        machine.refuse_windows()
+        from testbed.emulator.live.network import Network
+
+        return Network
+
+    def __getattr__(self, name: str) -> Any:
+        if name not in ("Gossip", "Spread"):
+            raise AttributeError(f"module 'testbed' has no attribute {name!r}")
+        from testbed.emulator.live import gossip
+
+        return getattr(gossip, name)
+
+    def __dir__(self) -> list[str]:
+        return sorted({*super().__dir__(), *self.__all__})
+
+    def __setattr__(self, name: str, value: Any) -> None:
+        # An import of an old module's name would replace the function of that name.
+        if not (isinstance(value, ModuleType) and callable(vars(self).get(name))):
+            super().__setattr__(name, value)
+
+
+sys.modules["testbed"].__class__ = _Package
