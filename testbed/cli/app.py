@@ -8,6 +8,7 @@ to standard error.
 
 from __future__ import annotations
 
+import os
 import sys
 import warnings
 from collections.abc import Sequence
@@ -102,6 +103,7 @@ def main(arguments: Sequence[str] | None = None) -> int:
     given = None if arguments is None else list(arguments)
     with warnings.catch_warnings():
         warnings.showwarning = partial(say_warning, warnings.showwarning)
-        return catch_user_errors(
-            lambda: cli.main(given, prog_name="testbed", standalone_mode=False)
-        )
+        command = partial(cli.main, given, prog_name="testbed", standalone_mode=False)
+        if os.environ.get("_TESTBED_COMPLETE"):
+            command()  # click prints the shell's completions, and exits
+        return catch_user_errors(command)

@@ -1,56 +1,73 @@
 """Turns a plug-in's call of `sys.exit` into an error. Otherwise its status, 0 too, would become
-that of a command that has no result."""
+that of a command that has no result.
+
+The testbed's own work returns its status. So a `SystemExit` within that work is a plug-in's, unless
+a signal or a closed pipe caused it.
+"""
 
 from __future__ import annotations
 
 import signal
+import sysconfig
+import threading
 import traceback
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from functools import partial
-from types import FrameType
 
 from agents.runtime.error_location import describe_error_in
 from testbed.errors import TestbedError
 
-_MODULES = (
-    "protocol:",
-    "agents.protocols.",
-    "testbed.analysis.claims.",
-    "testbed.analysis.metrics.",
-    "testbed.reports.plots.",
-)
-"""How the names of the plug-ins' modules begin."""
+
+class _SignalExit(SystemExit):
+    """The exit of a signal handler, which may have interrupted a plug-in."""
 
 
 @contextmanager
 def as_error() -> Iterator[None]:
-    """Raises `TestbedError` in place of a plug-in's `SystemExit`. Any other one passes, also that
-    of a signal handler which has interrupted a plug-in."""
+    """Raises `TestbedError` in place of a plug-in's `SystemExit`."""
     try:
-        yield
+        with _signal_exits_marked():
+            yield
+    except (_SignalExit, TestbedError):  # `UnsupportedSystem` is also a `SystemExit`
+        raise
     except SystemExit as end:
-        frames = [frame for frame, _ in traceback.walk_tb(end.__traceback__)]
-        plugins = [*filter(_is_plugin, frames)]
-        if not plugins or any(map(_is_signal_handler, frames)):
+        if end.code and isinstance(end.__context__, BrokenPipeError):  # from click or Rich
             raise
-        reason = describe_error_in(end, plugins[-1].f_code.co_filename)
+        reason = describe_error_in(end, _file_to_name(end))
         error = TestbedError(f"{reason}: a plug-in must not exit; return, or raise an exception")
         error.__notes__ = getattr(end, "__notes__", [])
         raise error from None
 
 
-def _is_plugin(frame: FrameType) -> bool:
-    """A protocol may inherit a method from any module."""
-    from agents.api import Protocol
+@contextmanager
+def _signal_exits_marked() -> Iterator[None]:
+    """Makes the handlers that a program has set raise `_SignalExit` if they exit."""
+    wrapped = []
+    try:
+        if threading.current_thread() is threading.main_thread():
+            for number in signal.valid_signals():
+                handler = signal.getsignal(number)
+                if callable(handler) and handler is not signal.default_int_handler:
+                    wrapper = partial(_call_handler, handler)
+                    wrapped.append((number, handler, wrapper))
+                    signal.signal(number, wrapper)
+        yield
+    finally:
+        for number, handler, wrapper in wrapped:
+            if signal.getsignal(number) is wrapper:
+                signal.signal(number, handler)
 
-    owner = frame.f_locals.get("cls", type(frame.f_locals.get("self")))
-    if isinstance(owner, type) and issubclass(owner, Protocol):
-        return True
-    return str(frame.f_globals.get("__name__")).startswith(_MODULES)
+
+def _call_handler(handler: Callable[..., object], *arguments: object) -> None:
+    try:
+        handler(*arguments)
+    except SystemExit as end:
+        raise _SignalExit(end.code) from end
 
 
-def _is_signal_handler(frame: FrameType) -> bool:
-    handlers = map(signal.getsignal, signal.valid_signals())
-    functions = (each.func if isinstance(each, partial) else each for each in handlers)
-    return any(getattr(each, "__code__", None) is frame.f_code for each in functions)
+def _file_to_name(end: SystemExit) -> str:
+    """The traceback's last file outside libraries: the caller of argparse, and not argparse."""
+    libraries = (sysconfig.get_path("stdlib"), sysconfig.get_path("purelib"), "<")
+    files = [entry.filename for entry in traceback.extract_tb(end.__traceback__)]
+    return next((file for file in reversed(files) if not file.startswith(libraries)), files[-1])

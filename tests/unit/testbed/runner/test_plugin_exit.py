@@ -82,3 +82,18 @@ def test_the_callers_signal_handler_still_ends_the_program(method, handler, tmp_
             testbed.simulate("latency", protocols=file, nodes=8, results=tmp_path)
     finally:
         signal.signal(signal.SIGUSR1, former)
+
+
+def test_a_program_has_its_signal_handler_back_afterwards(tmp_path: Path) -> None:
+    former = signal.signal(signal.SIGUSR1, print)
+    try:
+        assert simulate(protocol(tmp_path, "import"), tmp_path) == 1
+        assert signal.getsignal(signal.SIGUSR1) is print
+    finally:
+        signal.signal(signal.SIGUSR1, former)
+
+
+def test_the_exit_after_a_completion_is_no_error(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setenv("_TESTBED_COMPLETE", "zsh_source")
+    with pytest.raises(SystemExit, match="0"):
+        main([])
