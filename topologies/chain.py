@@ -8,7 +8,7 @@ from that router to the far end. With one host for each router, it is the chain 
 
 from __future__ import annotations
 
-if __name__ == "__main__":
+if __name__ == "__main__":  # as a script: enter the project's .venv, and start Mininet
     import os
     import sys
 
@@ -28,5 +28,7 @@ def build(
     subnets: Annotated[int, Domain(2, 32, "routers", "in the line, with a subnet each")] = 8,
 ) -> Shape:
     """32 hosts by default. Between the two ends there are `subnets` - 1 links."""
-    routers = [Router(f"r{at}", at, f"r{at - 1}" if at else None) for at in range(subnets)]
+    routers = [
+        Router(f"r{at}", level=at, parent=f"r{at - 1}" if at else None) for at in range(subnets)
+    ]
     return routers, routers

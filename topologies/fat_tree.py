@@ -7,7 +7,7 @@ routers has one link to every pod. Equal paths share the traffic evenly by desti
 
 from __future__ import annotations
 
-if __name__ == "__main__":
+if __name__ == "__main__":  # as a script: enter the project's .venv, and start Mininet
     import os
     import sys
 

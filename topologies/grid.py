@@ -6,7 +6,7 @@ its sender. A datagram to a single node arrives at any distance, as if other nod
 
 from __future__ import annotations
 
-if __name__ == "__main__":
+if __name__ == "__main__":  # as a script: enter the project's .venv, and start Mininet
     import os
     import sys
 
@@ -22,5 +22,5 @@ from topologies.graph import RadioShape, Router, in_grid, topology
 @topology
 def build() -> RadioShape:
     """4 hosts by default. The core router r0 forwards nothing, because there is only one subnet."""
-    air = Router("r1", 1, "r0")
-    return [Router("r0", 0, None), air], [air], in_grid
+    air = Router("r1", level=1, parent="r0")
+    return [Router("r0", level=0), air], [air], in_grid

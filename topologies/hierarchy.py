@@ -1,13 +1,21 @@
 """A tree of routers with hosts in the subnets of its leaves.
 
+    sudo python3 topologies/hierarchy.py --depth 2 --fan-out 3 --hosts 36 --loss-ratio 0.2
+
+opens Mininet's command line on 9 subnets of 4 hosts, where 20% of the packets to each host are
+lost. --link-loss-ratio loses packets on each link between two routers instead.
+
 The core r0 has level 0. Each router has `fan_out` routers below it, for `depth` levels, and they
 are named level by level. Each leaf has one subnet, s1.. from left to right. Depth 1 is a star. A
 node's groups are its subnet, and all nodes below each router above it.
+
+`build` only describes the routers. `@topology` adds the hosts, the loss and the options of --help,
+and testbed/emulator/network/ builds the network of Mininet's nodes and links.
 """
 
 from __future__ import annotations
 
-if __name__ == "__main__":
+if __name__ == "__main__":  # as a script: enter the project's .venv, and start Mininet
     import os
     import sys
 
@@ -36,11 +44,11 @@ def build(
             f"depth = {depth}, fan_out = {fan_out}: {fan_out}^{depth} subnets, at most "
             f"{MOST_LEAVES}; lower one of them"
         )
-    routers = leaves = [Router("r0", 0, None)]
+    routers = leaves = [Router("r0", level=0)]
     for level in range(1, depth + 1):
         first = len(routers)
         leaves = [
-            Router(f"r{first + place}", level, leaves[place // fan_out].name)
+            Router(f"r{first + place}", level=level, parent=leaves[place // fan_out].name)
             for place in range(len(leaves) * fan_out)
         ]
         routers = [*routers, *leaves]

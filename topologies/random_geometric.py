@@ -6,7 +6,7 @@ all nodes are in the subnet s1 below r1, and a multicast reaches only the neighb
 
 from __future__ import annotations
 
-if __name__ == "__main__":
+if __name__ == "__main__":  # as a script: enter the project's .venv, and start Mininet
     import os
     import sys
 
@@ -27,6 +27,6 @@ def build(
     neighbours: Annotated[int, Domain(3, 1000, "nodes", "that a node hears, on average")] = 10,
 ) -> RadioShape:
     """4 hosts by default. Nodes near the edges have fewer neighbours."""
-    air = Router("r1", 1, "r0")
+    air = Router("r1", level=1, parent="r0")
     field = partial(scattered, neighbours=neighbours)
-    return [Router("r0", 0, None), air], [air], field
+    return [Router("r0", level=0), air], [air], field

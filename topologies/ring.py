@@ -5,7 +5,7 @@ r0 is joined to r1, r1 to r2, and the last router to r0. All routers are alike, 
 
 from __future__ import annotations
 
-if __name__ == "__main__":
+if __name__ == "__main__":  # as a script: enter the project's .venv, and start Mininet
     import os
     import sys
 

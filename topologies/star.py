@@ -8,7 +8,7 @@ its subnet and the group of all nodes.
 
 from __future__ import annotations
 
-if __name__ == "__main__":
+if __name__ == "__main__":  # as a script: enter the project's .venv, and start Mininet
     import os
     import sys
 
@@ -27,5 +27,5 @@ from topologies.graph import Domain, Router, Shape, topology
 def build(subnets: Annotated[int, Domain(1, 65_536, "subnets", "around the core")] = 4) -> Shape:
     """16 hosts by default. A datagram between subnets crosses two links between routers, and then
     the receiver's link."""
-    edges = [Router(f"r{place + 1}", 1, "r0") for place in range(subnets)]
-    return [Router("r0", 0, None), *edges], edges
+    edges = [Router(f"r{place + 1}", level=1, parent="r0") for place in range(subnets)]
+    return [Router("r0", level=0), *edges], edges
