@@ -300,9 +300,10 @@ class Session:
             self._control.listen(min(left_s, PACE_S))
 
     def worked_s(self) -> float:
-        """The processor time of the living agents so far, divided among all processors."""
+        """The processor time of the living agents and of the processes that delay their packets,
+        divided among all processors."""
         ticks = 0
-        for pid in self.fleet.pids.values():
+        for pid in (*self.fleet.pids.values(), *self.shaping.pids):
             with suppress(OSError):  # it has just died
                 fields = Path(f"/proc/{pid}/stat").read_bytes().rpartition(b")")[2].split()
                 ticks += int(fields[11]) + int(fields[12])  # utime and stime, see proc_pid_stat(5)

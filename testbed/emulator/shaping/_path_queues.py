@@ -50,6 +50,7 @@ def supports(graph: Graph, ports: Sequence[Port]) -> bool:
 
 class PathQueues(Nfqueue):
     changes = False
+    datagram_cost = 1
     place = Backend.place
     change = Backend.change
 

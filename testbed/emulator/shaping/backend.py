@@ -93,6 +93,8 @@ class Backend(abc.ABC):
     """The largest difference between a wanted ratio and the kernel's."""
     changes: ClassVar[bool] = True
     """Whether it can change the impairment of a port while traffic runs."""
+    datagram_cost: ClassVar[int] = 1
+    """Roughly, the factor by which it raises the processor time for a datagram of the agents."""
     unlisted: ClassVar[frozenset[str]] = frozenset()
     """Supported fields that cannot be read back."""
     inexact: ClassVar[frozenset[str]] = frozenset()
@@ -178,6 +180,11 @@ class Backend(abc.ABC):
         0 if no packet was delayed, or if the kernel releases them and does not report it.
         """
         return 0.0
+
+    @property
+    def pids(self) -> list[int]:
+        """The processes that work for it."""
+        return []
 
     def dead(self) -> str | None:
         """How the backend ended before the network did; None while it runs."""

@@ -54,6 +54,7 @@ class Nfqueue(Backend):
     name = "nfqueue"
     can = frozenset(Impairment.__slots__)
     resolution = 0.0
+    datagram_cost = 4  # four queues take 300 to 470 µs, the agents about 130
 
     def __init__(self) -> None:
         self._processes: list[QueueProcess] = []

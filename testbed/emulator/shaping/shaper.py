@@ -48,6 +48,7 @@ class Shaper:
         """`seed` is for a backend that draws random numbers itself. For the others the kernel does
         that."""
         self.backend = "none" if backend is None else backend.name
+        self.datagram_cost = 1 if backend is None else backend.datagram_cost
         self._backend = None if backend is None else backend.fresh()
         self._wanted = {(port.router, port.way): port for port in wanted}
         self._placed = {
@@ -162,6 +163,11 @@ class Shaper:
         if self._backend is None or self._backend.dead():
             return 0.0
         return self._backend.late_ms()
+
+    @property
+    def pids(self) -> list[int]:
+        """The processes that delay packets, if the kernel does not."""
+        return [] if self._backend is None else self._backend.pids
 
     def dead(self) -> str | None:
         """How the backend ended before the network did; None while it works."""

@@ -302,6 +302,8 @@ class Workloads:
     def _judge_links(self, replicates: Sequence[Replicate]) -> None:
         """Voids runs whose packets left the links too late. Call this before other runs start."""
         late_s = self._session.shaping.late_ms() / 1e3
+        if self._session.program is None:
+            self._pace.note_links(late_s / replicates[0].order.round_s)
         for replicate in replicates:
             if reason := health.late("packets", late_s, replicate.order.round_s):
                 replicate.reasons.append(reason)

@@ -85,6 +85,9 @@ class LoadController:
 
     def __init__(self) -> None:
         self.datagrams_per_s: float = START
+        """On a network whose links are the kernel's."""
+        self.datagram_cost = 1
+        """A datagram of the present network takes as much work as so many of those."""
         self.most: float = inf
         """The most datagrams a second. More were too many."""
         self.round_s: float = SHORTEST_S
@@ -95,6 +98,7 @@ class LoadController:
         """The number of cells since the last late one."""
         self._before_pause: tuple[float, float, float] | None = None
         """`datagrams_per_s`, `most` and `round_s` before a single pause in the last cell."""
+        self._links_late_share = 0.0
         self._kind: str | None = None
         self._chooses_round = True
         """Whether the present cell leaves the length of its rounds to the testbed."""
@@ -104,9 +108,10 @@ class LoadController:
         if self._kind not in (None, cell.run.kind):
             self.most = inf  # a datagram of a saturated cell takes less work than others
         self._kind = cell.run.kind
-        self.datagrams_per_s = min(self.datagrams_per_s, cell.run.datagrams_per_s)
+        allowed = cell.run.datagrams_per_s * self.datagram_cost
+        self.datagrams_per_s = min(self.datagrams_per_s, allowed)
         self._chooses_round = cell.run.round_s is None
-        most = int(self.datagrams_per_s)
+        most = max(1, int(self.datagrams_per_s / self.datagram_cost))
         return replace(cell, run=replace(cell.run, datagrams_per_s=most))
 
     def round_of(self, cell: Cell) -> float:
@@ -121,11 +126,17 @@ class LoadController:
         each_s = a_round / cell.run.datagrams_per_s
         return ceil(round(round_s / each_s, 6)) * each_s + 1e-9  # against rounding down
 
+    def note_links(self, late_share: float) -> None:
+        """Tells the next `learn_from` how late packets left their links, as a share of the round.
+        Agents are on time while the processes that delay their packets fall behind."""
+        self._links_late_share = max(self._links_late_share, late_share)
+
     def learn_from(self, runs: pd.DataFrame) -> None:
         """Learns from the lateness of a cell's runs, see
         `testbed.records.fidelity.health.void_runs`."""
         timers = health.late_share(runs, ["tick_p99_s"])
-        self.learn(health.late_share(runs), float(runs["round_s"].iloc[0]), timers)
+        links, self._links_late_share = self._links_late_share, 0.0
+        self.learn(max(health.late_share(runs), links), float(runs["round_s"].iloc[0]), timers)
 
     def leave_room(self, cell: Cell, runs: pd.DataFrame, worked_s: float) -> None:
         """Keeps the next cell from filling the processors. `worked_s` is the time that these runs
@@ -139,7 +150,7 @@ class LoadController:
         if cell.run.kind == "dissemination":  # few nodes send at its start and at its end
             sending_s = max(len(runs) * spacing_s(cell), sending_s / 2)
         if worked_s > 0:
-            fitting = cell.run.datagrams_per_s * FULL * sending_s / worked_s
+            fitting = cell.run.datagrams_per_s * self.datagram_cost * FULL * sending_s / worked_s
             self.datagrams_per_s = min(self.datagrams_per_s, max(fitting, LIGHT))
 
     def learn(self, late_share: float, round_s: float, timers: float | None = None) -> None:

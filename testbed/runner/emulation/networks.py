@@ -215,6 +215,7 @@ class Emulation(EmulationTables):
                 whole_paths=self.captures is None and not _needs_router_times(graph, cells),
             ) as session:
                 self.progress.advance(sum(map(start_s, cells)))
+                self.pace.datagram_cost = session.shaping.datagram_cost
                 retries = self._retries(session, boot)
                 with self._captured(session, boot, cells[0]):
                     if session.program is not None and cells[0].run.messages:

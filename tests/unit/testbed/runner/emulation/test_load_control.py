@@ -201,3 +201,24 @@ def test_a_cell_with_a_load_of_its_own_says_nothing_about_the_pace():
     pace = LoadController()
     pace.leave_room(pace.set(cell("run.concurrent=1")), pd.DataFrame({"run": [1]}), 9.0)
     assert pace.datagrams_per_s == START
+
+
+def test_late_links_slow_down_agents_that_are_on_time():
+    gates = dict.fromkeys(("tick_p99_s", "receive_p99_s", "start_p99_s"), 0.0)
+    runs = pd.DataFrame([{"kind": "saturated", "round_s": SHORTEST_S, **gates}])
+    pace = LoadController()
+    pace.note_links(LATE)
+    pace.note_links(ON_TIME)
+    pace.learn_from(runs)
+    assert pace.datagrams_per_s == SLOWER * START
+    pace.learn_from(runs)
+    assert pace.datagrams_per_s > SLOWER * START
+
+
+def test_costly_links_get_fewer_datagrams_and_the_next_network_does_not():
+    pace = LoadController()
+    pace.datagram_cost = 4
+    assert pace.set(cell()).run.datagrams_per_s == START / 4
+    assert pace.set(cell("run.datagrams_per_s=2000")).run.datagrams_per_s == 2000
+    pace.datagram_cost = 1
+    assert pace.set(cell()).run.datagrams_per_s == 8000
