@@ -114,7 +114,8 @@ class RetentionState:
     def begin_round(self) -> None:
         """Notes that a round begins in which the node sends the rumor."""
         self._rounds += 1
-        self.age = min(self.age + 1, MAX_AGE)
+        if self.age < MAX_AGE:
+            self.age += 1
 
     def sent(self, rng: Random) -> bool:
         """Notes that a copy was sent. Returns whether the node may send more copies in this

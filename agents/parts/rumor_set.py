@@ -82,6 +82,8 @@ class Rumours:
 
     def begin_round(self, k: int) -> Actions:
         """The copies that the node sends in its k-th round, the oldest rumor first."""
+        if not self.hot:  # half of all rounds, while one rumor spreads
+            return []
         sends = []
         for id, held in list(self.hot.items()):
             held.hold.begin_round()

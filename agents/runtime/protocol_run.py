@@ -13,7 +13,7 @@ from itertools import count
 from math import inf
 from typing import Any, NamedTuple, Protocol
 
-from agents import _edge_list, groups, streams
+from agents import _edge_list, api, groups, streams
 from agents._large_messages import MAX_SMALL, body_bytes, wire_bytes
 from agents.api import (
     Action,
@@ -141,8 +141,9 @@ class ProtocolRun:
         enqueue: Callable[[Outgoing], None] | None = None,
     ) -> None:
         """`enqueue` takes the messages of a run with large payloads."""
-        options = make(plugin.protocol.Options, spec.options)
-        plugin.protocol.check(options, view.nodes)
+        frozen = plugin.protocol.Options.__dataclass_params__.frozen
+        make_options = _shared_options if frozen else _checked_options
+        options = make_options(plugin.protocol, view.nodes, **spec.options)
         me = view.me
         listed = _read_overlay(spec.overlay, view.nodes)[me] if spec.overlay else None
         view = View(me, view.groups, view.subnets, spec.seed, listed, spec.round_s)
@@ -215,11 +216,12 @@ class ProtocolRun:
         """A wake-up is due. It is ignored if it was replaced or cancelled."""
         if self.waiting.get(name) != serial:
             return
+        if name == ROUND:
+            self._tick(due_ns, now_ns)  # which replaces the wake-up
+            return
         del self.waiting[name]
         if isinstance(name, str):
             self._call(now_ns, None, self.protocol.on_timer, name, self._seconds(now_ns))
-        elif name == ROUND:
-            self._tick(due_ns, now_ns)
         elif name == CHECK:
             _, packet, size, lag_ns = self._checking.popleft()
             if self._checking:
@@ -260,14 +262,14 @@ class ProtocolRun:
             self._receive(packet, size, lag_ns, now_ns, recorded)
 
     def _receive(self, packet: Packet, size: int, lag_ns: int, now_ns: int, recorded: bool) -> None:
-        message = packet.message
+        _, sender, _, message = packet
         again = (message.origin, message.sequence) in self.delivered
         self.put(
             now_ns,
             lag_ns,
             self.id,
             message.sequence,
-            packet.sender,
+            sender,
             message.origin,
             size if recorded else -1,
             message.round,
@@ -280,7 +282,7 @@ class ProtocolRun:
         if self.receipts.searching:
             self.receipts.receive(message)
         now = self._seconds(now_ns)
-        self._call(now_ns, packet, self.protocol.on_message, message, packet.sender, now)
+        self._call(now_ns, packet, self.protocol.on_message, message, sender, now)
 
     def stop(self, now_ns: int) -> None:
         """Ends the run at this node."""
@@ -497,6 +499,16 @@ class ProtocolRun:
     def _elapsed(self, now_ns: int) -> float:
         """Seconds since the start of the run."""
         return (now_ns - self.spec.at_ns) / 1e9
+
+
+def _checked_options(protocol: type[api.Protocol], nodes: int, /, **values: Any) -> Any:
+    options = make(protocol.Options, values)
+    protocol.check(options, nodes)
+    return options
+
+
+_shared_options = lru_cache(maxsize=16, typed=True)(_checked_options)
+"""For options that no node can change. Checking them is a quarter of the work to open a run."""
 
 
 @lru_cache(maxsize=4)

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 import sys
+from dataclasses import make_dataclass
 from enum import IntEnum
 from pathlib import Path
 from typing import Any, cast
@@ -22,7 +23,7 @@ from agents.api import (
     Send,
     SetTimer,
 )
-from agents.options import OptionError
+from agents.options import OptionError, option
 from agents.runtime.protocol_run import RunSpec
 from agents.seeds import derive
 from agents.trace import Event
@@ -307,3 +308,17 @@ def test_a_protocol_s_own_kind_of_send_goes_to_its_node(tmp_path: Path, action: 
     world.until(1.0)
     assert [node for node, _ in world.sent] == [1]
     assert world.casts == []
+
+
+@pytest.mark.parametrize("frozen", [True, False])
+def test_nodes_share_only_options_that_they_cannot_change(tmp_path: Path, frozen: bool) -> None:
+    class Counting(Untimed):
+        Options: Any = make_dataclass("Options", [("b", int, option(2, help="b"))], frozen=frozen)
+
+    def options(b: object) -> Any:
+        return World(tmp_path / "a", Counting, options={"b": b}).protocol.options
+
+    assert (options(1) is options(1)) == frozen
+    assert options(3).b == 3
+    with pytest.raises(OptionError):
+        options(True)  # which equals 1
