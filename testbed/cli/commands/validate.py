@@ -76,8 +76,7 @@ def validate(
     they can.
 
     Exits with 0 if all claims are supported, 3 if one is refuted, and 4 if one is inconclusive and
-    none refuted. Some constants are expected to be refuted, so the exit status is usually 3 without
-    --registered.
+    none refuted.
     """
     from testbed.runner import tasks
 

@@ -35,7 +35,7 @@ systems. Some sentences are not from the lecture; then the source names the pape
 
 A claim has one or more parts: its *form* (the order of growth), its *constant*, or other statements
 that can be right or wrong separately. A part holds if the measured value lies within its margin.
-Some constants are expected to be refuted although the form holds. The claims of a family share one
+A constant can be refuted although the form holds. The claims of a family share one
 error rate of 5%.
 
 Evidence is *emulated* if the protocol runs on hosts. It is *simulated* if the protocol runs in
