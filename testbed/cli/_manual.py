@@ -18,6 +18,8 @@ from testbed.cli import app
 from testbed.reports.docs import catalogs, claims, interfaces, protocols
 from testbed.reports.docs.markdown import REFERENCE, head, table
 
+_KEPT = "<!-- `make docs` keeps the rest of this page. Edit it here. -->"
+
 _STATUSES = {
     0: "done; for `validate`, all claims hold",
     1: "the command failed, or all runs of a cell are void",
@@ -33,13 +35,21 @@ _STATUSES = {
 
 def pages() -> dict[str, str]:
     """The text of each page by the name of its file, without the claims and their verdicts."""
-    return {
+    generated = {
         **catalogs.pages(),
         "protocols.md": protocols.page(),
         "commands.md": _commands(),
         "python.md": _python(),
         "protocol-interface.md": _protocol_interface(),
     }
+    return {name: text + _kept_end(name) for name, text in generated.items()}
+
+
+def _kept_end(name: str) -> str:
+    """The part of a page that is not generated, or an empty text."""
+    page = REFERENCE / name
+    _, mark, rest = (page.read_text(encoding="utf-8") if page.exists() else "").partition(_KEPT)
+    return f"\n{mark}{rest}" if mark else ""
 
 
 def _commands() -> str:
@@ -54,8 +64,8 @@ completes commands and names in bash; other shells take `zsh_source` or `fish_so
 {groups}## Exit statuses
 
 {table(("Status", "Meaning"), _STATUSES.items())}
-Some constants of claims are [expected to be refuted](claims.md). With `--registered`, the status
-of `validate` is 0 if every verdict is the one that the claim expects. `make validate` uses it.
+With `--registered`, the status of `validate` is 0 if every verdict is the one that the claim
+expects. All shipped claims expect to hold.
 """
 
 
@@ -90,7 +100,7 @@ Later versions keep these names, and those of the [protocol interface](protocol-
 ## Mininet's classes
 
 They have Mininet's methods, with
-[some differences](../guides/mininet.md#what-differs-from-mininet).
+[some differences](limitations.md#what-differs-from-mininet).
 
 {interfaces.section(emulator, members=False)}"""
 

@@ -1,6 +1,6 @@
 """Recounts the figures of a run directory from its raw tables and its manifest.
 
-The definitions are those of docs/reference/metrics.md and docs/guides/faults.md. The code is plain
+The definitions are those of docs/reference/metrics.md and experiment-file.md. The code is plain
 loops over rows, and shares nothing with `testbed.analysis`. None is a missing value.
 """
 

@@ -74,7 +74,8 @@ Some settings are not for every engine. If you change one, the others refuse it 
 
 ## `[[faults]]`
 
-What goes wrong in every run: see [Faults](../guides/faults.md).
+What goes wrong in every run: see the [guide](../guides/faults.md), and the
+[fields](#faults-in-detail) below.
 
 ## `[expect]`
 
@@ -131,7 +132,7 @@ As a script, `sudo python3 topologies/NAME.py --help` lists the same parameters 
 
 {sections}## Networks from files
 
-A [CSV, GML or GraphML file](../guides/networks.md#networks-from-files), or a networkx graph. With
+A [CSV, GML or GraphML file](#formats-of-network-files), or a networkx graph. With
 delays between regions, `routing` is `direct` by default.
 
 {_options(of_files)}
