@@ -507,7 +507,7 @@ def _checked_options(protocol: type[api.Protocol], nodes: int, /, **values: Any)
     return options
 
 
-_shared_options = lru_cache(maxsize=16, typed=True)(_checked_options)
+_shared_options: Callable[..., Any] = lru_cache(maxsize=16, typed=True)(_checked_options)
 """For options that no node can change. Checking them is a quarter of the work to open a run."""
 
 
