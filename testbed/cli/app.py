@@ -8,7 +8,6 @@ to standard error.
 
 from __future__ import annotations
 
-import os
 import sys
 import warnings
 from collections.abc import Sequence
@@ -74,6 +73,13 @@ class Commands(click.Group):
             for command, purpose in EXAMPLES.items():  # not wrapped, so that they can be copied
                 formatter.write(f"  {command:<{widest}}  # {purpose}\n")
 
+    def invoke(self, ctx: click.Context) -> object:
+        from testbed.runner import _plugin_exit
+
+        # Not around `cli.main`, where click itself exits after a completion or a closed pipe.
+        with _plugin_exit.as_error():
+            return super().invoke(ctx)
+
     def resolve_command(
         self, ctx: click.Context, args: list[str]
     ) -> tuple[str | None, click.Command | None, list[str]]:
@@ -103,7 +109,6 @@ def main(arguments: Sequence[str] | None = None) -> int:
     given = None if arguments is None else list(arguments)
     with warnings.catch_warnings():
         warnings.showwarning = partial(say_warning, warnings.showwarning)
-        command = partial(cli.main, given, prog_name="testbed", standalone_mode=False)
-        if os.environ.get("_TESTBED_COMPLETE"):
-            command()  # click prints the shell's completions, and exits
-        return catch_user_errors(command)
+        return catch_user_errors(
+            lambda: cli.main(given, prog_name="testbed", standalone_mode=False)
+        )

@@ -32,9 +32,10 @@ def in_lab(work: Callable[[], int], runs: Path | None = None, *, kept: str = "")
     Raises LabRefused if no lab can be made.
     """
     from testbed.emulator import lab
+    from testbed.runner import _plugin_exit
 
     since_s = time.time()
-    status = lab.run(lambda: catch_user_errors(work))
+    status = lab.run(lambda: catch_user_errors(_plugin_exit.as_error()(work)))
     if status not in KILLED:
         return status
     words = (
@@ -131,12 +132,10 @@ def print_json(document: dict[str, Any]) -> None:
 def catch_user_errors(work: Callable[[], Any]) -> int:
     """Does the work. Turns an error that the user can correct into one line and an exit code."""
     from agents.options import OptionError
-    from testbed.runner import _plugin_exit
     from topologies.graph import GraphError
 
     try:
-        with _plugin_exit.as_error():
-            return int(work() or 0)
+        return int(work() or 0)
     except click.exceptions.NoArgsIsHelpError as error:
         click.echo(error.format_message(), err=True)  # the message is the help page
         return 2

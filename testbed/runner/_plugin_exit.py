@@ -32,7 +32,7 @@ def as_error() -> Iterator[None]:
     except (_SignalExit, TestbedError):  # `UnsupportedSystem` is also a `SystemExit`
         raise
     except SystemExit as end:
-        if end.code and isinstance(end.__context__, BrokenPipeError):  # from click or Rich
+        if end.code and isinstance(end.__context__, BrokenPipeError):  # Rich exits then
             raise
         reason = describe_error_in(end, _file_to_name(end))
         error = TestbedError(f"{reason}: a plug-in must not exit; return, or raise an exception")

@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+import os
 import signal
+import subprocess
 import sys
 from functools import partial
 from pathlib import Path
@@ -97,3 +99,13 @@ def test_the_exit_after_a_completion_is_no_error(monkeypatch: pytest.MonkeyPatch
     monkeypatch.setenv("_TESTBED_COMPLETE", "zsh_source")
     with pytest.raises(SystemExit, match="0"):
         main([])
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("words", ["--help", "list protocols", "list protocols --json"])
+def test_a_closed_pipe_is_not_blamed_on_a_plugin(words: str) -> None:
+    read, write = os.pipe()
+    os.close(read)
+    command = [sys.executable, "-m", "testbed", *words.split()]
+    with open(write, "wb") as pipe:
+        assert subprocess.run(command, stdout=pipe, stderr=subprocess.PIPE).stderr == b""
