@@ -9,6 +9,9 @@ answers carry these opinions, and multicasts. Each node sends each of them 4 cei
 times: 4 times with 9 nodes, and 8 times with 10. A suspicion of an earlier incarnation gets no
 second denial, as in the paper and in memberlist.
 
+The paper's experiments have the factor 3 in place of 4. Two further rules follow memberlist and not
+the paper: an answer without a denial ends no suspicion, and a denial also overrides a conviction.
+
 A member that leaves says goodbye to all others itself, so nobody has to find out.
 
 A node writes a note when it takes a member for dead, when the member says goodbye, and when it is
@@ -19,8 +22,9 @@ Decided here: if a sender suspects the receiver of its message or takes it for d
 says so first. After it has pinged all members, a node also pings a dead one, so both sides of a
 partition find each other again. A node that is still taken for dead repeats its denial, because
 news can miss a member. Every node knows all others from its start. The incarnation number survives
-a restart, so the others notice the restart at once. Left out, although memberlist has them:
-messages that carry only news, and the exchange of complete member lists.
+a restart, so the others notice the restart at once. A helper passes an answer on only until its own
+next round. Left out, although memberlist has them: messages that carry only news, and the exchange
+of complete member lists.
 
 Reference: Das, Gupta & Motivala, DSN 2002; factors and logarithms as in hashicorp/memberlist.
 Timers: one at a time, for the answer to the ping.
@@ -82,11 +86,11 @@ class SwimOptions:
     """How a node probes members, and how long a suspicion lasts."""
 
     timeout_s: float = option(
-        0.2,
+        0.0,
         unit="s",
-        low=0.001,
+        low=0,
         high=1e6,
-        help="how long a node waits for an answer; half a round if it is not less than a round",
+        help="how long a node waits for an answer, less than a round; 0: a fifth of a round",
     )
     helpers: int = option(
         3, unit="members", low=0, help="other members that also ping a silent one"
@@ -97,7 +101,9 @@ class SwimOptions:
 
 
 def _timeout_s(options: SwimOptions, round_s: float) -> float:
-    """The helpers need the rest of the round. memberlist leaves them half of it."""
+    """The helpers need the rest of the round: two thirds by the paper, half in memberlist."""
+    if not options.timeout_s:
+        return round_s / 5
     return options.timeout_s if options.timeout_s < round_s else round_s / 2
 
 
@@ -130,6 +136,7 @@ class Swim(Protocol):
     MESSAGES = (SwimPing, SwimAck, SwimPingRequest)
     REPORTS_FAILURES = True
     FORGETS = True
+    KEPT_ROUNDS = RETRANSMIT * 4  # up to 9,999 nodes, a node's pings alone use up its repeats
 
     def __init__(self, view: View, options: SwimOptions, rng: Random) -> None:
         super().__init__(view, options, rng)
@@ -157,7 +164,7 @@ class Swim(Protocol):
     @classmethod
     def misfits(cls, options: SwimOptions, round_s: float) -> dict[str, str]:
         used_s = _timeout_s(options, round_s)
-        return {} if used_s == options.timeout_s else {"timeout_s": f"waits {used_s:g} s"}
+        return {} if options.timeout_s < round_s else {"timeout_s": f"waits {used_s:g} s"}
 
     def on_stored(self, key: str, value: bytes) -> None:
         if key == INCARNATION:

@@ -2,7 +2,7 @@
 cannot tell that.
 
 `choice` runs an experiment twice, with another value of a setting that is no part of the question.
-Runs keep their seeds, so chance has hardly a part: each figure must stay the same, or the
+Runs keep their seeds, so there is no chance to allow for: each figure must stay the same, or the
 output must say that it depends on that choice. `known_answer` compares a cost with a count by hand.
 """
 
@@ -17,9 +17,6 @@ from itertools import count
 from pathlib import Path
 from random import Random
 
-import numpy as np
-from scipy.stats import mannwhitneyu
-
 from agents.timing import MODES
 from tests.generated import generator, recount, screen, tables
 from tests.generated.generator import Table
@@ -30,9 +27,7 @@ UNFINISHED = r">|not yet|\d of \d"
 """In a row of which some runs were too short for a figure."""
 AT_THE_END = r"outdated|different states|rounds to agreement|false "
 """Heads about the state at the end of a run, or about all of its time."""
-SHORTEST_AUTO_S = 0.1
-ALPHA = 0.01
-"""About one seed in a hundred needs a test."""
+SHORTEST_AUTO_S, SIMULATED_AUTO_S = 0.1, 0.5
 
 
 @dataclass
@@ -109,13 +104,9 @@ def _round(first: Table, second: Table) -> None:
         each["run"] = {"repeats": each["run"]["repeats"], "round_s": round_s, "horizon_rounds": 40}
         each["grid"] |= {"topology": "two_subnets"}
         each.pop("topology", None)
-        if any(map(_has_two_clocks, each["grid"]["protocol"])):
-            each["run"]["repeats"] = 60
-
-
-def _has_two_clocks(protocol: str) -> bool:
-    """With rounds and timers, another round changes the order of events, and so each run."""
-    return all(generator._defines(protocol, method) for method in ("on_round", "on_timer"))
+    if "plumtree" in first["grid"]["protocol"]:  # it waits for the network, in seconds
+        for each, round_s in ((first, SIMULATED_AUTO_S), (second, SHORTEST_AUTO_S)):
+            each.setdefault("protocol", {}).setdefault("plumtree", {})["graft_s"] = 0.9 * round_s
 
 
 def _changes(one: Answer, other: Answer) -> list[tuple[str, str, dict[str, str]]]:
@@ -157,12 +148,6 @@ def _same_rounds(one: Answer, other: Answer) -> None:
         if any(re.search(r"\bms\b", head) for head in answer.rows[0]):
             require("a round lasts" in answer.legend, "seconds without their round")
     for mine, theirs in zip(one.cells, other.cells, strict=True):
-        if _has_two_clocks(mine.protocol):
-            metrics = ("rounds_to_all", "seconds_to_all")
-            samples = ([np.round(c.values(m), 6) for c in (mine, theirs)] for m in metrics)
-            differs = all(mannwhitneyu(*each).pvalue < ALPHA for each in samples)
-            require(not differs, f"the times of {mine} differ beyond chance")
-            continue
         for pair in zip(mine.runs, theirs.runs, strict=True):
             seconds = [run.seconds_to(1) or 0 for run in pair]
             rounds = [s / run.row.round_s for s, run in zip(seconds, pair, strict=True)]

@@ -2,9 +2,13 @@
 
 from __future__ import annotations
 
+from random import Random
+
 import pytest
 
 import testbed
+from agents.api import SetTimer, View
+from agents.protocols.swim import Swim
 from testbed import experiment
 from testbed.errors import Notice
 
@@ -29,7 +33,13 @@ def test_a_death_is_detected_after_the_same_rounds(tmp_path, protocol) -> None:
     kill = '[[faults]]\nkind = "kill"\nnodes = 1\nat_round = 5'
     rows = {s: summary(tmp_path, protocol, s, fault=kill) for s in (0.125, 1, 8)}
     rounds = [row["seconds_to_first_notice"]["mean"] / s for s, row in rows.items()]
-    assert rounds == pytest.approx([rounds[1]] * 3, abs=1.01)
+    assert rounds == pytest.approx([rounds[1]] * 3, abs=1e-6)
+
+
+@pytest.mark.parametrize("round_s", [0.1, 0.21, 0.5, 8])
+def test_swim_leaves_its_helpers_the_same_share_of_any_round(round_s) -> None:
+    node = Swim(View(0, (range(4),), round_s=round_s), Swim.Options(), Random(1))
+    assert node.on_round(1, 0.0)[0] == SetTimer("silent", round_s / 5)
 
 
 def test_a_given_timeout_that_does_not_fit_is_named() -> None:
