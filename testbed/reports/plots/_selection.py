@@ -7,7 +7,7 @@ from dataclasses import replace
 
 import pandas as pd
 
-from testbed.analysis.queries import cell_conditions
+from testbed.analysis.queries import _costs, cell_conditions
 from testbed.analysis.queries.cell_conditions import Conditions
 from testbed.analysis.summaries import figures
 from testbed.analysis.verdicts.selection import Arm
@@ -49,6 +49,16 @@ def with_conditions(runs: pd.DataFrame, tables: RunTables) -> pd.DataFrame:
     of_cell = cell_conditions.of(tables)
     column = pd.Series([of_cell[cell] for cell in runs["cell"]], runs.index, object)
     return runs.assign(conditions=column, evidence=tables.evidence)
+
+
+def with_cost_until(runs: pd.DataFrame, tables: RunTables) -> pd.DataFrame:
+    """Healthy rows of `metrics.per_run` with the column `cost_until` of their cells."""
+    of_cell = cell_conditions.of(tables)
+    words = {
+        cell: _costs.counted_until(tables, runs[runs["cell"] == cell], of_cell[cell])
+        for cell in runs["cell"].unique()
+    }
+    return runs.assign(cost_until=runs["cell"].map(words))
 
 
 def left_out(tables: Sequence[RunTables], drawn: Iterable[Conditions]) -> str:

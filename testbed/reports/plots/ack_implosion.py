@@ -141,7 +141,7 @@ def table(tables: Sequence[RunTables]) -> pd.DataFrame:
             }
             for column in COLUMNS:
                 row |= _mean(column, cell[column])
-            rows.append(row | _counts(cell.iloc[0]))
+            rows.append(row | _counts(cell.iloc[0]) | {"cost_until": cell["cost_until"].max()})
             waits_ms.append(_copy_ms(cell) * row["nodes"])
     if not rows:
         return pd.DataFrame(columns=[*LINE, "nodes"])
@@ -192,7 +192,7 @@ def _runs(tables: Sequence[RunTables]) -> pd.DataFrame:
         cells = cell_conditions.of(one)
         lossless = [index for index, cell in cells.items() if hold((NO_FAULTS, NO_LOSS), [cell])]
         runs = runs[(runs["kind"] == "stream") & runs["cell"].isin(lossless)]
-        runs = runs[~runs["voided"].astype(bool)]
+        runs = _selection.with_cost_until(runs[~runs["voided"].astype(bool)], one)
         ways = [_way(*each) for each in zip(runs["protocol"], runs["options"], strict=True)]
         runs = runs.assign(way=ways, t_last_ms=runs["t_last"] * runs["round_s"] * 1e3)
         frames.append(runs[runs["way"] != ""])

@@ -102,7 +102,7 @@ def table(tables: Sequence[RunTables]) -> pd.DataFrame:
             values = arm_runs[column].dropna()
             mean = _style.estimate(values if len(values) else [np.nan])
             row |= _style.with_interval(column, mean)
-        rows.append(row)
+        rows.append(row | {"cost_until": arm_runs["cost_until"].max()})
     return pd.DataFrame(rows, columns=None if rows else ARM)
 
 
@@ -120,7 +120,7 @@ def _runs(tables: RunTables) -> pd.DataFrame:
     runs = _selection.with_conditions(metrics.per_run(tables), tables)
     runs = runs[(runs["protocol"] == PROTOCOL) & ~runs["voided"].astype(bool)]
     runs = runs[(runs["kind"] == "stream") & (runs["faults"] == "") & (runs["interval_s"] > 0)]
-    runs = runs.set_index("run", drop=False)
+    runs = _selection.with_cost_until(runs, tables).set_index("run", drop=False)
     if runs.empty:
         return pd.DataFrame(columns=[*ARM, "cell"])
     options = pd.DataFrame([cell.options for cell in runs["conditions"]], index=runs.index)

@@ -94,6 +94,11 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
     return figure
 
 
+def _in_csv(variant: _Way) -> str:
+    until = variant.row["cost_until"]
+    return f"{variant.name}, counted {until}" if until else variant.name
+
+
 def _draw(axes: Axes, best: Sequence[_Way], ways: Sequence[_Way], costs: Sequence[float]) -> None:
     times = [variant.time.value for variant in ways]
     for axis, values in ((axes.xaxis, costs), (axes.yaxis, times)):
@@ -117,7 +122,8 @@ def _draw(axes: Axes, best: Sequence[_Way], ways: Sequence[_Way], costs: Sequenc
         )
         colour = series_style.colour if chosen else _style.GREY
         points_across = (10 if chosen else 5) * (0.55 if _style.paper_size() else 1)
-        axes.plot(costs[place], times[place], series_style.marker, color=colour, ms=points_across)
+        mark: Any = {"color": colour, "ms": points_across, "label": _in_csv(variant)}
+        axes.plot(costs[place], times[place], series_style.marker, **mark)
         bar: Any = {"color": colour, "lw": 1, "alpha": 0.35, "zorder": 1}
         axes.vlines(costs[place], max(variant.time.low, 0), variant.time.high, **bar)
         if costs[place] == variant.cost.value:

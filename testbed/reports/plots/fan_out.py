@@ -97,6 +97,7 @@ def table(tables: Sequence[RunTables]) -> pd.DataFrame:
                 "predicted_residue": predicted,
                 "messages_per_node_low": traffic.low,
                 "messages_per_node_high": traffic.high,
+                "cost_until": cell.row["cost_until"],
             }
         )
     return pd.DataFrame(rows)

@@ -125,6 +125,7 @@ def table(points: Iterable[Point], settings: Sequence[str]) -> pd.DataFrame:
             "unfinished": point.unfinished,
             "at_least": point.value if point.unfinished else math.nan,
             "predicted": point.predicted,
+            "cost_until": figures.figure(point.metric).counted([point.cell.row]),
         }
         names = [f"protocol.{name}" if name in numbers else name for name in settings]
         rows.append(dict(zip(names, point.cell.key(settings), strict=True)) | numbers)
