@@ -11,10 +11,12 @@ import math
 import numpy as np
 import pandas as pd
 
+from agents.parts.buffer import DUPLICATES
 from testbed.analysis.queries import (
     _backlog,
     _played_faults,
     cell_conditions,
+    notes,
     program_runs,
     spread,
     streams,
@@ -310,7 +312,10 @@ def _died_out(tables: RunTables, rounds: pd.Series[float]) -> pd.Series[bool]:
     holders = _played_faults.of_living(tables, spread._lasting_deliveries(tables))
     lost = (count_per_run(tables, holders["run"]) == 0) & (spread.ever_reached(tables) > 0)
     lost &= idle >= least
-    lost |= _has_expired(tables, idle - least)
+    # Without types of control messages, as in SWIM, only the receiver tells which had a payload.
+    heard = events.index.isin(notes.named(events, DUPLICATES).index)
+    unheard = rounds - _last(tables, (events["event"] == "deliver") | heard)
+    lost |= _has_expired(tables, idle.where(cell.isin(answered), unheard) - least)
     given_up = _last(tables, events["event"] == "lost").notna() & ~spread.no_stream(tables)
     lost |= given_up & _before_horizon(tables, rounds)
     died_out: pd.Series[bool] = lost | (
