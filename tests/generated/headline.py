@@ -246,6 +246,7 @@ class Headline:
         due = {
             "_hosts_left": any(lost) and self.about[0].kind != "saturated",
             "_not_sent": any(not run.sent for run in runs),
+            "_erased": any(run.counts_erased for run in runs),
             "_unclear": self.is_noisy,
             "_after_delivery": not any(
                 c.values("noticed") or c.values("misled") for c in self.cells
@@ -386,7 +387,8 @@ class Headline:
             self.samples[noun] |= dict(zip(cells, values, strict=True))
         means = [*map(fmean, values)]
         if text.startswith("in "):
-            require(("a mean of" in text) == (topic in MEANS), "a mean must be called a mean")
+            is_mean = topic in MEANS or any(len(cell.runs) > 1 for cell in cells)
+            require(("a mean of" in text) == is_mean, "a mean must be called a mean")
             require(all(_is_whole(cell, topic) for cell in cells), "a time, but hosts were missed")
         _check_range(text, means, text)
         return values
@@ -580,6 +582,9 @@ class Headline:
     def _within_fault(self, *runs: str) -> None:
         self._count(lambda run: bool(run.hosts["dead"] | run.hosts["cut_off"]), *runs)
 
+    def _erased(self, *runs: str) -> None:
+        self._count(lambda run: run.counts_erased, *runs)
+
     def _reports_due(self, count: str, *which: str) -> None:
         runs = [r for r in self._among(*which) if any(s.until_s == math.inf for s in r.spells)]
         waiting = sum(any(math.inf in each for each in run.detections("failed")) for run in runs)
@@ -663,7 +668,9 @@ class Headline:
         "see linger_rounds and horizon_rounds": _reports_due,
         rf"{RUNS} ended during a temporary fault": _within_fault,
         rf"no host sent after the warm-up in {RUNS}; see retention and warmup_rounds": _silent,
-        rf"(?:up to )?({NUMBER}) kB a host still waited for a link at the end": _backlog,
+        rf"the count of bytes was cut short: (?:up to )?({NUMBER}) kB a host still waited for a "
+        "link at the end; see (?:linger|horizon)_rounds": _backlog,
+        rf"{RUNS} count deliveries that a restart may have erased": _erased,
         r"the busiest (?:router|switch) was ([^,;]+)(?:, and the busiest link was (.+))?"
         r"(; no packet crossed a link between (?:routers|switches))?": _busiest,
     }

@@ -127,6 +127,16 @@ class Run:
         return found
 
     @cached_property
+    def counts_erased(self) -> bool:
+        """Whether a correct host of a stream has lost a multicast in a restart."""
+        if self.cell.kind != "stream" or self.cell.protocol in DATABASES:
+            return False
+        restarts = {e.host: e.time_ns for e in self.events if e.event == "start" and e.round}
+        got = [each for each in self.deliveries if each.host in self.correct & restarts.keys()]
+        again = {(e.host, e.origin, e.sequence) for e in got if e.time_ns >= restarts[e.host]}
+        return any((e.host, e.origin, e.sequence) not in again for e in got)
+
+    @cached_property
     def delays(self) -> list[dict[int, float]]:
         """`kept` at the correct hosts."""
         return [{h: s for h, s in a.items() if h in self.correct} for a in self.kept.values()]

@@ -15,6 +15,8 @@ Row = Mapping[str, Any]
 
 _NAMED = 2
 """More names would not fit on an axis."""
+_BACKLOG_SHARE = 0.1
+"""Costs within this share of each other are called alike."""
 _OF_DETECTORS = tuple(
     f"seconds_to_{event}"
     for event in ("conviction", "first_notice", "last_notice", "goodbye", "return")
@@ -32,6 +34,14 @@ def is_lower_bound(metric: str, row: Row) -> bool:
     if metric == "traffic_to_last":
         return bool(row.get("stopped_runs"))
     return bool(counted_until(metric, row) and row.get("runs_cut_short") and row[metric]["mean"])
+
+
+def omits_backlog(metric: str, row: Row) -> bool:
+    """Whether a count of bytes lacks so many that still waited for a link that it ranks nothing."""
+    names = ("backlog_bytes", "sent_bytes", "multicasts_sent")
+    backlog, carried, multicasts = (row.get(name, {}).get("mean") or 0 for name in names)
+    is_large = backlog / row["nodes"] > _BACKLOG_SHARE * carried * multicasts > 0
+    return is_large and metric in ("sent_bytes", "received_bytes")
 
 
 def mixes_costs(metric: str, rows: Iterable[Row]) -> bool:

@@ -21,6 +21,7 @@ _LATE = {
 _ENDINGS = {
     "runs_within_fault": "{runs} ended during a temporary fault",
     "runs_with_failed_source": "a source was {dead} at the end of {runs}",
+    "runs_with_restarted_receiver": "{runs} count deliveries that a restart may have erased",
     "runs_partly_sent": "only a part of the stream was sent in {runs}",
     "runs_without_multicast": "no multicast was sent in {runs}",
 }
@@ -187,16 +188,18 @@ def _lateness(rows: Sequence[Row], shown: Figures) -> Iterator[str]:
 
 
 def _backlog(rows: Sequence[Row]) -> Iterator[str]:
-    """Links that carried less than half of what their hosts sent. The cost leaves the rest out."""
-    names = ("backlog_bytes", "sent_bytes", "multicasts_sent")
-    waiting_kb = []
-    for row in rows:
-        backlog, carried, multicasts = (row.get(name, {}).get("mean") or 0 for name in names)
-        if backlog / row["nodes"] > carried * multicasts > 0:
-            waiting_kb.append(backlog / row["nodes"] / 1e3)
+    """Bytes that hosts had sent, but that their links had not yet carried."""
+    waiting_kb = [
+        row["backlog_bytes"]["mean"] / row["nodes"] / 1e3
+        for row in rows
+        if _equal_terms.omits_backlog("sent_bytes", row)
+    ]
     if waiting_kb:
         amount = f"{'up to ' * (len(rows) > 1)}{figures.number(max(waiting_kb))} kB a host"
-        yield f"{amount} still waited for a link at the end"
+        is_stopped = any(row.get("runs_cut_short") or row.get("stopped_runs") for row in rows)
+        key = "horizon_rounds" if is_stopped else "linger_rounds"
+        waited = f"{amount} still waited for a link at the end"
+        yield f"the count of bytes was cut short: {waited}; see {key}"
 
 
 def _busiest(row: Row) -> Iterator[str]:

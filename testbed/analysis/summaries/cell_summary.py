@@ -24,9 +24,10 @@ from testbed.analysis.queries import (
     membership,
     networks,
     outcomes,
+    spread,
     streams,
 )
-from testbed.analysis.queries.by_run import events_of
+from testbed.analysis.queries.by_run import events_of, of_run
 from testbed.analysis.queries.cell_conditions import Conditions
 from testbed.analysis.queries.networks import path_loss
 from testbed.analysis.queries.spread import of_correct
@@ -155,6 +156,9 @@ def _endings(tables: RunTables, healthy: pd.DataFrame, cell: Conditions) -> dict
         "runs_with_reports_due": int((waiting & (healthy.get("noticed", 1) < 1)).sum()),
         "runs_partly_sent": int(runs["multicasts"].between(0, planned, "neither").sum()),
         "runs_with_failed_source": int(runs.index.isin(_with_failed_source(tables)).sum()),
+        "runs_with_restarted_receiver": int(
+            runs.index.isin(_with_restarted_receiver(tables)).sum()
+        ),
         "runs_reaching_all": int((runs["reached"] == cell.nodes).sum()),
     }
 
@@ -165,6 +169,27 @@ def _with_failed_source(tables: RunTables) -> pd.Series[Any]:
     run, host = events_of(tables, "multicast", "run", "host")
     sources = pd.DataFrame({"run": run, "host": host})
     return sources["run"].drop(of_correct(tables, sources).index)
+
+
+@cached_frame
+def _with_restarted_receiver(tables: RunTables) -> pd.Series[Any]:
+    """The runs in which a delivery counts although its host restarted later, and is not known to
+    have stored the multicast or got it again: streams, and runs of programs or older versions."""
+    back = [
+        (each.run, each.node, each.from_ns)
+        for each in membership.away(tables, overlapping=True)
+        if each.how in ("kill", "leave") and each.until_ns < math.inf
+    ]
+    if not back or tables.deliveries.empty:
+        return pd.Series([], dtype=int)
+    declared = {*tables.manifest.get("memory", ())} - {*tables.manifest.get("programs", ())}
+    in_doubt = ~of_run(tables, "protocol").isin(declared)
+    in_doubt |= spread._forgets(tables) & ~spread.no_stream(tables)
+    last = tables.deliveries.groupby(["run", "host", "origin", "sequence"])["time_ns"].max()
+    oldest = of_correct(tables, last.groupby(["run", "host"]).min().reset_index())
+    pairs = oldest.merge(pd.DataFrame(back, columns=["run", "host", "down_ns"]))
+    erased = pairs["run"][pairs["time_ns"] <= pairs["down_ns"]]
+    return erased[erased.isin(in_doubt.index[in_doubt])]
 
 
 def _routers(cell: Mapping[str, Any], busiest: str) -> dict[str, Any]:

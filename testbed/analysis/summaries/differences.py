@@ -342,6 +342,8 @@ def _terms(metric: str, pair: Sequence[figures.Row]) -> dict[str, Any]:
         return {"note": _equal_terms.rounds_of(pair), "comparable": not distorted}
     if any(_equal_terms.is_lower_bound(metric, row) for row in pair):
         return {"note": "horizon_rounds cut the count short", "comparable": False}
+    if any(_equal_terms.omits_backlog(metric, row) for row in pair):
+        return {"note": "bytes still waited for a link at the end", "comparable": False}
     words = figures.figure(metric).counted(pair)
     if _equal_terms.mixes_costs(metric, pair):
         return {"note": f"one is a total and one is not {words}", "comparable": False}

@@ -132,7 +132,7 @@ class Topic:
     costs: tuple[str, ...] = ()
     """Of these, and of `times`, the first one counts that all rows have."""
     took: str = "in"
-    """The words before a time."""
+    """The words before the time of a single run."""
 
 
 _RIGHT = "left the right data on {}"

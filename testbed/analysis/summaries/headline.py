@@ -4,9 +4,9 @@ It is made from the rows of a summary, so the terminal, `--json` and the pages s
 `varied` and `_axes` choose the cells, and `figures` the numbers and their units. The sentences of
 an answer have four forms, or are those of `_detectors`, and `_remarks` follow them:
 
-    a result      Push reached all 64 hosts in 4.7 rounds (95% interval 4.3 to 5.1), for ...
-    two results   Push reached all 64 hosts in 4.6 rounds without loss, and in 8.9 rounds at ...
-    a ranking     Pull was faster than push: they reached all 64 hosts in 3.9 and 5.2 rounds, ...
+    a result      Push reached all 64 hosts in a mean of 4.7 rounds (95% interval 4.3 to 5.1), ...
+    two results   Push reached all 64 hosts in a mean of 4.6 rounds without loss, and in ...
+    a ranking     Pull was faster than push: they reached all 64 hosts in a mean of 3.9 and 5.2 ...
     what ran      Push and pull ran with 8 to 64 hosts.
 """
 
@@ -389,7 +389,7 @@ def _time(shown: Figures, rows: Sequence[Row], *, interval: bool = False) -> str
     elif interval and mean.scatters:
         value, low, high = figures.numbers([mean.value, mean.low, mean.high])
         time = shown.time.say(value) + f" (95% interval {low} to {high})" * (low != high)
-    return f"{shown.topic.took} {time}"
+    return f"{'in a mean of' if max(map(healthy, rows)) > 1 else shown.topic.took} {time}"
 
 
 def _cost(shown: Figures, rows: Sequence[Row]) -> str:
@@ -403,10 +403,11 @@ def _cost(shown: Figures, rows: Sequence[Row]) -> str:
 
 
 def _ranked_cost(shown: Figures, rows: Sequence[Row]) -> Figure | None:
-    """The stated cost, unless it is a total in only some rows, or a lower bound."""
+    """The stated cost, unless it is a total in only some rows, or was cut short."""
     if not (shown.cost and _cost(shown, rows)) or _equal_terms.mixes_costs(shown.cost.metric, rows):
         return None
     is_cut = any(_equal_terms.is_lower_bound(shown.cost.metric, row) for row in rows)
+    is_cut |= any(_equal_terms.omits_backlog(shown.cost.metric, row) for row in rows)
     return None if is_cut else shown.cost
 
 

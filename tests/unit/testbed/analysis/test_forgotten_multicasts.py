@@ -42,10 +42,23 @@ def test_a_multicast_dies_with_its_only_host_if_a_pause_never_ends(tmp_path, len
     assert means(row, "died_out", "censored") == [died_out, 1 - died_out]
 
 
-@pytest.mark.parametrize("protocol", ["hyparview", "plumtree", "gossipsub"])
+@pytest.mark.parametrize("protocol", ["hyparview", "plumtree", "gossipsub", "swim"])
 def test_a_flood_has_died_out_although_heartbeats_go_on(tmp_path, protocol) -> None:
     (row,) = simulated(tmp_path, GRID.format(protocol, "loss_ratio = 0.95"))
     assert means(row, "died_out", "censored") == [1, 0]
+
+
+def test_lpbcast_offers_a_multicast_however_old_it_is(tmp_path) -> None:
+    (row,) = simulated(tmp_path, GRID.format("lpbcast", "loss_ratio = 0.95"))
+    assert means(row, "died_out", "censored") == [0, 1]
+
+
+@pytest.mark.parametrize(("protocol", "erased"), [("push", 3), ("pull", 0), ("bayou", 0)])
+def test_a_stream_names_the_deliveries_that_a_restart_erased(tmp_path, protocol, erased) -> None:
+    stream = 'kind = "stream"\nmessages = 2\nlinger_rounds = 30\n'
+    (row,) = simulated(tmp_path, GRID.format(protocol, "") + stream + OUTAGE.format(2))
+    assert row["runs_with_restarted_receiver"] == erased
+    assert ("3 of 3 runs count deliveries that a restart" in headline.of([row])) == bool(erased)
 
 
 def test_only_the_databases_store_their_multicasts() -> None:

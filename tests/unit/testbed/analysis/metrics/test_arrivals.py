@@ -41,7 +41,7 @@ def test_half_of_the_hosts_are_100_ms_farther(tmp_path: Path, kind: list[str]) -
     (row,) = rows = summary(tmp_path, "protocol=centralized", "core_delay_ms=50", *kind)
     found = [row[f"seconds_to_{name}"]["mean"] for name in ("p50", "p95", "p99", "arrival")]
     assert found == pytest.approx([0.01, 0.11, 0.11, (19 * 0.01 + 20 * 0.11) / 40])
-    assert f"all 40 hosts in {'a mean of ' * bool(kind)}110 ms" in headline.of(rows)
+    assert "all 40 hosts in a mean of 110 ms" in headline.of(rows)
     table = {column.head: column.cells for column in text_tables.of_cells(rows)}
     times = {"ms to 50%": ["10"], "ms to 95%": ["110"], "ms to all": ["110"]}
     times = {"mean ms to last": ["110"], "max ms to last": ["110"]} if kind else times

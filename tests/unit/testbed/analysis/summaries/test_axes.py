@@ -26,9 +26,9 @@ def test_a_ranking_is_followed_by_the_growth_of_each_protocol() -> None:
     times = {("push", 8): 2, ("push", 64): 5, ("pull", 8): 3, ("pull", 64): 4}
     rows = [row(name, rounds_to_all=x) | {"nodes": n} for (name, n), x in times.items()]
     assert headline.of(rows) == (
-        "Pull was faster than push: they reached all 64 hosts in 4 and 5 rounds. "
-        "Push reached all 8 hosts in 2 rounds, and all 64 hosts in 5 rounds. "
-        "Pull reached all 8 hosts in 3 rounds, and all 64 hosts in 4 rounds."
+        "Pull was faster than push: they reached all 64 hosts in a mean of 4 and 5 rounds. "
+        "Push reached all 8 hosts in a mean of 2 rounds, and all 64 hosts in a mean of 5 rounds. "
+        "Pull reached all 8 hosts in a mean of 3 rounds, and all 64 hosts in a mean of 4 rounds."
     )
 
 
@@ -39,9 +39,10 @@ def test_along_one_axis_the_others_are_held_and_named() -> None:
         for b in (1, 2, 4)
     ]
     assert headline.of(rows) == (
-        "Push reached all 16 hosts in 16 rounds with fan_out = 1, "
-        "and in 4 rounds with fan_out = 4. "
-        "Push (fan_out = 2) reached all 8 hosts in 4 rounds, and all 16 hosts in 8 rounds."
+        "Push reached all 16 hosts in a mean of 16 rounds with fan_out = 1, "
+        "and in a mean of 4 rounds with fan_out = 4. "
+        "Push (fan_out = 2) reached all 8 hosts in a mean of "
+        "4 rounds, and all 16 hosts in a mean of 8 rounds."
     )
 
 
@@ -50,7 +51,8 @@ def test_a_number_in_an_impairment_is_an_axis(swept: list[str]) -> None:
     links = {rate: {"access": f"delay_ms=1,rate_mbit={rate}"} for rate in (10, 2, 5)}
     rows = [row("push", rounds_to_all=20 / x) | a | {"parameters": a} for x, a in links.items()]
     assert headline.of(rows, swept=swept).endswith(
-        "in 10 rounds with access rate_mbit = 2, and in 2 rounds with access rate_mbit = 10."
+        "in a mean of 10 rounds with access rate_mbit = 2, and "
+        "in a mean of 2 rounds with access rate_mbit = 10."
     )
 
 

@@ -6,6 +6,7 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
+import pandas as pd
 import pytest
 
 import testbed
@@ -93,6 +94,8 @@ def test_a_total_is_not_ranked_against_a_partial_cost(tmp_path: Path) -> None:
     assert f"messages a host {UNTIL}" in result.headline and "12" not in result.headline
     total, partial = table(result.summary)["traffic"]
     assert total == "12" and partial.endswith("*")
+    legend = text_tables.explained(text_tables.of_cells(result.summary))
+    assert f"per round is the mean {UNTIL}, or until the end of a protocol that stops" in legend
     found = compared(result.tables, "traffic", "traffic_to_last")
     assert [row.tested for row in found.rows] == [False, True]
     assert f"(pull only {UNTIL})" in text_tables.not_compared(found)[0]
@@ -100,6 +103,24 @@ def test_a_total_is_not_ranked_against_a_partial_cost(tmp_path: Path) -> None:
     assert f"(pull only {UNTIL})" in stream.headline and "cheapest" not in stream.headline
     best = figures.of(stream.summary).best(stream.summary)
     assert [row["protocol"] for row in best] == ["pull", "centralized"]
+
+
+def test_the_csv_files_of_plots_mark_partial_costs(tmp_path: Path) -> None:
+    protocols = ["push", "pull", "centralized"]
+    folder = simulate(tmp_path, protocols=protocols, kind="stream", plots=True).run_dir / "plots"
+    marked = pd.read_csv(folder / "overview.csv").dropna(subset="cost_until")
+    assert {*zip(marked["protocol"], marked["cost_until"], strict=True)} == {("pull", UNTIL)}
+    series = {*pd.read_csv(folder / "choice.csv")["series"]}
+    assert series == {"push", f"pull, counted {UNTIL}", "centralized"}
+
+
+@pytest.mark.parametrize("linger", [0, 2])
+def test_bytes_that_still_wait_for_a_link_forbid_a_ranking(linger: int, tmp_path: Path) -> None:
+    slow = 'topology.default.access = "rate_mbit=25,delay_ms=10"'
+    settings = {"payload_bytes": 60_000, "linger_rounds": linger}
+    result = simulate(tmp_path, slow, protocols=["gossipsub", "hyparview"], **settings)
+    assert ("The count of bytes was cut short" in result.headline) == (not linger)
+    assert compared(result.tables, "sent_bytes").rows[0].tested == bool(linger)
 
 
 def test_a_cost_that_the_horizon_cut_short_is_a_lower_bound(tmp_path: Path) -> None:

@@ -48,26 +48,30 @@ def push_or_pull(tables: RunTables) -> str:
     assert pull < push
     cost = [sends(tables, protocol=name) / 64 / 20 for name in ("pull", "push")]
     return (
-        rf"Pull was faster than push: they reached all 64 hosts in {pull:.2g} and {push:.2g} "
+        rf"Pull was faster than push: they reached all 64 "
+        rf"hosts in a mean of {pull:.2g} and {push:.2g} "
         rf"rounds, for {cost[0]:.2g} and {cost[1]:.2g} messages a host until the last host had it\."
     )
 
 
 def growth(tables: RunTables) -> str:
     few, many = (rounds(tables, nodes=nodes) for nodes in (8, 128))
-    return rf"Push reached all 8 hosts in {few:.2g} rounds, and all 128 hosts in {many:.2g} .+"
+    return (
+        rf"Push reached all 8 hosts in a mean of {few:.2g} "
+        rf"rounds, and all 128 hosts in a mean of {many:.2g} .+"
+    )
 
 
 def half_dead(tables: RunTables) -> str:
     assert set(tables.runs["survivors"]) == {32}
-    reached = rf"Push reached 32 of 64 hosts \(all that were up\) in {rounds(tables):.2g} rounds"
-    return rf"{reached} {INTERVAL}, for .+\. Of the 64 hosts, 32 were dead at the end\."
+    reached = rf"Push reached 32 of 64 hosts \(all that were up\) in a mean of {rounds(tables):.2g}"
+    return rf"{reached} rounds {INTERVAL}, for .+\. Of the 64 hosts, 32 were dead at the end\."
 
 
 def loss(tables: RunTables) -> str:
     calm, lossy = (rounds(tables, loss_ratio=loss) for loss in (0.0, 0.3))
-    without = rf"Push reached all 64 hosts in {calm:.2g} rounds without loss"
-    return rf"{without}, and in {lossy:.2g} rounds at 30% loss\. That cost .+"
+    without = rf"Push reached all 64 hosts in a mean of {calm:.2g} rounds without loss"
+    return rf"{without}, and in a mean of {lossy:.2g} rounds at 30% loss\. That cost .+"
 
 
 def fan_out(tables: RunTables) -> str:
@@ -216,7 +220,8 @@ def test_the_only_setting_that_reaches_everybody_is_not_the_cheapest() -> None:
         for b, residue in ((12, 0), (1, 0.75), (5, 0.125))
     ]
     assert headline.of(rows) == (
-        "Push reached 2 of 8 hosts with fan_out = 1, and all 8 hosts in 1 round with fan_out = 12. "
+        "Push reached 2 of 8 hosts with fan_out = 1, and all "
+        "8 hosts in a mean of 1 round with fan_out = 12. "
         "That cost 1 and 12 messages a host. "
         "Runs fell short with fan_out = 5, but not with fan_out = 12."
     )
@@ -234,7 +239,10 @@ def test_a_network_with_lossy_links_is_never_without_loss() -> None:
         row("push", rounds_to_all=3 + loss) | {"loss_ratio": loss, "path_loss": ends}
         for loss, ends in ((0, [0, 0.1]), (0.3, [0.3, 0.37]))
     ]
-    assert "in 3 rounds without added loss, and in 3.3 rounds at 30% added" in headline.of(rows)
+    assert (
+        "in a mean of 3 rounds without added loss, and in a mean of 3.3 rounds at 30% added"
+        in headline.of(rows)
+    )
 
 
 def test_programs_are_compared_by_the_packets_that_a_multicast_adds() -> None:
@@ -256,7 +264,7 @@ def test_a_tie_hides_no_loser() -> None:
 
 def test_equal_figures_are_given_once_and_an_acronym_keeps_its_case() -> None:
     assert headline.of([row(name, rounds_to_all=2) for name in ("srm", "tree")]) == (
-        "srm and tree were about equally fast: they reached all 8 hosts in 2 rounds each."
+        "srm and tree were about equally fast: they reached all 8 hosts in a mean of 2 rounds each."
     )
 
 
@@ -278,7 +286,8 @@ def test_rivals_that_met_different_faults_are_not_compared() -> None:
 def test_one_late_fault_takes_only_the_ranking_away() -> None:
     spared = row("tree", rounds_to_all=1) | {"late_faults": {"partly": {"loss": 1}}}
     assert headline.of([spared, row("push", rounds_to_all=3)]) == (
-        "Tree reached all 8 hosts in 1 round, and push reached all 8 hosts in 3 rounds. "
+        "Tree reached all 8 hosts in a mean of 1 round, and "
+        "push reached all 8 hosts in a mean of 3 rounds. "
         "1 of 5 runs of tree met only some occurrences of the fault loss."
     )
 
@@ -311,14 +320,16 @@ def test_a_detector_is_not_blamed_for_outages_that_it_may_ignore() -> None:
 def test_only_given_rounds_are_compared_in_seconds() -> None:
     push = row("push", rounds_to_all=2, seconds_to_all=4) | {"round_s": 2, "given_round_s": 2}
     pull = row("pull", rounds_to_all=4, seconds_to_all=2) | {"round_s": 0.5, "given_round_s": None}
-    assert "in 2 and 4 rounds. Rounds differ (2 s for push, 0.5 s for" in headline.of([push, pull])
+    assert "in a mean of 2 and 4 rounds. Rounds differ (2 s for push, 0.5 s for" in headline.of(
+        [push, pull]
+    )
     given = pull | {"given_round_s": 0.5}
     assert headline.of([push, given]).startswith("Pull was faster than push")
 
 
 def test_a_cell_without_a_healthy_run_is_named() -> None:
     rows = [row("push", rounds_to_all=3), row("pull") | {"voided": 5}]
-    assert headline.of(rows).endswith("in 3 rounds. No run of pull can be judged.")
+    assert headline.of(rows).endswith("in a mean of 3 rounds. No run of pull can be judged.")
 
 
 def simulated(folder: Path, text: str) -> list[dict]:

@@ -131,7 +131,10 @@ def test_text_of_users_stays_text(stored: Path) -> None:
 
 def test_the_heading_is_the_answer(stored: Path) -> None:
     text = html.write(stored / SIMULATED).read_text()
-    assert "<h1>Push reached all 8 hosts in 2.1 rounds, and all 16 hosts in 2.8 rounds" in text
+    assert (
+        "<h1>Push reached all 8 hosts in a mean of 2.1 rounds, "
+        "and all 16 hosts in a mean of 2.8 rounds" in text
+    )
 
 
 def _spoilt(value: object) -> object:

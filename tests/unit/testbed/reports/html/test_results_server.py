@@ -60,7 +60,9 @@ def test_the_list_has_all_runs_with_their_answers(home: ResultsServer) -> None:
     while missing := json.loads(get(home, "/news")[1])["headlines"]:
         news["headlines"] |= missing
     assert len(news["headlines"]) == whole
-    assert news["headlines"][RUN].startswith("Push reached all 8 hosts in 2.1 rounds, and all 16 ")
+    assert news["headlines"][RUN].startswith(
+        "Push reached all 8 hosts in a mean of 2.1 rounds, and all 16 "
+    )
     assert news["headlines"][RUN] in get(home, "/")[1]
 
 
@@ -78,7 +80,7 @@ def test_a_run_and_a_comparison_open_from_the_list(home: ResultsServer) -> None:
     status, text = get(home, f"/compare?run={RUN}&run={OTHER}")
     assert status == 200, text
     # Their rounds last 0.5 s and 0.2 s.
-    assert "<h1>B was faster than A: they reached all 8 hosts in 507 and 1,058 ms" in text
+    assert "<h1>B was faster than A: they reached all 8 hosts in a mean of 507 and 1,058 ms" in text
     assert text.count(RUN) == text.count(OTHER) == 1  # in the heads, they would widen the table
 
 
