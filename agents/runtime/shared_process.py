@@ -35,12 +35,13 @@ from heapq import heappop, heappush
 from pathlib import Path
 from select import EPOLLIN, epoll, select
 from struct import Struct
-from time import monotonic_ns, sleep
+from time import sleep
 from typing import Any, Protocol
 
 from agents import registry
 from agents.address_table import AddressTable
 from agents.api import MessageId
+from agents.runtime._clock import monotonic_ns
 from agents.runtime._pieces import RETRY_NS, Outgoing
 from agents.runtime._timer import Timer
 from agents.runtime.protocol_run import ProtocolRun, RunSpec, watch
@@ -230,23 +231,27 @@ class SharedProcess:
 
     def serve(self) -> None:
         """Serves until all nodes were told to exit, or the runner closes its end."""
-        poll, readers, wakes = self.epoll.poll, self.readers, self.wakes
         while not self.exiting:
-            now_ns = monotonic_ns()
-            if wakes and wakes[0][0] <= now_ns:
-                self.fire(now_ns)
-            sent = self.senders and self._send_burst()
-            self._timer.set(self._next_due_ns())
-            ready = poll(0 if self.openings or sent or self.exiting else None, READS)
-            for fd, _ in ready:
-                if fd == self.channel_fd:
-                    self._obey()
-                elif fd in readers:  # a command may have just ended or paused the node
-                    readers[fd].receive()
-            if self.openings:
-                self._open_runs(max(OPENINGS, len(ready) // DATAGRAMS))
-            if self.said and monotonic_ns() >= self.said_ns:
-                self._flush()
+            self._step()
+
+    def _step(self) -> None:
+        """Fires the timers that are due, waits for the next event, and handles it."""
+        poll, readers, wakes = self.epoll.poll, self.readers, self.wakes
+        now_ns = monotonic_ns()
+        if wakes and wakes[0][0] <= now_ns:
+            self.fire(now_ns)
+        sent = self.senders and self._send_burst()
+        self._timer.set(self._next_due_ns())
+        ready = poll(0 if self.openings or sent or self.exiting else None, READS)
+        for fd, _ in ready:
+            if fd == self.channel_fd:
+                self._obey()
+            elif fd in readers:  # a command may have just ended or paused the node
+                readers[fd].receive()
+        if self.openings:
+            self._open_runs(max(OPENINGS, len(ready) // DATAGRAMS))
+        if self.said and monotonic_ns() >= self.said_ns:
+            self._flush()
 
     def _open_runs(self, most: int) -> None:
         for _ in range(min(most, len(self.openings))):
@@ -356,9 +361,12 @@ class SharedProcess:
             for run in command["runs"]:
                 self.report({"is": "stopped", "node": None, "run": run})
             if not any(member.runs for member in self.members.values()):
-                gc.collect()
+                self._collect_garbage()
         if do == "exit" and not self.members:
             self.exiting = True
+
+    def _collect_garbage(self) -> None:
+        gc.collect()
 
     def _spawn(self, nodes: Sequence[int], namespaces: Sequence[int], nice: int) -> None:
         if nice > self.niced:  # added once to the niceness with which the process was started
@@ -379,9 +387,12 @@ class SharedProcess:
 
     def join(self, node: int, udp: socket.socket) -> None:
         """Starts a node with this socket."""
-        self.members[node] = SharedNode(self, node, udp)
-        self._listen(self.members[node])
-        self.report({"is": "ready", "node": node})
+        self._add(SharedNode(self, node, udp))
+
+    def _add(self, member: SharedNode) -> None:
+        self.members[member.node] = member
+        self._listen(member)
+        self.report({"is": "ready", "node": member.node})
 
     def _signal(self, member: SharedNode, number: int) -> None:
         if number == signal.SIGSTOP and not member.paused:

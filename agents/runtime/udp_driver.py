@@ -28,7 +28,7 @@ from collections.abc import Mapping, Sequence
 from heapq import heappop, heappush
 from select import select
 from struct import Struct
-from time import monotonic_ns, time_ns
+from time import time_ns
 from typing import Any
 
 from agents import groups, registry
@@ -36,7 +36,8 @@ from agents._large_messages import MAX_SMALL
 from agents.address_table import AddressTable
 from agents.api import MessageId
 from agents.options import OptionError
-from agents.runtime import _pieces
+from agents.runtime import _clock, _pieces
+from agents.runtime._clock import monotonic_ns
 from agents.runtime.protocol_run import ProtocolRun, RunSpec
 from agents.runtime.stable_storage import StableStorage
 from agents.trace import Event, Trace, read
@@ -316,6 +317,8 @@ class UdpDriver:
         elif (run := self.runs[packet.run]).over:
             self._drop(Reason.other_run, datagram, now_ns, packet.run, recorded_bytes)
         else:
+            if packet.sent_ns < _clock.jumped_to_ns:
+                self.report({"is": "overtaken", "node": self.node})
             run.take(packet, size, lag_ns, now_ns, large)
         return large or lag_ns > BEHIND_NS
 

@@ -223,6 +223,14 @@ class RunSettings:
         "the simulator has only cubic",
         honoured_by=("programs",),
     )
+    clock: str = option(
+        "real",
+        choices=("real", "skip"),
+        help="of the agents on hosts; skip: it jumps to the next timer whenever no datagram is "
+        "under way, as a simulator's clock always does",
+        words="clock",
+        honoured_by=_PROTOCOLS,
+    )
 
     def __post_init__(self) -> None:
         if self.agents == "shared":  # manifests have the older name

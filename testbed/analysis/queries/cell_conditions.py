@@ -116,6 +116,8 @@ class Conditions:
                 return self._has_seconds
             case "concurrent":  # only on hosts do runs share the links
                 return self.evidence == "emulated" and self._runs_interfere
+            case "clock":
+                return self.evidence == "emulated"
             case "transport":
                 return not self.is_program
             case "congestion_control":
@@ -131,6 +133,10 @@ class Conditions:
     @property
     def is_program(self) -> bool:
         return not self.timing
+
+    @property
+    def skips_idle_time(self) -> bool:
+        return self.run.clock == "skip" and self.evidence == "emulated"
 
     @property
     def over_tcp(self) -> bool:

@@ -16,7 +16,7 @@ from typing import Any
 from agents.runtime._activity import Activity
 from testbed.emulator.hosts import _kernel_counts
 from testbed.emulator.hosts._fleet import Death, Fleet, check_room, last_log_line
-from testbed.emulator.hosts._hang_detector import EXIT, HangDetector
+from testbed.emulator.hosts._hang_detector import EXIT, PACE_S, SKIP, HangDetector
 from testbed.errors import TestbedError
 from testbed.experiment import void_reasons
 from testbed.experiment.programs.description import Program
@@ -48,6 +48,7 @@ class AgentControl:
         on_infection: Callable[[dict[str, Any]], None],
         program: Program | None = None,
         nice: int = 0,
+        now_ns: Callable[[], int] = time.monotonic_ns,
     ) -> None:
         """`names` and `namespaces` are those of the hosts, by node. It keeps `ready` up to date."""
         self._fleet = fleet
@@ -58,6 +59,7 @@ class AgentControl:
         self._on_infection = on_infection
         self._program = program
         self._nice = nice
+        self._now_ns = now_ns
         self._hangs = HangDetector(self._overflows)
 
         self.ready = ready
@@ -109,6 +111,13 @@ class AgentControl:
             self.activity.pop(run, None)
         self._hangs.ask(self._fleet.pids, runs, time.monotonic())
         self.send({"do": "stop", "runs": list(runs)})
+
+    def skip(self, until_ns: int, run: int, awaited: Collection[int]) -> None:
+        (process,) = self._fleet.pids
+        self._hangs.ask([process], [SKIP], time.monotonic())
+        self.send({"do": "skip", "until_ns": until_ns, "run": run, "awaited": [*awaited]})
+        while self._hangs.owes(process, SKIP):
+            self.listen(PACE_S)
 
     def settlements(self, timeout_s: float) -> list[tuple[int, int]]:
         self.listen(timeout_s)
@@ -218,7 +227,10 @@ class AgentControl:
             elif kind == "settled":
                 self._settled.append((report["run"], report["node"]))
             elif kind in ("busy", "quiet") and report["run"] in self.activity:
-                self.activity[report["run"]].take(report, time.monotonic_ns())
+                # During a skip, the agents' clock is further ahead than is known here.
+                self.activity[report["run"]].take(report, max(self._now_ns(), report["at_ns"]))
+            elif kind == "skipped":
+                self._hangs.answered(report["node"], SKIP, time.monotonic())
             elif kind == "ready":
                 self.ready.add(report["node"])
                 self._restore_state(report["node"])

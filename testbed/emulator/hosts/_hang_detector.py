@@ -32,6 +32,8 @@ PACE_A_NODE_S = 0.005
 
 EXIT = 0
 """The number for the end of the session, which agents also confirm. Runs count from 1."""
+SKIP = -1
+"""The number for a skip of idle time, likewise."""
 
 
 class Stop(NamedTuple):
@@ -70,13 +72,17 @@ class HangDetector:
         self._owed.get(node, set()).discard(run)
         self._heard_s[node] = now_s
 
+    def owes(self, node: int, run: int) -> bool:
+        """Whether a living agent has not confirmed the end of a run yet."""
+        return run in self._owed.get(node, ())
+
     def gone(self, node: int, why: str = "") -> int:
         """Notes that an agent is dead. Without a reason, a fault has killed it, which voids no
         run.
 
         Returns the number of datagrams that found its socket full while it was stopped.
         """
-        for run in self._owed.pop(node, set()) - {EXIT}:
+        for run in self._owed.pop(node, set()) - {EXIT, SKIP}:
             if why:
                 self.void_runs.setdefault(run, why)
         self.ended.pop(node, None)

@@ -13,7 +13,6 @@ faults are undone.
 from __future__ import annotations
 
 import signal
-import time
 from collections.abc import Iterable, Mapping, Sequence
 from contextlib import AbstractContextManager, nullcontext
 from math import inf
@@ -31,7 +30,7 @@ from topologies.graph import Graph
 
 
 class FaultInjector:
-    """The faults of the runs of one batch. Times are monotonic nanoseconds."""
+    """The faults of the runs of one batch. Times are nanoseconds on the agents' clock."""
 
     def __init__(
         self,
@@ -99,7 +98,7 @@ class FaultInjector:
 
     def seconds(self) -> float:
         """The time on the timeline's clock."""
-        return (time.monotonic_ns() - self.start_ns) / 1e9
+        return (self._session.now_ns() - self.start_ns) / 1e9
 
     @property
     def next_s(self) -> float:
@@ -112,7 +111,7 @@ class FaultInjector:
         if ready := self._starting & self._session.ready:
             self._starting -= ready
             self._excuse(sorted(ready))
-        now_ns = time.monotonic_ns()
+        now_ns = self._session.now_ns()
         self._excuse_overflows([node for node, at in self._catching_up.items() if at <= now_ns])
         self._do(self.playback.take(self.seconds()))
 
@@ -161,7 +160,7 @@ class FaultInjector:
 
     def _do(self, steps: Sequence[Step]) -> None:
         for step in steps:
-            began_ns = time.monotonic_ns()
+            began_ns = self._session.now_ns()
             changed = self.state.apply(step)
             numbers = tuple(key for key in changed if isinstance(key, int))
             match step.do:
@@ -198,7 +197,7 @@ class FaultInjector:
                     self._session.impair(self._weathers[step.fault].take(numbers[0]))
                 case _:
                     raise ValueError(f"{__name__} has no case for the step {step.do!r}")
-            took_ns = time.monotonic_ns() - began_ns
+            took_ns = self._session.now_ns() - began_ns
             of_path = step.effect is not None and step.effect.on == "path"
             nodes = step.nodes if of_path else numbers
             row = {"do": step.do, "nodes": list(nodes), "fault": step.fault, "took_ns": took_ns}
@@ -213,7 +212,7 @@ class FaultInjector:
         self._session.set_clocks(stepped)
 
     def _kill(self, nodes: Sequence[int]) -> None:
-        now_ns = time.monotonic_ns()
+        now_ns = self._session.now_ns()
         for node in self._starting & set(nodes):  # its delay began when it was killed
             self._starting.discard(node)
             self.windows.append(Window(node, self._since[node], now_ns))
@@ -228,7 +227,7 @@ class FaultInjector:
         self.restarted |= set(nodes)
 
     def _pause(self, nodes: Sequence[int]) -> None:
-        now_ns = time.monotonic_ns()
+        now_ns = self._session.now_ns()
         self._since |= dict.fromkeys(nodes, now_ns)
         for node in nodes:
             self._catching_up.pop(node, None)
@@ -253,7 +252,7 @@ class FaultInjector:
 
     def _excuse(self, nodes: Sequence[int]) -> int:
         """Notes the windows of nodes that continue. Returns the end of these windows."""
-        until_ns = time.monotonic_ns() + self._catch_up_ns
+        until_ns = self._session.now_ns() + self._catch_up_ns
         self.windows += [Window(node, self._since[node], until_ns) for node in nodes]
         return until_ns
 

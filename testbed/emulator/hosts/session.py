@@ -10,9 +10,9 @@ from __future__ import annotations
 import os
 import tempfile
 import time
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from contextlib import ExitStack, contextmanager, suppress
-from dataclasses import asdict
+from dataclasses import fields
 from functools import partial
 from pathlib import Path
 from types import TracebackType
@@ -36,6 +36,7 @@ from testbed.emulator.hosts._hang_detector import PACE_S
 from testbed.emulator.hosts._process_per_host import ProcessPerHost
 from testbed.emulator.hosts._programs import Programs
 from testbed.emulator.hosts._shared_processes import SharedProcesses
+from testbed.emulator.hosts._skipping_fleet import SkippingFleet
 from testbed.emulator.network import Network, _neighbours
 from testbed.emulator.network.detours import Detours
 from testbed.emulator.network.multicast import Multicast
@@ -58,6 +59,9 @@ AGENTS: Mapping[str, Callable[..., Fleet]] = {
 class Session:
     """A context manager. The network and its agents run inside it, and end with it."""
 
+    skipping: SkippingFleet | None = None
+    """The fleet, if it can skip idle time."""
+
     def __init__(
         self,
         graph: Graph,
@@ -73,6 +77,7 @@ class Session:
         whole_paths: bool = False,
         payload_bytes: int = 0,
         congestion_control: str = "",
+        clock: str = "real",
     ) -> None:
         """`protocols` are names or paths of files. Agents write their traces below `trace`.
 
@@ -84,7 +89,8 @@ class Session:
         `seed` is for the random loss, delay and so on of links, if the testbed draws them and not
         the kernel. `later` has the impairments that `impair` may set later, see
         `testbed.experiment.faults.weather`. `whole_paths` is as for `shaping.apply`. It is ignored
-        for programs and for protocols that multicast.
+        for programs and for protocols that multicast. With the `clock` "skip", one process drives
+        all agents, and `skip` may be called.
         """
         self.graph = graph
         self.trace = trace
@@ -98,6 +104,7 @@ class Session:
         self._addresses = [str(host.address) for host in graph.hosts]
         self._protocols = tuple(protocols)
         self._agents = agents
+        self._clock = clock
         self._processes_per_core = crews_per_core
         self._nice = nice
         self._seed = seed
@@ -133,12 +140,16 @@ class Session:
             make = AGENTS[self._agents]
             if self.program is not None:
                 make = self._programs
+            elif self._clock == "skip":
+                make = SkippingFleet
             elif make is SharedProcesses:
                 make = partial(SharedProcesses, per_core=self._processes_per_core)
             self.fleet: Fleet = make(
                 hosts, control=Path(folder), trace=self.trace, protocols=self._protocols
             )
             stack.callback(self.fleet.close)
+            if isinstance(self.fleet, SkippingFleet):
+                self.skipping = self.fleet
             self._control = AgentControl(
                 self.fleet,
                 self._names,
@@ -149,6 +160,7 @@ class Session:
                 on_infection=self._note_infection,
                 program=self.program,
                 nice=self._nice,
+                now_ns=self.now_ns,
             )
             self._accounting = Accounting(
                 self.net,
@@ -207,17 +219,22 @@ class Session:
     ) -> None:
         self._stack.close()
 
-    def start(self, orders: Sequence[Order]) -> int:
-        """Starts runs on all agents at the same time. Returns that time (monotonic, in ns)."""
+    def start(self, orders: Sequence[Order], spare_s: float = 0.0) -> int:
+        """Starts runs on all agents at the same time, `spare_s` later than they need to prepare.
+        Returns that time, see `now_ns`."""
         if not self.fleet.rests:  # a program that was started again may take seconds
             self._control.await_restarts()
         for edges in {order.overlay for order in orders} - self._overlays.keys():
             path = self._folder / f"{len(self._overlays)}.edges"
             path.write_text(edges, encoding="utf-8")
             self._overlays[edges] = str(path)
-        lead_s = self.fleet.lead_s(self.graph.nodes, len(orders))
-        at_ns = time.monotonic_ns() + int(lead_s * 1e9)
-        runs = [asdict(order) | {"overlay": self._overlays[order.overlay]} for order in orders]
+        lead_s = self.fleet.lead_s(self.graph.nodes, len(orders)) + spare_s
+        at_ns = self.now_ns() + int(lead_s * 1e9)
+        runs = [
+            {each.name: getattr(order, each.name) for each in fields(order)}  # `asdict` is slow
+            | {"overlay": self._overlays[order.overlay]}
+            for order in orders
+        ]
         self._accounting.note_start(any(order.payload_bytes > MAX_SMALL for order in orders))
         self._control.start_runs(runs, at_ns)
         return at_ns
@@ -299,6 +316,24 @@ class Session:
         while (left_s := monotonic_s - time.monotonic()) > 0:
             self._control.listen(min(left_s, PACE_S))
 
+    @property
+    def skipped_ns(self) -> int:
+        return self.skipping.skipped_ns if self.skipping else 0
+
+    def now_ns(self) -> int:
+        """The time on the agents' clock: the monotonic clock, plus the time that they skipped."""
+        return time.monotonic_ns() + self.skipped_ns
+
+    def skip(self, until_ns: int, run: int = 0, awaited: Collection[int] = ()) -> None:
+        """Lets the agents skip idle time up to `until_ns`, or until the `awaited` nodes have the
+        multicast of a `run`. It may return earlier, see `agents.runtime._skipping_process`."""
+        self._control.skip(until_ns, run, awaited)
+
+    @property
+    def skip_failure(self) -> str:
+        """Why the latest runs that skipped need real time; empty if they do not."""
+        return self.skipping.failure if self.skipping else ""
+
     def worked_s(self) -> float:
         """The processor time of the living agents and of the processes that delay their packets,
         divided among all processors."""
@@ -322,12 +357,11 @@ class Session:
             self.shaping.change(router, direction, impairment)
 
     def sample_core(self) -> tuple[int, list[Count]]:
-        """The packets that have left the core, with the monotonic time in ns at which they were
-        read."""
-        before_ns = time.monotonic_ns()
+        """The packets that have left the core, with the time of the reading, see `now_ns`."""
+        before_ns = self.now_ns()
         read = (count for name in sorted(self.graph.cores) for count in self.counters.read(name))
         counts = leaving_core(self.graph, read)
-        return (before_ns + time.monotonic_ns()) // 2, counts
+        return (before_ns + self.now_ns()) // 2, counts
 
     @contextmanager
     def trial(self) -> Iterator[None]:
@@ -374,6 +408,7 @@ class Session:
                 **self.shaping.facts(),
                 "composed_loss": {f"{a}->{b}": loss for (a, b), loss in losses.items()},
                 "datagrams": sent,
+                **({"skipped_s": self.skipped_ns / 1e9} if self.skipping else {}),
                 "killed_agents": self._control.kills,
             },
             self._control.void_runs(),

@@ -18,7 +18,7 @@ from testbed.runner._run_tables import flight_s
 
 
 class Ending:
-    """For the runs of one batch. Times are monotonic nanoseconds."""
+    """For the runs of one batch. Times are nanoseconds on the agents' clock."""
 
     def __init__(self, session: Session, cell: Cell, round_s: float, player: FaultInjector) -> None:
         self._session, self._player = session, player

@@ -29,7 +29,7 @@ class Snapshot:
     """The counters of some routers."""
 
     times_ns: dict[str, int] = field(default_factory=dict)
-    """The monotonic time at which each router was read."""
+    """When each router was read, on the agents' clock."""
     counts: dict[int, list[Count]] = field(default_factory=dict)
     """By run."""
 
@@ -56,7 +56,7 @@ class LoadMeter:
                 time_ns, by_run = time.monotonic_ns(), {_ANY_RUN: session.counters.read(router)}
             else:
                 time_ns, by_run = session.run_counters.read(router)
-            snapshot.times_ns[router] = time_ns
+            snapshot.times_ns[router] = time_ns + session.skipped_ns
             for run, counts in by_run.items():
                 snapshot.counts.setdefault(run, []).extend(counts)
         return snapshot

@@ -30,6 +30,7 @@ _SUPPORTED = (
     "payload_bytes",
     "payloads",
     "congestion_control",
+    "clock",
 )
 """The settings of `[run]` that a replay follows, or that do not change the course of a run."""
 

@@ -1,6 +1,7 @@
 """Repeats the runs of a cell that are void only because the machine was busy.
 
-Whether a run is repeated depends on its lateness, never on its result.
+Whether a run is repeated depends on its lateness, never on its result. Likewise, a cell is repeated
+in real time if skipping its idle time has failed.
 """
 
 from __future__ import annotations
@@ -12,12 +13,13 @@ from math import ceil
 import pandas as pd
 
 from testbed.emulator.hosts.session import Session
-from testbed.experiment import Cell, Experiment
+from testbed.experiment import Cell, Experiment, _skipping
 from testbed.experiment.link_state import fixed_concurrency
 from testbed.experiment.replicates import Replicate, concurrency
 from testbed.progress import Progress
 from testbed.records.fidelity import health
 from testbed.records.fidelity.expected_lateness import without_expected_lateness
+from testbed.runner.emulation import _skipping_pace
 from testbed.runner.emulation._tables import EmulationTables
 from testbed.runner.emulation._workloads import Workloads
 from testbed.runner.emulation.duration import planned_s, playing_s
@@ -58,6 +60,10 @@ class Retries:
     def play(self, cell: Cell) -> None:
         """Runs a cell. If its runs are void only because of lateness, repeats them at a slower
         pace. A program keeps its own pace, so of its streams only short ones are repeated."""
+        if _skipping.skips(cell):
+            if self._skip(cell):
+                return
+            cell = _skipping_pace.for_one_process(_skipping.with_clock(cell, "real"))
         if cell.run.kind == "dissemination" and not cell.faults:
             self._spread_calmly(cell)
             return
@@ -66,6 +72,42 @@ class Retries:
             return
         for part in self._parts(cell):
             self._in_time(part)
+
+    def _skip(self, cell: Cell) -> bool:
+        """Plays a cell that skips idle time until its runs are on time, at most `ATTEMPTS` times.
+
+        If skipping fails in one run, forgets all runs and returns false. Long runs fail more often
+        than short ones, so the others would be no fair sample.
+        """
+        session = self._session
+        assert session.skipping is not None
+        for attempt in range(ATTEMPTS):
+            first = len(self._tables.replicates)
+            session.mark_losses()
+            session.skipping.forget_failure()
+            self._workloads.play(_skipping_pace.paced(cell))
+            session.wait_until_idle()  # an overtaken datagram shows when it arrives
+            judged, _ = self._judge(self._tables.replicates[first:])
+            if session.skip_failure:
+                self._fall_back(cell, set(judged["run"]))
+                return False
+            if attempt + 1 == ATTEMPTS or not health.cell_void_for_lateness(judged):
+                break
+            self._repeat(cell, set(judged["run"]), len(judged))
+            session.discard_losses()
+        self._progress.judged(len(judged), int(judged["voided"].sum()))
+        return True
+
+    def _fall_back(self, cell: Cell, runs: set[int]) -> None:
+        """Forgets the runs of a cell that could not skip, and records why."""
+        name, why = f"{cell.protocol}, {cell.nodes} nodes", self._session.skip_failure
+        self._tables.forget(runs)
+        self._tables.in_real_time.append({"cell": cell.index, "name": name, "reason": why})
+        self._session.discard_losses()
+        if self._session.run_counters:
+            self._session.run_counters.clear()
+        self._progress.note(f"{name}: repeated in real time")
+        self._progress.expect(planned_s(self._experiment, _skipping.with_clock(cell, "real")))
 
     def _parts(self, cell: Cell) -> Iterator[Cell]:
         """Divides a saturated cell into short ones. Their length follows from the pace at the time

@@ -31,6 +31,8 @@ class EmulationTables(RunTableBuffer):
         """How often a cell was repeated because its runs were late."""
         self.repeated_runs = 0
         """The runs that were discarded then."""
+        self.in_real_time: list[dict[str, object]] = []
+        """The cells that were repeated in real time because skipping failed, with the reason."""
         self.run_numbers = itertools.count(self.parts.last("run", 0) + 1)
         self._written: list[dict[str, pd.DataFrame]] = []
         """The tables `runs` and `batches` of the parts that the present network has already."""
@@ -62,13 +64,17 @@ class EmulationTables(RunTableBuffer):
         self.torn += torn
         return events
 
-    def discard(self, cell: Cell, runs: set[int]) -> None:
-        """Forgets late runs of a cell with their events, and counts the repetition."""
+    def forget(self, runs: set[int]) -> None:
+        """Forgets runs with their events."""
         self.drop(runs)
         for place, events in enumerate(self.events):
             mine = events["run"].isin(runs)
             if mine.any():
                 self.events[place] = events[~mine]
+
+    def discard(self, cell: Cell, runs: set[int]) -> None:
+        """Forgets late runs of a cell, and counts the repetition."""
+        self.forget(runs)
         self.repeated += 1
         self.repeated_runs += len(runs)
         self._discarded[cell.index] += len(runs)

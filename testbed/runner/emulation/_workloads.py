@@ -19,6 +19,7 @@ from testbed.emulator.hosts.fault_injector import FaultInjector
 from testbed.emulator.hosts.session import Session
 from testbed.emulator.shaping.backend import has_rates
 from testbed.experiment import Cell, Experiment
+from testbed.experiment._skipping import skips
 from testbed.experiment.batches import Batch, batches, of_saturation
 from testbed.experiment.horizon import Horizon
 from testbed.experiment.programs import catalog
@@ -49,6 +50,9 @@ READING_S = 0.0005
 PAUSE_S = 20 * READING_S
 """While hosts are busy, two readings of all routers are so far apart for each link. So they take a
 twentieth of a processor from the agents."""
+
+SPARE_S = 2.0
+"""More time to prepare a run, so that a busy machine starts it on time. The rest is skipped."""
 
 
 class Workloads:
@@ -133,6 +137,8 @@ class Workloads:
 
         dissemination = Dissemination(self._session, batch, cell, round_s, self._progress)
         dissemination.play(self._start, ended)
+        if skips(cell) and self._session.skip_failure:  # the whole cell is repeated
+            return
         at_end = self._count_if_queued(cell)
         self._note_faults(cell, batch, dissemination.player)
         self._judge_links(batch.replicates)
@@ -167,7 +173,7 @@ class Workloads:
         at_core = read_periods(cell, everywhere)
         due = replicates[0].start_ns / 1e9 + cell.run.warmup_rounds * round_s
         for period in range(periods + 1):
-            self._session.wait_until(due + period * round_s)
+            self._advance(cell, due + period * round_s)
             if period in at_core:
                 snapshots.append(self._meter.read(everywhere=period in everywhere))
             self._show_core()
@@ -176,13 +182,22 @@ class Workloads:
         deaths = self._session.deaths()
         self._session.stop([replicate.order.run for replicate in replicates])
         for replicate in replicates:
-            replicate.stop_ns = time.monotonic_ns()
+            replicate.stop_ns = self._session.now_ns()
             replicate.reasons += deaths
         if cell.faults:
             player.end()
             self._note_faults(cell, batch, player)
         self._judge_links(replicates)
         self._meter.add_periods(replicates, snapshots, [*map(at_core.index, everywhere)])
+
+    def _advance(self, cell: Cell, until_s: float) -> None:
+        """Lets the agents' clock reach a time, unless skipping fails."""
+        session, until_ns = self._session, int(until_s * 1e9)
+        if not skips(cell):
+            session.wait_until(until_s - session.skipped_ns / 1e9)
+            return
+        while session.now_ns() < until_ns and not session.skip_failure:
+            session.skip(until_ns)
 
     def _show_core(self) -> None:
         if self._progress.wants_core():
@@ -284,7 +299,8 @@ class Workloads:
         )
 
     def _start(self, replicates: Sequence[Replicate]) -> None:
-        start_ns = self._session.start([replicate.order for replicate in replicates])
+        spare_s = SPARE_S if skips(replicates[0].cell) else 0.0
+        start_ns = self._session.start([replicate.order for replicate in replicates], spare_s)
         for replicate in replicates:
             replicate.start_ns = start_ns + replicate.order.first_ns
         self._tables.replicates += replicates

@@ -12,6 +12,9 @@ from testbed.experiment.replicates import concurrency, spacing_s, warm_up_s
 EXPECTED_ROUNDS = 7
 """Rounds that a dissemination takes, to estimate the time left."""
 
+_SKIPPING_DATAGRAMS_PER_S = 10_000
+"""About what one processor handles if it never waits."""
+
 
 def expected_s(cell: Cell) -> float:
     """Roughly how long a cell takes, for the progress bar."""
@@ -27,6 +30,8 @@ def start_s(cell: Cell) -> float:
 def playing_s(cell: Cell) -> float:
     """Roughly how long the runs of a cell take."""
     run, round_s = cell.run, cell.run.planned_round_s
+    if run.clock == "skip":
+        return _datagrams(cell) / _SKIPPING_DATAGRAMS_PER_S
     at_once = concurrency(cell, round_s)
     if run.kind == "saturated":
         return (run.rounds / at_once + run.warmup_rounds) * round_s
@@ -47,6 +52,14 @@ def planned_s(experiment: Experiment, cell: Cell) -> float:
     sees itself if the machine is slower."""
     (most,) = (c.run.datagrams_per_s for c in experiment.cells if c.index == cell.index)
     return playing_s(replace(cell, run=replace(cell.run, datagrams_per_s=most)))
+
+
+def _datagrams(cell: Cell) -> float:
+    """Roughly how many datagrams the runs of a cell send, unless they are streams."""
+    run, a_round = cell.run, cell.nodes * int(cell.options.get("fan_out", 1))
+    if run.kind == "saturated":
+        return run.rounds * a_round
+    return run.repeats * (spacing_s(cell) * run.datagrams_per_s + run.linger_rounds * a_round)
 
 
 def _rounds_to_all(cell: Cell) -> float:

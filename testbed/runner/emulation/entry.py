@@ -10,7 +10,7 @@ from pathlib import Path
 from testbed import _spelling
 from testbed.emulator import lab
 from testbed.errors import TestbedError
-from testbed.experiment import Experiment, _engines, link_state, without
+from testbed.experiment import Experiment, _engines, _skipping, link_state, without
 from testbed.experiment.programs import catalog as programs
 from testbed.experiment.programs.description import check_commands
 from testbed.progress import Progress
@@ -44,6 +44,7 @@ def emulate(
     """
     experiment = _without_modelled_tcp(experiment)
     _engines.check_engine(experiment.cells, "hosts")
+    _skipping.check(experiment.cells, pcap=pcap)
     for source in dict.fromkeys(cell.protocol_source for cell in experiment.cells):
         if program := programs.find(source):
             check_commands(program)
@@ -121,6 +122,7 @@ def run(
         plan = _finish.plan(experiment, 0, "emulated", pcap=pcap)
         seed = unfinished.seed_of(folder, plan, seed)
     seed = secrets.randbits(32) if seed is None else seed
+    _skipping.check(experiment.cells, pcap=pcap)
     preflight_check(experiment.cells)
     link_state.announce(experiment.cells)
     progress.expect(sum(map(expected_s, experiment.cells)))

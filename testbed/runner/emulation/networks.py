@@ -130,6 +130,7 @@ class Emulation(EmulationTables):
             "repeated_cells": self.repeated,
             "repeated_runs": self.repeated_runs,
             "captures": self.notes,
+            "in_real_time": self.in_real_time,
             **Pressure.now().since(self._since),
         }
         tables = {
@@ -148,7 +149,7 @@ class Emulation(EmulationTables):
         )
         self.run_numbers = itertools.count(number)
         self.torn, self.repeated, self.notes, self.complaints = 0, 0, [], []
-        self.repeated_runs = 0
+        self.repeated_runs, self.in_real_time = 0, []
         self.windows, self.unplugged, self._since = {}, {}, Pressure.now()
         return {name: tables[name] for name in WRITTEN}
 
@@ -212,6 +213,7 @@ class Emulation(EmulationTables):
                 options=cells[0].options,
                 payload_bytes=cells[0].run.payload_bytes,
                 congestion_control=cells[0].run.congestion_control,
+                clock=cells[0].run.clock,
                 whole_paths=self.captures is None and not _needs_router_times(graph, cells),
             ) as session:
                 self.progress.advance(sum(map(start_s, cells)))
@@ -320,7 +322,7 @@ def _trace_folder(logs: dict[str, bytes]) -> Iterator[Path]:
             logs |= {path.name: path.read_bytes() for path in sorted(Path(name).glob("h*.log"))}
 
 
-def _session(cell: Cell) -> tuple[int, tuple[str, str, float], tuple[str, str]]:
+def _session(cell: Cell) -> tuple[int, tuple[str, str, float], tuple[str, str], str]:
     """The key by which cells are grouped into sessions. Each program has a session of its own, and
     another one for other options, payloads or congestion control."""
     network = cell.topology, repr(sorted(cell.parameters.items())), cell.loss_ratio
@@ -328,7 +330,7 @@ def _session(cell: Cell) -> tuple[int, tuple[str, str, float], tuple[str, str]]:
     if programs.find(cell.protocol_source):
         settings = sorted(cell.options.items()), cell.run.payload_bytes, cell.run.congestion_control
         own = cell.protocol_source, repr(settings)
-    return cell.nodes, network, own
+    return cell.nodes, network, own, cell.run.clock
 
 
 def _needs_router_times(graph: Graph, cells: Sequence[Cell]) -> bool:

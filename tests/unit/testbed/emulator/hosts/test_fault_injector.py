@@ -46,6 +46,9 @@ class FakeSession(Recorder):
         self.fleet = Recorder([])
         self.detours = Recorder([])
 
+    def now_ns(self) -> int:
+        return time.monotonic_ns()
+
 
 def ended(fault: Fault) -> list[str]:
     """What is asked of the session when the fault has been played and all is undone."""
