@@ -133,8 +133,9 @@ class Accounting:
             end_agents()
             sent = sum(host.sent for host in stood.hosts.values())
             # Only the first fragment of a datagram has ports. So with fragments, the counts do not
-            # match.
-            whole = not self._counters.fragments()
+            # match. Nor do they with broadcasts, whose copies nothing counts.
+            copied = _kernel_counts.has_broadcasts(self._net, self._graph)
+            whole = not (copied or self._counters.fragments())
             imbalances = (
                 conservation.imbalances(self._graph, stood, kills=self._kills) if whole else []
             )

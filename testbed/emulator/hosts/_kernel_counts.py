@@ -142,6 +142,17 @@ def datagrams(net: Nodes, graph: Graph) -> tuple[int, int]:
     return sent, ended
 
 
+def has_broadcasts(net: Nodes, graph: Graph) -> bool:
+    """Whether any host has sent a broadcast or an IP multicast."""
+    with namespaces.restore_netns():
+        for host in graph.hosts:
+            namespaces.setns(net.get(host.name).netns, namespaces.CLONE_NEWNET)
+            counts = snmp.read("netstat")["IpExt"]
+            if counts["OutBcastPkts"] or counts["OutMcastPkts"]:
+                return True
+    return False
+
+
 def overflows(netns: int) -> int:
     """The datagrams so far that found their socket full, in a namespace."""
     with namespaces.in_netns(netns):

@@ -3,26 +3,23 @@
 from __future__ import annotations
 
 import os
-import re
 import signal
 from collections.abc import Callable, Sequence
 from functools import partial
 from time import monotonic_ns
 from typing import NamedTuple
 
-from testbed.emulator.programs import _host_sandbox
+from testbed.emulator.programs import _host_sandbox, _terminal
 from testbed.emulator.programs._event_loop import EventLoop
-from testbed.emulator.programs._node import READ_BYTES, HostProgram
+from testbed.emulator.programs._node import HostProgram
 from testbed.emulator.programs._output_parser import printable
+from testbed.experiment.programs._plain_text import plain
 
 PATIENCE_NS = 10_000_000_000
 """The time limit for a command that is to end."""
 
 MOST_BYTES = 1 << 24
 """The most bytes that are kept of a command's output."""
-
-
-COLOUR = re.compile(r"\x1b\[[0-9;]*m")
 
 
 class Result(NamedTuple):
@@ -35,7 +32,7 @@ class Result(NamedTuple):
     def __str__(self) -> str:
         late = self.status == -signal.SIGKILL
         how = "did not end in time" if late else f"ended with {self.status}"
-        lines = [line for line in COLOUR.sub("", self.said).split("\n") if line.strip()]
+        lines = [line for line in plain(self.said).split("\n") if line.strip()]
         return f"{how}: {printable(lines[-1]) if lines else ''!r}"
 
 
@@ -71,7 +68,10 @@ class Commands:
         it comes. Such a command may run as long as it likes, and so may one for which the driver is
         `patient`."""
         assert node.life is not None
-        pid, output = _host_sandbox.run(node.life.pid, node.place, words, node.environment())
+        terminal = hear is not None and node.wants_terminal
+        env = node.environment()
+        pid, output = _host_sandbox.run(node.life.pid, node.place, words, env, terminal)
+        node.lacks_terminal |= terminal and not os.isatty(output)
         os.set_blocking(output, False)
         printed = bytearray()
         self._running[pid] = _Command(output, printed, hear or printed.extend, then, hear is None)
@@ -95,13 +95,8 @@ class Commands:
     def _read(self, pid: int) -> bool:
         """Reads some output. Returns whether there was any."""
         command = self._running[pid]
-        try:
-            data = os.read(command.output, READ_BYTES)
-        except BlockingIOError:  # a process that it started may still hold the pipe open
-            return False
-        if not data:
-            self._loop.forget(command.output)
-        elif len(command.said) < MOST_BYTES:
+        data = _terminal.read(command.output)
+        if data and len(command.said) < MOST_BYTES:
             command.hear(data)
         return bool(data)
 

@@ -3,6 +3,9 @@
 The id of a multicast travels inside the program's message. Time 0 of a multicast is when its
 source gets the order. A command that gives the order takes from 20 ms to a second to reach the
 program, so then time 0 is the end of the command, or the first delivery if that is earlier.
+
+Many programs do not print their own multicasts. So if another host delivers a multicast before its
+source does, the source has had it since time 0.
 """
 
 from __future__ import annotations
@@ -66,6 +69,8 @@ STAGGER_S = 1.0
 class Runs:
     """All current runs."""
 
+    _credits_sources = True
+
     def __init__(
         self,
         journal: SharedTrace,
@@ -77,6 +82,14 @@ class Runs:
         self.active: dict[int, ProgramRun] = {}
         self.has_deliveries = False
         """Whether any program has delivered a multicast, even after its run."""
+        self.has_spread = False
+        """Whether any multicast has reached another host than its source."""
+        self._sources_report = False
+        """Whether any source has reported its own multicast."""
+        self._unnamed: dict[int, list[Multicast]] = {}
+        """By source, the multicasts whose ids it has yet to print, oldest first."""
+        self._printed: dict[int, set[str]] = {}
+        """By source, the ids that it has printed as sent."""
         self._pages = [NodeTrace(journal, node) for node in range(nodes)]
         self._report = report
         self._known: dict[str, Multicast] = {}
@@ -112,11 +125,38 @@ class Runs:
         if run := self.active.get(multicast.run):
             run.accepted[multicast.id] = now_ns
 
+    def await_id(self, multicast: Multicast) -> None:
+        """Records that the source will print an id of its own for a multicast."""
+        self._unnamed.setdefault(multicast.source, []).append(multicast)
+
+    def unnamed(self, node: int) -> list[Multicast]:
+        """The multicasts of current runs for which a source has printed no id so far."""
+        return [each for each in self._unnamed.get(node, ()) if each.run in self.active]
+
+    def take_id(self, node: int, id: str, now_ns: int) -> None:
+        """Gives an id that a node has printed to its oldest multicast without one, unless the node
+        only sends a message again or passes it on."""
+        printed = self._printed.setdefault(node, set())
+        if id not in printed and self._names.get(id) not in self._known and self.unnamed(node):
+            oldest, *self._unnamed[node] = self.unnamed(node)
+            self.rename(oldest, id, now_ns)
+        printed.add(id)
+
+    def forget_ids(self, node: int) -> None:
+        """Records that a program has ended. The next one has no orders, and may count anew."""
+        self._unnamed.pop(node, None)
+        self._printed.pop(node, None)
+
+    def id_of(self, multicast: Multicast) -> str:
+        """The id by which the programs know a multicast."""
+        return next((id for id, ours in self._names.items() if ours == multicast.id), multicast.id)
+
     def rename(self, multicast: Multicast, id: str, now_ns: int) -> None:
         """Records that the system has given an id of its own to a multicast, and that the source
         has the multicast. Others may have delivered it before the source's command ended."""
         self._names[id] = multicast.id
-        early = self._early.pop(id, {})
+        # An earlier multicast may have had the same id.
+        early = {node: ns for node, ns in self._early.pop(id, {}).items() if ns >= multicast.due_ns}
         self.deliver(multicast.source, id, min([now_ns, *early.values()]), asked=True)
         for node, at_ns in early.items():
             self.deliver(node, id, at_ns, asked=node == multicast.source)
@@ -129,7 +169,7 @@ class Runs:
         `asked` says that the program did not report it by itself. If it does so as well, that is no
         duplicate. `lag_ns` is how much earlier a question would have found the multicast."""
         self.has_deliveries = True
-        if self._renames and id not in self._names and id not in self._known:
+        if self._renames and self._names.get(id, id) not in self._known:
             self._early.setdefault(id, {}).setdefault(node, now_ns)
             if len(self._early) > EARLY:
                 del self._early[next(iter(self._early))]
@@ -138,6 +178,11 @@ class Runs:
         run = None if multicast is None else self.active.get(multicast.run)
         if multicast is None or run is None:  # unknown, or from a run that is over
             return
+        source = multicast.source
+        self.has_spread |= node != source
+        self._sources_report |= node == source and not asked
+        if self._credits_sources and node != source and id in run.told:
+            self.deliver(source, id, min(now_ns, run.accepted.get(id, now_ns)), asked=True)
         had = run.has.setdefault(node, set())
         if id in had:
             if not asked and (node, id) not in run.asked:
@@ -185,7 +230,11 @@ class Runs:
 
     def _undelivered(self, run: ProgramRun) -> None:
         for id, told_ns in [*run.told.items()]:
-            self._sent(run, self._known[id], told_ns)
+            self._sent(run, multicast := self._known[id], told_ns)
+            if self.has_spread and id in run.accepted and not self._sources_report:
+                name = {"origin": multicast.source, "sequence": multicast.sequence}
+                page = self._pages[multicast.source]
+                page.write(Event.deliver, run.number, told_ns, value=0.0, **name)
 
     def _sent(self, run: ProgramRun, multicast: Multicast, at_ns: int) -> None:
         self._write_sent(run, multicast, min(at_ns, run.accepted.get(multicast.id, at_ns)), 0)
@@ -200,6 +249,8 @@ class Runs:
 class MaelstromRuns(Runs):
     """Runs by Maelstrom's rules: a broadcast is *known* once it is acknowledged or read. The
     `value` of its event is the time from the order until then, in ns."""
+
+    _credits_sources = False
 
     def begin(self, order: Mapping[str, Any], at_ns: int) -> Iterator[Multicast]:
         """Several sources broadcast at random times within each interval, not all at once."""

@@ -22,6 +22,7 @@ from typing import NamedTuple, NoReturn
 
 from testbed.emulator.kernel import namespaces as ns
 from testbed.emulator.lab import init_process
+from testbed.emulator.programs._terminal import open_output
 
 PAUSE, GO_ON, END = signal.SIGUSR1, signal.SIGUSR2, signal.SIGTERM
 """Signals to the first process of a host: pause all processes, continue them, end them."""
@@ -67,14 +68,14 @@ class RunningProgram(NamedTuple):
     pid: int
     stdin: int
     stdout: int
-    """Standard output and, unless it has a pipe of its own, standard error."""
-    stderr: int | None
+    """A pipe or a terminal."""
+    stderr: int
     status: int
     """Holds an `Ending` as JSON when the program has ended by itself."""
 
     @property
     def pipes(self) -> list[int]:
-        return [pipe for pipe in self[1:] if pipe is not None]
+        return [*self[1:]]
 
 
 class Ending(NamedTuple):
@@ -92,16 +93,16 @@ def start(
     env: Mapping[str, str],
     stop: int,
     *,
-    apart: bool = False,
+    terminal: bool = False,
 ) -> RunningProgram:
     """Starts a program on a host whose network namespace the caller is in.
 
-    `stop` is the signal that ends the program. `apart` gives its standard error a pipe of its own.
+    `stop` is the signal that ends the program. `terminal` asks for one as its standard output.
     A command that cannot be run says so on its output and ends with `NOT_STARTED`.
     """
     stdin, to_stdin = os.pipe()
-    from_stdout, stdout = os.pipe()
-    from_stderr, stderr = os.pipe() if apart else (None, stdout)
+    from_stdout, stdout = open_output(terminal)
+    from_stderr, stderr = os.pipe()
     from_status, status = os.pipe()
     home = os.open("/proc/self/ns/pid", os.O_RDONLY | os.O_CLOEXEC)
     try:
@@ -117,12 +118,16 @@ def start(
 
 
 def run(
-    first: int, place: HostSandbox, words: Sequence[str], env: Mapping[str, str]
+    first: int,
+    place: HostSandbox,
+    words: Sequence[str],
+    env: Mapping[str, str],
+    terminal: bool = False,
 ) -> tuple[int, int]:
     """Runs a command on the host whose first process has the number `first`. Returns the number of
-    the process to wait for, and a pipe with its output.
+    the process to wait for, and a pipe or a `terminal` with its output.
     """
-    output, written = os.pipe()
+    output, written = open_output(terminal)
     pid = os.fork()
     if pid == 0:
         status = NOT_STARTED
@@ -168,8 +173,7 @@ def _live(
         if program == 0:
             os.close(3)
             _become(place, words, env)
-        for descriptor in (0, 1):  # otherwise the pipes would stay open after the program's end
-            os.close(descriptor)
+        os.close(0)  # so that the driver notices if the program closes its input
         ending = _wait(program, stop, heard)
         os.write(3, json.dumps(ending).encode())
         status = 0

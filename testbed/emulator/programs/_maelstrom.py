@@ -20,9 +20,10 @@ from select import EPOLLIN, EPOLLOUT, epoll
 from time import monotonic_ns
 from typing import Any
 
+from testbed.emulator.programs import _terminal
 from testbed.emulator.programs._deliveries import MaelstromRuns
 from testbed.emulator.programs._maelstrom_client import Client, ProtocolError
-from testbed.emulator.programs._node import READ_BYTES, HostProgram
+from testbed.emulator.programs._node import HostProgram
 from testbed.emulator.programs._output_parser import Lines, ProgramEvent, printable
 from testbed.emulator.programs._transport import WIRES, TooLong, Transport
 from testbed.experiment.programs.note_names import TRANSIT
@@ -84,7 +85,6 @@ class MaelstromNode(HostProgram):
     Its log has its standard error, the replies that failed, and the end of its standard output.
     """
 
-    apart = True
     records: MaelstromRuns
     """Where its replies are recorded. The driver sets this."""
 
@@ -102,16 +102,11 @@ class MaelstromNode(HostProgram):
         self._bridge = Bridge(self._cluster, self.number, self.life.stdin, self.records, self.log)
 
     def sources(self) -> Mapping[int, Callable[[int], Iterator[ProgramEvent]]]:
-        assert self.life is not None and self.life.stderr is not None
-        return {
-            self.life.stdout: self.hear,
-            self.life.stderr: self._hear_errors,
-            self._bridge.fileno(): self._carry,
-        }
+        return {**super().sources(), self._bridge.fileno(): self._carry}
 
     def hear(self, now_ns: int) -> Iterator[ProgramEvent]:
         assert self.life is not None
-        self._route(_read(self.life.stdout), now_ns)
+        self._route(_terminal.read(self.life.stdout), now_ns)
         if not self.up and "init" in self._bridge.client.done:
             yield ProgramEvent("ready", "")
 
@@ -159,36 +154,20 @@ class MaelstromNode(HostProgram):
 
     @property
     def last_words(self) -> str:
-        return super().last_words if self._last else "its standard error is empty"
+        return super().last_words if self.recent else "its standard error is empty"
 
     def end(self) -> tuple[list[ProgramEvent], str]:
-        assert self.life is not None and self.life.stderr is not None
-        events: list[ProgramEvent] = []
-        while data := _read(self.life.stderr):
-            events += self._understand(self._lines.take(data), data, 0)
-        while data := _read(self.life.stdout):
+        assert self.life is not None
+        while data := _terminal.read(self.life.stdout):
             self._route(data, monotonic_ns())
         if lines := [line[:LINE_LETTERS] for line in (*self._printed, *self._messages.end())]:
             self.log("\n".join(["the last lines of its standard output:", *lines]))
         self._bridge.close()
-        more, how = super().end()
-        return [*events, *more], how
-
-    def _hear_errors(self, now_ns: int) -> Iterator[ProgramEvent]:
-        assert self.life is not None and self.life.stderr is not None
-        data = _read(self.life.stderr)
-        yield from self._understand(self._lines.take(data), data, now_ns)
+        return super().end()
 
     def _carry(self, now_ns: int) -> Iterator[ProgramEvent]:
         self._bridge.carry(now_ns)
         return iter(())
-
-
-def _read(pipe: int) -> bytes:
-    try:
-        return os.read(pipe, READ_BYTES)
-    except BlockingIOError:
-        return b""
 
 
 class Bridge:

@@ -6,7 +6,6 @@ from __future__ import annotations
 import json
 import os
 import random
-import re
 import signal
 import socket
 from collections import Counter, deque
@@ -15,7 +14,7 @@ from itertools import chain
 from pathlib import Path
 
 from testbed.emulator.kernel import open_ports
-from testbed.emulator.programs import _host_sandbox
+from testbed.emulator.programs import _host_sandbox, _terminal
 from testbed.emulator.programs._host_sandbox import Ending, HostSandbox, RunningProgram
 from testbed.emulator.programs._log import HostLog
 from testbed.emulator.programs._output_parser import (
@@ -28,14 +27,17 @@ from testbed.emulator.programs._output_parser import (
 from testbed.emulator.programs._polling import Answers
 from testbed.emulator.programs._sent_bytes import SentBytes
 from testbed.emulator.programs._usage import children
+from testbed.experiment.programs._plain_text import matches
 from testbed.experiment.programs.description import Program
 
-READ_BYTES = 1 << 16
 AT_ONCE = 1000
 """Linux queues 10 lines of syslog by default, and at most 512 on common systems."""
 
 MOST_LINES, MOST_MB = 10_000, 10
 """The most that a program may print in a second. More would delay the lines of the other hosts."""
+
+RECENT_LINES, RECENT_LETTERS = 200, 1000
+"""How much of the latest output is kept for error messages."""
 
 MOST_UNSENT = 1 << 25
 """The most bytes that wait for a program's standard input: two of the largest payloads."""
@@ -83,9 +85,6 @@ class Group:
 class HostProgram:
     """The program of one host, which may be started several times."""
 
-    apart = False
-    """Whether its standard error has a pipe of its own."""
-
     def __init__(
         self, program: Program, group: Group, number: int, control: Path, logs: Path, seed: int
     ) -> None:
@@ -120,12 +119,16 @@ class HostProgram:
         """How the first of them ended, if it failed the last time."""
         self.unsent = bytearray()
         """The bytes for which its standard input has no room yet."""
+        self.wants_terminal = program.terminal and not program.speaks
+        self.lacks_terminal = False
+        self.in_block = False
+        """Whether the latest output looked like a full buffer."""
         self._group = group
-        self._lines, self._beside = Lines(), Lines()
+        self._lines, self._errors, self._beside = Lines(), Lines(), Lines()
         self.answers = Answers()
         self._ear = OutputParser({**program.patterns, **program.events})
         self._log = HostLog(logs / f"{self.name}.log")
-        self._last: deque[str] = deque(maxlen=1)
+        self.recent: deque[str] = deque(maxlen=RECENT_LINES)
         self._second = self._count = self._bytes = 0
         self.syslog = self._open_syslog()
 
@@ -140,24 +143,37 @@ class HostProgram:
             path.parent.mkdir(parents=True, exist_ok=True)
             path.write_text(text.format_map(self.values))
         roles = chain.from_iterable(self.program.on(self.program.roles, self.number))
-        wanted = self.program.start + tuple(roles) + (self.program.join if first else ())
-        words = self.program.filled(wanted, self.values)
+        words = self.program.filled(self.program.start, self.values)
+        words += self._words_for_peers() if self.program.each_peer else ()
+        words += self.program.filled([*roles, *(self.program.join if first else ())], self.values)
         stop = signal.Signals[self.program.stop]
         self.sent_bytes.resume()
         self.life = _host_sandbox.start(
-            self.place, words, self.environment(), stop, apart=self.apart
+            self.place, words, self.environment(), stop, terminal=self.wants_terminal
         )
+        self.lacks_terminal = self.wants_terminal and not os.isatty(self.life.stdout)
         for descriptor in self.life.pipes:
             os.set_blocking(descriptor, False)
         # A line may hold a payload, also in hexadecimal.
         longest = LONGEST + 2 * self.payload_bytes
-        self._lines, self._beside = Lines(longest), Lines(longest)
+        self._lines, self._errors, self._beside = Lines(longest), Lines(longest), Lines(longest)
         self.answers = Answers()
         self.up = self.ready = False
         self.known, self.convicted = set(), set()
         self.unsent.clear()
         self.why = self.gone = ""
         self.since_ns = now_ns
+
+    def _words_for_peers(self) -> Iterator[str]:
+        for other, address in enumerate(self._group.addresses):
+            if other != self.number:
+                peer = {
+                    "peer": f"{address}:{self.program.ports[0]}",
+                    "peer_address": address,
+                    "peer_name": self._group.hostnames[other],
+                    "peer_number": other,
+                }
+                yield from self.program.filled(self.program.each_peer, {**self.values, **peer})
 
     @property
     def runs(self) -> bool:
@@ -167,7 +183,7 @@ class HostProgram:
     def sources(self) -> Mapping[int, Callable[[int], Iterator[ProgramEvent]]]:
         """The descriptors to watch while the program runs. Each has the method that reads it."""
         assert self.life is not None
-        return {self.life.stdout: self.hear}
+        return {self.life.stdout: self.hear, self.life.stderr: self._hear_errors}
 
     def tell(self, values: Mapping[str, object]) -> str:
         """Has the program multicast by a line to its standard input. `values` are those of its
@@ -195,16 +211,22 @@ class HostProgram:
         folder = str(self.place.folder)
         variables = {f"TESTBED_{key.upper()}": str(value) for key, value in self.values.items()}
         variables |= {"HOME": folder, "TMPDIR": folder, "PATH": self.program.search_path}
+        if self.wants_terminal:  # nobody would answer a query to the terminal, or turn a page
+            variables |= {"TERM": "dumb", "PAGER": "cat"}
         return {**USUAL, **os.environ, **variables}
 
     def hear(self, now_ns: int) -> Iterator[ProgramEvent]:
         """Reads the program's output so far."""
         assert self.life is not None
-        try:
-            data = os.read(self.life.stdout, READ_BYTES)
-        except BlockingIOError:
-            return
+        data = _terminal.read(self.life.stdout)
         yield from self._understand(self._lines.take(data), data, now_ns)
+
+    def _hear_errors(self, now_ns: int) -> Iterator[ProgramEvent]:
+        assert self.life is not None
+        data = _terminal.read(self.life.stderr)
+        if self.wants_terminal:  # a terminal is slower, so earlier lines may still wait there
+            yield from self.hear(now_ns)
+        yield from self._understand(self._errors.take(data), data, now_ns, "errors")
 
     def hear_beside(self, data: bytes, now_ns: int) -> Iterator[ProgramEvent]:
         """Reads the output of the command that runs beside the program."""
@@ -226,14 +248,13 @@ class HostProgram:
     def id_in(self, output: str) -> str:
         """The id that the system has given to a multicast, in the output of the command that sent
         it, or ""."""
-        match = re.search(self.program.patterns["sent"], output, re.MULTILINE)
-        return match["id"] if match else ""
+        return next((match["id"] for match in matches(self.program.patterns["sent"], output)), "")
 
     def hear_syslog(self, now_ns: int) -> Iterator[ProgramEvent]:
         """Reads what the program has sent to syslog(3) so far, or the first `AT_ONCE` lines."""
         for _ in range(AT_ONCE):
             try:
-                data = self.syslog.recv(READ_BYTES)
+                data = self.syslog.recv(_terminal.READ_BYTES)
             except BlockingIOError:
                 return
             line = data.rstrip(b"\0\n").partition(b">")[2] or data
@@ -245,15 +266,13 @@ class HostProgram:
         ended."""
         assert self.life is not None
         events: list[ProgramEvent] = []
-        while True:  # the pipe still holds all its output
-            try:
-                data = os.read(self.life.stdout, READ_BYTES)
-            except BlockingIOError:
-                data = b""
-            if not data:
-                break
-            events += self._understand(self._lines.take(data), data, 0)
-        events += self._understand(self._lines.end(), b"", 0)
+        for source, lines, name in (
+            (self.life.stdout, self._lines, "output"),
+            (self.life.stderr, self._errors, "errors"),
+        ):
+            while data := _terminal.read(source):
+                events += self._understand(lines.take(data), data, 0, name)
+            events += self._understand(lines.end(), b"", 0)
         try:
             report = os.read(self.life.status, 1000)
         except BlockingIOError:
@@ -269,7 +288,8 @@ class HostProgram:
 
     @property
     def last_words(self) -> str:
-        return f"its last output: {self._last[0]!r}" if self._last else "it had printed nothing"
+        last = next(filter(None, map(printable, reversed(self.recent))), "")
+        return f"its last output: {last!r}" if last else "it had printed nothing"
 
     def look(self, others: int) -> bool:
         """Checks whether the program is ready. `others` is the number of hosts that it must
@@ -316,11 +336,12 @@ class HostProgram:
         self, lines: Sequence[str], data: bytes, now_ns: int, source: str = "output"
     ) -> Iterator[ProgramEvent]:
         self._log.keep(source, data)
+        self.in_block = _terminal.is_block(data)
         if self._is_too_much(len(lines), len(data), now_ns):
             return
         for line in lines:
             if line.strip():
-                self._last.append(printable(line))
+                self.recent.append(line[:RECENT_LETTERS])
                 yield from self._ear.understand(line)
 
     def _is_too_much(self, lines: int, data: int, now_ns: int) -> bool:

@@ -12,6 +12,8 @@ import re
 from collections.abc import Iterator, Mapping
 from typing import NamedTuple
 
+from testbed.experiment.programs._plain_text import plain, readings
+
 LONGEST = 1 << 16
 """The most bytes of a line. Longer lines are split."""
 
@@ -37,23 +39,24 @@ class Lines:
 
     def __init__(self, longest: int = LONGEST) -> None:
         self._longest = longest
-        self._rest = b""
+        self._rest = bytearray()
 
     def take(self, data: bytes) -> list[str]:
         """Returns the lines that are complete with this piece. A JSON object needs no newline: a
         program may forget the newline, or print it only with its next line.
         """
-        *lines, rest = (self._rest + data).split(b"\n")
-        whole = rest.startswith(b"{") and rest.rstrip().endswith(b"}") and _is_json(rest)
+        self._rest += data
+        *lines, rest = self._rest.split(b"\n") if b"\n" in data else [self._rest]
+        whole = rest.startswith(b"{") and data.rstrip().endswith(b"}") and _is_json(rest)
         if whole or len(rest) > self._longest:
             lines.append(rest)
-            rest = b""
+            rest = bytearray()
         self._rest = rest
         return [line.decode(errors="replace") for line in lines]
 
     def end(self) -> list[str]:
         """Returns the last line, if it had no newline."""
-        rest, self._rest = self._rest, b""
+        rest, self._rest = self._rest, bytearray()
         return [rest.decode(errors="replace")] if rest else []
 
 
@@ -66,6 +69,12 @@ class OutputParser:
     def understand(self, line: str) -> Iterator[ProgramEvent]:
         """Yields the facts that a line reports, if any. A pattern takes precedence over the JSON
         key that means the same."""
+        for reading in readings(line):
+            if events := [event for part in reading.split("\n") for event in self._facts(part)]:
+                yield from events
+                return
+
+    def _facts(self, line: str) -> Iterator[ProgramEvent]:
         if line.startswith("{"):
             yield from (event for event in _from_json(line) if event.kind not in self._patterns)
         for kind, pattern in self._patterns.items():
@@ -77,9 +86,9 @@ class OutputParser:
 def printable(line: str, most: int = 200) -> str:
     """Returns a line for an error message, without control characters and shortened to `most`
     letters."""
-    start = line.strip()[: most + 1]
-    plain = "".join(each if each.isprintable() else "?" for each in start)
-    return plain if len(plain) <= most else f"{plain[: most - 3]}..."
+    start = plain(line[:LONGEST]).strip()[: most + 1].replace("\n", " ")
+    shown = "".join(each if each.isprintable() else "?" for each in start)
+    return shown if len(shown) <= most else f"{shown[: most - 3]}..."
 
 
 def _from_json(line: str) -> Iterator[ProgramEvent]:
@@ -93,7 +102,7 @@ def _from_json(line: str) -> Iterator[ProgramEvent]:
                 yield ProgramEvent(kind, str(document[key]))
 
 
-def _is_json(data: bytes) -> bool:
+def _is_json(data: bytearray) -> bool:
     try:
         json.loads(data)
     except (ValueError, RecursionError):

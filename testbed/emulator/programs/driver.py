@@ -262,6 +262,7 @@ class Driver:
         words, how = node.end()
         for event in words:
             self._take(node, event, now_ns)
+        self._runs.forget_ids(node.number)
         if self._leaving:
             self._report({"is": "exited", "node": node.number})
             self.over = not any(each.life for each in self.nodes)
@@ -293,6 +294,8 @@ class Driver:
             node.up = True
         elif event.kind == "delivered":
             self._runs.deliver(node.number, event.what, now_ns)
+        elif event.kind == "sent":
+            self._runs.take_id(node.number, event.what, now_ns)
         elif event.kind in self.program.events:
             self._runs.note(node.number, event.kind, 1.0, now_ns)
         else:
@@ -455,6 +458,8 @@ class Driver:
                 self._spoil(node, multicast.run, why)
         else:
             self._runs.accept(multicast, now_ns)
+            if "sent" in self.program.patterns:
+                self._runs.await_id(multicast)
             if node.unsent:
                 self._loop.forget(node.life.stdin)
                 self._loop.write(node.life.stdin, partial(self._feed, node, multicast.run))

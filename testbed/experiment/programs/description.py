@@ -10,7 +10,7 @@
 
 Without `multicast` and `tell`, the program gets just the id as a line. All words may contain
 `PLACEHOLDERS`, which are also in the environment as `TESTBED_NAME` and so on.
-docs/guides/programs.md explains each key.
+docs/reference/programs.md explains each key.
 """
 
 from __future__ import annotations
@@ -31,6 +31,7 @@ from typing import Any
 from agents.options import OptionInfo
 from testbed.errors import UsageError, suggest_names
 from testbed.experiment.files import text, toml
+from testbed.experiment.programs import _plain_text
 
 PLACEHOLDERS = {
     "name": "the host's name, h3",
@@ -52,6 +53,12 @@ _OF_THE_PAYLOAD = {
 OF_A_MULTICAST = {
     "id": "the name of the multicast, letters and digits",
     "payload": "as many letters as payload_bytes in the experiment",
+}
+_OF_A_PEER = {
+    "peer": "another host, ADDRESS:PORT",
+    "peer_address": "its address",
+    "peer_name": "its name",
+    "peer_number": "its number, from 0",
 }
 
 GROUPS = {
@@ -103,6 +110,8 @@ KINDS: Mapping[str, tuple[str, str]] = {
     "folders": ("words", 'folders = ["/usr/lib/news/bin"]'),
     "start": ("words", 'start = ["program", "--name={name}"]'),
     "join": ("words", 'join = ["--join={first}"]'),
+    "each_peer": ("words", 'each_peer = ["--peer", "{peer}"]'),
+    "terminal": ("boolean", "terminal = false"),
     "hostnames": ("text or words", 'hostnames = "vm{01..}.example.edu", or a list of names'),
     "roles": ("commands", '[roles] h1-h3 = ["--server"]'),
     "once_up": ("commands", '[once_up] h1 = ["program", "init"]'),
@@ -200,6 +209,10 @@ class Program:
     """Patterns for events that are counted and timed, by their name."""
     hostnames: str | tuple[str, ...] = ()
     """The names of the first hosts, or one name with a counter for all hosts."""
+    each_peer: tuple[str, ...] = ()
+    """Words that are added to `start` once for each other host."""
+    terminal: bool = True
+    """Whether its standard output is a terminal. That of a program that `speaks` never is."""
 
     @property
     def name(self) -> str:
@@ -223,7 +236,7 @@ class Program:
         totals = dict.fromkeys(self.counts, 0)
         for log in logs:
             for name, pattern in self.counts.items():
-                matches = [*re.finditer(pattern, log, re.MULTILINE)]
+                matches = _plain_text.matches(pattern, log)
                 if "count" in re.compile(pattern).groupindex:
                     parts = [match["count"] for match in matches[-1:]]
                 else:
@@ -248,7 +261,7 @@ class Program:
     def _promises_deliveries(self) -> bool:
         """Whether the description says how the program multicasts or delivers."""
         sends = self.multicast or self.speaks or self.tell != "{id}"
-        return bool(sends) or "delivered" in self.patterns
+        return bool(sends or self.patterns.keys() & {"delivered", "sent"})
 
     def _hostname(self, number: int) -> str:
         """The name by which programs know the host with this number, from 0."""
@@ -260,7 +273,7 @@ class Program:
 
     def _templates(self) -> Iterator[tuple[str, str]]:
         """Each text that may have placeholders, after its key."""
-        for key in ("start", "join", "rejoin", "beside", "multicast"):
+        for key in ("start", "each_peer", "join", "rejoin", "beside", "multicast"):
             yield from ((key, word) for word in getattr(self, key))
         yield from (("ask", word) for word in self.questions)
         for key, table in (("roles", self.roles), ("once_up", self.once_up)):
@@ -393,8 +406,9 @@ def read(path: Path, source: str = "") -> Program:
             )
     for key, pattern in program.patterns.items():
         _check_pattern(source, f"[patterns] {key}", pattern, GROUPS[key])
-    if "sent" in program.patterns and not program.multicast:
-        raise UsageError(f"{source}: [patterns] sent reads what `multicast` prints; add that")
+    if program.speaks and ("sent" in program.patterns or tables.get("terminal")):
+        key = "terminal" if tables.get("terminal") else "[patterns] sent"
+        raise UsageError(f"{source}: speaks and {key}; keep only one of them")
     for key, pattern in program.events.items():
         if key in GROUPS or not 0 < len(key.encode()) <= LONGEST_NAME:
             raise UsageError(
@@ -462,6 +476,7 @@ def _check_kind(source: str, key: str, value: Any) -> None:
     words = isinstance(value, list) and all(isinstance(word, str) for word in value)
     fits = {
         "text": isinstance(value, str),
+        "boolean": isinstance(value, bool),
         "number": number,
         "words": words,
         "text or words": words or isinstance(value, str),
@@ -488,9 +503,9 @@ def _check_placeholders(source: str, program: Program) -> None:
                 f"{source}: [options] {name}: give another name, of small letters, digits and _"
             )
     known = {**PLACEHOLDERS, **_OF_THE_PAYLOAD, **program.options}
+    further = {"multicast": OF_A_MULTICAST, "tell": OF_A_MULTICAST, "each_peer": _OF_A_PEER}
     for key, each in program._templates():
-        sends = key in ("multicast", "tell")
-        _check_text(source, key, each, {**known, **OF_A_MULTICAST} if sends else known)
+        _check_text(source, key, each, {**known, **further.get(key, {})})
     names = any("{id}" in each for each in program.multicast or (program.tell,))
     if not names and "sent" not in program.patterns:
         key = "multicast" if program.multicast else "tell"
@@ -507,6 +522,11 @@ def _check_text(source: str, key: str, words: str, known: Mapping[str, object]) 
     for _, name, form, conversion in fields:
         if name is None:
             continue
+        if name in _OF_A_PEER and name not in known:
+            raise UsageError(
+                f"{source}: {key}: unknown placeholder {{{name}}}; write {{peers}} for a list with "
+                f"commas, or {KINDS['each_peer'][1]}"
+            )
         if name not in known:
             raise UsageError(
                 f"{source}: {key}: unknown placeholder {{{name}}}; {suggest_names(name, known)}"

@@ -1,0 +1,55 @@
+"""The standard output of a program, which is a pseudo-terminal if possible.
+
+C, C++, Perl and Ruby write each line to a terminal at once, but collect 4 or 8 kB for a pipe. The
+other two streams stay pipes: standard error has no such buffer, and many programs change the format
+of their log, or become interactive, if these are terminals.
+"""
+
+from __future__ import annotations
+
+import errno
+import os
+import tty
+from contextlib import suppress
+
+READ_BYTES = 1 << 16
+
+NONE_LEFT = (
+    "got no pseudo-terminal, so it may hold its output back, and times may be too long; raise "
+    "the sysctl kernel.pty.max, or flush each line and write terminal = false in its description"
+)
+BUFFERS = (
+    "prints its deliveries in blocks of many lines, so the times probably include the wait in "
+    "its output buffer; make it flush each line"
+)
+
+
+def open_output(terminal: bool) -> tuple[int, int]:
+    """The ends to read and to write. They are a pipe's if the machine has no terminal left."""
+    if terminal:
+        with suppress(OSError):
+            ours, theirs = os.openpty()
+            tty.setraw(theirs)  # all bytes pass unchanged
+            return ours, theirs
+    return os.pipe()
+
+
+def read(source: int) -> bytes:
+    """The output that waits, up to `READ_BYTES`. A terminal gives only 4 kB at a time."""
+    data = b""
+    try:
+        while piece := os.read(source, READ_BYTES - len(data)):
+            data += piece
+            if len(piece) < 1024:  # that was all, and a further call would delay other hosts
+                break
+    except OSError as error:
+        if error.errno not in (errno.EAGAIN, errno.EIO):  # EIO is a terminal's end of file
+            raise
+    return data
+
+
+def is_block(data: bytes) -> bool:
+    """Whether a piece of output looks like a full buffer. C and Go fill theirs to the last byte.
+    Others write whole lines, but have 4 kB or more."""
+    lines = data.count(b"\n")
+    return (lines >= 4 and len(data) % 512 == 0) or (lines >= 20 and len(data) >= 3900)

@@ -1,0 +1,32 @@
+"""A program's output without the codes that are meant for a terminal (ECMA-48)."""
+
+from __future__ import annotations
+
+import re
+
+_ESCAPES = re.compile(
+    r"""\x1b (?: \[ [0-?]* [ -/]* [@-~]                 # colours, and moves of the cursor
+               | \] [^\x07\x1b\n]* (?: \x07 | \x1b\\ )  # titles and links
+               | [ -/]* [0-~] )                         # character sets, and the rest
+    """,
+    re.VERBOSE,
+)
+
+
+def plain(text: str) -> str:
+    """The text without escape sequences. A carriage return within a line begins a new one."""
+    return re.sub(r"\r+\n?", "\n", _ESCAPES.sub("", text).strip("\r"))
+
+
+def readings(text: str) -> list[str]:
+    """The forms in which a pattern may expect a text, best first. The last one is the text itself,
+    for patterns that spell the codes out."""
+    if "\x1b" not in text and "\r" not in text:
+        return [text]
+    return [*dict.fromkeys([plain(text), plain(text.replace("\r", "")), text])]
+
+
+def matches(pattern: str, text: str) -> list[re.Match[str]]:
+    """The matches in the first reading of a text that has any."""
+    found = ([*re.finditer(pattern, each, re.MULTILINE)] for each in readings(text))
+    return next(filter(None, found), [])
