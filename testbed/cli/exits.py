@@ -191,5 +191,7 @@ def say_warning(
 
 
 def say(message: str, status: int) -> int:
-    click.echo(f"testbed: {' '.join(message.split())}", err=True)
+    """Prints a message as one line. An indented block after it is for copying, and stays."""
+    words, gap, block = message.partition(":\n\n    ")
+    click.echo(f"testbed: {' '.join(words.split())}{gap}{block}", err=True)
     return status

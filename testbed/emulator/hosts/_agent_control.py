@@ -9,6 +9,7 @@ import json
 import select
 import signal
 import time
+import warnings
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from pathlib import Path
 from typing import Any
@@ -17,7 +18,7 @@ from agents.runtime._activity import Activity
 from testbed.emulator.hosts import _kernel_counts
 from testbed.emulator.hosts._fleet import Death, Fleet, check_room, last_log_line
 from testbed.emulator.hosts._hang_detector import EXIT, PACE_S, SKIP, HangDetector
-from testbed.errors import TestbedError
+from testbed.errors import Notice, TestbedError
 from testbed.experiment import void_reasons
 from testbed.experiment.programs.description import Program
 from testbed.experiment.void_reasons import VoidReason
@@ -31,6 +32,10 @@ READY_S = 60.0
 
 class SessionError(TestbedError):
     """Agents cannot be started, or do not answer any more. The message names the host."""
+
+
+class BrokenProgram(SessionError):
+    """A program runs, but cannot spread anything. The message has the cause."""
 
 
 class AgentControl:
@@ -239,6 +244,10 @@ class AgentControl:
                 self._hangs.answered(process, report["run"], time.monotonic())
             elif kind == "exited":
                 self._exited.add(report["node"])
+            elif kind == "warning":
+                warnings.warn(report["text"], Notice, stacklevel=1)
+            elif kind == "broken":
+                raise BrokenProgram(report["text"])
             elif kind == "error":
                 name = self._names[report["node"]]
                 message = report["text"]

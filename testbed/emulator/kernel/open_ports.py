@@ -2,16 +2,24 @@
 
 from __future__ import annotations
 
+import struct
+from ipaddress import ip_address
 from pathlib import Path
 
 _LISTENING = "0A"
 """The state of a listening TCP socket."""
+_ANY = ("0.0.0.0", "::")
 
 
 def opened(pid: int, protocol: str) -> set[int]:
     """The open ports of "udp" or "tcp" in the namespace of a process, for IPv4 and IPv6. A process
     that has ended has none."""
-    folder, ports = Path(f"/proc/{pid}/net"), set()
+    return {port for _, port in _sockets(pid, protocol)}
+
+
+def _sockets(pid: int, protocol: str) -> set[tuple[str, int]]:
+    """The same, each port after the address to which it is bound."""
+    folder, sockets = Path(f"/proc/{pid}/net"), set()
     for version in ("", "6"):
         try:
             # For its table, the kernel looks at the sockets of all namespaces. That takes
@@ -25,5 +33,13 @@ def opened(pid: int, protocol: str) -> set[int]:
         for row in rows:
             _, local, _, state = row.split()[:4]
             if protocol == "udp" or state == _LISTENING:
-                ports.add(int(local.rpartition(":")[2], 16))
-    return ports
+                address, _, port = local.partition(":")
+                sockets.add((_address(address), int(port, 16)))
+    return sockets
+
+
+def _address(digits: str) -> str:
+    """The kernel prints an address as words of 32 bits in the machine's byte order."""
+    words = [int(digits[at : at + 8], 16) for at in range(0, len(digits), 8)]
+    address = ip_address(struct.pack(f"={len(words)}I", *words))
+    return str(getattr(address, "ipv4_mapped", None) or address)

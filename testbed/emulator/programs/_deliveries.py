@@ -84,7 +84,7 @@ class Runs:
         """Whether any program has delivered a multicast, even after its run."""
         self.has_spread = False
         """Whether any multicast has reached another host than its source."""
-        self._sources_report = False
+        self.sources_report = False
         """Whether any source has reported its own multicast."""
         self._unnamed: dict[int, list[Multicast]] = {}
         """By source, the multicasts whose ids it has yet to print, oldest first."""
@@ -147,6 +147,11 @@ class Runs:
         self._unnamed.pop(node, None)
         self._printed.pop(node, None)
 
+    @property
+    def has_names(self) -> bool:
+        """Whether any multicast has got an id from the system."""
+        return bool(self._names)
+
     def id_of(self, multicast: Multicast) -> str:
         """The id by which the programs know a multicast."""
         return next((id for id, ours in self._names.items() if ours == multicast.id), multicast.id)
@@ -180,7 +185,7 @@ class Runs:
             return
         source = multicast.source
         self.has_spread |= node != source
-        self._sources_report |= node == source and not asked
+        self.sources_report |= node == source and not asked
         if self._credits_sources and node != source and id in run.told:
             self.deliver(source, id, min(now_ns, run.accepted.get(id, now_ns)), asked=True)
         had = run.has.setdefault(node, set())
@@ -231,7 +236,7 @@ class Runs:
     def _undelivered(self, run: ProgramRun) -> None:
         for id, told_ns in [*run.told.items()]:
             self._sent(run, multicast := self._known[id], told_ns)
-            if self.has_spread and id in run.accepted and not self._sources_report:
+            if self.has_spread and id in run.accepted and not self.sources_report:
                 name = {"origin": multicast.source, "sequence": multicast.sequence}
                 page = self._pages[multicast.source]
                 page.write(Event.deliver, run.number, told_ns, value=0.0, **name)

@@ -22,6 +22,7 @@ from testbed.emulator.programs._output_parser import (
     Lines,
     OutputParser,
     ProgramEvent,
+    nearest,
     printable,
 )
 from testbed.emulator.programs._polling import Answers
@@ -311,17 +312,44 @@ class HostProgram:
             words = f"{self.steps[0][0]} {self.stumbled}" if self.stumbled else "others were not up"
             return f"its step once_up is not done: {words}"
         if self.up:
+            if not (self.known or self.unknown_name):
+                return f"it knows 0 of {others} others (pattern joined; {self._nearest('joined')})"
             hint = f" ({self.unknown_name!r} is no host's name or address; see hostnames)"
             return f"it knows {len(self.known)} of {others} others" + hint * bool(self.unknown_name)
         if "ready" in self.program.patterns:
-            return "no line of its output matches the pattern ready"
+            return f"no line of its output matches the pattern ready ({self._nearest('ready')})"
         closed = ", ".join(map(str, self.closed_ports()))
-        return f"it has not opened port {closed} (UDP or TCP)"
+        instead = f", but has {self.open_ports_text()} (see ports)" if self.sockets() else ""
+        return f"it has not opened port {closed} (UDP or TCP){instead}"
+
+    def without_id(self) -> str:
+        """Says that the program has printed no id for a multicast."""
+        return f"printed no new id that matches the pattern sent; {self._nearest('sent')}"
+
+    def lines(self) -> list[str]:
+        """The latest lines of its output, also those without an end."""
+        rests = (each.unfinished(RECENT_LETTERS) for each in (self._lines, self._errors))
+        return [*self.recent, *filter(str.strip, rests)]
+
+    def _nearest(self, pattern: str) -> str:
+        line = nearest(self.lines(), self.program.patterns[pattern])
+        return f"the nearest line: {printable(line)!r}" if line else "it has printed nothing"
+
+    def sockets(self, protocol: str = "") -> set[tuple[str, int]]:
+        """The addresses and ports that are open on its host: for "udp", "tcp" or both."""
+        if not protocol:
+            return self.sockets("udp") | self.sockets("tcp")
+        return open_ports._sockets(self.life.pid, protocol) if self.life else set()
+
+    def open_ports_text(self) -> str:
+        """The lowest open ports, for a message."""
+        ports = sorted({(port, each) for each in ("udp", "tcp") for _, port in self.sockets(each)})
+        named = ", ".join(f"{protocol.upper()} port {port}" for port, protocol in ports[:4])
+        return f"{named or 'no port'} open"
 
     def closed_ports(self) -> list[int]:
         """Returns the program's ports that are not open yet."""
-        assert self.life is not None
-        open_now = open_ports.opened(self.life.pid, "udp") | open_ports.opened(self.life.pid, "tcp")
+        open_now = {port for _, port in self.sockets()}
         return [port for port in self.program.ports if port not in open_now]
 
     def member(self, word: str) -> int | None:

@@ -9,7 +9,7 @@ from __future__ import annotations
 
 import json
 import re
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from typing import NamedTuple
 
 from testbed.experiment.programs._plain_text import plain, readings
@@ -54,6 +54,10 @@ class Lines:
         self._rest = rest
         return [line.decode(errors="replace") for line in lines]
 
+    def unfinished(self, most: int) -> str:
+        """The first bytes of the line that has no newline yet."""
+        return self._rest[:most].decode(errors="replace")
+
     def end(self) -> list[str]:
         """Returns the last line, if it had no newline."""
         rest, self._rest = self._rest, bytearray()
@@ -89,6 +93,15 @@ def printable(line: str, most: int = 200) -> str:
     start = plain(line[:LONGEST]).strip()[: most + 1].replace("\n", " ")
     shown = "".join(each if each.isprintable() else "?" for each in start)
     return shown if len(shown) <= most else f"{shown[: most - 3]}..."
+
+
+def nearest(lines: Sequence[str], pattern: str) -> str:
+    """The latest of the lines that share the most groups of three letters with a pattern, or ""."""
+    words = re.sub(r"\(\?P<\w+>|\\\w", " ", pattern).lower()
+    groups = set(re.findall(r"(?=(\w{3}))", words))
+    return max(
+        reversed(lines), key=lambda line: sum(map(line.lower().__contains__, groups)), default=""
+    )
 
 
 def _from_json(line: str) -> Iterator[ProgramEvent]:

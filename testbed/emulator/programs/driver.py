@@ -38,6 +38,7 @@ from testbed.emulator.kernel import namespaces as ns
 from testbed.emulator.programs import _host_sandbox, _usage
 from testbed.emulator.programs._commands import Commands, Result
 from testbed.emulator.programs._deliveries import MaelstromRuns, Multicast, Runs
+from testbed.emulator.programs._diagnosis import Diagnosis
 from testbed.emulator.programs._event_loop import EventLoop
 from testbed.emulator.programs._maelstrom import Cluster, MaelstromNode
 from testbed.emulator.programs._node import CLOSED, FULL, Group, HostProgram
@@ -112,6 +113,7 @@ class Driver:
         """Nodes that a fault has paused. They cannot multicast."""
         self._parting: set[int] = set()
         """Nodes that a fault has asked to leave the group. The runner kills them later."""
+        self._diagnosis = Diagnosis(nodes, self._runs, self._paused, self._report)
         self._leaving = False
         self._said: list[dict[str, Any]] = []
         self._usage: dict[int, _usage.Usage] = {}
@@ -164,6 +166,8 @@ class Driver:
             elif self.program.rejoin and node.up:
                 self._rejoin(node, due_ns)
         self._start_next()
+        if not self._leaving:
+            self._diagnosis.look(monotonic_ns())
 
     def _queued(self) -> list[HostProgram]:
         """The programs that are about to start. One that a fault has paused must wait."""
@@ -180,6 +184,7 @@ class Driver:
             first = self._order.first(monotonic_ns())
             _enter(namespace)
             try:
+                self._diagnosis.add(node)
                 node.start(monotonic_ns(), first)
             finally:
                 _enter(self._home)
@@ -294,6 +299,7 @@ class Driver:
             node.up = True
         elif event.kind == "delivered":
             self._runs.deliver(node.number, event.what, now_ns)
+            self._diagnosis.note_delivery(node)
         elif event.kind == "sent":
             self._runs.take_id(node.number, event.what, now_ns)
         elif event.kind in self.program.events:
@@ -431,9 +437,18 @@ class Driver:
             self._runs.mark_detection_only(run, now_ns)
         elif run in self._runs.active:
             for node in self.nodes:
-                if node.unsent and node.life and node.number not in self._paused:
-                    self._spoil(node, run, FULL)
+                if node.life and node.number not in self._paused:
+                    self._check_orders(node, run, now_ns)
+        self._diagnosis.end_run(run, now_ns)
         self._runs.end([run])
+
+    def _check_orders(self, node: HostProgram, run: int, now_ns: int) -> None:
+        """Voids a run whose source has not taken all its orders."""
+        unnamed = self._runs.unnamed(node.number)
+        if node.unsent:
+            self._spoil(node, run, FULL)
+        elif any(each.run == run and now_ns - each.due_ns > AGAIN_NS for each in unnamed):
+            self._spoil(node, run, node.without_id())
 
     def _needs_deliveries(self, number: int) -> bool:
         """A stream needs none from a failure detector that shows no sign of multicasting."""
@@ -450,6 +465,8 @@ class Driver:
         values = {**node.values, "id": multicast.id, "payload": "x" * multicast.payload_bytes}
         now_ns = monotonic_ns()
         self._runs.tell(multicast, now_ns)
+        if not self._detects or self._needs_deliveries(multicast.run):
+            self._diagnosis.note_order(multicast)
         if self.program.multicast:
             words = self.program.filled(self.program.multicast, values)
             self._commands.run(node, words, partial(self._told, node, multicast))

@@ -20,7 +20,7 @@ from agents.api import Protocol
 from agents.options import OptionError, option, suggest_names
 from agents.registry import Plugin
 from testbed.experiment.files import text
-from testbed.experiment.programs import _user_modules, description
+from testbed.experiment.programs import _mistaken, _user_modules, description
 from testbed.experiment.programs.description import MAELSTROM, Program
 
 FOLDER = Path(__file__).parent / "shipped"
@@ -81,6 +81,8 @@ def load(name: str) -> Plugin:
     if program is not None:
         stub = _stand_in((*program.options.items(),), program.speaks)
         return Plugin(program.name, program.path, stub, {})
+    if (name.endswith(".py") or "/" in name) and _mistaken.is_program(name):
+        raise OptionError(_mistaken.advice(name))
     try:
         return registry.load(name)
     except OptionError:
@@ -96,6 +98,7 @@ def forget_edited() -> None:
     _user_modules.forget_edited()
     registry.forget_edited()
     _read.cache_clear()
+    _mistaken.is_program.cache_clear()
 
 
 def files(name: str) -> list[str]:

@@ -8,6 +8,7 @@ from __future__ import annotations
 import itertools
 import tempfile
 import time
+import warnings
 from collections.abc import Iterator, Sequence
 from contextlib import ExitStack, contextmanager, suppress
 from pathlib import Path
@@ -16,9 +17,10 @@ import pandas as pd
 
 from agents.seeds import derive
 from testbed.emulator.counters.pcap import captured
+from testbed.emulator.hosts._agent_control import BrokenProgram
 from testbed.emulator.hosts.session import Session, SessionError
 from testbed.emulator.shaping.backend import has_rates
-from testbed.errors import UsageError
+from testbed.errors import Notice, UsageError
 from testbed.experiment import Cell, Experiment, void_reasons
 from testbed.experiment.batches import batches
 from testbed.experiment.faults.weather import needs
@@ -75,6 +77,8 @@ class Emulation(EmulationTables):
         self.pace = pace or LoadController()
         self._since = Pressure.now()
         """The pressure on the machine when the runs began that are not in the parts yet."""
+        self._broken: dict[object, str] = {}
+        """Why a program cannot work, by the key of its sessions without their size."""
         sources = {cell.protocol_source for cell in experiment.cells}
         self._code = {source: provenance.files_hash(programs.files(source)) for source in sources}
 
@@ -154,12 +158,20 @@ class Emulation(EmulationTables):
         return {name: tables[name] for name in WRITTEN}
 
     def _boot(self, boot: int, cells: Sequence[Cell]) -> None:
-        """Runs the cells that share a session. If a program does not start, only its own cells are
-        void."""
+        """Runs the cells that share a session. If a program does not start or cannot work,
+        only its own cells are void."""
+        kind = _session(cells[0])[1:]
+        if kind in self._broken:
+            self._give_up(boot, cells, self._broken[kind])
+            return
         logs: dict[str, bytes] = {}
         try:
             self._play_session(boot, cells, logs)
         except SessionError as error:
+            if isinstance(error, BrokenProgram) and not self._written:
+                self._broken[kind] = str(error)
+                self.drop({each.order.run for each in self.replicates})
+                self.events = []
             begun = self._written or any(each.boot == boot for each in self.replicates)
             others = {cell.protocol_source for cell in self.experiment.cells}
             others.discard(cells[0].protocol_source)
@@ -167,6 +179,8 @@ class Emulation(EmulationTables):
             if begun or alone or programs.find(cells[0].protocol_source) is None:
                 self._rescue(logs, error)
                 raise
+            if kind in self._broken:
+                warnings.warn(f"{error}; its runs are void", Notice, stacklevel=1)
             self._give_up(boot, cells, str(error))
         for name, text in logs.items():
             self.parts.add_file(f"logs/{cells[0].protocol}-{cells[0].nodes}-{boot}/{name}", text)

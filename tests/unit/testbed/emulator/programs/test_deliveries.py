@@ -72,3 +72,30 @@ def test_a_source_cannot_hide_its_wait(told: Told, delivered_ns: int, sent_ns: i
     told.runs.accept(told.multicast, 20)
     told.runs.deliver(0, told.multicast.id, delivered_ns)
     assert told.events(Event.multicast) == [(0, sent_ns)]
+
+
+def test_a_source_has_what_others_got_from_it(told: Told) -> None:
+    told.runs.accept(told.multicast, 20)
+    told.runs.deliver(1, told.multicast.id, 50)
+    told.runs.deliver(0, told.multicast.id, 90)  # an echo
+    assert told.events(Event.deliver) == [(0, 20), (1, 50)]
+
+
+@pytest.mark.parametrize("is_silent", [True, False])
+def test_only_a_silent_source_has_a_multicast_that_nobody_reports(told: Told, is_silent) -> None:
+    for node in (1,) if is_silent else (0, 1):
+        told.runs.deliver(node, told.multicast.id, 50)
+    (lost,) = told.runs.begin({**ORDER, "run": 2}, 100)
+    told.runs.tell(lost, 100)
+    told.runs.accept(lost, 100)
+    told.runs.end([2])
+    assert ((0, 100) in told.events(Event.deliver)) == is_silent
+
+
+def test_an_id_that_is_printed_again_names_no_further_multicast(told: Told) -> None:
+    (second,) = told.runs.begin({**ORDER, "run": 2}, 0)
+    for each in (told.multicast, second):
+        told.runs.await_id(each)
+    for node, id in ((1, "x"), (0, "a"), (0, "a"), (0, "b")):
+        told.runs.take_id(node, id, 20)
+    assert [told.runs.id_of(each) for each in (told.multicast, second)] == ["a", "b"]

@@ -64,5 +64,20 @@ def test_without_patterns_json_is_understood() -> None:
 
 
 def test_last_words_are_printable_and_short() -> None:
-    assert printable("a\x1b[31mb\x00") == "a?[31mb?"
+    assert printable("a\x1b[31mb\x00") == "ab?"
     assert len(printable("x" * 1000)) == 200
+
+
+@pytest.mark.parametrize(
+    ("pattern", "line"),
+    [
+        (r"^got (?P<id>\S+)$", "\x1b[38;5;2mgot\x1b(B \x1b]0;title\x07a1\x1b[m\r"),
+        (r"^got (?P<id>\S+)$", "waiting\r\x1b[2Kgot a1\r> "),
+        (r"got (?P<id>\S+) from", "got a1\r from h2"),
+        (r"\x1b\[32m(?P<id>\w+)", "\x1b[32ma1\x1b[0m"),
+        ("", '\x1b[32m{"deliver": "a1"}\x1b[0m'),
+    ],
+)
+def test_codes_for_a_terminal_hide_no_delivery(pattern: str, line: str) -> None:
+    parser = OutputParser({"delivered": pattern} if pattern else {})
+    assert [*parser.understand(line)] == [("delivered", "a1")]

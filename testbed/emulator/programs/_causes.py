@@ -1,0 +1,192 @@
+"""Why no multicast of a program reaches another host, judged by its sockets, packets and lines.
+
+Loss, a fault or a slow protocol can have the same effect, and that is a result. So each cause says
+how sure it is.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator, Sequence
+from contextlib import suppress
+from enum import Enum, auto
+from ipaddress import ip_address
+from pathlib import Path
+from typing import NamedTuple
+
+from testbed.emulator.kernel import open_ports, snmp
+from testbed.emulator.programs._node import HostProgram
+from testbed.emulator.programs._output_parser import nearest, printable
+from testbed.emulator.programs._packet_watch import Packet
+from testbed.experiment.programs._plain_text import matches
+
+SAMPLE = 8
+"""The most hosts or destinations to examine. A host's table of TCP sockets takes milliseconds."""
+
+PEERS = "give it the other hosts by {peers}, each_peer or {first}"
+BIND = "make it bind {address} or 0.0.0.0"
+
+
+class Certainty(Enum):
+    CERTAIN = auto()
+    """No wait can help."""
+    UNLESS_SLOW = auto()
+    """Certain if it still holds at the end of the run."""
+    LIKELY = auto()
+    POSSIBLE = auto()
+
+
+class Cause(NamedTuple):
+    text: str
+    certainty: Certainty
+
+
+class Evidence:
+    """What the sampled packets have shown so far."""
+
+    def __init__(self, nodes: Sequence[HostProgram]) -> None:
+        self._nodes, self._program = nodes, nodes[0].program
+        self._hosts = {str(node.values["address"]): node for node in nodes}
+        self.receivers: set[int] = set()
+        """The hosts at whose open ports packets of other hosts have arrived."""
+        self._carriers: set[int] = set()
+        """Those of them that got a packet with the id of a multicast."""
+        self._open: set[tuple[int, int]] = set()
+        self._strays: dict[tuple[str, int, str], tuple[HostProgram, Packet]] = {}
+        """By destination, the last packet that no other host took, after its sender."""
+
+    def take(self, number: int, packet: Packet, id: str) -> None:
+        """Notes a packet that has arrived at a host. `id` is that of an awaited multicast."""
+        node = self._nodes[number]
+        sender = self._hosts.get(packet.sender, node)
+        if sender is not node and self._is_taken(node, packet):
+            self.receivers.add(number)
+            if id and id.encode() in packet.data:
+                self._carriers.add(number)
+        elif not packet.is_connected:
+            key = packet.address, packet.port, packet.protocol
+            self._strays.pop(key, None)
+            self._strays[key] = sender, packet
+            if len(self._strays) > SAMPLE:
+                del self._strays[next(iter(self._strays))]
+
+    def _is_taken(self, node: HostProgram, packet: Packet) -> bool:
+        if packet.protocol == "tcp":
+            return packet.is_connected
+        if (node.number, packet.port) not in self._open and _listens(node, packet):
+            self._open.add((node.number, packet.port))
+        return (node.number, packet.port) in self._open
+
+    def of_network(self, id: str = "") -> Cause | None:
+        """The surest reason why the packets of the programs do not arrive."""
+        causes = [*self._loopback_only()]
+        for sender, packet in self._strays.values():
+            has_id = bool(id) and id.encode() in packet.data
+            if (has_id and not self._carriers) or not self.receivers:
+                causes += self._of_stray(sender, packet, has_id)
+        return min(causes, key=lambda cause: cause.certainty.value, default=None)
+
+    def _loopback_only(self) -> Iterator[Cause]:
+        if self.receivers:
+            return
+        sockets = [each for node in self._nodes[:SAMPLE] for each in node.sockets()]
+        own = sorted(each for each in sockets if each[1] in self._program.ports)
+        if own and all(_is_loopback(address) for address, _ in own):
+            address, port = own[0]
+            text = f"port {port} is open on {address} only, where no other host reaches it; {BIND}"
+            shut = all(_is_loopback(address) for address, _ in sockets)
+            yield Cause(text, self._if_isolated(Certainty.CERTAIN) if shut else Certainty.LIKELY)
+
+    def _of_stray(self, sender: HostProgram, packet: Packet, has_id: bool) -> Iterator[Cause]:
+        sends = f"{sender.name} sends {packet.protocol.upper()} to {packet.address}:{packet.port}"
+        target = self._hosts.get(packet.address)
+        certain = self._if_isolated(Certainty.CERTAIN)
+        if target is sender or _is_loopback(packet.address):
+            is_order = self._program.multicast or self._program.ask or self._program.beside
+            if not (is_order and _listens(sender, packet)) and not _has_sent(sender):
+                is_gossip = has_id or packet.port in self._program.ports
+                sure = self._if_isolated(Certainty.UNLESS_SLOW) if is_gossip else Certainty.LIKELY
+                text = f"{sends}, which is {sender.name} itself, and nothing to other hosts"
+                yield Cause(f"{text}; {PEERS}", certain if has_id and not is_order else sure)
+        elif target is None:
+            if packet.is_returned:
+                lan = 'broadcasts need 255.255.255.255, or lan = "switched" and the right subnet'
+                remedy = lan if packet.address.endswith(".255") else PEERS
+                text = f"{sends}, but no host has that address; {remedy}"
+                yield Cause(text, certain if has_id else Certainty.LIKELY)
+            elif not _listens(sender, packet):
+                text = f"{sends}, but nobody listens; broadcasts need that port open on 0.0.0.0"
+                yield Cause(text, certain if has_id else Certainty.LIKELY)
+        elif target.up and not packet.is_returned and not _listens(target, packet):
+            same = [each for each, port in target.sockets(packet.protocol) if port == packet.port]
+            if same:
+                why = f"port {packet.port} is open on {same[0]} only; {BIND}"
+            else:
+                why = f"nobody listens there: {target.name} has {target.open_ports_text()}; "
+                why += "make it send to the port on which it listens"
+            yield Cause(f"{sends}, but {why}", certain)
+
+    def _if_isolated(self, certainty: Certainty) -> Certainty:
+        """A cause is only likely if some packets do arrive, or if a host is away."""
+        is_isolated = not self.receivers and all(node.up for node in self._nodes)
+        return certainty if is_isolated else Certainty.LIKELY
+
+    def of_output(self, source: HostProgram, id: str, any_report: bool) -> Cause | None:
+        """Why no line reports a multicast. `any_report` says whether a source's line has."""
+        pattern = self._program.patterns.get("delivered", "")
+        no_line = (
+            f"no line matches the pattern delivered = '{pattern}'"
+            if pattern
+            else 'no line is {"deliver": ID}, and the description has no pattern delivered'
+        )
+        numbers = sorted((self._carriers or self.receivers) - {source.number})[:SAMPLE]
+        others = [self._nodes[number] for number in numbers]
+        if not others:
+            if _has_sent(source):
+                return None
+            how = "the command multicast" if self._program.multicast else "tell, its input line"
+            text = f"{source.name} has sent no packet to another host; {source.last_words}"
+            return Cause(f"{text}; check {how}, and {PEERS}", Certainty.POSSIBLE)
+        sure = Certainty.LIKELY if any_report else Certainty.UNLESS_SLOW
+        for node in others:
+            if line := nearest([each for each in node.lines() if id in each], pattern):
+                found = next(iter(matches(pattern, line)), None) if pattern else None
+                if found and found["id"] != id:
+                    no_line = f"the pattern delivered takes {found['id']!r} for the id {id}"
+                    sure = Certainty.UNLESS_SLOW if id in (found["id"] or "") else sure
+                elif found:
+                    no_line = "the program does not end its line"
+                text = f"its packets arrive at {node.name}, but {no_line}; the nearest line: "
+                return Cause(f"{text}{printable(line)!r}", sure)
+        node = others[0]
+        text = f"its packets arrive at {node.name}, but no line there has the id {id}; "
+        line = nearest(node.lines(), pattern or "deliver")
+        text += f"the nearest line: {printable(line)!r}" if line else "it has printed nothing"
+        text += "; make it print and flush each delivery, or add the pattern sent for its own ids"
+        return Cause(text, sure if self._carriers else Certainty.POSSIBLE)
+
+
+def _is_loopback(address: str) -> bool:
+    return ip_address(address).is_loopback
+
+
+def _listens(node: HostProgram, packet: Packet) -> bool:
+    fitting = {(each, packet.port) for each in (packet.address, *open_ports._ANY)}
+    return not fitting.isdisjoint(node.sockets(packet.protocol))
+
+
+def counts(node: HostProgram) -> dict[str, int]:
+    """A host's counters of IP, and as "lo" its packets on loopback. Empty without a program."""
+    with suppress(OSError):
+        if node.life is not None:
+            folder = Path(f"/proc/{node.life.pid}/net")
+            read = snmp.parse((folder / "snmp").read_text() + (folder / "netstat").read_text())
+            looped = re.findall(r"^ *lo: *\d+ +(\d+)", (folder / "dev").read_text(), re.M)
+            return {**read["Ip"], **read["IpExt"], "lo": int(looped[0])}
+    return {}
+
+
+def _has_sent(node: HostProgram) -> bool:
+    """Whether a packet may have left a host, or was kept in by a link that is down."""
+    ip = counts(node)
+    return not ip or ip["OutRequests"] + ip["OutNoRoutes"] > ip["lo"]

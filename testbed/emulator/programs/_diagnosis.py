@@ -1,0 +1,165 @@
+"""Tells the user early if a program cannot work, or if its figures may mislead.
+
+It watches the programs until the first multicast has reached another host. A certain cause goes to
+the runner as the report "broken", which ends the session. Any other becomes a warning.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Collection, Sequence
+from pathlib import Path
+from typing import Any
+
+from testbed.emulator.programs import _terminal
+from testbed.emulator.programs._causes import Cause, Certainty, Evidence, counts
+from testbed.emulator.programs._deliveries import Multicast, ProgramRun, Runs
+from testbed.emulator.programs._node import HostProgram
+from testbed.emulator.programs._packet_watch import PacketWatch
+
+CHECK_NS = 1_000_000_000
+"""The time between two checks. A run that is shorter proves nothing."""
+OVERDUE_NS = 2 * CHECK_NS
+"""The time after which a multicast that has reached nobody is examined."""
+SLOW_NS = 8 * CHECK_NS
+"""The time after which mere silence earns a warning. Working programs may take seconds."""
+FEWEST_BLOCKS = 3
+"""One or two pieces of output may have the size of a buffer by chance."""
+
+
+class Diagnosis:
+    """Decides when to look for a cause, and reports each kind of finding once."""
+
+    def __init__(
+        self,
+        nodes: Sequence[HostProgram],
+        runs: Runs,
+        paused: Collection[int],
+        report: Callable[[dict[str, Any]], None],
+    ) -> None:
+        self._nodes, self._runs, self._paused, self._report = nodes, runs, paused, report
+        self._program = nodes[0].program
+        self._watch, self._evidence = PacketWatch(), Evidence(nodes)
+        self._awaited: Multicast | None = None
+        self._subnets: dict[int, frozenset[tuple[str, ...]]] = {}
+        """Each host's destinations and gateways, which are the same within a subnet."""
+        self._crosses_routers = False
+        self._said: set[object] = set()
+        self._checked_ns = self._deliveries = self._blocks = 0
+
+    @property
+    def _is_needed(self) -> bool:
+        return not (self._runs.has_spread or self._program.speaks or len(self._nodes) < 2)
+
+    def add(self, node: HostProgram) -> None:
+        """Watches a program that is about to start. The caller must be in its network namespace."""
+        routes = Path("/proc/thread-self/net/route").read_text().splitlines()
+        self._subnets[node.number] = frozenset(tuple(row.split()[1:3]) for row in routes)
+        if self._is_needed:
+            self._watch.add(node.number)
+
+    def note_order(self, multicast: Multicast) -> None:
+        self._awaited = self._awaited or multicast
+
+    def note_delivery(self, node: HostProgram) -> None:
+        self._deliveries += 1
+        self._blocks += node.in_block
+        if self._blocks >= FEWEST_BLOCKS and 2 * self._blocks > self._deliveries:
+            self._warn("blocks", f"{node.name} {_terminal.BUFFERS}")
+
+    def look(self, now_ns: int) -> None:
+        """Does a little of the work. The driver calls it many times a second."""
+        if self._is_needed:
+            id = self._runs.id_of(self._awaited) if self._awaited else ""
+            for number, packet in self._watch.sample():
+                self._evidence.take(number, packet, id)
+        else:
+            self._watch.close_some()
+        if now_ns - self._checked_ns < CHECK_NS:
+            return
+        self._checked_ns = now_ns
+        if node := next((each for each in self._nodes if each.lacks_terminal), None):
+            self._warn("terminal", f"{node.name} {_terminal.NONE_LEFT}")
+        oldest = next(iter(self._runs.active.values()), None)
+        if oldest and now_ns - oldest.at_ns > OVERDUE_NS:
+            self._check_run(oldest, now_ns, is_over=False)
+            self._check_broadcasts(oldest)
+        elif self._is_needed and not oldest and not any(node.ready for node in self._nodes):
+            self._check_start(now_ns)
+
+    def end_run(self, number: int, now_ns: int) -> None:
+        run = self._runs.active.get(number)
+        if run and now_ns - run.at_ns >= CHECK_NS:
+            self._check_run(run, now_ns, is_over=True)
+        if run:
+            self._check_broadcasts(run)
+        if self._awaited and self._awaited.run == number:
+            self._awaited = None
+
+    def _check_start(self, now_ns: int) -> None:
+        started = [node for node in self._nodes if node.life]
+        if not started or any(node.known or (node.up and node.steps) for node in started):
+            return
+        waited_ns = now_ns - max(node.since_ns for node in started)
+        if waited_ns < OVERDUE_NS:
+            return
+        cause = self._evidence.of_network() if all(node.up for node in self._nodes) else None
+        if cause and (cause.certainty is Certainty.CERTAIN or waited_ns > SLOW_NS):
+            self._say(cause)
+        elif waited_ns > SLOW_NS and "start" not in self._said:
+            node = started[0]
+            why = node.missing(len(self._nodes) - 1)
+            self._warn("start", f"still waiting for {node.name} to be ready: {why}")
+
+    def _check_run(self, run: ProgramRun, now_ns: int, *, is_over: bool) -> None:
+        if not self._is_needed:
+            return
+        awaited = self._awaited
+        if awaited is None:  # a failure detector
+            if cause := self._evidence.of_network():
+                self._say(cause, is_over)
+            return
+        source, waited_ns = self._nodes[awaited.source], now_ns - awaited.due_ns
+        is_due = waited_ns >= (CHECK_NS if is_over else OVERDUE_NS)
+        if awaited.run != run.number or not is_due or not source.ready or self._paused:
+            return
+        id = self._runs.id_of(awaited)
+        cause = self._evidence.of_network(id)
+        if not cause and awaited in self._runs.unnamed(source.number):
+            sure = Certainty.LIKELY if self._runs.has_names else Certainty.UNLESS_SLOW
+            cause = Cause(f"{source.name} {source.without_id()}", sure)
+        cause = cause or self._evidence.of_output(source, id, self._runs.sources_report)
+        if cause and (is_over or waited_ns > SLOW_NS or cause.certainty is not Certainty.POSSIBLE):
+            self._say(cause, is_over)
+
+    def _check_broadcasts(self, run: ProgramRun) -> None:
+        """Warns if a program broadcasts, and no multicast has left its subnet so far."""
+        if not run.has or self._crosses_routers or "broadcasts" in self._said:
+            return
+        first, ids = next(iter(run.has.items()))
+        beyond = [node for node, each in self._subnets.items() if each != self._subnets[first]]
+        self._crosses_routers = any(ids.intersection(run.has.get(node, ())) for node in beyond)
+        sent = counts(self._nodes[first]) if beyond and not self._crosses_routers else {}
+        if sent.get("OutBcastPkts") or sent.get("OutMcastPkts"):
+            kind = "broadcasts" if sent["OutBcastPkts"] else "IP multicasts"
+            self._warn(
+                "broadcasts",
+                f"{self._nodes[first].name} sends {kind}, which cross no router, and no host of "
+                "another subnet has delivered so far; for one LAN, choose the topology star with "
+                "subnets = 1",
+            )
+
+    def _say(self, cause: Cause, is_over: bool = False) -> None:
+        certainty = cause.certainty
+        if certainty is Certainty.CERTAIN or (is_over and certainty is Certainty.UNLESS_SLOW):
+            self._send("broken", "broken", f"program {self._program.name}: {cause.text}")
+        else:
+            self._warn(certainty, f"nothing has spread so far: {cause.text}")
+
+    def _warn(self, topic: object, text: str) -> None:
+        self._send("warning", topic, f"warning: program {self._program.name}: {text}")
+
+    def _send(self, kind: str, topic: object, text: str) -> None:
+        if self._said.isdisjoint({topic, "broken"}):
+            self._said.add(topic)
+            self._nodes[0].log(text)
+            self._report({"is": kind, "node": 0, "text": text})

@@ -1,0 +1,69 @@
+"""Recognises a program that was given as a protocol, and suggests its description.
+
+To load a protocol is to run its file. A program would then open its ports on the user's machine,
+and might never return. So this reads the source first.
+"""
+
+from __future__ import annotations
+
+import ast
+import builtins
+import json
+import os
+import re
+import sys
+from functools import cache
+from pathlib import Path
+
+INTERPRETERS = {".py": "python3", ".js": "node", ".mjs": "node", ".pl": "perl", ".rb": "ruby"}
+_OF_PROTOCOLS = re.compile(rb"\b(from|import) +(agents|testbed)\b|\bOptions\b|__protocol__")
+_OF_PROGRAMS = re.compile(rb"\b(socket|socketserver|asyncio|argparse|argv|stdin|__main__)\b")
+
+
+@cache
+def is_program(name: str) -> bool:
+    """Whether a file behaves like a program, and cannot define a protocol."""
+    path = Path(os.path.expanduser(name))
+    if not (os.path.isfile(path) and os.access(path, os.R_OK)):
+        return False
+    source = path.read_bytes()
+    try:
+        nodes = [*ast.walk(ast.parse(source))]
+    except (SyntaxError, ValueError, RecursionError):
+        return path.suffix != ".py" and (path.suffix in INTERPRETERS or os.access(path, os.X_OK))
+    if _OF_PROTOCOLS.search(source) or not _OF_PROGRAMS.search(source):
+        return False
+    # A base class from elsewhere may be a protocol.
+    harmless = {*vars(builtins), *sys.stdlib_module_names}
+    classes = [node for node in nodes if isinstance(node, ast.ClassDef)]
+    for node in nodes:
+        if isinstance(node, ast.ImportFrom) and _root(node.module) in sys.stdlib_module_names:
+            harmless.update(alias.asname or alias.name for alias in node.names)
+    return all(
+        _root(ast.unparse(base)) in harmless | {other.name for other in classes if other != each}
+        for each in classes
+        for base in each.bases
+    )
+
+
+def advice(name: str) -> str:
+    """The error message, with a description to start from."""
+    path = Path(os.path.expanduser(name))
+    interpreter = [INTERPRETERS[path.suffix]] if path.suffix in INTERPRETERS else []
+    mistake = f"protocol {name}: this is a program, with no subclass of agents.api.Protocol"
+    if b"broadcast_ok" in path.read_bytes():
+        command = " ".join([*interpreter, name])
+        return f'{mistake}; for a node of Maelstrom, write "maelstrom:{command}"'
+    words = [*interpreter, f"{{here}}/{path.name}", "{port}", "{peers}"]
+    return (
+        f"{mistake}; save these lines as {name.removesuffix(path.suffix)}.toml, adapt them, and "
+        "give that file as the protocol:\n\n"
+        f"    start = {json.dumps(words, ensure_ascii=False)}\n"
+        "    ports = [7000]\n"
+        '    tell = "{id}"  # the input line that makes it multicast\n'
+        "    patterns.delivered = 'got (?P<id>\\w+)'  # its output line for a delivery"
+    )
+
+
+def _root(dotted: str | None) -> str:
+    return re.split(r"\W", dotted or "")[0]

@@ -1,0 +1,170 @@
+"""Ordinary programs get their true figures, and those that cannot work get the cause."""
+
+from __future__ import annotations
+
+import json
+import re
+import subprocess
+from pathlib import Path
+
+import pytest
+
+import testbed
+from testbed import errors
+from testbed.analysis import metrics
+from testbed.emulator.kernel import namespaces
+from testbed.errors import Notice
+from tests import packages
+from tests.lateness import assert_healthy
+from tests.network.test_programs import play, short_idle_times  # noqa: F401
+
+pytestmark = [
+    pytest.mark.long,
+    pytest.mark.network,
+    pytest.mark.in_lab,
+    pytest.mark.filterwarnings("ignore:.*round_s = 0.2 is unused"),
+    pytest.mark.filterwarnings("error:.*(nothing has spread|in blocks|pseudo-terminal|broadcasts)"),
+]
+
+SOURCES = Path(__file__).parents[1] / "data/programs"
+PRINT, BIND, PEER = 'print("got", id)', 'udp.bind(("", 7000))', "(peer, 7000)"
+BROADCAST = {
+    BIND: f"{BIND}; udp.setsockopt(socket.SOL_SOCKET, socket.SO_BROADCAST, 1)",
+    "sys.argv[1:]": '["255.255.255.255"]',
+}
+SENT = "patterns.sent = 'made (?P<id>.+)'"
+
+
+def describe(file: Path, *start: object, more: str = "") -> Path:
+    keys = "each_peer = ['{peer_address}']\npatterns.delivered = '^got (?P<id>\\S+)$'"
+    file.write_text(f"start = {json.dumps([*map(str, start)])}\n{keys}\n{more}")
+    return file
+
+
+def flood(folder: Path, changes: dict[str, str], more: str = "") -> Path:
+    """The flooding node in Python, with some of its text replaced."""
+    source = (SOURCES / "flood.py").read_text()
+    for old, new in changes.items():
+        assert old in source
+        source = source.replace(old, new)
+    (folder / "node.py").write_text(source)
+    return describe(folder / "mine.toml", "python3", "-S", folder / "node.py", more=more)
+
+
+def reached_live(program: Path, timeout_s: float = 10) -> int:
+    with testbed.Network("two_subnets", hosts=4) as net:
+        return net.start_gossip(str(program)).multicast().wait(timeout_s).reached
+
+
+@pytest.mark.quiet
+def test_a_flood_has_the_same_figures_in_three_languages(tmp_path: Path) -> None:
+    packages.need("gcc", "gcc")
+    packages.need("node", "nodejs")
+    subprocess.run(["gcc", "-static", "-o", tmp_path / "c", SOURCES / "flood.c"], check=True)
+    c = describe(tmp_path / "c.toml", tmp_path / "c")
+    js = describe(tmp_path / "js.toml", "node", SOURCES / "flood.js")
+    tables = play(tmp_path, c, js, flood(tmp_path, {}), repeats=9, horizon_rounds=1)
+    assert_healthy(tables)
+    rows = metrics.per_run(tables)
+    assert (rows["residue"] == 0).all()
+    # Each of four hosts sends to the two beyond the core.
+    assert rows.groupby("protocol")["added_core_packets"].mean().tolist() == pytest.approx([8] * 3)
+    assert rows.groupby("protocol")["seconds_to_all"].median().max() < 0.005
+
+
+HABITS = {
+    "colours": ({PRINT: r'print(f"> \r\033[K\033[1;32mgot {id}\033[0m\r")'}, ""),
+    "silent source": ({PRINT: f"source is udp and {PRINT}"}, ""),
+    "own ids": ({"input()": 'input()[::-1]; print("made", id)'}, SENT),
+    "no terminal": ({PRINT: f"sys.stdout.isatty() or {PRINT}"}, "terminal = false"),
+    "log as in a pipe": ({PRINT: 'sys.stderr.isatty() or print("got", id, file=sys.stderr)'}, ""),
+}
+
+
+@pytest.mark.parametrize("habit", HABITS)
+def test_a_habit_costs_no_host(tmp_path: Path, habit: str) -> None:
+    assert reached_live(flood(tmp_path, *HABITS[habit])) == 4
+
+
+def test_broadcasts_reach_their_subnet(tmp_path: Path) -> None:
+    program = flood(tmp_path, BROADCAST)
+    tables = play(tmp_path, program, topology="star", subnets=1, repeats=1)
+    assert_healthy(tables)
+    assert metrics.per_run(tables)["residue"].tolist() == [0]
+    lossy = {"loss_ratio": 1, "repeats": 1, "horizon_rounds": 1}
+    tables = play(tmp_path, program, topology="star", subnets=1, **lossy)  # no router is to blame
+    assert metrics.per_run(tables)["residue"].tolist() == [0.75]
+    with pytest.warns(Notice, match="sends broadcasts, which cross no router"):
+        tables = play(tmp_path, program, repeats=1, horizon_rounds=2)
+    assert metrics.per_run(tables)["residue"].tolist() == [0.5]
+
+
+def test_a_program_with_a_buffer_of_its_own_gets_a_warning(tmp_path: Path) -> None:
+    changes = {
+        BIND: f"{BIND}; out = open(1, 'wb', 4096)",
+        PRINT: r'out.writelines([f"got {id}\n".encode(), *[b"all is well\n"] * 400])',
+    }
+    with pytest.warns(Notice, match="prints its deliveries in blocks"):
+        assert reached_live(flood(tmp_path, changes)) == 4
+
+
+def test_programs_run_with_a_warning_when_the_terminals_run_out(tmp_path: Path) -> None:
+    namespaces.mount("devpts", "/dev/pts", "devpts", 0, "max=2,ptmxmode=666")  # in this lab alone
+    with pytest.warns(Notice, match="h3 got no pseudo-terminal"):
+        tables = play(tmp_path, flood(tmp_path, {}), repeats=1)
+    assert metrics.per_run(tables)["residue"].tolist() == [0]
+
+
+SEND = f"udp.sendto(id.encode(), {PEER})"
+MISTAKES = {
+    "port 7000 is open on 127.0.0.1 only": {'""': '"127.0.0.1"', SEND: "pass"},
+    "h1 sends UDP to 127.0.0.1:7000, which is h1 itself": {PEER: '("127.0.0.1", 7000)'},
+    ":7001, but nobody listens there": {PEER: "(peer, 7001)"},
+    "has UDP port 7000 open": {SEND: f"socket.socket().connect_ex({PEER})"},
+    "10.99.0.1:7000, but no host has that address": {PEER: '("10.99.0.1", 7000)'},
+}
+
+
+@pytest.mark.parametrize("cause", MISTAKES)
+def test_a_mistaken_address_ends_the_wait_with_its_cause(tmp_path: Path, cause: str) -> None:
+    with pytest.raises(errors.TestbedError, match=re.escape(cause)):
+        reached_live(flood(tmp_path, MISTAKES[cause]))
+
+
+@pytest.mark.filterwarnings("ignore:.*nothing has spread")
+@pytest.mark.parametrize(
+    ("printing", "more", "cause"),
+    [
+        ('print("Got", id); print("ok")', "", r"no line matches .* nearest line: 'Got m1s\dn1e'"),
+        ('print("got", id + ".")', "", r"takes 'm1s\dn1e\.' for the id"),
+        ("pass", "", "its packets arrive at h.* it has printed nothing"),
+        ('print("Made: 7"); print("ok")', SENT, "pattern sent; the nearest line: 'Made: 7'"),
+    ],
+)
+def test_a_mistaken_pattern_ends_the_experiment(tmp_path, printing, more, cause) -> None:
+    with pytest.raises(errors.TestbedError, match=cause):
+        play(tmp_path, flood(tmp_path, {PRINT: printing}, more), horizon_rounds=1)
+
+
+def test_a_program_that_cannot_join_is_not_waited_for(tmp_path: Path) -> None:
+    program = flood(tmp_path, {'""': '"127.0.0.1"'}, "patterns.joined = 'hello (?P<node>.+)'")
+    with pytest.raises(errors.TestbedError, match=r"open on 127\.0\.0\.1 only"):
+        play(tmp_path, program)
+
+
+def test_a_program_that_cannot_work_spoils_only_itself(tmp_path: Path) -> None:
+    with pytest.warns(Notice, match="nobody listens there"):
+        tables = play(tmp_path, flood(tmp_path, {PEER: "(peer, 7001)"}), "push", nodes="4,6")
+    assert tables.runs.groupby("protocol")["voided"].all().to_dict() == {
+        "mine": True,
+        "push": False,
+    }
+    assert len(tables.runs) == 12 and len([*tmp_path.glob("results/*/latest/logs/mine*")]) == 1
+
+
+def test_total_loss_and_slowness_are_results(tmp_path: Path) -> None:
+    also_itself = flood(tmp_path, {"sys.argv[1:]": '[*sys.argv[1:], "127.0.0.1"]'})
+    tables = play(tmp_path, also_itself, loss_ratio=1, repeats=1, horizon_rounds=3)
+    assert metrics.per_run(tables)["residue"].tolist() == [0.75]
+    slow = flood(tmp_path, {PRINT: f"{PRINT}; select.select([], [], [], 3.5)"})
+    assert reached_live(slow) == 4
