@@ -56,6 +56,7 @@ nav:
       - reference/experiments.md
       - reference/topologies.md
       - reference/protocols.md
+      - reference/programs.md
       - reference/metrics.md
       - reference/python.md
       - reference/protocol-interface.md
