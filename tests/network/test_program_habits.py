@@ -68,7 +68,8 @@ def test_a_flood_has_the_same_figures_in_three_languages(tmp_path: Path) -> None
     rows = metrics.per_run(tables)
     assert (rows["residue"] == 0).all()
     # Each of four hosts sends to the two beyond the core.
-    assert rows.groupby("protocol")["added_core_packets"].mean().tolist() == pytest.approx([8] * 3)
+    added = metrics.added_core_packets.compute(tables).dropna().tolist()
+    assert len(added) >= 3 and added == pytest.approx([8] * len(added))
     assert rows.groupby("protocol")["seconds_to_all"].median().max() < 0.005
 
 
@@ -117,7 +118,7 @@ def test_programs_run_with_a_warning_when_the_terminals_run_out(tmp_path: Path) 
 
 SEND = f"udp.sendto(id.encode(), {PEER})"
 MISTAKES = {
-    "port 7000 is open on 127.0.0.1 only": {'""': '"127.0.0.1"', SEND: "pass"},
+    "port 7000 is open on 127.0.0.1 only": {'("",': '("127.0.0.1",', SEND: "pass"},
     "h1 sends UDP to 127.0.0.1:7000, which is h1 itself": {PEER: '("127.0.0.1", 7000)'},
     ":7001, but nobody listens there": {PEER: "(peer, 7001)"},
     "has UDP port 7000 open": {SEND: f"socket.socket().connect_ex({PEER})"},
@@ -147,7 +148,7 @@ def test_a_mistaken_pattern_ends_the_experiment(tmp_path, printing, more, cause)
 
 
 def test_a_program_that_cannot_join_is_not_waited_for(tmp_path: Path) -> None:
-    program = flood(tmp_path, {'""': '"127.0.0.1"'}, "patterns.joined = 'hello (?P<node>.+)'")
+    program = flood(tmp_path, {'("",': '("127.0.0.1",'}, "patterns.joined = 'hello (?P<node>.+)'")
     with pytest.raises(errors.TestbedError, match=r"open on 127\.0\.0\.1 only"):
         play(tmp_path, program)
 

@@ -99,13 +99,11 @@ class Diagnosis:
         started = [node for node in self._nodes if node.life]
         if not started or any(node.known or (node.up and node.steps) for node in started):
             return
-        waited_ns = now_ns - max(node.since_ns for node in started)
-        if waited_ns < OVERDUE_NS:
+        if now_ns - max(node.since_ns for node in started) < SLOW_NS:  # ports may still open
             return
-        cause = self._evidence.of_network() if all(node.up for node in self._nodes) else None
-        if cause and (cause.certainty is Certainty.CERTAIN or waited_ns > SLOW_NS):
+        if all(node.up for node in self._nodes) and (cause := self._evidence.of_network()):
             self._say(cause)
-        elif waited_ns > SLOW_NS and "start" not in self._said:
+        elif "start" not in self._said:
             node = started[0]
             why = node.missing(len(self._nodes) - 1)
             self._warn("start", f"still waiting for {node.name} to be ready: {why}")

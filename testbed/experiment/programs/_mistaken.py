@@ -16,13 +16,13 @@ from functools import cache
 from pathlib import Path
 
 INTERPRETERS = {".py": "python3", ".js": "node", ".mjs": "node", ".pl": "perl", ".rb": "ruby"}
-_OF_PROTOCOLS = re.compile(rb"\b(from|import) +(agents|testbed)\b|\bOptions\b|__protocol__")
+_OF_PROTOCOLS = re.compile(rb"\b(from|import) +(agents|testbed)\b|__protocol__")
 _OF_PROGRAMS = re.compile(rb"\b(socket|socketserver|asyncio|argparse|argv|stdin|__main__)\b")
 
 
 @cache
-def is_program(name: str) -> bool:
-    """Whether a file behaves like a program, and cannot define a protocol."""
+def is_program(name: str, *, surely: bool = True) -> bool:
+    """Whether a file behaves like a program. If `surely`, it also cannot define a protocol."""
     path = Path(os.path.expanduser(name))
     if not (os.path.isfile(path) and os.access(path, os.R_OK)):
         return False
@@ -39,7 +39,7 @@ def is_program(name: str) -> bool:
     for node in nodes:
         if isinstance(node, ast.ImportFrom) and _root(node.module) in sys.stdlib_module_names:
             harmless.update(alias.asname or alias.name for alias in node.names)
-    return all(
+    return not surely or all(
         _root(ast.unparse(base)) in harmless | {other.name for other in classes if other != each}
         for each in classes
         for base in each.bases
@@ -47,16 +47,15 @@ def is_program(name: str) -> bool:
 
 
 def advice(name: str) -> str:
-    """The error message, with a description to start from."""
+    """The remedy, with a description to start from."""
     path = Path(os.path.expanduser(name))
     interpreter = [INTERPRETERS[path.suffix]] if path.suffix in INTERPRETERS else []
-    mistake = f"protocol {name}: this is a program, with no subclass of agents.api.Protocol"
     if b"broadcast_ok" in path.read_bytes():
         command = " ".join([*interpreter, name])
-        return f'{mistake}; for a node of Maelstrom, write "maelstrom:{command}"'
+        return f'write "maelstrom:{command}" for this node of Maelstrom'
     words = [*interpreter, f"{{here}}/{path.name}", "{port}", "{peers}"]
     return (
-        f"{mistake}; save these lines as {name.removesuffix(path.suffix)}.toml, adapt them, and "
+        f"save these lines as {name.removesuffix(path.suffix)}.toml, adapt them, and "
         "give that file as the protocol:\n\n"
         f"    start = {json.dumps(words, ensure_ascii=False)}\n"
         "    ports = [7000]\n"

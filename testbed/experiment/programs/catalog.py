@@ -81,12 +81,18 @@ def load(name: str) -> Plugin:
     if program is not None:
         stub = _stand_in((*program.options.items(),), program.speaks)
         return Plugin(program.name, program.path, stub, {})
-    if (name.endswith(".py") or "/" in name) and _mistaken.is_program(name):
-        raise OptionError(_mistaken.advice(name))
+    is_path = name.endswith(".py") or "/" in name
+    if is_path and _mistaken.is_program(name):
+        raise OptionError(
+            f"protocol {name}: this is a program, with no subclass of agents.api.Protocol; "
+            f"{_mistaken.advice(name)}"
+        )
     try:
         return registry.load(name)
-    except OptionError:
-        if name.endswith(".py") or "/" in name or name in registry.names():
+    except OptionError as error:
+        if is_path and _mistaken.is_program(name, surely=False):
+            raise OptionError(f"{error}. If it is a program, {_mistaken.advice(name)}") from error
+        if is_path or name in registry.names():
             raise
     beside = next((each for each in (name, f"{name}.toml") if os.path.isfile(each)), None)
     hint = f"for the file, write ./{beside}" if beside else suggest_names(name, known(), None)
