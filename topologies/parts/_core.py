@@ -49,4 +49,16 @@ def check_names(names: Sequence[str], routers: Collection[str]) -> None:
 def with_core(network: Network, names: Sequence[str]) -> Network:
     """The network with this core; without names, with its own. Routes and groups stay."""
     check_names(names, network.numbers)
+    if not names and network.core_routers is None:
+        names = _below_idle_root(network)
     return replace(network, core_routers=tuple(names)) if names else network
+
+
+def _below_idle_root(tree: Tree) -> tuple[str, ...]:
+    """The highest router that packets between subnets pass, if that is not the root. A single
+    subnet keeps the root, whose load of 0 says that no packet leaves the subnet."""
+    if len(tree.subnets) < 2:
+        return ()
+    # Hosts are numbered along the tree, so all others are between the first and the last.
+    top = min(map(tree.router, tree.path(0, tree.nodes - 1)), key=lambda router: router.level)
+    return () if top.parent is None else (top.name,)

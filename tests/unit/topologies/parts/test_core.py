@@ -14,7 +14,7 @@ from topologies import catalog
 from topologies.formats import manifest_json
 from topologies.formats._forwarding_hosts import forwarding_hosts
 from topologies.formats.wiring_graph import convert
-from topologies.graph import Edge, Graph, GraphError, Mesh, Router
+from topologies.graph import Edge, Graph, GraphError, Mesh, Router, topology
 
 
 @pytest.mark.parametrize("core", ["r0,r1", "r1, r0", "r0+r1", ["r0", "r1"], ("r1", "r0")])
@@ -112,3 +112,14 @@ def test_a_router_that_no_packet_passes_is_not_chosen(links: str) -> None:
 def test_a_forwarding_node_that_joins_nothing_is_a_host(links: str, hosts: set[str]) -> None:
     wiring = wired(links)
     assert forwarding_hosts(wiring.nodes, (wire.nodes for wire in wiring.wires)) == hosts
+
+
+@pytest.mark.parametrize(
+    ("homes", "core"), [("a b", "c"), ("a c", "c"), ("a a", "a"), ("a d b", "isp"), ("a", "isp")]
+)
+def test_the_core_of_a_tree_is_the_highest_router_between_subnets(homes: str, core: str) -> None:
+    places = {"isp": (0, None), "c": (1, "isp"), "d": (1, "isp"), "a": (2, "c"), "b": (2, "c")}
+    used = {"isp", "c", *homes.split()}
+    routers = {name: Router(name, *place) for name, place in places.items() if name in used}
+    build = topology(lambda: ([*routers.values()], [routers[name] for name in homes.split()]))
+    assert manifest_json.from_text(manifest_json.to_text(build())).cores == {core}
