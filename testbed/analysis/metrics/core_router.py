@@ -230,10 +230,10 @@ def core_control_per_message(tables: RunTables) -> pd.Series[float]:
 def core_crossings_per_round(tables: RunTables) -> pd.Series[float]:
     """Datagrams sent to another subnet until the last correct node is infected.
 
-    This comes from the senders' traces, not from the kernel. Each such datagram crosses the core
-    router if loss strikes at the receiver's link only, as it does by default. Missing for a run
-    that left a node unreached, if the hosts' subnets were not recorded, and in a network with
-    cycles or without a core.
+    This comes from the senders' traces, not from the kernel. It is the core's load only if all
+    subnets meet at the core, and loss strikes only at the receiver's link. Missing for a run that
+    left a node unreached, if the hosts' subnets were not recorded, and in a network with cycles or
+    without a core.
     """
     last = last_infection_ns(tables)
     if tables.hosts.empty:

@@ -13,12 +13,20 @@ from matplotlib.axes import Axes
 from matplotlib.collections import PathCollection
 from matplotlib.container import BarContainer, ErrorbarContainer
 from matplotlib.figure import Figure
+from matplotlib.lines import Line2D
+from numpy.typing import ArrayLike
 
 _attached: WeakKeyDictionary[Figure, pd.DataFrame] = WeakKeyDictionary()
+_true_x: WeakKeyDictionary[Artist, ArrayLike] = WeakKeyDictionary()
 
 
 def attach(figure: Figure, table: pd.DataFrame) -> None:
     _attached[figure] = table
+
+
+def stands_for(line: Line2D, x: ArrayLike) -> None:
+    """Gives the true x of points that were moved aside, so that they hide no others."""
+    _true_x[line] = x
 
 
 def of(figure: Figure) -> pd.DataFrame:
@@ -51,7 +59,7 @@ def _series(axes: Axes) -> Iterator[tuple[Any, dict[str, Any]]]:
             yield container, _error_bars(container)
     for line in axes.lines:
         if line not in contained and line.get_transform() == axes.transData:
-            yield line, _xy(line.get_xydata())
+            yield line, _points(line)
     for dots in axes.collections:
         if isinstance(dots, PathCollection):
             yield dots, _xy(dots.get_offsets())
@@ -59,7 +67,7 @@ def _series(axes: Axes) -> Iterator[tuple[Any, dict[str, Any]]]:
 
 def _error_bars(container: ErrorbarContainer) -> dict[str, Any]:
     line, _, bars = container.lines
-    columns = _xy(line.get_xydata()) if line else {}
+    columns = _points(line) if line else {}
     for each in bars[-1:]:
         missing = np.full((2, 2), np.nan)
         segments = [ends if len(ends) == 2 else missing for ends in each.get_segments()]
@@ -67,6 +75,11 @@ def _error_bars(container: ErrorbarContainer) -> dict[str, Any]:
         columns.setdefault("yx"[along], ends[:, 0, 1 - along])
         columns |= {"low": ends[:, 0, along], "high": ends[:, 1, along]}
     return columns
+
+
+def _points(line: Line2D) -> dict[str, Any]:
+    drawn = _xy(line.get_xydata())
+    return drawn | {"x": _true_x.get(line, drawn["x"])}
 
 
 def _xy(points: Any) -> dict[str, Any]:

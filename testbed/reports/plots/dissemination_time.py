@@ -22,7 +22,7 @@ from testbed.analysis.verdicts import assumptions as assume
 from testbed.analysis.verdicts import rules, user_protocols
 from testbed.analysis.verdicts.selection import Arm, dissemination
 from testbed.records.tables import RunTables
-from testbed.reports.plots import _captions, _general, _lines, _selection, _style
+from testbed.reports.plots import _captions, _general, _lines, _numbers, _selection, _style
 
 TITLE = "rounds until the last host has the multicast"
 NEEDS = "it needs disseminations at three sizes, such as the experiment latency"
@@ -114,10 +114,12 @@ def _draw_arm(
             zorder=1,
             label=f"{name}, runs",
         )
+        _numbers.stands_for(dots, nodes)
     if not (means := _complete_means(arm)):
         return [(dots, f"{name}, runs")]
     style = {"ls": "none", "zorder": 3}
     bars = _style.intervals(axes, [n * aside for n in means], means.values(), series_style, **style)
+    _numbers.stands_for(bars.lines[0], [*means])
     measured = (bars, f"{name}, measured mean")
     if len(means) < LEAST_SIZES or np.isinf(arm.healthy["rounds_to_all"]).any():
         return [measured]

@@ -21,7 +21,7 @@ from testbed.analysis.verdicts import assumptions as assume
 from testbed.analysis.verdicts.rules import mean_time
 from testbed.analysis.verdicts.selection import Arm, dissemination
 from testbed.records.tables import RunTables
-from testbed.reports.plots import _captions, _style
+from testbed.reports.plots import _captions, _numbers, _style
 
 TITLE = "half of the packets lost"
 NEEDS = "it needs push with and without 50% loss, such as the experiment half_the_packets_die"
@@ -98,7 +98,9 @@ def line(axes: Axes, arm: Arm, look: int, shift: float, *, at: float = 1.0) -> A
     """Means and intervals of an arm over its sizes, drawn at `at` times the size."""
     means = [estimates.mean(arm.values("rounds_to_all", n)) for n in arm.sizes]
     places = [n * at * 2**shift for n in arm.sizes]
-    return _style.intervals(axes, places, means, _style.nth_style(look))
+    bars = _style.intervals(axes, places, means, _style.nth_style(look))
+    _numbers.stands_for(bars.lines[0], [n * at for n in arm.sizes])
+    return bars
 
 
 def _twice(axes: Axes, arm: Arm) -> Any:

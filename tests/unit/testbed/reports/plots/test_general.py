@@ -348,3 +348,11 @@ def test_each_line_of_fan_outs_has_its_own_answer(cell: Cell) -> None:
         "Fan-outs with packet loss 0%: 8 enough. "
         "Fan-outs with packet loss 30%: 9 too small; 10 undecided (too few runs); 11 enough."
     )
+
+
+@pytest.mark.long
+def test_points_that_are_moved_aside_have_their_true_size_in_the_table() -> None:
+    result = testbed.simulate("latency", protocols=["push"], nodes=[4, 8, 16], repeats=3, **QUIET)
+    rows = _numbers.of(result.plot("dissemination_time"))
+    assert {*rows[rows["series"].str.endswith("runs")]["x"]} == {4, 8, 16}
+    assert [*rows.dropna(subset="low")["x"]] == [4, 8, 16]
