@@ -95,7 +95,7 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
 
 
 def _in_csv(variant: _Way) -> str:
-    until = variant.row["cost_until"]
+    until = variant.row.get("cost_until")
     return f"{variant.name}, counted {until}" if until else variant.name
 
 
