@@ -32,6 +32,7 @@ from topologies.graph import GraphError
 
 _PHRASES = {
     "(--set run.round_s=...)": "(round_s=...)",
+    "(--set clock=skip)": '(clock="skip")',
     "(--set run.interval_s=...)": "(interval_s=...)",
     "runs than --quick makes": 'runs than variant="quick" makes',
     "Without --quick, more": 'Without variant="quick", more',

@@ -22,7 +22,7 @@ from testbed.records.atomic_files import ResultsError
 from testbed.records.checkpoints import Checkpoints
 from testbed.records.run_directory import KeptElsewhere, RunDirectory
 from testbed.records.tables import RunTables
-from testbed.reports import plots
+from testbed.reports import _clock_lines, plots
 from testbed.reports.outcome import Outcome
 from testbed.runner import _message_types, background, fast_imports
 from testbed.simulator.sandbox import captured_output
@@ -198,6 +198,7 @@ def _judged(measured: Outcome, tables: RunTables) -> Outcome:
         tables=claims.tables(verdicts),
         notes=(
             *network_line.of_runs([tables]),
+            *_clock_lines.of_runs([tables]),
             *unfit,
             *(few if tables.runs["nodes"].nunique() > 1 or script.get("claims") else ()),
             *user_protocols.compared([tables]),

@@ -231,8 +231,10 @@ def summarize(
 ) -> dict[str, Any]:
     """The document `health.json`: whether the experiment may be judged, and the reasons. It may not
     if more than 5% of the runs of a cell are voided, or if a datagram is unexplained.
+    The note `could_skip` says that the experiment could also skip its idle time.
     """
-    reasons = list(unexplained)
+    reasons, notes = list(unexplained), dict(notes)
+    could_skip = notes.pop("could_skip", False)
     for _, cell in runs.groupby("cell"):
         share = cell["voided"].mean()
         if share > MAX_VOIDED_SHARE:
@@ -244,6 +246,8 @@ def summarize(
                 continue  # it voids every cell of its network, and is among the reasons already
             program = pd.isna(worst.get("timing", ""))  # nobody knows when its rounds begin
             remedy = void_reasons.remedy(worst.get("causes", ""), program=program)
+            if could_skip and worst.get("causes") == void_reasons.LATE:
+                remedy += "; this experiment can also skip its idle time (--set clock=skip)"
             reasons.append(
                 f"{first['protocol']}, {first['nodes']} nodes, loss {first['loss_ratio']}: "
                 f"{share:.0%} of {len(cell)} runs voided, e.g. {first_reasons(why)}; "

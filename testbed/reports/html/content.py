@@ -24,7 +24,7 @@ from testbed.analysis.verdicts.verdict import BOUND, INCONCLUSIVE, NOT_RUN, Verd
 from testbed.records import run_directory, schema_checks
 from testbed.records.schema_checks import RunError
 from testbed.records.tables import RunTables
-from testbed.reports import redraw, text_tables
+from testbed.reports import _clock_lines, redraw, text_tables
 from testbed.reports._validation_screen import outside_assumptions
 from testbed.reports.html import _claim_charts, charts, epidemics
 from testbed.reports.html.charts import Strip
@@ -263,9 +263,15 @@ def of(run_dir: Path) -> tuple[Content, list[RunTables]]:
         command=_command(manifest),
         seed=manifest.get("seed", 0),
         machine=_machine(manifest),
-        notes=notes,
+        notes=[*notes, *(_clock_note(manifest) if validated else _clock_lines.of_runs(tables))],
     )
     return content, tables
+
+
+def _clock_note(manifest: Mapping[str, Any]) -> list[str]:
+    """A validation's lines on its clock, as one paragraph."""
+    lines = [str(line).strip() for line in manifest.get("clock_notes") or ()]
+    return [f"{lines[0]} {'; '.join(lines[1:])}."] if lines[1:] else lines
 
 
 def _of_sweep(folder: Path) -> tuple[Content, list[RunTables]]:
@@ -312,6 +318,7 @@ def _of_sweep(folder: Path) -> tuple[Content, list[RunTables]]:
         command=_command(plan),
         seed=plan.get("seed", 0),
         machine=_machine(tables[0].manifest),
+        notes=_clock_lines.of_runs(tables),
     )
     return content, tables
 

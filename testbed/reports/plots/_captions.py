@@ -24,7 +24,7 @@ _STATED = {
     "retention": "retention {}",
 }
 """The settings that are stated if all cells share them."""
-_LEFT_TO_PLOTS = ("round_s", "messages")
+_LEFT_TO_PLOTS = ("round_s", "messages", "clock")
 """Of `[run]`, all other settings with words are stated if they are changed and shared."""
 EVIDENCE = {"emulated": "on hosts", "simulated": "simulated"}
 _MOST_FAULTS = 2
@@ -51,6 +51,8 @@ def conditions(
         if info.words and not others and info.name not in (*but, *_LEFT_TO_PLOTS):
             amount = f"{value:g}" if isinstance(value, float) else value
             words.append(f"{info.words} {amount} {info.unit}".strip())
+    if any(skipping := [cell.skips_idle_time for cell in cells if cell.evidence == "emulated"]):
+        words.append(f"idle time skipped{'' if all(skipping) else ' in some cells'} (clock = skip)")
     if all(cell.over_tcp for cell in cells):
         words.append("over TCP")
     controls = {cell.run.congestion_control for cell in cells if cell.is_program}

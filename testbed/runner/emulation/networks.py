@@ -21,7 +21,7 @@ from testbed.emulator.hosts._agent_control import BrokenProgram
 from testbed.emulator.hosts.session import Session, SessionError
 from testbed.emulator.shaping.backend import has_rates
 from testbed.errors import Notice, UsageError
-from testbed.experiment import Cell, Experiment, void_reasons
+from testbed.experiment import Cell, Experiment, _skipping, void_reasons
 from testbed.experiment.batches import batches
 from testbed.experiment.faults.weather import needs
 from testbed.experiment.orders import SessionReport
@@ -135,6 +135,7 @@ class Emulation(EmulationTables):
             "repeated_runs": self.repeated_runs,
             "captures": self.notes,
             "in_real_time": self.in_real_time,
+            "could_skip": bool(runs["voided"].any()) and self._could_skip(),
             **Pressure.now().since(self._since),
         }
         tables = {
@@ -156,6 +157,12 @@ class Emulation(EmulationTables):
         self.repeated_runs, self.in_real_time = 0, []
         self.windows, self.unplugged, self._since = {}, {}, Pressure.now()
         return {name: tables[name] for name in WRITTEN}
+
+    def _could_skip(self) -> bool:
+        """Whether `clock = "skip"` is a remedy for late runs. `twins` is about real time."""
+        if self.captures is not None or "twins" in self.experiment.claims:
+            return False
+        return not any(_skipping.skips(c) or _skipping.obstacle(c) for c in self.experiment.cells)
 
     def _boot(self, boot: int, cells: Sequence[Cell]) -> None:
         """Runs the cells that share a session. If a program does not start or cannot work,

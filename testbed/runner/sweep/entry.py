@@ -25,7 +25,7 @@ import pandas as pd
 from testbed import _spelling, experiment
 from testbed.analysis.summaries import cell_summary, headline, network_line
 from testbed.errors import TestbedError, UsageError
-from testbed.experiment import Cell, experiment_file
+from testbed.experiment import Cell, _skipping, experiment_file
 from testbed.experiment.files import spreadsheet
 from testbed.experiment.loader import forget_files
 from testbed.experiment.replicates import derive_seed
@@ -33,6 +33,7 @@ from testbed.progress import Progress
 from testbed.records import atomic_files, run_directory, schema_checks
 from testbed.records.atomic_files import ResultsError
 from testbed.records.fidelity import health
+from testbed.reports import _clock_lines
 from testbed.runner import emulation, fast_imports, simulation
 from testbed.runner._process_pool import Answer, Pool, Workers
 from testbed.runner.preflight import allow_encoding
@@ -179,7 +180,7 @@ def run(
             trials=len(plan.trials),
             resumed=len(whole),
             rows=rows,
-            notes=running.notes,
+            notes=[*running.notes, *_clock_notes(plan, place)],
             headline=answer,
             keys=[*plan.trials[0].point],
             plots=drawn,
@@ -187,6 +188,17 @@ def run(
                 cell for trial in plan.trials for cell in trial.experiment.manifest()["cells"]
             ),
         )
+
+
+def _clock_notes(plan: Plan, place: Path) -> list[str]:
+    cells = (cell for trial in plan.trials for cell in trial.experiment.cells)
+    return _clock_lines.of_cells(
+        [_skipping.skips(cell) and plan.evidence == "emulated" for cell in cells],
+        (
+            schema_checks.document(run.parent / "health.json")
+            for run in run_directory.complete_runs(place)
+        ),
+    )
 
 
 def _new_plot() -> SweepPlot:

@@ -23,6 +23,7 @@ from testbed.records.tables import RunTables
 from testbed.reports import plots
 from testbed.runner import background
 from testbed.runner._process_pool import run_parallel
+from testbed.runner.validation import _clocks
 from testbed.runner.validation._plans import Plan
 
 ON_RUNS, PLOTS = "on runs", "plots"
@@ -141,13 +142,14 @@ def _with_failed_check(rows: Iterable[Verdict]) -> set[str]:
 
 
 def _on_runs(claims: Sequence[str], tables: Sequence[RunTables], plan: Plan) -> list[Finding]:
-    return [
+    findings = [
         finding
         for name in claims
         for finding in claim_registry.on_runs(
-            name, tables, plan.stand_in, left_out=plan.left_out, checks=plan.checks
+            name, _clocks.judged(tables), plan.stand_in, left_out=plan.left_out, checks=plan.checks
         )
     ]
+    return _clocks.blocked(findings, tables)
 
 
 def samples(

@@ -17,15 +17,15 @@ from typing import Any
 from testbed import _spelling, experiment
 from testbed.analysis import claims as claim_registry
 from testbed.analysis.stats.alpha_spending import EARLY, POWER, portion, spending
-from testbed.analysis.verdicts import target_check
+from testbed.analysis.verdicts import _real_time, target_check
 from testbed.analysis.verdicts.claim import Claim
 from testbed.analysis.verdicts.selection import LEAST_RUNS
 from testbed.analysis.verdicts.verdict import ALPHA
 from testbed.errors import PluginWarning, UsageError, suggest_names
-from testbed.experiment import Experiment, experiment_file
+from testbed.experiment import Experiment, _skipping, experiment_file
 from testbed.experiment.programs import catalog as programs
 from testbed.runner import emulation, simulation
-from testbed.runner.validation import _resumption
+from testbed.runner.validation import _clocks, _resumption
 
 ONCE = (1.0,)
 TWICE = (0.5, 1.0)
@@ -61,6 +61,10 @@ class Step:
         return sum(expected_s(cell) for cell in self.experiment.cells)
 
     @property
+    def skips(self) -> bool:
+        return not self.simulated and any(map(_skipping.skips, self.experiment.cells))
+
+    @property
     def light(self) -> bool:
         """Whether its hosts mostly wait, so that other light steps can run beside it. Only streams
         do: other runs take all the load that the machine can handle."""
@@ -90,6 +94,12 @@ class Plan:
     """Experiments that only other variants run or simulate."""
     stand_in: Mapping[str, str]
     request: Mapping[str, Any] = field(default_factory=dict)
+    needs_real_time: str = ""
+    """What keeps a quick validation from skipping idle time."""
+
+    @property
+    def clock(self) -> str:
+        return "skip" if any(step.skips for step in self.steps) else "real"
 
     @property
     def divided(self) -> bool:
@@ -118,12 +128,16 @@ class Plan:
         return [name for name in self.claims if claim_registry.load(name).CLAIM.family == family]
 
     def with_baselines(self, experiments: Collection[str]) -> set[str]:
-        steps = (step for step in self.steps if step.experiment.name in experiments)
-        return {*experiments, *(step.baseline for step in steps if step.baseline)}
+        """The baseline of an experiment that skips idle time is also the check in real time."""
+        steps = [step for step in self.steps if step.experiment.name in experiments]
+        checks = {_real_time.EXPERIMENT for step in steps if step.skips}
+        return {*experiments, *checks, *(step.baseline for step in steps if step.baseline)}
 
     def steps_of(self, experiments: Collection[str], look: int) -> list[Step]:
         """The steps that one look adds to these experiments and to their baselines."""
         experiments = self.with_baselines(experiments)
+        if look:
+            experiments -= {_real_time.EXPERIMENT}
         steps = [s for s in self.steps if s.experiment.name in experiments and not s.thin]
         if self.divided:
             return [step for step in steps if step.look == look]
@@ -197,8 +211,17 @@ def make(
         at = looks.get(next(iter(users)), ONCE) if variant == DIVIDED else ONCE
         parts = [Step(_part(loaded, at, place), place) for place in range(len(at))]
         steps += [step for step in parts if step.experiment.cells]
-    if variant == "quick" and not (settings or foreign):  # others differ in fan-outs and rounds
+    as_shipped = all(map(_clocks.is_chosen_by, settings)) and not foreign
+    if variant == "quick" and as_shipped:  # others differ in fan-outs and rounds
         steps = [_without_repeated_cells(step, wanted, run) for step in steps]
+    _skipping.check(cell for step in steps for cell in step.experiment.cells)
+    obstacle = ""
+    if variant == "quick" and not any(map(_clocks.is_chosen_by, settings)):
+        obstacle = _clocks.obstacle(step.experiment for step in steps)
+        if not obstacle:
+            steps = [replace(step, experiment=_clocks.skipping(step.experiment)) for step in steps]
+    if copies := _clocks.in_real_time([step.experiment for step in steps if not step.look]):
+        steps.append(Step(copies))
     times = {name: k for claim in wanted for name, k in claim.simulated.items()}
     steps += [
         Step(_repeated(step.experiment, times[step.experiment.name]), simulated=True, thin=True)
@@ -223,6 +246,7 @@ def make(
         stand_in={old: programs.load(new).name for old, new in stand_ins.items()},
         request=_resumption.request_of(claims, variant, settings, stand_ins)
         | ({} if hosts else {"simulated": True}),
+        needs_real_time=obstacle,
     )
 
 

@@ -30,7 +30,7 @@ from testbed.runner.emulation.load_control import LoadController
 from testbed.runner.preflight import preflight_check
 from testbed.runner.remote.dask_cluster import Cluster, ClusterWorkers
 from testbed.runner.remote.job import Job
-from testbed.runner.validation import _judging, _plans, _resumption
+from testbed.runner.validation import _clocks, _judging, _plans, _resumption
 from testbed.runner.validation._idle_work import IdleWork
 from testbed.runner.validation._judging import Family
 from testbed.runner.validation._plans import Plan, Step
@@ -129,13 +129,18 @@ def _validate(
             plan, runs, families, samples, done, plots, progress, look_again, ledger.seed
         )
         runs = work.tables([*ledger.whole])
-        state = health.merged([each.health for each in runs.values()])
+        tables = [*runs.values()]
+        verdicts = _clocks.reopened(verdicts, tables)
+        clock_notes = _clocks.notes(tables, plan.needs_real_time)
+        state = health.merged([each.health for each in filter(_clocks.counts_for_health, tables)])
         directory.write_json(
             "manifest.json",
             {
                 "format": run_directory.FORMAT,
                 "claims": list(plan.claims),
                 "variant": plan.variant,
+                "clock": plan.clock,
+                "clock_notes": clock_notes,
                 "left_out": list(plan.left_out),
                 "seed": ledger.seed,
                 "runs": [str(path) for path in ledger.whole.values()],
@@ -154,12 +159,16 @@ def _validate(
         experiment=NAME,
         seed=ledger.seed,
         health=state,
-        summary=[row for each in runs.values() for row in cell_summary.rows(each)],
+        summary=[row for each in _clocks.judged(tables) for row in cell_summary.rows(each)],
         verdicts=verdicts,
         brief=True,
         plots={name: final / "plots" / path.name for name, path in drawn.items()},
         tables=claim_registry.tables(verdicts),
-        notes=(*user_protocols.compared([*runs.values()]), *_notes(plan, ledger)),
+        notes=(
+            *user_protocols.compared(_clocks.judged(tables)),
+            *clock_notes,
+            *_notes(plan, ledger),
+        ),
     )
     run_directory.keep_headline(final, outcome.headline)
     return outcome

@@ -1,0 +1,116 @@
+"""Compares cells that skipped their idle time with small copies of them in real time.
+
+A dissemination has the same seed in both, so the rounds to its last delivery are compared run by
+run. Of saturated cells, the core's packets a round are compared. The clocks disagree only if the
+difference is surely beyond a margin. So neither chance nor a busy machine leaves claims open.
+"""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass
+
+import pandas as pd
+
+from testbed.analysis.queries import cell_conditions
+from testbed.analysis.queries.cell_conditions import Conditions
+from testbed.analysis.stats import estimates
+from testbed.analysis.stats.estimates import Estimate
+from testbed.records.fidelity.health import MAX_LATE_SHARE, MAX_VOIDED_SHARE
+from testbed.records.tables import RunTables
+
+EXPERIMENT = "real_time"
+"""The name of the experiment with the copies."""
+
+MARGIN = MAX_LATE_SHARE / 2
+"""As a share of the value. In real time, a round may begin up to a tenth of a round late."""
+
+ERROR_RATE = 0.001
+"""For all comparisons of a validation together, as for its checks of targets."""
+
+
+@dataclass(frozen=True)
+class Comparison:
+    """The means of one cell with both clocks. They are NaN if too few runs may be judged."""
+
+    protocol: str
+    nodes: int
+    quantity: str
+    skipped: float = math.nan
+    real: float = math.nan
+    disagrees: bool = False
+
+    def __str__(self) -> str:
+        if math.isnan(self.real):
+            return f"{self.quantity} not compared"
+        return f"{self.quantity} {self.skipped:.2f} (real {self.real:.2f})"
+
+
+def is_copy(tables: RunTables) -> bool:
+    return bool(tables.manifest["experiment"]["name"] == EXPERIMENT)
+
+
+def compare(tables: Sequence[RunTables]) -> list[Comparison]:
+    """A comparison for each cell in real time among these runs."""
+    return [
+        _compare(real, index, tables)
+        for real in filter(is_copy, tables)
+        for index in cell_conditions.of(real)
+    ]
+
+
+def _compare(real: RunTables, index: int, tables: Sequence[RunTables]) -> Comparison:
+    cells = cell_conditions.of(real)
+    cell = cells[index]
+    saturated = cell.run.kind == "saturated"
+    subject = cell.protocol, cell.nodes, "core load" if saturated else "rounds"
+    for skipped, other in _originals(cell, tables) if _is_healthy(real, index) else ():
+        if found := (_loads if saturated else _rounds)(skipped, other, real, index):
+            value, difference = found
+            p = difference.p_outside(-MARGIN * value, MARGIN * value)
+            disagrees = p <= ERROR_RATE / len(cells)
+            return Comparison(*subject, value, value + difference.value, disagrees)
+    return Comparison(*subject)
+
+
+def _originals(cell: Conditions, tables: Sequence[RunTables]) -> Iterator[tuple[RunTables, int]]:
+    for each in tables:
+        for index, other in cell_conditions.of(each).items():
+            if not other.skips_idle_time or cell_conditions.differences([cell, other], ["clock"]):
+                continue
+            if _is_healthy(each, index):
+                yield each, index
+
+
+def _is_healthy(tables: RunTables, cell: int) -> bool:
+    return bool(tables.runs.loc[tables.runs["cell"] == cell, "voided"].mean() <= MAX_VOIDED_SHARE)
+
+
+def _rounds(
+    skipped: RunTables, original: int, real: RunTables, copy: int
+) -> tuple[float, Estimate] | None:
+    """The mean with skipping, and what real time adds to it."""
+    rounds = _rounds_by_seed(skipped, original)
+    added = (_rounds_by_seed(real, copy) - rounds).dropna()
+    return (float(rounds[added.index].mean()), estimates.mean(added)) if len(added) > 1 else None
+
+
+def _rounds_by_seed(tables: RunTables, cell: int) -> pd.Series[float]:
+    runs = tables.runs[(tables.runs["cell"] == cell) & ~tables.runs["voided"]].set_index("seed")
+    last_ns = runs["run"].map(tables.deliveries.groupby("run")["time_ns"].max())
+    rounds: pd.Series[float] = last_ns / 1e9 / runs["round_s"]
+    return rounds
+
+
+def _loads(
+    skipped: RunTables, original: int, real: RunTables, copy: int
+) -> tuple[float, Estimate] | None:
+    """The same as `_rounds`. Equal seeds only make the true error smaller than the stated one."""
+    rates = []
+    for tables, cell in (skipped, original), (real, copy):
+        rows = tables.batches[(tables.batches["cell"] == cell) & ~tables.batches["voided"]]
+        if rows.empty or rows["core_packets"].isna().any():  # a network without a core
+            return None
+        rates.append(estimates.rate(rows["core_packets"], rows["rounds"] * rows["runs"]))
+    return rates[0].value, estimates.combine([-1.0, 1.0], rates)

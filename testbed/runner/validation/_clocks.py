@@ -1,0 +1,146 @@
+"""The clock of a validation: whether its hosts skip idle time, and the check in real time."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Iterable, Sequence
+from dataclasses import replace
+from itertools import count
+
+from agents.api import Protocol
+from testbed import _spelling
+from testbed.analysis.verdicts import _real_time
+from testbed.analysis.verdicts.verdict import INCONCLUSIVE, Finding, Verdict
+from testbed.experiment import Cell, Experiment, _skipping
+from testbed.experiment._termination import runs_until_quiet
+from testbed.experiment.programs import catalog
+from testbed.records.fidelity import health
+from testbed.records.tables import RunTables
+from testbed.reports import _clock_lines
+
+NODES, RUNS, ROUNDS, DATAGRAMS_PER_S = 16, 40, 200, 6000
+"""The size and pace of a cell in real time. It takes about a second, and half a processor."""
+
+
+def is_chosen_by(setting: str) -> bool:
+    return setting.partition("=")[0].strip() in ("clock", "run.clock")
+
+
+def obstacle(experiments: Iterable[Experiment]) -> str:
+    """Why a quick validation keeps real time; empty if it skips. Claims compare cells with each
+    other, so all cells get the same clock."""
+    cells = (cell for each in experiments for cell in each.cells)
+    return next(filter(None, (_skipping.obstacle(c) or _depends_on_pace(c) for c in cells)), "")
+
+
+def _depends_on_pace(cell: Cell) -> str:
+    """What makes a result depend on the values of "auto", which differ between the clocks."""
+    run = cell.run
+    if run.round_s is None and run.check_ms:
+        return "check_ms with round_s = auto"
+    has_timers = catalog.load(cell.protocol_source).protocol.on_timer is not Protocol.on_timer
+    if run.round_s is None and has_timers:
+        return f"a timer of {cell.protocol} with round_s = auto"
+    single = replace(cell, run=replace(run, kind="dissemination"))
+    if run.kind == "saturated" and runs_until_quiet(single):
+        return f"the load of {cell.protocol}, which stops by itself,"
+    return ""
+
+
+def skipping(loaded: Experiment) -> Experiment:
+    return replace(loaded, cells=tuple(_skipping.with_clock(c, "skip") for c in loaded.cells))
+
+
+def in_real_time(experiments: Sequence[Experiment]) -> Experiment | None:
+    """A small copy of one skipping cell of each protocol and kind; None if no cell skips."""
+    cells = [cell for each in experiments for cell in each.cells if _skipping.skips(cell)]
+    chosen: dict[tuple[str, str], Cell] = {}
+    for cell in sorted(cells, key=_preference):
+        chosen.setdefault((cell.protocol, cell.run.kind), cell)
+    copies: dict[int, Cell] = {}
+    for cell in chosen.values():
+        index = next(each for each in count(cell.index) if each not in copies)
+        run = replace(
+            cell.run,
+            clock="real",
+            concurrent=None,
+            repeats=min(cell.run.repeats, RUNS),
+            rounds=min(cell.run.rounds, ROUNDS),
+            datagrams_per_s=min(cell.run.datagrams_per_s, DATAGRAMS_PER_S),
+        )
+        copies[index] = replace(cell, index=index, run=run)
+    if not copies:
+        return None
+    description = "Small cells in real time, to check those that skip their idle time"
+    variant = experiments[0].variant
+    return Experiment(_real_time.EXPERIMENT, description, (), (), variant, (*copies.values(),))
+
+
+def _preference(cell: Cell) -> tuple[bool, bool, float]:
+    """Disseminations come first, so that they keep their index and with it their seeds. Without
+    loss and faults, the seed decides a whole run."""
+    disturbed = bool(cell.loss_ratio or cell.faults)
+    return cell.run.kind == "saturated", disturbed, abs(math.log(cell.nodes / NODES))
+
+
+def judged(tables: Iterable[RunTables]) -> list[RunTables]:
+    """The runs that claims judge."""
+    return [each for each in tables if not _real_time.is_copy(each)]
+
+
+def counts_for_health(tables: RunTables) -> bool:
+    """A machine that is too busy for real time spoils only the comparison, and `notes` says so."""
+    is_copy = _real_time.is_copy(tables)
+    return not (is_copy and health.void_only_for_lateness(tables.health, tables.runs))
+
+
+def blocked(findings: Iterable[Finding], tables: Sequence[RunTables]) -> list[Finding]:
+    """The findings of a look. Those on hosts get no verdict if the clocks disagree in its runs."""
+    why = _disagreement(tables)
+    return [replace(f, blocks=(why, *f.blocks)) if why and _on_hosts(f) else f for f in findings]
+
+
+def reopened(verdicts: Iterable[Verdict], tables: Sequence[RunTables]) -> list[Verdict]:
+    """The same at the end, because an early look has not seen all comparisons."""
+    why = _disagreement(tables)
+    return [
+        replace(row, verdict=INCONCLUSIVE, reasons=(why,)) if why and _on_hosts(row) else row
+        for row in verdicts
+    ]
+
+
+def _on_hosts(row: Finding | Verdict) -> bool:
+    return row.evidence == "emulated" and row.runs > 0 and not row.assumption
+
+
+def _disagreement(tables: Sequence[RunTables]) -> str:
+    for each in _real_time.compare(tables):
+        if each.disagrees:
+            return (
+                f"skipping idle time changes the result of {each.protocol}: {each}; "
+                f"give {_spelling.setting('clock', 'real')}"
+            )
+    return ""
+
+
+def notes(tables: Sequence[RunTables], obstacle: str) -> list[str]:
+    """The lines on the clock, for the screen and the page."""
+    if obstacle:
+        return [f"Hosts did not skip their idle time, because {obstacle} needs real time."]
+    if not (comparisons := _real_time.compare(tables)):
+        return []
+    result = "Real time agrees"
+    if any(each.disagrees for each in comparisons):
+        result = "Real time disagrees"
+    elif not all(map(counts_for_health, tables)):
+        result = "The machine was too busy for a whole check in real time"
+    elif any(math.isnan(each.real) for each in comparisons):
+        result = "The check in real time lacks measurements"
+    by_cell: dict[str, list[str]] = {}
+    for each in comparisons:
+        by_cell.setdefault(f"{each.protocol}, N = {each.nodes}", []).append(str(each))
+    return [
+        f"Hosts skipped their idle time (clock = skip). {result}:",
+        *(f"  {name}: {', '.join(figures)}" for name, figures in by_cell.items()),
+        *_clock_lines.fallbacks(each.health for each in tables),
+    ]

@@ -1,0 +1,151 @@
+"""Hosts that skip their idle time get the results of real time, or fall back to it."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+import pytest
+
+from testbed import experiment
+from testbed.analysis import metrics
+from testbed.emulator.hosts import _hang_detector, _skipping_fleet
+from testbed.emulator.shaping import nftables
+from testbed.errors import TestbedError as Error
+from testbed.experiment import _skipping
+from testbed.progress import Progress
+from testbed.records import run_directory
+from testbed.records.tables import RunTables
+from testbed.reports import _clock_lines
+from testbed.runner import emulation, simulation
+from testbed.runner.validation.entry import validate
+
+pytestmark = [pytest.mark.network, pytest.mark.in_lab, pytest.mark.long]
+
+SMALL = ("protocol=push", "nodes=8", "clock=skip")
+MUTANT = '''
+import signal, time
+from agents.api import Send
+from agents.protocols import push
+
+class Mutant(push.Push):
+    """Push with a fault."""
+
+    def on_message(self, message, sender, now):
+        actions = [*super().on_message(message, sender, now)]
+        {}
+        return actions
+'''
+
+
+def run(folder: Path, name: str, *settings: str, simulated: bool = False) -> RunTables:
+    loaded = experiment.load(name, settings=[*SMALL, *settings])
+    engine = simulation.simulate if simulated else emulation.emulate
+    return run_directory.load(engine(loaded, seed=1, folder=folder, progress=Progress()))
+
+
+def mutant(folder: Path, line: str) -> Path:
+    (path := folder / "mutant.py").write_text(MUTANT.format(line))
+    return path
+
+
+@pytest.mark.parametrize(
+    "settings",
+    [
+        pytest.param((), marks=pytest.mark.short),
+        ("protocol=push_pull", "timing=sync"),
+        ("check_ms=20000", "linger_rounds=2"),
+    ],
+)
+def test_rounds_of_a_minute_take_the_course_of_the_simulator(tmp_path, settings):
+    hosts, model = (
+        run(tmp_path, "latency", "round_s=60", "repeats=5", *settings, simulated=simulated)
+        for simulated in (False, True)
+    )
+    assert hosts.health["ok"] and hosts.manifest["boots"][0]["skipped_s"] > 5 * 60
+    real, ideal = (t.deliveries.set_index(["run", "host"])["time_ns"] for t in (hosts, model))
+    assert len(real) == 5 * 8 and (real - ideal).abs().max(skipna=False) < 0.05 * 60e9
+
+
+def test_a_protocol_that_stops_runs_to_its_end(tmp_path):
+    tables = run(tmp_path, "latency", "retention=rounds", "fan_out=4", "repeats=3")
+    assert (8 * metrics.per_run(tables)["traffic"]).tolist() == [8 * 4 * 4] * 3  # N b ceil(2 ln 7)
+    assert (tables.runs["pending"] == "nothing").all()
+
+
+def test_lost_datagrams_and_dead_hosts_do_not_hold_the_clock(tmp_path):
+    tables = run(tmp_path, "half_the_nodes_die", "loss_ratio=0.5", "repeats=6")
+    assert tables.health["ok"] and not tables.health["in_real_time"]
+    assert tables.deliveries.groupby("run").size().tolist() == [4] * 6
+
+
+def test_the_kernel_counts_each_period_of_the_agents_clock(tmp_path):
+    settings = "fan_out=7", "replacement=false", "rounds=40", "round_s=60", "timing=sync"
+    rates = metrics.per_batch(run(tmp_path, "core_load", *settings))["core_packets_per_round"]
+    assert rates.tolist() == pytest.approx([8 * 4] * 40, rel=0.02)
+
+
+@pytest.mark.parametrize(("name", "size"), [("latency", "repeats=4"), ("core_load", "rounds=8")])
+def test_an_overtaken_cell_is_repeated_in_real_time(tmp_path, monkeypatch, name, size):
+    monkeypatch.setattr(_skipping, "obstacle", lambda _: "")
+    tables = run(tmp_path, name, "access_delay_ms=5", "round_s=0.5", size)
+    assert tables.health["ok"] and len(tables.runs) == int(size[-1])
+    assert {*tables.events["run"]} - {0} == {*tables.runs["run"]}
+    assert "repeated in real time, because the clock jumped" in _clock_lines.of_runs([tables])[1]
+
+
+@pytest.mark.late
+def test_agents_that_answer_forever_get_real_time(tmp_path, monkeypatch):
+    monkeypatch.setattr(_skipping_fleet, "BUSY_S", 0.2)
+    echo = mutant(tmp_path, "actions.append(Send(sender, message))")
+    tables = run(tmp_path, "latency", f"protocol={echo}", "repeats=1")
+    assert "no idle time" in tables.health["in_real_time"][0]["reason"]
+
+
+@pytest.mark.late
+@pytest.mark.parametrize(
+    ("line", "words"),
+    [
+        ("time.sleep(0.02)", "ms late"),
+        ("time.sleep(1000)", "one call took over 2 s"),
+        ("signal.alarm(0); time.sleep(1000)", "did not answer"),
+        ("signal.raise_signal(9)", "died (SIGKILL)"),
+    ],
+)
+def test_a_slow_hung_or_dead_agent_voids_its_runs(tmp_path, monkeypatch, line, words):
+    if words == "did not answer":
+        monkeypatch.setattr(_hang_detector, "SILENT_S", 1.0)
+    protocol = f"protocol={mutant(tmp_path, line)}"
+    tables = run(tmp_path, "latency", protocol, "nodes=4", "round_s=0.1", "repeats=2")
+    assert tables.runs["voided"].all() and words in tables.health["reasons"][0]
+    assert "clock=skip" not in tables.health["reasons"][0]
+
+
+@pytest.mark.late
+def test_late_runs_in_real_time_are_offered_skipping(tmp_path):
+    protocol = f"protocol={mutant(tmp_path, 'time.sleep(0.02)')}"
+    tables = run(tmp_path, "latency", protocol, "nodes=4", "round_s=0.1", "repeats=1", "clock=real")
+    assert "--set clock=skip" in tables.health["reasons"][0]
+
+
+def test_a_wrong_loss_is_noticed(tmp_path, monkeypatch):
+    right = nftables.threshold
+    monkeypatch.setattr(nftables, "threshold", lambda ratio: right(0.8 * ratio))
+    with pytest.raises(Error, match="wanted loss_ratio"):
+        run(tmp_path, "latency", "loss_ratio=0.5")
+
+
+def test_a_validation_stays_open_if_the_clocks_disagree(tmp_path):
+    """The mutant sends its messages once more, but only in the short rounds of real time."""
+    line = "actions += [Send(sender, message)] * (self.view.round_s < 2 and sender < self.view.me)"
+    outcome = validate(
+        ["C11"],
+        folder=tmp_path,
+        progress=Progress(),
+        variant="quick",
+        settings=["nodes=8,12,16", "rounds=100"],
+        stand_ins={"push": str(mutant(tmp_path, line))},
+        seed=1,
+    )
+    assert "Real time disagrees" in " ".join(outcome.notes)
+    on_hosts = [row for row in outcome.verdicts if row.runs and row.evidence == "emulated"]
+    assert {row.verdict for row in on_hosts} == {"inconclusive"}

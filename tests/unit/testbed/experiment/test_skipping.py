@@ -1,0 +1,41 @@
+"""`clock = skip` is refused, by name, for all that needs real time."""
+
+import pytest
+
+from testbed import experiment
+from testbed.errors import UsageError
+from testbed.experiment import _skipping
+from testbed.progress import Progress
+from testbed.runner import emulation
+
+
+def loaded(name, *settings):
+    return experiment.load(name, settings=["nodes=8", "round_s=1", "clock=skip", *settings])
+
+
+@pytest.mark.parametrize(
+    ("name", "setting", "words"),
+    [
+        ("latency", "core_delay_ms=1", "a link with delay_ms"),
+        ("latency", "access=rate_mbit=10", "a link with rate_mbit"),
+        ("latency", "access=loss_ratio=0.1,burst_packets=3", "a link with burst_packets"),
+        ("latency", "kind=stream", "kind = stream"),
+        ("latency", "agents=process", "agents = process"),
+        ("latency", "payload_bytes=5000", "payload_bytes = 5000"),
+        ("latency", "concurrent=3", "concurrent = 3"),
+        ("latency", "protocol=srm", "the IP multicast of srm"),
+        ("latency", "protocol=serf", "program serf"),
+        ("half_the_nodes_die", "faults.0.at_round=2", "the fault `kill"),
+        ("half_the_nodes_die", "faults.0.for_rounds=2", "the fault `kill"),
+    ],
+)
+def test_hosts_refuse_it_before_they_start(tmp_path, name, setting, words):
+    with pytest.raises(UsageError, match=f"{words}.* --set clock=real"):
+        emulation.emulate(loaded(name, setting), seed=1, folder=tmp_path, progress=Progress())
+
+
+def test_a_capture_needs_real_time_but_loss_and_dead_hosts_do_not():
+    cells = loaded("half_the_nodes_die", "loss_ratio=0.5").cells
+    _skipping.check(cells)
+    with pytest.raises(UsageError, match="--pcap needs real time"):
+        _skipping.check(cells, pcap=True)

@@ -1,0 +1,95 @@
+"""Which validations skip idle time, and what their check in real time decides."""
+
+from copy import deepcopy
+from dataclasses import replace
+
+import pytest
+
+from testbed import experiment
+from testbed.analysis import claims
+from testbed.analysis.queries import cell_conditions
+from testbed.analysis.verdicts import _real_time
+from testbed.errors import UsageError
+from testbed.progress import Progress
+from testbed.records import run_directory
+from testbed.reports import _clock_lines
+from testbed.reports.plots import _captions
+from testbed.runner import simulation
+from testbed.runner.validation import _clocks, _plans
+
+
+@pytest.mark.parametrize(
+    ("variant", "setting", "clock", "why"),
+    [
+        ("quick", "loss_ratio=0.1", "skip", ""),
+        ("quick", "clock=real", "real", ""),
+        ("quick", "core_delay_ms=0,5", "real", "a link with delay_ms"),
+        ("quick", "check_ms=5", "real", "check_ms with round_s = auto"),
+        ("default", "loss_ratio=0", "real", ""),
+        ("default", "clock=skip", "skip", ""),
+    ],
+)
+def test_only_the_quick_validation_skips_unasked(variant, setting, clock, why):
+    plan = _plans.make(["C1"], variant, ["nodes=8", setting], {})
+    assert (plan.clock, plan.needs_real_time) == (clock, why)
+    first, second = ([step.name for step in plan.steps_of(["latency"], look)] for look in (0, 1))
+    assert ("real_time" in first) == (clock == "skip") and second == ["latency, look 2"]
+
+
+def test_a_validation_that_is_told_to_skip_refuses_delays():
+    with pytest.raises(UsageError, match="delay_ms needs real time"):
+        _plans.make(["C1"], "quick", ["nodes=8", "clock=skip", "core_delay_ms=5"], {})
+
+
+@pytest.fixture(scope="module")
+def runs(tmp_path_factory):
+    """Simulated runs in place of hosts: `latency`, `core_load` and their copies."""
+    small = ["protocol=push", "nodes=8", "clock=skip"]
+    both = [
+        experiment.load("latency", settings=[*small, "repeats=12"]),
+        experiment.load("core_load", settings=[*small, "rounds=100"]),
+    ]
+    folder, made = tmp_path_factory.mktemp("runs"), []
+    for each in [*both, _clocks.in_real_time(both)]:
+        path = simulation.simulate(each, seed=1, folder=folder, progress=Progress())
+        tables = run_directory.load(path)
+        assert not _clock_lines.of_runs([tables])
+        made.append(replace(tables, manifest={**tables.manifest, "evidence": "emulated"}))
+    return made
+
+
+def test_screen_and_footnote_name_the_clock(runs):
+    for tables, skips in zip(runs, (True, True, False), strict=True):
+        assert bool(_clock_lines.of_runs([tables])) == skips
+        assert ("clock" in _captions.conditions(cell_conditions.of(tables).values())) == skips
+
+
+@pytest.mark.parametrize(
+    ("slower", "heavier", "disagree"),
+    [(1, 1, []), (1.03, 1.03, []), (1.1, 1, ["rounds"]), (1, 0.6, ["core load"])],
+)
+def test_claims_on_hosts_are_open_if_the_clocks_disagree(runs, slower, heavier, disagree):
+    real = deepcopy(runs[2])
+    real.deliveries["time_ns"] *= slower
+    real.batches["core_packets"] *= heavier
+    tables = [*runs[:2], real]
+    assert [each.quantity for each in _real_time.compare(tables) if each.disagrees] == disagree
+    assert ("Real time agrees" in _clocks.notes(tables, "")[0]) == (not disagree)
+    claim = claims.load("C1").CLAIM
+    part = next(iter(claim.parts))
+    findings = [
+        claim.finding(part, runs=9, p_support=0.0, evidence=evidence)
+        for evidence in ("emulated", "simulated")
+    ]
+    early = claims.decide_claims(_clocks.blocked(findings, tables))
+    for rows in early, _clocks.reopened(claims.decide_claims(findings), tables):
+        assert [row.verdict == "inconclusive" for row in rows] == [bool(disagree), False]
+
+
+@pytest.mark.parametrize("cause", ["late", "failed"])
+def test_void_runs_in_real_time_neither_agree_nor_disagree(runs, cause):
+    void = runs[2].runs.assign(voided=True, causes=cause)
+    real = replace(runs[2], runs=void, health={"ok": False, "unexplained": []})
+    head, figures = _clocks.notes([*runs[:2], real], "")
+    assert "agrees" not in head and "rounds not compared" in figures
+    assert _clocks.counts_for_health(real) == (cause == "failed")
