@@ -145,10 +145,16 @@ class SkippingProcess(SharedProcess):
         """Reads some datagrams, waits a moment for the kernel, or counts the rest as lost."""
         if self._read_sockets():
             return
-        if has_backlog(os.pread(self._softnet, 1 << 16, 0)):
+        if has_backlog(self._softnet_stat()):
             time.sleep(NAP_S)
         elif not self._read_sockets():  # a backlog may have been emptied between the two looks
             self.under_way = 0
+
+    def _softnet_stat(self) -> bytes:
+        text = b""
+        while page := os.pread(self._softnet, 4096, len(text)):  # a page has 30 processors
+            text += page
+        return text
 
     def _read_sockets(self) -> bool:
         """Returns whether a socket had a datagram."""
