@@ -134,6 +134,22 @@ def test_a_wrong_loss_is_noticed(tmp_path, monkeypatch):
         run(tmp_path, "latency", "loss_ratio=0.5")
 
 
+def test_a_wrong_choice_of_targets_is_noticed(tmp_path):
+    path = mutant(tmp_path, "self.rng.seed(self.view.me)")
+    outcome = validate(
+        ["C1"],
+        folder=tmp_path,
+        progress=Progress(),
+        variant="quick",
+        settings=["nodes=8", "repeats=40", "horizon_rounds=8"],
+        stand_ins={"push": str(path)},
+        seed=1,
+    )
+    assert "clock = skip" in " ".join(outcome.notes)
+    (check,) = (row for row in outcome.verdicts if row.part == "check: targets")
+    assert check.p_refute < 0.001
+
+
 def test_a_validation_stays_open_if_the_clocks_disagree(tmp_path):
     """The mutant sends its messages once more, but only in the short rounds of real time."""
     line = "actions += [Send(sender, message)] * (self.view.round_s < 2 and sender < self.view.me)"

@@ -220,7 +220,7 @@ def test_wherever_a_validation_is_killed_it_redoes_what_was_under_way_and_no_mor
         lambda: carried_out(_resumption.begin(folder, plan.request, 1), folder),
     )
     lines = [_lines(state) for state in killed]
-    assert {len(each) for each in lines} == {0, 1, 2}, "killed before, between and after"
+    assert {len(each) for each in lines} == {0, 1, 2, 3}, "killed before, between and after"
     for state, (before, said) in zip(
         killed, zip([[], *lines[:-1]], lines, strict=True), strict=True
     ):

@@ -125,7 +125,7 @@ def test_without_hosts_simulations_judge_what_they_can(tmp_path: Path) -> None:
 
 
 def protocols(names: list[str], variant: str, **stand_ins: str) -> dict[str, set[str]]:
-    plan = _plans.make(names, variant, (), stand_ins)
+    plan = _plans.make(names, variant, ["clock=real"], stand_ins)
     return {step.name: {cell.protocol for cell in step.experiment.cells} for step in plan.steps}
 
 
@@ -173,7 +173,7 @@ def test_a_claim_finds_the_same_without_the_other_protocols(
 @pytest.mark.long
 def test_what_chance_left_open_runs_a_second_time(tmp_path: Path, ran: list[str]) -> None:
     """Too few rounds for a load within 3% of the formula."""
-    settings = ("nodes=16,24,32,48,64", "rounds=4")
+    settings = ("nodes=16,24,32,48,64", "rounds=4", "clock=real")
     outcome = validate(
         ["C11"], folder=tmp_path, progress=Progress(), variant="quick", settings=settings, seed=1
     )
@@ -239,7 +239,7 @@ def test_an_experiment_that_was_late_beside_others_runs_again_alone(
 def test_runs_that_no_repetition_can_decide_are_not_repeated(
     tmp_path: Path, ran: list[str]
 ) -> None:
-    settings = ("nodes=8,16", "rounds=10")  # two sizes show no growth
+    settings = ("nodes=8,16", "rounds=10", "clock=real")  # two sizes show no growth
     outcome = validate(
         ["C11"], folder=tmp_path, progress=Progress(), variant="quick", settings=settings, seed=1
     )
@@ -306,7 +306,7 @@ def test_a_quick_validation_loses_packets_and_kills_hosts() -> None:
 @pytest.mark.long
 def test_an_open_claim_about_dead_hosts_gets_a_second_look(tmp_path: Path, ran: list[str]) -> None:
     """20 runs cannot show that 95% reach every survivor."""
-    settings = ("nodes=8,16", "repeats=10")
+    settings = ("nodes=8,16", "repeats=10", "clock=real")
     outcome = validate(
         ["C6"], folder=tmp_path, progress=Progress(), variant="quick", settings=settings, seed=1
     )
