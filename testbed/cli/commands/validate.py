@@ -72,6 +72,8 @@ def validate(
     --quick takes some 3 minutes, the default some 25, and --full hours. --full also judges
     claims without a number, such as `twins`, which compares runs on hosts with simulated ones.
 
+    With --quick, hosts skip their idle time, unless you give --set clock=real.
+
     With --simulate, and where hosts cannot be emulated, simulations judge the claims, as far as
     they can.
 
