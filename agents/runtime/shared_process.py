@@ -87,6 +87,9 @@ REPORT_NS = 5_000_000
 """Reports within this time are sent together, so that the runner reads one message instead of a
 thousand."""
 
+_EARLY_NS = 1_000_000
+"""A process that is awake sends its reports so much earlier, and need not wake up for them."""
+
 REPORTS = 500
 """The most reports in one message. Each takes some 70 of the 200,000 bytes that the socket
 holds."""
@@ -100,6 +103,10 @@ class Reader(Protocol):
 
 class SharedNode(UdpDriver):
     """One node of a process: a driver whose timers, trace and reports go through the process."""
+
+    # With over 30 attributes outside of slots, CPython gives each object a dictionary of its own,
+    # and every call of a method searches it.
+    __slots__ = ("crew", "held", "inbox", "paused", "unopened")
 
     def __init__(self, crew: SharedProcess, node: int, udp: socket.socket) -> None:
         super().__init__(node, crew.hosts, udp)
@@ -250,7 +257,7 @@ class SharedProcess:
                 readers[fd].receive()
         if self.openings:
             self._open_runs(max(OPENINGS, len(ready) // DATAGRAMS))
-        if self.said and monotonic_ns() >= self.said_ns:
+        if self.said and monotonic_ns() >= self.said_ns - _EARLY_NS:
             self._flush()
 
     def _open_runs(self, most: int) -> None:
@@ -271,13 +278,25 @@ class SharedProcess:
 
     def _next_due_ns(self) -> int:
         """The time of the next timer, report or attempt to send; 0 if there is none."""
-        due_ns = self.wakes[0][0] if self.wakes else _NEVER
+        due_ns = self._next_timer_ns()
         if self.said:
             due_ns = min(due_ns, self.said_ns)
         if self.senders:
             due_ns = min(due_ns, monotonic_ns() + RETRY_NS)
         # A protocol may set a timer for any time, also one before the machine's start.
         return 0 if due_ns >= _NEVER else due_ns if due_ns > 0 else 1
+
+    def _next_timer_ns(self) -> int:
+        """Discards timers that were cancelled or replaced, or whose run is over: waking up for one
+        would take longer than a round's work. A few at a time, because datagrams may be waiting."""
+        wakes, left = self.wakes, FIRINGS
+        while wakes:
+            due_ns, serial, run, name = wakes[0]
+            if run.waiting.get(name) == serial or not left:
+                return due_ns
+            heappop(wakes)
+            left -= 1
+        return _NEVER
 
     def fire(self, now_ns: int) -> None:
         """Fires all timers that were due at `now_ns`. Each gets the time at which it really

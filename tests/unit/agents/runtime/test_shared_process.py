@@ -1,0 +1,57 @@
+"""A process of agents sleeps until the next timer that still counts."""
+
+from __future__ import annotations
+
+import os
+import socket
+from collections.abc import Iterator
+from pathlib import Path
+
+import pytest
+
+from agents.address_table import AddressTable
+from agents.api import CancelTimer, SetTimer
+from agents.runtime.shared_process import FIRINGS, SharedProcess
+from agents.runtime.warm_up import Stage
+from tests.outlet import AT, SECOND, World
+
+
+@pytest.fixture
+def process(tmp_path: Path) -> Iterator[SharedProcess]:
+    channel, runner = socket.socketpair(socket.AF_UNIX, socket.SOCK_SEQPACKET)
+    hosts = AddressTable.make(["127.0.0.1", "127.0.0.2"])
+    with channel, runner:
+        process = SharedProcess(channel, hosts, str(tmp_path), 0, Stage([]))
+        yield process
+        process.close()
+    os.close(process.home)
+
+
+@pytest.fixture
+def world(process: SharedProcess, tmp_path: Path) -> World:
+    """A run with its timers in the process. Its first round is due after a second."""
+    world = World(tmp_path / "2.trace")
+    world.wakes = process.wakes
+    return world
+
+
+@pytest.mark.parametrize(
+    ("then", "due_s"),
+    [(SetTimer("b", 0.5), 0.25), (SetTimer("a", 0.5), 0.5), (CancelTimer("a"), 1.0)],
+)
+def test_a_replaced_or_cancelled_timer_wakes_nobody(
+    process: SharedProcess, world: World, then: SetTimer | CancelTimer, due_s: float
+) -> None:
+    world.protocol.answers["start"] = [SetTimer("a", 0.25), then]
+    world.until(0)
+    assert process._next_due_ns() == AT + round(due_s * SECOND)
+
+
+def test_the_timers_of_a_stopped_run_are_discarded_a_few_at_a_time(
+    process: SharedProcess, world: World
+) -> None:
+    world.protocol.answers["start"] = [SetTimer(str(name), 0.5) for name in range(FIRINGS)]
+    world.until(0)
+    world.run.stop(AT)
+    assert process._next_due_ns() == AT + SECOND
+    assert process._next_due_ns() == 0
