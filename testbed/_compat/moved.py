@@ -410,6 +410,7 @@ MOVED: dict[str, str] = {
     "reports.text_tables:SHOWN_OF_THEIR_STREAMS": "_compat.retired_headline:SHOWN_OF_THEIR_STREAMS",
     "runner._process_pool:side_by_side": ":run_parallel",
     "runner.background:begun": ":in_background",
+    "runner.emulation._workloads:STRETCH_S": "_compat.retired:STRETCH_S",
     "runner.emulation.entry:emulate_apart": ":emulate_in_lab",
     "runner.emulation.load_control:Pace": ":LoadController",
     "runner.emulation:*": "runner.emulation.entry runner.emulation.networks "

@@ -15,6 +15,9 @@ if TYPE_CHECKING:
 CODE = ("agents", "testbed", "topologies")
 """The packages whose files decide what a run does."""
 
+STRETCH_S = 1.0
+"""The shortest time for which a program's packets were counted."""
+
 SAID = {
     "core_packets_per_round": "sent {} packets a round through the core router with {}",
     "delivery_ratio": "delivered {} of the multicasts to {}",

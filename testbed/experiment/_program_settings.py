@@ -9,6 +9,7 @@ from typing import Any
 
 from testbed.errors import Notice, UsageError
 from testbed.experiment.cells import Cell
+from testbed.experiment.experiment_file import DEFAULT, PROGRAM, Document
 from testbed.experiment.faults import Fault
 from testbed.experiment.programs import catalog
 from testbed.experiment.programs.description import Program
@@ -16,6 +17,39 @@ from testbed.experiment.settings import RunSettings
 
 _SHORTEST_PERIOD_S = 0.1
 """With shorter rounds, many runs would be late, and void."""
+
+_WHOLE_MULTICASTS = {
+    "kind": "dissemination",
+    "sources": "one",
+    "repeats": {PROGRAM: 5, DEFAULT: 20},  # so few multicasts of a program are counted one by one
+    "horizon_rounds": {PROGRAM: 20},
+}
+_SIZES = [4, 8, 16, 32, 64]
+"""C11 needs five sizes. A thousand processes of a program would not fit on most machines."""
+
+
+def replace_saturation(tables: Document, asked: Mapping[str, Any]) -> None:
+    """Lets the shipped experiment core_load count whole multicasts, if it has a program.
+    Protocols then stop by themselves, so that all costs are totals. `asked` stays as it is."""
+    if tables.name != "core_load" or not tables.is_default("kind"):
+        return
+    if not any(map(catalog.find, tables.names("protocol"))):
+        return
+    tables.run |= {
+        key: value
+        for key, value in _WHOLE_MULTICASTS.items()
+        if key not in asked and tables.is_default(key)
+    }
+    if "rounds" not in asked:
+        del tables.run["rounds"]
+    tables.description = "Packets through the core for each multicast, by group size"
+    if tables.is_default("nodes"):
+        tables.grid["nodes"] = [*_SIZES]
+    remark = f"{tables.name} counts whole multicasts, because a program cannot be saturated"
+    if tables.is_default("retention") and "retention" in tables.options("protocol"):
+        tables.assign("protocol.retention", "rounds")
+        remark += '; protocols stop too, with retention = "rounds"'
+    warnings.warn(remark, Notice, stacklevel=2)
 
 
 def for_program(program: Program, run: RunSettings, faults: Sequence[Fault]) -> RunSettings:
@@ -26,7 +60,7 @@ def for_program(program: Program, run: RunSettings, faults: Sequence[Fault]) -> 
     if run.kind == "saturated":
         raise UsageError(
             f'program {program.name}: kind = "saturated" is only for protocols, because every node '
-            "has a multicast from the start; the experiment latency also counts packets at the core"
+            "has a multicast from the start; the experiment core_load counts whole multicasts"
         )
     inside = [fault.kind for fault in faults if fault.kind in ("clock_step", "flip", "drop")]
     if inside:

@@ -85,6 +85,7 @@ def load(
         if repeats is not None:
             tables.assign("run.repeats", repeats)
         asked = {key: value for key, value in tables.run.items() if value != shipped.get(key)}
+        _program_settings.replace_saturation(tables, asked)
         beside = len(compared) > len(protocols) and tables.names("protocol") == compared
         tables.pair_lists()
         _keep_sizes(tables, settings)

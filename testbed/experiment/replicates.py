@@ -50,7 +50,10 @@ class Replicate:
     pending: str = ""
     """`Simulation.pending` at the end of the run. Hosts know only "nothing"."""
     quiet_ns: int = -1
-    """The time of the last message, if the protocol had stopped by the end of the run."""
+    """The time of the last message, if the protocol had stopped by the end of the run. For a
+    program it is `stop_ns`, if the traffic was idle again by the end of the count."""
+    until_idle: bool = False
+    """Whether a program's packets were counted beyond the end of the run."""
 
     def note_quiet(self, last_message_ns: int) -> None:
         self.quiet_ns, self.pending = max(self.start_ns, last_message_ns), "nothing"
@@ -72,7 +75,7 @@ class Replicate:
             "boot": self.boot,
             "start_ns": self.start_ns,
             "stop_ns": self.stop_ns,
-            "until_quiet": order.until_quiet,
+            "until_quiet": order.until_quiet or self.until_idle,
             "quiet_ns": self.quiet_ns,
             "survivors": cell.nodes - len(self.faulty),
             "faulty": sorted(self.faulty),

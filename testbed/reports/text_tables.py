@@ -22,7 +22,7 @@ from rich.text import Text
 
 from testbed.analysis import metrics as measures
 from testbed.analysis.metrics._registry import shown_in
-from testbed.analysis.queries import _costs
+from testbed.analysis.queries import _added_load, _costs
 from testbed.analysis.summaries import (
     _equal_terms,
     cell_summary,
@@ -187,6 +187,7 @@ def not_compared(found: Comparison) -> list[str]:
     once = "no interval and no test where routers have one count for all runs of a cell"
     return [
         *alone,
+        *found._unmeasurable,
         *(f"{wording.metric(name)}: {never}" for name in found.never),
         *dict.fromkeys(
             f"{row.label}: {once}" for row in found.rows if row.comparable and not row.tested
@@ -318,6 +319,8 @@ def _shown(rows: Sequence[Row]) -> list[Figure]:
 
 
 def _cell(figure: Figure, row: Row) -> str:
+    if _equal_terms.is_unmeasurable(figure.metric, row):
+        return _added_load.NOT_MEASURABLE
     estimate = figure.mean(row)
     is_alone = figure.metric in _SPREAD and estimate.value == 0 and not figures.has_receiver(row)
     if math.isnan(estimate.value) or is_alone:

@@ -130,6 +130,24 @@ class RunTableBuffer:
         to each other."""
         self._add_counts(cell, round_s, samples, None, {"runs": 1, "first_run": 0, "idle": True})
 
+    def _add_program(
+        self,
+        cell: Cell,
+        mine: Sequence[Replicate],
+        samples: Sequence[tuple[int, Sequence[Count]]],
+        amounts: Sequence[loads.Amounts],
+    ) -> None:
+        """Adds a batch of a program, with the `amounts` between each two samples. Its runs share
+        the time, and its tail begins at the second sample. Without runs, it is an idle batch."""
+        if mine:
+            self.add_batch(mine, samples)
+        else:
+            self.add_idle(cell, cell.run.planned_round_s, samples)
+        for part, row in enumerate(self.batches[-len(amounts) :]):
+            rounds = row["rounds"]
+            self._loads.append(loads.Measurement(cell, row["batch"], part, rounds, amounts[part]))
+            row["rounds"] = rounds / row["runs"]
+
     def _add_counts(
         self,
         cell: Cell,

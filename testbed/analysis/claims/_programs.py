@@ -9,7 +9,7 @@ a program need not follow. So they are left out for programs, with a reason.
 from __future__ import annotations
 
 import math
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import replace
 
 import numpy as np
@@ -21,6 +21,7 @@ from testbed.analysis.claims import (
     push_latency,
     uniform_core_load,
 )
+from testbed.analysis.queries import _added_load, _costs, program_runs
 from testbed.analysis.stats import estimates
 from testbed.analysis.verdicts import assumptions as assume
 from testbed.analysis.verdicts import rules, selection
@@ -95,27 +96,44 @@ def _whole(claim: Claim, part: str, arm: Arm, words: str) -> Finding:
 
 def _load(tables: Sequence[RunTables], program: str) -> list[Finding]:
     claim, findings = _for_programs(uniform_core_load.CLAIM, assume.NO_FAULTS, assume.NO_QUEUES), []
+    # Without a period, a rate would only say how fast the multicasts followed one another.
+    has_period = any(program_runs.programs(t).get(program, {}).get("period_s") for t in tables)
+    by_rate = has_period or not any(program_runs._tails(t).any() for t in tables)  # older runs
+    metric = "core_packets_per_round" if by_rate else _added_load.METRIC
+    unit = "period" if by_rate else "multicast"
     for whole in selection.spreading(tables, program):
-        arm = replace(whole, rows=whole.rows[whole.rows["core_packets_per_round"].notna()])
+        arm = replace(whole, rows=whole.rows[whole.rows[metric].notna()])
         blocks = list(arm.blocks(least=2))
+        if not by_rate:
+            blocks = [*dict.fromkeys(_without_total(tables, whole)), *blocks]
         if len(arm.sizes) < rules.LEAST_SIZES:
             blocks.append(f"sizes {arm.sizes}: needs {rules.LEAST_SIZES} or more")
         if blocks:
             findings.append(claim.finding("form", arm, blocks=tuple(blocks)))
             continue
-        loads = {n: estimates.mean(arm.values("core_packets_per_round", n)) for n in arm.sizes}
+        loads = {n: estimates.mean(arm.values(metric, n)) for n in arm.sizes}
         measured = estimates.exponent(list(loads), list(loads.values()))
         finding = claim.finding(
             "form",
             arm,
             predicted=1.0,
             measured=measured,
-            unit="exponent of packets per period in N",
+            unit=f"exponent of packets per {unit} in N",
             notes=(", ".join(f"N={n}: {load.value:.1f}" for n, load in loads.items()),),
         )
-        words = f"The packets of {program} that cross the core in a period grow in proportion to N."
+        words = f"The packets of {program} that cross the core in a {unit} grow in proportion to N."
         findings.append(replace(finding, statement=words, plot="core_traffic"))
     return findings
+
+
+def _without_total(tables: Sequence[RunTables], arm: Arm) -> Iterator[str]:
+    """The reasons why the multicasts of some sizes have no whole load."""
+    for place, cell, nodes in arm.rows[["directory", "cell", "nodes"]].drop_duplicates().to_numpy():
+        runs = tables[place].healthy()
+        if reason := _added_load.reason(tables[place], cell):
+            yield f"N={nodes}: the load is not measurable: {_added_load.REASONS[reason]}"
+        elif not _costs.is_total(runs[runs["cell"] == cell]).all():
+            yield f"N={nodes}: the count of packets was cut short; raise horizon_rounds"
 
 
 JUDGES: Mapping[str, Judge] = {"C1": _latency, "C6": _survival, "C11": _load, "C20": _reliability}

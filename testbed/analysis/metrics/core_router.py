@@ -14,7 +14,15 @@ import numpy as np
 import pandas as pd
 
 from testbed.analysis.metrics import metric
-from testbed.analysis.queries import _single_runs, networks, outcomes, spread, streams
+from testbed.analysis.queries import (
+    _added_load,
+    _single_runs,
+    networks,
+    outcomes,
+    program_runs,
+    spread,
+    streams,
+)
 from testbed.analysis.queries.by_run import by_row, count_per_run, events_of, of_run
 from testbed.analysis.queries.program_runs import idle
 from testbed.analysis.queries.spread import last_infection_ns, periods_to
@@ -85,19 +93,16 @@ def idle_core_packets_per_round(tables: RunTables) -> pd.Series[float]:
 def added_core_packets(tables: RunTables) -> pd.Series[float]:
     """Packets that a multicast adds to those that the core router forwards anyway.
 
-    So systems can be compared whose multicasts follow one another at different paces. Missing for
-    streams and saturated runs.
+    A program is counted until its traffic is back at the idle rate. Missing if its load is not
+    measurable beside the idle traffic, and for streams and saturated runs.
     """
     batches = tables.batches
-    runs = tables.runs.drop_duplicates("cell").set_index("cell")
-    group = batches["cell"].map(
-        runs[["protocol", "nodes", "loss_ratio", "options"]].agg(str, axis=1)
-    )
-    rates = (batches["core_packets"] / batches["rounds"]).where(idle(tables))
-    anyway = group.map(rates.groupby(group).mean()).fillna(0) * batches["rounds"] * batches["runs"]
-    added: pd.Series[float] = (batches["core_packets"] - anyway) / batches["runs"]
-    single = batches["cell"].map(runs["kind"]) == "dissemination"
-    return added.where(single & ~idle(tables) & outcomes.with_multicasts(tables))
+    packets = np.where(program_runs.batches(tables), np.nan, batches["core_packets"].astype(float))
+    for of_cell in _added_load.at_core(tables).values():
+        packets[of_cell.rows] = of_cell.packets[:, 0]
+    added: pd.Series[float] = pd.Series(packets, batches.index) / batches["runs"]
+    single = batches["cell"].isin(tables.runs["cell"][tables.runs["kind"] == "dissemination"])
+    return added.where(single & outcomes.with_multicasts(tables))
 
 
 @metric(

@@ -20,6 +20,7 @@ import pandas as pd
 
 from agents.wire import MAX_DATAGRAM, Reason
 from testbed.analysis.queries import (
+    _added_load,
     _backlog,
     _single_runs,
     _tcp_counts,
@@ -61,6 +62,8 @@ class CellLoad:
     """The share of the counted packets that each place had the time to carry."""
     least_rounds: Floats | float = 0.0
     """A shorter measurement counts as so long in a rate per round."""
+    added: Floats | None = None
+    """For a program: the packets until its traffic was idle again, less the idle ones."""
 
     def names(self, column: str) -> list[str]:
         """A text for each place."""
@@ -77,9 +80,12 @@ class CellLoad:
         means: Floats = waiting.sum(axis=0) / self.runs
         return means
 
+    def _cost(self, column: str) -> Floats:
+        return self.added if column == "packets" and self.added is not None else self.values(column)
+
     def per_multicast(self, column: str) -> Floats:
-        """`values` for each multicast. NaN if none was sent, and in saturated runs."""
-        return self.values(column) / np.where(self.multicasts, self.multicasts, np.nan)
+        """The cost of each multicast. NaN if none was sent, and in saturated runs."""
+        return self._cost(column) / np.where(self.multicasts, self.multicasts, np.nan)
 
     def per_round(self, column: str) -> Floats:
         """`values` for each round and run. NaN outside the window."""
@@ -95,6 +101,7 @@ def by_cell(tables: RunTables, kind: Kind) -> Iterator[CellLoad]:
     if not (known := np.isin(table["batch"].to_numpy(int), batch)).all():
         table = table[known]  # the caller has selected some batches
     usable = ~(tables.batches["voided"].to_numpy(bool) | program_runs.idle(tables).to_numpy())
+    usable &= ~program_runs._tails(tables).to_numpy()
     ends = np.searchsorted(batch, table["batch"].to_numpy(int)) + table["part"].to_numpy(int)
     measured, starts, sizes = np.unique(ends, return_index=True, return_counts=True)
     least = _single_runs.least_rounds(tables)
@@ -105,7 +112,20 @@ def by_cell(tables: RunTables, kind: Kind) -> Iterator[CellLoad]:
         load = CellLoad(int(number), table, rows, batches, int(sum(counted.values())))
         load = replace(load, measured=_measured(tables, load), multicasts=_sent(tables, load))
         load = replace(load, least_rounds=least[batches, None])
+        load = replace(load, added=_added(tables, load, ends))
         yield replace(load, carried=_carried(tables, load)) if kind == "link" else load
+
+
+def _added(tables: RunTables, load: CellLoad, ends: npt.NDArray[np.intp]) -> Floats | None:
+    """None unless the cell's batches have tails. `ends` has the row of `batches` for each row of
+    the load's table."""
+    own = tables.batches["cell"].to_numpy() == load.cell
+    if not program_runs._tails(tables).to_numpy()[own].any():
+        return None
+    counts = np.zeros((len(own), load.rows.shape[1]))
+    for row in (*np.flatnonzero(own), *_added_load.idle_rows(tables, load.cell)):
+        counts[row] = load.table["packets"].to_numpy()[ends == row]
+    return _added_load.of_cell(tables, load.cell, counts).packets
 
 
 def _measured(tables: RunTables, load: CellLoad) -> Floats:
@@ -229,7 +249,7 @@ def _means(tables: RunTables, kind: Kind) -> pd.DataFrame:
             *(_mean(load.per_round(name)) for name in ("packets", "bytes")),
             load.values("packets").sum(axis=0) / load.runs,
             *(load.values(name).sum(axis=0) for name in AMOUNTS),
-            load.values("packets").sum(axis=0) / (np.sum(load.multicasts) or np.nan),
+            load._cost("packets").sum(axis=0) / (np.sum(load.multicasts) or np.nan),
             load.backlog_bytes(),
         ]
         frames.append(pd.DataFrame(dict(zip(columns, values, strict=True))))
@@ -256,7 +276,8 @@ def busiest(tables: RunTables, kind: Kind) -> pd.DataFrame:
             *(load.table[name].array[load.rows[0, most * step]] for name in (kind, "label")),
             *(means[most], sums[most] / load.runs, len(sums)),
             dict(zip(load.batches, rates[:, most], strict=True)),
-            sums[most] / (np.sum(load.multicasts) or np.nan),
+            np.sum(load._cost("packets")[:, most * step : (most + 1) * step])
+            / (np.sum(load.multicasts) or np.nan),
             dict(zip(load.batches, costs[:, most], strict=True)),
         ]
     columns = ["name", "label", "packets_per_round", "packets_per_run", "among", "rates"]

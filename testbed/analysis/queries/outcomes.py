@@ -136,7 +136,7 @@ def measured(tables: RunTables) -> pd.Series[bool]:
     if saturated.any():
         middle = batches.groupby("batch")["rounds"].cumsum().to_numpy(float)
         middle = np.where(saturated, middle - batches["rounds"].to_numpy(float) / 2, 0)
-    return pd.Series(~(window <= middle), batches.index)
+    return pd.Series(~(window <= middle), batches.index) & ~program_runs._tails(tables)
 
 
 @cached_frame

@@ -44,6 +44,13 @@ def idle(tables: RunTables) -> pd.Series[bool]:
     return tables.batches["idle"].fillna(False).astype(bool)
 
 
+def _tails(tables: RunTables) -> pd.Series[bool]:
+    """For each row of `batches`, whether it has a program's packets after the end of its runs."""
+    if not programs(tables):
+        return pd.Series(False, index=tables.batches.index)
+    return tables.batches["batch"].duplicated() & batches(tables) & ~idle(tables)
+
+
 def in_periods(tables: RunTables, values: pd.Series[float]) -> pd.Series[float]:
     """Keeps values that count gossip periods. They are NaN for runs whose nodes have no period."""
     named = [name for name, program in programs(tables).items() if program["period_s"] is None]

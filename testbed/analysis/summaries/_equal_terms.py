@@ -8,6 +8,7 @@ from typing import Any
 
 from testbed.analysis import metrics
 from testbed.analysis.metrics._registry import display
+from testbed.analysis.queries import _added_load
 from testbed.analysis.queries._costs import UNTIL_END
 from testbed.analysis.summaries import cell_summary, wording
 
@@ -80,6 +81,27 @@ def _partial_names(metric: str, rows: Sequence[Row]) -> list[str]:
         if len(set(zip(names, is_partial, strict=True))) == len(set(names)):
             return [*dict.fromkeys(compress(names, is_partial))]
     return []
+
+
+def is_unmeasurable(metric: str, row: Row) -> bool:
+    return metric == _added_load.METRIC and bool(row.get("load_not_measurable"))
+
+
+def unmeasurable_loads(rows: Sequence[Row]) -> list[str]:
+    """A sentence for each program and reason, with the remedy."""
+    names = cell_summary.names(rows)
+    groups: dict[tuple[str, str], list[Row]] = {}
+    for name, row in zip(names, rows, strict=True):
+        if reason := row.get("load_not_measurable"):
+            groups.setdefault((name, reason), []).append(row)
+    sentences = []
+    for (name, reason), own in groups.items():
+        some = f" in {len(own)} of {names.count(name)} cells" * (len(own) < names.count(name))
+        sentences.append(
+            f"the load of a multicast of {name} is {_added_load.NOT_MEASURABLE}{some}: "
+            f"{_added_load.REASONS[reason]}"
+        )
+    return sentences
 
 
 def in_seconds(metric: str) -> bool:

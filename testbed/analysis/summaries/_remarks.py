@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from itertools import compress
 
+from testbed.analysis.queries import _added_load
 from testbed.analysis.summaries import _equal_terms, figures, varied, wording
 from testbed.analysis.summaries.figures import Figures, Row, healthy
 from testbed.experiment.faults.kinds import KINDS
@@ -42,6 +43,8 @@ def of(
         *_endings(rows, names, shown),
         *_faults(rows, names, shown, evident=bool(hosts)),
     ]
+    if shown.topic is figures.SINGLE and figures.has_programs(rows):
+        remarks += [*_load_by_size(rows, names), *_program_counts(rows, names)]
     is_stated = shown.topic is figures.MEMBERS and shown.cost and len(answered) == len(rows) < 3
     if not (is_stated or figures._has_detection_only(rows)):
         remarks += _false_convictions(rows)
@@ -153,6 +156,50 @@ def _common(
             cells = [row for row in cells if row[key] == first[key]]
             words += f" {varied.words(key, *cells)}"
     return words, cells
+
+
+def load_is_answer(rows: Sequence[Row], shown: Figures, swept: Sequence[str]) -> bool:
+    """Whether the sentence on the load by size says all that was asked."""
+    is_asked = all(row.get("about_load") and shown.is_whole(row) for row in rows)
+    is_asked &= shown.topic is figures.SINGLE and figures.has_programs(rows)
+    return is_asked and any(_load_by_size(rows, varied.labels(rows, swept)))
+
+
+def _load_by_size(rows: Sequence[Row], names: Sequence[str]) -> Iterator[str]:
+    """The core's load at the smallest and the largest size, if all these costs are totals."""
+    load = figures.figure(_added_load.METRIC)
+    cells = {(name, row["nodes"]): row for name, row in zip(names, rows, strict=True)}
+    sizes = min(row["nodes"] for row in rows), max(row["nodes"] for row in rows)
+    ends = {name: [cells.get((name, size), {}) for size in sizes] for name in names}
+    if sizes[0] == sizes[1] or len(cells) < len(rows) or len(ends) > wording.NAMED:
+        return
+    if all(
+        load.metric in row and not row.get("cost_until") for own in ends.values() for row in own
+    ):
+        parts = [
+            f"{' and '.join(figures.number(load.mean(row).value) for row in own)} for {name}"
+            for name, own in ends.items()
+        ]
+        hosts = f"with {sizes[0]:,} and {sizes[1]:,} hosts"
+        yield f"{hosts}, a multicast's packets through the core were {', and '.join(parts)}"
+
+
+def _program_counts(rows: Sequence[Row], names: Sequence[str]) -> Iterator[str]:
+    """The loads of programs that are missing, or not whole although every host was reached."""
+    yield from _equal_terms.unmeasurable_loads(rows)
+    cut = [
+        row["runs_cut_short"]
+        if figures.has_programs([row])
+        and _equal_terms.is_lower_bound(_added_load.METRIC, row)
+        and row["runs_cut_short"] > figures.stopped(row)
+        else 0
+        for row in rows
+    ]
+    if any(cut):
+        yield (
+            f"the count of packets was cut short in {_runs(rows, names, cut)}: the traffic was not "
+            "back at its idle rate; if the program ever stops, raise horizon_rounds"
+        )
 
 
 def _false_convictions(rows: Sequence[Row]) -> Iterator[str]:

@@ -18,6 +18,7 @@ import pandas as pd
 from agents.parts.membership_notes import FAILED
 from testbed.analysis import metrics
 from testbed.analysis.queries import (
+    _added_load,
     _costs,
     cell_conditions,
     loads,
@@ -107,6 +108,9 @@ def _rows(tables: RunTables) -> list[dict[str, Any]]:
                 if len(values := column[~np.isnan(column)]):
                     counts = {"n": len(values), "infinite": int(np.isinf(values).sum())}
                     row[name] = describe(values) | counts
+        row |= _program_load(tables, row)
+        row["about_load"] = _added_load.is_asked(tables)
+        row["load_not_measurable"] = _added_load.reason(tables, row["cell"])
         row["only_detects"] = bool(streams._only_detect(tables)[runs["run"]].any())
         rate = row.get("false_conviction_rate")
         if rate and row["only_detects"] and row["false_convictions"]["sd"] == 0:
@@ -121,6 +125,16 @@ def _rows(tables: RunTables) -> list[dict[str, Any]]:
                 row["receive_p99_s"] = float(late_s)
         summaries.append(row)
     return summaries
+
+
+def _program_load(tables: RunTables, row: Mapping[str, Any]) -> dict[str, Any]:
+    """A program's load with the error of the idle rate."""
+    name, cell = _added_load.METRIC, row["cell"]
+    if cell not in _added_load.at_core(tables) or (load := row.get(name, {})).get("sd") is None:
+        return {}
+    mean = estimates.Estimate(load["mean"], load["sd"] / math.sqrt(load["n"]), load["n"] - 1)
+    low, high = _added_load.with_idle_error(mean, name, tables, cell).interval(LEVEL)
+    return {name: load | {"low": max(0.0, float(low)), "high": float(high)}}
 
 
 def _one_population(runs: pd.DataFrame) -> pd.DataFrame:

@@ -20,7 +20,7 @@ from typing import Any
 import numpy as np
 
 from testbed.analysis import metrics
-from testbed.analysis.queries import cell_conditions
+from testbed.analysis.queries import _added_load, cell_conditions
 from testbed.analysis.stats import estimates
 from testbed.analysis.stats.estimates import Estimate, Interval
 from testbed.analysis.summaries import (
@@ -115,6 +115,8 @@ class Comparison:
     not compared there."""
     headline: str = ""
     """What a reader wants to know first: which one is better, and at what cost."""
+    _unmeasurable: tuple[str, ...] = ()
+    """Sentences on the loads of programs that are left out."""
 
     @property
     def told(self) -> dict[str, tuple[Any, Any]]:
@@ -173,6 +175,11 @@ def compare(first: Group, second: Group, wanted: Sequence[str]) -> Comparison:
     differences = [
         _difference(a, b, terms[cell, name]["comparable"]) for cell, name, *_, a, b in table_rows
     ]
+    for side, group in enumerate((first, second)):
+        differences = [
+            _added_load.with_idle_error(each, name, group.tables, sides_of[cell][side]["cell"])
+            for each, (cell, name, *_) in zip(differences, table_rows, strict=True)
+        ]
     tested = [each.p_outside(0, 0) for each in differences if not math.isnan(each.se)]
     holm, untested = (
         iter(estimates.holm(tested, len(tested), ALPHA)),
@@ -190,7 +197,9 @@ def compare(first: Group, second: Group, wanted: Sequence[str]) -> Comparison:
     never = [name for name in wanted if _never(first, name) or _never(second, name)]
     names = (first.name, second.name)
     answer = _headline(labels, [ones[a] for a in sorted(sides_of)], sides_of, by_cell)
-    return Comparison(names, changed, rows, alone, tuple(never), answer)
+    missing = _equal_terms.unmeasurable_loads([row for pair in sides_of.values() for row in pair])
+    unsaid = tuple(text for text in missing if text.lower() not in answer.lower())
+    return Comparison(names, changed, rows, alone, tuple(never), answer, unsaid)
 
 
 def load_metrics(groups: Sequence[Group], rows: Sequence[figures.Row]) -> list[str]:

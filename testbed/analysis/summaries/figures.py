@@ -295,7 +295,9 @@ def columns(rows: Sequence[Row], shown: Sequence[str]) -> list[Figure]:
     counts = [_REACHED, *lost] if lost and (single or lost != [_MISSED]) else []
     counts = [] if _has_detection_only(rows) else counts
     return [
-        each for each in (*counts, *by_metric.values()) if any(each.metric in row for row in rows)
+        each
+        for each in (*counts, *by_metric.values())
+        if any(each.metric in row or _equal_terms.is_unmeasurable(each.metric, row) for row in rows)
     ]
 
 

@@ -69,6 +69,8 @@ def of(
         sentences = ["no multicast was sent"]
     elif figures._has_detection_only(rows):
         sentences = [*_detectors.answer(rows, swept), *_remarks.of(rows, [], shown, swept)]
+    elif _remarks.load_is_answer(rows, shown, swept):
+        sentences = _remarks.of(rows, [], shown, swept)
     elif parts := _parts(rows, swept, shown):
         sentences = [text for cells, stated in parts for text in _answer(cells, stated, gaps or {})]
         answered = _distinct(_ends(cells) for cells, _ in parts)

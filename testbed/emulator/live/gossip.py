@@ -496,6 +496,8 @@ class Spread:
         text += f" ({seconds * 1e3:.1f} ms)" if rounds < 1 else f" ({seconds:.2f} s)"
         if core is not None:
             text += f", with {core:,} packet{'s' * (core != 1)} through the core"
+            if self._monitor.session.program:
+                text += " until then, idle traffic included"
             text += " (of several rumors)" * self._run.overlaps
         if missing and self._run.end:
             text += ", and has ended"

@@ -1,7 +1,8 @@
 """Core packets per round against N: O(N) under uniform choice, O(1) under topology-aware choice.
 
 Both axes are logarithmic, so a power law is a straight line with its exponent as the slope. If the
-size does not vary, or the lines would be too many, the general plot draws the load.
+size does not vary, or the lines would be too many, the general plot draws the load. It also
+draws programs, which have the packets of whole multicasts.
 """
 
 from __future__ import annotations
@@ -15,6 +16,7 @@ from matplotlib.axes import Axes
 from matplotlib.figure import Figure
 from matplotlib.ticker import FuncFormatter, NullLocator
 
+from testbed.analysis.queries import _added_load, program_runs
 from testbed.analysis.stats import estimates
 from testbed.analysis.summaries.figures import LOAD
 from testbed.analysis.verdicts import _predicted_load
@@ -35,6 +37,8 @@ NAMED = 4
 
 def fits(tables: Sequence[RunTables]) -> bool:
     """Whether it shows more than a panel of the overview."""
+    if not _arms(tables):
+        return any(map(_added_load.is_asked, tables))
     return _has_curves(_arms(tables)) or len(_general.cells_of(tables)) == 1
 
 
@@ -53,7 +57,7 @@ def _has_curves(arms: Sequence[Arm]) -> bool:
 
 def draw(tables: Sequence[RunTables]) -> Figure | None:
     if not (arms := _arms(tables)):
-        return None
+        return _draw_multicasts(tables)
     if not _has_curves(arms):
         cells = _selection.cells(tables, lambda cell: cell.run.kind == "saturated")
         view = _general.View(y=_selection.measured(cells, [LOAD]))
@@ -92,6 +96,17 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
     )
     _captions.legend(figure, axes, entries)
     return figure
+
+
+def _draw_multicasts(tables: Sequence[RunTables]) -> Figure | None:
+    """Programs, and the protocols that ran beside them."""
+    with_programs = [each for each in tables if program_runs.programs(each)]
+    cells = _selection.cells(with_programs, lambda cell: cell.run.kind == "dissemination")
+    if not (load := _selection.measured(cells, [_added_load.METRIC])):
+        return None
+    title = "packets through the core for each multicast"
+    note = "A program's idle traffic is subtracted."
+    return _general.draw(cells, _general.View(y=load), title=title, note=note)
 
 
 def _unmet(arm: Arm) -> str:

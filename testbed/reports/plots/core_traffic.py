@@ -1,6 +1,7 @@
 """Core packets per gossip period while one multicast spreads, against N: programs beside protocols.
 
-A program also sends packets when nobody multicasts. A second panel shows this part.
+A program also sends packets when nobody multicasts. A second panel shows this part. Beside a
+program without a period, the first panel has the packets of a whole multicast.
 """
 
 from __future__ import annotations
@@ -9,7 +10,7 @@ from collections.abc import Sequence
 
 from matplotlib.figure import Figure
 
-from testbed.analysis.queries import program_runs
+from testbed.analysis.queries import _added_load, program_runs
 from testbed.records.tables import RunTables
 from testbed.reports.plots import _general, _selection, _style
 
@@ -25,7 +26,9 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
     cells = [cell for cell in _general.cells_of(tables) if BUSY in cell.row]
     if not cells:
         return None
-    view = _general.View(y=_selection.measured(cells, (BUSY, IDLE)))
+    # Without a period, a rate would only say how fast the multicasts followed one another.
+    busy = BUSY if all(cell.row["has_period"] for cell in cells) else _added_load.METRIC
+    view = _general.View(y=_selection.measured(cells, (busy, IDLE)) or (BUSY,))
     return _general.draw(cells, view, title=TITLE, note=_periods(tables))
 
 

@@ -57,7 +57,7 @@ class Dissemination:
         self._complete_ns: dict[int, int] = {}
 
     def play(self, start: Callable[[list[Replicate]], None], over: Callable[[int], None]) -> None:
-        """Runs the batch to its end.
+        """Runs the batch to its end. Its faults last until the caller ends the `player`.
 
         `start` orders runs and notes their start. `over` gets the number of runs that have just
         ended.
@@ -85,7 +85,6 @@ class Dissemination:
                 self.player.advance()
                 self._forget()
                 over(self._stop())
-        self.player.end()
 
     def _skip(self) -> None:
         """Lets the one active run go on until the next decision about it. If skipping has failed,

@@ -14,6 +14,7 @@ from itertools import pairwise
 import numpy as np
 
 from testbed.emulator.hosts.session import Session
+from testbed.experiment import Cell
 from testbed.experiment.replicates import Replicate
 from testbed.records import loads
 from testbed.records._core import leaving_core
@@ -61,6 +62,25 @@ class LoadMeter:
                 snapshot.counts.setdefault(run, []).extend(counts)
         return snapshot
 
+    def read_at(self, time_ns: int) -> Snapshot:
+        """Waits until a monotonic time, and reads all routers."""
+        self._session.wait_until(time_ns / 1e9)
+        return self.read()
+
+    def program_packets(self, snapshot: Snapshot) -> list[int]:
+        """The packets so far at the core, and at all routers."""
+        places = self._at_core(snapshot, _ANY_RUN), snapshot.counts[_ANY_RUN]
+        return [sum(count.packets for count in counts) for counts in places]
+
+    def add_program(
+        self, cell: Cell, readings: Sequence[Snapshot], runs: Sequence[Replicate] = ()
+    ) -> None:
+        """Adds a program's packets between each two readings. Without `runs`, it was idle."""
+        start_ns = readings[0].time_ns
+        samples = [(at.time_ns - start_ns, self._at_core(at, _ANY_RUN)) for at in readings]
+        amounts = [self._between(old, new, _ANY_RUN, cell) for old, new in pairwise(readings)]
+        self._tables._add_program(cell, runs, samples, amounts)
+
     def add_totals(
         self, runs: Sequence[Replicate], before: Snapshot, after: Snapshot, each_ns: int = 0
     ) -> None:
@@ -73,7 +93,7 @@ class LoadMeter:
                 (after.time_ns - before.time_ns, self._at_core(after, key)),
             ]
             self._tables.add_batch(mine, samples, window_ns)
-            self._tables.add_load(mine, self._between(before, after, key, mine), window_ns)
+            self._tables.add_load(mine, self._between(before, after, key, mine[0].cell), window_ns)
         self._clear(runs)
 
     def add_periods(
@@ -89,7 +109,7 @@ class LoadMeter:
             for first, last in pairwise(everywhere):
                 before, after = snapshots[first], snapshots[last]
                 lengths_ns = np.array([after.times_ns[at] - before.times_ns[at] for at in names])
-                amounts = self._between(before, after, key, mine)
+                amounts = self._between(before, after, key, mine[0].cell)
                 self._tables.add_load(mine, amounts, lengths_ns, last - 1)
         self._clear(runs)
 
@@ -103,10 +123,8 @@ class LoadMeter:
     def _at_core(self, snapshot: Snapshot, key: int) -> list[Count]:
         return leaving_core(self._session.graph, snapshot.counts.get(key, ()))
 
-    def _between(
-        self, before: Snapshot, after: Snapshot, key: int, runs: Sequence[Replicate]
-    ) -> loads.Amounts:
-        graph, data = self._session.graph, loads.data_types(runs[0].cell)
+    def _between(self, before: Snapshot, after: Snapshot, key: int, cell: Cell) -> loads.Amounts:
+        graph, data = self._session.graph, loads.data_types(cell)
         old, new = (loads.amounts_of(graph, at.counts.get(key, ()), data) for at in (before, after))
         return new - old
 

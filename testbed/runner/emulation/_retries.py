@@ -109,6 +109,10 @@ class Retries:
         self._progress.note(f"{name}: repeated in real time")
         self._progress.expect(planned_s(self._experiment, _skipping.with_clock(cell, "real")))
 
+    def count_idle(self, cell: Cell, idle_s: float) -> None:
+        """Counts a program's idle traffic. All attempts share this count."""
+        self._workloads.count_idle(cell, idle_s)
+
     def _parts(self, cell: Cell) -> Iterator[Cell]:
         """Divides a saturated cell into short ones. Their length follows from the pace at the time
         when each of them begins. Other cells stay whole."""

@@ -11,9 +11,9 @@ from __future__ import annotations
 
 import math
 import time
-from collections import deque
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
+from itertools import pairwise
 
 from testbed.emulator.hosts.fault_injector import FaultInjector
 from testbed.emulator.hosts.session import Session
@@ -32,6 +32,7 @@ from testbed.records.fidelity import health
 from testbed.runner._run_tables import flight_s
 from testbed.runner.emulation._dissemination import PATIENCE_S, Dissemination
 from testbed.runner.emulation._ending import Ending
+from testbed.runner.emulation._idle_traffic import IdleTraffic, step_s
 from testbed.runner.emulation._load_meter import LoadMeter, Snapshot
 from testbed.runner.emulation._tables import EmulationTables
 from testbed.runner.emulation.duration import planned_s
@@ -40,9 +41,9 @@ from testbed.runner.emulation.load_control import LoadController
 EVE_S = 0.05
 """After a warm-up, the core's counters are read this long before the first multicast."""
 
-STRETCH_S = 1.0
-"""The shortest time for which a program's packets at the core are counted while multicasts follow
-one another. A shorter one would depend on where its gossip periods begin."""
+PROGRAM_COUNTS = 5
+"""The counts into which the multicasts of a program's cell are divided. More would narrow the
+interval of its load, but each waits some seconds for the traffic to end."""
 
 READING_S = 0.0005
 """A reading of all routers takes at most about so long for each link."""
@@ -78,6 +79,17 @@ class Workloads:
         self._seed = seed
         self._boot = boot
         self._meter = LoadMeter(session, tables)
+        self._idle: IdleTraffic | None = None
+
+    def count_idle(self, cell: Cell, idle_s: float) -> None:
+        """Counts the packets of a program before its first multicast."""
+        program, meter = self._session.program, self._meter
+        assert program is not None
+        self._progress.note(f"{cell.protocol}, {cell.nodes} nodes: idle")
+        start_ns = time.monotonic_ns() + int(program.settle_s * 1e9)
+        each_s = step_s(idle_s, program.period_s)
+        self._idle = IdleTraffic(meter.read_at, meter.program_packets, each_s, start_ns)
+        meter.add_program(cell, self._idle.readings)
 
     def batches(self, cell: Cell, round_s: float) -> Iterator[Batch]:
         """The batches of a cell. Their runs get the next free numbers."""
@@ -101,15 +113,16 @@ class Workloads:
     def spread(self, cell: Cell, batch: Batch, round_s: float) -> None:
         """Plays one batch, and counts the packets that the routers forward during that time.
 
-        The runs take place in groups if the routers cannot count all of them at once, or if a bound
-        on a program's load needs several measurements.
+        The runs take place in groups if the routers cannot count all of them at once, or cannot
+        tell them apart, as with a program.
         """
+        if self._idle:
+            self._spread_program(cell, batch, round_s, self._idle)
+            return
         size = len(batch.replicates)
         if counters := self._session.run_counters:
             types = len(catalog.load(cell.protocol_source).messages)
             size = max(counters.fitting_runs(types), concurrency(cell, round_s))
-        elif any(bound.of_mean for bound in self._experiment.expect):
-            size = max(1, cell.run.repeats // loads.MEASUREMENTS)
         for first in range(0, len(batch.replicates), size):
             group = replace(batch, replicates=batch.replicates[first : first + size])
             self._spread(cell, group, round_s)
@@ -117,34 +130,59 @@ class Workloads:
     def _spread(self, cell: Cell, batch: Batch, round_s: float) -> None:
         share = planned_s(self._experiment, cell) / cell.run.repeats
         before = self._meter.read()
-        uncounted = deque(batch.replicates)
-        over = 0
-
-        def ended(count: int) -> None:
-            nonlocal before, over
-            self._progress.advance(share * count)
-            over += count
-            if self._session.program is None or not over:
-                return
-            # It sends between two runs, too, and one packet may carry several multicasts. So the
-            # packets of a stretch are divided by its periods, not by its multicasts.
-            if over == len(uncounted) or time.monotonic_ns() - before.time_ns >= STRETCH_S * 1e9:
-                mine = [uncounted.popleft() for _ in range(over)]
-                after = self._meter.read()
-                each_ns = (after.time_ns - before.time_ns) // over
-                self._meter.add_totals(mine, before, after, each_ns)
-                before, over = after, 0
-
         dissemination = Dissemination(self._session, batch, cell, round_s, self._progress)
-        dissemination.play(self._start, ended)
+        dissemination.play(self._start, lambda count: self._progress.advance(share * count))
+        dissemination.player.end()
         if skips(cell) and self._session.skip_failure:  # the whole cell is repeated
             return
         at_end = self._count_if_queued(cell)
         self._note_faults(cell, batch, dissemination.player)
         self._judge_links(batch.replicates)
-        if uncounted:
-            self._session.wait_until_idle()
-            self._meter.add_totals(batch.replicates, before, at_end or self._meter.read())
+        self._session.wait_until_idle()
+        self._meter.add_totals(batch.replicates, before, at_end or self._meter.read())
+
+    def _spread_program(self, cell: Cell, batch: Batch, round_s: float, idle: IdleTraffic) -> None:
+        """Divides a batch into its share of the cell's counts. Faults are slow to undo, so a batch
+        with faults stays whole unless a bound needs several counts."""
+        has_bound = any(bound.of_mean for bound in self._experiment.expect)
+        counts = loads.MEASUREMENTS if has_bound else 1 if cell.faults else PROGRAM_COUNTS
+        runs = len(batch.replicates)
+        groups = min(runs, math.ceil(counts * runs / cell.run.repeats))
+        for first, last in pairwise(runs * place // groups for place in range(groups + 1)):
+            group = replace(batch, replicates=batch.replicates[first:last])
+            self._count_program(cell, group, round_s, idle)
+
+    def _count_program(self, cell: Cell, batch: Batch, round_s: float, idle: IdleTraffic) -> None:
+        """Plays some multicasts, and counts until the traffic is idle. Faults last so long."""
+        share, mine = planned_s(self._experiment, cell) / cell.run.repeats, batch.replicates
+        dissemination = Dissemination(self._session, batch, cell, round_s, self._progress)
+        readings = [self._meter.read()]
+
+        def ended(count: int) -> None:
+            self._progress.advance(share * count)
+            # Rates end here. The wait for a run that has missed a host would thin them out.
+            if count and mine[-1].start_ns and len(readings) == 1:
+                readings.append(self._meter.read())
+
+        dissemination.play(self._start, ended)
+        after, is_idle = self._meter.read(), False
+        if not any(each.reasons for each in mine):  # a void count is not worth the wait
+            played = sum(each.cell.index == cell.index for each in self._tables.replicates)
+            after, is_idle = idle.wait(
+                readings[0],
+                after,
+                mine[-1].start_ns + Horizon(cell, round_s).end_ns,
+                is_last=played >= cell.run.repeats,
+                is_calm=not (cell.faults or any(cell.losses())),
+            )
+        deaths = self._session.deaths()
+        for each in mine:
+            each.until_idle, each.quiet_ns = True, each.stop_ns if is_idle else -1
+            each.reasons += deaths
+        dissemination.player.end()
+        self._note_faults(cell, batch, dissemination.player)
+        self._judge_links(mine)
+        self._meter.add_program(cell, [*readings, after], mine)
 
     def _count_if_queued(self, cell: Cell) -> Snapshot | None:
         """The counts at the end of some runs, if links have rates. Later counts would include the

@@ -7,7 +7,6 @@ from __future__ import annotations
 
 import itertools
 import tempfile
-import time
 import warnings
 from collections.abc import Iterator, Sequence
 from contextlib import ExitStack, contextmanager, suppress
@@ -44,7 +43,7 @@ from testbed.simulator.sandbox import captured_output
 from topologies.graph import Graph
 
 IDLE_S = 5.0
-"""The time for which a program's idle packets are counted, before its first multicast."""
+"""The least time for which a program's idle packets are counted, before its first multicast."""
 
 WRITTEN = ("runs", "batches")
 """The tables that say which runs are void."""
@@ -242,7 +241,7 @@ class Emulation(EmulationTables):
                 retries = self._retries(session, boot)
                 with self._captured(session, boot, cells[0]):
                     if session.program is not None and cells[0].run.messages:
-                        self._idle(session, cells[0])
+                        retries.count_idle(cells[0], IDLE_S)
                     for before, cell in zip([None, *cells], cells, strict=False):
                         if before:
                             self._keep(session, boot, before)
@@ -305,17 +304,6 @@ class Emulation(EmulationTables):
                 complaints.append(stack.enter_context(captured(session.net.get(name), file)))
             yield
         self.notes += [text for texts in complaints for text in texts]
-
-    def _idle(self, session: Session, cell: Cell) -> None:
-        """Counts the packets of a program at the core router while there is no multicast."""
-        assert session.program is not None
-        self.progress.note(f"{cell.protocol}, {cell.nodes} nodes: idle")
-        session.wait_until(time.monotonic() + session.program.settle_s)
-        from_ns, before = session.sample_core()
-        session.wait_until(time.monotonic() + IDLE_S)
-        until_ns, after = session.sample_core()
-        samples = [(0, before), (until_ns - from_ns, after)]
-        self.add_idle(cell, cell.run.planned_round_s, samples)
 
     def _judge_session(self, boot: int, report: SessionReport) -> None:
         """Voids the runs that the report names, or all runs of the network if it names none."""

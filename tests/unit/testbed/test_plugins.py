@@ -231,6 +231,7 @@ def made() -> dict[str, list[RunTables]]:
             with_loads(synthetic.stream()),
             only(synthetic.program((8,), 2), idle=True),
             only(synthetic.program((8,), 2), idle=False),
+            replace(synthetic.latency((8,), 2), batches=synthetic.program((8,), 2).batches[1:]),
         ],
     }
 

@@ -205,7 +205,10 @@ def conditions(cells: Sequence[Cell], layout: Layout) -> str:
     ]
     also = f" The points also differ in {listed(others)}." if others else ""
     partial = dict.fromkeys(_equal_terms.partial_footnote(name, rows) for name in layout.y)
-    return " ".join(filter(None, [shared + also, *partial]))
+    shows_load = any("packets" in name for name in layout.y)
+    missing = _equal_terms.unmeasurable_loads(rows) if shows_load else []
+    sentences = (f"{text[0].upper()}{text[1:]}." for text in missing)
+    return " ".join(filter(None, [shared + also, *partial, *sentences]))
 
 
 def _range(cells: Sequence[Cell], name: str) -> str:

@@ -15,7 +15,7 @@ from typing import Literal
 from testbed._spelling import option
 from testbed.analysis import metrics
 from testbed.analysis.metrics._registry import shown_in
-from testbed.analysis.summaries import figures
+from testbed.analysis.summaries import _equal_terms, figures
 from testbed.errors import UsageError
 from testbed.reports.plots._general.cells import COPY, Cell, count, is_numeric, values
 from testbed.reports.plots._view import View
@@ -231,7 +231,9 @@ def _headline_metrics(rows: Sequence[figures.Row]) -> tuple[list[str], str]:
         shown.insert(shown.index(reach) + 1, "hosts_cut_off")  # they do not count as missed
     if chosen.topic is figures.SINGLE:
         # After a multicast has died out, idle rounds would thin out a load per round.
+        # A program without a period has no rounds at all.
         idles = any(figures.figure("died_out").mean(row).value > 0 for row in rows)
+        idles |= not all(row.get("has_period", True) for row in rows) and figures.has_programs(rows)
         loads = [name for name in _LOADS if not (idles and name.endswith("_per_round"))]
         load = max(loads, key=lambda name: sum(_of_all_runs(row, name) for row in rows))
         shown += [load] * any(_of_all_runs(row, load) for row in rows)
@@ -298,6 +300,9 @@ def _metric(cells: Sequence[Cell], name: str) -> str:
     measured = [each for each in metrics.names() if any(each in cell.row for cell in cells)]
     if name in measured:
         return name
+    if any(_equal_terms.is_unmeasurable(name, cell.row) for cell in cells):
+        why, *_ = _equal_terms.unmeasurable_loads([cell.row for cell in cells])
+        raise UsageError(f"{option('y', name)}: {why}")
     if not measured:
         raise UsageError("all runs are void, so there is nothing to draw; run the experiment again")
     raise UsageError(

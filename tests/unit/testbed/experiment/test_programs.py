@@ -56,7 +56,7 @@ def test_multicasts_of_a_program_follow_each_other_unless_it_says_how_far_apart(
 @pytest.mark.parametrize(
     ("name", "said"),
     [
-        ("core_load", "program serf: kind = "),
+        ("nested_subnets", "program serf: kind = "),
         ("flipped_bit", "program serf: leave out the fault of the kind flip"),
     ],
 )

@@ -1,0 +1,123 @@
+"""The packets that a program's multicasts add to its idle traffic, and whether they stand out.
+
+A batch has a row for the time in which its multicasts spread, and a tail until the traffic was
+idle again. docs/reference/programs.md has the method.
+"""
+
+from __future__ import annotations
+
+import math
+from dataclasses import dataclass, replace
+from weakref import WeakKeyDictionary
+
+import numpy as np
+import numpy.typing as npt
+
+from testbed.analysis.queries import outcomes, program_runs
+from testbed.analysis.stats import estimates
+from testbed.analysis.stats._idle_rate import IdleRate
+from testbed.analysis.stats.estimates import Estimate
+from testbed.records.tables import RunTables
+
+Floats = npt.NDArray[np.float64]
+
+METRIC = "added_core_packets"
+NOT_MEASURABLE = "not measurable"
+REASONS = {
+    "noise": "it drowns in the idle traffic; raise repeats, or set period_s to the period of the "
+    "program's heartbeats and settle_s to the length of its start",
+    "faults": "faults change the idle traffic; measure it without faults",
+    "no_idle_count": "the idle traffic was not counted; use `testbed run core_load`",
+}
+_LEVEL = 0.95
+
+
+@dataclass(frozen=True)
+class Added:
+    """Of the healthy batches of one cell."""
+
+    rows: npt.NDArray[np.intp]
+    """The first row of each batch in `batches`."""
+    packets: Floats
+    """For each batch and place; NaN if there is a `reason`."""
+    reason: str = ""
+    """A key of `REASONS`."""
+    error: Estimate | None = None
+    """Around 0: the error of the idle rate in the mean load of a multicast."""
+
+
+def of_cell(tables: RunTables, cell: int, counts: Floats) -> Added:
+    """`counts` has the packets for each row of `batches` and each place. The places are judged
+    together; at a single one, chance may leave less than nothing, which counts as 0."""
+    batches, idle = tables.batches, idle_rows(tables, cell)
+    lengths = (batches["rounds"] * batches["runs"]).to_numpy(float)
+    own = (batches["cell"] == cell) & ~program_runs.idle(tables) & ~batches["voided"].astype(bool)
+    rows = np.flatnonzero(own & ~program_runs._tails(tables))
+    if not (len(rows) and len(idle)):
+        return Added(rows, counts[rows] * np.nan, "no_idle_count" if len(rows) else "")
+    starts = np.searchsorted(np.flatnonzero(own), rows)
+    packets, rounds = (np.add.reduceat(each[own], starts) for each in (counts, lengths))
+    added = packets - np.outer(rounds, counts[idle].sum(axis=0) / lengths[idle].sum())
+    rate = IdleRate.of(counts[idle].sum(axis=1), lengths[idle])
+    if not rate.rate:
+        return Added(rows, added)
+    if any(tables.runs["faults"][tables.runs["cell"] == cell]):
+        return Added(rows, added * np.nan, "faults")
+    runs = batches["runs"].to_numpy(float)[rows]
+    if _drowns(added.sum(axis=1), runs, rate.expected(rounds.sum())):
+        return Added(rows, added * np.nan, "noise")
+    error = Estimate(0.0, rate.shared_error((rounds / runs).mean()), rate.df)
+    return Added(rows, added.clip(min=0), error=error)
+
+
+def _drowns(added: Floats, runs: Floats, idle: Estimate) -> bool:
+    if added.min() < 0 or replace(idle, value=added.sum()).interval(_LEVEL).low <= 0:
+        return True
+    # If most packets are idle ones, the batches may show a scatter that the idle count has missed.
+    is_minor = len(added) > 1 and added.sum() < idle.value
+    return bool(is_minor and estimates.mean(added / runs).interval(_LEVEL).low <= 0)
+
+
+def idle_rows(tables: RunTables, cell: int) -> npt.NDArray[np.intp]:
+    """The rows of `batches` with the idle count of a cell's network."""
+    cells = tables.runs.drop_duplicates("cell").set_index("cell")
+    keys = cells.filter(["boot", "protocol", "nodes", "loss_ratio"])
+    alike = keys.index[(keys == keys.loc[cell]).all(axis=1)]
+    return np.flatnonzero(program_runs.idle(tables) & tables.batches["cell"].isin(alike))
+
+
+_AT_CORE: WeakKeyDictionary[RunTables, dict[int, Added]] = WeakKeyDictionary()
+
+
+def at_core(tables: RunTables) -> dict[int, Added]:
+    """For each cell in which a program spread single multicasts, if there is a core."""
+    batches, runs = tables.batches, tables.runs
+    if not program_runs.programs(tables) or batches.empty:
+        return {}
+    if tables not in _AT_CORE:
+        counted = program_runs.batches(tables) & batches["core_packets"].notna()
+        counted &= batches["cell"].isin(runs["cell"][runs["kind"] == "dissemination"])
+        cells = batches["cell"][counted & outcomes.with_multicasts(tables)].unique()
+        counts = batches[["core_packets"]].to_numpy(float)
+        _AT_CORE[tables] = {cell: of_cell(tables, cell, counts) for cell in cells}
+    return _AT_CORE[tables]
+
+
+def is_asked(tables: RunTables) -> bool:
+    """Whether the runs were made for this load, and not for their times."""
+    name = tables.manifest.get("experiment", {}).get("name")
+    return name == "core_load" and bool(program_runs.programs(tables))
+
+
+def reason(tables: RunTables, cell: int) -> str:
+    """The key of `REASONS` if the load at the core is not measurable; otherwise ""."""
+    added = at_core(tables).get(cell)
+    return added.reason if added else ""
+
+
+def with_idle_error(estimate: Estimate, metric: str, tables: RunTables, cell: int) -> Estimate:
+    """A mean over a cell's batches, or a difference from it, with the error that they share."""
+    added = at_core(tables).get(cell) if metric == METRIC else None
+    if not (added and added.error and math.isfinite(estimate.se)):
+        return estimate
+    return estimates.combine([1.0, 1.0], [estimate, added.error])

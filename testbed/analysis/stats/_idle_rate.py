@@ -1,0 +1,47 @@
+"""The rate of a program's idle traffic, and the packets that it predicts for another time.
+
+Model: the counts of successive steps are independent. That overstates the error for a heartbeat
+whose period does not divide the step. It knows nothing of traffic that the steps have not seen.
+"""
+
+from __future__ import annotations
+
+import math
+from dataclasses import dataclass
+
+import numpy as np
+import numpy.typing as npt
+
+from testbed.analysis.stats.estimates import Estimate
+
+_ROUNDING = 1 / 12
+"""The variance of rounding to whole packets. Equal counts do not show a smaller one."""
+
+
+@dataclass(frozen=True)
+class IdleRate:
+    """`rate` and `variance` are of the packets in one unit of `length`."""
+
+    rate: float
+    variance: float
+    length: float
+    df: float
+
+    @classmethod
+    def of(cls, packets: npt.ArrayLike, lengths: npt.ArrayLike) -> IdleRate:
+        """From the counts of some steps. A single count is taken for one of a Poisson process."""
+        counts, times = np.asarray(packets, float), np.asarray(lengths, float)
+        rate, df = counts.sum() / times.sum(), len(counts) - 1
+        if not (df and rate):
+            return cls(rate, rate, times.sum(), math.inf)
+        variance = ((counts - rate * times) ** 2 / times).sum() / df
+        return cls(rate, max(variance, _ROUNDING / times.mean()), times.sum(), df)
+
+    def expected(self, length: float) -> Estimate:
+        """The idle packets of another time. The error has their scatter, and that of the rate."""
+        variance = self.variance * length * (1 + length / self.length)
+        return Estimate(self.rate * length, math.sqrt(variance), self.df)
+
+    def shared_error(self, length: float) -> float:
+        """The standard error of `expected` that all counts share, so their scatter hides it."""
+        return length * math.sqrt(self.variance / self.length)

@@ -1,0 +1,60 @@
+"""A program's packets at the core, against a count by hand. Of 4 hosts, 2 are beyond the core."""
+
+from __future__ import annotations
+
+import json
+from pathlib import Path
+
+import pytest
+
+from testbed.analysis.summaries import cell_summary, headline
+from tests.lateness import assert_healthy
+from tests.network.test_programs import play
+
+pytestmark = [pytest.mark.long, pytest.mark.network, pytest.mark.in_lab]
+
+EXPERIMENT = "[grid]\nnodes = 4\n[run]\nhorizon_rounds = 2\nrepeats = 2\n"
+RESENDS = "resends=" + ",".join(str(n / 10) for n in range(1, 10))
+
+
+@pytest.fixture(autouse=True)
+def short_steps(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("testbed.runner.emulation.networks.IDLE_S", 2.0)
+
+
+def summary(folder: Path, habits: str, faults: str = "", **settings: object) -> dict:
+    start = ["python3", str(Path(__file__).with_name("load_node.py")), *habits.split()]
+    (folder / "mine.toml").write_text(f"start = {json.dumps(start)}")
+    tables = play(folder, folder / "mine.toml", text=faults + EXPERIMENT, **settings)
+    assert_healthy(tables)
+    (row,) = cell_summary.rows(tables)
+    return row
+
+
+@pytest.mark.parametrize(
+    ("habits", "repeats", "packets"),
+    [(RESENDS, 7, 20), ("resends=1 tcp=1", 2, 2 + 2 * 3)],  # a handshake has three packets
+)
+def test_packets_after_the_last_delivery_count(tmp_path, habits, repeats, packets) -> None:
+    row = summary(tmp_path, habits, repeats=repeats)
+    for name in ("added_core_packets", "busiest_link_packets_per_multicast"):
+        assert (row[name]["mean"], row[name]["sd"]) == (packets, 0)
+    assert not row["cost_until"]
+
+
+@pytest.mark.quiet
+def test_heartbeats_do_not_count(tmp_path: Path) -> None:
+    row = summary(tmp_path, f"{RESENDS} heartbeat=0.4")
+    for name in ("added_core_packets", "busiest_link_packets_per_multicast"):
+        assert row[name]["mean"] == pytest.approx(20, abs=2)  # one host's heartbeat
+
+
+def test_a_dead_host_stays_dead_until_the_count_ends(tmp_path: Path) -> None:
+    """A closed port answers with a reset, so a connection has two packets in place of three."""
+    kill = '[[faults]]\nkind = "kill"\nat_s = 0.0\nnodes = 3\n'
+    row = summary(tmp_path, "resends=1 tcp=1", kill)
+    assert row["added_core_packets"]["mean"] == 2 * (2 + 2)  # the datagram gets an ICMP error
+
+
+def test_the_count_of_a_program_that_never_stops_is_cut_short(tmp_path: Path) -> None:
+    assert "cut short in 2 of 2 runs" in headline.of([summary(tmp_path, "forever=0.1")])
