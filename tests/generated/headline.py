@@ -670,7 +670,7 @@ class Headline:
         rf"no host sent after the warm-up in {RUNS}; see retention and warmup_rounds": _silent,
         rf"the count of bytes was cut short: (?:up to )?({NUMBER}) kB a host still waited for a "
         "link at the end; see (?:linger|horizon)_rounds": _backlog,
-        rf"{RUNS} count deliveries that a restart may have erased": _erased,
+        rf"a restart may have erased counted deliveries in {RUNS}": _erased,
         r"the busiest (?:router|switch) was ([^,;]+)(?:, and the busiest link was (.+))?"
         r"(; no packet crossed a link between (?:routers|switches))?": _busiest,
     }

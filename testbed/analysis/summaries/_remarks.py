@@ -22,7 +22,7 @@ _LATE = {
 _ENDINGS = {
     "runs_within_fault": "{runs} ended during a temporary fault",
     "runs_with_failed_source": "a source was {dead} at the end of {runs}",
-    "runs_with_restarted_receiver": "{runs} count deliveries that a restart may have erased",
+    "runs_with_restarted_receiver": "a restart may have erased counted deliveries in {runs}",
     "runs_partly_sent": "only a part of the stream was sent in {runs}",
     "runs_without_multicast": "no multicast was sent in {runs}",
 }

@@ -58,7 +58,7 @@ def test_a_stream_names_the_deliveries_that_a_restart_erased(tmp_path, protocol,
     stream = 'kind = "stream"\nmessages = 2\nlinger_rounds = 30\n'
     (row,) = simulated(tmp_path, GRID.format(protocol, "") + stream + OUTAGE.format(2))
     assert row["runs_with_restarted_receiver"] == erased
-    assert ("3 of 3 runs count deliveries that a restart" in headline.of([row])) == bool(erased)
+    assert ("erased counted deliveries in 3 of 3 runs" in headline.of([row])) == bool(erased)
 
 
 def test_only_the_databases_store_their_multicasts() -> None:
