@@ -26,6 +26,13 @@ def test_another_seed_draws_other_runs() -> None:
     assert not np.array_equal(one, other)
 
 
+def test_the_largest_group_is_drawn_node_by_node_only_if_its_nodes_are_kept() -> None:
+    engines = ModelSampler()
+    engines.rounds(2, nodes=PER_NODE)
+    engines.rounds(2, nodes=PER_NODE, keep_nodes=True)
+    assert [row["engine"] for row in engines.drawn] == ["counts", "rounds, each node"]
+
+
 def test_what_was_drawn_can_be_written_down_and_drawn_again() -> None:
     engines = ModelSampler(9, factor=2)
     engines.star(3, group=8, c2=2.0)
