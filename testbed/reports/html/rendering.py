@@ -65,7 +65,8 @@ def picture(png: Path) -> Picture:
     packed = io.BytesIO()
     try:
         with Image.open(png) as image:
-            image.convert("RGB").save(packed, "webp", lossless=True)
+            # The default effort takes three times as long, for a tenth fewer bytes.
+            image.convert("RGB").save(packed, "webp", lossless=True, method=1, quality=20)
             width, height = image.size
             title = str(image.info.get("Title", ""))
     except OSError as error:
