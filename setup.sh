@@ -297,6 +297,8 @@ compile() {
 compile_libraries() {
     compile "scipy.stats, numba.typed, matplotlib.backends.backend_svg" &
     others=$!
+    # The agents' processes write no bytecode, so each network would compile these again.
+    .venv/bin/python -m compileall -qq agents || true
     compile "testbed.cli, testbed.runner.validation.entry, testbed.reports.plots._style, pyarrow.parquet" || return
     # Otherwise each of the processes that run tests would compile these, all at the same time.
     [ -z "$all" ] || compile "pytest, xdist.plugin, hypothesis.strategies, statsmodels.stats.multitest, distributed, paramiko" || return
