@@ -103,7 +103,7 @@ class Workers(Pool[Task]):
         return len(self._busy)
 
     def start(self, task: Task) -> None:
-        process = ChildProcess(partial(_attempt, self._work, task))
+        process = ChildProcess(partial(attempt, self._work, task))
         self._busy.append(_Worker(task, process, time.monotonic(), 0))
         for worker in self._busy:
             worker.crowd = max(worker.crowd, len(self._busy))
@@ -119,7 +119,7 @@ class Workers(Pool[Task]):
                 failure, value = worker.process.answer()
                 worker.process.end()
             except NoAnswer:
-                how = _ended(worker.process.end(GRACE_S))
+                how = ending(worker.process.end(GRACE_S))
                 failure, value = TestbedError(f"{worker.task}: {how}"), None
             self._busy.remove(worker)
             if failure is not None:
@@ -145,7 +145,7 @@ def run_parallel(
     return answers
 
 
-def _ended(status: int) -> str:
+def ending(status: int) -> str:
     """Describes how a process ended that gave no answer. -9 means SIGKILL."""
     if status >= 0:
         return (
@@ -156,7 +156,7 @@ def _ended(status: int) -> str:
     return f"its process was ended by {name};{short} run the {_spelling.command_or_call()} again"
 
 
-def _attempt(work: Callable[[Task], Any], task: Task) -> tuple[TestbedError | None, Any]:
+def attempt(work: Callable[[Task], Any], task: Task) -> tuple[TestbedError | None, Any]:
     """The error of a task, or its result."""
     try:
         with _plugin_exit.as_error():

@@ -127,6 +127,19 @@ def test_late_runs_in_real_time_are_offered_skipping(tmp_path):
     assert "--set clock=skip" in tables.health["reasons"][0]
 
 
+def test_a_validation_leaves_the_queue_for_a_cell_that_cannot_skip(tmp_path, monkeypatch):
+    monkeypatch.setattr(_skipping, "obstacle", lambda _: "")
+    monkeypatch.setattr("testbed.runner.validation._work_queue.workers", lambda: 2)
+    progress, said = Progress(), []
+    monkeypatch.setattr(progress, "say", said.append)
+    settings = ["nodes=4", "repeats=2", "access_delay_ms=0,5"]
+    validate(["C1"], folder=tmp_path, progress=progress, variant="quick", settings=settings, seed=1)
+    assert said[0] == "latency: a cell could not skip, so the rest will run alone"
+    tables = run_directory.load(tmp_path / "latency" / "latest")
+    assert len(tables.runs) == 4 and tables.health["in_real_time"]
+    assert not [*tmp_path.glob("latency/unfinished*")]
+
+
 def test_a_wrong_loss_is_noticed(tmp_path, monkeypatch):
     right = nftables.threshold
     monkeypatch.setattr(nftables, "threshold", lambda ratio: right(0.8 * ratio))

@@ -100,6 +100,7 @@ class Retries:
 
     def _fall_back(self, cell: Cell, runs: set[int]) -> None:
         """Forgets the runs of a cell that could not skip, and records why."""
+        self._progress._needs_idle_machine()
         name, why = f"{cell.protocol}, {cell.nodes} nodes", self._session.skip_failure
         self._tables.forget(runs)
         self._tables.in_real_time.append({"cell": cell.index, "name": name, "reason": why})

@@ -25,6 +25,7 @@ from testbed.runner import background
 from testbed.runner._process_pool import run_parallel
 from testbed.runner.validation import _clocks
 from testbed.runner.validation._plans import Plan
+from testbed.runner.validation._work_queue import WorkQueue
 
 ON_RUNS, PLOTS = "on runs", "plots"
 
@@ -96,7 +97,7 @@ class Family:
                 self.rerun.update(claim_registry.load(row.claim).CLAIM.experiments_of(row.part))
             elif place >= len(of_runs) and not finding.blocks:
                 self.resample.add(row.claim)
-        return [self._sentence(claim) for claim in sorted(undecided - self._undecided())]
+        return [self.sentence(claim) for claim in sorted(undecided - self._undecided())]
 
     def _final(self, latest: Mapping[str, Verdict]) -> dict[str, Verdict]:
         """The rows of earlier looks that the `latest` ones do not replace.
@@ -118,21 +119,27 @@ class Family:
             row.claim for row in self.rows.values() if row.verdict == INCONCLUSIVE and not row.check
         }
 
-    def _sentence(self, claim: str) -> str:
+    def sentence(self, claim: str) -> str:
         rows = [row for row in self.rows.values() if row.claim == claim]
         title = claim_registry.load(claim).CLAIM.title
         if lost := [row.achieved_loss_ratio for row in rows if row.achieved_loss_ratio is not None]:
             title += f" (the kernel dropped {lost[-1]:.1%})"
-        if rows[0].own:
-            return f"{wording.of_own(rows)}: {title}"
-        return f"{claim} {wording.claim_status(rows)}: {title}"
+        return f"{status(claim, rows)}: {title}"
+
+
+def status(claim: str, verdicts: Iterable[Verdict]) -> str:
+    """Such as "C1 holds"."""
+    rows = [row for row in verdicts if row.claim == claim]
+    return wording.of_own(rows) if rows[0].own else f"{claim} {wording.claim_status(rows)}"
 
 
 def _keys(rows: Iterable[Verdict]) -> Iterator[str]:
     """A name for each row, which is the same at every look."""
     alike: Counter[str] = Counter()  # rows may differ only in a topology's parameters
     for row in rows:
-        name = f"{row.claim} {row.part} {row.evidence} {row.conditions}"
+        # A later look may add a size whose first runs were void.
+        conditions = {key: value for key, value in row.conditions.items() if key != "sizes"}
+        name = f"{row.claim} {row.part} {row.evidence} {conditions}"
         alike[name] += 1
         yield f"{name} {alike[name]}"
 
@@ -171,6 +178,11 @@ def samples(
     }
 
 
+def sample_s(plan: Plan) -> float:
+    """Roughly how long a task of `samples` takes."""
+    return claim_registry.MODEL_S * FACTOR[plan.variant]
+
+
 def conclude(
     plan: Plan,
     runs: Mapping[str, RunTables],
@@ -181,11 +193,13 @@ def conclude(
     progress: Progress,
     look_again: Callable[[Family], Mapping[str, RunTables]] = lambda _: {},
     seed: int = 1,
+    queue: WorkQueue | None = None,
 ) -> tuple[list[Verdict], list[dict[str, Any]], dict[str, Path]]:
     """The verdicts on all claims in their order, the samples behind them, and the plots.
 
-    `runs` has the tables of each step by its name, and `done` the answers of `tasks`
-    so far. Each other task gets its own process. Two more processes judge the runs and draw plots.
+    `runs` has the tables of each step by its name, and `done` the answers of `tasks` so far.
+    Each other task gets its own process, unless the `queue` has it. Two more processes judge the
+    runs and draw plots.
     `look_again` gets each family that is not among `families` after its first look, and returns the
     tables of all steps after its last.
     """
@@ -203,19 +217,20 @@ def conclude(
             tables = [*shown.values()]
             return plots.draw(tables, folder, of=claim_registry.experiments(tables))
 
-    left = {name: task for name, task in tasks.items() if name not in done}
-    each_s = claim_registry.MODEL_S * FACTOR[plan.variant]
-    progress.expect(each_s * len(left))
+    queue = queue or WorkQueue(progress)
+    left = {name: task for name, task in tasks.items() if name not in done and name not in queue}
+    progress.expect(sample_s(plan) * (len(left) + 2))
+    progress.note("judging and drawing plots")
 
-    def told(name: str, more: int) -> None:
+    def told(_: str, more: int) -> None:
         progress.note(f"judging: {more} of {len(left) + 2} steps left")
-        progress.advance(each_s * (name in left))
+        progress.advance(sample_s(plan))
 
     both: dict[str, Callable[[], Any]] = {
         ON_RUNS: partial(_on_runs, rest, planned, plan),
         PLOTS: draw,
     }
-    answers = {**done, **run_parallel({**left, **both}, told)}
+    answers = {**done, **run_parallel({**left, **both}, told), **queue.results(tasks)}
     families, family_of = [*families], claim_registry.families()
     for name in dict.fromkeys(claim_registry.load(claim).CLAIM.family for claim in rest):
         family = Family(name, plan.claims_of(name), seed)

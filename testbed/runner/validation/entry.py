@@ -6,18 +6,18 @@ from __future__ import annotations
 import secrets
 import sys
 from collections import deque
-from collections.abc import Callable, Mapping, Sequence
-from contextlib import ExitStack
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from contextlib import ExitStack, contextmanager
 from dataclasses import dataclass, field, replace
-from functools import partial
+from functools import cached_property, partial
 from pathlib import Path
-from typing import Any
+from typing import Any, NamedTuple
 
 from testbed import _spelling, machine
 from testbed.analysis import claims as claim_registry
 from testbed.analysis.summaries import cell_summary
 from testbed.analysis.verdicts import user_protocols
-from testbed.experiment import replicates
+from testbed.experiment import _skipping, replicates
 from testbed.progress import Progress
 from testbed.records import provenance, run_directory
 from testbed.records.atomic_files import ResultsError
@@ -30,15 +30,27 @@ from testbed.runner.emulation.load_control import LoadController
 from testbed.runner.preflight import preflight_check
 from testbed.runner.remote.dask_cluster import Cluster, ClusterWorkers
 from testbed.runner.remote.job import Job
-from testbed.runner.validation import _clocks, _judging, _plans, _resumption
+from testbed.runner.validation import (
+    _clocks,
+    _early_verdicts,
+    _judging,
+    _plans,
+    _resumption,
+    _work_queue,
+)
+from testbed.runner.validation._early_verdicts import EarlyVerdicts
 from testbed.runner.validation._idle_work import IdleWork
-from testbed.runner.validation._judging import Family
+from testbed.runner.validation._judging import Family, Sampled
 from testbed.runner.validation._plans import Plan, Step
 from testbed.runner.validation._resumption import NAME, ResumeLog
+from testbed.runner.validation._work_queue import NeedsIdleMachine, Task, WorkQueue
 
 LIGHT_PER_CORE = 2
 """Light experiments that run at once for each processor. More would leave it idle as well, but
 their bursts of packets would meet more often."""
+
+_SHARED_NODES = 256
+"""The most hosts of a network in the work queue, which reckons with the memory of so many."""
 
 
 def validate(
@@ -59,6 +71,7 @@ def validate(
     Each experiment gets its own run directory. The verdicts go into a directory `validation/...`,
     which names the runs that were judged. Claims also draw samples from the engines. That begins
     while hosts run, with the processor time that they leave, and ends on all processors.
+    Experiments whose clock skips run side by side with each other and with that work.
 
     `stand_ins` maps the protocol of a claim to another one (a name or a file), which is judged
     instead. With `resume`, experiments that the same validation finished before an interruption are
@@ -100,35 +113,51 @@ def _validate(
     work = PlanExecutor(plan, ledger, folder, progress, cluster)
     hosts = [step for step in plan.steps if not (step.look or step.simulated)]
     progress.expect(sum(step.expected_s for step in work.left(hosts)))
-    rest = [
-        name for name in plan.claims if claim_registry.load(name).CLAIM.family not in plan.looks
-    ]
-    samples = _judging.samples(plan, ledger.seed, rest)
-    with IdleWork() as ahead:
-        if hosts:
-            early = [name for family in plan.looks for name in plan.claims_of(family)]
-            first = _judging.samples(plan, ledger.seed, early)
-            ahead.begin({**first, **samples, **work.simulations()})
+    early = [name for family in plan.looks for name in plan.claims_of(family)]
+    first = _judging.samples(plan, ledger.seed, early)
+    rest = _judging.samples(plan, ledger.seed, [name for name in plan.claims if name not in early])
+    with work._working() as queue, IdleWork() as ahead:
+        if any(map(work._shares, hosts)):
+            # Real time comes first, because it would have to wait for the end of the queue.
+            ahead.begin({"caches on disk": _early_verdicts.load_libraries, **first})
+            work.carry_out([step for step in hosts if not work._shares(step)])
+            done = ahead.answers()
+            work._queue_all({name: t for name, t in (first | rest).items() if name not in done})
+        elif hosts:
+            ahead.begin({**first, **rest, **work.simulations()})
         if cluster is not None:  # one family alone would leave workers idle
             work.carry_out(hosts)
-        families = [work.look_at(family, ahead.finished) for family in plan.looks]
+        known = work._look_at_first_claim(ahead.finished)
+        families = [work.look_at(name, lambda: ahead.finished() | known) for name in plan.looks]
         work.carry_out(hosts)
         done = ahead.answers()
-    work.simulate(done)
+        work.simulate(done)
+        return _conclude(work, families, rest, done, queue)
+
+
+def _conclude(
+    work: PlanExecutor,
+    families: Sequence[Family],
+    samples: Mapping[str, Callable[[], Sampled]],
+    done: Mapping[str, Any],
+    queue: WorkQueue,
+) -> Outcome:
+    """Judges the other families, and writes the directory of the validation."""
+    plan, ledger, folder, progress = work.plan, work.ledger, work.folder, work.progress
     alphas = {family.name: family.level for family in families}
 
     def look_again(family: Family) -> dict[str, RunTables]:
         work.look_again(family)
         alphas[family.name] = family.level
-        return work.tables([*ledger.whole])
+        return work._all_tables()
 
-    runs = work.tables([*ledger.whole])
+    runs = work._all_tables()
     with run_directory.new_run(folder, NAME, ledger.seed) as directory:
         plots = directory.partial / "plots"
         verdicts, drawn_samples, drawn = _judging.conclude(
-            plan, runs, families, samples, done, plots, progress, look_again, ledger.seed
+            plan, runs, families, samples, done, plots, progress, look_again, ledger.seed, queue
         )
-        runs = work.tables([*ledger.whole])
+        runs = work._all_tables()
         tables = [*runs.values()]
         verdicts = _clocks.reopened(verdicts, tables)
         clock_notes = _clocks.notes(tables, plan.needs_real_time)
@@ -143,7 +172,7 @@ def _validate(
                 "clock_notes": clock_notes,
                 "left_out": list(plan.left_out),
                 "seed": ledger.seed,
-                "runs": [str(path) for path in ledger.whole.values()],
+                "runs": [str(ledger.whole[name]) for name in runs],
                 "spoilt": {name: str(path) for name, path in ledger.spoilt.items()},
                 "alphas": alphas,
                 "stand_in": plan.stand_in,
@@ -165,6 +194,7 @@ def _validate(
         plots={name: final / "plots" / path.name for name, path in drawn.items()},
         tables=claim_registry.tables(verdicts),
         notes=(
+            *work._early.notes(verdicts),
             *user_protocols.compared(_clocks.judged(tables)),
             *clock_notes,
             *_notes(plan, ledger),
@@ -172,6 +202,13 @@ def _validate(
     )
     run_directory.keep_headline(final, outcome.headline)
     return outcome
+
+
+class _Finished(NamedTuple):
+    """A step that a worker has carried out."""
+
+    run_dir: Path
+    late: bool
 
 
 @dataclass(frozen=True)
@@ -185,42 +222,131 @@ class PlanExecutor:
     crew: ClusterWorkers | None = None
     pace: LoadController = field(default_factory=LoadController)
     _read: dict[str, RunTables] = field(default_factory=dict)
+    _early: EarlyVerdicts = field(default_factory=EarlyVerdicts, init=False)
+
+    @cached_property
+    def _workers(self) -> int:
+        """Asked once, because the free memory changes."""
+        return _work_queue.workers()
+
+    @cached_property
+    def _queue(self) -> WorkQueue:
+        return WorkQueue(self.progress)
+
+    @contextmanager
+    def _working(self) -> Iterator[WorkQueue]:
+        """Ends the queue after the body. Even after an error, the ledger has all finished steps."""
+        try:
+            with self._queue:
+                yield self._queue
+        finally:
+            for name, result in self._queue.finished().items():
+                if isinstance(result, _Finished) and not result.late:
+                    self.ledger.whole[name] = result.run_dir
 
     def carry_out(self, steps: Sequence[Step]) -> None:
+        if new := [s for s in self.left(steps) if self._shares(s) and s.name not in self._queue]:
+            self._queue.begin({step.name: partial(self._in_worker, step) for step in new})
+        late = self._collect(steps)
         self.simulate({}, steps)
         left = self.left(steps)
         if self.crew is not None:
             self._hand_out(left, self.crew)
             return
+        if left:
+            self._queue.wait_until_idle()  # its work would make hosts late
         light = [step for step in left if step.light]
-        late = self._side_by_side(light) if light[1:] else {}
+        late |= self._side_by_side(light) if light[1:] else {}
         for step in self.left(left):
             self._make(step, late.get(step.name))
+
+    def _shares(self, step: Step) -> bool:
+        """Whether a step on hosts runs beside other work. A clock that skips has such long rounds
+        that a busy processor makes no agent late, unless the user has fixed the pace."""
+        return (
+            self.crew is None
+            and self._workers > 1
+            and not step.simulated
+            and all(
+                _skipping.skips(cell)
+                and not (cell.run.round_s or cell.run.concurrent)
+                and cell.nodes <= _SHARED_NODES
+                for cell in step.experiment.cells
+            )
+        )
+
+    def _queue_all(self, samples: Mapping[str, Callable[[], Sampled]]) -> None:
+        """Queues the first look's steps and these samples, in the order of their verdicts. Most
+        samples come last: they keep the workers busy while this process judges and draws."""
+        plan = self.plan
+        steps = self.left([step for step in plan.steps if not step.look])
+        tasks: dict[str, Task] = {step.name: partial(self._in_worker, step) for step in steps}
+        tasks |= {name: partial(self._sample, draw) for name, draw in samples.items()}
+        order = []
+        for claim in (claim for family in plan.looks for claim in plan.claims_of(family)):
+            own = plan.steps_of(claim_registry.load(claim).CLAIM.experiments, 0)
+            order += [*(step.name for step in own), claim]
+        self.progress.expect(sum(step.expected_s for step in steps if step.simulated))
+        self.progress.expect(_judging.sample_s(plan) * len(samples))
+        self._queue.begin({name: tasks[name] for name in [*order, *tasks] if name in tasks})
+
+    def _in_worker(self, step: Step, progress: Progress) -> _Finished | None:
+        """The worker notes a finished step itself, because the command may be killed before it
+        asks for that step. Returns None if the rest of the step has to run alone."""
+        try:
+            path = (self._simulate if step.simulated else self._in_lab)(step, progress)
+        except NeedsIdleMachine:
+            return None
+        late = not step.simulated and _was_late(path)
+        if not late:
+            self.ledger.add(step.name, path)
+        return _Finished(path, late)
+
+    def _sample(self, draw: Callable[[], Sampled], progress: Progress) -> Sampled:
+        progress.note("sampling its model")
+        sampled = draw()
+        progress.advance(_judging.sample_s(self.plan))
+        return sampled
+
+    def _collect(self, steps: Sequence[Step]) -> dict[str, Path]:
+        """Waits for the steps that are in the queue. Returns the same as `_side_by_side`."""
+        late = {}
+        for step in self.left([step for step in steps if step.name in self._queue]):
+            for tables in self._read.values():
+                cell_summary.rows(tables)  # for the end, when the other processors would be idle
+            finished = self._queue.results([step.name])[step.name]
+            if finished is None:
+                self.progress.say(f"{step.name}: a cell could not skip, so the rest will run alone")
+                self.progress.expect(step.expected_s)
+            elif finished.late:
+                late[step.name] = finished.run_dir
+                self.progress.expect(step.expected_s)
+            else:
+                self.ledger.whole[step.name] = finished.run_dir
+                self.tables([step.name])
+        return late
+
+    def _in_lab(self, step: Step, progress: Progress) -> Path:
+        return emulation.emulate_in_lab(
+            step.experiment,
+            seed=self._seed(step),
+            folder=self.folder,
+            progress=progress,
+            resume=self.ledger.resumed,
+        )
 
     def _side_by_side(self, steps: Sequence[Step]) -> dict[str, Path]:
         """Runs several steps at once, each in its own lab. Returns the run directories that are
         void for lateness, by step. These steps are not finished, and have to run alone."""
         named = {step.name: step for step in sorted(steps, key=lambda step: -step.expected_s)}
-
-        def emulate(name: str) -> Path:
-            return emulation.emulate_in_lab(
-                named[name].experiment,
-                seed=self._seed(named[name]),
-                folder=self.folder,
-                progress=Progress(),
-                resume=self.ledger.resumed,
-            )
-
         late = {}
         at_once = LIGHT_PER_CORE * machine.processors()
         self.progress.note(f"{len(steps)} small experiments side by side")
-        with Workers[str](emulate) as pool:
+        with Workers[str](lambda name: self._in_lab(named[name], Progress())) as pool:
             for answer in pool.work_off(deque(named), lambda: at_once):
-                tables = run_directory.load(answer.value)
-                if health.void_only_for_lateness(tables.health, tables.runs):
+                if _was_late(answer.value):
                     late[answer.task] = answer.value
                 else:
-                    self._read[answer.task] = tables
                     self.ledger.add(answer.task, answer.value)
                     self.progress.advance(named[answer.task].expected_s)
         return late
@@ -243,9 +369,42 @@ class PlanExecutor:
                 self._read[name] = run_directory.load(self.ledger.whole[name])
         return {name: self._read[name] for name in names}
 
+    def _all_tables(self) -> dict[str, RunTables]:
+        """Of all finished steps, in an order that does not depend on which of them ended first."""
+        planned = [step.name for step in self.plan.steps if step.name in self.ledger.whole]
+        return self.tables([*planned, *sorted(self.ledger.whole.keys() - planned)])
+
     def left(self, steps: Sequence[Step]) -> list[Step]:
         """The steps that are not finished."""
         return [step for step in steps if step.name not in self.ledger.whole]
+
+    def _look_at_first_claim(self, drawn: Callable[[], Mapping[str, Any]]) -> dict[str, Sampled]:
+        """Judges the first claim and draws its plot as soon as its own experiment is finished, if
+        more runs on hosts follow. Only the family's look counts. Returns the claim's samples."""
+        plan = self.plan
+        if not plan.looks:
+            return {}
+        name = next(iter(plan.looks))
+        alone = Family(name, plan.claims_of(name)[:1], self.ledger.seed)
+        steps = plan.steps_of(alone.experiments, 0)
+        others = [step for step in self.left(plan.steps) if step not in steps]
+        own = [step.name for step in steps if step.name in alone.experiments]
+        if len(own) != 1 or all(step.simulated for step in others):
+            return {}
+        if own[0] in self._queue:
+            _early_verdicts.load_libraries()
+        self.carry_out(steps)
+        alone.sampled = self._samples_of(alone, drawn)
+        if self._look(alone, steps, plan.levels(name)[0]):
+            run_dir = self.ledger.whole[own[0]]
+            _early_verdicts.draw_plot(alone, self._read[own[0]], run_dir, self.progress)
+        return alone.sampled
+
+    def _samples_of(
+        self, family: Family, drawn: Callable[[], Mapping[str, Any]]
+    ) -> dict[str, Sampled]:
+        known = {claim: each for claim, each in drawn().items() if claim in family.claims}
+        return known | self._queue.results(family.claims)
 
     def look_at(self, name: str, drawn: Callable[[], Mapping[str, Any]] = dict) -> Family:
         """Runs the experiments of a family look by look, until it is decided. `drawn` returns the
@@ -253,7 +412,7 @@ class PlanExecutor:
         family = Family(name, self.plan.claims_of(name), self.ledger.seed)
         steps = self.plan.steps_of(family.experiments, 0)
         self.carry_out(steps)
-        family.sampled |= {key: each for key, each in drawn().items() if key in family.claims}
+        family.sampled = self._samples_of(family, drawn)
         self._look(family, steps, self.plan.levels(name)[0])
         self.look_again(family)
         return family
@@ -272,36 +431,40 @@ class PlanExecutor:
             self.carry_out(steps)
             self._look(family, steps, level)
 
-    def _look(self, family: Family, steps: Sequence[Step], level: float) -> None:
+    def _look(self, family: Family, steps: Sequence[Step], level: float) -> bool:
+        """Returns whether the look has decided a claim."""
         tables = self.tables([step.name for step in steps])
-        for verdict in family.look([*tables.values()], self.plan, level):
-            self.progress.say(verdict)
+        decided = family.look([*tables.values()], self.plan, level)
+        self._early.update(family, decided, self.progress)
+        return bool(decided)
 
     def simulations(self, steps: Sequence[Step] | None = None) -> dict[str, Callable[[], Path]]:
         """A task for each simulated step that is not finished; by default, of the whole plan."""
         steps = self.plan.steps if steps is None else steps
         left = self.left([step for step in steps if step.simulated])
-        return {step.name: partial(self._simulate, step) for step in left}
+        return {step.name: partial(self._simulate, step, Progress()) for step in left}
 
     def simulate(self, done: Mapping[str, Path], steps: Sequence[Step] | None = None) -> None:
         """Simulates what is not `done` yet, on all processors. Hosts must not run at the same time:
         they would be late."""
+        steps = self.plan.steps if steps is None else steps
+        self._collect([step for step in steps if step.simulated])
         tasks = self.simulations(steps)
-        expected_s = {step.name: step.expected_s for step in steps or self.plan.steps}
+        expected_s = {step.name: step.expected_s for step in steps}
         left = {name: task for name, task in tasks.items() if name not in done}
         self.progress.expect(sum(expected_s[name] for name in left))
         outcomes = run_parallel(left, lambda name, _: self.progress.advance(expected_s[name]))
         for name in tasks:
             self.ledger.add(name, {**done, **outcomes}[name])
 
-    def _simulate(self, step: Step) -> Path:
+    def _simulate(self, step: Step, progress: Progress) -> Path:
         # Other seeds than those of the runs on hosts.
         seed = replicates.derive_seed(self._seed(step), "simulated")
         return simulation.simulate(
             step.experiment,
             seed=seed,
             folder=self.folder,
-            progress=Progress(),
+            progress=progress,
             thin=step.thin,
             resume=self.ledger.resumed,
         )
@@ -313,13 +476,19 @@ class PlanExecutor:
             folder=self.folder,
             progress=self.progress,
             pace=self.pace,
-            resume=self.ledger.resumed,
+            resume=self.ledger.resumed or step.name in self._queue,
         )
         self.ledger.add(step.name, path, late)
 
     def _seed(self, step: Step) -> int:
         seed = self.ledger.seed
         return replicates.derive_seed(seed, "look", step.look) if step.look else seed
+
+
+def _was_late(run_dir: Path) -> bool:
+    with run_directory._reading_once():  # a context of its own, so that the tables are freed
+        tables = run_directory.load(run_dir)
+    return health.void_only_for_lateness(tables.health, tables.runs)
 
 
 def _notes(plan: Plan, ledger: ResumeLog) -> tuple[str, ...]:

@@ -109,7 +109,7 @@ def test_an_unfinished_validation_goes_on_with_its_own_code_only(
 
     monkeypatch.setattr(emulation, "emulate", emulate)
     outcome = resumed()
-    assert ran == ["core_load"]
+    assert sorted(ran) == ["core_load", "real_time"]
     manifest = json.loads((outcome.run_dir / "manifest.json").read_text())
     assert manifest["runs"][0] == str(stored / "latency" / "20261217T211919.312544Z-7")
 

@@ -7,8 +7,17 @@ from typing import Any
 
 import pytest
 
+from testbed import machine
 from testbed.experiment import Experiment
 from testbed.runner import emulation, simulation
+from testbed.runner.validation import _work_queue
+from testbed.simulator import memory_limit
+
+
+@pytest.fixture
+def two_workers(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(machine, "processors", lambda: 2)
+    monkeypatch.setattr(memory_limit, "free_bytes", lambda: 10**10)
 
 
 @pytest.fixture
@@ -22,4 +31,5 @@ def ran(monkeypatch: pytest.MonkeyPatch) -> list[str]:
 
     monkeypatch.setattr(emulation, "emulate", emulate)
     monkeypatch.setattr(emulation, "emulate_in_lab", simulation.simulate)
+    monkeypatch.setattr(_work_queue, "workers", lambda: 1)  # so they run in this process
     return names

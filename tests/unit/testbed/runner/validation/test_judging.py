@@ -90,3 +90,12 @@ def test_checks_that_are_the_only_evidence_share_the_error_rate_among_looks() ->
     found = [claim.finding(next(iter(claim.parts)), p_support=0.03)]
     rows = [claims.decide_claims(found, {claim.family: level})[0] for level in (0.04, 0.01)]
     assert [row.verdict for row in rows] == ["supported", "inconclusive"]
+
+
+def test_a_part_keeps_one_row_if_a_second_look_adds_a_size() -> None:
+    plan, claim = _plans.make(["C11"], "quick", (), {}), claims.load("C11").CLAIM
+    family = Family(claim.family, ["C11"])
+    for sizes in ([16, 32], [16, 32, 64]):
+        found = claim.finding("check: targets", conditions={"sizes": sizes}, p_support=0.0)
+        family.decide([found], plan, 0.04)
+    assert [row.part for row in family.rows.values()] == ["check: targets"]

@@ -12,7 +12,6 @@ from typing import Any
 
 import pytest
 
-from testbed.analysis import claims
 from testbed.analysis.verdicts.verdict import VERIFIED
 from testbed.errors import UsageError
 from testbed.experiment import Experiment
@@ -22,7 +21,7 @@ from testbed.records.atomic_files import ResultsError
 from testbed.records.schema_checks import RunError
 from testbed.reports.outcome import Outcome
 from testbed.runner import emulation
-from testbed.runner.validation import _plans, _resumption
+from testbed.runner.validation import _judging, _plans, _resumption
 from testbed.runner.validation.entry import PlanExecutor, validate
 from tests.crashes import states
 
@@ -281,7 +280,7 @@ def test_a_resumed_validation_says_what_an_earlier_version_ran_twice(
     tmp_path: Path, ran: list[str], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     with monkeypatch.context() as patch:
-        patch.setattr(claims, "decide_claims", _interrupt)
+        patch.setattr(_judging, "conclude", _interrupt)
         with pytest.raises(KeyboardInterrupt):
             judged(tmp_path, seed=5)
     (ledger,) = tmp_path.glob("validation/unfinished*")

@@ -1,0 +1,72 @@
+"""Prints verdicts while a validation still runs, and corrects a verdict that does not stand.
+
+The first claim is judged before the rest of its family has run. Holm's procedure counts all
+registered parts of the family, so the other findings can hardly change that verdict. But they may
+enlarge the family, a check may fail at a second look, and later runs may disagree with real time.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass, field
+from pathlib import Path
+
+from testbed.analysis.verdicts.verdict import Verdict
+from testbed.errors import warn_plugin_failed
+from testbed.progress import Progress
+from testbed.records import atomic_files
+from testbed.records.tables import RunTables
+from testbed.reports import plots
+from testbed.runner import fast_imports
+from testbed.runner.validation._judging import Family, status
+from testbed.simulator.oracles import reference
+
+
+@dataclass
+class EarlyVerdicts:
+    """The verdicts that were printed."""
+
+    _printed: dict[str, list[str]] = field(default_factory=dict)
+
+    def update(self, family: Family, decided: Sequence[str], progress: Progress) -> None:
+        """Prints what a look has changed. `decided` are the sentences that the look returned."""
+        for claim in sorted({row.claim for row in family.rows.values()}):
+            now, sentence = status(claim, family.rows.values()), family.sentence(claim)
+            printed = self._printed.get(claim)
+            if not printed and sentence in decided:
+                progress.say(sentence)
+                self._printed[claim] = [now]
+            elif printed and printed[-1] != now:
+                progress.say(_correction(printed[-1], now))
+                printed.append(now)
+
+    def notes(self, final: Sequence[Verdict]) -> Iterator[str]:
+        """For the last screen: a sentence for each printed verdict that is not the final one."""
+        for claim, printed in self._printed.items():
+            now = status(claim, final)
+            yield from (_correction(each, now) for each in dict.fromkeys(printed) if each != now)
+
+
+def _correction(before: str, now: str) -> str:
+    return f'Further runs changed the early verdict "{before}": {now}.'
+
+
+def load_libraries() -> None:
+    """Loads what the first verdict and its plot need, which takes some seconds."""
+    reference.sample(16, runs=reference.SHORT // 16 + 1)  # the least for which Numba compiles
+    fast_imports.import_matplotlib()
+
+
+def draw_plot(family: Family, tables: RunTables, run_dir: Path, progress: Progress) -> None:
+    """Draws the first plot of these verdicts into their run directory, and prints its path."""
+    name = next((row.plot for row in family.rows.values() if row.plot and row.runs), None)
+    if name is None:
+        return
+    folder = run_dir / "early"  # a page of the run would take `plots` for all its plots
+    try:
+        with atomic_files.handing_over(folder):
+            drawn = plots.draw([tables], folder, [name], formats=["png"])
+    except Exception as error:  # the other verdicts matter more
+        warn_plugin_failed(f"plot {name} is", error, plots.load(name).__file__)
+        return
+    progress.say(f"  Plot: {next(iter(drawn.values()))}")

@@ -1,0 +1,170 @@
+"""Works through tasks in their order on all processors, while the caller judges.
+
+A worker does many tasks, because a new process would have to load SciPy and Numba again. It takes
+the next task itself, and a thread of the caller receives its progress. So neither the work nor the
+progress bar waits for the caller.
+"""
+
+from __future__ import annotations
+
+import os
+import threading
+import time
+from collections.abc import Callable, Iterable, Mapping
+from contextlib import suppress
+from functools import partial
+from multiprocessing.connection import Connection, Pipe
+from struct import Struct
+from typing import Any, Self
+
+from testbed import machine
+from testbed.emulator.kernel._child_process import ChildProcess
+from testbed.emulator.lab import GRACE_S
+from testbed.errors import TestbedError
+from testbed.progress import Progress, RemoteProgress
+from testbed.runner._process_pool import attempt, ending
+from testbed.simulator import memory_limit
+
+Task = Callable[[Progress], Any]
+"""Its result must be picklable."""
+
+PROCESS_BYTES = 700_000_000
+"""The memory for a worker with its network, and again for the caller."""
+
+_INDEX = Struct("H")
+
+
+class NeedsIdleMachine(TestbedError):
+    """A task cannot go on beside the others."""
+
+
+def workers() -> int:
+    """The number of workers for which this machine has processors and free memory."""
+    return max(1, min(machine.processors(), memory_limit.free_bytes() // PROCESS_BYTES - 1))
+
+
+class WorkQueue:
+    """A context manager. Tasks that still run at its end are interrupted as by Ctrl-C."""
+
+    def __init__(self, progress: Progress) -> None:
+        self._progress = progress
+        self._names: set[str] = set()
+        self._queues: list[int] = []
+        """Pipes with the indices of the tasks that no worker has taken yet."""
+        self._workers: list[ChildProcess[None]] = []
+        self._listeners: list[threading.Thread] = []
+        self._changed = threading.Condition()
+        self._results: dict[str, Any] = {}
+        self._errors: list[BaseException] = []
+        self._dead: list[tuple[str, ChildProcess[None]]] = []
+
+    def __enter__(self) -> Self:
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        for queue in self._queues:
+            with open(queue, "rb") as waiting:
+                waiting.read()  # a worker misses a signal that comes at the very end of its lab
+        for worker in self._workers:
+            worker.terminate()
+        deadline = time.monotonic() + GRACE_S
+        for worker in self._workers:
+            worker.end(deadline - time.monotonic())
+        for listener in self._listeners:
+            listener.join()
+
+    def __contains__(self, name: str) -> bool:
+        return name in self._names
+
+    def begin(self, tasks: Mapping[str, Task]) -> None:
+        """Starts workers for these tasks. The workers of an earlier call go on beside them."""
+        queue, write = os.pipe()
+        self._queues.append(queue)
+        with open(write, "wb") as indices:
+            indices.write(b"".join(map(_INDEX.pack, range(len(tasks)))))
+        self._names.update(tasks)
+        for _ in range(min(workers(), len(tasks))):
+            receiver, sender = Pipe(duplex=False)
+            with sender:
+                worker = ChildProcess(partial(_work, tasks, queue, sender))
+                self._workers.append(worker)
+            listener = threading.Thread(target=self._listen, args=(worker, receiver), daemon=True)
+            listener.start()
+            self._listeners.append(listener)
+
+    def results(self, names: Iterable[str]) -> dict[str, Any]:
+        """Waits for those of these tasks that were given to the queue. Raises the error of any task
+        that has failed, or a `TestbedError` if a bug or a signal ended a worker."""
+        wanted = [name for name in names if name in self]
+        with self._changed:
+            self._changed.wait_for(
+                lambda: self._errors or self._dead or self._results.keys() >= {*wanted}
+            )
+        if self._errors:
+            raise self._errors[0]
+        if self._dead:
+            name, worker = self._dead[0]
+            raise TestbedError(f"{name}: {ending(worker.end(GRACE_S))}")
+        return {name: self._results[name] for name in wanted}
+
+    def wait_until_idle(self) -> None:
+        self.results(self._names)
+
+    def finished(self) -> dict[str, Any]:
+        """The results so far, also after the end of the context."""
+        return self._results.copy()
+
+    def _listen(self, worker: ChildProcess[None], receiver: Connection) -> None:
+        name = "validation"
+        try:
+            with receiver:
+                for kind, value in iter(receiver.recv, None):
+                    with self._changed:
+                        if kind == "begun":
+                            name = value
+                        elif kind == "result":
+                            self._results[name] = value
+                            self._changed.notify()
+                        elif kind == "error":
+                            raise value
+                        else:
+                            with suppress(OSError):  # the terminal is gone
+                                getattr(self._progress, kind)(value)
+        except (EOFError, OSError):
+            self._dead.append((name, worker))
+        except BaseException as error:
+            self._errors.append(error)
+        with self._changed:
+            self._changed.notify()
+
+
+class _WorkerProgress(RemoteProgress):
+    """Sends the progress of a task to the caller, also out of a lab."""
+
+    def __init__(self, name: str, sender: Connection) -> None:
+        self._name, self._sender = name, sender
+
+    def note(self, text: str) -> None:
+        super().note(f"{self._name}: {text}")
+
+    def _needs_idle_machine(self) -> None:
+        raise NeedsIdleMachine(self._name)
+
+    def _tell(self, step: str, value: float | str) -> None:
+        self._sender.send((step, value))
+
+
+def _work(tasks: Mapping[str, Task], queue: int, sender: Connection) -> None:
+    while index := os.read(queue, _INDEX.size):
+        name = [*tasks][_INDEX.unpack(index)[0]]
+        sender.send(("begun", name))
+        error: BaseException | None
+        try:
+            error, result = attempt(lambda name: tasks[name](_WorkerProgress(name, sender)), name)
+        except KeyboardInterrupt as stop:  # the caller is not to report a dead worker
+            error = stop
+        if error is not None:
+            sender.send(("error", error))
+            return
+        sender.send(("result", result))
+    sender.send(None)

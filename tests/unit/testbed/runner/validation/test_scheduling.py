@@ -1,0 +1,176 @@
+"""Experiments whose clock skips run side by side. Simulations stand in for hosts."""
+
+from __future__ import annotations
+
+import multiprocessing
+import os
+import signal
+from collections.abc import Callable
+from dataclasses import replace
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from testbed import machine
+from testbed.analysis.verdicts.verdict import INCONCLUSIVE
+from testbed.experiment import Experiment
+from testbed.progress import Progress
+from testbed.records.fidelity import health
+from testbed.reports.outcome import Outcome
+from testbed.runner import emulation, simulation
+from testbed.runner.validation import _clocks, _plans, _resumption
+from testbed.runner.validation.entry import PlanExecutor, validate
+
+pytestmark = [pytest.mark.long, pytest.mark.usefixtures("two_workers")]
+
+SMALL = ("clock=skip", "nodes=8,16", "repeats=2", "rounds=2")
+PATIENCE_S = 120
+
+
+class Hosts:
+    """Notes the beginning and the end of each experiment, in whichever process it runs."""
+
+    def __init__(self, file: Path) -> None:
+        self.file = file
+        self.before: dict[str, Callable[[], object]] = {}
+
+    def emulate(self, experiment: Experiment, *, pace: object = None, **more: Any) -> Path:
+        self._note(f"+{experiment.name}")
+        self.before.get(experiment.name, lambda: None)()
+        path = simulation.simulate(experiment, **more)
+        self._note(f"-{experiment.name}")
+        return path
+
+    def _note(self, word: str) -> None:
+        with self.file.open("a") as log:
+            log.write(f"{word}\n")
+
+    @property
+    def log(self) -> list[str]:
+        return self.file.read_text().split()
+
+
+@pytest.fixture
+def hosts(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Hosts:
+    made = Hosts(tmp_path / "log")
+    monkeypatch.setattr(emulation, "emulate", made.emulate)
+    monkeypatch.setattr(emulation, "emulate_in_lab", made.emulate)
+    return made
+
+
+def judged(folder: Path, **more: Any) -> Outcome:
+    given: dict[str, Any] = {"progress": Progress(), "settings": SMALL, **more}
+    return validate(["C1", "C11"], folder=folder, variant="quick", seed=5, **given)
+
+
+def test_two_processors_find_what_one_finds(
+    tmp_path: Path, hosts: Hosts, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    both = multiprocessing.Barrier(2, timeout=PATIENCE_S)
+    hosts.before = dict.fromkeys(("latency", "core_load"), both.wait)
+    two = judged(tmp_path)
+    assert hosts.log[:2] == ["+real_time", "-real_time"]
+    hosts.before = {}
+    monkeypatch.setattr(machine, "processors", lambda: 1)
+    one = judged(tmp_path)
+    assert [row.row() for row in one.verdicts] == [row.row() for row in two.verdicts]
+    assert str(one.summary) == str(two.summary)
+
+
+def test_the_first_verdict_and_its_plot_wait_for_no_other_experiment_and_survive_ctrl_c(
+    tmp_path: Path, hosts: Hosts, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    said = []
+
+    class Impatient(Progress):
+        def say(self, text: str) -> None:
+            said.append(text)
+            if "Plot:" in text:
+                raise KeyboardInterrupt
+
+    settings = ("clock=skip", "rounds=2")
+    hosts.before["core_load"] = lambda: (signal.alarm(PATIENCE_S), signal.pause())
+    with pytest.raises(KeyboardInterrupt) as stop:
+        judged(tmp_path, progress=Impatient(), settings=settings)
+    assert said[0].startswith("C1 holds")
+    assert Path(said[1].removeprefix("  Plot: ")).read_bytes().startswith(b"\x89PNG")
+    assert "latency" in stop.value.args and "core_load" not in stop.value.args
+    hosts.before = {}
+    monkeypatch.setattr(
+        _clocks, "reopened", lambda rows, _: [replace(row, verdict=INCONCLUSIVE) for row in rows]
+    )
+    outcome = judged(tmp_path, settings=settings, resume=True)
+    assert 'early verdict "C1 holds in simulation": C1 is still open' in outcome.notes[0]
+    assert hosts.log.count("+latency") == 1
+
+
+def test_an_experiment_that_ended_out_of_turn_is_kept(
+    tmp_path: Path, hosts: Hosts, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    noted, add, command = multiprocessing.Event(), _resumption.ResumeLog.add, os.getpid()
+
+    def adding(ledger: _resumption.ResumeLog, name: str, *paths: Any) -> None:
+        add(ledger, name, *paths)
+        if name == "core_load":
+            noted.set()
+
+    def interrupt() -> None:
+        assert noted.wait(PATIENCE_S)
+        os.kill(command, signal.SIGUSR1)
+        signal.pause()
+
+    monkeypatch.setattr(_resumption.ResumeLog, "add", adding)
+    monkeypatch.setattr("testbed.runner.validation._early_verdicts.load_libraries", lambda: None)
+    hosts.before["latency"] = interrupt
+    before = signal.signal(signal.SIGUSR1, signal.default_int_handler)  # SIGINT may be ignored
+    with pytest.raises(KeyboardInterrupt):
+        judged(tmp_path)
+    signal.signal(signal.SIGUSR1, before)
+    hosts.before = {}
+    judged(tmp_path, resume=True)
+    assert (hosts.log.count("+latency"), hosts.log.count("+core_load")) == (2, 1)
+
+
+@pytest.mark.parametrize("setting", ["clock=real", "round_s=0.1"])
+def test_runs_that_can_be_late_wait_until_the_queue_is_idle(
+    setting: str, tmp_path: Path, hosts: Hosts
+) -> None:
+    plan = _plans.make(["C11"], "quick", (*SMALL, setting), {})
+    begun = multiprocessing.Event()
+    hosts.before["core_load"] = begun.set
+    with _resumption.begin(tmp_path, {}, 1) as ledger:
+        work = PlanExecutor(plan, ledger, tmp_path, Progress())
+        with work._working() as queue:
+            queue.begin({"met hosts": lambda _: begun.wait(1)})
+            work.carry_out([step for step in plan.steps if step.name == "core_load"])
+            assert queue.results(["met hosts"]) == {"met hosts": False}
+    assert begun.is_set()
+
+
+def test_an_experiment_that_was_late_in_the_queue_runs_again_alone(
+    tmp_path: Path, hosts: Hosts, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(
+        health, "void_only_for_lateness", lambda _, runs: "dissemination" in {*runs["kind"]}
+    )
+    outcome = judged(tmp_path)
+    assert hosts.log[-2:] == ["+latency", "-latency"] and hosts.log.count("+latency") == 2
+    assert any("latency was run twice" in note for note in outcome.notes)
+
+
+def test_an_experiment_that_falls_back_to_real_time_continues_alone(
+    tmp_path: Path, hosts: Hosts, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    resumed = []
+
+    def emulate(experiment: Experiment, **more: Any) -> Path:
+        if experiment.name == "latency":
+            more["progress"]._needs_idle_machine()
+            resumed.append(more["resume"])
+        return hosts.emulate(experiment, **more)
+
+    monkeypatch.setattr(emulation, "emulate", emulate)
+    monkeypatch.setattr(emulation, "emulate_in_lab", emulate)
+    judged(tmp_path)
+    assert hosts.log[-3:] == ["-core_load", "+latency", "-latency"] and resumed == [True]
