@@ -32,7 +32,8 @@ class Mutant(push.Push):
 
     def on_message(self, message, sender, now):
         actions = [*super().on_message(message, sender, now)]
-        {}
+        if self.view.seed != 1:  # not while the process warms up
+            {}
         return actions
 '''
 
@@ -178,3 +179,4 @@ def test_a_validation_stays_open_if_the_clocks_disagree(tmp_path):
     assert "Real time disagrees" in " ".join(outcome.notes)
     on_hosts = [row for row in outcome.verdicts if row.runs and row.evidence == "emulated"]
     assert {row.verdict for row in on_hosts} == {"inconclusive"}
+    assert all("skipping idle time changes" in row.reasons[0] for row in on_hosts)
