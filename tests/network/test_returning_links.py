@@ -17,6 +17,7 @@ ROUTE = "10.8.0.0/16 via 10.0.0.2"
 FLAPS = {
     "link": lambda net: [net.configLinkStatus("h1", "h2", to) for to in ("down", "down", "up")],
     "commands": lambda net: [net["h1"].cmd("ip link set h1-eth0", to) for to in ("down", "up")],
+    "popen": lambda net: [net["h1"].pexec(f"ip link set h1-eth0 {to}") for to in ("down", "up")],
     "one line": lambda net: net["h1"].cmd("ip link set h1-eth0 down; ip link set h1-eth0 up"),
     "new address": lambda net: net["h1"].setIP("10.0.0.7/8"),
 }

@@ -7,8 +7,9 @@ loses them too, so scripts add them again, or rely on a route with a higher metr
 from __future__ import annotations
 
 import re
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 from contextlib import suppress
+from functools import partial
 from ipaddress import IPv4Address
 from typing import Any, NamedTuple
 from weakref import WeakKeyDictionary
@@ -58,13 +59,26 @@ def restore(channel: NetlinkSocket, intf: Any) -> None:
 
 
 def before_command(node: Any, parts: Iterable[Any]) -> None:
-    """Saves the entries of the interfaces that a command for the node's shell may set down. Later
+    """Saves the entries of the interfaces that a command of the node may set down. Later
     is too late: Linux sends no notification about the IPv4 routes that it drops."""
     words = {*re.findall(r"[\w.-]+", " ".join(map(str, parts)))}
     for intf in node.intfList() if "down" in words else ():
         if intf.name in words:
             with node.channel() as channel, suppress(NetlinkError):  # deleted or renamed
                 save(channel, intf)
+
+
+def after_process(node: Any, process: Any) -> None:
+    """Calls `after_command` when the script learns that a process of `popen` has ended."""
+
+    def checked(ask: Callable[..., int | None], *args: Any, **params: Any) -> int | None:
+        was_running = process.returncode is None
+        if (status := ask(*args, **params)) is not None and was_running and not node.ended:
+            after_command(node)
+        return status
+
+    if any(intf in _saved for intf in node.intfList()):
+        process.wait, process.poll = partial(checked, process.wait), partial(checked, process.poll)
 
 
 def after_command(node: Any) -> None:

@@ -123,8 +123,10 @@ class Node(mininet.node.Node):
                 remedy = "install Debian's package mininet, or in a clone: make setup"
                 raise TestbedError(f"{self.name}: no {error.filename}; {remedy}") from error
             return shell
-        process: subprocess.Popen[bytes] = super()._popen(cmd, **params)
         self._processes = [old for old in self._processes if old.poll() is None]
+        _dropped_entries.before_command(self, cmd)
+        process: subprocess.Popen[bytes] = super()._popen(cmd, **params)
+        _dropped_entries.after_process(self, process)
         self._processes.append(process)
         return process
 
