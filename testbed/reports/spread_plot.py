@@ -113,7 +113,7 @@ def _draw_series(series: _Series, panels: Mapping[str, Any], last_round: float, 
     if gossip._has_core:
         counts = np.array([(run.round_of(s.time_ns), run.core_packets(s)) for s in [*run.samples]])
         if len(counts) == 1 and spread:  # it was over within its first round
-            counts = np.array([(0, 0), (1, spread.core_packets)])
+            counts = np.array([(0, 0), (1, run.core_packets(spread._last()))])
         edges, packets = counts[counts[:, 0] <= last_round].T
         panels[_LOAD].plot(edges, [0, *np.diff(packets) / np.diff(edges)], marker=".", **looks)
 

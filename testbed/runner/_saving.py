@@ -26,7 +26,7 @@ from testbed import _live_hooks
 from testbed.analysis.verdicts.selection import LEAST_RUNS
 from testbed.emulator.live._measurement import Measurement
 from testbed.errors import Notice, UsageError
-from testbed.experiment import Cell, Experiment
+from testbed.experiment import Cell, Experiment, void_reasons
 from testbed.experiment.batches import Batch
 from testbed.experiment.replicates import Replicate, cell_columns
 from testbed.records import (
@@ -67,9 +67,10 @@ def save(
         earlier = _earlier(folder / name)
         joined = _Joined(run_directory.load(earlier) if earlier else None, measurements)
         with closing(joined.parts(name, claims)) as parts:
+            same_seeds = _same_seeds(parts.table("runs"))
             final = _write(parts, folder, earlier, measurements)
         outcome = _finish.conclude(final, draws=draws)
-    for line in joined.void:
+    for line in (*joined.void, *same_seeds):
         warnings.warn(line, Notice, stacklevel=1)
     return outcome
 
@@ -141,6 +142,9 @@ class _Joined:
         parts = Checkpoints(None, plan)
         if self._stored and self._kept_runs:
             self._copy(self._stored, experiment, parts)
+        repeated = self._stored.health.get("repeated_runs", 0) if self._stored else 0
+        if repeated := repeated + sum(each.discarded for each in self._new):
+            parts.add({}, notes=[{"repeated_runs": repeated}])
         if self._new:
             tables = _NewRuns(parts)
             for each, index in zip(self._new, self._indices, strict=True):
@@ -267,7 +271,18 @@ def _void_lines(measurements: Sequence[Measurement], runs: pd.DataFrame) -> list
         first, more = void.iloc[0], f" and {len(void) - 1} more" if len(void) > 1 else ""
         which = f"run {first['run']} ({first['protocol']}, {first['title']}){more}"
         lines.append(f"{which}: saved, but not judged: {health.first_reasons(first['reasons'])}")
+        if (first["causes"], first["kind"]) == (void_reasons.LATE, "dissemination"):
+            lines[-1] += "; lengthen round_s, or let gossip.measure_spread() repeat late rumors"
     return lines
+
+
+def _same_seeds(runs: pd.DataFrame) -> list[str]:
+    """A line if multicasts count as repeats, although their hosts made the same choices."""
+    copies = runs[runs["kind"] == "dissemination"].duplicated(["cell", "seed"]).sum()
+    return [
+        f"{copies} of {len(runs)} runs had the seed and conditions of another run, so intervals "
+        "are too narrow; give each start_gossip another seed, or none"
+    ] * bool(copies)
 
 
 def _write(

@@ -5,6 +5,8 @@ from __future__ import annotations
 import errno
 import os
 import signal
+import time
+from functools import partial
 from pathlib import Path
 
 import pytest
@@ -13,6 +15,7 @@ import testbed
 from agents.protocols.push import Push
 from testbed.analysis.queries import cell_conditions
 from testbed.emulator import Topo
+from testbed.emulator.live import _session
 from testbed.errors import Notice
 from testbed.records.checkpoints import Checkpoints
 from tests.network.test_live import ROUND_S
@@ -136,6 +139,83 @@ def test_a_late_or_unfinished_run_is_void(start_network) -> None:
         os.kill(gossip._monitor.session.fleet.pids[0], number)
         spread.wait(0.3)
     assert save(gossip).runs["causes"][0] == "cut_short late"
+
+
+def stall(gossip: testbed.Gossip, monkeypatch, method: str, times: int) -> None:
+    """Stops the agents for a round and a half, after the first calls of a method of the monitor."""
+    call, left = getattr(gossip._monitor, method), [*range(times)]
+
+    def send(number: int) -> None:
+        for pid in gossip._monitor.session.fleet.pids.values():
+            os.kill(pid, number)
+
+    def stalled(*arguments):
+        answer = call(*arguments)
+        if left:
+            left.pop()
+            send(signal.SIGSTOP)
+            time.sleep(1.5 * gossip.round_s)
+            if method == "sample_rounds":  # the count ends before the agents go on
+                answer.append(gossip._monitor.sample())
+            send(signal.SIGCONT)
+        return answer
+
+    monkeypatch.setattr(gossip._monitor, method, stalled)
+
+
+@pytest.mark.long
+def test_late_rumors_and_counts_are_repeated(start_network, monkeypatch) -> None:
+    gossip = start_network("two_subnets", nodes=6).start_gossip("push", round_s=0.3)
+    stall(gossip, monkeypatch, "start", 1)
+    with pytest.warns(Notice, match="3 of 3 rumors are repeated"):
+        assert gossip.measure_spread(3) == gossip.spreads
+    assert save(gossip).tables.health["repeated_runs"] >= 3
+    stall(gossip, monkeypatch, "sample_rounds", 1)
+    with pytest.warns(Notice, match="2 rounds are counted again"):
+        gossip.measure_load(2)
+    result = save(gossip)
+    assert [*result.runs["causes"]] == [""] * 4
+    assert result.tables.health["repeated_runs"] >= 4
+
+
+@pytest.mark.long
+def test_a_count_that_is_always_late_is_saved_as_void(start_network, monkeypatch) -> None:
+    gossip = start_network("two_subnets", nodes=6).start_gossip("push", round_s=ROUND_S)
+    stall(gossip, monkeypatch, "sample_rounds", 9)
+    load = gossip.measure_load(30)
+    tables = save(gossip).tables
+    assert [*tables.runs["causes"]] == ["late"] * 2  # 10 rounds, and the other 20
+    assert tables.health["repeated_runs"] == (3 + 2 + 1) + 3
+    counts = tables.batches.sum()
+    assert counts["core_packets"] / counts["rounds"] == pytest.approx(load)
+
+
+@pytest.mark.long
+def test_a_full_set_of_counters_gives_no_figure(start_network, monkeypatch) -> None:
+    monkeypatch.setattr(_session, "RunCounters", partial(_session.RunCounters, size=1))
+    gossip = start_network("two_subnets", nodes=8).start_gossip("push", round_s=ROUND_S)
+    spread = gossip.multicast().wait(30)
+    with pytest.warns(Notice, match="counters is full"):
+        assert spread.core_packets is None
+    with pytest.raises(testbed.TestbedError, match="counters is full"):
+        gossip.core_load(2)
+    result = save(gossip)
+    assert "counters is full" in result.runs["reasons"][0] and result.tables.batches.empty
+
+
+@pytest.mark.long
+def test_runs_that_depend_on_each_other_are_named(start_network) -> None:
+    net = start_network("two_subnets", nodes=4)
+    net["h1"].intf().config(bw=1)
+    gossip = net.start_gossip("push", round_s=ROUND_S, seed=1)
+    for spread in gossip._multicast([0, 1]):
+        spread.wait(30)
+    gossip.measure_spread(2)
+    assert [*save(gossip).runs["reasons"].str.contains("shared")] == [True, True, False, False]
+    gossip = net.start_gossip("push", round_s=ROUND_S, seed=1)
+    gossip.multicast().wait(30)
+    with pytest.warns(Notice, match="1 of 5 runs had the seed"):
+        save(gossip)
 
 
 @pytest.mark.long

@@ -102,6 +102,11 @@ class RunCounters:
             by_run.setdefault(run, []).append(count)
         return time_ns, by_run
 
+    @property
+    def miscounted(self) -> list[str]:
+        """The routers whose readings since `clear` are too low."""
+        return [*self._complaints]
+
     def clear(self) -> list[str]:
         """Empties the sets. Returns the reasons why readings since the last call are wrong."""
         for router, reader in self._readers.items():

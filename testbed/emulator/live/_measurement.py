@@ -50,3 +50,5 @@ class Measurement:
     restarts: Sequence[Window]
     reasons: Sequence[str]
     """Why it is void, apart from what its records show."""
+    discarded: int = 0
+    """The number of late runs that were discarded before this one."""

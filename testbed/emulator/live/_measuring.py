@@ -2,15 +2,17 @@
 
 from __future__ import annotations
 
+import time
 import warnings
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import replace
 from pathlib import Path
+from typing import NamedTuple
 
 import numpy as np
 
 from agents.trace import Event
-from testbed.emulator.live import _recorded_faults
+from testbed.emulator.live import _pace, _recorded_faults
 from testbed.emulator.live._description import Description
 from testbed.emulator.live._measurement import Measurement
 from testbed.emulator.live._monitor import (
@@ -21,13 +23,27 @@ from testbed.emulator.live._monitor import (
     Sample,
     between,
 )
-from testbed.errors import Notice
+from testbed.errors import Notice, TestbedError
 from testbed.experiment import void_reasons
 from testbed.experiment.orders import Order
 from testbed.experiment.settings import MAX_HORIZON_ROUNDS, RunSettings, gossips_forever
 from testbed.experiment.void_reasons import VoidReason
 from testbed.records import collector
+from testbed.records.fidelity import health
 from topologies.formats.wiring import listed
+
+_LONGEST_CHECK_S = 1.0
+"""The wait for overdue rounds after a count is one round, but no more than this."""
+
+
+class Counted(NamedTuple):
+    """One stretch of the core's load."""
+
+    packets: int
+    rounds: float
+    late: str
+    runs: list[Measurement]
+    """A saturated run for each rumor, if it can be saved."""
 
 
 class Measurer:
@@ -46,8 +62,10 @@ class Measurer:
         # Whether a user's protocol stops by itself, only its records can tell.
         forever = gossips_forever(order.protocol, order.options)
         forever |= own and "retention" not in order.options
-        self._saturates = forever and not (monitor.detects_failures or session.program)
+        self.saturates = forever and not (monitor.detects_failures or session.program)
         self._loads: list[Measurement] = []
+        self._final: dict[Run, Measurement] = {}
+        """Complete rumors that have ended. Each further save needs them again."""
         self._counted: set[Run] = set()
         self._left_out = ""
 
@@ -58,35 +76,81 @@ class Measurer:
         rounds: float,
         missing: Sequence[str],
         late_links: Callable[[], str],
-    ) -> tuple[Sample, Sample, str]:
-        """Reads the counters for some rounds, and keeps a saturated run for each rumor. Returns the
-        first and the last reading, and the lateness that the agents have not recorded."""
+        fewer: Callable[[], Sequence[Run]] | None = None,
+    ) -> Counted:
+        """Reads the counters for some rounds, and keeps a saturated run for each rumor. If these
+        are void only for lateness, and the network has not changed, it counts again. `fewer`
+        ends some runs before that, and returns the others."""
+        changes, discarded = len(self._monitor.changes), 0
+        for attempt in range(_pace.ATTEMPTS):
+            counted = self._count_once(runs, network, rounds, missing, late_links)
+            repeatable = counted.runs and len(self._monitor.changes) == changes
+            if not (repeatable and _pace.to_repeat(counted.runs)) or attempt + 1 == _pace.ATTEMPTS:
+                break
+            text = f"the machine was late, so {rounds:g} rounds are counted again"
+            warnings.warn(text, Notice, stacklevel=4)
+            discarded += len(counted.runs)
+            runs = fewer() if fewer else runs
+        for place, each in enumerate(counted.runs):
+            self._loads.append(replace(each, discarded=0 if place else discarded))
+        return counted
+
+    def _count_once(
+        self,
+        runs: Sequence[Run],
+        network: Description,
+        rounds: float,
+        missing: Sequence[str],
+        late_links: Callable[[], str],
+    ) -> Counted:
         monitor, alive = self._monitor, self._monitor.alive
+        late_links()  # forgets earlier lateness
         try:
             for run in runs:
                 run.tap = []
             first, *_, last = samples = monitor.sample_rounds(rounds)
+            if self.saturates:  # agents that are late now record that only when they go on
+                time.sleep(min(monitor.round_s, _LONGEST_CHECK_S))
+            after = monitor.sample()
             tapped = [
-                replace(run, network=network, alive=alive, records=[*(run.tap or ())])
+                replace(
+                    run,
+                    network=network,
+                    alive=alive,
+                    alone=len(runs) == 1,
+                    records=[*(run.tap or ())],
+                )
                 for run in runs
             ]
         finally:
             for run in runs:
                 run.tap = None
         monitor.check()
+        if last.miscount:
+            raise TestbedError(last.miscount)
         self._counted.update(runs)
-        late = monitor.silence(first, last) * bool(runs) or late_links()
-        reasons = [VoidReason(late, void_reasons.LATE)] if late else []
+        late = monitor.silence(first, after) * bool(runs) or _overdue(tapped, last) or late_links()
+        reasons, saturated = [VoidReason(late, void_reasons.LATE)] if late else [], []
         for run in (run for run in tapped if run.order.messages):
-            if not self._saturates:
+            if not self.saturates:
                 self._left_out = "that needs a protocol that gossips a rumor forever"
             elif missing:
                 self._left_out = f"{listed(missing)} lacked the rumor"
             elif len(runs) > 1 and not last.by_run:
                 self._left_out = "it is that of several rumors"
             else:
-                self._loads.append(self._saturated(run, samples, reasons))
-        return first, last, late
+                saturated.append(self._saturated(run, samples, reasons))
+        packets = last.load.core_packets - first.load.core_packets
+        if last.by_run:  # the reading that is saved, a moment after that of all runs
+            own = (run for run in monitor.running if run.number in first.by_run)
+            packets = sum(run.core_packets(last) - run.core_packets(first) for run in own)
+        rounds = (last.time_ns - first.time_ns) / 1e9 / monitor.round_s
+        return Counted(packets, rounds, monitor.lateness(first, last) or late, saturated)
+
+    def to_repeat(self, runs: Sequence[Run]) -> set[int]:
+        """The numbers of those multicasts that an experiment would repeat."""
+        with self._monitor.lock:
+            return _pace.to_repeat([*self._of_runs(runs)])
 
     def measurements(self, runs: Sequence[Run]) -> list[Measurement]:
         """Those of all runs and counts so far, in the order of time."""
@@ -100,13 +164,19 @@ class Measurer:
             warnings.warn(text, Notice, stacklevel=4)
         with self._monitor.lock:
             self._monitor.notice_changes()
-            return sorted([*self._of_runs(runs), *self._loads], key=lambda each: each.stop_ns)
+            made = {each.order.run: each for each in self._of_runs(runs)}
+            for run in {*runs}.difference(self._monitor.running):
+                if run.order.messages and run.alive <= run.arrivals_ns.keys():
+                    self._final[run] = made[run.number]
+            return sorted([*made.values(), *self._loads], key=lambda each: each.stop_ns)
 
     def _of_runs(self, runs: Sequence[Run]) -> Iterator[Measurement]:
         now = self._monitor.sample()
         for run in runs:
             last, superseded = run.closed or now, run.start_ns < runs[-1].start_ns
-            if run.order.messages:
+            if run in self._final:
+                yield self._final[run]
+            elif run.order.messages:
                 # Changes that were made for later rumors are no faults of one that stood still.
                 moved_ns = max(run.arrivals_ns.values(), default=0)
                 stuck = superseded and not run.alive <= run.arrivals_ns.keys()
@@ -180,6 +250,11 @@ class Measurer:
         if undescribed := listed(filter(None, [run.network.undescribed, *faults.undescribed])):
             reason = f"no experiment can describe {undescribed}"
             reasons = [*reasons, VoidReason(reason, void_reasons._UNDESCRIBED)]
+        if not run.alone and (shared := listed(_pace.shared_state(run.network.graph))):
+            reason = f"it shared the links' {shared} with another rumor"
+            reasons = [*reasons, VoidReason(reason, void_reasons._UNDESCRIBED)]
+        if miscount := samples[-1].miscount:
+            reasons, samples = [*reasons, miscount], []
         counted = all((core, core) in self.places for core in run.network.graph.cores)
         return Measurement(
             title=title,
@@ -196,4 +271,15 @@ class Measurer:
             places=self.places,
             restarts=[*monitor.injector.windows],
             reasons=reasons,
+            discarded=run.discarded,
         )
+
+
+def _overdue(runs: Sequence[Run], last: Sample) -> str:
+    """The reason, if over 1% of the rounds that were due by a reading came late and after it."""
+    records, *_ = collector._together(piece for run in runs for piece in run.records)
+    due = records["time_ns"] - records["value"] <= last.time_ns
+    if not len(ticks := records[due & (records["event"] == Event.tick)]):
+        return ""
+    late_ns = np.quantile(ticks["value"] * (ticks["time_ns"] > last.time_ns), 0.99)
+    return health.late("rounds", float(late_ns) / 1e9, runs[0].order.round_s)

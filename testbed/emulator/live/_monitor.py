@@ -11,7 +11,6 @@ import math
 import mmap
 import threading
 import time
-import warnings
 from bisect import bisect
 from collections import deque
 from collections.abc import Iterator, Mapping, Sequence
@@ -32,7 +31,7 @@ from testbed.emulator.live._description import Description
 from testbed.emulator.live._measurement import Load
 from testbed.emulator.live._recorded_faults import record
 from testbed.emulator.live._session import LiveSession
-from testbed.errors import Notice, TestbedError
+from testbed.errors import TestbedError
 from testbed.experiment.faults import KINDS
 from testbed.experiment.faults.timeline import State, Timeline
 from testbed.experiment.orders import Order
@@ -66,6 +65,8 @@ class Sample(NamedTuple):
     """Rounds, receipts and starts since the sample before."""
     late_events: int
     worst_late_s: float
+    miscount: str = ""
+    """Why `by_run` is too low, if it is."""
 
 
 class Opinion(NamedTuple):
@@ -97,6 +98,10 @@ class Run:
     """From the end of the latest wait for it."""
     overlaps: bool = False
     """Whether its counts include the packets of another multicast."""
+    alone: bool = True
+    """Whether no other multicast was gossiped while it spread."""
+    discarded: int = 0
+    """The number of late runs that were discarded before this one."""
     sent_ns: int = 0
     """When a host last sent for it, or tried to."""
     late_links: str = ""
@@ -208,8 +213,7 @@ class Monitor:
                 run.records = between(run.records, 0, run.closed.time_ns)
             self.running = [run for run in self.running if run not in runs]
             if self.session.run_counters and not (self.running or self.failure):
-                for complaint in self.session.run_counters.clear():
-                    warnings.warn(f"the counts are too low: {complaint}", Notice, stacklevel=4)
+                self.session.run_counters.clear()
 
     def reopen(self, run: Run) -> None:
         """Follows a complete run again, if a host has restarted since."""
@@ -286,12 +290,14 @@ class Monitor:
             counts, by_run = self.session.read_counters(), self.session.read_by_run()
             time_ns = (before_ns + time.monotonic_ns()) // 2
             lateness, own = self._read_traces(), {}
+            gossiping = self.gossiping() if self.running else []
             for run in self.running:
                 if by_run is not None:
                     own[run.number] = self._load(by_run[run.number])
-                elif run.end is None:
-                    run.overlaps |= any(other is not run for other in self.gossiping())
-            self._all.append(Sample(time_ns, self._load(counts), own, *lateness))
+                if run.end is None and any(other is not run for other in gossiping):
+                    run.alone, run.overlaps = False, by_run is None
+            miscount = self.session.miscount()
+            self._all.append(Sample(time_ns, self._load(counts), own, *lateness, miscount))
             return self._all[-1]
 
     def sample_rounds(self, rounds: float) -> list[Sample]:
@@ -399,7 +405,7 @@ class Monitor:
 def between(pieces: Sequence[collector.Piece], from_ns: int, to_ns: int) -> list[collector.Piece]:
     """The records after one time, up to another."""
     return [
-        (records[within], hosts[within], torn)
+        (records, hosts, torn) if within.all() else (records[within], hosts[within], torn)
         for records, hosts, torn in pieces
         if (within := (from_ns < records["time_ns"]) & (records["time_ns"] <= to_ns)).any()
     ]

@@ -28,6 +28,7 @@ from testbed.emulator.shaping import Shaper
 from testbed.errors import UsageError
 from testbed.experiment.orders import Order
 from testbed.records.fidelity.packet_counts import Count
+from topologies.formats.wiring import listed
 
 
 class LiveSession(Session):
@@ -114,6 +115,14 @@ class LiveSession(Session):
     def read_counters(self) -> list[Count]:
         counts = [count for name in self._routers for count in self.counters.read(name)]
         return counts + [count for switch in self._switches for count in switch.read()]
+
+    def miscount(self) -> str:
+        """Why the readings by run are too low; empty if they are right."""
+        routers = listed(self.run_counters.miscounted if self.run_counters else ())
+        return routers and (
+            f"{routers}: the set of counters is full or was changed, so packets are missing from "
+            "the counts; stop all rumors, which empties it"
+        )
 
     def read_by_run(self) -> defaultdict[int, list[Count]] | None:
         """None for a program, and if switches count: their counters know no runs."""

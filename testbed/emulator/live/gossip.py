@@ -13,10 +13,10 @@ import time
 import warnings
 from collections import Counter
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
-from contextlib import ExitStack, suppress
+from contextlib import ExitStack, contextmanager, suppress
 from dataclasses import replace
-from itertools import accumulate
-from numbers import Real
+from itertools import accumulate, zip_longest
+from numbers import Integral, Real
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
@@ -25,7 +25,7 @@ import pandas as pd
 
 from agents.seeds import derive_seed
 from testbed import _live_hooks
-from testbed.emulator.live import _interrupts, _settings
+from testbed.emulator.live import _interrupts, _pace, _settings
 from testbed.emulator.live._changes import Change, ChangeListener
 from testbed.emulator.live._description import Describer, Description
 from testbed.emulator.live._layout import Layout, flat, natural
@@ -46,6 +46,9 @@ if TYPE_CHECKING:
 _PATIENCE_ROUNDS = RunSettings().horizon_rounds
 _DIED_OUT_S = 10.0
 """A rumor that no host has sent for so long, and for `_PATIENCE_ROUNDS`, has died out."""
+_LEAST_ROUNDS = 10
+"""`measure_load` counts each rumor for so many rounds. With fewer, the spreading takes longer than
+the count."""
 _QUIET_S = 0.03
 _DRAIN_S = 2.0
 """After a run, the counters must stand still for `_QUIET_S`. This is the longest wait for that."""
@@ -173,15 +176,20 @@ class Gossip:
     def core_load(self, rounds: float = 20) -> float:
         """Waits for so many rounds, and returns the packets a round that the core has forwarded.
         After `multicast().wait()`, that is the load while all hosts gossip. Before the first
-        multicast, it is the idle load of a failure detector."""
+        multicast, it is the idle load of a failure detector.
+
+        While all hosts gossip, it counts in parts of about 5 s. If the machine was late in a part,
+        that part is counted again, up to three times.
+        """
         monitor, rounds = self._monitor, _positive("rounds", rounds)
-        if not self._has_core:
-            routers = suggest_names("", monitor.session.counted)
-            raise UsageError(f"the network has no core; start the gossip with core=NAME: {routers}")
+        self._check_core()
         if not (self.spreads or self._idle):
             raise UsageError("no host has a rumor to gossip; call multicast().wait() first")
         monitor.check()
-        network, runs = self._describe(), [*monitor.running]
+        runs = [*monitor.running]
+        if not runs:
+            text = "all rumors have ended; for a load, call multicast().wait() first"
+            warnings.warn(text, Notice, stacklevel=2)
         if not gossips_forever(self.protocol, self.options):
             runs = monitor.gossiping() or runs[-1:]
         rumors = [spread for spread in self.spreads if spread._run in runs]
@@ -192,13 +200,56 @@ class Gossip:
         elif missing:
             text = f"not all hosts gossip yet, so the load is lower; missing: {listed(missing)}"
             warnings.warn(text, Notice, stacklevel=2)
-        self._late_links()
-        first, last, late = self._measurer.count(runs, network, rounds, missing, self._late_links)
-        _warn_if_late(monitor.lateness(first, last) or late)
-        packets = last.load.core_packets - first.load.core_packets
-        if len(monitor.running) == 1:  # the reading that is saved, a moment after that of all runs
-            packets = runs[0].core_packets(last) - runs[0].core_packets(first)
-        return packets / ((last.time_ns - first.time_ns) / 1e9 / self.round_s)
+        return self._count(runs, rumors, rounds)
+
+    def measure_spread(self, repeats: int = 20, source: Any = None) -> list[Spread]:
+        """Spreads so many rumors from a host, ends them, and returns them.
+
+        As in an experiment, several spread at once if they cannot change each other's result. If
+        the machine was late for more than 5% of them, the rumors of that time are discarded and
+        repeated, up to three times. Its rumors that Ctrl-C interrupts are discarded, too.
+        """
+        if isinstance(repeats, bool) or not isinstance(repeats, Integral) or repeats < 1:
+            raise UsageError(f"repeats={repeats!r}: give a whole number above 0")
+        at_once, first, discarded = self._at_once(), len(self.spreads), 0
+        changes = len(self._monitor.changes)
+        for attempt in range(_pace.ATTEMPTS):
+            while left := first + int(repeats) - len(self.spreads):
+                with self._spreading(min(left, at_once), source) as spreads:
+                    self.spreads += spreads
+            if attempt + 1 == _pace.ATTEMPTS or len(self._monitor.changes) > changes:
+                break
+            if not (late := self._measurer.to_repeat([s._run for s in self.spreads[first:]])):
+                break
+            text = f"the machine was late, so {len(late)} of {repeats} rumors are repeated"
+            warnings.warn(text, Notice, stacklevel=2)
+            self.spreads[:] = [each for each in self.spreads if each._run.number not in late]
+            at_once, discarded = math.ceil(at_once / 2), discarded + len(late)
+        spreads = self.spreads[first:]
+        spreads[-1]._run.discarded = discarded
+        if short := [each for each in spreads if each.missing]:
+            text = f"{len(short)} of {repeats} rumors missed hosts; {short[0]}"
+            warnings.warn(text, Notice, stacklevel=2)
+        _warn_if_late(max(each.late for each in spreads))
+        return spreads
+
+    def measure_load(self, rounds: float = 100) -> float:
+        """The packets a round that the core forwards for one rumor that all hosts gossip.
+
+        It is quicker than `core_load`, because it spreads several rumors of its own if they cannot
+        change each other's result, and divides the `rounds` among them. Only their load is saved.
+        A late part is counted again with half as many rumors.
+        """
+        rounds = _positive("rounds", rounds)
+        self._check_core()
+        if not self._measurer.saturates:
+            remedy = "call multicast() and core_load()"
+            raise UsageError(f"{self.protocol} does not gossip a rumor forever here; {remedy}")
+        count = max(1, min(self._at_once(), int(rounds / _LEAST_ROUNDS)))
+        with self._spreading(count) as rumors:
+            if short := next((each for each in rumors if each.missing), None):
+                raise TestbedError(f"{short}; for the load of the others, call core_load()")
+            return self._count_shared(rumors, rounds)
 
     def convictions(self) -> pd.DataFrame:
         """A row for each time that a failure detector, such as `swim`, took a host for dead.
@@ -229,11 +280,13 @@ class Gossip:
         plots: bool = True,
     ) -> Any:
         """Writes this gossip's runs into a run directory below `results/NAME`, and returns its
-        `Result`. Each multicast is a run, and each `core_load` a saturated one. It also works after
-        the network has stopped.
+        `Result`. Each multicast is a run, and each part of a count of the load a saturated one. It
+        also works after the network has stopped.
 
         Further saves of the same script under this name join that directory; no run is stored
-        twice. Each save judges all its runs again, and draws their `plots`, which takes seconds.
+        twice. Each save judges all its runs again, and draws their `plots`. That takes seconds,
+        and grows with the runs, so save after a series of rumors, not after each.
+
         The default `claims` are those among C1, C5, C11 and C12 that the runs are about.
         """
         return self._save([self], name, claims=claims, results=results, plots=plots)
@@ -299,12 +352,70 @@ class Gossip:
         sources = sources or self._in_order(monitor.alive)[:1]
         if dead := listed(self._named({*sources} - monitor.alive)):
             raise UsageError(f"{dead} was killed; name a live host, or restart it")
-        living = monitor.gossiping(max(_PATIENCE_ROUNDS, _DIED_OUT_S / self.round_s))
-        self._end([r for r in monitor.running if r.end or r is self._idle or r not in living])
+        self._end_finished()
         runs = zip(self._begin(sources), sources, strict=True)
         spreads = [Spread(self, run, self._names[node]) for run, node in runs]
         self.spreads += spreads
         return spreads
+
+    def _end_finished(self) -> None:
+        monitor = self._monitor
+        living = monitor.gossiping(max(_PATIENCE_ROUNDS, _DIED_OUT_S / self.round_s))
+        self._end([r for r in monitor.running if r.end or r is self._idle or r not in living])
+
+    @contextmanager
+    def _spreading(self, count: int, source: Any = None) -> Iterator[list[Spread]]:
+        """Rumors that have finished spreading. They end after the body; `spreads` lacks them."""
+        node = self._in_order(self._monitor.alive)[0] if source is None else self._node(source)
+        self._end_finished()
+        if other := next((s for s in self.spreads if s._run in self._monitor.running), None):
+            raise UsageError(f"the rumor of {other.source} still spreads; wait for it, or stop it")
+        spreads = self._multicast([node] * count)
+        del self.spreads[-count:]
+        try:
+            for _ in zip_longest(*(spread._follow() for spread in spreads)):
+                pass
+            yield spreads
+        finally:
+            self._end([s._run for s in spreads if s._run in self._monitor.running])
+
+    def _at_once(self) -> int:
+        self._monitor.check()
+        graph = self._describe().graph
+        cost = max((each.datagram_cost for each in self._net._shapers()), default=1)
+        return _pace.at_once(self._order, graph, cost) if self._monitor.session.run_counters else 1
+
+    def _check_core(self) -> None:
+        if not self._has_core:
+            routers = suggest_names("", self._monitor.session.counted)
+            raise UsageError(f"the network has no core; start the gossip with core=NAME: {routers}")
+
+    def _count(self, runs: Sequence[Run], rumors: Sequence[Spread], rounds: float) -> float:
+        """The core's packets a round, of all runs together."""
+        measurer, parts = self._measurer, []
+        for part in _pace.parts(rounds, self.round_s) if measurer.saturates else [rounds]:
+            missing = [name for spread in rumors for name in spread._lacking()]
+            parts.append(measurer.count(runs, self._describe(), part, missing, self._late_links))
+        _warn_if_late(max(each.late for each in parts), stacklevel=4)
+        return sum(each.packets for each in parts) / sum(each.rounds for each in parts)
+
+    def _count_shared(self, rumors: Sequence[Spread], rounds: float) -> float:
+        """The core's packets a round for one rumor, from `rounds` of all rumors together."""
+        runs, packets, watched, late = [each._run for each in rumors], 0, 0.0, ""
+
+        def fewer() -> list[Run]:
+            self._end([runs.pop() for _ in range(len(runs) // 2)])
+            return runs
+
+        while rounds > 0:
+            part, *_ = _pace.parts(math.ceil(rounds / len(runs)), self.round_s)
+            network, missing = self._describe(), rumors[0]._lacking()
+            counted = self._measurer.count(runs, network, part, missing, self._late_links, fewer)
+            rounds -= part * len(runs)
+            watched += counted.rounds * len(runs)
+            packets, late = packets + counted.packets, late or counted.late
+        _warn_if_late(late, stacklevel=4)
+        return packets / watched
 
     def _begin(self, sources: Sequence[int], messages: int = 1) -> list[Run]:
         first, order = len(self._monitor.session.arrivals_ns) + 1, self._order
@@ -346,7 +457,7 @@ class Gossip:
         shapers = self._net._shapers()
         late_s = max((each.late_ms() for each in shapers), default=0) / 1e3
         late = health.late("links were", late_s, self.round_s)
-        late = late or "; ".join(self._net.shaping.complaints() if self._net.shaping else ())
+        late = late or "; ".join(text for each in shapers for text in each.complaints())
         for run in self._monitor.running:
             if run.closed is None or run.closed.time_ns > self._links_read_ns:
                 run.late_links = run.late_links or late
@@ -467,9 +578,15 @@ class Spread:
     @property
     def core_packets(self) -> int | None:
         """Its packets through the core in that time, read some milliseconds after it; None without
-        a core. With a program or a switch that counts, simultaneous rumors are counted together. If
-        a kill has completed the multicast, the reading is up to a round after the last arrival."""
-        return self._run.core_packets(self._last()) if self._gossip._has_core else None
+        a core, or if the counters have missed packets. With a program or a switch that counts,
+        simultaneous rumors are counted together. If a kill has completed the multicast, the reading
+        is up to a round after the last arrival."""
+        if not self._gossip._has_core:
+            return None
+        if (last := self._last()).miscount:
+            warnings.warn(last.miscount, Notice, stacklevel=2)
+            return None
+        return self._run.core_packets(last)
 
     @property
     def late(self) -> str:
@@ -548,6 +665,7 @@ class Spread:
             f"{killed} killed": killed,
             f"{len(self.missing)} missed": self.missing,
             "load of several rumors": self._run.overlaps,
+            "load too low": self._last().miscount or self._run.samples[-1].miscount,
             "machine late": self.late,
         }
         return [text for text, applies in remarks.items() if applies]
@@ -588,7 +706,7 @@ def _positive(name: str, value: Any) -> float:
     return float(value)
 
 
-def _warn_if_late(reason: str) -> None:
+def _warn_if_late(reason: str, stacklevel: int = 3) -> None:
     if reason:
         remedy = "the figures may be off: lengthen round_s, or use a machine with less to do"
-        warnings.warn(f"{reason}; {remedy}", Notice, stacklevel=3)
+        warnings.warn(f"{reason}; {remedy}", Notice, stacklevel=stacklevel)

@@ -1,0 +1,88 @@
+"""How many live runs take place at once, and which are repeated because the machine was busy.
+
+The rules are those of experiments: a run is repeated for its lateness, never for its result.
+Departure: the round keeps the length that the user has chosen.
+"""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Sequence
+
+import numpy as np
+import pandas as pd
+
+from agents._large_messages import MAX_SMALL
+from testbed.emulator.live._measurement import Measurement
+from testbed.experiment import link_state, void_reasons
+from testbed.experiment.orders import Order
+from testbed.experiment.settings import RunSettings
+from testbed.records import collector
+from testbed.records.fidelity import health
+from topologies.graph import Graph
+from topologies.parts import _effects
+
+ATTEMPTS = 4
+"""As in experiments. Runs that are late so often need a longer round."""
+_MOST_AT_ONCE = 10
+"""Rumors that start together delay each other's start, and each adds to a reading of counters."""
+_PART_S, _PART_ROUNDS = 5.0, 20
+"""A load is counted in parts of at most so many seconds or rounds, whichever is longer. A busy
+moment then costs only one part."""
+
+
+def shared_state(graph: Graph) -> list[str]:
+    """The properties of links by which simultaneous rumors change each other's result."""
+    ways = [*graph.impairments()]
+    ample = all((way.rate_mbit or math.inf) >= link_state._AMPLE_MBIT for way in ways)
+    names = _effects.used(ways, *_effects.STATE)
+    return [link_state.STATES[name] for name in names if not (ample and name == "rate_mbit")]
+
+
+def at_once(order: Order, graph: Graph, datagram_cost: int) -> int:
+    """How many rumors all hosts can gossip within an experiment's default `datagrams_per_s`.
+    `datagram_cost` is that of the links' shaper."""
+    if order.payload_bytes > MAX_SMALL or shared_state(graph):
+        return 1
+    a_second = graph.nodes * max(1, int(order.options.get("fan_out", 1))) / order.round_s
+    return max(1, min(_MOST_AT_ONCE, int(RunSettings().datagrams_per_s / datagram_cost / a_second)))
+
+
+def parts(rounds: float, round_s: float) -> list[float]:
+    """The rounds of each part of a count. They are whole but for the last, because synchronous
+    hosts send in bursts."""
+    count = math.ceil(rounds / max(int(_PART_S / round_s), _PART_ROUNDS))
+    return [*map(float, np.diff([*(rounds * part // count for part in range(count)), rounds]))]
+
+
+def _judged(runs: Sequence[Measurement]) -> tuple[pd.DataFrame, pd.DataFrame]:
+    """The table of some runs after the gate that `save` applies, and their events."""
+    table = pd.DataFrame(
+        {
+            "run": each.order.run,
+            "kind": each.settings.kind,
+            "round_s": each.order.round_s,
+            "start_ns": each.start_ns,
+            "reasons": "; ".join(each.reasons),
+            "causes": void_reasons.joined(map(void_reasons.of, each.reasons)),
+        }
+        for each in runs
+    )
+    records, hosts, _ = collector._together(piece for each in runs for piece in each.records)
+    events = collector.frame(records, hosts, table.set_index("run")["start_ns"])
+    return health.void_runs(table, events), events
+
+
+def to_repeat(runs: Sequence[Measurement]) -> set[int]:
+    """The numbers of the runs to repeat, if lateness alone would keep these from a verdict.
+
+    Those are all that began shortly before the machine was busy, however long they took. Repeating
+    only the late runs would favour short ones.
+    """
+    table, events = _judged(runs)
+    if not health.cell_void_for_lateness(table):
+        return set()
+    void = {*table.loc[table["voided"], "run"]}
+    longest_ns = max(each.stop_ns - each.start_ns for each in runs)
+    busy = health.disturbed(table, events[events["run"].isin(void)], longest_ns)
+    return busy if void <= busy else {*table["run"]}
