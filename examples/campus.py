@@ -19,7 +19,6 @@ for hosts in 8, 16, 32, 64, 128:
     with testbed.Network(Campus(hosts)) as net:
         for protocol, rounds in ("push", 30), ("topology_aware", 150):
             gossip = net.start_gossip(protocol, fan_out=6, round_s=0.2, core=["c1", "c2"])
-            gossip.multicast().wait()
-            print(f"{protocol}, {hosts} hosts: {gossip.core_load(rounds):.1f} packets a round")
-            result = gossip.save("campus", claims=["C11", "C12"])
-result.show()
+            print(f"{protocol}, {hosts} hosts: {gossip.measure_load(rounds):.1f} packets a round")
+            gossip.save("campus", claims=["C11", "C12"], plots=False)
+gossip.save("campus").show()

@@ -2,12 +2,12 @@
 
 import testbed
 
-SIZES, REPEATS = (8, 16, 32, 64, 128), 20
+SIZES, REPEATS = (8, 16, 32, 64, 128), 60
 
 for nodes in SIZES:
     with testbed.Network("hierarchy", nodes=nodes, depth=2) as net:
         gossip = net.start_gossip("push", fan_out=2, round_s=0.2)
-        for _ in range(REPEATS):
-            print(gossip.multicast("h1").wait())
+        rounds = [spread.rounds for spread in gossip.measure_spread(REPEATS, "h1")]
+        print(f"{nodes} hosts: {min(rounds):.1f} to {max(rounds):.1f} rounds")
     result = gossip.save("my_latency")  # each size joins the same result
 result.show()

@@ -8,7 +8,7 @@ with testbed.Network("hierarchy", nodes=32, depth=2) as net:
     gossip = net.start_gossip("push", fan_out=2, round_s=0.2)
     for loss in LOSSES:
         net.set_loss(loss)
-        for _ in range(REPEATS):
-            print(f"{loss:.0%} loss: {gossip.multicast('h1').wait()}")
+        for spread in gossip.measure_spread(REPEATS, "h1"):
+            print(f"{loss:.0%} loss: {spread}")
         result = gossip.save("my_loss")  # each run is stored with the loss that it had
 result.show()

@@ -203,5 +203,5 @@ def test_the_examples_run_under_the_python_of_the_system(testbed_lab, tmp_path: 
     subprocess.run([python, "small.py"], cwd=tmp_path, env=sudo, check=True)
     assert {path.lstat().st_uid for path in (tmp_path / "results").rglob("*")} == {caller}
     runs = [len(testbed.load(tmp_path / f"results/my_{name}").runs) for name in names]
-    assert runs == [4, 8, 4]
+    assert runs == [4, 4, 4]
     assert not (tmp_path / "__pycache__").exists()
