@@ -41,10 +41,12 @@ def test_packets_that_left_their_links_late_void_the_runs_that_they_were_of_alon
     """Of two batches on one network the second is late, by more than a tenth of its round."""
     lateness = iter([4.0, 25.0])
     shaping = SimpleNamespace(late_ms=lambda: next(lateness))
-    session = cast(Session, SimpleNamespace(shaping=shaping))
+    session = cast(Session, SimpleNamespace(shaping=shaping, program=None))
     early, late = runs(first=1, round_s=0.2), runs(first=3, round_s=0.2)
+    mine = emulation()
     for each in (early, late):
-        workloads(emulation(), session)._judge_links(each)
+        workloads(mine, session)._judge_links(each)
+    assert mine.pace._links_late_share == 25 / 200
     assert [each.reasons for each in early] == [[], []]
     assert [each.reasons for each in late] == [["packets 25 ms late at p99, limit 20 ms"]] * 2
 
