@@ -7,6 +7,7 @@ from pathlib import Path
 
 import pytest
 
+import testbed
 from testbed.analysis.summaries import cell_summary, headline
 from tests.lateness import assert_healthy
 from tests.network.test_programs import play
@@ -58,3 +59,11 @@ def test_a_dead_host_stays_dead_until_the_count_ends(tmp_path: Path) -> None:
 
 def test_the_count_of_a_program_that_never_stops_is_cut_short(tmp_path: Path) -> None:
     assert "cut short in 2 of 2 runs" in headline.of([summary(tmp_path, "forever=0.1")])
+
+
+def test_a_live_count_has_the_first_packets_of_the_source(tmp_path: Path) -> None:
+    start = ["python3", str(Path(__file__).with_name("load_node.py"))]
+    (tmp_path / "mine.toml").write_text(f"start = {json.dumps(start)}")
+    with testbed.Network("hierarchy", nodes=4, depth=1) as net:
+        gossip = net.start_gossip(str(tmp_path / "mine.toml"))
+        assert [gossip.multicast().wait().core_packets for _ in range(5)] == [2] * 5

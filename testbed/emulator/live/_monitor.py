@@ -194,6 +194,9 @@ class Monitor:
             self.running += runs
             self._due_ns = start_ns + self._round_ns
         try:
+            if session.program and any(order.messages for order in orders):
+                self._read_just_before(runs)
+                exact = True
             time.sleep(max(0, start_ns - time.monotonic_ns()) / 1e9)
         except KeyboardInterrupt:  # the caller gets no runs, so it could never stop them
             self.stop(runs)
@@ -202,6 +205,15 @@ class Monitor:
         for run in () if exact else runs:
             run.samples[0] = self.sample()
         return runs
+
+    def _read_just_before(self, runs: Sequence[Run], lead_s: float = 0.01) -> None:
+        """A program may send all its packets at once, and heartbeats at any time. So its count
+        begins just before the start. If this reading comes too late, the earlier one stays."""
+        start_ns = runs[0].start_ns
+        time.sleep(max(0, (start_ns - time.monotonic_ns()) / 1e9 - lead_s))
+        reading = self.sample()._replace(time_ns=start_ns)
+        for run in runs if time.monotonic_ns() < start_ns else ():
+            run.samples[0] = reading
 
     def stop(self, runs: list[Run]) -> None:
         with self.lock:
