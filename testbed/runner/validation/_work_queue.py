@@ -28,8 +28,9 @@ from testbed.simulator import memory_limit
 Task = Callable[[Progress], Any]
 """Its result must be picklable."""
 
-PROCESS_BYTES = 700_000_000
-"""The memory for a worker with its network, and again for the caller."""
+PROCESS_BYTES = 500_000_000
+"""The memory for a worker with its network, and again for the caller. The processes of a quick
+validation with two workers have 1.0 GB in all; the rest is for the kernel and for short peaks."""
 
 _INDEX = Struct("H")
 
