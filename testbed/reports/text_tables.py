@@ -264,8 +264,9 @@ def _with_terms(column: Column, figure: Figure, rows: Sequence[Row]) -> Column:
     if figure.metric == figures.LOAD and not figures.is_saturated(rows):
         ends = {row.get("cost_until", "") for row in rows} - {"", _costs.UNTIL_LAST}
         until = _costs.UNTIL_END if len(ends) > 1 else "".join(ends)
-        if len({bool(row.get("cost_until")) for row in rows}) > 1:
+        if _equal_terms.mixes_windows(figure.metric, rows):
             until = f"{until or _costs.UNTIL_LAST}, or until the end of a protocol that stops"
+            until += ", and these two cannot be compared"
         return replace(column, terms=until and f"a load per round is the mean {until}")
     if not (words := _equal_terms.partial_words(figure.metric, rows)):
         return column

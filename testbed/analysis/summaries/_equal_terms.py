@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterable, Mapping, Sequence
 from itertools import compress
 from typing import Any
@@ -48,6 +49,20 @@ def omits_backlog(metric: str, row: Row) -> bool:
 def mixes_costs(metric: str, rows: Iterable[Row]) -> bool:
     """Whether some rows have a total, and others a partial cost."""
     return len({bool(counted_until(metric, row)) for row in rows if metric in row}) > 1
+
+
+def mixes_windows(metric: str, rows: Iterable[Row]) -> bool:
+    """Whether a load per round is the mean up to the protocol's end in only some rows. The rounds
+    after the last delivery are the busiest, so a protocol that stops would seem to send more."""
+    if not re.fullmatch(r"(core|router|busiest_\w+)_(packets|bytes)_per_round", metric):
+        return False
+    spreading = (row for row in rows if row.get("sources") != "all" or "delivery_ratio" in row)
+    return len({bool(row.get("cost_until")) for row in spreading if metric in row}) > 1
+
+
+def is_fair_load(metric: str, rows: Sequence[Row]) -> bool:
+    """Whether a load, per round or per multicast, is on equal terms in all rows."""
+    return not (mixes_windows(metric, rows) or mixes_costs(metric, rows))
 
 
 def partial_words(metric: str, rows: Iterable[Row]) -> str:

@@ -216,9 +216,14 @@ def load_metrics(groups: Sequence[Group], rows: Sequence[figures.Row]) -> list[s
         core = [figures.LOAD, *["core_crossings_per_round"] * traced, *core]
 
     def best(names: Sequence[str]) -> list[str]:
-        """The first of the metrics that the most rows have, if possible with an interval."""
+        """The first of the metrics that the most rows have, if possible with an interval and on
+        equal terms."""
         counts = {name: [row[name]["n"] for row in rows if name in row] for name in names}
-        ranks = {name: (len(ns), min(ns) >= FEWEST) for name, ns in counts.items() if ns}
+        ranks = {
+            name: (len(ns), min(ns) >= FEWEST, _equal_terms.is_fair_load(name, rows))
+            for name, ns in counts.items()
+            if ns
+        }
         return [max(ranks, key=ranks.__getitem__)] if ranks else []
 
     router, link = ([f"busiest_{kind}_packets_per_{u}" for u in units] for kind in figures.BUSIEST)
@@ -353,6 +358,8 @@ def _terms(metric: str, pair: Sequence[figures.Row]) -> dict[str, Any]:
         return {"note": "horizon_rounds cut the count short", "comparable": False}
     if any(_equal_terms.omits_backlog(metric, row) for row in pair):
         return {"note": "bytes still waited for a link at the end", "comparable": False}
+    if _equal_terms.mixes_windows(metric, pair):
+        return {"note": "only one is a mean until the protocol stopped", "comparable": False}
     words = figures.figure(metric).counted(pair)
     if _equal_terms.mixes_costs(metric, pair):
         return {"note": f"one is a total and one is not {words}", "comparable": False}

@@ -97,6 +97,12 @@ def window(name: str, cells: Sequence[Cell]) -> str:
     if not re.fullmatch(r"(core|busiest|router)_\w+_per_round", name):
         return ""
     kinds = {cell.conditions.run.kind for cell in cells if name in cell.row}
+    rows = [cell.row for cell in cells if name in cell.row]
+    if kinds == {"dissemination"} and name != CROSSINGS:
+        if _equal_terms.mixes_windows(name, rows):
+            return "only some until the protocol stopped"
+        if not any(row.get("cost_until") for row in rows):
+            return "until the protocol stopped"
     return " or ".join(_WINDOWS[kind] for kind in sorted(kinds)) if kinds <= {*_WINDOWS} else ""
 
 

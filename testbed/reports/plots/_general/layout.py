@@ -235,7 +235,13 @@ def _headline_metrics(rows: Sequence[figures.Row]) -> tuple[list[str], str]:
         idles = any(figures.figure("died_out").mean(row).value > 0 for row in rows)
         idles |= not all(row.get("has_period", True) for row in rows) and figures.has_programs(rows)
         loads = [name for name in _LOADS if not (idles and name.endswith("_per_round"))]
-        load = max(loads, key=lambda name: sum(_of_all_runs(row, name) for row in rows))
+        load = max(
+            loads,
+            key=lambda name: (
+                sum(_of_all_runs(row, name) for row in rows),
+                _equal_terms.is_fair_load(name, rows),
+            ),
+        )
         shown += [load] * any(_of_all_runs(row, load) for row in rows)
     elif figures.is_saturated(rows) and any(row["topology"] != "two_subnets" for row in rows):
         shown += [name for name in figures.BUSIEST.values() if any(name in row for row in rows)]

@@ -182,3 +182,17 @@ def test_auto_takes_the_period_of_a_program(
     protocols = [str(tmp_path / "node.toml"), "push"]
     loaded = experiment.load("latency", protocols=protocols, settings=[f"round_s={setting}"])
     assert {cell.run.round_s for cell in loaded.cells if cell.protocol == "push"} == {round_s}
+
+
+def test_push_that_stops_does_not_load_the_core_more_than_endless_push(tmp_path: Path) -> None:
+    results = [simulate(tmp_path, retention=each) for each in ("rounds", "forever")]
+    groups = Group("A", results[0].tables), Group("B", results[1].tables)
+    loads = [r for r in text_tables.compared(*groups, ()).rows if r.metric.endswith("per_round")]
+    assert [(r.metric, r.difference) for r in loads if r.tested] == [(layout.CROSSINGS, 0)]
+    cells = _general.cells_of([result.tables for result in results])
+    assert layout._headline_metrics([cell.row for cell in cells])[0][-1] == layout.CROSSINGS
+    assert [labels.window(figures.LOAD, own) for own in (cells[:1], cells[1:], cells)] == [
+        "until the protocol stopped",
+        "while the rumor spreads",
+        "only some until the protocol stopped",
+    ]
