@@ -2,7 +2,8 @@
 
 At its horizon, a run continues for as long again if the multicast still spreads, up to
 `max_horizon_rounds`. It still spreads if a further node was done in the second half of the time so
-far, if nodes gossip forever and only loss delays them, or if simulated TCP is still transferring.
+far, if nodes gossip forever and only loss delays them, if a protocol that stops by itself has not
+stopped yet, or if simulated TCP is still transferring.
 """
 
 from __future__ import annotations
@@ -45,7 +46,8 @@ class Horizon:
         return self._ns(self._rounds / 2) if halfway else self.end_ns
 
     def check(self, done: int, faults: State | None = None, transferring: bool = False) -> bool:
-        """Whether the run continues. `done` counts the nodes that have everything so far."""
+        """Whether the run continues. `done` counts the nodes that have everything so far.
+        `transferring` says that TCP, or a protocol that will stop, is still at work."""
         if self._rounds == self._most_rounds:
             return False
         before, self._done_at_half = self._done_at_half, done

@@ -155,7 +155,11 @@ class Dissemination:
                 late = since_ns > horizon.end_ns
             else:
                 due = since_ns > horizon.next_ns
-                late = due and not horizon.check(len(self._has[run]), self.player.state)
+                late = due and not horizon.check(
+                    len(self._has[run]),
+                    self.player.state,
+                    self._ending.waits(replicate, horizon, now_ns),
+                )
             over = (enough or late) and not (
                 whole and self._ending.waits(replicate, horizon, now_ns)
             )

@@ -31,7 +31,7 @@ class Ending:
         """When a link was last seen to hold a packet."""
 
     def waits(self, replicate: Replicate, horizon: Horizon, now_ns: int) -> bool:
-        """Whether a complete run continues, because its protocol will stop but has not yet."""
+        """Whether a run continues, because its protocol will stop but has not yet."""
         if not replicate.order.until_quiet or now_ns > replicate.start_ns + horizon.longest_ns:
             return False
         return not self._is_quiet(replicate, now_ns)

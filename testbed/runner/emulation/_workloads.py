@@ -318,7 +318,9 @@ class Workloads:
                 elif done == replicate.cell.nodes:
                     complete.add(number)
                     until_ns[number] = min(replicate.start_ns + horizon.end_ns, now_ns + linger_ns)
-                elif now_ns >= until_ns[number] and horizon.check(done, player.state):
+                elif now_ns >= until_ns[number] and horizon.check(
+                    done, player.state, ending.waits(replicate, horizon, now_ns)
+                ):
                     until_ns[number] = replicate.start_ns + horizon.next_ns
                 is_due = number in complete and now_ns >= until_ns[number]
                 if is_due and ending.waits(replicate, horizon, now_ns):

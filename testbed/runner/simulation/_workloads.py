@@ -132,7 +132,7 @@ class Workloads(RunTableBuffer):
         if faults is None:
             simulation.advance(horizon.next_ns, until_all=True)
             while simulation.missing and horizon.check(
-                simulation.infected, None, simulation.transferring()
+                simulation.infected, None, _is_at_work(simulation, replicate)
             ):
                 simulation.advance(horizon.next_ns, until_all=True)
             if complete := simulation.infected == cell.nodes:
@@ -144,7 +144,7 @@ class Workloads(RunTableBuffer):
             player = _injector(simulation, faults, replicate)
             complete = player.play(horizon.next_ns)
             while not complete and horizon.check(
-                simulation.infected, player.state, simulation.transferring()
+                simulation.infected, player.state, _is_at_work(simulation, replicate)
             ):
                 complete = player.play_on(horizon.next_ns)
             if complete and linger_ns:
@@ -173,7 +173,7 @@ class Workloads(RunTableBuffer):
                 simulation.advance(start_ns - 1)
                 before.take(simulation.paths.traffic)
             horizon = Horizon(cell, round_s)
-            until_ns = _follow(simulation, horizon, player, start_ns)
+            until_ns = _follow(simulation, replicate, horizon, player)
             simulation.advance(min(until_ns, simulation.now_ns + linger_ns))
             complete = not simulation.unsettled
             quiet = _run_out(simulation, replicate, horizon, complete, player.holds_messages)
@@ -237,16 +237,23 @@ class Tally:
 
 
 def _follow(
-    simulation: Simulation, horizon: Horizon, player: SimulatedFaultInjector, start_ns: int
+    simulation: Simulation, replicate: Replicate, horizon: Horizon, player: SimulatedFaultInjector
 ) -> int:
     """Simulates a stream until it is complete or stopped. Returns the time of its horizon."""
     while True:
-        simulation.advance(start_ns + horizon.next_ns, until_settled=True)
+        simulation.advance(replicate.start_ns + horizon.next_ns, until_settled=True)
         done = len(simulation.nodes) - simulation.unsettled
         if not simulation.unsettled or not horizon.check(
-            done, player.state, simulation.transferring()
+            done, player.state, _is_at_work(simulation, replicate)
         ):
-            return start_ns + horizon.end_ns
+            return replicate.start_ns + horizon.end_ns
+
+
+def _is_at_work(simulation: Simulation, run: Replicate) -> bool:
+    """Whether TCP still transfers, or a protocol that stops by itself has not stopped yet."""
+    if run.order.until_quiet and not simulation.advance_until_quiet(simulation.now_ns):
+        return True
+    return simulation.transferring()
 
 
 def _run_out(

@@ -196,3 +196,11 @@ def test_push_that_stops_does_not_load_the_core_more_than_endless_push(tmp_path:
         "while the rumor spreads",
         "only some until the protocol stopped",
     ]
+
+
+@pytest.mark.parametrize("kind", ["dissemination", "stream"])
+def test_a_sender_that_still_retries_runs_to_its_end(kind: str, tmp_path: Path) -> None:
+    """Its ten tries for each of three receivers take 55 s, and the first horizon is 20 s."""
+    result = simulate(tmp_path, protocols=["centralized"], nodes=4, loss_ratio=1, kind=kind)
+    (row,) = result.summary
+    assert (row["traffic"]["mean"], row["cost_until"], row["stopped_runs"]) == (30 / 4, "", 0)
