@@ -638,7 +638,7 @@ class Headline:
         rf"and(?: (?!(?:reached|to|on|sent|delivered|left|gave|had) )({NAME}))??"
         rf"(?: ({DID}|(?:to |on )?{AMOUNT}|{SHORT}))?"
         rf"(?: ({TIME}))?({SETTINGS})": _two,
-        rf"that cost ({COST})": _cost,
+        rf"(?:that cost|but the bytes differ:) ({COST})": _cost,
         rf"(neither )?({NAME}) (was faster than|and|nor) ({NAME})"
         rf"(?: were about equally fast| was clearly faster)?: they ({DID}) ({TIME})"
         rf"(?:, for ({COST}))?": _pair,

@@ -249,8 +249,8 @@ def of(rows: Sequence[Row]) -> Figures:
     large = counted and any(map(has_large_messages, rows))
     if large or (topic is SINGLE and all(map(in_ms, rows))):
         cost = first(["sent_bytes"]) or cost
-    if cost and cost.metric == "sent_bytes" and any("delivery_ratio" in row for row in rows):
-        cost = replace(cost, unit="kB a host and multicast")
+    if cost and cost.metric == "sent_bytes":
+        cost = _bytes(rows)
     if (
         cost
         and cost.metric == "traffic"
@@ -258,6 +258,11 @@ def of(rows: Sequence[Row]) -> Figures:
     ):
         cost = first([_TO_LAST]) or cost
     return Figures(topic, time, cost)
+
+
+def _bytes(rows: Sequence[Row]) -> Figure:
+    cost, is_stream = figure("sent_bytes"), any("delivery_ratio" in row for row in rows)
+    return replace(cost, unit="kB a host and multicast") if is_stream else cost
 
 
 def _load(rows: Sequence[Row]) -> Topic | None:

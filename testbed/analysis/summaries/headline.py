@@ -16,7 +16,7 @@ import math
 import re
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
-from itertools import permutations
+from itertools import combinations, permutations
 
 from testbed.analysis.stats import estimates
 from testbed.analysis.summaries import (
@@ -308,8 +308,9 @@ def _chance(rows: Sequence[Row], shown: Figures) -> Iterator[str]:
     first, last = (row["nodes"] - figures.hosts("dead", row) for row in (rows[0], rows[-1]))
     by_size = shown.topic is figures.SINGLE and abs(first - last) >= 1
     noun = "coverage" if shown.topic.whole else "load"
+    is_clear = shown.topic is figures.SINGLE and _completes_more_often(rows)
     stated = {
-        noun: None if by_size else figures.figure(shown.topic.metric),
+        noun: None if by_size or is_clear else figures.figure(shown.topic.metric),
         "time": shown.time if _time(shown, rows) else None,
         "cost": _ranked_cost(shown, rows),
     }
@@ -324,6 +325,34 @@ def _chance(rows: Sequence[Row], shown: Figures) -> Iterator[str]:
         yield "each figure is from one run"
     elif unclear:
         yield f"the difference in {wording.listed(unclear)} may be chance"
+        if "cost" in unclear:
+            yield from _clear_bytes(rows, shown)
+
+
+def _completes_more_often(rows: Sequence[Row]) -> bool:
+    """Whether the row that missed fewer hosts reached all in clearly more runs, by Fisher's exact
+    test. Welch's test overlooks that if a few runs missed many hosts."""
+    if not all("runs_reaching_all" in r and not figures.removed(r) for r in rows):
+        return False
+    pairs = [*combinations(sorted(rows, key=lambda row: row["residue"]["mean"]), 2)]
+    for better, worse in pairs:
+        runs, others = healthy(better), healthy(worse)
+        complete = better["runs_reaching_all"] + worse["runs_reaching_all"]
+        ways = sum(
+            math.comb(runs, own) * math.comb(others, complete - own)
+            for own in range(better["runs_reaching_all"], min(runs, complete) + 1)
+        )
+        if ways / math.comb(runs + others, complete) <= _ALPHA / 2 / len(pairs):
+            return True
+    return False
+
+
+def _clear_bytes(rows: Sequence[Row], shown: Figures) -> Iterator[str]:
+    """A count weighs a payload like an announcement, so similar counts can hide unequal bytes."""
+    in_bytes = replace(shown, cost=figures._bytes(rows))
+    cost = None if shown.topic is figures.MEMBERS else _ranked_cost(in_bytes, rows)
+    if cost and _differ([cost.mean(row) for row in rows]):
+        yield f"but the bytes differ: {_cost(in_bytes, rows)}"
 
 
 def _differ(means: Sequence[Mean]) -> bool:

@@ -204,3 +204,26 @@ def test_a_sender_that_still_retries_runs_to_its_end(kind: str, tmp_path: Path) 
     result = simulate(tmp_path, protocols=["centralized"], nodes=4, loss_ratio=1, kind=kind)
     (row,) = result.summary
     assert (row["traffic"]["mean"], row["cost_until"], row["stopped_runs"]) == (30 / 4, "", 0)
+
+
+@pytest.mark.parametrize(("complete", "is_chance"), [(7, False), (8, True)])
+def test_coverage_differs_if_far_fewer_runs_reach_all(
+    complete: int, is_chance: bool, tmp_path: Path
+) -> None:
+    """Beside 12 of 12 runs, Fisher's two-sided p is 0.037 for 7, and 0.093 for 8."""
+    whole, short = simulate(tmp_path, fan_out=[4, 3], repeats=12).summary
+    missed = [0] * complete + [1] * (11 - complete) + [15]
+    short["hosts_missed"] = cell_summary.describe(missed)
+    short["residue"] = cell_summary.describe(hosts / 16 for hosts in missed)
+    short["runs_reaching_all"] = complete
+    assert ("coverage may be chance" in headline.of([whole, short])) == is_chance
+
+
+def test_similar_counts_do_not_hide_unequal_bytes(tmp_path: Path) -> None:
+    rows = simulate(tmp_path, protocols=["plumtree", "hyparview"], kind="stream").summary
+    for row, packets, size in zip(rows, (38, 46), (1400, 4300), strict=True):
+        row["core_packets_per_multicast"] |= cell_summary.describe([packets - 20, packets + 20] * 3)
+        row["sent_bytes"] |= cell_summary.describe([size - 20, size + 20] * 3)
+    assert "may be chance. But the bytes differ: 1.4 and 4.3 kB a host and" in headline.of(rows)
+    rows[1]["sent_bytes"] = rows[0]["sent_bytes"]
+    assert "bytes" not in headline.of(rows)
