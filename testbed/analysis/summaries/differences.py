@@ -371,7 +371,9 @@ def _difference(
 ) -> Estimate:
     if min(len(one), len(other)) < FEWEST or not comparable:
         return Estimate(float(other.mean() - one.mean()), math.nan)
-    return estimates.combine([-1.0, 1.0], [estimates.mean(one), estimates.mean(other)])
+    gap = estimates.combine([-1.0, 1.0], [estimates.mean(one), estimates.mean(other)])
+    # Without scatter, the test would take a rounding error for a difference.
+    return replace(gap, value=0.0) if math.isclose(one.mean(), other.mean()) else gap
 
 
 def _row(

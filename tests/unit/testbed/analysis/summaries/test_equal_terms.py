@@ -6,12 +6,13 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
+import numpy as np
 import pandas as pd
 import pytest
 
 import testbed
 from testbed import Result, experiment
-from testbed.analysis.summaries import cell_summary, figures, headline
+from testbed.analysis.summaries import cell_summary, differences, figures, headline
 from testbed.analysis.summaries.differences import Group
 from testbed.records.tables import RunTables
 from testbed.reports import text_tables
@@ -227,3 +228,8 @@ def test_similar_counts_do_not_hide_unequal_bytes(tmp_path: Path) -> None:
     assert "may be chance. But the bytes differ: 1.4 and 4.3 kB a host and" in headline.of(rows)
     rows[1]["sent_bytes"] = rows[0]["sent_bytes"]
     assert "bytes" not in headline.of(rows)
+
+
+@pytest.mark.short
+def test_a_rounding_error_is_no_difference() -> None:
+    assert differences._difference(np.full(4, 0.3), np.full(4, 0.1 + 0.2)).value == 0
