@@ -114,7 +114,7 @@ def test_agents_that_answer_forever_get_real_time(tmp_path, monkeypatch):
 )
 def test_a_slow_hung_or_dead_agent_voids_its_runs(tmp_path, monkeypatch, line, words):
     if words == "did not answer":
-        monkeypatch.setattr(_hang_detector, "SILENT_S", 1.0)
+        monkeypatch.setattr(_hang_detector, "SILENT_S", 3.0)
     protocol = f"protocol={mutant(tmp_path, line)}"
     tables = run(tmp_path, "latency", protocol, "nodes=4", "round_s=0.1", "repeats=2")
     assert tables.runs["voided"].all() and words in tables.health["reasons"][0]

@@ -118,6 +118,7 @@ class AgentControl:
         self.send({"do": "stop", "runs": list(runs)})
 
     def skip(self, until_ns: int, run: int, awaited: Collection[int]) -> None:
+        self.await_restarts()  # a skip would hold their reports back
         (process,) = self._fleet.pids
         self._hangs.ask([process], [SKIP], time.monotonic())
         self.send({"do": "skip", "until_ns": until_ns, "run": run, "awaited": [*awaited]})

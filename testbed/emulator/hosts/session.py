@@ -222,7 +222,7 @@ class Session:
     def start(self, orders: Sequence[Order], spare_s: float = 0.0) -> int:
         """Starts runs on all agents at the same time, `spare_s` later than they need to prepare.
         Returns that time, see `now_ns`."""
-        if not self.fleet.rests:  # a program that was started again may take seconds
+        if self.skipping or not self.fleet.rests:  # a process that starts again may take seconds
             self._control.await_restarts()
         for edges in {order.overlay for order in orders} - self._overlays.keys():
             path = self._folder / f"{len(self._overlays)}.edges"
