@@ -25,7 +25,10 @@ PLACES = (
 ShownIn = str | tuple[str, ...] | Mapping[str, float]
 """Some of `PLACES`, perhaps each with a rank. Lower ranks stand further left, and no rank last."""
 
-_FACTORS = {("seconds", "ms"): 1e3, ("bytes", "kB"): 1e-3, ("bytes", "MB"): 1e-6}
+_SCALES: tuple[dict[str, float], ...] = (
+    {"ns": 1, "µs": 1e3, "ms": 1e6, "s": 1e9, "seconds": 1e9},
+    {"bytes": 1, "kB": 1e3, "MB": 1e6, "GB": 1e9},
+)
 
 
 @dataclass(frozen=True)
@@ -43,8 +46,15 @@ class Display:
 
 
 def factor(unit: str, shown_as: str) -> float:
-    """By the first word of each: 0.001 from "bytes per node" to "kB a host"."""
-    return _FACTORS.get((unit.partition(" ")[0], shown_as.partition(" ")[0]), 1.0)
+    """By the first word of each: 0.001 from "bytes per node" to "kB a host". Raises `ValueError`
+    if only one of them is a known unit of time or size."""
+    own, shown = (each.partition(" ")[0].replace("{s}", "s") for each in (unit, shown_as or unit))
+    for scale in _SCALES:
+        if own in scale and shown in scale:
+            return scale[own] / scale[shown]
+        if own in scale or shown in scale:
+            raise ValueError(f"cannot show {own} as {shown}; take both from {', '.join(scale)}")
+    return 1.0
 
 
 def ranks(shown_in: ShownIn) -> dict[str, float]:

@@ -40,3 +40,18 @@ def test_the_list_has_the_metrics_of_private_files_without_their_display(tmp_pat
     monkeypatch.setitem(plugin_index.FOLDERS, "metrics", tmp_path)
     (listed,) = plugin_index.entries("metrics")
     assert listed == {"name": "far", "about": "Far", "of": "run", "unit": "hops"}
+
+
+@pytest.mark.parametrize(
+    ("unit", "shown_as", "factor"),
+    [("s", "ms", 1e3), ("ns", "second{s}", 1e-9), ("kB per node", "byte{s} a host", 1e3)],
+)
+def test_units_of_time_and_size_are_converted(unit, shown_as, factor):
+    defined = metrics.metric(unit=unit, shown_as=shown_as, head="head")(lambda tables: None)
+    assert defined._display.factor == factor
+
+
+@pytest.mark.parametrize(("unit", "shown_as"), [("periods", "ms"), ("bytes", "KiB"), ("s", "kB")])
+def test_a_unit_that_cannot_be_converted_is_refused(unit, shown_as):
+    with pytest.raises(ValueError, match=f"cannot show {unit} as {shown_as}"):
+        metrics.metric(unit=unit, shown_as=shown_as)
