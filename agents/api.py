@@ -173,6 +173,10 @@ class Deliver:
     """Number of links the multicast crossed. Set it only if the message carried several
     multicasts; otherwise leave it None, and the driver takes it from the message."""
 
+    def __post_init__(self) -> None:
+        if self.hop and not hasattr(self.hop, "__int__"):
+            raise TypeError("the second argument of Deliver is a hop count; write Deliver(id)")
+
 
 @dataclass(frozen=True, slots=True)
 class Lost:

@@ -12,6 +12,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator
 from functools import cache
+from math import nan
 from struct import Struct
 from typing import TYPE_CHECKING, Any, NamedTuple
 
@@ -54,10 +55,11 @@ _OVER = Struct("<IiiiI")
 """The fields of a record that hold the name of a note: sequence, peer, origin, parent, round."""
 
 
-def note(name: str, value: float) -> EventFields:
+def note(name: str, value: float | None) -> EventFields:
     """A note. Its name takes the place of other fields, as in a trace."""
     name_bytes = name.encode()[: NAME.size].ljust(NAME.size, b"\0")
     sequence, peer, origin, parent, round_ = _OVER.unpack(name_bytes)
+    value = nan if value is None else float(value)  # packing could not name the protocol at fault
     # `peer` is added to the peer of the row, which is -1.
     return EventFields(0, origin, sequence, 0, parent, 0, round_, 0, peer + 1, value)
 

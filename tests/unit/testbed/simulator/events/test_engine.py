@@ -290,3 +290,16 @@ def test_crossings_are_counted_by_way_and_type() -> None:
         ("r1", "r2", {Word.TYPE: 2}, {Word.TYPE: 82}),
         ("r2", "r1", {Word.TYPE: 1}, {Word.TYPE: 40}),
     ]
+
+
+@pytest.mark.parametrize(
+    ("make", "words"),
+    [
+        (lambda: Deliver(MessageId(0, 1), b"payload"), "write Deliver(id)"),
+        (lambda: Note("state", "alive"), "'alive'"),
+    ],
+)
+def test_text_in_place_of_a_number_is_a_failure_of_the_protocol(make, words: str) -> None:
+    simulation = follow(lambda me, call, now: [make()] if call == "round" else (), 1.5)
+    simulation.recorder.finish()
+    assert words in simulation.failures[0]
