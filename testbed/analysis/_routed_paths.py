@@ -10,6 +10,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from topologies.graph import Graph
+from topologies.parts import _effects
 
 
 class Paths(NamedTuple):
@@ -35,7 +36,7 @@ def routed_paths(graph: Graph) -> Iterator[Paths]:
         by_ends[graph.numbers[here] * count + graph.numbers[there]] = place
         if here != there:
             way = graph.link(here, there).leaving(here)
-            passing[place], delay_ms[place] = 1 - way.loss_ratio, way.delay_ms
+            passing[place], delay_ms[place] = 1 - way.loss_ratio, _effects.fixed_delay_ms(way)
     ends, places = np.array(sorted(by_ends.items())).T
     for routers in _static_routes(graph) if graph.static_paths else _shortest_routes(graph):
         links = np.full_like(routers, -1)

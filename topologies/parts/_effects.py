@@ -50,6 +50,11 @@ def delay_ms(way: Impairment) -> float:
     return float(sum(getattr(way, name) for name in fields("delays")))
 
 
+def fixed_delay_ms(way: Impairment) -> float:
+    """The same without the fields that vary from packet to packet, such as jitter."""
+    return float(sum(getattr(way, n) for n in fields("delays") if n not in fields("reorders")))
+
+
 @cache
 def _lacks(names: tuple[str, ...]) -> Callable[[Impairment], bool]:
     values = attrgetter(*names)  # one call, because the simulator asks for each link of each run

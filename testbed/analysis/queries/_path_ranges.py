@@ -15,6 +15,7 @@ from typing import Any, NamedTuple
 import numpy as np
 
 from topologies.graph import PERFECT, Graph, Impairment
+from topologies.parts import _effects
 
 
 class Quantity(NamedTuple):
@@ -23,7 +24,7 @@ class Quantity(NamedTuple):
     """Of two links, as numbers or arrays."""
 
 
-DELAY_MS = Quantity(lambda link: link.delay_ms, lambda one, other: one + other)
+DELAY_MS = Quantity(_effects.fixed_delay_ms, lambda one, other: one + other)
 LOSS_RATIO = Quantity(lambda link: link.loss_ratio, lambda one, other: one + (1 - one) * other)
 RATE_MBIT = Quantity(lambda link: link.rate_mbit or np.inf, np.minimum)
 

@@ -15,6 +15,7 @@ import numpy as np
 from testbed.analysis._routed_paths import routed_paths
 from testbed.analysis.theory.target_laws import NESTED, Floats, Ints
 from topologies.graph import Graph
+from topologies.parts import _effects
 
 MOST_ROUNDS = 1000
 """An epidemic that takes longer has an infinite time."""
@@ -90,7 +91,7 @@ class _HostPaths:
             self._routed[:, place] = np.transpose([paths.arriving[-1], paths.delay_ms])
         self._from, self._to = np.array([graph.sender_group, graph.receiver_group])
         self._send, self._receive = (
-            np.array([(1 - way.loss_ratio, way.delay_ms) for way in ways])
+            np.array([(1 - way.loss_ratio, _effects.fixed_delay_ms(way)) for way in ways])
             for ways in zip(*((host.send, host.receive) for host in graph.hosts), strict=True)
         )
 

@@ -14,6 +14,7 @@ from testbed.analysis.summaries._equal_terms import round_words
 from testbed.analysis.verdicts.selection import Arm
 from testbed.experiment.faults import Fault
 from testbed.reports.plots import _frame, _style
+from topologies.parts import _effects
 
 _STATED = {
     "topology": "{}",
@@ -59,7 +60,7 @@ def conditions(
     if len(controls) == 1 and UNRECORDED not in controls:
         words.append(f"{controls.pop()} for any TCP")
     words.append(re.sub("the faults? .*", "faults", loss_in_words(cells)))  # they are named below
-    if delay_ms := max(impairment.delay_ms for cell in cells for impairment in cell.impairments):
+    if delay_ms := max(_effects.fixed_delay_ms(way) for cell in cells for way in cell.impairments):
         words.append(f"up to {delay_ms:.4g} ms on a link")
     if any(cell.has_queues for cell in cells):
         words.append("links with a rate or a queue")

@@ -60,3 +60,8 @@ def test_a_fast_path_takes_only_its_fields_and_their_refinements():
 
 def test_all_delays_are_in_ms():
     assert all(name.endswith("_ms") for name in _effects.fields("delays"))
+
+
+@pytest.mark.parametrize("name", sorted({*_effects.fields("delays")} - {"jitter_ms"}))
+def test_the_fixed_delay_has_each_delay_but_jitter(name):
+    assert _effects.fixed_delay_ms(Impairment(**{name: 7.0, "jitter_ms": 2.0})) == 7
