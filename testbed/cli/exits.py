@@ -130,7 +130,10 @@ def print_json(document: dict[str, Any]) -> None:
 
 
 def catch_user_errors(work: Callable[[], Any]) -> int:
-    """Does the work. Turns an error that the user can correct into one line and an exit code."""
+    """Does the work. Turns an error that the user can correct into one line and an exit code.
+
+    A `SystemExit` passes. Commands and the Python functions make an error of a plug-in's exit.
+    """
     from agents.options import OptionError
     from topologies.graph import GraphError
 

@@ -18,9 +18,9 @@ from functools import partial
 from agents.runtime.error_location import describe_error_in
 from testbed.errors import TestbedError
 
-
-class _SignalExit(SystemExit):
-    """The exit of a signal handler, which may have interrupted a plug-in."""
+_FROM_SIGNAL = "_testbed_from_signal"
+"""An attribute of the exit of a signal handler, which may have interrupted a plug-in. A class of
+ours would not do: the program may wait for its own subclass of `SystemExit`."""
 
 
 @contextmanager
@@ -29,9 +29,11 @@ def as_error() -> Iterator[None]:
     try:
         with _signal_exits_marked():
             yield
-    except (_SignalExit, TestbedError):  # `UnsupportedSystem` is also a `SystemExit`
+    except TestbedError:  # `UnsupportedSystem` is also a `SystemExit`
         raise
     except SystemExit as end:
+        if hasattr(end, _FROM_SIGNAL):
+            raise
         if end.code and isinstance(end.__context__, BrokenPipeError):  # Rich exits then
             raise
         reason = describe_error_in(end, _file_to_name(end))
@@ -42,7 +44,7 @@ def as_error() -> Iterator[None]:
 
 @contextmanager
 def _signal_exits_marked() -> Iterator[None]:
-    """Makes the handlers that a program has set raise `_SignalExit` if they exit."""
+    """Wraps the handlers that a program has set, so that their exits have `_FROM_SIGNAL`."""
     wrapped = []
     try:
         if threading.current_thread() is threading.main_thread():
@@ -63,7 +65,8 @@ def _call_handler(handler: Callable[..., object], *arguments: object) -> None:
     try:
         handler(*arguments)
     except SystemExit as end:
-        raise _SignalExit(end.code) from end
+        setattr(end, _FROM_SIGNAL, True)
+        raise
 
 
 def _file_to_name(end: SystemExit) -> str:

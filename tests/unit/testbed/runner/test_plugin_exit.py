@@ -86,6 +86,22 @@ def test_the_callers_signal_handler_still_ends_the_program(method, handler, tmp_
         signal.signal(signal.SIGUSR1, former)
 
 
+def test_the_caller_gets_the_very_exit_that_its_handler_raised(tmp_path: Path) -> None:
+    class Shutdown(SystemExit):
+        pass
+
+    def handler(*_: object) -> None:
+        raise Shutdown
+
+    file = protocol(tmp_path, "import", "signal.raise_signal(signal.SIGUSR1)")
+    former = signal.signal(signal.SIGUSR1, handler)
+    try:
+        with pytest.raises(Shutdown):
+            testbed.simulate("latency", protocols=file, nodes=8, results=tmp_path)
+    finally:
+        signal.signal(signal.SIGUSR1, former)
+
+
 def test_a_program_has_its_signal_handler_back_afterwards(tmp_path: Path) -> None:
     former = signal.signal(signal.SIGUSR1, print)
     try:
