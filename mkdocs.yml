@@ -13,6 +13,7 @@ theme:
   palette:
     - {media: "(prefers-color-scheme: light)", scheme: default, primary: blue grey}
     - {media: "(prefers-color-scheme: dark)", scheme: slate, primary: blue grey}
+extra_css: [tables.css]
 plugins: [search]
 markdown_extensions:
   - toc: {permalink: true}
