@@ -519,4 +519,4 @@ def _read_overlay(path: str, nodes: int) -> tuple[tuple[int, ...], ...]:
 
 def watch() -> Watchdog:
     """Makes a watch that interrupts calls of protocols that hang."""
-    return Watchdog(ProtocolRun._call, ProtocolRun._do)
+    return Watchdog(ProtocolRun._call, ProtocolRun._do, ProtocolRun._send)

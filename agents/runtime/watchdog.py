@@ -17,6 +17,10 @@ LOOKS = 4
 """The timer follows the clock, so it also ends a call that sleeps. A process that has no processor
 misses looks, so a pause of the machine counts as one."""
 
+_AGAIN_S = 0.001
+"""The time to the next look if an overdue call is in the driver's own work. A protocol that sends
+without end is there most of the time."""
+
 
 class Hung(BaseException):
     """A call took too long. It is not an `Exception`, so that a protocol's `except Exception` does
@@ -24,12 +28,12 @@ class Hung(BaseException):
 
 
 class Watchdog:
-    """Watches the calls that one function makes. `driver` is the function in which the driver does
-    its own work."""
+    """Watches the calls that one function makes. In the functions `driver` and `others`, the driver
+    does its own work."""
 
-    def __init__(self, function: object, driver: object) -> None:
+    def __init__(self, function: object, driver: object, *others: object) -> None:
         self._call = getattr(function, "__code__", None)
-        self._driver = getattr(driver, "__code__", None)
+        self._driver = [getattr(each, "__code__", None) for each in (driver, *others)]
         self._seen: FrameType | None = None
         self._looks = 0
 
@@ -46,6 +50,10 @@ class Watchdog:
             self._seen, self._looks = frame, 0
             return
         self._looks += 1
-        if self._looks >= LOOKS and inner is not None and inner.f_code is not self._driver:
+        if self._looks < LOOKS:
+            return
+        if inner is not None and inner.f_code in self._driver:
+            signal.setitimer(signal.ITIMER_REAL, _AGAIN_S, LOOK_S)
+        else:
             self._seen = None
             raise Hung(f"one call took over {LOOK_S * LOOKS:.0f} s; return sooner")
