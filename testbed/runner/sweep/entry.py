@@ -131,6 +131,8 @@ def prepare(
         )
         for point in points
     ]
+    if not simulated:
+        _skipping.check(cell for _, each in loaded for cell in each.cells)
     evidence = SIMULATED if simulated else EMULATED
     return replace(plans.make(loaded, seed=seed, evidence=evidence), random=number is not None)
 

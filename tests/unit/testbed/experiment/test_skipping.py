@@ -7,6 +7,7 @@ from testbed.errors import UsageError
 from testbed.experiment import _skipping
 from testbed.progress import Progress
 from testbed.runner import emulation
+from testbed.runner.sweep.entry import prepare
 
 
 def loaded(name, *settings):
@@ -39,3 +40,8 @@ def test_a_capture_needs_real_time_but_loss_and_dead_hosts_do_not():
     _skipping.check(cells)
     with pytest.raises(UsageError, match="--pcap needs real time"):
         _skipping.check(cells, pcap=True)
+
+
+def test_a_sweep_is_refused_before_its_first_trial():
+    with pytest.raises(UsageError, match="delay_ms needs real time"):
+        prepare("latency", over=["core_delay_ms=0,5"], settings=["nodes=8", "clock=skip"], seed=1)
