@@ -23,8 +23,8 @@ from testbed.records.tables import RunTables
 EXPERIMENT = "real_time"
 """The name of the experiment with the copies."""
 
-MARGIN = MAX_LATE_SHARE / 2
-"""As a share of the value. In real time, a round may begin up to a tenth of a round late."""
+MARGIN = 0.05
+"""As a share of the value. For rounds, the margin is at least the lateness that a run may have."""
 
 ERROR_RATE = 0.001
 """For all comparisons of a validation together, as for its checks of targets."""
@@ -68,18 +68,20 @@ def _compare(real: RunTables, index: int, tables: Sequence[RunTables]) -> Compar
     for skipped, other in _originals(cell, tables) if _is_healthy(real, index) else ():
         if found := (_loads if saturated else _rounds)(skipped, other, real, index):
             value, difference = found
-            p = difference.p_outside(-MARGIN * value, MARGIN * value)
-            disagrees = p <= ERROR_RATE / len(cells)
+            margin = max(MARGIN * value, 0 if saturated else MAX_LATE_SHARE)
+            disagrees = difference.p_outside(-margin, margin) <= ERROR_RATE / len(cells)
             return Comparison(*subject, value, value + difference.value, disagrees)
     return Comparison(*subject)
 
 
 def _originals(cell: Conditions, tables: Sequence[RunTables]) -> Iterator[tuple[RunTables, int]]:
+    """The cells of which this one is a copy, if they really skipped and may be judged."""
     for each in tables:
+        fell_back = {entry["cell"] for entry in each.health.get("in_real_time", ())}
         for index, other in cell_conditions.of(each).items():
             if not other.skips_idle_time or cell_conditions.differences([cell, other], ["clock"]):
                 continue
-            if _is_healthy(each, index):
+            if index not in fell_back and _is_healthy(each, index):
                 yield each, index
 
 

@@ -17,6 +17,8 @@ from testbed.experiment.programs import catalog
 from testbed.records.fidelity import health
 from testbed.records.tables import RunTables
 from testbed.reports import _clock_lines
+from testbed.runner.emulation import _skipping_pace
+from testbed.runner.emulation.load_control import LIGHT
 
 NODES, RUNS, ROUNDS, DATAGRAMS_PER_S = 16, 40, 200, 6000
 """The size and pace of a cell in real time. It takes about a second, and half a processor."""
@@ -30,7 +32,18 @@ def obstacle(experiments: Iterable[Experiment]) -> str:
     """Why a quick validation keeps real time; empty if it skips. Claims compare cells with each
     other, so all cells get the same clock."""
     cells = (cell for each in experiments for cell in each.cells)
-    return next(filter(None, (_skipping.obstacle(c) or _depends_on_pace(c) for c in cells)), "")
+    checks = _skipping.obstacle, _depends_on_pace, _overloads_one_process
+    return next(filter(None, (check(cell) for cell in cells for check in checks)), "")
+
+
+def _overloads_one_process(cell: Cell) -> str:
+    """A pace of the user's that needs the processes of all processors, as real time has them."""
+    paced = _skipping_pace.paced(cell).run
+    a_round = cell.nodes * int(cell.options.get("fan_out", 1)) * (paced.concurrent or 1)
+    a_second = round(a_round / paced.planned_round_s)
+    if (cell.run.round_s or cell.run.concurrent) and a_second > LIGHT:
+        return f"a pace of {a_second:,} datagrams a second"
+    return ""
 
 
 def _depends_on_pace(cell: Cell) -> str:
@@ -125,10 +138,9 @@ def _disagreement(tables: Sequence[RunTables]) -> str:
 
 def notes(tables: Sequence[RunTables], obstacle: str) -> list[str]:
     """The lines on the clock, for the screen and the page."""
-    if obstacle:
-        return [f"Hosts did not skip their idle time, because {obstacle} needs real time."]
     if not (comparisons := _real_time.compare(tables)):
-        return []
+        line = f"Hosts did not skip their idle time, because {obstacle} needs real time."
+        return [line] if obstacle else []
     result = "Real time agrees"
     if any(each.disagrees for each in comparisons):
         result = "Real time disagrees"

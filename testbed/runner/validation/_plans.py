@@ -216,7 +216,8 @@ def make(
         steps = [_without_repeated_cells(step, wanted, run) for step in steps]
     _skipping.check(cell for step in steps for cell in step.experiment.cells)
     obstacle = ""
-    if variant == "quick" and not any(map(_clocks.is_chosen_by, settings)):
+    in_a_file = any("clock" in read[name].run for name in run)
+    if variant == "quick" and not (in_a_file or any(map(_clocks.is_chosen_by, settings))):
         obstacle = _clocks.obstacle(step.experiment for step in steps)
         if not obstacle:
             steps = [replace(step, experiment=_clocks.skipping(step.experiment)) for step in steps]

@@ -10,6 +10,7 @@ from testbed.analysis import claims
 from testbed.analysis.queries import cell_conditions
 from testbed.analysis.verdicts import _real_time
 from testbed.errors import UsageError
+from testbed.experiment import experiment_file
 from testbed.progress import Progress
 from testbed.records import run_directory
 from testbed.reports import _clock_lines
@@ -25,6 +26,7 @@ from testbed.runner.validation import _clocks, _plans
         ("quick", "clock=real", "real", ""),
         ("quick", "core_delay_ms=0,5", "real", "a link with delay_ms"),
         ("quick", "check_ms=5", "real", "check_ms with round_s = auto"),
+        ("quick", "round_s=0.1", "skip", ""),
         ("default", "loss_ratio=0", "real", ""),
         ("default", "clock=skip", "skip", ""),
     ],
@@ -34,6 +36,19 @@ def test_only_the_quick_validation_skips_unasked(variant, setting, clock, why):
     assert (plan.clock, plan.needs_real_time) == (clock, why)
     first, second = ([step.name for step in plan.steps_of(["latency"], look)] for look in (0, 1))
     assert ("real_time" in first) == (clock == "skip") and second == ["latency, look 2"]
+
+
+@pytest.mark.parametrize("setting", ["round_s=0.05", "concurrent=40"])
+def test_a_pace_that_overloads_one_process_keeps_real_time(setting):
+    plan = _plans.make(["C11"], "quick", ["nodes=128", setting], {})
+    assert (plan.clock, plan.needs_real_time) == ("real", "a pace of 5,120 datagrams a second")
+
+
+def test_the_clock_of_an_experiment_file_takes_effect(tmp_path, monkeypatch):
+    text = (experiment_file.FOLDER / "latency.toml").read_text()
+    (tmp_path / "latency.toml").write_text(text.replace("[run]\n", '[run]\nclock = "real"\n'))
+    monkeypatch.setattr(experiment_file, "FOLDER", tmp_path)
+    assert _plans.make(["C1"], "quick", ["nodes=8"], {}).clock == "real"
 
 
 def test_a_validation_that_is_told_to_skip_refuses_delays():
@@ -93,3 +108,18 @@ def test_void_runs_in_real_time_neither_agree_nor_disagree(runs, cause):
     head, figures = _clocks.notes([*runs[:2], real], "")
     assert "agrees" not in head and "rounds not compared" in figures
     assert _clocks.counts_for_health(real) == (cause == "failed")
+
+
+@pytest.mark.parametrize(("late_rounds", "disagrees"), [(0.05, False), (0.15, True)])
+def test_a_protocol_that_waits_for_no_round_may_be_a_little_late(runs, late_rounds, disagrees):
+    skipped, real = deepcopy(runs[0]), deepcopy(runs[2])
+    skipped.deliveries["time_ns"] = 1_000_000
+    real.deliveries["time_ns"] = late_rounds * real.runs["round_s"].iloc[0] * 1e9
+    assert _real_time.compare([skipped, real])[0].disagrees == disagrees
+
+
+def test_real_time_is_not_compared_with_itself(runs):
+    cells = [{"cell": 0, "name": "push, 8 nodes", "reason": "the clock jumped"}]
+    fell_back = replace(runs[0], health={**runs[0].health, "in_real_time": cells})
+    head, figures, why = _clocks.notes([fell_back, *runs[1:]], "")
+    assert "agrees" not in head and "rounds not compared" in figures and "jumped" in why
