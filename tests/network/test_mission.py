@@ -34,10 +34,11 @@ def test_the_testbed_finds_no_obstacle_where_the_machine_has_namespaces() -> Non
     assert abilities.obstacle() is None
 
 
-def test_latency_and_load_hold_on_a_hierarchy_with_loss(tmp_path: Path) -> None:
-    validation = validate(
-        ["C1", "C11", "C12"], tmp_path, topology="hierarchy", loss_ratio=0.2, nodes=SIZES
-    )
+@pytest.mark.parametrize("clock", ["real", pytest.param("skip", marks=pytest.mark.long)])
+def test_latency_and_load_hold_on_a_hierarchy_with_loss(tmp_path: Path, clock: str) -> None:
+    network = {"topology": "hierarchy", "loss_ratio": 0.2, "nodes": SIZES}
+    validation = validate(["C1", "C11", "C12"], tmp_path, clock=clock, **network)
+    assert ("Real time agrees" in " ".join(validation.notes)) == (clock == "skip")
     rows = {(row.claim, row.part): row for row in validation.verdicts if row.evidence == "emulated"}
     assert {("C1", "form"), ("C1", "check: time"), ("C1", "check: sends")} <= {*rows}
     assert {("C11", "form"), ("C11", "constant"), ("C12", "load: constant")} <= {*rows}
