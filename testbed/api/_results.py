@@ -390,9 +390,10 @@ def _count(number: int, noun: str) -> str:
 
 
 def read(folder: Path, notes: Sequence[str] = ()) -> Result | Validation | Sweep:
-    """The result that a folder holds. Raises `RunError` if the folder is damaged."""
+    """The result that a folder holds. Without the `notes` of the call that made it, it gets the
+    notes on its clock. Raises `RunError` if the folder is damaged."""
     from testbed.records import run_directory, schema_checks
-    from testbed.reports import redraw
+    from testbed.reports import _clock_lines, redraw
 
     if (folder / run_directory.SWEEP).is_file():
         return _sweep(folder, notes)
@@ -400,14 +401,17 @@ def read(folder: Path, notes: Sequence[str] = ()) -> Result | Validation | Sweep
         return _experiment(folder, notes)
     health = schema_checks.document(folder / "health.json")
     schema_checks.health(health, folder / "health.json")
+    notes = notes or _clock_lines.of_validation(schema_checks.document(folder / "manifest.json"))
     return Validation(folder, _verdicts(folder), (*_unhealthy([health]), *notes))
 
 
 def _experiment(folder: Path, notes: Sequence[str] = ()) -> Result:
     from testbed.analysis.summaries import cell_summary
     from testbed.records import run_directory
+    from testbed.reports import _clock_lines
 
     tables = run_directory.load(folder)
+    notes = notes or tuple(_clock_lines.of_runs([tables]))
     return Result(folder, tables, _verdicts(folder), cell_summary.rows(tables), notes)
 
 
@@ -420,9 +424,11 @@ def _verdicts(folder: Path) -> list[Verdict]:
 
 def _sweep(folder: Path, notes: Sequence[str]) -> Sweep:
     from testbed.records import run_directory
+    from testbed.reports import _clock_lines
 
     planned, finished = run_directory.trials(folder)
     trials = [_experiment(path) for _, path in finished]
+    notes = notes or _clock_lines.of_runs([each.tables for each in trials])
     if len(trials) < planned:
         notes = (f"unfinished: {len(trials)} of {planned} trials are complete", *notes)
     unhealthy = _unhealthy(each.tables.health for each in trials)

@@ -24,6 +24,10 @@ def of_cells(skipping: Sequence[bool], health: Iterable[Mapping[str, Any]]) -> l
     return [line, *fallbacks(health)]
 
 
+def of_validation(manifest: Mapping[str, Any]) -> list[str]:
+    return [*map(str, manifest.get("clock_notes") or ())]
+
+
 def fallbacks(health: Iterable[Mapping[str, Any]]) -> list[str]:
     """A line for each reason why cells that were to skip ran in real time."""
     names: dict[str, list[str]] = {}

@@ -6,6 +6,7 @@ from pathlib import Path
 
 import pytest
 
+import testbed
 from testbed import experiment
 from testbed.analysis import metrics
 from testbed.emulator.hosts import _hang_detector, _skipping_fleet
@@ -77,6 +78,7 @@ def test_lost_datagrams_and_dead_hosts_do_not_hold_the_clock(tmp_path):
     tables = run(tmp_path, "half_the_nodes_die", "loss_ratio=0.5", "repeats=6")
     assert tables.health["ok"] and not tables.health["in_real_time"]
     assert tables.deliveries.groupby("run").size().tolist() == [4] * 6
+    assert "clock = skip" in testbed.load(tmp_path / "half_the_nodes_die" / "latest").notes[0]
 
 
 def test_the_kernel_counts_each_period_of_the_agents_clock(tmp_path):

@@ -270,7 +270,7 @@ def of(run_dir: Path) -> tuple[Content, list[RunTables]]:
 
 def _clock_note(manifest: Mapping[str, Any]) -> list[str]:
     """A validation's lines on its clock, as one paragraph."""
-    lines = [str(line).strip() for line in manifest.get("clock_notes") or ()]
+    lines = [line.strip() for line in _clock_lines.of_validation(manifest)]
     return [f"{lines[0]} {'; '.join(lines[1:])}."] if lines[1:] else lines
 
 

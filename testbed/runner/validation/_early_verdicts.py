@@ -24,8 +24,9 @@ from testbed.simulator.oracles import reference
 
 @dataclass
 class EarlyVerdicts:
-    """The verdicts that were printed."""
+    """The verdicts that were printed. The first one says if hosts skip their idle time."""
 
+    clock: str = "real"
     _printed: dict[str, list[str]] = field(default_factory=dict)
 
     def update(self, family: Family, decided: Sequence[str], progress: Progress) -> None:
@@ -34,7 +35,8 @@ class EarlyVerdicts:
             now, sentence = status(claim, family.rows.values()), family.sentence(claim)
             printed = self._printed.get(claim)
             if not printed and sentence in decided:
-                progress.say(sentence)
+                names_clock = self.clock == "skip" and not self._printed
+                progress.say(sentence + " (idle time skipped)" * names_clock)
                 self._printed[claim] = [now]
             elif printed and printed[-1] != now:
                 progress.say(_correction(printed[-1], now))

@@ -222,7 +222,10 @@ class PlanExecutor:
     crew: ClusterWorkers | None = None
     pace: LoadController = field(default_factory=LoadController)
     _read: dict[str, RunTables] = field(default_factory=dict)
-    _early: EarlyVerdicts = field(default_factory=EarlyVerdicts, init=False)
+
+    @cached_property
+    def _early(self) -> EarlyVerdicts:
+        return EarlyVerdicts(self.plan.clock)
 
     @cached_property
     def _workers(self) -> int:

@@ -12,6 +12,7 @@ from typing import Any
 
 import pytest
 
+import testbed
 from testbed import machine
 from testbed.analysis.verdicts.verdict import INCONCLUSIVE
 from testbed.experiment import Experiment
@@ -76,6 +77,7 @@ def test_two_processors_find_what_one_finds(
     one = judged(tmp_path)
     assert [row.row() for row in one.verdicts] == [row.row() for row in two.verdicts]
     assert str(one.summary) == str(two.summary)
+    assert "clock = skip" in testbed.load(two.run_dir).notes[0]
 
 
 def test_the_first_verdict_and_its_plot_wait_for_no_other_experiment_and_survive_ctrl_c(
@@ -93,7 +95,7 @@ def test_the_first_verdict_and_its_plot_wait_for_no_other_experiment_and_survive
     hosts.before["core_load"] = lambda: (signal.alarm(PATIENCE_S), signal.pause())
     with pytest.raises(KeyboardInterrupt) as stop:
         judged(tmp_path, progress=Impatient(), settings=settings)
-    assert said[0].startswith("C1 holds")
+    assert said[0].startswith("C1 holds") and said[0].endswith("(idle time skipped)")
     assert Path(said[1].removeprefix("  Plot: ")).read_bytes().startswith(b"\x89PNG")
     assert "latency" in stop.value.args and "core_load" not in stop.value.args
     hosts.before = {}
