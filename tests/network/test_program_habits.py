@@ -24,6 +24,7 @@ pytestmark = [
     pytest.mark.in_lab,
     pytest.mark.filterwarnings("ignore:.*round_s = 0.2 is unused"),
     pytest.mark.filterwarnings("error:.*(nothing has spread|in blocks|pseudo-terminal|broadcasts)"),
+    pytest.mark.filterwarnings("error:.*only with its next output"),
 ]
 
 SOURCES = Path(__file__).parents[1] / "data/programs"
@@ -77,6 +78,8 @@ HABITS = {
     "colours": ({PRINT: r'print(f"> \r\033[K\033[1;32mgot {id}\033[0m\r")'}, ""),
     "silent source": ({PRINT: f"source is udp and {PRINT}"}, ""),
     "own ids": ({"input()": 'input()[::-1]; print("made", id)'}, SENT),
+    "input from a terminal": ({BIND: f"assert sys.stdin.isatty(); {BIND}"}, "interactive = true"),
+    "a prompt": ({BIND: f"assert input() == socket.gethostname(); {BIND}"}, "first_input='{name}'"),
     "no terminal": ({PRINT: f"sys.stdout.isatty() or {PRINT}"}, "terminal = false"),
     "log as in a pipe": ({PRINT: 'sys.stderr.isatty() or print("got", id, file=sys.stderr)'}, ""),
 }
@@ -107,6 +110,15 @@ def test_a_program_with_a_buffer_of_its_own_gets_a_warning(tmp_path: Path) -> No
     }
     with pytest.warns(Notice, match="prints its deliveries in blocks"):
         assert reached_live(flood(tmp_path, changes)) == 4
+
+
+def test_newlines_before_the_text_get_a_warning(tmp_path: Path) -> None:
+    ticking = {
+        PRINT: r'print("\ngot", id, end="")',
+        "[], [])[0]": r'[], [], 0.2)[0] or print("\ntick", end="") or []',
+    }
+    with pytest.warns(Notice, match="only with its next output"):
+        assert reached_live(flood(tmp_path, ticking)) == 4
 
 
 def test_programs_run_with_a_warning_when_the_terminals_run_out(tmp_path: Path) -> None:
@@ -145,6 +157,37 @@ def test_a_mistaken_address_ends_the_wait_with_its_cause(tmp_path: Path, cause: 
 def test_a_mistaken_pattern_ends_the_experiment(tmp_path, printing, more, cause) -> None:
     with pytest.raises(errors.TestbedError, match=cause):
         play(tmp_path, flood(tmp_path, {PRINT: printing}, more), horizon_rounds=1)
+
+
+@pytest.mark.filterwarnings("ignore:.*nothing has spread")
+@pytest.mark.parametrize(
+    ("read", "cause"),
+    [("[udp]", "has not read the order"), ("[sys.stdin]", "the program there has read none")],
+)
+def test_unread_input_ends_the_experiment(tmp_path: Path, read: str, cause: str) -> None:
+    changes = {"[sys.stdin, udp]": read, PRINT: f"source is udp and {PRINT}"}
+    with pytest.raises(errors.TestbedError, match=cause):
+        play(tmp_path, flood(tmp_path, changes), horizon_rounds=1)
+
+
+def test_peers_that_advertise_loopback_are_named(tmp_path: Path) -> None:
+    hello = f"[udp.sendto(b'', {PEER}) for peer in sys.argv[1:]]"
+    and_heartbeat = '[udp.sendto(each, ("127.0.0.1", 7000)) for each in (id.encode(), b"")]'
+    changes = {SEND: and_heartbeat, "seen = set()": f"seen = {{''}}; {hello}"}
+    with pytest.warns(Notice, match="to 127.0.0.1:7000, .* make it advertise"):
+        play(tmp_path, flood(tmp_path, changes), repeats=1, horizon_rounds=1)
+
+
+def test_a_host_that_hangs_after_the_first_is_named_with_its_prompt(tmp_path: Path) -> None:
+    asking = {BIND: f"socket.gethostname() == 'h1' or input('Seed?'); {BIND}"}
+    warned = pytest.warns(Notice, match=r"still waiting for h2 .* 'Seed\?' is a prompt")
+    with warned, pytest.raises(errors.TestbedError, match="not ready"):
+        play(tmp_path, flood(tmp_path, asking, "ready_s = 7"))
+
+
+def test_a_program_may_wait_for_its_next_round(tmp_path: Path) -> None:
+    to_itself = 'udp.sendto(id.encode(), ("127.0.0.1", 7000)); select.select([], [], [], 3.5)'
+    assert reached_live(flood(tmp_path, {PRINT: f"{PRINT}; {to_itself}"}, "period_s = 3.5")) == 4
 
 
 def test_a_program_that_cannot_join_is_not_waited_for(tmp_path: Path) -> None:

@@ -25,6 +25,10 @@ SAMPLE = 8
 
 PEERS = "give it the other hosts by {peers}, each_peer or {first}"
 BIND = "make it bind {address} or 0.0.0.0"
+UNREAD = (
+    "has not read the order on its standard input; give orders by a command multicast, or write "
+    "interactive = true if it only reads from a terminal"
+)
 
 
 class Certainty(Enum):
@@ -65,6 +69,8 @@ class Evidence:
                 self._carriers.add(number)
         elif not packet.is_connected:
             key = packet.address, packet.port, packet.protocol
+            if id and key in self._strays and id.encode() in self._strays[key][1].data:
+                return  # a heartbeat must not displace the multicast
             self._strays.pop(key, None)
             self._strays[key] = sender, packet
             if len(self._strays) > SAMPLE:
@@ -108,6 +114,9 @@ class Evidence:
                 sure = self._if_isolated(Certainty.UNLESS_SLOW) if is_gossip else Certainty.LIKELY
                 text = f"{sends}, which is {sender.name} itself, and nothing to other hosts"
                 yield Cause(f"{text}; {PEERS}", certain if has_id and not is_order else sure)
+            elif has_id and self.receivers and not is_order:
+                text = f"{sends}, which is {sender.name} itself, and no other host got the message"
+                yield Cause(f"{text}; make it advertise {{address}} to its peers", Certainty.LIKELY)
         elif target is None:
             if packet.is_returned:
                 lan = 'broadcasts need 255.255.255.255, or lan = "switched" and the right subnet'
@@ -159,6 +168,10 @@ class Evidence:
                 text = f"its packets arrive at {node.name}, but {no_line}; the nearest line: "
                 return Cause(f"{text}{printable(line)!r}", sure)
         node = others[0]
+        if (read := counts(node)) and not (read["InDatagrams"] or read["InSegs"]):
+            text = f"its packets arrive at {node.name}, but the program there has read none; "
+            text += "it may wait for its standard input, or its socket may take IPv6 only"
+            return Cause(text, sure if self._carriers else Certainty.POSSIBLE)
         text = f"its packets arrive at {node.name}, but no line there has the id {id}; "
         line = nearest(node.lines(), pattern or "deliver")
         text += f"the nearest line: {printable(line)!r}" if line else "it has printed nothing"
@@ -176,13 +189,14 @@ def _listens(node: HostProgram, packet: Packet) -> bool:
 
 
 def counts(node: HostProgram) -> dict[str, int]:
-    """A host's counters of IP, and as "lo" its packets on loopback. Empty without a program."""
+    """A host's counters of IP, UDP and TCP, and as "lo" its packets on loopback. Empty without a
+    program."""
     with suppress(OSError):
         if node.life is not None:
             folder = Path(f"/proc/{node.life.pid}/net")
             read = snmp.parse((folder / "snmp").read_text() + (folder / "netstat").read_text())
             looped = re.findall(r"^ *lo: *\d+ +(\d+)", (folder / "dev").read_text(), re.M)
-            return {**read["Ip"], **read["IpExt"], "lo": int(looped[0])}
+            return read["Ip"] | read["IpExt"] | read["Udp"] | read["Tcp"] | {"lo": int(looped[0])}
     return {}
 
 

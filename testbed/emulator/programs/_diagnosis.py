@@ -11,7 +11,7 @@ from pathlib import Path
 from typing import Any
 
 from testbed.emulator.programs import _terminal
-from testbed.emulator.programs._causes import Cause, Certainty, Evidence, counts
+from testbed.emulator.programs._causes import UNREAD, Cause, Certainty, Evidence, counts
 from testbed.emulator.programs._deliveries import Multicast, ProgramRun, Runs
 from testbed.emulator.programs._node import HostProgram
 from testbed.emulator.programs._packet_watch import PacketWatch
@@ -19,7 +19,8 @@ from testbed.emulator.programs._packet_watch import PacketWatch
 CHECK_NS = 1_000_000_000
 """The time between two checks. A run that is shorter proves nothing."""
 OVERDUE_NS = 2 * CHECK_NS
-"""The time after which a multicast that has reached nobody is examined."""
+"""The time after which a multicast that has reached nobody is examined. A program that only
+sends in its rounds gets at least two of them."""
 SLOW_NS = 8 * CHECK_NS
 """The time after which mere silence earns a warning. Working programs may take seconds."""
 FEWEST_BLOCKS = 3
@@ -44,7 +45,8 @@ class Diagnosis:
         """Each host's destinations and gateways, which are the same within a subnet."""
         self._crosses_routers = False
         self._said: set[object] = set()
-        self._checked_ns = self._deliveries = self._blocks = 0
+        self._checked_ns = self._deliveries = self._blocks = self._late_ends = 0
+        self._overdue_ns = max(OVERDUE_NS, 2 * (self._program.period_s or 0) * 1e9)
 
     @property
     def _is_needed(self) -> bool:
@@ -65,6 +67,9 @@ class Diagnosis:
         self._blocks += node.in_block
         if self._blocks >= FEWEST_BLOCKS and 2 * self._blocks > self._deliveries:
             self._warn("blocks", f"{node.name} {_terminal.BUFFERS}")
+        self._late_ends += node.ends_late
+        if self._late_ends >= FEWEST_BLOCKS and 2 * self._late_ends > self._deliveries:
+            self._warn("newlines", f"{node.name} {_terminal.LATE_NEWLINES}")
 
     def look(self, now_ns: int) -> None:
         """Does a little of the work. The driver calls it many times a second."""
@@ -83,7 +88,7 @@ class Diagnosis:
         if oldest and now_ns - oldest.at_ns > OVERDUE_NS:
             self._check_run(oldest, now_ns, is_over=False)
             self._check_broadcasts(oldest)
-        elif self._is_needed and not oldest and not any(node.ready for node in self._nodes):
+        elif self._is_needed and not oldest and not all(node.ready for node in self._nodes):
             self._check_start(now_ns)
 
     def end_run(self, number: int, now_ns: int) -> None:
@@ -101,10 +106,12 @@ class Diagnosis:
             return
         if now_ns - max(node.since_ns for node in started) < SLOW_NS:  # ports may still open
             return
-        if all(node.up for node in self._nodes) and (cause := self._evidence.of_network()):
+        node = next((each for each in started if not each.ready), None)
+        if node is None:
+            return
+        if any(each.up for each in started) and (cause := self._evidence.of_network()):
             self._say(cause)
-        elif "start" not in self._said:
-            node = started[0]
+        if "start" not in self._said:
             why = node.missing(len(self._nodes) - 1)
             self._warn("start", f"still waiting for {node.name} to be ready: {why}")
 
@@ -117,11 +124,15 @@ class Diagnosis:
                 self._say(cause, is_over)
             return
         source, waited_ns = self._nodes[awaited.source], now_ns - awaited.due_ns
-        is_due = waited_ns >= (CHECK_NS if is_over else OVERDUE_NS)
+        is_due = waited_ns >= (CHECK_NS if is_over else self._overdue_ns)
         if awaited.run != run.number or not is_due or not source.ready or self._paused:
             return
         id = self._runs.id_of(awaited)
         cause = self._evidence.of_network(id)
+        if not cause and source.has_unread_order:
+            has_read = self._runs.sources_report or self._runs.has_names
+            sure = Certainty.LIKELY if has_read else Certainty.UNLESS_SLOW
+            cause = Cause(f"{source.name} {UNREAD}", sure)
         if not cause and awaited in self._runs.unnamed(source.number):
             sure = Certainty.LIKELY if self._runs.has_names else Certainty.UNLESS_SLOW
             cause = Cause(f"{source.name} {source.without_id()}", sure)

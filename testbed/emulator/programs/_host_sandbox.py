@@ -22,7 +22,7 @@ from typing import NamedTuple, NoReturn
 
 from testbed.emulator.kernel import namespaces as ns
 from testbed.emulator.lab import init_process
-from testbed.emulator.programs._terminal import open_output
+from testbed.emulator.programs._terminal import open_input, open_output
 
 PAUSE, GO_ON, END = signal.SIGUSR1, signal.SIGUSR2, signal.SIGTERM
 """Signals to the first process of a host: pause all processes, continue them, end them."""
@@ -94,13 +94,15 @@ def start(
     stop: int,
     *,
     terminal: bool = False,
+    interactive: bool = False,
 ) -> RunningProgram:
     """Starts a program on a host whose network namespace the caller is in.
 
-    `stop` is the signal that ends the program. `terminal` asks for one as its standard output.
+    `stop` is the signal that ends the program. `terminal` asks for one as its standard output,
+    and `interactive` as its standard input.
     A command that cannot be run says so on its output and ends with `NOT_STARTED`.
     """
-    stdin, to_stdin = os.pipe()
+    stdin, to_stdin = open_input(interactive)
     from_stdout, stdout = open_output(terminal)
     from_stderr, stderr = os.pipe()
     from_status, status = os.pipe()

@@ -22,6 +22,7 @@ from testbed.emulator.programs._output_parser import (
     Lines,
     OutputParser,
     ProgramEvent,
+    error_line,
     nearest,
     printable,
 )
@@ -124,6 +125,9 @@ class HostProgram:
         self.lacks_terminal = False
         self.in_block = False
         """Whether the latest output looked like a full buffer."""
+        self.ends_late = False
+        """Whether it began with the overdue newline of a delivery."""
+        self._heard_ns = 0
         self._group = group
         self._lines, self._errors, self._beside = Lines(), Lines(), Lines()
         self.answers = Answers()
@@ -150,7 +154,12 @@ class HostProgram:
         stop = signal.Signals[self.program.stop]
         self.sent_bytes.resume()
         self.life = _host_sandbox.start(
-            self.place, words, self.environment(), stop, terminal=self.wants_terminal
+            self.place,
+            words,
+            self.environment(),
+            stop,
+            terminal=self.wants_terminal,
+            interactive=self.program.interactive,
         )
         self.lacks_terminal = self.wants_terminal and not os.isatty(self.life.stdout)
         for descriptor in self.life.pipes:
@@ -162,6 +171,9 @@ class HostProgram:
         self.up = self.ready = False
         self.known, self.convicted = set(), set()
         self.unsent.clear()
+        if answers := self.program.first_input.format_map(self.values):
+            self.unsent += answers.removesuffix("\n").encode() + b"\n"
+            self.feed()
         self.why = self.gone = ""
         self.since_ns = now_ns
 
@@ -220,6 +232,12 @@ class HostProgram:
         """Reads the program's output so far."""
         assert self.life is not None
         data = _terminal.read(self.life.stdout)
+        is_late = now_ns - self._heard_ns > _terminal.LATE_NEWLINE_NS
+        waiting = self._lines.unfinished(RECENT_LETTERS) if is_late and data else ""
+        self.ends_late = bool(waiting) and any(
+            event.kind == "delivered" for event in self._ear.understand(waiting)
+        )
+        self._heard_ns = now_ns if data else self._heard_ns
         yield from self._understand(self._lines.take(data), data, now_ns)
 
     def _hear_errors(self, now_ns: int) -> Iterator[ProgramEvent]:
@@ -320,7 +338,17 @@ class HostProgram:
             return f"no line of its output matches the pattern ready ({self._nearest('ready')})"
         closed = ", ".join(map(str, self.closed_ports()))
         instead = f", but has {self.open_ports_text()} (see ports)" if self.sockets() else ""
-        return f"it has not opened port {closed} (UDP or TCP){instead}"
+        prompt = printable(self._lines.unfinished(RECENT_LETTERS))
+        asks = f" (if {prompt!r} is a prompt, see first_input)" if prompt else ""
+        return f"it has not opened port {closed} (UDP or TCP){instead}{asks}"
+
+    @property
+    def has_unread_order(self) -> bool:
+        """Whether a line of `tell` still waits in its standard input. One that does not even fit
+        there voids its run instead."""
+        if self.life is None or self.program.multicast or self.unsent:
+            return False
+        return _terminal.has_unread(self.life.stdin)
 
     def without_id(self) -> str:
         """Says that the program has printed no id for a multicast."""
@@ -397,6 +425,8 @@ class HostProgram:
                 f"foreground; {self.last_words}"
             )
         how = f"exit status {status}" if status >= 0 else signal.Signals(-status).name
+        if status and (error := error_line(self.recent)) and error != self.recent[-1]:
+            how += f", after {printable(error)!r}"
         return f"{who} ended ({how}); {self.last_words}"
 
     def _open_syslog(self) -> socket.socket:

@@ -26,6 +26,10 @@ JSON_KINDS = {
 }
 """For each key of a JSON line, the pattern that means the same."""
 
+_ERROR = re.compile(
+    r"[\w.]*(Error|Exception)\b|panic: |fatal error: |thread .* panicked|\S+:\d+:in .*\)$"
+)
+
 
 class ProgramEvent(NamedTuple):
     """One fact that a program reported, such as `ready`, or `delivered` with an id."""
@@ -102,6 +106,12 @@ def nearest(lines: Sequence[str], pattern: str) -> str:
     return max(
         reversed(lines), key=lambda line: sum(map(line.lower().__contains__, groups)), default=""
     )
+
+
+def error_line(lines: Sequence[str]) -> str:
+    """The latest line that reports an uncaught error, or "". In JavaScript, Java, Go, Ruby and
+    Rust, a stack trace or a note follows that line."""
+    return next((line for line in reversed(lines) if _ERROR.match(plain(line))), "")
 
 
 def _from_json(line: str) -> Iterator[ProgramEvent]:

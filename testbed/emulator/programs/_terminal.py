@@ -2,13 +2,16 @@
 
 C, C++, Perl and Ruby write each line to a terminal at once, but collect 4 or 8 kB for a pipe. The
 other two streams stay pipes: standard error has no such buffer, and many programs change the format
-of their log, or become interactive, if these are terminals.
+of their log, or become interactive, if these are terminals. An `interactive` program gets a second
+terminal for its input.
 """
 
 from __future__ import annotations
 
 import errno
+import fcntl
 import os
+import termios
 import tty
 from contextlib import suppress
 
@@ -17,6 +20,12 @@ READ_BYTES = 1 << 16
 NONE_LEFT = (
     "got no pseudo-terminal, so it may hold its output back, and times may be too long; raise "
     "the sysctl kernel.pty.max, or flush each line and write terminal = false in its description"
+)
+LATE_NEWLINE_NS = 20_000_000
+"""A program may write a line and its newline separately, but not so far apart."""
+LATE_NEWLINES = (
+    "ends the line of a delivery only with its next output, so the times include that wait; make "
+    "it print the newline after the text"
 )
 BUFFERS = (
     "prints its deliveries in blocks of many lines, so the times probably include the wait in "
@@ -32,6 +41,17 @@ def open_output(terminal: bool) -> tuple[int, int]:
             tty.setraw(theirs)  # all bytes pass unchanged
             return ours, theirs
     return os.pipe()
+
+
+def open_input(terminal: bool) -> tuple[int, int]:
+    """The same for standard input. A raw terminal has no echo, and takes lines of any length."""
+    first, second = open_output(terminal)
+    return (second, first) if os.isatty(first) else (first, second)
+
+
+def has_unread(written: int) -> bool:
+    """Whether bytes wait in the pipe with this end (pipe(7)). A terminal does not tell."""
+    return not os.isatty(written) and any(fcntl.ioctl(written, termios.FIONREAD, bytes(4)))
 
 
 def read(source: int) -> bytes:

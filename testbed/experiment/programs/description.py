@@ -112,6 +112,8 @@ KINDS: Mapping[str, tuple[str, str]] = {
     "join": ("words", 'join = ["--join={first}"]'),
     "each_peer": ("words", 'each_peer = ["--peer", "{peer}"]'),
     "terminal": ("boolean", "terminal = false"),
+    "interactive": ("boolean", "interactive = true"),
+    "first_input": ("text", 'first_input = "{name}"'),
     "hostnames": ("text or words", 'hostnames = "vm{01..}.example.edu", or a list of names'),
     "roles": ("commands", '[roles] h1-h3 = ["--server"]'),
     "once_up": ("commands", '[once_up] h1 = ["program", "init"]'),
@@ -213,6 +215,10 @@ class Program:
     """Words that are added to `start` once for each other host."""
     terminal: bool = True
     """Whether its standard output is a terminal. That of a program that `speaks` never is."""
+    interactive: bool = False
+    """Whether its standard input is a terminal."""
+    first_input: str = ""
+    """The lines that answer its prompts after each start."""
 
     @property
     def name(self) -> str:
@@ -280,6 +286,7 @@ class Program:
             yield from ((f"{key}.{hosts}", word) for hosts in table for word in table[hosts])
         yield from ((f"files.{name}", content) for name, content in self.files.items())
         yield "tell", self.tell
+        yield "first_input", self.first_input
 
     def _code_files(self) -> list[str]:
         """The files that its commands name by a whole path."""
@@ -406,8 +413,9 @@ def read(path: Path, source: str = "") -> Program:
             )
     for key, pattern in program.patterns.items():
         _check_pattern(source, f"[patterns] {key}", pattern, GROUPS[key])
-    if program.speaks and ("sent" in program.patterns or tables.get("terminal")):
-        key = "terminal" if tables.get("terminal") else "[patterns] sent"
+    of_streams = [key for key in ("terminal", "interactive", "first_input") if tables.get(key)]
+    if program.speaks and (of_streams or "sent" in program.patterns):
+        key = of_streams[0] if of_streams else "[patterns] sent"
         raise UsageError(f"{source}: speaks and {key}; keep only one of them")
     for key, pattern in program.events.items():
         if key in GROUPS or not 0 < len(key.encode()) <= LONGEST_NAME:

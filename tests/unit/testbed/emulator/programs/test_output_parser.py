@@ -9,6 +9,7 @@ from testbed.emulator.programs._output_parser import (
     Lines,
     OutputParser,
     ProgramEvent,
+    error_line,
     printable,
 )
 
@@ -61,6 +62,20 @@ def test_a_line_means_what_json_or_a_pattern_says(line: str, said: list[ProgramE
 
 def test_without_patterns_json_is_understood() -> None:
     assert list(OutputParser({}).understand('{"deliver": "m1"}')) == DELIVERED
+
+
+@pytest.mark.parametrize(
+    ("error", "trace"),
+    [
+        ("TypeError: f is not a function", ["    at new Error (a.js:2:1)", "Node.js v18.19.0"]),
+        ('Exception in thread "main" java.net.BindException', ["\tat Node.main(Node.java:3)"]),
+        ("panic: connection refused", ["goroutine 1 [running]:", "\t/main.go:9 +0x1d"]),
+        ("a.rb:1:in `bind': in use (Errno::EADDRINUSE)", ["\tfrom a.rb:1:in `<main>'"]),
+        ("", ["Errors: 0", "usage: node PORT"]),
+    ],
+)
+def test_the_error_above_a_stack_trace_is_found(error: str, trace: list[str]) -> None:
+    assert error_line(["listening", error, *trace]) == error
 
 
 def test_last_words_are_printable_and_short() -> None:
