@@ -182,13 +182,14 @@ def run(
             trials=len(plan.trials),
             resumed=len(whole),
             rows=rows,
-            notes=[*running.notes, *_clock_notes(plan, place)],
+            notes=running.notes,
             headline=answer,
             keys=[*plan.trials[0].point],
             plots=drawn,
             networks=network_line.of_cells(
                 cell for trial in plan.trials for cell in trial.experiment.manifest()["cells"]
-            ),
+            )
+            + _clock_notes(plan, place),
         )
 
 
