@@ -2,10 +2,15 @@
 
 from __future__ import annotations
 
+import warnings
+from collections.abc import Iterable
 from dataclasses import replace
 from math import ceil
 
-from testbed.experiment import Cell
+from agents.api import Protocol
+from testbed.errors import Notice
+from testbed.experiment import Cell, _skipping
+from testbed.experiment.programs import catalog
 from testbed.experiment.replicates import concurrency
 from testbed.runner.emulation.load_control import LIGHT, LONGEST_S
 
@@ -29,3 +34,26 @@ def paced(cell: Cell) -> Cell:
     if run.kind == "saturated":
         at_once = run.concurrent or min(concurrency(cell, round_s), ceil(run.rounds / PERIODS))
     return replace(cell, run=replace(run, round_s=round_s, concurrent=at_once))
+
+
+def in_seconds(cell: Cell) -> str:
+    """The part of a cell that may not grow with a round of "auto"; empty if there is none."""
+    if cell.run.round_s:
+        return ""
+    if cell.run.check_ms:
+        return "check_ms"
+    has_timers = catalog.load(cell.protocol_source).protocol.on_timer is not Protocol.on_timer
+    return f"a timer of {cell.protocol}" if has_timers else ""
+
+
+def warn(cells: Iterable[Cell]) -> None:
+    """Warns once if the long round of "auto" can change a result."""
+    for cell in filter(_skipping.skips, cells):
+        if part := in_seconds(cell):
+            warnings.warn(
+                f"warning: with clock = skip, round_s = auto is {paced(cell).run.round_s:.3g} s, "
+                f"so {part} may last fewer rounds than in real time; set round_s to compare them",
+                Notice,
+                stacklevel=2,
+            )
+            return

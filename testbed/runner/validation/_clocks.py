@@ -7,13 +7,11 @@ from collections.abc import Iterable, Sequence
 from dataclasses import replace
 from itertools import count
 
-from agents.api import Protocol
 from testbed import _spelling
 from testbed.analysis.verdicts import _real_time
 from testbed.analysis.verdicts.verdict import INCONCLUSIVE, Finding, Verdict
 from testbed.experiment import Cell, Experiment, _skipping
 from testbed.experiment._termination import runs_until_quiet
-from testbed.experiment.programs import catalog
 from testbed.records.fidelity import health
 from testbed.records.tables import RunTables
 from testbed.reports import _clock_lines
@@ -49,11 +47,8 @@ def _overloads_one_process(cell: Cell) -> str:
 def _depends_on_pace(cell: Cell) -> str:
     """What makes a result depend on the values of "auto", which differ between the clocks."""
     run = cell.run
-    if run.round_s is None and run.check_ms:
-        return "check_ms with round_s = auto"
-    has_timers = catalog.load(cell.protocol_source).protocol.on_timer is not Protocol.on_timer
-    if run.round_s is None and has_timers:
-        return f"a timer of {cell.protocol} with round_s = auto"
+    if part := _skipping_pace.in_seconds(cell):
+        return f"{part} with round_s = auto"
     single = replace(cell, run=replace(run, kind="dissemination"))
     if run.kind == "saturated" and runs_until_quiet(single):
         return f"the load of {cell.protocol}, which stops by itself,"

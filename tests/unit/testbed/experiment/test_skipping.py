@@ -7,6 +7,7 @@ from testbed.errors import UsageError
 from testbed.experiment import _skipping
 from testbed.progress import Progress
 from testbed.runner import emulation
+from testbed.runner.emulation import _skipping_pace
 from testbed.runner.sweep.entry import prepare
 
 
@@ -45,3 +46,14 @@ def test_a_capture_needs_real_time_but_loss_and_dead_hosts_do_not():
 def test_a_sweep_is_refused_before_its_first_trial():
     with pytest.raises(UsageError, match="delay_ms needs real time"):
         prepare("latency", over=["core_delay_ms=0,5"], settings=["nodes=8", "clock=skip"], seed=1)
+
+
+@pytest.mark.parametrize(
+    ("setting", "part"), [("check_ms=100", "check_ms"), ("protocol=plumtree", "timer of plumtree")]
+)
+def test_an_automatic_round_beside_times_in_seconds_gets_a_warning(setting, part, recwarn):
+    _skipping_pace.warn(loaded("latency", setting).cells)
+    _skipping_pace.warn(loaded("latency", "round_s=auto").cells)
+    assert not recwarn
+    _skipping_pace.warn(loaded("latency", setting, "round_s=auto").cells)
+    assert f"{part} may last fewer rounds" in str(recwarn.pop().message)
