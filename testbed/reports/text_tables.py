@@ -188,6 +188,7 @@ def not_compared(found: Comparison) -> list[str]:
     return [
         *alone,
         *found._unmeasurable,
+        *(f"{side}: hosts skipped their idle time (clock = skip)" for side in found._skipping),
         *(f"{wording.metric(name)}: {never}" for name in found.never),
         *dict.fromkeys(
             f"{row.label}: {once}" for row in found.rows if row.comparable and not row.tested

@@ -117,6 +117,8 @@ class Comparison:
     """What a reader wants to know first: which one is better, and at what cost."""
     _unmeasurable: tuple[str, ...] = ()
     """Sentences on the loads of programs that are left out."""
+    _skipping: tuple[str, ...] = ()
+    """The sides whose hosts skipped idle time, unless `changed` has the clock."""
 
     @property
     def told(self) -> dict[str, tuple[Any, Any]]:
@@ -199,7 +201,13 @@ def compare(first: Group, second: Group, wanted: Sequence[str]) -> Comparison:
     answer = _headline(labels, [ones[a] for a in sorted(sides_of)], sides_of, by_cell)
     missing = _equal_terms.unmeasurable_loads([row for pair in sides_of.values() for row in pair])
     unsaid = tuple(text for text in missing if text.lower() not in answer.lower())
-    return Comparison(names, changed, rows, alone, tuple(never), answer, unsaid)
+    skipping = tuple(
+        labels[side]
+        for side, group in enumerate((first, second))
+        if "clock" not in changed
+        and any(cell_conditions.of(group.tables)[pair[side]].skips_idle_time for pair in pairs)
+    )
+    return Comparison(names, changed, rows, alone, tuple(never), answer, unsaid, skipping)
 
 
 def load_metrics(groups: Sequence[Group], rows: Sequence[figures.Row]) -> list[str]:

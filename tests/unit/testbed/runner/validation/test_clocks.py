@@ -8,12 +8,13 @@ import pytest
 from testbed import experiment
 from testbed.analysis import claims
 from testbed.analysis.queries import cell_conditions
+from testbed.analysis.summaries import differences
 from testbed.analysis.verdicts import _real_time
 from testbed.errors import UsageError
 from testbed.experiment import experiment_file
 from testbed.progress import Progress
 from testbed.records import run_directory
-from testbed.reports import _clock_lines
+from testbed.reports import _clock_lines, text_tables
 from testbed.reports.plots import _captions
 from testbed.runner import simulation
 from testbed.runner.validation import _clocks, _plans
@@ -123,3 +124,12 @@ def test_real_time_is_not_compared_with_itself(runs):
     fell_back = replace(runs[0], health={**runs[0].health, "in_real_time": cells})
     head, figures, why = _clocks.notes([fell_back, *runs[1:]], "")
     assert "agrees" not in head and "rounds not compared" in figures and "jumped" in why
+
+
+@pytest.mark.long
+@pytest.mark.parametrize(("evidence", "sides"), [("simulated", "A"), ("emulated", "AB")])
+def test_a_comparison_names_the_sides_that_skipped(runs, evidence, sides):
+    other = replace(runs[0], manifest={**runs[0].manifest, "evidence": evidence})
+    groups = differences.Group("one", runs[0]), differences.Group("other", other)
+    lines = text_tables.not_compared(differences.compare(*groups, ["rounds_to_all"]))
+    assert [line[0] for line in lines if "clock = skip" in line] == [*sides]
