@@ -597,7 +597,9 @@ class Headline:
         ]
         require(any(shows(amount, each) for each in waiting_kb), f"it was {waiting_kb}")
 
-    def _unclear(self, nouns: str) -> None:
+    def _unclear(self, name: str | None, nouns: str) -> None:
+        protocols = {cell.protocol for cell in self.about}
+        require(not name or protocols == {name.split()[0]}, f"it follows {protocols}")
         for noun in _items(nouns):
             require(self.samples[noun].keys() >= set(self.about), f"no {noun} was stated")
             _check_unclear([self.samples[noun][cell] for cell in self.about])
@@ -645,7 +647,7 @@ class Headline:
         rf"about {NUMBER} more runs of each would decide": _more_runs,
         rf"({NAME}) was the (fastest|cheapest)( of these)?(?: {tables.UNTIL})?": _winner,
         f"none(?: of these)? was clearly the fastest( in so few runs)?(?:: {ENDS})?": _no_winner,
-        "the difference in (.+) may be chance": _unclear,
+        f"(?:for ({NAME}), )?the difference in (.+) may be chance": _unclear,
         "each figure is from one run": _single_runs,
         "some runs between these two fell short": _between,
         f"runs fell short({SETTINGS}), but not({SETTINGS})": _threshold,

@@ -72,7 +72,12 @@ def of(
     elif _remarks.load_is_answer(rows, shown, swept):
         sentences = _remarks.of(rows, [], shown, swept)
     elif parts := _parts(rows, swept, shown):
-        sentences = [text for cells, stated in parts for text in _answer(cells, stated, gaps or {})]
+        several = len({_subject(cells) for cells, _ in parts}) > 1
+        sentences = [
+            text
+            for cells, stated in parts
+            for text in _answer(cells, stated, gaps or {}, _subject(cells) * several)
+        ]
         answered = _distinct(_ends(cells) for cells, _ in parts)
         sentences += _remarks.of(rows, answered, shown, swept)
     else:
@@ -185,17 +190,23 @@ def _between(series: Varied, shown: Figures) -> Iterator[str]:
         yield f"runs fell short {series.values[short]}, but not {series.values[enough]}"
 
 
-def _answer(series: Varied, shown: Figures, gaps: _Gaps) -> list[str]:
+def _subject(cells: Varied) -> str:
+    """The one protocol that a part of an answer is about; empty if it compares several."""
+    protocol, *others = {row["protocol"] for row in cells.rows}
+    return cells.names[0] if cells.setting else "" if others else protocol
+
+
+def _answer(series: Varied, shown: Figures, gaps: _Gaps, about: str) -> list[str]:
     cells = _ends(series)
     rows, shown = cells.rows, shown.narrowed(cells.rows)
     if len(rows) != 2:
-        first, *more = _groups(cells, shown)
+        first, *more = _groups(cells, shown, about)
     elif not any(cells.values) and (rivals := [*_rivals(cells, shown, gaps)]):
         first, *more = rivals
         if not gaps:  # a comparison has tests of its own
-            more += _chance(rows, replace(shown, time=None))
+            more += _chance(rows, replace(shown, time=None), about)
     else:
-        first, *more = _two(cells, shown)
+        first, *more = _two(cells, shown, about)
     if series.setting:
         more += _between(series, shown)
     has_size = cells.setting == "nodes" or f"{rows[0]['nodes']:,} hosts" in _did(shown, rows[:1])
@@ -204,7 +215,7 @@ def _answer(series: Varied, shown: Figures, gaps: _Gaps) -> list[str]:
     return [f"{held}, {first}" if held else first, *more]
 
 
-def _groups(cells: Varied, shown: Figures) -> Iterator[str]:
+def _groups(cells: Varied, shown: Figures, about: str) -> Iterator[str]:
     """One result for the cells that missed no host, with their winners, and one for the others."""
     rows = dict(zip(cells.names, cells.rows, strict=True))
     protocols = {row["protocol"] for row in cells.rows}
@@ -220,7 +231,7 @@ def _groups(cells: Varied, shown: Figures) -> Iterator[str]:
         yield f"{subject} {_result(stated, [*group.values()])}"
         if len(group) > 1 and _can_be_ranked(shown, [*group.values()]):
             yield from _winners(group, shown, " of these" * is_part)
-    yield from _chance(cells.rows, replace(shown, time=None, cost=None))
+    yield from _chance(cells.rows, replace(shown, time=None, cost=None), about)
 
 
 def _winners(rows: Mapping[str, Row], shown: Figures, among: str) -> Iterator[str]:
@@ -245,7 +256,7 @@ def _winners(rows: Mapping[str, Row], shown: Figures, among: str) -> Iterator[st
             yield text
 
 
-def _two(cells: Varied, shown: Figures) -> Iterator[str]:
+def _two(cells: Varied, shown: Figures, about: str) -> Iterator[str]:
     """Two results side by side. The second one leaves out words of the first one."""
     assert shown.topic is not None
     did = [_did(shown, [row]) for row in cells.rows]
@@ -267,7 +278,7 @@ def _two(cells: Varied, shown: Figures) -> Iterator[str]:
     yield ", and ".join(map(_join, names, did, times, values))
     if cost := _cost(shown, cells.rows):
         yield f"that cost {cost}"
-    yield from _chance(cells.rows, shown)
+    yield from _chance(cells.rows, shown, about)
 
 
 def _rivals(cells: Varied, shown: Figures, gaps: _Gaps) -> Iterator[str]:
@@ -301,8 +312,9 @@ def _can_be_ranked(shown: Figures, rows: Sequence[Row]) -> bool:
     return len(tasks) == 1 and bool(_time(shown, rows)) and min(map(healthy, rows)) > 1
 
 
-def _chance(rows: Sequence[Row], shown: Figures) -> Iterator[str]:
-    """Names the figures of an answer that differ, but not clearly."""
+def _chance(rows: Sequence[Row], shown: Figures, about: str) -> Iterator[str]:
+    """Names the figures of an answer that differ, but not clearly. Among several protocols,
+    it says which one it is `about`, or it would seem to compare them."""
     assert shown.topic is not None
     # Counts of hosts differ with the size and with the dead hosts anyway.
     first, last = (row["nodes"] - figures.hosts("dead", row) for row in (rows[0], rows[-1]))
@@ -324,7 +336,8 @@ def _chance(rows: Sequence[Row], shown: Figures) -> Iterator[str]:
     if len(rows) > 1 and max(map(healthy, rows)) == 1 and shown.topic.whole:
         yield "each figure is from one run"
     elif unclear:
-        yield f"the difference in {wording.listed(unclear)} may be chance"
+        text = f"the difference in {wording.listed(unclear)} may be chance"
+        yield f"for {about}, {text}" if about else text
         if "cost" in unclear:
             yield from _clear_bytes(rows, shown)
 

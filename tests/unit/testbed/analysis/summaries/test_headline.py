@@ -275,6 +275,17 @@ def test_noise_in_delivery_ratios_is_named(other: list[float], is_noise: bool) -
     assert headline.of(rows).endswith("The difference in coverage may be chance.") == is_noise
 
 
+def test_noise_within_one_of_several_series_names_its_protocol() -> None:
+    times = {("push", 8): 2, ("push", 64): 9, ("pull", 8): 3, ("pull", 64): 3.1}
+    rows = [
+        row(name, 3)
+        | {"nodes": nodes, "rounds_to_all": cell_summary.describe([mean - 1, mean, mean + 1])}
+        for (name, nodes), mean in times.items()
+    ]
+    assert "For pull, the difference in time may be chance." in headline.of(rows)
+    assert "The difference in time may be chance." in headline.of(rows[2:])
+
+
 def test_rivals_that_met_different_faults_are_not_compared() -> None:
     spared = row("tree", rounds_to_all=1) | {"late_faults": {"after_end": {"loss": 5}}}
     assert headline.of([spared, row("push", residue=0.5)]) == (
