@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterable
 
 LATE, FAILED, STOPPED, OTHER = "late", "failed", "stopped", "other"
-_CUT_SHORT, _UNDESCRIBED = "cut_short", "undescribed"
-"""Only runs of live gossip have these two."""
+_CUT_SHORT, _UNDESCRIBED, _SHARED = "cut_short", "undescribed", "shared"
+"""Only runs of live gossip have these three."""
 
 REMEDIES = {
     FAILED: "to mend the protocol; `testbed check` finds the shortest way to its error",
@@ -14,6 +14,7 @@ REMEDIES = {
     "`python -m agents` runs one for a debugger",
     _CUT_SHORT: "to wait for each rumor, without a timeout",
     _UNDESCRIBED: "a network that changes only by the commands for loss, links and faults",
+    _SHARED: "one rumor at a time: wait for each, or stop it, before the next",
     LATE: "a longer round (--set run.round_s=...), fewer datagrams_per_s or nodes, or an idle "
     "machine",
 }

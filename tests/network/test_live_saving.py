@@ -219,6 +219,17 @@ def test_runs_that_depend_on_each_other_are_named(start_network) -> None:
 
 
 @pytest.mark.long
+@pytest.mark.parametrize(("payload_bytes", "void"), [(64, False), (4000, True)])
+def test_simultaneous_rumors_are_void_if_they_are_large(start_network, payload_bytes, void) -> None:
+    net = start_network("two_subnets", nodes=4)
+    gossip = net.start_gossip("push", round_s=ROUND_S, payload_bytes=payload_bytes)
+    for spread in gossip._multicast([0, 1]):
+        spread.wait(30)
+    gossip.measure_spread(2)
+    assert [*save(gossip).runs["causes"].str.contains("shared")] == [void, void, False, False]
+
+
+@pytest.mark.long
 def test_a_loop_over_the_loss_of_a_topo_has_that_loss_as_its_axis(start_network) -> None:
     for loss in 10, 20:
         net = start_network(Line(loss, uplink_loss=5))

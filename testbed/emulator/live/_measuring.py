@@ -250,9 +250,9 @@ class Measurer:
         if undescribed := listed(filter(None, [run.network.undescribed, *faults.undescribed])):
             reason = f"no experiment can describe {undescribed}"
             reasons = [*reasons, VoidReason(reason, void_reasons._UNDESCRIBED)]
-        if not run.alone and (shared := listed(_pace.shared_state(run.network.graph))):
-            reason = f"it shared the links' {shared} with another rumor"
-            reasons = [*reasons, VoidReason(reason, void_reasons._UNDESCRIBED)]
+        if not run.alone and (shared := _pace.shared_state(run.order, run.network.graph)):
+            reason = f"it shared {shared} with another rumor"
+            reasons = [*reasons, VoidReason(reason, void_reasons._SHARED)]
         if miscount := samples[-1].miscount:
             reasons, samples = [*reasons, miscount], []
         counted = all((core, core) in self.places for core in run.network.graph.cores)

@@ -19,6 +19,7 @@ from testbed.experiment.orders import Order
 from testbed.experiment.settings import RunSettings
 from testbed.records import collector
 from testbed.records.fidelity import health
+from topologies.formats.wiring import listed
 from topologies.graph import Graph
 from topologies.parts import _effects
 
@@ -31,18 +32,21 @@ _PART_S, _PART_ROUNDS = 5.0, 20
 moment then costs only one part."""
 
 
-def shared_state(graph: Graph) -> list[str]:
-    """The properties of links by which simultaneous rumors change each other's result."""
+def shared_state(order: Order, graph: Graph) -> str:
+    """The state by which simultaneous rumors change each other's result; empty if there is none."""
+    if order.payload_bytes > MAX_SMALL:
+        return "the hosts' queues for large messages"
     ways = [*graph.impairments()]
     ample = all((way.rate_mbit or math.inf) >= link_state._AMPLE_MBIT for way in ways)
     names = _effects.used(ways, *_effects.STATE)
-    return [link_state.STATES[name] for name in names if not (ample and name == "rate_mbit")]
+    states = [link_state.STATES[name] for name in names if not (ample and name == "rate_mbit")]
+    return f"the links' {listed(states)}" if states else ""
 
 
 def at_once(order: Order, graph: Graph, datagram_cost: int) -> int:
     """How many rumors all hosts can gossip within an experiment's default `datagrams_per_s`.
     `datagram_cost` is that of the links' shaper."""
-    if order.payload_bytes > MAX_SMALL or shared_state(graph):
+    if shared_state(order, graph):
         return 1
     a_second = graph.nodes * max(1, int(order.options.get("fan_out", 1))) / order.round_s
     return max(1, min(_MOST_AT_ONCE, int(RunSettings().datagrams_per_s / datagram_cost / a_second)))
