@@ -10,6 +10,7 @@ from mininet.topolib import TreeTopo
 
 import testbed
 from testbed.emulator import Topo
+from testbed.emulator.shell import _progress_tables
 from testbed.errors import Notice
 from tests.network.test_live import ROUND_S, Campus
 from tests.network.test_shell import piped
@@ -135,3 +136,16 @@ def test_the_prompt_shows_faults_and_saves(tmp_path: Path, monkeypatch) -> None:
     for pattern, answer in zip(dialogue.values(), answers, strict=True):
         assert re.search(pattern, answer), answer
     assert len(testbed.load("live").runs) == 3
+
+
+@pytest.mark.long
+def test_watch_shows_each_round_with_the_hosts_that_were_alive(start_network) -> None:
+    gossip = start_network("two_subnets", nodes=4).start_gossip("push", round_s=ROUND_S)
+    gossip.partition("s1")
+    spread = gossip.multicast("h1")
+    before = [*_progress_tables.of_spread(spread)]
+    gossip.kill("h2")
+    gossip.heal()
+    after = [*_progress_tables.of_spread(spread)]
+    assert after[:2] == before[:2]
+    assert after[-1].split()[1:4] == ["1/1", "2/2", "3/3"]

@@ -25,7 +25,8 @@ def of_spread(spread: Spread) -> Iterator[str]:
     """From its start, until it is complete, overdue, or cut off from the missing hosts."""
     monitor, run = spread._monitor, spread._run
     monitor.reopen(run)
-    sizes = Counter(spread.arrivals()["subnet"])
+    subnets = {host.node: host.subnet for host in monitor.session.graph.hosts}
+    sizes = Counter(subnets[node] for node in spread._gossip._in_order(subnets))
     columns = [*sizes] if len(sizes) <= _COLUMNS else ["subnets"]
     heads = ["round", *columns, "hosts", *["core packets"] * (spread.core_packets is not None)]
     narrowest = 2 * len(str(sizes.total())) + 1
@@ -37,12 +38,20 @@ def of_spread(spread: Spread) -> Iterator[str]:
     def changes(since: float, until: float) -> str:
         return listed(c.words for c in monitor.changes if since < run.round_of(c.time_ns) <= until)
 
+    def alive_at(until: float) -> list[int]:
+        hits = (c for c in monitor.changes if c.kind in ("kill", "restart"))
+        last = {node: c.kind for c in hits if run.round_of(c.time_ns) <= until for node in c.nodes}
+        return [node for node in subnets if last.get(node) != "kill"]
+
     def of_round(label: str, since: float, until: float, packets: int) -> str:
         has = {node: step > 0 for at, node, step in spread._history() if run.round_of(at) <= until}
-        reached = Counter(monitor.session.graph.host(n).subnet for n in run.alive if has.get(n))
-        cells = [f"{reached[name]}/{size}" for name, size in sizes.items()]
-        cells = cells if len(sizes) <= _COLUMNS else [f"{len(reached)}/{len(sizes)}"]
-        text = row(label, *cells, f"{reached.total()}/{sizes.total()}", packets)
+        # A kill after the last arrival may have completed the rumor.
+        alive = run.alive if until >= spread.rounds else alive_at(until)
+        live = Counter(subnets[node] for node in alive)
+        reached = Counter(subnets[node] for node in alive if has.get(node))
+        cells = [f"{reached[name]}/{live[name]}" for name in sizes]
+        cells = cells if len(sizes) <= _COLUMNS else [f"{len(reached)}/{len(live)}"]
+        text = row(label, *cells, f"{reached.total()}/{live.total()}", packets)
         return f"{text}  {changes(since, until)}".rstrip()
 
     yield row(*heads)
