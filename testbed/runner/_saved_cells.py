@@ -12,6 +12,7 @@ from collections.abc import Hashable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import asdict, replace
 from functools import lru_cache
+from itertools import combinations
 from typing import Any
 
 from testbed.analysis.queries import faults
@@ -86,13 +87,13 @@ def told_apart(cells: Sequence[Cell]) -> tuple[list[Cell], list[str]]:
     def varies(name: str, *, over_sizes: bool) -> bool:
         values = defaultdict(set)
         for cell, own in zip(cells, features, strict=True):
-            values[_series(cell), over_sizes or cell.nodes].add(own[name])
+            values[_series(cell, name), over_sizes or cell.nodes].add(own[name])
         return any(len(each) > 1 for each in values.values())
 
     names = [name for name in features[0] if varies(name, over_sizes=name.endswith("loss_ratio"))]
     networks: defaultdict[Hashable, dict[Graph, int]] = defaultdict(dict)
     for cell, own in zip(cells, features, strict=True):
-        alike = networks[_series(cell), cell.nodes, *(own[name] for name in names)]
+        alike = networks[_series(cell, _VARIANT), cell.nodes, *(own[name] for name in names)]
         own[_VARIANT] = alike.setdefault(cell.graph(), len(alike) + 1)
     if varies(_VARIANT, over_sizes=False):
         names.append(_VARIANT)
@@ -108,9 +109,31 @@ def told_apart(cells: Sequence[Cell]) -> tuple[list[Cell], list[str]]:
     ], names
 
 
-def _series(cell: Cell) -> Hashable:
+def unequal_conditions(cells: Sequence[Cell]) -> list[str]:
+    """A line if two protocols ran at one size and loss, but never under the same conditions. Tables
+    and plots name only the differences between cells of one protocol."""
+    met: defaultdict[Hashable, dict[str, set[Hashable]]] = defaultdict(dict)
+    for cell in cells:
+        own = met[cell.nodes, cell.loss_ratio, cell.run.kind].setdefault(cell.protocol, set())
+        faults_text = json.dumps([*map(asdict, cell.faults)], default=str)
+        own.add((cell.graph(), faults_text, cell.run.payload_bytes))
+    return [
+        f"{one} and {other} met different faults, links or payloads, so their figures do not "
+        "compare the protocols; give both the same, and repeat kills and partitions for each gossip"
+        for protocols in met.values()
+        for one, other in combinations(protocols, 2)
+        if protocols[one].isdisjoint(protocols[other])
+    ][:1]
+
+
+def _series(cell: Cell, feature: str) -> Hashable:
+    """Equal for cells whose settings do not explain a difference in this feature. A link that a
+    script changes along with a setting must be named, or that setting would get the credit."""
     parameters = json.dumps(dict(cell.parameters), sort_keys=True, default=str)
-    return cell.topology, parameters, cell.loss_ratio, cell.timing
+    follows_loss = cell.parameters.get("loss") == "per_link" or cell.loss_ratio == 1
+    if feature in ("round_s", _VARIANT) or (follows_loss and feature.endswith("loss_ratio")):
+        return cell.topology, parameters, cell.loss_ratio, cell.timing
+    return cell.topology, parameters
 
 
 def _features(cell: Cell) -> dict[str, float]:

@@ -70,7 +70,7 @@ def save(
             same_seeds = _same_seeds(parts.table("runs"))
             final = _write(parts, folder, earlier, measurements)
         outcome = _finish.conclude(final, draws=draws)
-    for line in (*joined.void, *same_seeds):
+    for line in (*joined.void, *joined.unequal, *same_seeds):
         warnings.warn(line, Notice, stacklevel=1)
     return outcome
 
@@ -112,6 +112,7 @@ class _Joined:
         self._repeats = Counter([*(self._moved[r["cell"]] for r in kept.values()), *self._indices])
         self.void: list[str] = []
         """Lines on the new runs that are void."""
+        self.unequal = _saved_cells.unequal_conditions([*self._cells.values()])
 
     def _index(self, cell: Cell) -> int:
         for other in self._cells.values():

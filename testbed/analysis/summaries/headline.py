@@ -308,6 +308,9 @@ def _can_be_ranked(shown: Figures, rows: Sequence[Row]) -> bool:
     """A rival that had fewer hosts to reach, fewer faults or a shorter round would win by that."""
     if shown.time and _equal_terms.rounds_distort(shown.time.metric, rows):
         return False
+    names_omit_faults = len({row["protocol"] for row in rows}) == len(rows)
+    if names_omit_faults and any(row.get("faults") != rows[0].get("faults") for row in rows):
+        return False
     tasks = {(figures.removed(row), _spared(row, shown)) for row in rows}
     return len(tasks) == 1 and bool(_time(shown, rows)) and min(map(healthy, rows)) > 1
 

@@ -286,6 +286,13 @@ def test_noise_within_one_of_several_series_names_its_protocol() -> None:
     assert "The difference in time may be chance." in headline.of(rows[2:])
 
 
+def test_a_protocol_does_not_win_by_the_partition_of_its_rival() -> None:
+    push, pull = row("push", rounds_to_all=16), row("pull", rounds_to_all=3)
+    parted = {"faults": "partition [s1] at_round 0; heal at_round 15"}
+    assert "faster" in headline.of([push | parted, pull | parted])
+    assert "faster" not in headline.of([push | parted, pull])
+
+
 def test_rivals_that_met_different_faults_are_not_compared() -> None:
     spared = row("tree", rounds_to_all=1) | {"late_faults": {"after_end": {"loss": 5}}}
     assert headline.of([spared, row("push", residue=0.5)]) == (

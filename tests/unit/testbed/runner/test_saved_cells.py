@@ -1,0 +1,51 @@
+"""The axes that are found in the networks of a script."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from typing import Any
+
+import pytest
+
+from testbed.experiment import Cell
+from testbed.experiment.faults import Fault
+from testbed.experiment.settings import RunSettings
+from testbed.runner import _saved_cells
+from topologies.formats import manifest_json
+from topologies.two_subnets import build
+
+
+def cell(loss_ratio: float, loss: str = "end_to_end", **links: Any) -> Cell:
+    """The script has changed its `links` by hand, so they are no parameters."""
+    network = manifest_json.to_text(build(4, loss_ratio=loss_ratio, loss=loss, **links))
+    topology = "two_subnets", {"loss": loss}, 4, loss_ratio
+    return Cell(0, "push", "push", {}, *topology, "free", RunSettings(), network=network)
+
+
+@pytest.mark.parametrize(
+    ("cells", "names"),
+    [
+        ([cell(0.5), cell(0, link_loss_ratio=0.5)], ["router_link_loss_ratio"]),
+        ([cell(0.5), cell(0, core="delay_ms=20")], ["router_link_delay_ms"]),
+        ([cell(ratio, link_loss_ratio=0.1) for ratio in (0, 0.3, 1)], []),
+        ([cell(ratio, access="loss_ratio=0.1") for ratio in (0, 0.3, 1)], []),
+        ([cell(ratio, "per_link") for ratio in (0, 0.3)], []),
+    ],
+)
+def test_a_link_that_changes_along_with_the_loss_is_named(cells, names) -> None:
+    assert _saved_cells.told_apart(cells)[1] == names
+
+
+@pytest.mark.parametrize(
+    "other",
+    [
+        cell(0, link_loss_ratio=0.5),
+        replace(cell(0), faults=(Fault(kind="kill", at_round=0, nodes=(1,)),)),
+        replace(cell(0), run=RunSettings(payload_bytes=4000)),
+    ],
+)
+def test_protocols_that_never_met_the_same_conditions_are_named(other: Cell) -> None:
+    pull = replace(cell(0), protocol="pull")
+    (line,) = _saved_cells.unequal_conditions([other, pull])
+    assert line.startswith("push and pull met different")
+    assert not _saved_cells.unequal_conditions([other, cell(0), pull])
