@@ -142,6 +142,8 @@ def value_of(name: str, value: Any, bare: bool = False) -> str:
         return (text if bare else f"{words} {text}").strip()
     text = ("yes" if value else "no") if isinstance(value, bool) else str(value)
     text = text.strip("[]").replace(",", ", ").replace(",  ", ", ") or "default"
+    if name.endswith(".nodes") and re.fullmatch(r"\d+(, \d+)*", text):  # no count, and 6 is not h6
+        text = f"node{'s' * (',' in text)} {text}"
     text = "none" if name == "faults" and not value else text
     return text if bare or name in _SELF_EXPLAINING else f"{words}: {text}"
 
