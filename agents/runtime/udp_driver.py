@@ -1,5 +1,9 @@
 """The UDP driver: one process, one node, any number of runs. The only place with I/O.
 
+Begin at `UdpDriver.step`. A run is one trial of a protocol, such as the spread of one rumor. The
+driver passes each datagram and each due round to its run (`protocol_run.py`), which calls the
+protocol's `on_message` or `on_round`, sends what that returns, and records it in the node's trace.
+
 The runner sends JSON messages through a unix socket, and the agent answers:
 
     {"do": "start", run, seed, protocol, options, timing, round_s, at_ns, sources, payload_bytes}

@@ -1,4 +1,9 @@
-"""Makes the tables of a run directory from the traces of agents and the counters of routers."""
+"""Makes the tables of a run directory from the traces of agents and the counters of routers.
+
+A trace is an agent's binary log: a record for each round, send, receipt and delivery. Begin at
+`read_events`, which joins all traces into one table. `deliveries` takes from it when each host got
+the rumor, and `sample_rows` makes rows of the core router's counters.
+"""
 
 from __future__ import annotations
 
