@@ -355,6 +355,19 @@ def runs(row: Mapping[str, Any]) -> str:
     return f"{healthy} of {row['runs']}" if row["voided"] else str(healthy)
 
 
+def _health_remarks(health: Mapping[str, Any]) -> list[str]:
+    return [*repeated(health), *_program_warnings([health])]
+
+
+def _program_warnings(health: Sequence[Mapping[str, Any]]) -> list[str]:
+    """Warnings that differ only in their numbers, such as a host's, count as one."""
+    texts: dict[tuple[str, str], str] = {}
+    for text in (text for each in health for text in each.get("program_warnings", ())):
+        program, _, finding = text.partition(": ")
+        texts.setdefault((program, re.sub(r"\d+", "", finding)), f"warning: {text}")
+    return [*texts.values()]
+
+
 def repeated(health: Mapping[str, Any]) -> list[str]:
     """A line on the runs that are in no table because they were late, if there are any."""
     why = "because the machine was late"

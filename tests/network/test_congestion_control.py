@@ -16,6 +16,7 @@ from testbed.errors import UsageError
 from testbed.progress import Progress
 from testbed.records import run_directory
 from testbed.runner import emulation
+from tests.network.test_programs import short_idle_times  # noqa: F401
 from topologies import catalog
 
 pytestmark = [pytest.mark.long, pytest.mark.network, pytest.mark.in_lab]
@@ -49,7 +50,7 @@ def test_connections_have_it_also_after_a_link_was_down(lan: str) -> None:
 
 def test_a_program_gets_it_and_the_manifest_records_it(tmp_path: Path) -> None:
     program = tmp_path / "which.toml"
-    script = "cat /proc/sys/net/ipv4/tcp_congestion_control; sleep 99"
+    script = "cat /proc/sys/net/ipv4/tcp_congestion_control; cat >/dev/null"
     program.write_text(f'start = ["sh", "-c", "{script}"]\n[patterns]\nready = "reno"')
     settings = [f"grid.protocol={program}", "nodes=2", "congestion_control=reno"]
     loaded = experiment.load("latency", settings=[*settings, "horizon_rounds=1"], repeats=1)

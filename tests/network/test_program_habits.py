@@ -14,6 +14,7 @@ from testbed import errors
 from testbed.analysis import metrics
 from testbed.emulator.kernel import namespaces
 from testbed.errors import Notice
+from testbed.reports import text_tables
 from tests import packages
 from tests.lateness import assert_healthy
 from tests.network.test_programs import play, short_idle_times  # noqa: F401
@@ -23,9 +24,10 @@ pytestmark = [
     pytest.mark.network,
     pytest.mark.in_lab,
     pytest.mark.filterwarnings("ignore:.*round_s = 0.2 is unused"),
-    pytest.mark.filterwarnings("error:.*(nothing has spread|in blocks|pseudo-terminal|broadcasts)"),
+    pytest.mark.filterwarnings("error:.*(in blocks|pseudo-terminal|broadcasts)"),
     pytest.mark.filterwarnings("error:.*only with its next output"),
 ]
+NO_ALARM = pytest.mark.filterwarnings("error:.*nothing has spread")
 
 SOURCES = Path(__file__).parents[1] / "data/programs"
 PRINT, BIND, PEER = 'print("got", id)', 'udp.bind(("", 7000))', "(peer, 7000)"
@@ -58,6 +60,7 @@ def reached_live(program: Path, timeout_s: float = 10) -> int:
 
 
 @pytest.mark.quiet
+@NO_ALARM
 def test_a_flood_has_the_same_figures_in_three_languages(tmp_path: Path) -> None:
     packages.need("gcc", "gcc")
     packages.need("node", "nodejs")
@@ -86,10 +89,12 @@ HABITS = {
 
 
 @pytest.mark.parametrize("habit", HABITS)
+@NO_ALARM
 def test_a_habit_costs_no_host(tmp_path: Path, habit: str) -> None:
     assert reached_live(flood(tmp_path, *HABITS[habit])) == 4
 
 
+@NO_ALARM
 def test_broadcasts_reach_their_subnet(tmp_path: Path) -> None:
     program = flood(tmp_path, BROADCAST)
     tables = play(tmp_path, program, topology="star", subnets=1, repeats=1)
@@ -109,7 +114,8 @@ def test_a_program_with_a_buffer_of_its_own_gets_a_warning(tmp_path: Path) -> No
         PRINT: r'out.writelines([f"got {id}\n".encode(), *[b"all is well\n"] * 400])',
     }
     with pytest.warns(Notice, match="prints its deliveries in blocks"):
-        assert reached_live(flood(tmp_path, changes)) == 4
+        tables = play(tmp_path, flood(tmp_path, changes), repeats=1)
+    assert "in blocks" in text_tables._health_remarks(tables.health)[-1]
 
 
 def test_newlines_before_the_text_get_a_warning(tmp_path: Path) -> None:
@@ -121,6 +127,19 @@ def test_newlines_before_the_text_get_a_warning(tmp_path: Path) -> None:
         assert reached_live(flood(tmp_path, ticking)) == 4
 
 
+@pytest.mark.parametrize("more", ["", "patterns.ready = '^up'\nready_s = 1"])
+def test_patterns_that_were_written_for_a_pipe_still_work(tmp_path: Path, more: str) -> None:
+    pretty = "import functools; print = functools.partial(print, *'*' * sys.stdout.isatty())"
+    program = flood(tmp_path, {BIND: f"{BIND}; {pretty}; print('up')"}, more)
+    with pytest.warns(Notice, match="so it ran with a pipe"):
+        tables = play(tmp_path, program, nodes="2,4", repeats=1, horizon_rounds=1)
+    assert_healthy(tables)
+    assert metrics.per_run(tables)["residue"].tolist() == [0, 0]
+    assert metrics.added_core_packets.compute(tables).dropna().tolist() == pytest.approx([2, 8])
+    assert len(tables.health["program_warnings"]) == 1
+
+
+@NO_ALARM
 def test_programs_run_with_a_warning_when_the_terminals_run_out(tmp_path: Path) -> None:
     namespaces.mount("devpts", "/dev/pts", "devpts", 0, "max=2,ptmxmode=666")  # in this lab alone
     with pytest.warns(Notice, match="h3 got no pseudo-terminal"):
@@ -131,7 +150,7 @@ def test_programs_run_with_a_warning_when_the_terminals_run_out(tmp_path: Path) 
 SEND = f"udp.sendto(id.encode(), {PEER})"
 MISTAKES = {
     "port 7000 is open on 127.0.0.1 only": {'("",': '("127.0.0.1",', SEND: "pass"},
-    "h1 sends UDP to 127.0.0.1:7000, which is h1 itself": {PEER: '("127.0.0.1", 7000)'},
+    "h1 sends UDP to 127.0.0.1:7001, which is h1 itself": {PEER: '("127.0.0.1", 7001)'},
     ":7001, but nobody listens there": {PEER: "(peer, 7001)"},
     "has UDP port 7000 open": {SEND: f"socket.socket().connect_ex({PEER})"},
     "10.99.0.1:7000, but no host has that address": {PEER: '("10.99.0.1", 7000)'},
@@ -139,12 +158,12 @@ MISTAKES = {
 
 
 @pytest.mark.parametrize("cause", MISTAKES)
+@NO_ALARM
 def test_a_mistaken_address_ends_the_wait_with_its_cause(tmp_path: Path, cause: str) -> None:
     with pytest.raises(errors.TestbedError, match=re.escape(cause)):
         reached_live(flood(tmp_path, MISTAKES[cause]))
 
 
-@pytest.mark.filterwarnings("ignore:.*nothing has spread")
 @pytest.mark.parametrize(
     ("printing", "more", "cause"),
     [
@@ -159,7 +178,6 @@ def test_a_mistaken_pattern_ends_the_experiment(tmp_path, printing, more, cause)
         play(tmp_path, flood(tmp_path, {PRINT: printing}, more), horizon_rounds=1)
 
 
-@pytest.mark.filterwarnings("ignore:.*nothing has spread")
 @pytest.mark.parametrize(
     ("read", "cause"),
     [("[udp]", "has not read the order"), ("[sys.stdin]", "the program there has read none")],
@@ -185,6 +203,7 @@ def test_a_host_that_hangs_after_the_first_is_named_with_its_prompt(tmp_path: Pa
         play(tmp_path, flood(tmp_path, asking, "ready_s = 7"))
 
 
+@NO_ALARM
 def test_a_program_may_wait_for_its_next_round(tmp_path: Path) -> None:
     to_itself = 'udp.sendto(id.encode(), ("127.0.0.1", 7000)); select.select([], [], [], 3.5)'
     assert reached_live(flood(tmp_path, {PRINT: f"{PRINT}; {to_itself}"}, "period_s = 3.5")) == 4
@@ -206,6 +225,27 @@ def test_a_program_that_cannot_work_spoils_only_itself(tmp_path: Path) -> None:
     assert len(tables.runs) == 12 and len([*tmp_path.glob("results/*/latest/logs/mine*")]) == 1
 
 
+def test_a_slow_program_may_send_to_itself_and_probe_a_closed_port(tmp_path: Path) -> None:
+    first = 'udp.sendto(id.encode(), ("127.0.0.1", 7000)); udp.sendto(b"?", (sys.argv[1], 7001))'
+    program = flood(tmp_path, {PRINT: f"{PRINT}; {first}; select.select([], [], [], 3.5)"})
+    with pytest.warns(Notice, match="nothing has spread so far"):
+        assert reached_live(program) == 4
+
+
+def test_a_program_that_only_ever_sends_to_itself_ends_the_experiment(tmp_path: Path) -> None:
+    with pytest.raises(errors.TestbedError, match=r"127\.0\.0\.1:7000, which is h\d itself"):
+        play(tmp_path, flood(tmp_path, {PEER: '("127.0.0.1", 7000)'}), horizon_rounds=1)
+
+
+def test_under_loss_an_id_may_arrive_without_its_message(tmp_path: Path) -> None:
+    """As with a lazy protocol whose first payload is lost."""
+    program = flood(tmp_path, {PRINT: f"id.startswith('m1s') or {PRINT}"})
+    tables = play(tmp_path, program, loss_ratio=0.001, repeats=2, horizon_rounds=1)
+    assert metrics.per_run(tables)["residue"].iloc[-1] == 0
+    assert not tables.health["program_warnings"]
+
+
+@NO_ALARM
 def test_total_loss_and_slowness_are_results(tmp_path: Path) -> None:
     also_itself = flood(tmp_path, {"sys.argv[1:]": '[*sys.argv[1:], "127.0.0.1"]'})
     tables = play(tmp_path, also_itself, loss_ratio=1, repeats=1, horizon_rounds=3)

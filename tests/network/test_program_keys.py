@@ -16,6 +16,7 @@ from testbed.progress import Progress
 from testbed.records import run_directory
 from testbed.runner import emulation
 from tests.lateness import assert_healthy
+from tests.network.test_programs import short_idle_times  # noqa: F401
 from topologies import two_subnets
 
 pytestmark = [pytest.mark.long, pytest.mark.network, pytest.mark.in_lab]

@@ -9,7 +9,6 @@ import json
 import select
 import signal
 import time
-import warnings
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from pathlib import Path
 from typing import Any
@@ -18,7 +17,8 @@ from agents.runtime._activity import Activity
 from testbed.emulator.hosts import _kernel_counts
 from testbed.emulator.hosts._fleet import Death, Fleet, check_room, last_log_line
 from testbed.emulator.hosts._hang_detector import EXIT, PACE_S, SKIP, HangDetector
-from testbed.errors import Notice, TestbedError
+from testbed.emulator.hosts._program_findings import ProgramFindings
+from testbed.errors import TestbedError
 from testbed.experiment import void_reasons
 from testbed.experiment.programs.description import Program
 from testbed.experiment.void_reasons import VoidReason
@@ -52,6 +52,7 @@ class AgentControl:
         ready: set[int],
         on_infection: Callable[[dict[str, Any]], None],
         program: Program | None = None,
+        findings: ProgramFindings | None = None,
         nice: int = 0,
         now_ns: Callable[[], int] = time.monotonic_ns,
     ) -> None:
@@ -63,6 +64,7 @@ class AgentControl:
         self._losses = losses
         self._on_infection = on_infection
         self._program = program
+        self._findings = findings or ProgramFindings()
         self._nice = nice
         self._now_ns = now_ns
         self._hangs = HangDetector(self._overflows)
@@ -245,10 +247,9 @@ class AgentControl:
                 self._hangs.answered(process, report["run"], time.monotonic())
             elif kind == "exited":
                 self._exited.add(report["node"])
-            elif kind == "warning":
-                warnings.warn(report["text"], Notice, stacklevel=1)
-            elif kind == "broken":
-                raise BrokenProgram(report["text"])
+            elif kind == "diagnosis":
+                if self._findings.take(report):
+                    raise BrokenProgram(report["text"])
             elif kind == "error":
                 name = self._names[report["node"]]
                 message = report["text"]

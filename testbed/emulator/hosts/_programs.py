@@ -31,9 +31,10 @@ class Programs(SharedProcesses):
         seed: int,
         options: Mapping[str, Any],
         payload_bytes: int = 0,
+        pipe: bool = False,
     ) -> None:
         """`protocols` holds the name or path of one program, and `options` has its options. `trace`
-        also gets a log for each host."""
+        also gets a log for each host. With `pipe`, the program gets no terminal."""
         table = control / "hosts.json"
         hosts.save(table)
         self._nodes = len(hosts)
@@ -44,6 +45,6 @@ class Programs(SharedProcesses):
         self._command = _launcher.command("testbed.emulator.programs.driver")
         self._command += ["--program", program.source]
         self._command += ["--hosts", str(table), "--control", str(control), "--trace", str(trace)]
-        self._command += ["--payload-bytes", str(payload_bytes)]
+        self._command += ["--payload-bytes", str(payload_bytes), *["--pipe"] * pipe]
         self._command += ["--options", json.dumps(dict(options)), "--seed", str(seed), "--number"]
         self._begin(1)

@@ -34,6 +34,7 @@ from testbed.emulator.hosts._fault_rules import FaultRules
 from testbed.emulator.hosts._fleet import Fleet
 from testbed.emulator.hosts._hang_detector import PACE_S
 from testbed.emulator.hosts._process_per_host import ProcessPerHost
+from testbed.emulator.hosts._program_findings import ProgramFindings
 from testbed.emulator.hosts._programs import Programs
 from testbed.emulator.hosts._shared_processes import SharedProcesses
 from testbed.emulator.hosts._skipping_fleet import SkippingFleet
@@ -78,6 +79,8 @@ class Session:
         payload_bytes: int = 0,
         congestion_control: str = "",
         clock: str = "real",
+        _pipe: bool = False,
+        _findings: ProgramFindings | None = None,
     ) -> None:
         """`protocols` are names or paths of files. Agents write their traces below `trace`.
 
@@ -110,8 +113,9 @@ class Session:
         self._seed = seed
         self._congestion_control = congestion_control
         self._programs = partial(
-            Programs, seed=seed, options=options or {}, payload_bytes=payload_bytes
+            Programs, seed=seed, options=options or {}, payload_bytes=payload_bytes, pipe=_pipe
         )
+        self._findings = _findings
         self._later = places(graph, later or {})
         self._uses_ip_multicast = any(catalog.load(each).protocol.GROUPS for each in protocols)
         self.program = catalog.find(protocols[0]) if len(protocols) == 1 else None
@@ -159,6 +163,7 @@ class Session:
                 ready=self.ready,
                 on_infection=self._note_infection,
                 program=self.program,
+                findings=self._findings,
                 nice=self._nice,
                 now_ns=self.now_ns,
             )

@@ -63,9 +63,12 @@ class Evidence:
         """Notes a packet that has arrived at a host. `id` is that of an awaited multicast."""
         node = self._nodes[number]
         sender = self._hosts.get(packet.sender, node)
+        has_id = bool(id) and id.encode() in packet.data
+        if number in self.receivers and not has_id:  # spares a look at the host's sockets
+            return
         if sender is not node and self._is_taken(node, packet):
             self.receivers.add(number)
-            if id and id.encode() in packet.data:
+            if has_id:
                 self._carriers.add(number)
         elif not packet.is_connected:
             key = packet.address, packet.port, packet.protocol
@@ -112,8 +115,12 @@ class Evidence:
             if not (is_order and _listens(sender, packet)) and not _has_sent(sender):
                 is_gossip = has_id or packet.port in self._program.ports
                 sure = self._if_isolated(Certainty.UNLESS_SLOW) if is_gossip else Certainty.LIKELY
+                if not _listens(sender, packet):  # else it may pass the message on in a later round
+                    sure = certain if has_id and not is_order else sure
+                elif target is sender:  # it may draw its targets from all hosts
+                    sure = Certainty.LIKELY
                 text = f"{sends}, which is {sender.name} itself, and nothing to other hosts"
-                yield Cause(f"{text}; {PEERS}", certain if has_id and not is_order else sure)
+                yield Cause(f"{text}; {PEERS}", sure)
             elif has_id and self.receivers and not is_order:
                 text = f"{sends}, which is {sender.name} itself, and no other host got the message"
                 yield Cause(f"{text}; make it advertise {{address}} to its peers", Certainty.LIKELY)
@@ -133,6 +140,8 @@ class Evidence:
             else:
                 why = f"nobody listens there: {target.name} has {target.open_ports_text()}; "
                 why += "make it send to the port on which it listens"
+            if not (has_id or packet.port in self._program.ports):  # it may be a mere probe
+                certain = self._if_isolated(Certainty.UNLESS_SLOW)
             yield Cause(f"{sends}, but {why}", certain)
 
     def _if_isolated(self, certainty: Certainty) -> Certainty:

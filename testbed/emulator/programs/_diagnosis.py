@@ -1,7 +1,14 @@
 """Tells the user early if a program cannot work, or if its figures may mislead.
 
-It watches the programs until the first multicast has reached another host. A certain cause goes to
-the runner as the report "broken", which ends the session. Any other becomes a warning.
+It watches the programs until the first multicast has reached another host. The runner's
+`ProgramFindings` gets these kinds of report:
+
+    broken    a certain cause, which ends the session
+    stalled   a run has ended, and nothing has spread so far
+    spread    a multicast has reached another host
+    unready   the time to get ready is over, and no line has matched
+    caveat    the figures may mislead
+    warning   a possible cause, for the user who waits
 """
 
 from __future__ import annotations
@@ -44,6 +51,8 @@ class Diagnosis:
         self._subnets: dict[int, frozenset[tuple[str, ...]]] = {}
         """Each host's destinations and gateways, which are the same within a subnet."""
         self._crosses_routers = False
+        self._is_answered = False
+        """Whether the patterns have found a multicast in an answer to `ask`."""
         self._said: set[object] = set()
         self._checked_ns = self._deliveries = self._blocks = self._late_ends = 0
         self._overdue_ns = max(OVERDUE_NS, 2 * (self._program.period_s or 0) * 1e9)
@@ -61,6 +70,19 @@ class Diagnosis:
 
     def note_order(self, multicast: Multicast) -> None:
         self._awaited = self._awaited or multicast
+
+    def note_unready(self, node: HostProgram) -> None:
+        """Reports if the pattern for which a host has waited in vain matches on no host."""
+        if node.up:
+            is_unmatched = not any(each.known or each.steps for each in self._nodes)
+        else:
+            is_unmatched = "ready" in self._program.patterns and not any(n.up for n in self._nodes)
+        if is_unmatched:
+            self._send("unready", "unready")
+
+    def note_answer(self, id: str) -> None:
+        if self._is_needed and self._awaited:
+            self._is_answered |= id == self._runs.id_of(self._awaited)
 
     def note_delivery(self, node: HostProgram) -> None:
         self._deliveries += 1
@@ -92,6 +114,8 @@ class Diagnosis:
             self._check_start(now_ns)
 
     def end_run(self, number: int, now_ns: int) -> None:
+        if self._runs.has_spread:
+            self._send("spread", "spread")
         run = self._runs.active.get(number)
         if run and now_ns - run.at_ns >= CHECK_NS:
             self._check_run(run, now_ns, is_over=True)
@@ -136,7 +160,8 @@ class Diagnosis:
         if not cause and awaited in self._runs.unnamed(source.number):
             sure = Certainty.LIKELY if self._runs.has_names else Certainty.UNLESS_SLOW
             cause = Cause(f"{source.name} {source.without_id()}", sure)
-        cause = cause or self._evidence.of_output(source, id, self._runs.sources_report)
+        any_report = self._runs.sources_report or self._is_answered
+        cause = cause or self._evidence.of_output(source, id, any_report)
         if cause and (is_over or waited_ns > SLOW_NS or cause.certainty is not Certainty.POSSIBLE):
             self._say(cause, is_over)
 
@@ -159,16 +184,24 @@ class Diagnosis:
 
     def _say(self, cause: Cause, is_over: bool = False) -> None:
         certainty = cause.certainty
-        if certainty is Certainty.CERTAIN or (is_over and certainty is Certainty.UNLESS_SLOW):
-            self._send("broken", "broken", f"program {self._program.name}: {cause.text}")
-        else:
-            self._warn(certainty, f"nothing has spread so far: {cause.text}")
+        if certainty is Certainty.CERTAIN:
+            self._send("broken", "broken", cause.text)
+            return
+        if is_over:
+            facts = {
+                "is_certain": certainty is Certainty.UNLESS_SLOW,
+                "packets_arrive": bool(self._evidence.receivers),
+            }
+            self._send("stalled", ("stalled", certainty), cause.text, **facts)
+        self._send("warning", certainty, f"nothing has spread so far: {cause.text}")
 
-    def _warn(self, topic: object, text: str) -> None:
-        self._send("warning", topic, f"warning: program {self._program.name}: {text}")
+    def _warn(self, topic: str, text: str) -> None:
+        self._send("warning" if topic == "start" else "caveat", topic, text)
 
-    def _send(self, kind: str, topic: object, text: str) -> None:
+    def _send(self, kind: str, topic: object, text: str = "", **facts: bool) -> None:
         if self._said.isdisjoint({topic, "broken"}):
             self._said.add(topic)
-            self._nodes[0].log(text)
-            self._report({"is": kind, "node": 0, "text": text})
+            if text and kind != "stalled":
+                self._nodes[0].log(text)
+            text = f"program {self._program.name}: {text}"
+            self._report({"is": "diagnosis", "node": 0, "kind": kind, "text": text, **facts})

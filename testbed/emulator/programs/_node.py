@@ -121,7 +121,7 @@ class HostProgram:
         """How the first of them ended, if it failed the last time."""
         self.unsent = bytearray()
         """The bytes for which its standard input has no room yet."""
-        self.wants_terminal = program.terminal and not program.speaks
+        self.wants_terminal = program.terminal is not False and not program.speaks
         self.lacks_terminal = False
         self.in_block = False
         """Whether the latest output looked like a full buffer."""

@@ -160,6 +160,7 @@ class Driver:
             if node.look(others):
                 self._report({"is": "ready", "node": node.number})
             elif due_ns - node.since_ns > patience_s * 1e9:
+                self._diagnosis.note_unready(node)
                 self._end(node, f"was not ready after {patience_s:.0f} s: {node.missing(others)}")
             elif node.up and node.steps:
                 self._step(node)
@@ -374,6 +375,7 @@ class Driver:
         for event in node.hear_answer(answer):
             if event.kind == "delivered":
                 self._runs.deliver(node.number, event.what, now_ns, asked=True)
+                self._diagnosis.note_answer(event.what)
             else:
                 self._take(node, event, now_ns)
 
@@ -633,6 +635,7 @@ def main(arguments: list[str]) -> int:
     parser.add_argument("--seed", type=int, default=0)
     parser.add_argument("--payload-bytes", type=int, default=0)
     parser.add_argument("--options", type=json.loads, default={})
+    parser.add_argument("--pipe", action="store_true")
     parser.add_argument("--number", type=int, required=True)
     options = parser.parse_args(arguments)
     ns.die_with_parent(signal.SIGKILL)
@@ -642,6 +645,8 @@ def main(arguments: list[str]) -> int:
     program = description.parse(options.program)
     payload = {"payload_bytes": options.payload_bytes, "payload_file": str(_host_sandbox.PAYLOAD)}
     program = replace(program, options={**payload, **program.options, **options.options})
+    if options.pipe:
+        program = replace(program, terminal=False)
     hosts = AddressTable.load(options.hosts)
     addresses = [hosts.address(node) for node in range(len(hosts))]
     hostnames = [program._hostname(node) for node in range(len(hosts))]

@@ -213,8 +213,9 @@ class Program:
     """The names of the first hosts, or one name with a counter for all hosts."""
     each_peer: tuple[str, ...] = ()
     """Words that are added to `start` once for each other host."""
-    terminal: bool = True
-    """Whether its standard output is a terminal. That of a program that `speaks` never is."""
+    terminal: bool | None = None
+    """Whether its standard output is a terminal. That of a program that `speaks` never is.
+    None means a terminal, and a second attempt with a pipe if no line matches."""
     interactive: bool = False
     """Whether its standard input is a terminal."""
     first_input: str = ""

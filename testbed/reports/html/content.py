@@ -318,7 +318,10 @@ def _of_sweep(folder: Path) -> tuple[Content, list[RunTables]]:
         command=_command(plan),
         seed=plan.get("seed", 0),
         machine=_machine(tables[0].manifest),
-        notes=_clock_lines.of_runs(tables),
+        notes=[
+            *_clock_lines.of_runs(tables),
+            *text_tables._program_warnings([each.health for each in tables]),
+        ],
     )
     return content, tables
 
@@ -434,7 +437,7 @@ def _runs(tables: RunTables, rows: Sequence[Mapping[str, Any]], kind: str = "") 
     answering = text_tables.answering(rows)
     columns = text_tables.of_cells(answering, rows)
     table, shared = text_tables.common(columns)
-    remarks = [text_tables.explained(columns), *text_tables.repeated(tables.health)]
+    remarks = [text_tables.explained(columns), *text_tables._health_remarks(tables.health)]
     return Runs(
         name=", ".join(filter(None, [experiment["name"], kind])),
         description=str(experiment.get("description", "")),

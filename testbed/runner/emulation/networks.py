@@ -17,6 +17,7 @@ import pandas as pd
 from agents.seeds import derive
 from testbed.emulator.counters.pcap import captured
 from testbed.emulator.hosts._agent_control import BrokenProgram
+from testbed.emulator.hosts._program_findings import ProgramFindings
 from testbed.emulator.hosts.session import Session, SessionError
 from testbed.emulator.shaping.backend import has_rates
 from testbed.errors import Notice, UsageError
@@ -44,6 +45,11 @@ from topologies.graph import Graph
 
 IDLE_S = 5.0
 """The least time for which a program's idle packets are counted, before its first multicast."""
+
+_PIPED = (
+    "no line matched on a terminal, so it ran with a pipe, where it must flush each line; "
+    "write terminal = false in its description to skip the first attempt"
+)
 
 WRITTEN = ("runs", "batches")
 """The tables that say which runs are void."""
@@ -78,6 +84,10 @@ class Emulation(EmulationTables):
         """The pressure on the machine when the runs began that are not in the parts yet."""
         self._broken: dict[object, str] = {}
         """Why a program cannot work, by the key of its sessions without their size."""
+        self._piped: set[str] = set()
+        """The programs whose lines match only if they have no terminal."""
+        self._findings = ProgramFindings()
+        """Of the present session."""
         sources = {cell.protocol_source for cell in experiment.cells}
         self._code = {source: provenance.files_hash(programs.files(source)) for source in sources}
 
@@ -93,6 +103,7 @@ class Emulation(EmulationTables):
                 self._check_unedited(left)
                 self._since = Pressure.now()
                 self._begin_network()
+                self._findings = ProgramFindings(any(map(_is_impaired, left)))
                 self._boot(boot if left == cells else next(more), left)
                 done = set(self.parts.joined("cells"))
                 self._write([cell for cell in left if cell.index not in done])
@@ -133,6 +144,7 @@ class Emulation(EmulationTables):
             "repeated_cells": self.repeated,
             "repeated_runs": self.repeated_runs,
             "captures": self.notes,
+            "program_warnings": self._findings.notes(),
             "in_real_time": self.in_real_time,
             "could_skip": bool(runs["voided"].any()) and self._could_skip(),
             **Pressure.now().since(self._since),
@@ -172,12 +184,11 @@ class Emulation(EmulationTables):
             return
         logs: dict[str, bytes] = {}
         try:
-            self._play_session(boot, cells, logs)
+            self._play_with_fallback(boot, cells, logs)
         except SessionError as error:
             if isinstance(error, BrokenProgram) and not self._written:
                 self._broken[kind] = str(error)
-                self.drop({each.order.run for each in self.replicates})
-                self.events = []
+                self._forget_session()
             begun = self._written or any(each.boot == boot for each in self.replicates)
             others = {cell.protocol_source for cell in self.experiment.cells}
             others.discard(cells[0].protocol_source)
@@ -190,6 +201,40 @@ class Emulation(EmulationTables):
             self._give_up(boot, cells, str(error))
         for name, text in logs.items():
             self.parts.add_file(f"logs/{cells[0].protocol}-{cells[0].nodes}-{boot}/{name}", text)
+
+    def _play_with_fallback(self, boot: int, cells: Sequence[Cell], logs: dict[str, bytes]) -> None:
+        """Plays a session. If no line of a program matches, plays it again without a terminal,
+        because many programs print another format to a pipe."""
+        source = cells[0].protocol_source
+        try:
+            self._play_session(boot, cells, logs)
+        except SessionError as error:
+            program = programs.find(source)
+            is_restart = self.replicates and not isinstance(error, BrokenProgram)
+            if not (program and self._findings.is_unmatched) or self._written or is_restart:
+                raise
+            if program.terminal is not None or program.speaks or source in self._piped:
+                raise
+            self._forget_session()
+            self._findings.is_retry = True
+            self._piped.add(source)
+            self.progress.note(f"{program.name}: trying a pipe in place of the terminal")
+            first_logs = dict(logs)
+            try:
+                self._play_session(boot, cells, logs)
+            except SessionError:
+                if self._written or not self._findings.is_retry:  # the pipe has helped
+                    raise
+                self._piped.remove(source)
+                logs |= first_logs  # in a pipe, the program may have held its lines back
+                raise error from None
+            self._findings.add_caveat(f"program {program.name}: {_PIPED}")
+
+    def _forget_session(self) -> None:
+        """Forgets the runs and findings of a failed session, and its idle count, which is run 0."""
+        self.drop({0, *(each.order.run for each in self.replicates)})
+        self.events, self._findings = [], ProgramFindings(self._findings.is_impaired)
+        self._begin_network()
 
     def _rescue(self, logs: dict[str, bytes], error: SessionError) -> None:
         """Saves the logs of a command that ends without a run directory, and names their folder."""
@@ -235,6 +280,8 @@ class Emulation(EmulationTables):
                 congestion_control=cells[0].run.congestion_control,
                 clock=cells[0].run.clock,
                 whole_paths=self.captures is None and not _needs_router_times(graph, cells),
+                _pipe=cells[0].protocol_source in self._piped,
+                _findings=self._findings,
             ) as session:
                 self.progress.advance(sum(map(start_s, cells)))
                 self.pace.datagram_cost = session.shaping.datagram_cost
@@ -340,6 +387,13 @@ def _session(cell: Cell) -> tuple[int, tuple[str, str, float], tuple[str, str], 
         settings = sorted(cell.options.items()), cell.run.payload_bytes, cell.run.congestion_control
         own = cell.protocol_source, repr(settings)
     return cell.nodes, network, own, cell.run.clock
+
+
+def _is_impaired(cell: Cell) -> bool:
+    """Whether a program runs with loss, rates or faults."""
+    if programs.find(cell.protocol_source) is None:
+        return False
+    return bool(cell.faults or cell.loss_ratio or cell.losses()) or has_rates(cell.graph())
 
 
 def _needs_router_times(graph: Graph, cells: Sequence[Cell]) -> bool:

@@ -33,7 +33,7 @@ from testbed.progress import Progress
 from testbed.records import atomic_files, run_directory, schema_checks
 from testbed.records.atomic_files import ResultsError
 from testbed.records.fidelity import health
-from testbed.reports import _clock_lines
+from testbed.reports import _clock_lines, text_tables
 from testbed.runner import emulation, fast_imports, simulation
 from testbed.runner._process_pool import Answer, Pool, Workers
 from testbed.runner.preflight import allow_encoding
@@ -189,19 +189,16 @@ def run(
             networks=network_line.of_cells(
                 cell for trial in plan.trials for cell in trial.experiment.manifest()["cells"]
             )
-            + _clock_notes(plan, place),
+            + _health_notes(plan, place),
         )
 
 
-def _clock_notes(plan: Plan, place: Path) -> list[str]:
+def _health_notes(plan: Plan, place: Path) -> list[str]:
     cells = (cell for trial in plan.trials for cell in trial.experiment.cells)
-    return _clock_lines.of_cells(
-        [_skipping.skips(cell) and plan.evidence == "emulated" for cell in cells],
-        (
-            schema_checks.document(run.parent / "health.json")
-            for run in run_directory.complete_runs(place)
-        ),
-    )
+    skipping = [_skipping.skips(cell) and plan.evidence == "emulated" for cell in cells]
+    runs = run_directory.complete_runs(place) if plan.evidence == "emulated" else ()
+    health = [schema_checks.document(run.parent / "health.json") for run in runs]
+    return [*_clock_lines.of_cells(skipping, health), *text_tables._program_warnings(health)]
 
 
 def _new_plot() -> SweepPlot:

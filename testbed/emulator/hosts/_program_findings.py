@@ -1,0 +1,54 @@
+"""The driver's diagnosis of a program, weighed by what only the runner knows about the network."""
+
+from __future__ import annotations
+
+import warnings
+from collections.abc import Mapping
+from dataclasses import dataclass, field
+from typing import Any
+
+from testbed.errors import Notice
+
+
+@dataclass
+class ProgramFindings:
+    """Of one session. They outlive a session that fails."""
+
+    is_impaired: bool = False
+    """Whether loss, a rate or a fault could stop a multicast of a working program."""
+    is_retry: bool = False
+    """Whether the session only tries if a pipe helps a program that has failed on a terminal."""
+    is_unmatched: bool = False
+    """Whether the program has failed because no line of its output matched."""
+    _caveats: list[str] = field(default_factory=list)
+    _stall: str = ""
+
+    def take(self, report: Mapping[str, Any]) -> bool:
+        """Notes a report of `Diagnosis`. Returns whether it ends the session."""
+        kind, text = report["kind"], report["text"]
+        if kind == "caveat":
+            self.add_caveat(text)
+        elif kind == "warning" and not self.is_retry:
+            _warn(text)
+        elif kind == "unready":
+            self.is_unmatched = True
+        elif kind == "spread":
+            self._stall, self.is_retry = "", False
+        elif kind == "stalled":
+            self._stall = f"no multicast has spread with {text}"
+            if (report["is_certain"] or self.is_retry) and not self.is_impaired:
+                self.is_unmatched = report["packets_arrive"]
+                return True
+        return bool(kind == "broken")
+
+    def add_caveat(self, text: str) -> None:
+        self._caveats.append(text)
+        _warn(text)
+
+    def notes(self) -> list[str]:
+        """The findings that a reader of the results must know."""
+        return [*self._caveats, *filter(None, [self._stall])]
+
+
+def _warn(text: str) -> None:
+    warnings.warn(f"warning: {text}", Notice, stacklevel=1)

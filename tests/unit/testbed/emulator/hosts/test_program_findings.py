@@ -1,0 +1,33 @@
+"""Which reports of the diagnosis end a session, and which reach the stored results."""
+
+from __future__ import annotations
+
+import pytest
+
+from testbed.emulator.hosts._program_findings import ProgramFindings
+from testbed.reports import text_tables
+
+STALLED = {"kind": "stalled", "text": "program p: why", "is_certain": True, "packets_arrive": True}
+
+
+@pytest.mark.parametrize(
+    ("is_impaired", "is_certain", "ends"),
+    [(False, True, True), (False, False, False), (True, True, False)],
+)
+def test_a_stall_ends_the_session_if_nothing_else_explains_it(is_impaired, is_certain, ends):
+    findings = ProgramFindings(is_impaired)
+    assert findings.take(STALLED | {"is_certain": is_certain}) == findings.is_unmatched == ends
+
+
+def test_a_stall_is_stored_until_a_multicast_spreads():
+    findings = ProgramFindings(is_impaired=True)
+    findings.take(STALLED)
+    assert findings.notes() == ["no multicast has spread with program p: why"]
+    findings.take({"kind": "spread", "text": ""})
+    assert not findings.notes()
+
+
+def test_a_report_has_each_warning_once_for_each_program():
+    texts = ["program v1: h2 buffers", "program v1: h13 buffers", "program v2: h2 buffers"]
+    lines = text_tables._health_remarks({"program_warnings": texts})
+    assert lines == [f"warning: {text}" for text in texts[::2]]
