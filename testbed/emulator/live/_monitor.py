@@ -67,6 +67,8 @@ class Sample(NamedTuple):
     worst_late_s: float
     miscount: str = ""
     """Why `by_run` is too low, if it is."""
+    began_ns: int = 0
+    """The counts may lack packets after this time. `time_ns` is the middle of the reading."""
 
 
 class Opinion(NamedTuple):
@@ -309,7 +311,8 @@ class Monitor:
                 if run.end is None and any(other is not run for other in gossiping):
                     run.alone, run.overlaps = False, by_run is None
             miscount = self.session.miscount()
-            self._all.append(Sample(time_ns, self._load(counts), own, *lateness, miscount))
+            load = self._load(counts)
+            self._all.append(Sample(time_ns, load, own, *lateness, miscount, before_ns))
             return self._all[-1]
 
     def sample_rounds(self, rounds: float) -> list[Sample]:
@@ -398,7 +401,8 @@ class Monitor:
                     now = self.sample()
                     run.arrivals_ns = {**run.arrivals_ns}  # a restart must not change its figures
                     # If a kill has completed the run, its last arrival may be long ago.
-                    place = self._after(max(run.arrivals_ns[node] for node in run.alive))
+                    last_ns = max(run.arrivals_ns[node] for node in run.alive)
+                    place = bisect(self._all, last_ns, key=attrgetter("began_ns"))
                     end = self._all[place] if place < len(self._all) else now
                     killed = any(c.nodes and c.time_ns > end.time_ns for c in self.changes)
                     run.closed, run.end = now if killed else end, end

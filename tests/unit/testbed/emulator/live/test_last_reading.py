@@ -1,0 +1,33 @@
+"""Which reading of the counters ends a live multicast."""
+
+from __future__ import annotations
+
+from pathlib import Path
+from types import SimpleNamespace
+from unittest.mock import MagicMock
+
+from testbed.emulator.live import _monitor
+
+
+def test_a_reading_that_began_before_the_last_arrival_ends_no_run(monkeypatch, tmp_path: Path):
+    clock = SimpleNamespace(now_ns=0, monotonic_ns=lambda: clock.now_ns)
+
+    def read_slowly() -> SimpleNamespace:
+        """Two packets cross the core at 110 ns, early in the second reading."""
+        load = SimpleNamespace(core_packets=2 * (clock.now_ns > 110))
+        clock.now_ns += 100
+        return load
+
+    monkeypatch.setattr(_monitor, "time", clock)
+    monkeypatch.setattr(_monitor.Monitor, "_watch", lambda self: None)
+    monkeypatch.setattr(_monitor.Monitor, "_load", lambda self, load: load)
+    monkeypatch.setattr(_monitor, "FaultInjector", MagicMock())
+    session = MagicMock(trace=tmp_path, read_counters=read_slowly, read_by_run=lambda: None)
+    session.graph.nodes = 2
+    order = SimpleNamespace(round_s=1.0, protocol="push", run=1)
+    monitor = _monitor.Monitor(session, MagicMock(), order)
+    run = _monitor.Run(order, None, 105, {0: 105, 1: 120}, monitor.alive, [*monitor.samples])
+    monitor.running.append(run)
+    monitor.sample()
+    monitor._follow_runs()
+    assert run.core_packets(run.end) == 2
