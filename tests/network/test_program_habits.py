@@ -16,7 +16,7 @@ from testbed.emulator.kernel import namespaces
 from testbed.errors import Notice
 from testbed.reports import text_tables
 from tests import packages
-from tests.lateness import assert_healthy
+from tests.lateness import Late, assert_healthy
 from tests.network.test_programs import play, short_idle_times  # noqa: F401
 
 pytestmark = [
@@ -74,7 +74,10 @@ def test_a_flood_has_the_same_figures_in_three_languages(tmp_path: Path) -> None
     # Each of four hosts sends to the two beyond the core.
     added = metrics.added_core_packets.compute(tables).dropna().tolist()
     assert len(added) >= 3 and added == pytest.approx([8] * len(added))
-    assert rows.groupby("protocol")["seconds_to_all"].median().max() < 0.005
+    medians = rows.groupby("protocol")["seconds_to_all"].median()
+    assert medians.max() - medians.min() < 0.005
+    if medians.max() >= 0.005:
+        raise Late(f"seconds until all hosts have it: {medians.to_dict()}", 0.005)
 
 
 HABITS = {
