@@ -191,11 +191,12 @@ def test_unread_input_ends_the_experiment(tmp_path: Path, read: str, cause: str)
         play(tmp_path, flood(tmp_path, changes), horizon_rounds=1)
 
 
-def test_peers_that_advertise_loopback_are_named(tmp_path: Path) -> None:
+@pytest.mark.parametrize("data", ["id.encode(), b''", "b''"], ids=["multicast", "only heartbeat"])
+def test_peers_that_advertise_loopback_are_named(tmp_path: Path, data: str) -> None:
     hello = f"[udp.sendto(b'', {PEER}) for peer in sys.argv[1:]]"
-    and_heartbeat = '[udp.sendto(each, ("127.0.0.1", 7000)) for each in (id.encode(), b"")]'
-    changes = {SEND: and_heartbeat, "seen = set()": f"seen = {{''}}; {hello}"}
-    with pytest.warns(Notice, match="to 127.0.0.1:7000, .* make it advertise"):
+    to_itself = f'[udp.sendto(each, ("127.0.0.1", 7000)) for each in [{data}]]'
+    changes = {SEND: to_itself, "seen = set()": f"seen = {{''}}; {hello}"}
+    with pytest.warns(Notice, match="to 127.0.0.1:7000.* make it advertise"):
         play(tmp_path, flood(tmp_path, changes), repeats=1, horizon_rounds=1)
 
 

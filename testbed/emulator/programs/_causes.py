@@ -25,6 +25,7 @@ SAMPLE = 8
 
 PEERS = "give it the other hosts by {peers}, each_peer or {first}"
 BIND = "make it bind {address} or 0.0.0.0"
+ADVERTISE = "make it advertise {address} to its peers"
 UNREAD = (
     "has not read the order on its standard input; give orders by a command multicast, or write "
     "interactive = true if it only reads from a terminal"
@@ -55,6 +56,10 @@ class Evidence:
         """The hosts at whose open ports packets of other hosts have arrived."""
         self._carriers: set[int] = set()
         """Those of them that got a packet with the id of a multicast."""
+        self._has_traffic = False
+        """Whether a packet has passed between hosts since the first order."""
+        self._to_itself = ""
+        """Says which host has sent to the program's port on loopback, unless a client may have."""
         self._open: set[tuple[int, int]] = set()
         self._strays: dict[tuple[str, int, str], tuple[HostProgram, Packet]] = {}
         """By destination, the last packet that no other host took, after its sender."""
@@ -64,6 +69,10 @@ class Evidence:
         node = self._nodes[number]
         sender = self._hosts.get(packet.sender, node)
         has_id = bool(id) and id.encode() in packet.data
+        self._has_traffic |= bool(id) and sender is not node
+        is_gossip = packet.port in self._program.ports and not self._has_client
+        if is_gossip and _is_loopback(packet.address):
+            self._to_itself = f"{node.name} sends to {packet.address}:{packet.port}"
         if number in self.receivers and not has_id:  # spares a look at the host's sockets
             return
         if sender is not node and self._is_taken(node, packet):
@@ -78,6 +87,10 @@ class Evidence:
             self._strays[key] = sender, packet
             if len(self._strays) > SAMPLE:
                 del self._strays[next(iter(self._strays))]
+
+    @property
+    def _has_client(self) -> bool:
+        return bool(self._program.multicast or self._program.ask)
 
     def _is_taken(self, node: HostProgram, packet: Packet) -> bool:
         if packet.protocol == "tcp":
@@ -111,7 +124,7 @@ class Evidence:
         target = self._hosts.get(packet.address)
         certain = self._if_isolated(Certainty.CERTAIN)
         if target is sender or _is_loopback(packet.address):
-            is_order = self._program.multicast or self._program.ask or self._program.beside
+            is_order = self._has_client or self._program.beside
             if not (is_order and _listens(sender, packet)) and not _has_sent(sender):
                 is_gossip = has_id or packet.port in self._program.ports
                 sure = self._if_isolated(Certainty.UNLESS_SLOW) if is_gossip else Certainty.LIKELY
@@ -121,9 +134,9 @@ class Evidence:
                     sure = Certainty.LIKELY
                 text = f"{sends}, which is {sender.name} itself, and nothing to other hosts"
                 yield Cause(f"{text}; {PEERS}", sure)
-            elif has_id and self.receivers and not is_order:
+            elif has_id and self.receivers and not self._has_client:
                 text = f"{sends}, which is {sender.name} itself, and no other host got the message"
-                yield Cause(f"{text}; make it advertise {{address}} to its peers", Certainty.LIKELY)
+                yield Cause(f"{text}; {ADVERTISE}", Certainty.LIKELY)
         elif target is None:
             if packet.is_returned:
                 lan = 'broadcasts need 255.255.255.255, or lan = "switched" and the right subnet'
@@ -176,6 +189,11 @@ class Evidence:
                     no_line = "the program does not end its line"
                 text = f"its packets arrive at {node.name}, but {no_line}; the nearest line: "
                 return Cause(f"{text}{printable(line)!r}", sure)
+        if not self._has_traffic:
+            text = f"no packet has passed between hosts since {source.name} got the order"
+            if self._to_itself:
+                return Cause(f"{text}, but {self._to_itself}; {ADVERTISE}", Certainty.LIKELY)
+            return Cause(f"{text}; {source.last_words}", Certainty.POSSIBLE)
         node = others[0]
         if (read := counts(node)) and not (read["InDatagrams"] or read["InSegs"]):
             text = f"its packets arrive at {node.name}, but the program there has read none; "
