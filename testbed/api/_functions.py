@@ -129,7 +129,7 @@ def validate(
     by simulations, and `False` on hosts; the default is hosts if this machine can emulate them.
     `cluster` is the address of a Dask scheduler, and `remote` names machines that were added with
     `testbed remote add`. The other arguments are those of `run`. All claims take 25 minutes, or
-    3 minutes with `variant="quick"`.
+    1 to 2 with `variant="quick"`.
     """
     machine.refuse_windows()
     from testbed.api import _arguments
