@@ -14,6 +14,7 @@ from agents.api import Protocol
 from agents.options import OptionError, describe, make
 from testbed.errors import Notice
 from testbed.experiment import experiment_file
+from testbed.experiment._termination import knows_options
 from testbed.experiment.cells import build_graph
 from testbed.experiment.experiment_file import BySize, Document, as_list
 from testbed.experiment.files import _overlays
@@ -163,6 +164,8 @@ def warn_of_misfits(
     name: str, protocol: type[Protocol], given: Mapping[str, Any], round_s: float
 ) -> None:
     """Names the `given` options of a protocol that do not fit rounds of this length."""
+    if not knows_options(protocol, "misfits"):
+        return
     for key, instead in protocol.misfits(make(protocol.Options, given), round_s).items():
         if key in given:
             message = f"{key} = {given[key]} does not fit a round of {round_s:g} s, so {name}"

@@ -50,6 +50,17 @@ class Reminder(push.Push):
     def on_round(self, k, now):
         return super().on_round(k, now)
 """
+WITHOUT_OPTIONS = """
+from dataclasses import make_dataclass
+from agents.protocols import {name}
+
+class Fixed({name}.{base}):
+    Options = make_dataclass("Options", [], frozen=True)
+    check = classmethod(lambda cls, options, nodes: None)
+
+    def __init__(self, view, options, rng):
+        super().__init__(view, {name}.{base}.Options(), rng)
+"""
 
 
 def simulate(folder: Path, text: str = "", **settings: Any) -> Result:
@@ -233,3 +244,9 @@ def test_similar_counts_do_not_hide_unequal_bytes(tmp_path: Path) -> None:
 @pytest.mark.short
 def test_a_rounding_error_is_no_difference() -> None:
     assert differences._difference(np.full(4, 0.3), np.full(4, 0.1 + 0.2)).value == 0
+
+
+@pytest.mark.parametrize("name", ["push", "swim"])
+def test_a_subclass_with_other_options_has_a_partial_cost(name: str, tmp_path: Path) -> None:
+    (file := tmp_path / "fixed.py").write_text(WITHOUT_OPTIONS.format(name=name, base=name.title()))
+    assert simulate(tmp_path, protocols=[str(file)]).summary[0]["cost_until"] == UNTIL
