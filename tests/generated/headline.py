@@ -648,7 +648,7 @@ class Headline:
         rf"({NAME}) was the (fastest|cheapest)( of these)?(?: {tables.UNTIL})?": _winner,
         f"none(?: of these)? was clearly the fastest( in so few runs)?(?:: {ENDS})?": _no_winner,
         f"(?:for ({NAME}), )?the difference in (.+) may be chance": _unclear,
-        "each figure is from one run": _single_runs,
+        f"(?:for {NAME}, )?each figure is from one run": _single_runs,
         "some runs between these two fell short": _between,
         f"runs fell short({SETTINGS}), but not({SETTINGS})": _threshold,
         rf"(.+) ran with ({RANGE}) hosts": _what_ran,

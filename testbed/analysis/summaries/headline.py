@@ -336,11 +336,11 @@ def _chance(rows: Sequence[Row], shown: Figures, about: str) -> Iterator[str]:
         and len({figures.number(figure.mean(row).value, 4) for row in rows}) > 1
         and _may_be_chance([figure.mean(row) for row in rows])
     ]
+    whose = f"for {about}, " if about else ""
     if len(rows) > 1 and max(map(healthy, rows)) == 1 and shown.topic.whole:
-        yield "each figure is from one run"
+        yield f"{whose}each figure is from one run"
     elif unclear:
-        text = f"the difference in {wording.listed(unclear)} may be chance"
-        yield f"for {about}, {text}" if about else text
+        yield f"{whose}the difference in {wording.listed(unclear)} may be chance"
         if "cost" in unclear:
             yield from _clear_bytes(rows, shown)
 

@@ -293,6 +293,15 @@ def test_a_protocol_does_not_win_by_the_partition_of_its_rival() -> None:
     assert "faster" not in headline.of([push | parted, pull])
 
 
+def test_single_runs_in_one_of_several_series_name_their_protocol() -> None:
+    rows = [
+        row(name, runs) | {"nodes": nodes}
+        for name, runs in (("pull", 3), ("push", 1))
+        for nodes in (8, 64)
+    ]
+    assert "For push, each figure is from one run." in headline.of(rows)
+
+
 def test_rivals_that_met_different_faults_are_not_compared() -> None:
     spared = row("tree", rounds_to_all=1) | {"late_faults": {"after_end": {"loss": 5}}}
     assert headline.of([spared, row("push", residue=0.5)]) == (
