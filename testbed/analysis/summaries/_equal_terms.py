@@ -19,6 +19,7 @@ _NAMED = 2
 """More names would not fit on an axis."""
 _BACKLOG_SHARE = 0.1
 """Costs within this share of each other are called alike."""
+_RATE = re.compile(r"(core|router|sent|busiest_\w+)_(packets|bytes)_per_(round|second|node)")
 _OF_DETECTORS = tuple(
     f"seconds_to_{event}"
     for event in ("conviction", "first_notice", "last_notice", "goodbye", "return")
@@ -52,9 +53,9 @@ def mixes_costs(metric: str, rows: Iterable[Row]) -> bool:
 
 
 def mixes_windows(metric: str, rows: Iterable[Row]) -> bool:
-    """Whether a load per round is the mean up to the protocol's end in only some rows. The rounds
-    after the last delivery are the busiest, so a protocol that stops would seem to send more."""
-    if not re.fullmatch(r"(core|router|busiest_\w+)_(packets|bytes)_per_round", metric):
+    """Whether a load per round or second is the mean up to the protocol's end in only some rows.
+    The rounds after the last delivery are busier or quieter than those before it."""
+    if not _RATE.fullmatch(metric):
         return False
     spreading = (row for row in rows if row.get("sources") != "all" or "delivery_ratio" in row)
     return len({bool(row.get("cost_until")) for row in spreading if metric in row}) > 1

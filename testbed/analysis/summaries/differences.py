@@ -359,6 +359,8 @@ def _never(group: Group, name: str) -> bool:
 
 def _terms(metric: str, pair: Sequence[figures.Row]) -> dict[str, Any]:
     """The fields `note` and `comparable` of a difference."""
+    if _equal_terms.mixes_windows(metric, pair):
+        return {"note": "only one is a mean until the protocol stopped", "comparable": False}
     if _equal_terms.in_seconds(metric):
         distorted = _equal_terms.rounds_distort(metric, pair)
         return {"note": _equal_terms.rounds_of(pair), "comparable": not distorted}
@@ -366,8 +368,6 @@ def _terms(metric: str, pair: Sequence[figures.Row]) -> dict[str, Any]:
         return {"note": "horizon_rounds cut the count short", "comparable": False}
     if any(_equal_terms.omits_backlog(metric, row) for row in pair):
         return {"note": "bytes still waited for a link at the end", "comparable": False}
-    if _equal_terms.mixes_windows(metric, pair):
-        return {"note": "only one is a mean until the protocol stopped", "comparable": False}
     words = figures.figure(metric).counted(pair)
     if _equal_terms.mixes_costs(metric, pair):
         return {"note": f"one is a total and one is not {words}", "comparable": False}

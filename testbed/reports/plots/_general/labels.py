@@ -93,16 +93,16 @@ def metric(name: str, cells: Sequence[Cell] = ()) -> tuple[str, str]:
 
 
 def window(name: str, cells: Sequence[Cell]) -> str:
-    """When a load per round was measured, for its axis; "" for other metrics and for streams."""
+    """When a load was measured, for its axis; "" for other metrics, and for most streams."""
+    rows = [cell.row for cell in cells if name in cell.row]
+    if _equal_terms.mixes_windows(name, rows):
+        return "only some until the protocol stopped"
     if not re.fullmatch(r"(core|busiest|router)_\w+_per_round", name):
         return ""
     kinds = {cell.conditions.run.kind for cell in cells if name in cell.row}
-    rows = [cell.row for cell in cells if name in cell.row]
-    if kinds == {"dissemination"} and name != CROSSINGS:
-        if _equal_terms.mixes_windows(name, rows):
-            return "only some until the protocol stopped"
-        if not any(row.get("cost_until") for row in rows):
-            return "until the protocol stopped"
+    is_total = name != CROSSINGS and not any(row.get("cost_until") for row in rows)
+    if kinds == {"dissemination"} and is_total:
+        return "until the protocol stopped"
     return " or ".join(_WINDOWS[kind] for kind in sorted(kinds)) if kinds <= {*_WINDOWS} else ""
 
 

@@ -250,3 +250,14 @@ def test_a_rounding_error_is_no_difference() -> None:
 def test_a_subclass_with_other_options_has_a_partial_cost(name: str, tmp_path: Path) -> None:
     (file := tmp_path / "fixed.py").write_text(WITHOUT_OPTIONS.format(name=name, base=name.title()))
     assert simulate(tmp_path, protocols=[str(file)]).summary[0]["cost_until"] == UNTIL
+
+
+@pytest.mark.parametrize(("rival", "is_fair"), [("pull", False), ("topology_aware", True)])
+def test_bytes_per_second_are_ranked_only_over_equal_windows(
+    rival: str, is_fair: bool, tmp_path: Path
+) -> None:
+    result = simulate(tmp_path, protocols=["push", rival], kind="stream", messages=3)
+    rates = "sent_bytes_per_second", "core_bytes_per_second", "core_bytes_per_node"
+    assert [row.tested for row in compared(result.tables, *rates).rows] == [is_fair] * 3
+    words = {labels.window(name, _general.cells_of([result.tables])) for name in rates}
+    assert words == {"" if is_fair else "only some until the protocol stopped"}
