@@ -241,9 +241,7 @@ def unjudged(
             titles = (graph.router(subnet.router).title for subnet in graph.subnets)
             places = (f"{count:,} at {title}" for count, title in zip(counts, titles, strict=True))
             sizes = f"hosts: {', '.join(places)}"
-        cores = ", ".join(sorted(graph.cores))
-        core = f"core router{'s' * (len(graph.cores) > 1)} {cores}" if cores else "no core router"
-        yield f"{name}: {core}; {sizes}"
+        yield f"{name}: {network_line._core_in_words(graph)}; {sizes}"
 
 
 def _access_loads(tables: RunTables) -> Iterator[str]:

@@ -9,9 +9,11 @@ import pytest
 
 import testbed
 from testbed.analysis.queries._path_ranges import DELAY_MS, LOSS_RATIO, RATE_MBIT, over_paths
+from testbed.analysis.summaries import network_line
 from tests import meshes
 from topologies import fat_tree, hierarchy, ring
 from topologies.graph import Impairment
+from topologies.parts import _rule_version
 
 pytestmark = pytest.mark.long
 
@@ -59,3 +61,20 @@ def test_a_result_has_one_line_for_all_its_cells(tmp_path, monkeypatch):
         "hosts: delay 2 to 22 ms, loss 0 to 50%, rate 5 Mbit/s to unlimited"
     )
     assert result.notes[0] in result.report().read_text()
+
+
+@pytest.mark.parametrize(
+    ("topology", "parameters", "said"),
+    [
+        ("hierarchy", {}, ["hierarchy: core router r0"]),
+        ("hierarchy", {"core": "delay_ms=5"}, ["hierarchy: core router r0"]),
+        ("hierarchy", {"core": "r1"}, []),
+        ("leaf_spine", {"spines": 2}, ["leaf_spine: core routers spine1, spine2"]),
+        ("ring", {}, ["ring: no core router"]),
+        ("two_subnets", {}, []),
+    ],
+)
+def test_a_core_that_the_user_did_not_name_is_named_once(topology, parameters, said):
+    cell = {"topology": topology, "parameters": parameters, "loss_ratio": 0.0}
+    cell["impairment_rule"] = _rule_version.LATEST
+    assert network_line.of_cells([{**cell, "nodes": 16}, {**cell, "nodes": 32}])[1:] == said
