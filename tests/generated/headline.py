@@ -247,6 +247,8 @@ class Headline:
             "_hosts_left": any(lost) and self.about[0].kind != "saturated",
             "_not_sent": any(not run.sent for run in runs),
             "_erased": any(run.counts_erased for run in runs),
+            "_forgotten": any(run.has_forgotten for run in runs),
+            "_second_delivery": any(run.ends_with_second_delivery for run in runs),
             "_unclear": self.is_noisy,
             "_after_delivery": not any(
                 c.values("noticed") or c.values("misled") for c in self.cells
@@ -585,6 +587,17 @@ class Headline:
     def _erased(self, *runs: str) -> None:
         self._count(lambda run: run.counts_erased, *runs)
 
+    def _forgotten(self, *runs: str) -> None:
+        self._count(lambda run: run.has_forgotten, *runs)
+
+    def _second_delivery(self, *runs: str) -> None:
+        self._count(lambda run: run.ends_with_second_delivery, *runs)
+
+    def _endless_churn(self) -> None:
+        churns = [each for cell in self.cells for each in cell.faults if each["kind"] == "churn"]
+        is_endless = any(not (each.get("for_s") or each.get("for_rounds")) for each in churns)
+        require(is_endless, "each churn has an end")
+
     def _reports_due(self, count: str, *which: str) -> None:
         runs = [r for r in self._among(*which) if any(s.until_s == math.inf for s in r.spells)]
         waiting = sum(any(math.inf in each for each in run.detections("failed")) for run in runs)
@@ -673,6 +686,10 @@ class Headline:
         rf"the count of bytes was cut short: (?:up to )?({NUMBER}) kB a host still waited for a "
         "link at the end; see (?:linger|horizon)_rounds": _backlog,
         rf"a restart may have erased counted deliveries in {RUNS}": _erased,
+        rf"restarted hosts had forgotten the multicast at the end of {RUNS}": _forgotten,
+        rf"the time to all includes a delivery after a restart in {RUNS}": _second_delivery,
+        "the churn has no for_rounds, so that time and the costs grow with "
+        "horizon_rounds": _endless_churn,
         r"the busiest (?:router|switch) was ([^,;]+)(?:, and the busiest link was (.+))?"
         r"(; no packet crossed a link between (?:routers|switches))?": _busiest,
     }

@@ -142,6 +142,24 @@ class Run:
         return [{h: s for h, s in a.items() if h in self.correct} for a in self.kept.values()]
 
     @cached_property
+    def first_delays(self) -> list[dict[int, float]]:
+        """The first `arrivals` at the hosts of `delays`."""
+        pairs = zip(self.arrivals.values(), self.delays, strict=True)
+        return [{host: first[host] for host in kept} for first, kept in pairs]
+
+    @property
+    def has_forgotten(self) -> bool:
+        """Whether a correct host once had a multicast, and lacks it at the end."""
+        return any(self.correct & {*self.arrivals[m]} - {*self.kept[m]} for m in self.sent)
+
+    @property
+    def ends_with_second_delivery(self) -> bool:
+        if self.cell.kind != "dissemination":
+            return False
+        first = max((s for each in self.first_delays for s in each.values()), default=math.inf)
+        return first < (self.seconds_to(1) or 0) < math.inf
+
+    @cached_property
     def sends(self) -> list[Row]:
         return [each for each in self.events if each.event == "send" and each.time_ns >= 0]
 
@@ -238,7 +256,8 @@ class Run:
 
     def seconds_to(self, share: float) -> float | None:
         """Until this share of all arrivals at correct hosts has happened."""
-        times = sorted(seconds for each in self.delays for seconds in each.values())
+        delays = self.delays if share == 1 else self.first_delays
+        times = sorted(seconds for each in delays for seconds in each.values())
         needed = math.ceil(share * len(self.sent) * len(self.correct) - 1e-9)
         if not needed:
             return None

@@ -42,7 +42,8 @@ def _has_time(tables: RunTables) -> pd.Series[bool]:
 def rounds_to_half(tables: RunTables) -> pd.Series[float]:
     """Time until half of the correct nodes have the multicast; infinite if that never happens.
 
-    Half of an odd number is rounded up.
+    Half of an odd number is rounded up. A restarted node counts from its first delivery, if it has
+    the multicast at the end.
     """
     return in_periods(tables, periods_to(tables, 0.5)).where(_has_time(tables))
 
@@ -139,7 +140,7 @@ def t_last(tables: RunTables) -> pd.Series[float]:
     [Demers et al. 1987, 1.4]. Unlike `rounds_to_all` it is finite if some nodes are never reached.
     In a stream, this is the mean over the multicasts that reached any node.
     """
-    longest = delays(tables).groupby("run")["delay"].max()
+    longest = spread._lasting_delays(tables).groupby("run")["delay"].max()
     if streams.has_streams(tables):
         last = streams.delays(tables).groupby(streams.NAME)["delay"].max()
         longest = pd.concat([longest, last.groupby("run").mean()])

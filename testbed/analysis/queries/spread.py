@@ -2,7 +2,9 @@
 
 Times count from the moment at which the source is told to multicast. Only deliveries of that
 multicast count. A run must reach its correct nodes: those that are up and connected at its end.
-A node that forgets the multicast in a restart has it only from its next delivery on.
+A node that forgets the multicast in a restart counts only if it gets the multicast again. The time
+to all nodes waits for that delivery. Curves and percentiles take the node's first one: otherwise a
+multicast would seem to spread as slowly as churn restarts the nodes.
 """
 
 from __future__ import annotations
@@ -89,8 +91,39 @@ def infections_ns(tables: RunTables, run: int) -> NDArray[np.int64]:
 
 @cached_frame
 def delays(tables: RunTables) -> pd.DataFrame:
-    """Columns run, host, delay: periods from the multicast to a node's delivery of it."""
-    first = _lasting_deliveries(tables)
+    """Columns run, host, delay: periods from the multicast to a node's first delivery of it,
+    without the nodes that have forgotten it for good."""
+    first = _first_deliveries(tables)
+    return _in_periods(tables, first[~_is_forgotten(tables)])
+
+
+@cached_frame
+def _lasting_delays(tables: RunTables) -> pd.DataFrame:
+    """The same up to the delivery that no restart has undone."""
+    return _in_periods(tables, _lasting_deliveries(tables))
+
+
+def _is_forgotten(tables: RunTables) -> NDArray[np.bool_]:
+    """For each of the `_first_deliveries`, whether its node restarted and never had another."""
+    first, lasting = _first_deliveries(tables), _lasting_deliveries(tables)
+    if len(first) == len(lasting):
+        return np.zeros(len(first), bool)
+    return ~np.isin(pair(first["run"], first["host"]), pair(lasting["run"], lasting["host"]))
+
+
+def _runs_with_forgotten(tables: RunTables) -> pd.Series[int]:
+    """The runs that end with a correct node that once had the multicast, and lacks it now."""
+    return of_correct(tables, _first_deliveries(tables)[_is_forgotten(tables)])["run"]
+
+
+def _runs_ended_by_second_delivery(tables: RunTables) -> pd.Index[int]:
+    """The runs that reached all correct nodes, but later than they would have without restarts."""
+    first = of_correct(tables, delays(tables)).groupby("run")["delay"].max()
+    to_all = periods_to(tables, 1.0).reindex(first.index)
+    return first.index[np.isfinite(to_all) & (to_all > first)]
+
+
+def _in_periods(tables: RunTables, first: pd.DataFrame) -> pd.DataFrame:
     selected = np.isin(first["run"].to_numpy(), single_source(tables)["run"].to_numpy())
     run, host, time_ns = (first[name].to_numpy()[selected] for name in ("run", "host", "time_ns"))
     _, starts, sizes = np.unique(run, return_index=True, return_counts=True)
@@ -151,7 +184,8 @@ def ever_reached(tables: RunTables) -> pd.Series[float]:
 def periods_to(tables: RunTables, share: float) -> pd.Series[float]:
     """Periods until `share` (0..1) of the correct nodes are infected, their number rounded up."""
     needed = np.ceil(share * of_run(tables, "survivors").to_numpy(float))
-    return _nth(tables, of_correct(tables, delays(tables)), "delay", needed)
+    arrivals = _lasting_delays(tables) if share == 1 else delays(tables)
+    return _nth(tables, of_correct(tables, arrivals), "delay", needed)
 
 
 def _nth(

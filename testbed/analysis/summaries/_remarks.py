@@ -23,6 +23,8 @@ _ENDINGS = {
     "runs_within_fault": "{runs} ended during a temporary fault",
     "runs_with_failed_source": "a source was {dead} at the end of {runs}",
     "runs_with_restarted_receiver": "a restart may have erased counted deliveries in {runs}",
+    "runs_with_forgotten": "restarted hosts had forgotten the multicast at the end of {runs}",
+    "runs_with_second_delivery": "the time to all includes a delivery after a restart in {runs}",
     "runs_partly_sent": "only a part of the stream was sent in {runs}",
     "runs_without_multicast": "no multicast was sent in {runs}",
 }
@@ -120,6 +122,8 @@ def _endings(rows: Sequence[Row], names: Sequence[str], shown: Figures) -> Itera
     for field, sentence in _ENDINGS.items():
         if any(counts := [row.get(field, 0) for row in rows]):
             yield sentence.format(runs=_runs(rows, names, counts), dead=_dead(rows))
+    if any(row.get("has_endless_churn") and row["runs_with_second_delivery"] for row in rows):
+        yield "the churn has no for_rounds, so that time and the costs grow with horizon_rounds"
     due = [row.get("runs_with_reports_due", 0) for row in rows]
     if any(due) and (shown.topic is figures.MEMBERS or figures.STREAM.metric in rows[0]):
         keys = "see linger_rounds and horizon_rounds"

@@ -26,6 +26,9 @@ def test_restarted_hosts_have_only_what_they_stored(tmp_path, protocol, victims,
     (row,) = simulated(tmp_path, GRID.format(protocol, "") + OUTAGE.format(victims))
     assert means(row, "hosts_missed", "residue", "reach") == [missed, missed / 8, 1]
     assert means(row, "died_out", "censored") == [missed > 0, 0]
+    assert ("had forgotten the multicast at the end of 3 of 3" in headline.of([row])) == bool(
+        missed
+    )
 
 
 def test_a_run_waits_until_a_restarted_host_has_the_multicast_again(tmp_path) -> None:
@@ -33,6 +36,26 @@ def test_a_run_waits_until_a_restarted_host_has_the_multicast_again(tmp_path) ->
     reached, rounds = means(row, "hosts_reached", "rounds_to_all")
     assert reached == 8 and 16 < rounds < 20
     assert "after the last delivery" not in headline.of([row])
+    assert "includes a delivery after a restart in 3 of 3 runs" in headline.of([row])
+    assert "horizon_rounds" not in headline.of([row])
+
+
+def test_late_restarts_do_not_delay_the_time_to_half(tmp_path) -> None:
+    """All hosts have the multicast before six of them are killed in round 15."""
+    (row,) = simulated(tmp_path, GRID.format("pull", "") + OUTAGE.format(6))
+    half, median_s, to_all, last = means(
+        row, "rounds_to_half", "seconds_to_p50", "rounds_to_all", "t_last"
+    )
+    assert half < 15 < to_all == last
+    assert median_s == pytest.approx(half * row["round_s"])
+
+
+def test_endless_churn_says_that_the_time_follows_the_horizon(tmp_path) -> None:
+    churn = (
+        '[[faults]]\nkind = "churn"\nat_round = 0\nnodes = 4\nleave_ratio = 0.02\naway_rounds = 1'
+    )
+    (row,) = simulated(tmp_path, GRID.format("push_pull", "") + churn)
+    assert "that time and the costs grow with horizon_rounds" in headline.of([row])
 
 
 @pytest.mark.parametrize(("length", "died_out"), [("", 1), ("for_rounds = 99", 0)])
