@@ -2,11 +2,12 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field
 from typing import Any
 
 from agents.streams import due_ns
+from testbed.experiment.settings import RunSettings
 
 
 @dataclass(frozen=True, slots=True)
@@ -36,12 +37,24 @@ class Order:
     """See `Cell.checked`."""
     until_quiet: bool = False
     """Whether the run waits for its protocol to stop, see `agents.api.Protocol.stops_by_itself`."""
+    settings: RunSettings = field(default_factory=RunSettings)
+    """All of `[run]`, so that a new setting needs no field here."""
 
     @property
     def first_ns(self) -> int:
         """When the first multicast of a source is due, in nanoseconds since the start of the
         run."""
         return due_ns(0, self.interval_s, self.warm_up_s)
+
+    def _arguments(self, names: Iterable[str]) -> dict[str, Any]:
+        """The values for a driver that takes these names. A field of the order wins over the
+        setting of its name; names of neither are left to the caller."""
+        return {
+            name: getattr(record, name)
+            for name in names
+            for record in (self.settings, self)
+            if hasattr(record, name)
+        }
 
 
 @dataclass(frozen=True, slots=True)

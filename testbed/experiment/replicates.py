@@ -194,6 +194,7 @@ def replicates(
             check_ms=cell.run.check_ms,
             checked=cell.checked,
             until_quiet=until_quiet,
+            settings=cell.run,
         )
         yield Replicate(order, cell, boot)
 

@@ -12,7 +12,6 @@ import tempfile
 import time
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from contextlib import ExitStack, contextmanager, suppress
-from dataclasses import fields
 from functools import partial
 from pathlib import Path
 from types import TracebackType
@@ -21,6 +20,7 @@ from typing import Any, Self
 from agents._large_messages import MAX_SMALL
 from agents.address_table import AddressTable
 from agents.runtime._activity import Activity
+from agents.runtime.protocol_run import RunSpec
 from testbed import machine
 from testbed.emulator import shaping
 from testbed.emulator.counters import routers
@@ -236,8 +236,7 @@ class Session:
         lead_s = self.fleet.lead_s(self.graph.nodes, len(orders)) + spare_s
         at_ns = self.now_ns() + int(lead_s * 1e9)
         runs = [
-            {each.name: getattr(order, each.name) for each in fields(order)}  # `asdict` is slow
-            | {"overlay": self._overlays[order.overlay]}
+            order._arguments(RunSpec._fields) | {"overlay": self._overlays[order.overlay]}
             for order in orders
         ]
         self._accounting.note_start(any(order.payload_bytes > MAX_SMALL for order in orders))

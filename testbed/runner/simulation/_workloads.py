@@ -9,6 +9,7 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
+from inspect import signature
 from itertools import pairwise
 from typing import Any
 
@@ -34,6 +35,8 @@ from testbed.simulator.events.unicast_paths import Network
 
 IP_AND_UDP_BYTES = 28
 """Headers that the kernel's counters include."""
+
+_PARAMETERS = tuple(signature(Simulation).parameters)
 
 
 @dataclass(frozen=True)
@@ -77,25 +80,10 @@ class Workloads(RunTableBuffer):
 
     def _start(self, network: Network, replicate: Replicate) -> Simulation:
         order = replicate.order
-        return Simulation(
-            network,
-            registry.load(order.protocol),
-            order.options,
-            seed=order.seed,
-            timing=order.timing,
-            round_s=order.round_s,
-            sources=order.sources if order.messages else [],
-            payload_bytes=order.payload_bytes,
-            payloads=order.payloads,
-            overlay=order.overlay,
-            check_ms=order.check_ms,
-            checked=order.checked,
-            transport=replicate.cell.run.transport,
-            messages=order.messages,
-            interval_s=order.interval_s,
-            warm_up_s=order.warm_up_s,
-            record=Recorder(order.run),
-        )
+        arguments = order._arguments(_PARAMETERS)
+        arguments["sources"] = order.sources if order.messages else []
+        plugin = registry.load(order.protocol)
+        return Simulation(network, plugin, record=Recorder(order.run), **arguments)
 
     def _end(self, replicate: Replicate, simulation: Simulation, quiet: bool = False) -> None:
         simulation.stop()

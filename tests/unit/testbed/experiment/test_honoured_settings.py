@@ -1,14 +1,17 @@
 """An engine honours a changed setting of `[run]`, refuses it, or says that it is unused."""
 
 from dataclasses import dataclass, replace
+from itertools import count
 
 import pytest
 
 from agents.options import describe, option
+from agents.runtime.protocol_run import RunSpec
 from testbed import experiment
 from testbed.analysis.queries.cell_conditions import Conditions
 from testbed.errors import Notice, UsageError
 from testbed.experiment import _engines
+from testbed.experiment.replicates import replicates
 from testbed.experiment.settings import _ENGINES, RunSettings
 from testbed.progress import Progress
 from testbed.reports.plots import _captions
@@ -46,6 +49,17 @@ def test_hosts_refuse_a_new_setting_of_the_simulator(tmp_path):
     plan = with_new_setting(loaded(), "event")
     with pytest.raises(UsageError, match="only for the event simulator"):
         emulation.emulate(plan, seed=1, folder=tmp_path, progress=Progress())
+
+
+def test_a_driver_gets_a_new_setting_by_its_name():
+    cell = with_new_setting(loaded(), "hosts", "event").cells[0]
+    (replicate,) = replicates(1, count(1), 0, cell, 1, round_s=0.25)
+    given = replicate.order._arguments([*RunSpec._fields, "nap_ms"])
+    assert given["nap_ms"] == 5
+    assert {*RunSpec._fields} - {*given} == {"at_ns", "again"}
+    # The settings are "auto" and "one"; the order has what they mean in this run.
+    assert given["round_s"] == 0.25
+    assert given["sources"] in ([0], [1], [2], [3])
 
 
 def test_a_program_refuses_a_setting_of_protocols_even_beside_one():
