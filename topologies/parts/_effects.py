@@ -17,6 +17,9 @@ FIELDS = declared(Impairment)
 QUEUES: tuple[Effect, ...] = ("throttles", "overflows")
 STATE: tuple[Effect, ...] = (*QUEUES, "correlates")
 """With these, the fate of a packet depends on earlier packets."""
+LOSS = ("loss_ratio", "burst_packets", "bad_loss_ratio", "good_loss_ratio")
+JITTER = ("jitter_ms", "jitter_distribution", "jitter_correlation")
+"""For `only`. They are written out, because a fast path knows nothing of a later refinement."""
 
 
 @cache
@@ -41,8 +44,8 @@ def used(ways: Iterable[Impairment], *effects: Effect) -> list[str]:
 
 
 def only(*supported: str) -> Callable[[Impairment], bool]:
-    """A test of whether an impairment sets only these fields, and those that refine them."""
-    return _lacks(tuple(n for n, each in FIELDS.items() if (each.refines or n) not in supported))
+    """A test of whether an impairment sets only these fields."""
+    return _lacks(tuple(name for name in FIELDS if name not in supported))
 
 
 def delay_ms(way: Impairment) -> float:

@@ -38,8 +38,8 @@ _PARETO_SHAPE = 3.0
 _PARETO_MEAN = _PARETO_SHAPE / (_PARETO_SHAPE - 1)
 _PARETO_SD = math.sqrt(_PARETO_SHAPE / (_PARETO_SHAPE - 2)) / (_PARETO_SHAPE - 1)
 
-_is_plain = _effects.only("loss_ratio", "delay_ms", "jitter_ms", "reorder_ratio")
-_has_fixed_delay = _effects.only("loss_ratio", "delay_ms", "rate_mbit")
+_is_plain = _effects.only(*_effects.LOSS, *_effects.JITTER, "delay_ms", "reorder_ratio")
+_has_fixed_delay = _effects.only(*_effects.LOSS, "delay_ms", "rate_mbit")
 
 
 class Copy(NamedTuple):

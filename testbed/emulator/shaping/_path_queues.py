@@ -35,7 +35,9 @@ socket less, the router shares its packets among several queues, by their addres
 LINKS_AN_ORDER = 1000
 """The counts of so many links fit into one answer of the process."""
 
-_is_supported = _effects.only("loss_ratio", "delay_ms", "jitter_ms", "reorder_ratio", "rate_mbit")
+_is_supported = _effects.only(
+    *_effects.LOSS, *_effects.JITTER, "delay_ms", "reorder_ratio", "rate_mbit"
+)
 
 
 def supports(graph: Graph, ports: Sequence[Port]) -> bool:

@@ -29,7 +29,7 @@ from topologies.parts import _effects
 from topologies.parts.link_model import FRAME_BYTES, FULL, Copy, LinkModel
 
 _keeps_trains = _effects.only(
-    "loss_ratio", "delay_ms", "jitter_ms", "reorder_ratio", "corrupt_ratio", "rate_mbit"
+    *_effects.LOSS, *_effects.JITTER, "delay_ms", "reorder_ratio", "corrupt_ratio", "rate_mbit"
 )
 """Whether a link can pass a train without splitting it into its packets."""
 

@@ -52,9 +52,11 @@ def test_a_field_without_effects_or_words_is_refused(field):
         declared(Extended)
 
 
-def test_a_fast_path_takes_only_its_fields_and_their_refinements():
-    is_supported = _effects.only("loss_ratio")
-    assert is_supported(Impairment(loss_ratio=0.2, burst_packets=4))
+def test_a_fast_path_takes_no_refinement_that_it_does_not_name():
+    bursts = Impairment(loss_ratio=0.2, burst_packets=4)
+    assert not _effects.only("loss_ratio")(bursts)
+    is_supported = _effects.only(*_effects.LOSS)
+    assert is_supported(bursts)
     assert not is_supported(Impairment(loss_ratio=0.2, duplicate_ratio=0.1))
 
 
