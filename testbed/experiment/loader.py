@@ -10,7 +10,7 @@ import itertools
 import math
 import re
 import warnings
-from collections.abc import Collection, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from dataclasses import asdict, replace
 from pathlib import Path
 from types import MappingProxyType
@@ -170,9 +170,31 @@ def _check_topologies(names: Sequence[str]) -> None:
             raise GraphError(f"topologies {other} and {name} are both called {stem}; rename a file")
 
 
+def _has_no_interval(cell: Cell) -> bool:
+    """The sources of a program's stream also take turns within `interval_s`."""
+    take_turns = cell.run.kind == "stream" and programs.find(cell.protocol_source)
+    return cell.run.messages == 1 and not take_turns
+
+
+_IDLE_TIMES: tuple[tuple[str, str, Callable[[Cell], bool]], ...] = (
+    (
+        "interval_s",
+        'a source sends one multicast; set kind = "stream" and messages for more',
+        _has_no_interval,
+    ),
+    ("warmup_rounds", "its runs are not saturated", lambda cell: cell.run.kind != "saturated"),
+    ("linger_rounds", "its runs are saturated", lambda cell: cell.run.kind == "saturated"),
+)
+"""Times that only some runs have: the setting, the reason, and the cells that lack the time."""
+
+
 def _warn_of_unused_length(name: str, cells: Sequence[Cell], asked: Mapping[str, Any]) -> None:
     """Warns if the user gave `repeats` to saturated runs, `rounds` to other runs, a horizon
-    beside `duration_s`, or settings of multicasts to runs without any."""
+    beside `duration_s`, settings of multicasts to runs without any, or a time that no run has."""
+    for key, why, is_unused in _IDLE_TIMES:
+        if asked.get(key) and all(map(is_unused, cells)):
+            remark = f"warning: {key} is left out of {name}, because {why}"
+            warnings.warn(remark, Notice, stacklevel=2)
     for key in ("payload_bytes", "payloads", "interval_s", "sources"):
         if key in asked and not any(cell.run.messages for cell in cells):
             remark = f"warning: {key} is left out of {name}, because messages = 0"

@@ -295,6 +295,10 @@ class RunSettings:
         """The settings that do not have their defaults."""
         return [info for info in describe(type(self)) if getattr(self, info.name) != info.default]
 
+    def _waits(self) -> list[str]:
+        """The changed settings in ms, such as `check_ms`. They do not grow with the round."""
+        return [info.name for info in self._changed() if info.unit == "ms"]
+
     def _with_duration_in_rounds(self) -> RunSettings:
         """The same with the rounds that `duration_s` amounts to."""
         if not self.duration_s:

@@ -153,7 +153,7 @@ class Conditions:
         )
         return bool(
             self.protocol not in _IN_ROUNDS
-            or self.run.check_ms
+            or self.run._waits()
             or self.over_tcp
             or self.run.sending_s()
             or timed

@@ -40,8 +40,8 @@ def in_seconds(cell: Cell) -> str:
     """The part of a cell that may not grow with a round of "auto"; empty if there is none."""
     if cell.run.round_s:
         return ""
-    if cell.run.check_ms:
-        return "check_ms"
+    if waits := cell.run._waits():
+        return waits[0]
     has_timers = catalog.load(cell.protocol_source).protocol.on_timer is not Protocol.on_timer
     return f"a timer of {cell.protocol}" if has_timers else ""
 

@@ -26,7 +26,7 @@ def loaded(*settings, protocols=("push",)):
 def with_new_setting(plan, *engines):
     @dataclass(frozen=True)
     class Extended(RunSettings):
-        nap_ms: float = option(0.0, honoured_by=engines)
+        nap_ms: float = option(0.0, unit="ms", honoured_by=engines)
 
     cells = (replace(cell, run=Extended(nap_ms=5.0)) for cell in plan.cells)
     return replace(plan, cells=tuple(cells))
@@ -60,6 +60,28 @@ def test_a_driver_gets_a_new_setting_by_its_name():
     # The settings are "auto" and "one"; the order has what they mean in this run.
     assert given["round_s"] == 0.25
     assert given["sources"] in ([0], [1], [2], [3])
+
+
+def test_the_length_of_a_round_counts_beside_a_new_wait():
+    run = with_new_setting(loaded(), "event").cells[0].run
+    assert Conditions(run=run) != Conditions(run=replace(run, round_s=2.0))
+    run = replace(run, nap_ms=0.0)
+    assert Conditions(run=run) == Conditions(run=replace(run, round_s=2.0))
+
+
+@pytest.mark.parametrize(
+    ("name", "setting", "needs"),
+    [
+        ("latency", "interval_s=2", ["kind=stream", "messages=2"]),
+        ("latency", "warmup_rounds=3", ["kind=saturated", "sources=all"]),
+        ("core_load", "linger_rounds=4", ["kind=dissemination", "sources=one"]),
+    ],
+)
+def test_a_time_that_no_run_has_is_named(name, setting, needs, recwarn):
+    experiment.load(name, settings=["nodes=4", setting, *needs])
+    assert not recwarn
+    with pytest.warns(Notice, match=f"{setting.partition('=')[0]} is left out of {name}"):
+        experiment.load(name, settings=["nodes=4", setting])
 
 
 def test_a_program_refuses_a_setting_of_protocols_even_beside_one():
