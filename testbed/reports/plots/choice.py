@@ -1,13 +1,14 @@
 """Which protocol to choose: what each one costs, against the time that it takes.
 
-A protocol is grey if another one is at least as good in everything: time, cost and the share that
-arrives. The others are the choice.
+A protocol is grey if another one is at least as good in everything: time, the panel's cost, and
+the share that arrives. The others are the choice.
 """
 
 from __future__ import annotations
 
 import math
 from collections.abc import Sequence
+from dataclasses import replace
 from typing import Any, NamedTuple
 
 from matplotlib.axes import Axes
@@ -32,6 +33,8 @@ COPIES = "duplicates_per_message"
 WIDE = 5
 """An axis is logarithmic if its largest value is more than this many times the smallest one."""
 SMALL = 9.5
+_LABEL_COLUMNS = 80
+"""Letters that fit below all panels together."""
 GAP, ASIDE, LETTER = 0.05, 0.02, 0.0017
 """Distance of two names, of a name from its point, and the width of a letter for each point of its
 size, as shares of the axes."""
@@ -62,32 +65,33 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
         for name, row in zip(cells.names, cells.rows, strict=True)
     ]
     ways = [variant for variant in ways if math.isfinite(variant.time.value + variant.cost.value)]
-    best = [variant for variant in ways if variant.row in stated.best(cells.rows)]
     if len({variant.row["protocol"] for variant in ways}) < FEWEST:
         return None
     compared = [variant.row for variant in ways]
-    label = f"{stated.cost.plural}\n{stated.cost.counted(compared)}".rstrip()
-    costs = {label: [variant.cost.value for variant in ways]}
+    costs = [(stated.cost, stated.cost.plural, [variant.cost.value for variant in ways])]
     if all(COPIES in row for row in compared):  # repairs are among them
-        counted = figures.figure(COPIES).counted(compared)
         spare = [variant.row[COPIES]["mean"] / variant.row["nodes"] for variant in ways]
-        costs[f"needless copies of each multicast at a host\n{counted}".rstrip()] = spare
+        costs.append((figures.figure(COPIES), "needless copies of each multicast at a host", spare))
     figure, panels = _style.canvas(len(costs), width=9.6 if len(costs) > 1 else 7.8)
     axes: list[Axes] = panels if len(costs) > 1 else [panels]
-    for panel, (words, values) in zip(axes, costs.items(), strict=True):
-        _draw(panel, best, ways, values)
-        panel.set_xlabel(words)
+    has_grey = False
+    for panel, (cost, words, values) in zip(axes, costs, strict=True):
+        best_rows = replace(stated, cost=cost).best(compared)
+        _draw(panel, [variant for variant in ways if variant.row in best_rows], ways, values)
+        has_grey |= len(best_rows) < len(ways)
+        counted = _style.wrap(cost.counted(compared), _LABEL_COLUMNS // len(costs))
+        panel.set_xlabel(f"{words}\n{counted}".rstrip())
     axes[0].set_ylabel(f"{stated.time.plural} until the last host has it")
     where = f"{ways[0].row['nodes']:,} hosts {cells.loss}".strip()
     _style.title(figure, "", f"{TITLE} of {len(ways)}? Best is down and left. {where}")
-    grey = f"Small marks: another one is at least as good in time, {stated.cost.plural} and reach. "
+    grey = "Small marks: another one is at least as good in time, reach and the cost on that axis. "
     if mixes_costs(stated.cost.metric, compared):
         grey += "Totals and partial costs are ranked apart. "
     drawn = [cell_conditions.of(tables[0])[variant.row["cell"]] for variant in ways]
     runs = {variant.time.runs for variant in ways}
     _style.footnote(
         figure,
-        f"{grey * (len(best) < len(ways))}{_style.means(runs, _style.LEVEL)}. "
+        f"{grey * has_grey}{_style.means(runs, _style.LEVEL)}. "
         f"{_captions.conditions(drawn, in_seconds=in_seconds(stated.time.metric))} "
         f"{partial_footnote(stated.cost.metric, compared)}".rstrip(),
     )

@@ -16,7 +16,7 @@ from matplotlib.patches import Patch
 
 from testbed.analysis.verdicts.selection import Arm, dissemination
 from testbed.records.tables import RunTables
-from testbed.reports.plots import _captions, _style
+from testbed.reports.plots import _captions, _selection, _style
 from testbed.reports.plots.infection_curve import curves_of, share_of
 
 TITLE = "How far does a multicast get through faults?"
@@ -71,7 +71,7 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
         figure,
         f"Lines: medians of {_style.either(len(curves) for _, curves in pairs)} runs, bands: "
         f"what 80% of them show at each time. {conditions}"
-        f"{_style.left_out(len(every) - len(arms))}",
+        f"{_selection.left_out(tables, (arm.cell(nodes) for arm in arms))}",
     )
     _captions.legend(figure, axes, entries)
     return figure

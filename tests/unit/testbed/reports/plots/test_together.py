@@ -15,6 +15,7 @@ from testbed.analysis import metrics
 from testbed.records.tables import RunTables
 from testbed.reports import plots
 from testbed.reports.plots import _numbers, _style
+from tests.unit.testbed.reports.plots import legibility
 from tests.unit.testbed.reports.plots.small_runs import Runs, on_hosts
 
 pytestmark = pytest.mark.long
@@ -28,6 +29,7 @@ SLEEPER = (
 )
 BUFFERS = ("nodes=6", "messages=10", "repeats=1", "packet_limit=10,3", "policy=most_recent")
 FAN_OUT = ("nodes=8", "repeats=2", "fan_out=[2,3]", "loss_ratio=0")
+STREAM = ("kind=stream", "messages=10", "interval_s=0.5", "round_s=0.5", "retention=rounds")
 RELIABILITY = ("nodes=8", "repeats=2", "loss_ratio=0")
 
 
@@ -305,3 +307,18 @@ def test_dashes_stand_for_a_setting_and_markers_for_a_protocol(runs: Runs) -> No
 def test_a_core_without_load_gets_no_logarithmic_axis(runs: Runs) -> None:
     one = runs("core_load", "nodes=4,6", "rounds=4", "protocol=push", "core=loss_ratio=1")
     assert drawn("core_load", one).axes[0].get_yscale() == "linear"
+
+
+def test_each_panel_of_the_choice_ranks_its_own_cost(runs: Runs) -> None:
+    """Plumtree is slower than the flood, but needs far fewer copies."""
+    settings = ("protocol=plumtree,hyparview,push", "nodes=16", "access_delay_ms=5", "repeats=2")
+    figure = drawn("choice", runs("latency", *settings, *STREAM))
+    chosen = {text.get_text() for text in figure.axes[1].texts if text.get_fontweight() == "bold"}
+    assert "plumtree" in chosen
+    assert not legibility.faults(figure)
+
+
+def test_the_curve_under_churn_names_the_protocols_that_it_lacks(runs: Runs) -> None:
+    tables = runs("churn", "protocol=push,pull", "nodes=8", "repeats=2")
+    assert "Not drawn: the runs with" in (text := footnote("partition_heals", tables))
+    assert "pull" in text
