@@ -41,6 +41,8 @@ ABOUT = "~"
 """Stands before a mean whose interval would be wider than the mean itself."""
 _MORE, _NOT_YET = ">", "not yet"
 """Stand for a time that some runs were too short to show."""
+_PER_HOST = ("traffic", "sent_bytes")
+"""Costs that are divided by N, although dead hosts send nothing."""
 _PARTIAL = "*"
 """Marks a cost that is no total: in the head if that holds for all rows, or else in the cell."""
 _SOME = re.compile(r" in \d+/\d+$")
@@ -252,6 +254,8 @@ def measured(rows: Sequence[Row], among: Sequence[Row] = ()) -> list[Column]:
                 figures.figure("noticed").mean(row).value < 1 for row in rows
             ):
                 note = "times to a notice leave out the reports that are missing"
+            if figure.metric in _PER_HOST and any(figures.hosts("dead", row) > 0 for row in rows):
+                note = "costs a host are means over all hosts, also the dead ones"
             if figure.metric.endswith("_lateness"):
                 note = "lateness is about the most that the testbed has added to a stable latency"
             columns.append(_with_terms(Column(figure.head, cells, note=note), figure, rows))

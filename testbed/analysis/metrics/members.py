@@ -69,7 +69,12 @@ def seconds_to_last_notice(tables: RunTables) -> pd.Series[float]:
     return membership.notices(tables)["seconds"]
 
 
-@metric(unit="seconds", needs=membership.has_reporters, words="time until all know of a leave")
+@metric(
+    unit="seconds",
+    needs=membership.has_reporters,
+    words="time until all know of a leave",
+    shown_in={"detectors": 47},
+)
 def seconds_to_goodbye(tables: RunTables) -> pd.Series[float]:
     """Time from a node's goodbye until all correct nodes have reported that it has left.
 

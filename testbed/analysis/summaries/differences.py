@@ -20,7 +20,7 @@ from typing import Any
 import numpy as np
 
 from testbed.analysis import metrics
-from testbed.analysis.queries import _added_load, cell_conditions
+from testbed.analysis.queries import _added_load, _costs, cell_conditions
 from testbed.analysis.stats import estimates
 from testbed.analysis.stats.estimates import Estimate, Interval
 from testbed.analysis.summaries import (
@@ -369,6 +369,8 @@ def _terms(metric: str, pair: Sequence[figures.Row]) -> dict[str, Any]:
     if any(_equal_terms.omits_backlog(metric, row) for row in pair):
         return {"note": "bytes still waited for a link at the end", "comparable": False}
     words = figures.figure(metric).counted(pair)
+    if metric == "core_crossings_per_round":  # the table of cells may have a longer window
+        words = _costs.UNTIL_LAST
     if _equal_terms.mixes_costs(metric, pair):
         return {"note": f"one is a total and one is not {words}", "comparable": False}
     return {"note": words and f"counted {words}", "comparable": True}

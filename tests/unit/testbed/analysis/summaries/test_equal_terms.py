@@ -261,3 +261,26 @@ def test_bytes_per_second_are_ranked_only_over_equal_windows(
     assert [row.tested for row in compared(result.tables, *rates).rows] == [is_fair] * 3
     words = {labels.window(name, _general.cells_of([result.tables])) for name in rates}
     assert words == {"" if is_fair else "only some until the protocol stopped"}
+
+
+def test_a_cost_for_a_host_says_that_dead_hosts_count(tmp_path: Path) -> None:
+    """Each of the 8 live hosts sends 3 messages in each of 6 rounds."""
+    kill = '[[faults]]\nkind = "kill"\nat_round = 0\nnodes = 0.5'
+    for faults, traffic in ((kill, "9"), ("", "18")):
+        rows = simulate(tmp_path, faults, nodes=16, fan_out=3, repeats=2).summary
+        legend = text_tables.explained(text_tables.measured(rows))
+        assert table(rows)["traffic"] == [traffic]
+        assert ("also the dead ones" in legend) == bool(faults)
+
+
+def test_the_table_of_a_detector_shows_goodbyes(tmp_path: Path) -> None:
+    leave = '[[faults]]\nkind = "leave"\nat_s = 1\nnodes = 1'
+    settings = {"kind": "stream", "messages": 0, "duration_s": 6, "access_delay_ms": 5}
+    rows = simulate(tmp_path, leave, protocol="swim", nodes=4, repeats=2, **settings).summary
+    assert table(rows)["seconds to goodbye"] == ["0.01"]
+
+
+def test_the_compared_load_names_its_window(tmp_path: Path) -> None:
+    tables = simulate(tmp_path, protocol=["push", "pull"], nodes=8, repeats=2).tables
+    (row,) = compared(tables, "core_crossings_per_round").rows
+    assert row.note == "counted until the last host had it"
