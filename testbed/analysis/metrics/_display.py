@@ -47,8 +47,12 @@ class Display:
 
 def factor(unit: str, shown_as: str) -> float:
     """By the first word of each: 0.001 from "bytes per node" to "kB a host". Raises `ValueError`
-    if only one of them is a known unit of time or size."""
+    if only one of them is a known unit of time or size, and for percent."""
     own, shown = (each.partition(" ")[0].replace("{s}", "s") for each in (unit, shown_as or unit))
+    if shown_as.startswith("%"):
+        raise ValueError(
+            f"cannot show {own} as %; leave shown_as out: plots show a ratio in percent"
+        )
     for scale in _SCALES:
         if own in scale and shown in scale:
             return scale[own] / scale[shown]

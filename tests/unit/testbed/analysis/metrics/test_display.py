@@ -51,7 +51,9 @@ def test_units_of_time_and_size_are_converted(unit, shown_as, factor):
     assert defined._display.factor == factor
 
 
-@pytest.mark.parametrize(("unit", "shown_as"), [("periods", "ms"), ("bytes", "KiB"), ("s", "kB")])
+@pytest.mark.parametrize(
+    ("unit", "shown_as"), [("periods", "ms"), ("bytes", "KiB"), ("s", "kB"), ("ratio", "%")]
+)
 def test_a_unit_that_cannot_be_converted_is_refused(unit, shown_as):
     with pytest.raises(ValueError, match=f"cannot show {unit} as {shown_as}"):
         metrics.metric(unit=unit, shown_as=shown_as)
