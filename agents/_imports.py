@@ -153,14 +153,14 @@ class Loader:
         package, _, name = module.__name__.rpartition(".")
         parent = sys.modules[package]
         if type(parent) is ModuleType and callable(vars(parent).get(name)):
-            parent.__class__ = _KeepsFunctions
+            parent.__class__ = KeepsFunctions
 
     def get_code(self, name: str) -> Any:
         """The code that `python -m` runs."""
         return cast(Any, self.found.loader).get_code(self.found.name)
 
 
-class _KeepsFunctions(ModuleType):
+class KeepsFunctions(ModuleType):
     """A package with a function and an old module of one name. Python binds each module that it
     imports in the package, which would hide the function."""
 

@@ -4,16 +4,16 @@
 from __future__ import annotations
 
 import sys
-from types import ModuleType
 from typing import Any
 
+from agents._imports import KeepsFunctions
 from testbed import commit
 
 __version__: str
 """The version of the package, such as "0.1.0"."""
 
 
-class _Package(ModuleType):
+class _Package(KeepsFunctions):
     """The class of the package `testbed`."""
 
     @property
@@ -41,11 +41,6 @@ class _Package(ModuleType):
 
     def __dir__(self) -> list[str]:
         return sorted({*super().__dir__(), *self.__all__})
-
-    def __setattr__(self, name: str, value: Any) -> None:
-        # An import of an old module's name would replace the function of that name.
-        if not (isinstance(value, ModuleType) and callable(vars(self).get(name))):
-            super().__setattr__(name, value)
 
 
 sys.modules["testbed"].__class__ = _Package
