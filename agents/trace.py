@@ -20,10 +20,12 @@ file.
     exit       -           datagrams read      -               sequence: read too late to be used;
                                                                round: socket overflows
 
-`time_ns` is the monotonic clock. A field for a node is -1 if there is none. The receiver of a
-`send` is -1 for a broadcast, -2 for the group "all", and -3 - i for "subnet:i". `hop` is as in
-`api.Message`; for `deliver` it is the number of links the multicast took: 0 at its origin, where
-`parent` is -1. Receive lag is from the kernel's receive timestamp to the handler.
+`time_ns` is the monotonic clock, plus any idle time that the agents have skipped.
+
+A field for a node is -1 if there is none. The receiver of a `send` is -1 for a broadcast, -2 for
+the group "all", and -3 - i for "subnet:i". `hop` is as in `api.Message`; for `deliver` it is the
+number of links the multicast took: 0 at its origin, where `parent` is -1. Receive lag is from the
+kernel's receive timestamp to the handler.
 
 The record of a large or checked message has the message's size in `parent`. On hosts, each of its
 datagrams also has a `send` or `receive` record, which belongs to no run.
