@@ -8,6 +8,7 @@ from dataclasses import replace
 from math import ceil
 
 from agents.api import Protocol
+from agents.options import describe
 from testbed.errors import Notice
 from testbed.experiment import Cell, _skipping
 from testbed.experiment.programs import catalog
@@ -42,8 +43,14 @@ def in_seconds(cell: Cell) -> str:
         return ""
     if waits := cell.run._waits():
         return waits[0]
-    has_timers = catalog.load(cell.protocol_source).protocol.on_timer is not Protocol.on_timer
-    return f"a timer of {cell.protocol}" if has_timers else ""
+    protocol = catalog.load(cell.protocol_source).protocol
+    if protocol.on_timer is not Protocol.on_timer:
+        return f"a timer of {cell.protocol}"
+    for info in describe(protocol.Options):
+        is_time = info.name.endswith(("_s", "_ms")) or info.unit in ("s", "seconds", "ms")
+        if is_time and cell.options.get(info.name):
+            return f"{info.name} of {cell.protocol}"
+    return ""
 
 
 def warn(cells: Iterable[Cell]) -> None:

@@ -49,7 +49,12 @@ def test_a_sweep_is_refused_before_its_first_trial():
 
 
 @pytest.mark.parametrize(
-    ("setting", "part"), [("check_ms=100", "check_ms"), ("protocol=plumtree", "timer of plumtree")]
+    ("setting", "part"),
+    [
+        ("check_ms=100", "check_ms"),
+        ("protocol=plumtree", "timer of plumtree"),
+        ("protocol=clearinghouse", "_s of clearinghouse"),
+    ],
 )
 def test_an_automatic_round_beside_times_in_seconds_gets_a_warning(setting, part, recwarn):
     _skipping_pace.warn(loaded("latency", setting).cells)
