@@ -143,9 +143,8 @@ class Run:
 
     @cached_property
     def first_delays(self) -> list[dict[int, float]]:
-        """The first `arrivals` at the hosts of `delays`."""
-        pairs = zip(self.arrivals.values(), self.delays, strict=True)
-        return [{host: first[host] for host in kept} for first, kept in pairs]
+        """`arrivals` at the correct hosts."""
+        return [{h: a[h] for h in self.correct & a.keys()} for a in self.arrivals.values()]
 
     @property
     def has_forgotten(self) -> bool:
@@ -379,7 +378,11 @@ class Run:
 
     @property
     def seconds_to_agreement(self) -> float | None:
-        changes = [note.time_ns for note in self.notes["state"] if note.host in self.correct]
+        changes, held = [], {}
+        for note in self.notes["state"]:
+            if note.host in self.correct and held.get(note.host) != note.value:
+                changes.append(note.time_ns)
+            held[note.host] = note.value
         if not changes or not self.updates:
             return None
         if len(set(self.final_states)) > 1:

@@ -42,8 +42,7 @@ def _has_time(tables: RunTables) -> pd.Series[bool]:
 def rounds_to_half(tables: RunTables) -> pd.Series[float]:
     """Time until half of the correct nodes have the multicast; infinite if that never happens.
 
-    Half of an odd number is rounded up. A restarted node counts from its first delivery, if it has
-    the multicast at the end.
+    Half of an odd number is rounded up. A restarted node counts from its first delivery.
     """
     return in_periods(tables, periods_to(tables, 0.5)).where(_has_time(tables))
 

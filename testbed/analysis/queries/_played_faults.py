@@ -165,7 +165,7 @@ def may_return(tables: RunTables) -> pd.Series[bool]:
     for played in _played(tables):
         faults, state = played.cell.faults, played.agents()
         ends = any(f.for_s or f.for_rounds or f.away_rounds or f.record.lifts for f in faults)
-        turns = any(fault.record.turns for fault in faults)
+        turns = any(fault.record.turns and not fault.record.of_links for fault in faults)
         returns[played.run] = turns or (ends and bool(state.failed))
     return returns
 

@@ -29,6 +29,12 @@ def states(tables: RunTables) -> pd.DataFrame:
     return rows.rename(columns={"value": "state"}).sort_values("time_ns", kind="stable")
 
 
+def _changes(tables: RunTables) -> pd.DataFrame:
+    """The `states` of correct nodes without repeats: a restarted node notes its stored state."""
+    rows = of_correct(tables, states(tables))
+    return rows[rows["state"] != rows.groupby(["run", "host"])["state"].shift()]
+
+
 def latest(tables: RunTables) -> pd.DataFrame:
     """Columns run, host, state: the state of each correct node at the end of its run."""
     last = states(tables).drop_duplicates(["run", "host"], keep="last")
@@ -74,7 +80,7 @@ def outdated(tables: RunTables) -> pd.Series[float]:
 def periods(tables: RunTables) -> pd.Series[float]:
     """Periods from the last update of a run to the last change at a correct node; infinite if the
     nodes still differ then. NaN if no node has applied an update."""
-    changed = of_correct(tables, states(tables)).groupby("run")["time_ns"].max()
+    changed = _changes(tables).groupby("run")["time_ns"].max()
     own = tables.deliveries[tables.deliveries["host"] == tables.deliveries["origin"]]
     sent = own.groupby("run")["time_ns"].max()
     runs = tables.runs.set_index("run")
@@ -87,9 +93,7 @@ def periods(tables: RunTables) -> pd.Series[float]:
 def orders(tables: RunTables) -> pd.Series[float]:
     """How many different sequences of states the nodes of each run went through; NaN without
     any."""
-    rows = of_correct(tables, states(tables))
-    again = rows["state"] == rows.groupby(["run", "host"])["state"].shift()
-    ways = rows[~again].groupby(["run", "host"])["state"].agg(tuple)
+    ways = _changes(tables).groupby(["run", "host"])["state"].agg(tuple)
     return ways.groupby("run").nunique().astype(float).reindex(tables.runs["run"])
 
 

@@ -2,7 +2,7 @@
 
 Times count from the moment at which the source is told to multicast. Only deliveries of that
 multicast count. A run must reach its correct nodes: those that are up and connected at its end.
-A node that forgets the multicast in a restart counts only if it gets the multicast again. The time
+A node that forgets the multicast in a restart is reached only if it gets it again. The time
 to all nodes waits for that delivery. Curves and percentiles take the node's first one: otherwise a
 multicast would seem to spread as slowly as churn restarts the nodes.
 """
@@ -91,10 +91,8 @@ def infections_ns(tables: RunTables, run: int) -> NDArray[np.int64]:
 
 @cached_frame
 def delays(tables: RunTables) -> pd.DataFrame:
-    """Columns run, host, delay: periods from the multicast to a node's first delivery of it,
-    without the nodes that have forgotten it for good."""
-    first = _first_deliveries(tables)
-    return _in_periods(tables, first[~_is_forgotten(tables)])
+    """Columns run, host, delay: periods from the multicast to a node's first delivery of it."""
+    return _in_periods(tables, _first_deliveries(tables))
 
 
 @cached_frame
@@ -103,24 +101,19 @@ def _lasting_delays(tables: RunTables) -> pd.DataFrame:
     return _in_periods(tables, _lasting_deliveries(tables))
 
 
-def _is_forgotten(tables: RunTables) -> NDArray[np.bool_]:
-    """For each of the `_first_deliveries`, whether its node restarted and never had another."""
-    first, lasting = _first_deliveries(tables), _lasting_deliveries(tables)
-    if len(first) == len(lasting):
-        return np.zeros(len(first), bool)
-    return ~np.isin(pair(first["run"], first["host"]), pair(lasting["run"], lasting["host"]))
+@cached_frame
+def _has_forgotten(tables: RunTables) -> pd.Series[bool]:
+    """By run, whether a correct node once had the multicast, and lacks it at the end."""
+    had = count_per_run(tables, of_correct(tables, _first_deliveries(tables))["run"])
+    return had > reached(tables)
 
 
-def _runs_with_forgotten(tables: RunTables) -> pd.Series[int]:
-    """The runs that end with a correct node that once had the multicast, and lacks it now."""
-    return of_correct(tables, _first_deliveries(tables)[_is_forgotten(tables)])["run"]
-
-
-def _runs_ended_by_second_delivery(tables: RunTables) -> pd.Index[int]:
-    """The runs that reached all correct nodes, but later than they would have without restarts."""
+@cached_frame
+def _ends_with_second_delivery(tables: RunTables) -> pd.Series[bool]:
+    """By run, whether the time to all correct nodes is longer than to their first deliveries."""
     first = of_correct(tables, delays(tables)).groupby("run")["delay"].max()
-    to_all = periods_to(tables, 1.0).reindex(first.index)
-    return first.index[np.isfinite(to_all) & (to_all > first)]
+    to_all = periods_to(tables, 1.0)
+    return (to_all > first.reindex(to_all.index)) & (to_all < math.inf)
 
 
 def _in_periods(tables: RunTables, first: pd.DataFrame) -> pd.DataFrame:

@@ -173,9 +173,9 @@ def _endings(tables: RunTables, healthy: pd.DataFrame, cell: Conditions) -> dict
         "runs_with_restarted_receiver": int(
             runs.index.isin(_with_restarted_receiver(tables)).sum()
         ),
-        "runs_with_forgotten": int(runs.index.isin(spread._runs_with_forgotten(tables)).sum()),
+        "runs_with_forgotten": int(spread._has_forgotten(tables)[runs.index].sum()),
         "runs_with_second_delivery": int(
-            runs.index.isin(spread._runs_ended_by_second_delivery(tables)).sum()
+            spread._ends_with_second_delivery(tables)[runs.index].sum()
         ),
         "has_endless_churn": any(f.away_rounds and not (f.for_s or f.for_rounds) for f in harmful),
         "runs_reaching_all": int((runs["reached"] == cell.nodes).sum()),

@@ -77,8 +77,9 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
         panel.set_title(_style.wrap(name, 36))
         panel.yaxis.set_major_formatter(_style.percents())
     some_dead = any(np.isnan(curve).any() for curve in curves)
+    had = "had " * any(arm.faults for arm in arms)  # a restarted host may have forgotten it
     for panel in panels[::across]:
-        panel.set_ylabel(f"{'reachable ' * some_dead}hosts that have it")
+        panel.set_ylabel(f"{'reachable ' * some_dead}hosts that have {had}it")
     calm = [arm for arm in arms if arm.meets(assume.KEEP_GOSSIPING, NO_FAULTS, *LOSS_RATIO_ONLY)]
     claims = _captions.claims(calm, {"push": "C1", "topology_aware": "C12"})
     _style.title(figure, claims + ", C21" * ("lecture's model" in entries), f"{TITLE}, N = {nodes}")

@@ -26,6 +26,7 @@ def test_restarted_hosts_have_only_what_they_stored(tmp_path, protocol, victims,
     (row,) = simulated(tmp_path, GRID.format(protocol, "") + OUTAGE.format(victims))
     assert means(row, "hosts_missed", "residue", "reach") == [missed, missed / 8, 1]
     assert means(row, "died_out", "censored") == [missed > 0, 0]
+    assert row["rounds_to_half"]["mean"] < 15
     assert ("had forgotten the multicast at the end of 3 of 3" in headline.of([row])) == bool(
         missed
     )
@@ -48,6 +49,19 @@ def test_late_restarts_do_not_delay_the_time_to_half(tmp_path) -> None:
     )
     assert half < 15 < to_all == last
     assert median_s == pytest.approx(half * row["round_s"])
+
+
+@pytest.mark.parametrize("protocol", ["bayou", "clearinghouse"])
+def test_a_restart_with_the_stored_data_does_not_delay_agreement(tmp_path, protocol) -> None:
+    """The replicas agree long before two of them are killed in round 15."""
+    (row,) = simulated(tmp_path, GRID.format(protocol, "") + OUTAGE.format(2))
+    assert row["rounds_to_agreement"]["mean"] < 15
+
+
+def test_a_flapping_link_does_not_keep_an_ended_multicast_alive(tmp_path) -> None:
+    flap = '[[faults]]\nkind = "flap"\nat_round = 0\nnodes = 2\nshare = 0.5\nperiod_s = 2'
+    (row,) = simulated(tmp_path, GRID.format("push", "loss_ratio = 0.95") + flap)
+    assert means(row, "died_out", "censored") == [1, 0]
 
 
 def test_endless_churn_says_that_the_time_follows_the_horizon(tmp_path) -> None:
