@@ -96,7 +96,7 @@ def window(name: str, cells: Sequence[Cell]) -> str:
     """When a load was measured, for its axis; "" for other metrics, and for most streams."""
     rows = [cell.row for cell in cells if name in cell.row]
     if _equal_terms.mixes_windows(name, rows):
-        return "only some until the protocol stopped"
+        return "over unequal times: only some protocols stop"
     if not re.fullmatch(r"(core|busiest|router)_\w+_per_round", name):
         return ""
     kinds = {cell.conditions.run.kind for cell in cells if name in cell.row}

@@ -206,7 +206,7 @@ def test_push_that_stops_does_not_load_the_core_more_than_endless_push(tmp_path:
     assert [labels.window(figures.LOAD, own) for own in (cells[:1], cells[1:], cells)] == [
         "until the protocol stopped",
         "while the rumor spreads",
-        "only some until the protocol stopped",
+        "over unequal times: only some protocols stop",
     ]
 
 
@@ -260,7 +260,7 @@ def test_bytes_per_second_are_ranked_only_over_equal_windows(
     rates = "sent_bytes_per_second", "core_bytes_per_second", "core_bytes_per_node"
     assert [row.tested for row in compared(result.tables, *rates).rows] == [is_fair] * 3
     words = {labels.window(name, _general.cells_of([result.tables])) for name in rates}
-    assert words == {"" if is_fair else "only some until the protocol stopped"}
+    assert words == {"" if is_fair else "over unequal times: only some protocols stop"}
 
 
 def test_a_cost_for_a_host_says_that_dead_hosts_count(tmp_path: Path) -> None:
