@@ -1,5 +1,8 @@
 """Counts packets at routers with the kernel's own counters, before any rule can drop them.
 
+Every router is counted; the core's load is the count of the routers that form the core. `_by_run`
+counts the same datagrams for each run, and `testbed.records.collector` makes the tables.
+
 In each router's forward hook, an nftables set counts the testbed's datagrams by (device in, device
 out, message type). The type is the first byte of the UDP payload. Copies of multicasts are counted
 in the same way in the output hook (`testbed.emulator.network.multicast`). The set has room for
