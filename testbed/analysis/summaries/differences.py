@@ -35,6 +35,7 @@ from testbed.analysis.summaries.figures import Figure, Mean
 from testbed.analysis.summaries.headline import ALIKE
 from testbed.analysis.verdicts.selection import distinguishing_conditions
 from testbed.records.tables import RunTables
+from topologies.parts._core import split_core
 
 ALPHA = 0.05
 FEWEST = 2
@@ -295,6 +296,10 @@ def _cells(*groups: Group) -> list[dict[int, Cell]]:
         }
         for group in groups
     ]
+    cores = [cell.parameters.get("core", "") for side in sides for cell in side.values()]
+    # A user's topology may have a parameter of this name that is no text.
+    if all(isinstance(each, str) for each in cores) and any(split_core(each)[0] for each in cores):
+        sides = [{index: _with_named_core(cell) for index, cell in side.items()} for side in sides]
     differ = cell_conditions.differences([cell for side in sides for cell in side.values()])
     names = dict.fromkeys([*differ, "nodes"])
     return [
@@ -304,6 +309,15 @@ def _cells(*groups: Group) -> list[dict[int, Cell]]:
         }
         for side in sides
     ]
+
+
+def _with_named_core(cell: cell_conditions.Conditions) -> cell_conditions.Conditions:
+    """The same cell with the routers of its default core written out."""
+    named, impairments = split_core(cell.parameters.get("core", ""))
+    if named or cell.engine:
+        return cell
+    core = ",".join(filter(None, [*sorted(cell.graph.cores), impairments]))
+    return replace(cell, parameters={**cell.parameters, "core": core})
 
 
 def _changed(one: Sequence[Cell], other: Sequence[Cell]) -> dict[str, tuple[Any, Any]]:

@@ -121,6 +121,14 @@ def test_the_loads_of_core_and_busiest_link_are_compared(tmp_path, topology, rou
     assert core.verdict == link.verdict == differences.LOWER
 
 
+@pytest.mark.parametrize(("core", "changed"), [("r1", {"core": ("r0", "r1")}), ("r0", {})])
+def test_a_default_core_is_compared_by_its_routers(tmp_path, core, changed) -> None:
+    given = {"topology": "hierarchy", "protocols": ["push"]}
+    default, named = simulated(tmp_path, **given), simulated(tmp_path, core=core, **given)
+    found = differences.compare(Group("a", default), Group("b", named), TIME)
+    assert (found.changed, len(found.rows)) == (changed, 1)
+
+
 def test_one_count_for_all_runs_is_shown_without_a_test(tmp_path: Path) -> None:
     tables = simulated(tmp_path)
     together = tables.batches.drop_duplicates("cell").assign(runs=6).reset_index(drop=True)
