@@ -74,6 +74,11 @@ def test_a_protocol_that_stops_runs_to_its_end(tmp_path):
     assert (tables.runs["pending"] == "nothing").all()
 
 
+def test_a_run_whose_hosts_all_begin_with_the_multicast_lingers_from_its_start(tmp_path):
+    tables = run(tmp_path, "latency", "sources=all", "linger_rounds=10", "round_s=1", "repeats=2")
+    assert ((tables.runs["stop_ns"] - tables.runs["start_ns"]) >= 10e9).tolist() == [True] * 2
+
+
 def test_lost_datagrams_and_dead_hosts_do_not_hold_the_clock(tmp_path):
     tables = run(tmp_path, "half_the_nodes_die", "loss_ratio=0.5", "repeats=6")
     assert tables.health["ok"] and not tables.health["in_real_time"]

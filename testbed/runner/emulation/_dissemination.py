@@ -146,7 +146,8 @@ class Dissemination:
             mine = self.player.state.correct(self._batch.source(replicate))
             whole = not self.player.playback.returning and mine <= self._has[run]
             if whole:
-                self._complete_ns.setdefault(run, now_ns)
+                # Sources report their multicast while they prepare, before the run starts.
+                self._complete_ns.setdefault(run, max(now_ns, replicate.start_ns))
             else:
                 self._complete_ns.pop(run, None)
             enough = now_ns >= self._complete_ns.get(run, now_ns + 1) + self._linger_ns
