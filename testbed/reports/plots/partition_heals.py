@@ -56,6 +56,8 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
         runs = arm.healthy[arm.healthy["nodes"] == nodes]
         whole = int((runs["residue"] == 0).sum())
         reached = f"{whole} of {len(runs)} runs reach all {who}"
+        if len(runs) == 1:
+            reached = f"the run {'reaches' if whole else 'does not reach'} all {who}"
         if (absent := nodes - runs["survivors"].astype(int)).any():
             reached += f"; {_style.span(absent)} are dead or cut off"
         entries.append((drawn, f"{_name(arm, labels[place])}: {reached}"))
@@ -67,10 +69,11 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
     axes.set_ylabel(f"{who} that have had it")
     _style.title(figure, "", f"{TITLE} N = {nodes}")
     conditions = _captions.conditions(arm.cell(nodes) for arm in arms)
+    counts = {len(curves) for _, curves in pairs}
+    shown = f"medians of {_style.either(counts)} runs, bands: what 80% of them show at each time"
     _style.footnote(
         figure,
-        f"Lines: medians of {_style.either(len(curves) for _, curves in pairs)} runs, bands: "
-        f"what 80% of them show at each time. {conditions}"
+        f"Lines: {'a single run each' if counts == {1} else shown}. {conditions}"
         f"{_selection.left_out(tables, (arm.cell(nodes) for arm in arms))}",
     )
     _captions.legend(figure, axes, entries)

@@ -168,6 +168,13 @@ def test_a_curve_under_faults_names_them_and_no_model_that_knows_none(
     assert "lecture's model" not in words and "reference" not in words and "C1" not in words
 
 
+def test_a_single_partition_names_no_band_and_no_median(tmp_path: Path) -> None:
+    single = Runs(tmp_path)("partition_heals", "nodes=8", "repeats=1")
+    words = words_of(figure_of("partition_heals", [single]))
+    assert "the run reaches all hosts" in words
+    assert "80% of" not in words and "median" not in words and "1 runs" not in words
+
+
 def test_the_curve_of_a_single_run_names_no_band_and_no_median() -> None:
     words = words_of(figure_of("infection_curve", [synthetic.latency((16,), 1)]))
     assert "A single run a panel" in words
