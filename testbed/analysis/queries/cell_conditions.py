@@ -100,6 +100,8 @@ class Conditions:
         for name, value in self.options.items():
             values[f"protocol.{name}" if name in taken else name] = value
         for name, value in {**networks.UNIMPAIRED, **self.parameters}.items():
+            if name in run and value == run[name]:  # a saved script repeats these as parameters
+                continue
             values[f"topology.{name}" if name in taken or name in self.options else name] = value
         values["network"] = self.network and _digest(self.network)
         if self._has_outdated_links:

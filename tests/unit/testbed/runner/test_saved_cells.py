@@ -2,14 +2,16 @@
 
 from __future__ import annotations
 
-from dataclasses import replace
+from dataclasses import asdict, replace
 from typing import Any
 
 import pytest
 
+from testbed.analysis.queries.cell_conditions import Conditions
 from testbed.experiment import Cell
 from testbed.experiment.faults import Fault
 from testbed.experiment.settings import RunSettings
+from testbed.records import _listing
 from testbed.runner import _saved_cells
 from topologies.formats import manifest_json
 from topologies.two_subnets import build
@@ -49,3 +51,12 @@ def test_protocols_that_never_met_the_same_conditions_are_named(other: Cell) -> 
     (line,) = _saved_cells.unequal_conditions([other, pull])
     assert line.startswith("push and pull met different")
     assert not _saved_cells.unequal_conditions([other, cell(0), pull])
+
+
+@pytest.mark.parametrize(("name", "values"), [("round_s", [0.1, 0.2]), ("payload_bytes", [8, 64])])
+def test_a_setting_of_the_run_varies_under_its_own_name(name: str, values: list[Any]) -> None:
+    runs = [RunSettings(**{"round_s": 0.1, name: value}) for value in values]
+    cells, _ = _saved_cells.told_apart([replace(cell(0), run=run) for run in runs])
+    one, other = (Conditions(parameters=c.parameters, run=c.run).settings for c in cells)
+    assert [key for key in one if one[key] != other[key]] == [name]
+    assert _listing._varied([_listing._settings(asdict(c)) for c in cells]) == {name: values}
