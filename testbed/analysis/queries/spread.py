@@ -111,7 +111,7 @@ def _has_forgotten(tables: RunTables) -> pd.Series[bool]:
 @cached_frame
 def _ends_with_second_delivery(tables: RunTables) -> pd.Series[bool]:
     """By run, whether the time to all correct nodes is longer than to their first deliveries."""
-    first = of_correct(tables, delays(tables)).groupby("run")["delay"].max()
+    first = of_correct(tables, delays(tables)).groupby("run")["delay"].max().astype(float)
     to_all = periods_to(tables, 1.0)
     return (to_all > first.reindex(to_all.index)) & (to_all < math.inf)
 

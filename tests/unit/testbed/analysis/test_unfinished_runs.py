@@ -102,6 +102,7 @@ def test_the_simulator_knows_whether_a_timer_is_left(simulate: Simulate, tmp_pat
     assert column(result, "rounds to all") == [">1", "never"]
 
 
+@pytest.mark.filterwarnings("error::RuntimeWarning")
 def test_a_model_tells_a_stopped_run_from_a_dead_one(simulate: Simulate) -> None:
     model = {"engine": "rounds", "timing": "sync", "nodes": 1024}
     assert column(simulate(**model, horizon_rounds=3), "rounds to all") == [">3"]
