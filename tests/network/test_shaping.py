@@ -11,13 +11,15 @@ import signal
 import socket
 import struct
 import time
-from itertools import product
+from contextlib import closing
+from itertools import pairwise, product
 from statistics import median
 
 import pytest
 
 from agents.address_table import PORT
 from testbed.emulator import shaping
+from testbed.emulator.counters.routers import Counters
 from testbed.emulator.kernel import bridge_hooks
 from testbed.emulator.kernel.namespaces import in_netns
 from testbed.emulator.kernel.netlink import NetlinkSocket
@@ -476,6 +478,34 @@ def test_a_redrawn_link_is_in_a_bad_spell_as_often_as_in_the_long_run(
         lost, offered = applied.by_ratio()[0.25]
         applied.close()
     assert plausible(lost, offered, 0.25, tests=100)
+
+
+@pytest.mark.parametrize("backend", ["nfqueue"], indirect=True)
+def test_with_queues_for_whole_paths_routers_count_no_packet_lost_before_them(backend: str) -> None:
+    """h1 > r1 > r0 > r2 > h2: each of the four links loses a quarter."""
+    lossy = Impairment(loss_ratio=0.25, delay_ms=1)
+    graph, sent = two_subnets(2, receive=lossy, across=lossy, send=lossy), 2000
+    with Network(graph, shaped=False) as net, closing(Counters(net, graph)) as counters:
+        applied = shaping.apply(net, graph, backend, whole_paths=True)
+        assert applied.facts()["whole_paths"]
+        sockets = Sockets(net, graph, per_s=4000)
+        sockets.send([(0, 1)], count=sent)
+        deadline = time.monotonic() + 20
+        while sockets.received[1] + sum(applied.dropped().values()) < sent:
+            assert time.monotonic() < deadline
+            sockets.read()
+        forwarded = [
+            sum(each.packets for each in counters.datagrams(name)[0]) for name in ("r1", "r0", "r2")
+        ]
+        reached = [sent, *forwarded, sockets.received[1]]
+        assert applied.by_ratio()[0.25] == (sent - reached[-1], sum(reached[:-1]))
+        with closing(Nft(net["r0"].netns)) as nft:
+            nft.change(f"flush table ip {TABLE}")
+        with pytest.raises(ShapingError, match=r"wanted loss_ratio = 0\.25, the kernel says 0"):
+            applied.check()
+        applied.close()
+    for before, after in pairwise(reached):
+        assert plausible(before - after, before, 0.25, tests=4)
 
 
 @pytest.mark.parametrize("backend", ["netem", "nfqueue"], indirect=True)

@@ -22,6 +22,7 @@ import socket
 import time
 from collections import defaultdict
 from collections.abc import Iterator
+from dataclasses import replace
 from heapq import heappop, heappush
 from itertools import count, pairwise
 from typing import Any, NamedTuple
@@ -79,10 +80,13 @@ class Paths(Lateness):
 
     def __init__(self, graph: Graph, seed: int) -> None:
         self.graph = graph
-        impairments = {host.name: host.receive for host in graph.hosts}
-        impairments |= {f"{host.name}>": host.send for host in graph.hosts}
-        impairments |= {f"{link.upper}>{link.lower}": link.down for link in graph.links}
-        impairments |= {f"{link.lower}>{link.upper}": link.up for link in graph.links}
+        earlier = {f"{host.name}>": host.send for host in graph.hosts}
+        earlier |= {f"{link.upper}>{link.lower}": link.down for link in graph.links}
+        earlier |= {f"{link.lower}>{link.upper}": link.up for link in graph.links}
+        # nftables loses packets on these links, see `_path_queues`.
+        lossless = {each: replace(each, loss_ratio=0.0) for each in {*earlier.values()}}
+        impairments = {name: lossless[each] for name, each in earlier.items()}
+        impairments |= {host.name: host.receive for host in graph.hosts}
         self.links = {name: Link(name, each, seed) for name, each in impairments.items()}
         routes: defaultdict[int, dict[str | int, tuple[Link, ...]]] = defaultdict(dict)
         self.hosts = {

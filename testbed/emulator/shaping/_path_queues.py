@@ -2,8 +2,11 @@
 
 The packet crosses all routers at once, and they count it. Then `_path_queue_process` follows it
 through the models of its links, and releases it when it would arrive. So hosts see the same as with
-a queue on every link, but routers see each packet early. A packet cannot be lost or copied before
-its last link, and links must neither change nor go down. Multicasts do not pass these queues.
+a queue on every link, but routers see each packet early. A packet cannot be copied, and links must
+neither change nor go down. Multicasts do not pass these queues.
+
+The routers behind a link must not count a packet that the link loses. So nftables drops packets on
+all links but the receiver's, and such packets never get to the process.
 """
 
 from __future__ import annotations
@@ -11,18 +14,21 @@ from __future__ import annotations
 import pickle
 import socket
 import tempfile
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, closing
+from dataclasses import replace
 
 from testbed.emulator.kernel import bridge_hooks, nfqueue
 from testbed.emulator.kernel.namespaces import in_netns
 from testbed.emulator.kernel.nft import Nft, NftError
 from testbed.emulator.shaping._path_queue_process import LOST_MARK
 from testbed.emulator.shaping.backend import Backend, Nodes, Port, ShapingCounts
+from testbed.emulator.shaping.backend_choice import probed, unsupported_field
 from testbed.emulator.shaping.nfqueue import AT_ONCE, MOST_HELD, Nfqueue, QueueProcess, _name
+from testbed.emulator.shaping.nftables import Nftables
 from testbed.errors import ShapingError
-from topologies.graph import Graph, Impairment, bridge_device
+from topologies.graph import PERFECT, Graph, Impairment, bridge_device
 from topologies.parts import _effects
 from topologies.parts.elements import router_port
 
@@ -38,21 +44,45 @@ LINKS_AN_ORDER = 1000
 _is_supported = _effects.only(
     *_effects.LOSS, *_effects.JITTER, "delay_ms", "reorder_ratio", "rate_mbit"
 )
+_is_stateless = _effects.only("loss_ratio", "delay_ms")
+_nftables = Nftables()
 
 
 def supports(graph: Graph, ports: Sequence[Port]) -> bool:
     """Whether a single wait gives all impairments of these ports."""
+    # A packet that nftables drops would be missing in the queues of the links before that place.
+    fits_earlier = _is_stateless if _early_losses(ports) else _is_supported
 
     def fits(port: Port) -> bool:
-        what, last = port.impairment, port.bridged and not port.inward
-        return _is_supported(what) and not port.later and (last or not what.loss_ratio)
+        fitting = _is_supported if _is_last(port) else fits_earlier
+        return fitting(port.impairment) and not port.later
 
     return graph.lan == "routed" and all(map(fits, ports))
+
+
+def kernel_supports(ports: Sequence[Port]) -> bool:
+    """Whether nftables can give the losses that it would have to."""
+    early = _early_losses(ports)
+    return not early or not (unsupported_field(_nftables, early) or probed(_nftables))
+
+
+def _is_last(port: Port) -> bool:
+    return port.bridged and not port.inward
+
+
+def _early_losses(ports: Iterable[Port]) -> list[Port]:
+    """The ports that lose packets before the receiver's link, each with only its loss."""
+    return [
+        replace(port, impairment=Impairment(loss_ratio=port.impairment.loss_ratio))
+        for port in ports
+        if port.impairment.loss_ratio and not _is_last(port)
+    ]
 
 
 class PathQueues(Nfqueue):
     changes = False
     datagram_cost = 1
+    resolution = Nftables.resolution
     place = Backend.place
     change = Backend.change
 
@@ -61,6 +91,7 @@ class PathQueues(Nfqueue):
         self._graph = graph
         self._ports: dict[int, dict[str, Port]] = {}
         """By namespace, and by the name that the process has for the link."""
+        self._with_early_loss: set[int] = set()
 
     def fresh(self) -> PathQueues:
         return PathQueues(self._graph)
@@ -69,6 +100,9 @@ class PathQueues(Nfqueue):
         for router, own in ports.items():
             named = {_name(Nfqueue.place(self, port)): port for port in own}
             self._ports[nodes.get(router).netns] = named
+            if early := _early_losses(own):
+                _nftables.apply(nodes, router, early, seed)
+                self._with_early_loss.add(nodes.get(router).netns)
         edges = dict.fromkeys(subnet.router for subnet in self._graph.subnets)
         self._names = {nodes.get(router).netns: router for router in (*ports, *edges)}
         self._processes.append(QueueProcess("_path_queue_process.py"))
@@ -124,16 +158,24 @@ class PathQueues(Nfqueue):
         )
 
     def read_back(self, netns: int) -> dict[str, Impairment]:
-        """The kernel holds no impairments here, only the rules that `_queue` has read back."""
-        return {port.way: port.impairment for port in self._ports[netns].values()}
+        """The kernel holds only the early losses, and the rules that `_queue` has read back."""
+        lost = _nftables.read_back(netns) if netns in self._with_early_loss else {}
+        return {
+            port.way: port.impairment
+            if _is_last(port)
+            else replace(port.impairment, loss_ratio=lost.get(port.way, PERFECT).loss_ratio)
+            for port in self._ports[netns].values()
+        }
 
     def counted(self, netns: int) -> dict[str, ShapingCounts]:
+        """A link that only delays does not count the packets that nftables drops behind it."""
         ports = self._ports[netns]
         names, counts = list(ports), {}
         for first in range(0, len(names), LINKS_AN_ORDER):
             order = {"do": "count", "links": names[first : first + LINKS_AN_ORDER]}
             counts.update(self._processes[0].ask(order))
-        return {port.way: ShapingCounts(*counts[name]) for name, port in ports.items()}
+        shaped = {port.way: ShapingCounts(*counts[name]) for name, port in ports.items()}
+        return shaped | (_nftables.counted(netns) if netns in self._with_early_loss else {})
 
     def clear(self, netns: int) -> None:
         raise ShapingError("queues for whole paths end with their network; make the network anew")

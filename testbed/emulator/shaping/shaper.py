@@ -249,7 +249,12 @@ def apply(
     if own is not None:
         own.remove()
     backend, wanted = choose(graph, only, later), list(ports(graph, later))
-    if whole_paths and isinstance(backend, Nfqueue) and _path_queues.supports(graph, wanted):
+    if (
+        whole_paths
+        and isinstance(backend, Nfqueue)
+        and _path_queues.supports(graph, wanted)
+        and _path_queues.kernel_supports(wanted)
+    ):
         backend = _path_queues.PathQueues(graph)
     shaping = Shaper(net, backend, wanted, seed)
     if only is None and (inexact := shaping.inexact_fields()):

@@ -45,6 +45,11 @@ def test_delays_add_up_along_the_path() -> None:
     assert arrivals_ms([(0, 0, 1), (0, 0, 2)], **links) == [2, 42]
 
 
+def test_a_packet_that_has_passed_the_kernels_losses_is_only_delayed() -> None:
+    links = {"access_up": "loss_ratio=0.9,delay_ms=1", "core": "loss_ratio=0.9,delay_ms=10"}
+    assert arrivals_ms([(0, 0, 1), (0, 0, 2)], **links) == [1, 21]
+
+
 def test_packets_for_different_routers_share_their_senders_rate() -> None:
     assert arrivals_ms([(1, 0, 2), (0, 0, 1), (0, 3, 1)], access_up="rate_mbit=1") == [20, 10, 10]
 
@@ -57,8 +62,11 @@ def test_a_later_packet_from_nearby_gets_the_receivers_link_first() -> None:
     ("links", "expected"),
     [
         ({"loss_ratio": 0.1, "core": "rate_mbit=5,jitter_ms=1"}, True),
-        ({"link_loss_ratio": 0.1}, False),
-        ({"access_up": "loss_ratio=0.1"}, False),
+        ({"link_loss_ratio": 0.1}, True),
+        ({"access_up": "loss_ratio=0.1"}, True),
+        ({"link_loss_ratio": 0.1, "access_up": "rate_mbit=5"}, False),
+        ({"access_up": "loss_ratio=0.1", "core": "jitter_ms=1"}, False),
+        ({"core": "loss_ratio=0.1,burst_packets=3"}, False),
         ({"access": "duplicate_ratio=0.1"}, False),
         ({"access": "corrupt_ratio=0.1"}, False),
         ({"core": "queue_packets=5"}, False),
