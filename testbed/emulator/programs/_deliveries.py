@@ -85,7 +85,7 @@ class Runs:
         self.has_spread = False
         """Whether any multicast has reached another host than its source."""
         self.sources_report = False
-        """Whether any source has reported its own multicast."""
+        """Whether any source has reported its own multicast before a peer could echo it."""
         self._unnamed: dict[int, list[Multicast]] = {}
         """By source, the multicasts whose ids it has yet to print, oldest first."""
         self._printed: dict[int, set[str]] = {}
@@ -185,7 +185,9 @@ class Runs:
             return
         source = multicast.source
         self.has_spread |= node != source
-        self.sources_report |= node == source and not asked
+        if node == source and not (asked or self.sources_report):
+            others = (ids for other, ids in run.has.items() if other != source)
+            self.sources_report = not any(id in ids for ids in others)
         if self._credits_sources and node != source and id in run.told:
             self.deliver(source, id, min(now_ns, run.accepted.get(id, now_ns)), asked=True)
         had = run.has.setdefault(node, set())

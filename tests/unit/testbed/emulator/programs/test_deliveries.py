@@ -92,6 +92,16 @@ def test_only_a_silent_source_has_a_multicast_that_nobody_reports(told: Told, is
     assert ((0, 100) in told.events(Event.deliver)) == is_silent
 
 
+def test_a_source_that_prints_only_echoes_is_silent(told: Told) -> None:
+    for node in (1, 0):
+        told.runs.deliver(node, told.multicast.id, 50)
+    (lost,) = told.runs.begin({**ORDER, "run": 2}, 100)
+    told.runs.tell(lost, 100)
+    told.runs.accept(lost, 100)
+    told.runs.end([2])
+    assert (0, 100) in told.events(Event.deliver)
+
+
 def test_an_id_that_is_printed_again_names_no_further_multicast(told: Told) -> None:
     (second,) = told.runs.begin({**ORDER, "run": 2}, 0)
     for each in (told.multicast, second):
