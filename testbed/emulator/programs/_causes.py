@@ -16,7 +16,7 @@ from typing import NamedTuple
 
 from testbed.emulator.kernel import open_ports, snmp
 from testbed.emulator.programs._node import HostProgram
-from testbed.emulator.programs._output_parser import nearest, printable
+from testbed.emulator.programs._output_parser import complaint, nearest, printable
 from testbed.emulator.programs._packet_watch import Packet
 from testbed.experiment.programs._plain_text import matches
 
@@ -30,6 +30,7 @@ UNREAD = (
     "has not read the order on its standard input; give orders by a command multicast, or write "
     "interactive = true if it only reads from a terminal"
 )
+ONLY_MEMBERS = "if it only reports members, run a stream such as the experiment failure_detection"
 
 
 class Certainty(Enum):
@@ -194,16 +195,28 @@ class Evidence:
             if self._to_itself:
                 return Cause(f"{text}, but {self._to_itself}; {ADVERTISE}", Certainty.LIKELY)
             return Cause(f"{text}; {source.last_words}", Certainty.POSSIBLE)
-        node = others[0]
-        if (read := counts(node)) and not (read["InDatagrams"] or read["InSegs"]):
-            text = f"its packets arrive at {node.name}, but the program there has read none; "
-            text += "it may wait for its standard input, or its socket may take IPv6 only"
-            return Cause(text, sure if self._carriers else Certainty.POSSIBLE)
-        text = f"its packets arrive at {node.name}, but no line there has the id {id}; "
-        line = nearest(node.lines(), pattern or "deliver")
-        text += f"the nearest line: {printable(line)!r}" if line else "it has printed nothing"
-        text += "; make it print and flush each delivery, or add the pattern sent for its own ids"
+        text = _why_silent(others[0], id, pattern)
         return Cause(text, sure if self._carriers else Certainty.POSSIBLE)
+
+
+def _why_silent(node: HostProgram, id: str, pattern: str) -> str:
+    """Why a host that gets packets prints no id. An error in its output may be unrelated, so it
+    does not replace the usual remedy."""
+    error = complaint(node.lines())
+    if (read := counts(node)) and not (read["InDatagrams"] or read["InSegs"]):
+        fact = "the program there has read none"
+        usual = "it may wait for its standard input, or its socket may take IPv6 only"
+    else:
+        fact = f"no line there has the id {id}"
+        usual = "make it print and flush each delivery, or add the pattern sent for its own ids"
+        line = nearest(node.lines(), pattern or "deliver")
+        if not line:
+            fact += "; it has printed nothing"
+        elif line != error:
+            fact += f"; the nearest line: {printable(line)!r}"
+    if error:
+        usual = f"it reports {printable(error)!r}; if that is harmless, {usual}"
+    return f"its packets arrive at {node.name}, but {fact}; {usual}"
 
 
 def _is_loopback(address: str) -> bool:

@@ -18,7 +18,14 @@ from pathlib import Path
 from typing import Any
 
 from testbed.emulator.programs import _terminal
-from testbed.emulator.programs._causes import UNREAD, Cause, Certainty, Evidence, counts
+from testbed.emulator.programs._causes import (
+    ONLY_MEMBERS,
+    UNREAD,
+    Cause,
+    Certainty,
+    Evidence,
+    counts,
+)
 from testbed.emulator.programs._deliveries import Multicast, ProgramRun, Runs
 from testbed.emulator.programs._node import HostProgram
 from testbed.emulator.programs._packet_watch import PacketWatch
@@ -79,6 +86,11 @@ class Diagnosis:
             is_unmatched = "ready" in self._program.patterns and not any(n.up for n in self._nodes)
         if is_unmatched:
             self._send("unready", "unready")
+
+    def why_unready(self, node: HostProgram, others: int) -> str:
+        """What a program lacks, and the likely cause if the programs cannot reach each other."""
+        cause = self._evidence.of_network() if self._is_needed else None
+        return node.missing(others) + (f" (likely cause: {cause.text})" if cause else "")
 
     def note_answer(self, id: str) -> None:
         if self._is_needed and self._awaited:
@@ -156,7 +168,9 @@ class Diagnosis:
         if not cause and source.has_unread_order:
             has_read = self._runs.sources_report or self._runs.has_names
             sure = Certainty.LIKELY if has_read else Certainty.UNLESS_SLOW
-            cause = Cause(f"{source.name} {UNREAD}", sure)
+            reports_members = not {"joined", "failed"}.isdisjoint(self._program.patterns)
+            only_members = reports_members and not self._program._promises_deliveries
+            cause = Cause(f"{source.name} {UNREAD}" + f"; {ONLY_MEMBERS}" * only_members, sure)
         if not cause and awaited in self._runs.unnamed(source.number):
             sure = Certainty.LIKELY if self._runs.has_names else Certainty.UNLESS_SLOW
             cause = Cause(f"{source.name} {source.without_id()}", sure)

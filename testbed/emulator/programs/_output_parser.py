@@ -29,6 +29,9 @@ JSON_KINDS = {
 _ERROR = re.compile(
     r"[\w.]*(Error|Exception)\b|panic: |fatal error: |thread .* panicked|\S+:\d+:in .*\)$"
 )
+_COMPLAINT = re.compile(
+    r"\b(error|exception|invalid|malformed|cannot|could not|failed to|unable to)\b", re.IGNORECASE
+)
 
 
 class ProgramEvent(NamedTuple):
@@ -112,6 +115,12 @@ def error_line(lines: Sequence[str]) -> str:
     """The latest line that reports an uncaught error, or "". In JavaScript, Java, Go, Ruby and
     Rust, a stack trace or a note follows that line."""
     return next((line for line in reversed(lines) if _ERROR.match(plain(line))), "")
+
+
+def complaint(lines: Sequence[str]) -> str:
+    """The latest uncaught error, or else the latest line that reads like an error, or ""."""
+    complaints = (line for line in reversed(lines) if _COMPLAINT.search(plain(line)))
+    return error_line(lines) or next(complaints, "")
 
 
 def _from_json(line: str) -> Iterator[ProgramEvent]:

@@ -161,7 +161,8 @@ class Driver:
                 self._report({"is": "ready", "node": node.number})
             elif due_ns - node.since_ns > patience_s * 1e9:
                 self._diagnosis.note_unready(node)
-                self._end(node, f"was not ready after {patience_s:.0f} s: {node.missing(others)}")
+                why = self._diagnosis.why_unready(node, others)
+                self._end(node, f"was not ready after {patience_s:.0f} s: {why}")
             elif node.up and node.steps:
                 self._step(node)
             elif self.program.rejoin and node.up:

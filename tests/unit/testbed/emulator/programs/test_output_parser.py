@@ -9,6 +9,7 @@ from testbed.emulator.programs._output_parser import (
     Lines,
     OutputParser,
     ProgramEvent,
+    complaint,
     error_line,
     printable,
 )
@@ -76,6 +77,19 @@ def test_without_patterns_json_is_understood() -> None:
 )
 def test_the_error_above_a_stack_trace_is_found(error: str, trace: list[str]) -> None:
     assert error_line(["listening", error, *trace]) == error
+
+
+@pytest.mark.parametrize(
+    ("lines", "found"),
+    [
+        (["Invalid data, dropped", "table sent"], 0),
+        (["cannot parse", "\x1b[31mERROR\x1b[0m bad packet", "tick"], 1),
+        (["Exception in thread Thread-1:", "KeyError: 'ttl'", "could not reach h3"], 1),
+        (["errors: 0", "Sent: 4, Failed: 0"], None),
+    ],
+)
+def test_a_complaint_is_found_among_other_lines(lines: list[str], found: int | None) -> None:
+    assert complaint(lines) == ("" if found is None else lines[found])
 
 
 def test_last_words_are_printable_and_short() -> None:
