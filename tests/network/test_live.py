@@ -18,6 +18,7 @@ from mininet.topolib import TreeTopo
 import testbed
 from agents.protocols.push import Push
 from testbed.emulator import Topo
+from testbed.emulator.shaping.shaper import Shaper
 from testbed.errors import Notice
 from tests.network.test_shell import SCRIPT, piped
 
@@ -115,6 +116,18 @@ def test_a_count_is_for_the_time_of_one_rumor_or_says_otherwise(start_network) -
     gossip.stop()
     assert min(each.core_packets for each in both) > 0
     assert sum(each.core_packets for each in both) <= net.forwarded() - before
+
+
+def test_a_change_of_loss_is_recorded_before_its_effect(start_network, monkeypatch) -> None:
+    net = start_network("two_subnets", nodes=4, loss_ratio=1)
+    gossip = net.start_gossip("push", round_s=ROUND_S)
+    spread = gossip.multicast()
+    # The rumor spreads while the new loss is read back from the kernel.
+    monkeypatch.setattr(Shaper, "check", lambda _: time.sleep(20 * ROUND_S))
+    net.set_loss(0)
+    _, first_round, *_ = sorted(spread.wait(30).arrivals()["round"])
+    (change,) = gossip._monitor.changes
+    assert 0 < spread._round_of(change.time_ns) < first_round
 
 
 class Broken(Push):

@@ -152,6 +152,7 @@ class Monitor:
         self.round_s = round_s = order.round_s
         self.injector = FaultInjector(session, (), Timeline((), (), {}, {}, {}), round_s)
         self.changes = [*listener.at_start]
+        self._noticed_ns = time.monotonic_ns()
         plugin = catalog.load(order.protocol)
         self._data = {kind for kind, message in plugin.messages.items() if message.DATA}
         self.detects_failures = plugin.protocol.REPORTS_FAILURES or bool(
@@ -258,10 +259,15 @@ class Monitor:
             self._follow_runs()
 
     def notice_changes(self, *, own_queues: bool = False) -> None:
+        """With `own_queues`, the testbed has changed links right after the last call. Like any
+        fault, that change has the time at which it began."""
         with self.lock:
             if not self._closed.is_set():
                 self.changes += self._listener.reported(own_queues=own_queues)
-                self.changes += self._listener.of_impairments()
+                for each in self._listener.of_impairments():
+                    time_ns = self._noticed_ns if own_queues else each.time_ns
+                    self.changes.append(replace(each, time_ns=time_ns))
+                self._noticed_ns = time.monotonic_ns()
 
     def faults(self, run: Run) -> State:
         """Which hosts are up now, and which can reach each other."""
