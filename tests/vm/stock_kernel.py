@@ -60,6 +60,7 @@ exec switch_root /new /run/main
 
 MAIN = """#!/bin/sh
 {sysctl} >/dev/null
+sh -ec {setup} || exit
 {busybox} ip link set lo up
 {busybox} stty -F /dev/ttyS1 raw
 cd /var/tmp/folder
@@ -68,8 +69,9 @@ cd /var/tmp/folder
 """
 
 
-def run(command: Sequence[str], folder: Path) -> int:
-    """Runs a command in `folder`, and returns its exit status. Raises `Unavailable`."""
+def run(command: Sequence[str], folder: Path, setup: str = "") -> int:
+    """Runs a command in `folder`, and returns its exit status. Before that, the guest's root runs
+    the shell script `setup`. Raises `Unavailable`."""
     stock_packages.fetch()
     folder.mkdir(parents=True, exist_ok=True)
     user, group = _user()
@@ -80,7 +82,7 @@ def run(command: Sequence[str], folder: Path) -> int:
         print(f"other users cannot read {ROOT} or its Python, so root runs this", file=sys.stderr)
     with tempfile.TemporaryDirectory() as name:
         boot = Path(name)
-        _write_initramfs(boot, _as_user(command, user, group))
+        _write_initramfs(boot, _as_user(command, user, group), setup)
         subprocess.run(_qemu(folder.resolve()), cwd=boot, stdin=subprocess.DEVNULL, check=True)
         if status := (boot / "status").read_text().strip():
             return int(status)
@@ -106,7 +108,7 @@ def _as_user(command: Sequence[str], user: int, group: int) -> list[str]:
     ]
 
 
-def _write_initramfs(boot: Path, command: Sequence[str]) -> None:
+def _write_initramfs(boot: Path, command: Sequence[str], setup: str) -> None:
     modprobe = [*program("sbin/modprobe"), "-C", "/dev/null", "-d", str(FOLDER)]
     listing = [*modprobe, "-S", release(), "--show-depends", "-a", "9pnet_virtio", "9p", "overlay"]
     lines = subprocess.check_output(listing, text=True).splitlines()
@@ -119,6 +121,7 @@ def _write_initramfs(boot: Path, command: Sequence[str]) -> None:
         "modprobe": f'#!/bin/sh\nexec {shlex.join(modprobe)} "$@"\n',
         "main": MAIN.format(
             sysctl=shlex.join(sysctl),
+            setup=shlex.quote(setup),
             busybox=shlex.quote(str(BUSYBOX)),
             command=shlex.join(command),
         ),
