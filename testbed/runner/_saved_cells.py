@@ -40,7 +40,7 @@ def of_measurement(measured: Measurement) -> Cell:
         protocol_source=order.protocol,
         options=order.options,
         topology=network.topology,
-        parameters=json.loads(json.dumps(dict(network.parameters), default=_plain)),
+        parameters=_with_tuples(json.loads(json.dumps(dict(network.parameters), default=_plain))),
         nodes=network.graph.nodes,
         loss_ratio=network.loss_ratio,
         timing=programs.TIMING if programs.find(order.protocol) else order.timing,
@@ -49,7 +49,6 @@ def of_measurement(measured: Measurement) -> Cell:
     )
     if network.topology in catalog.names():
         with suppress(GraphError):
-            cell = replace(cell, parameters=catalog.fill(network.topology, network.parameters))
             if _text(cell.graph()) == _text(network.graph):
                 return cell
     return replace(cell, network=_text(network.graph))
@@ -60,13 +59,13 @@ def _plain(value: Any) -> Any:
     return value.tolist() if hasattr(value, "tolist") else str(value)
 
 
+def _with_tuples(parameters: Mapping[str, Any]) -> dict[str, Any]:
+    return {name: tuple(v) if isinstance(v, list) else v for name, v in parameters.items()}
+
+
 def of_manifest(stored: Mapping[str, Any], derived: Sequence[str]) -> Cell:
     """Without the parameters that `told_apart` has `derived`."""
-    parameters = {
-        name: tuple(value) if isinstance(value, list) else value
-        for name, value in stored["parameters"].items()
-        if name not in derived
-    }
+    parameters = _with_tuples({k: v for k, v in stored["parameters"].items() if k not in derived})
     run = RunSettings(**stored["run"])
     return Cell(
         **{**stored, "parameters": parameters, "run": run, "faults": faults.of_cell(stored)}

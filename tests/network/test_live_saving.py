@@ -19,6 +19,7 @@ from testbed.emulator.live import _session
 from testbed.errors import Notice
 from testbed.records.checkpoints import Checkpoints
 from tests.network.test_live import ROUND_S
+from tests.network.test_shell import piped
 
 pytestmark = [
     pytest.mark.network,
@@ -273,3 +274,22 @@ def test_a_failed_or_interrupted_save_loses_nothing(start_network, monkeypatch) 
         with pytest.raises(error):
             save(gossip)
         assert (folders(), len(testbed.load("mine").runs)) == ([name, "latest"], runs)
+
+
+@pytest.mark.long
+def test_the_size_is_no_parameter_under_either_of_its_names(start_network) -> None:
+    for size in {"hosts": 4}, {"nodes": 4}, {"hosts": 6}:
+        net = start_network("two_subnets", **size)
+        gossip = net.start_gossip("push", round_s=ROUND_S)
+        gossip.multicast().wait(30)
+        net.stop()
+        runs = save(gossip).runs
+    assert [*runs["cell"]] == [0, 0, 1] and runs["parameters"].nunique() == 1
+
+
+@pytest.mark.long
+@pytest.mark.parametrize(("words", "lan"), [((), "routed"), (("--set", "lan=switched"), None)])
+def test_the_prompt_saves_no_default_that_its_network_lacks(words, lan) -> None:
+    piped("gossip push round_s=0.05\nrumor h1 &\nsave mine", "two_subnets", "--nodes", "4", *words)
+    (cell,) = testbed.load("mine").tables.manifest["experiment"]["cells"]
+    assert cell["parameters"].get("lan") == lan

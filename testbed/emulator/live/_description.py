@@ -7,6 +7,7 @@ faults, and no part of the description.
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
+from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from typing import Any
 
@@ -15,6 +16,7 @@ from testbed.emulator.live._changes import Change, Impairments
 from testbed.emulator.live._layout import Layout
 from testbed.emulator.network import Network
 from testbed.errors import TestbedError
+from topologies import catalog
 from topologies.formats import wiring_graph
 from topologies.formats.wiring import Wiring, listed
 from topologies.graph import Graph, GraphError
@@ -26,10 +28,21 @@ class Origin:
 
     topology: str
     parameters: Mapping[str, Any] = field(default_factory=dict)
+    """Without the number of hosts. Those of a shipped topology have their defaults filled in."""
     loss_ratio: float = 0.0
     """The latest loss into all hosts."""
     undescribed: str = ""
     """A change to a network from a graph that the graph cannot have."""
+
+    @classmethod
+    def of_graph(cls, graph: Graph) -> Origin:
+        """A graph does not tell its parameters, so they are known only if they are the defaults."""
+        name, loss_ratio = graph.name, _loss_of_all_paths(graph)
+        if name in catalog.names():
+            with suppress(GraphError):
+                if catalog.build(name, hosts=graph.nodes, loss_ratio=loss_ratio) == graph:
+                    return cls(name, catalog.fill(name, {}))
+        return cls(name)
 
 
 @dataclass(frozen=True)

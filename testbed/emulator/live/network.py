@@ -58,7 +58,7 @@ class _Instrumented(net.Network):
     @cached_property
     def _origin(self) -> Origin:
         if self.graph is not None:
-            return Origin(self.graph.name)
+            return Origin.of_graph(self.graph)
         return Origin(type(self.topo).__name__ if self.topo else "script")
 
     def _instrument(self) -> None:
@@ -336,8 +336,11 @@ class Network(_Instrumented):
                 raise UsageError(f"nodes={nodes}: a Topo has its own hosts; leave nodes out")
             parameters = {"link": TCLink, **parameters}
         else:
+            is_shipped = isinstance(topology, str) and topology in catalog.names()
             topology = _graph(topology, nodes, self._first_loss, parameters)
-            self._origin = Origin(topology.name, parameters)
+            own = {key: value for key, value in parameters.items() if key != "hosts"}
+            own = catalog.fill(topology.name, own) if is_shipped else own
+            self._origin = Origin(topology.name, own)
             for override in topology.overrides:
                 warnings.warn(f"{topology.name}: {override}", Notice, stacklevel=2)
             parameters, self._first_loss = {"shaped": False}, 0.0
