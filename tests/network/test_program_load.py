@@ -8,7 +8,9 @@ from pathlib import Path
 import pytest
 
 import testbed
+from testbed.analysis import metrics
 from testbed.analysis.summaries import cell_summary, headline
+from testbed.runner.emulation._dissemination import Dissemination
 from tests.lateness import assert_healthy
 from tests.network.test_programs import play
 
@@ -23,10 +25,14 @@ def short_steps(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("testbed.runner.emulation.networks.IDLE_S", 2.0)
 
 
-def summary(folder: Path, habits: str, faults: str = "", **settings: object) -> dict:
+def describe(folder: Path, habits: str = "") -> Path:
     start = ["python3", str(Path(__file__).with_name("load_node.py")), *habits.split()]
     (folder / "mine.toml").write_text(f"start = {json.dumps(start)}")
-    tables = play(folder, folder / "mine.toml", text=faults + EXPERIMENT, **settings)
+    return folder / "mine.toml"
+
+
+def summary(folder: Path, habits: str, faults: str = "", **settings: object) -> dict:
+    tables = play(folder, describe(folder, habits), text=faults + EXPERIMENT, **settings)
     assert_healthy(tables)
     (row,) = cell_summary.rows(tables)
     return row
@@ -41,6 +47,21 @@ def test_packets_after_the_last_delivery_count(tmp_path, habits, repeats, packet
     for name in ("added_core_packets", "busiest_link_packets_per_multicast"):
         assert (row[name]["mean"], row[name]["sd"]) == (packets, 0)
     assert not row["cost_until"]
+
+
+def test_the_resends_of_a_void_run_do_not_count_for_the_next(tmp_path: Path, monkeypatch) -> None:
+    original = Dissemination.play
+
+    def second_is_void(dissemination: Dissemination, start, ended) -> None:
+        started: list = []
+        original(dissemination, lambda runs: (started.extend(runs), start(runs))[1], ended)
+        if started[0].order.run == 2:
+            started[0].reasons.append("could not multicast")
+
+    monkeypatch.setattr(Dissemination, "play", second_is_void)
+    tables = play(tmp_path, describe(tmp_path, RESENDS), text=EXPERIMENT, repeats=3)
+    assert [*tables.runs["voided"]] == [False, True, False]
+    assert metrics.added_core_packets.compute(tables).dropna().tolist() == pytest.approx([20, 20])
 
 
 @pytest.mark.quiet
@@ -62,8 +83,6 @@ def test_the_count_of_a_program_that_never_stops_is_cut_short(tmp_path: Path) ->
 
 
 def test_a_live_count_has_the_first_packets_of_the_source(tmp_path: Path) -> None:
-    start = ["python3", str(Path(__file__).with_name("load_node.py"))]
-    (tmp_path / "mine.toml").write_text(f"start = {json.dumps(start)}")
     with testbed.Network("hierarchy", nodes=4, depth=1) as net:
-        gossip = net.start_gossip(str(tmp_path / "mine.toml"))
+        gossip = net.start_gossip(str(describe(tmp_path)))
         assert [gossip.multicast().wait().core_packets for _ in range(5)] == [2] * 5

@@ -165,16 +165,14 @@ class Workloads:
                 readings.append(self._meter.read())
 
         dissemination.play(self._start, ended)
-        after, is_idle = self._meter.read(), False
-        if not any(each.reasons for each in mine):  # a void count is not worth the wait
-            played = sum(each.cell.index == cell.index for each in self._tables.replicates)
-            after, is_idle = idle.wait(
-                readings[0],
-                after,
-                mine[-1].start_ns + Horizon(cell, round_s).end_ns,
-                is_last=played >= cell.run.repeats,
-                is_calm=not (cell.faults or any(cell.losses())),
-            )
+        played = sum(each.cell.index == cell.index for each in self._tables.replicates)
+        after, is_idle = idle.wait(  # also after void runs, or the next count gets their packets
+            readings[0],
+            self._meter.read(),
+            mine[-1].start_ns + Horizon(cell, round_s).end_ns,
+            is_last=played >= cell.run.repeats,
+            is_calm=not (cell.faults or any(cell.losses())),
+        )
         deaths = self._session.deaths()
         for each in mine:
             each.until_idle, each.quiet_ns = True, each.stop_ns if is_idle else -1
