@@ -143,9 +143,12 @@ class _Joined:
         parts = Checkpoints(None, plan)
         if self._stored and self._kept_runs:
             self._copy(self._stored, experiment, parts)
-        repeated = self._stored.health.get("repeated_runs", 0) if self._stored else 0
-        if repeated := repeated + sum(each.discarded for each in self._new):
+        state = self._stored.health if self._stored else {}
+        if repeated := state.get("repeated_runs", 0) + sum(each.discarded for each in self._new):
             parts.add({}, notes=[{"repeated_runs": repeated}])
+        lines = (line for each in self._new for line in each.program_warnings)
+        if warned := [*dict.fromkeys([*state.get("program_warnings", ()), *lines])]:
+            parts.add({}, notes=[{"program_warnings": warned}])
         if self._new:
             tables = _NewRuns(parts)
             for each, index in zip(self._new, self._indices, strict=True):

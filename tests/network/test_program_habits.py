@@ -119,6 +119,12 @@ def test_a_program_with_a_buffer_of_its_own_gets_a_warning(tmp_path: Path) -> No
     with pytest.warns(Notice, match="prints its deliveries in blocks"):
         tables = play(tmp_path, flood(tmp_path, changes), repeats=1)
     assert "in blocks" in text_tables._health_remarks(tables.health)[-1]
+    with pytest.warns(Notice, match="in blocks"), testbed.Network("two_subnets", hosts=4) as net:
+        gossip = net.start_gossip(str(tmp_path / "mine.toml"))
+        gossip.measure_spread(2)
+    for _ in range(2):
+        saved = gossip.save(results=tmp_path / "results", plots=False).tables
+        assert ["in blocks" in line for line in saved.health["program_warnings"]] == [True]
 
 
 def test_newlines_before_the_text_get_a_warning(tmp_path: Path) -> None:
@@ -247,6 +253,10 @@ def test_under_loss_an_id_may_arrive_without_its_message(tmp_path: Path) -> None
     tables = play(tmp_path, program, loss_ratio=0.001, repeats=2, horizon_rounds=1)
     assert metrics.per_run(tables)["residue"].iloc[-1] == 0
     assert not tables.health["program_warnings"]
+    with testbed.Network("two_subnets", hosts=4, loss_ratio=0.001) as net:
+        gossip = net.start_gossip(str(program))
+        gossip.multicast().wait(1.5).stop()
+        assert gossip.multicast().wait(10).reached == 4
 
 
 @NO_ALARM

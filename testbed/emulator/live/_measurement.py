@@ -52,3 +52,5 @@ class Measurement:
     """Why it is void, apart from what its records show."""
     discarded: int = 0
     """The number of late runs that were discarded before this one."""
+    program_warnings: Sequence[str] = ()
+    """Those of its gossip."""

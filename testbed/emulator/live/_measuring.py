@@ -168,7 +168,9 @@ class Measurer:
             for run in {*runs}.difference(self._monitor.running):
                 if run.order.messages and run.alive <= run.arrivals_ns.keys():
                     self._final[run] = made[run.number]
-            return sorted([*made.values(), *self._loads], key=lambda each: each.stop_ns)
+            ordered = sorted([*made.values(), *self._loads], key=lambda each: each.stop_ns)
+            notes = self._monitor.session.findings.notes()
+            return [replace(each, program_warnings=notes) for each in ordered]
 
     def _of_runs(self, runs: Sequence[Run]) -> Iterator[Measurement]:
         now = self._monitor.sample()

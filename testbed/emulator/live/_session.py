@@ -18,6 +18,7 @@ from testbed.emulator.counters.program_ports import PortCounters
 from testbed.emulator.counters.routers import Counters
 from testbed.emulator.hosts._fault_rules import FaultRules
 from testbed.emulator.hosts._partition_rules import PartitionRules
+from testbed.emulator.hosts._program_findings import ProgramFindings
 from testbed.emulator.hosts.session import Session
 from testbed.emulator.kernel.namespaces import in_netns
 from testbed.emulator.live._layout import Layout
@@ -33,7 +34,7 @@ from topologies.formats.wiring import listed
 
 class LiveSession(Session):
     def __init__(self, net: Network, layout: Layout, order: Order, trace: Path) -> None:
-        graph = layout.graph
+        graph, self.findings = layout.graph, ProgramFindings()
         super().__init__(
             layout.group or graph,
             [order.protocol],
@@ -41,6 +42,7 @@ class LiveSession(Session):
             seed=order.seed,
             options=order.options,
             payload_bytes=order.payload_bytes,
+            _findings=self.findings,
         )
         self.net, self.layout = net, layout
         self._names = [host.name for host in layout.hosts]

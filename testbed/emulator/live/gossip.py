@@ -287,7 +287,8 @@ class Gossip:
         twice. Each save judges all its runs again, and draws their `plots`. That takes seconds,
         and grows with the runs, so save after a series of rumors, not after each.
 
-        The default `claims` are those among C1, C5, C11 and C12 that the runs are about.
+        The default `claims` are those that an earlier save has named, or else those among C1, C5,
+        C11 and C12 that the runs are about.
         """
         return self._save([self], name, claims=claims, results=results, plots=plots)
 
@@ -480,6 +481,10 @@ class Gossip:
         if not runs:
             return
         self._late_links()
+        lossy_or_slow = (
+            way.loss_ratio or way.rate_mbit for way in self._net._impairments().values()
+        )
+        monitor.session.findings.is_impaired |= bool(monitor.changes) or any(lossy_or_slow)
         monitor.stop(runs)
         deadline_s, before = time.monotonic() + _DRAIN_S, monitor.sample()
         quiet = monitor.session.fleet.rests and not monitor.gossiping()
