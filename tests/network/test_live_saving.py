@@ -12,6 +12,7 @@ from pathlib import Path
 import pytest
 
 import testbed
+from agents.protocols.centralized import Centralized
 from agents.protocols.push import Push
 from testbed.analysis.queries import cell_conditions
 from testbed.emulator import Topo
@@ -52,6 +53,10 @@ class Line(Topo):
 
 
 class Mine(Push):
+    pass
+
+
+class MySender(Centralized):
     pass
 
 
@@ -293,3 +298,11 @@ def test_the_prompt_saves_no_default_that_its_network_lacks(words, lan) -> None:
     piped("gossip push round_s=0.05\nrumor h1 &\nsave mine", "two_subnets", "--nodes", "4", *words)
     (cell,) = testbed.load("mine").tables.manifest["experiment"]["cells"]
     assert cell["parameters"].get("lan") == lan
+
+
+@pytest.mark.long
+def test_the_load_of_a_users_protocol_that_has_stopped_gets_a_warning(start_network) -> None:
+    net = start_network("two_subnets", nodes=4)
+    gossip = net.start_gossip(MySender, mode="fire_and_forget", round_s=ROUND_S)
+    with pytest.warns(Notice, match="stopped sending"):
+        assert gossip.measure_load(10) == 0

@@ -60,8 +60,8 @@ class Measurer:
             max_horizon_rounds=MAX_HORIZON_ROUNDS,
         )
         # Whether a user's protocol stops by itself, only its records can tell.
-        forever = gossips_forever(order.protocol, order.options)
-        forever |= own and "retention" not in order.options
+        self._may_stop = own and "retention" not in order.options
+        forever = self._may_stop or gossips_forever(order.protocol, order.options)
         self.saturates = forever and not (monitor.detects_failures or session.program)
         self._loads: list[Measurement] = []
         self._final: dict[Run, Measurement] = {}
@@ -91,6 +91,10 @@ class Measurer:
             warnings.warn(text, Notice, stacklevel=4)
             discarded += len(counted.runs)
             runs = fewer() if fewer else runs
+        silent_rounds = max(SILENT_ROUNDS, rounds / 2)
+        if self._may_stop and counted.runs and not self._monitor.gossiping(silent_rounds):
+            text = "the hosts have stopped sending, so the load depends on the rounds counted"
+            warnings.warn(f"{text}; for a total, use `testbed run latency`", Notice, stacklevel=4)
         for place, each in enumerate(counted.runs):
             self._loads.append(replace(each, discarded=0 if place else discarded))
         return counted
