@@ -103,6 +103,7 @@ def load(
         _program_settings.warn_of_unused(cells, asked | grid)
         _tcp_settings.warn_of_unused(cells)
         if network:
+            _warn_of_idle_times(tables.name, cells, asked)
             _warn_of_unused(cells, tables.names("topology"))
             link_state.warn(cells)
             _large_payloads.warn(
@@ -188,13 +189,17 @@ _IDLE_TIMES: tuple[tuple[str, str, Callable[[Cell], bool]], ...] = (
 """Times that only some runs have: the setting, the reason, and the cells that lack the time."""
 
 
-def _warn_of_unused_length(name: str, cells: Sequence[Cell], asked: Mapping[str, Any]) -> None:
-    """Warns if the user gave `repeats` to saturated runs, `rounds` to other runs, a horizon
-    beside `duration_s`, settings of multicasts to runs without any, or a time that no run has."""
+def _warn_of_idle_times(name: str, cells: Sequence[Cell], asked: Mapping[str, Any]) -> None:
+    """Not for the models of rounds: they have none of these times, and `_engines` says so."""
     for key, why, is_unused in _IDLE_TIMES:
         if asked.get(key) and all(map(is_unused, cells)):
             remark = f"warning: {key} is left out of {name}, because {why}"
             warnings.warn(remark, Notice, stacklevel=2)
+
+
+def _warn_of_unused_length(name: str, cells: Sequence[Cell], asked: Mapping[str, Any]) -> None:
+    """Warns if the user gave `repeats` to saturated runs, `rounds` to other runs, a horizon
+    beside `duration_s`, or settings of multicasts to runs without any."""
     for key in ("payload_bytes", "payloads", "interval_s", "sources"):
         if key in asked and not any(cell.run.messages for cell in cells):
             remark = f"warning: {key} is left out of {name}, because messages = 0"

@@ -79,6 +79,7 @@ def test_the_length_of_a_round_counts_beside_a_new_wait():
 )
 def test_a_time_that_no_run_has_is_named(name, setting, needs, recwarn):
     experiment.load(name, settings=["nodes=4", setting, *needs])
+    experiment.load(name, settings=["nodes=4", setting], network=False)  # its engine names it
     assert not recwarn
     with pytest.warns(Notice, match=f"{setting.partition('=')[0]} is left out of {name}"):
         experiment.load(name, settings=["nodes=4", setting])
