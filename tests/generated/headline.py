@@ -688,7 +688,7 @@ class Headline:
         rf"a restart may have erased counted deliveries in {RUNS}": _erased,
         rf"restarted hosts had forgotten the multicast at the end of {RUNS}": _forgotten,
         rf"the time to all includes a delivery after a restart in {RUNS}": _second_delivery,
-        "the churn has no for_rounds, so that time and the costs grow with "
+        "the churn has no for_rounds, so this time and the costs grow with "
         "horizon_rounds": _endless_churn,
         r"the busiest (?:router|switch) was ([^,;]+)(?:, and the busiest link was (.+))?"
         r"(; no packet crossed a link between (?:routers|switches))?": _busiest,

@@ -123,7 +123,7 @@ def _endings(rows: Sequence[Row], names: Sequence[str], shown: Figures) -> Itera
         if any(counts := [row.get(field, 0) for row in rows]):
             yield sentence.format(runs=_runs(rows, names, counts), dead=_dead(rows))
     if any(row.get("has_endless_churn") and row["runs_with_second_delivery"] for row in rows):
-        yield "the churn has no for_rounds, so that time and the costs grow with horizon_rounds"
+        yield "the churn has no for_rounds, so this time and the costs grow with horizon_rounds"
     due = [row.get("runs_with_reports_due", 0) for row in rows]
     if any(due) and (shown.topic is figures.MEMBERS or figures.STREAM.metric in rows[0]):
         keys = "see linger_rounds and horizon_rounds"

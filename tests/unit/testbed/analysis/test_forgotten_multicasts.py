@@ -69,7 +69,7 @@ def test_endless_churn_says_that_the_time_follows_the_horizon(tmp_path) -> None:
         '[[faults]]\nkind = "churn"\nat_round = 0\nnodes = 4\nleave_ratio = 0.02\naway_rounds = 1'
     )
     (row,) = simulated(tmp_path, GRID.format("push_pull", "") + churn)
-    assert "that time and the costs grow with horizon_rounds" in headline.of([row])
+    assert "this time and the costs grow with horizon_rounds" in headline.of([row])
 
 
 @pytest.mark.parametrize(("length", "died_out"), [("", 1), ("for_rounds = 99", 0)])
