@@ -323,6 +323,15 @@ class Conditions:
             if not _only_delays(fault)
         )
 
+    def _replaces_loss(self, *, is_live: bool) -> bool:
+        """Whether a fault puts another loss in the place of `loss_ratio`. In a script it does; the
+        faults of an experiment add to it, except for a weather by an earlier rule."""
+        rows = (row for fault in self.faults for row in fault.profile or ())
+        by_weather = any("loss_ratio" in dict(row.fields) for row in rows)
+        if is_live:
+            return by_weather or any(fault.kind == "loss" for fault in self.faults)
+        return by_weather and self.impairment_rule != _rule_version.LATEST
+
     @property
     def other_losses(self) -> list[str]:
         """What may lose packets besides `path_loss`, in words."""

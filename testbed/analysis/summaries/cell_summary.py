@@ -117,6 +117,7 @@ def _rows(tables: RunTables) -> list[dict[str, Any]]:
             # Equal counts give no interval. The runs' lengths alone would feign a narrow one.
             rate |= {"sd": 0.0, "low": rate["mean"], "high": rate["mean"]}
         row["live"] = "script" in tables.manifest
+        row["loss_is_initial"] = conditions._replaces_loss(is_live=row["live"])
         row["duration_s"] = conditions.run.duration_s
         row |= _endings(tables, healthy, conditions)
         if in_ms(row) and "receive_p99_s" in tables.runs:

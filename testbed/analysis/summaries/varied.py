@@ -106,6 +106,8 @@ def words(key: str, *rows: Row) -> str:
     noun = "added loss" if own else "loss"
     if row[key] and all(each.get("parameters", {}).get("loss") == "per_link" for each in rows):
         noun = "loss per link"
+    if any(each.get("loss_is_initial") for each in rows):
+        noun = f"initial {noun}"
     return f"at {100 * row[key]:.4g}% {noun}" if row[key] else f"without {noun}"
 
 
@@ -117,7 +119,9 @@ def _held_loss(rows: Sequence[Row], grid: Sequence[Row]) -> str:
 
 
 def _has_lossy_links(row: Row) -> bool:
-    return any(row.get("path_loss", ())) or "corruption" in row.get("other_losses", ())
+    """A weather may end the loss with which the links began."""
+    is_lossy = any(row.get("path_loss", ())) or "corruption" in row.get("other_losses", ())
+    return is_lossy and "weather" not in row.get("fault_kinds", ())
 
 
 def _shared(named: Sequence[tuple[str, Row]], key: str, by: str = "") -> list[Any]:

@@ -15,8 +15,11 @@ from scipy.stats import t as student
 
 import testbed
 from testbed.analysis.queries import membership, notes
+from testbed.analysis.queries.cell_conditions import Conditions
 from testbed.analysis.summaries import cell_summary, figures, headline
 from testbed.cli import main
+from testbed.experiment.faults import Fault
+from testbed.experiment.faults.weather import Row
 from testbed.records import run_directory
 from testbed.records.tables import CELL, RunTables
 from testbed.reports import plots, text_tables
@@ -408,3 +411,24 @@ def test_runs_that_end_before_their_fault_say_so(tmp_path: Path) -> None:
         "reached all 16 hosts" in said
         and "3 of 3 runs ended before the fault kill took effect" in said
     )
+
+
+@pytest.mark.parametrize(
+    ("field", "is_live", "start"),
+    [
+        ("loss_ratio", True, "At 100% initial loss, "),
+        ("delay_ms", True, "At 100% loss, "),
+        ("loss_ratio", False, "At 100% loss, "),  # an experiment's weather adds to its loss
+    ],
+)
+def test_a_loss_that_did_not_last_is_called_initial(field: str, is_live: bool, start: str) -> None:
+    weather = Fault("weather", at_s=1.0, profile=(Row(0.0, "access_down", ((field, 0.0),)),))
+    cell = Conditions(loss_ratio=1.0, faults=(weather,))
+    stated = {"loss_ratio": 1.0, "loss_is_initial": cell._replaces_loss(is_live=is_live)}
+    assert headline.of([row("push", rounds_to_all=3) | stated]).startswith(start)
+
+
+def test_links_are_not_called_lossy_if_a_weather_may_clear_them() -> None:
+    lossy = row("push", rounds_to_all=3) | {"path_loss": [0.3, 0.3]}
+    assert "lossy links" in headline.of([lossy])
+    assert "lossy links" not in headline.of([lossy | {"fault_kinds": ["weather"]}])
