@@ -5,7 +5,8 @@ source gets the order. A command that gives the order takes from 20 ms to a seco
 program, so then time 0 is the end of the command, or the first delivery if that is earlier.
 
 Many programs do not print their own multicasts. So if another host delivers a multicast before its
-source does, the source has had it since time 0.
+source does, the source has had it since time 0. It also has a multicast that nobody reports, unless
+sources are known to report their own.
 """
 
 from __future__ import annotations
@@ -19,7 +20,12 @@ from agents.parts.buffer import DUPLICATES
 from agents.runtime.shared_trace import NodeTrace, SharedTrace
 from agents.streams import due_ns
 from agents.trace import Event
-from testbed.experiment.programs.note_names import _ONLY_DETECTS, ACKNOWLEDGED, BROADCASTS
+from testbed.experiment.programs.note_names import (
+    _ONLY_DETECTS,
+    _UNREPORTED,
+    ACKNOWLEDGED,
+    BROADCASTS,
+)
 
 
 class Multicast(NamedTuple):
@@ -236,9 +242,11 @@ class Runs:
             self._report({"is": "stopped", "node": None, "run": number})
 
     def _undelivered(self, run: ProgramRun) -> None:
+        if run.told and not run.has:
+            self.note(0, _UNREPORTED, 1.0, run.at_ns, run.number)
         for id, told_ns in [*run.told.items()]:
             self._sent(run, multicast := self._known[id], told_ns)
-            if self.has_spread and id in run.accepted and not self.sources_report:
+            if id in run.accepted and not self.sources_report:
                 name = {"origin": multicast.source, "sequence": multicast.sequence}
                 page = self._pages[multicast.source]
                 page.write(Event.deliver, run.number, told_ns, value=0.0, **name)

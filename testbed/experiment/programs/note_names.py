@@ -25,3 +25,6 @@ _ONLY_DETECTS = "only_detects"
 
 _UNKNOWN_HOST = "unknown_host"
 """The program has reported the failure of something that is no host's name or address."""
+
+_UNREPORTED = "unreported"
+"""No host reported a multicast of this run. Its deliveries are only credited to the sources."""

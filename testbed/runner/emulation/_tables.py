@@ -10,7 +10,7 @@ import pandas as pd
 
 from testbed.analysis.queries import notes
 from testbed.experiment import Cell
-from testbed.experiment.programs.note_names import _ONLY_DETECTS
+from testbed.experiment.programs.note_names import _ONLY_DETECTS, _UNREPORTED
 from testbed.records import collector
 from testbed.records.checkpoints import Checkpoints
 from testbed.records.fidelity import unsent_deliveries
@@ -52,8 +52,7 @@ class EmulationTables(RunTableBuffer):
         rows = [each.row() for each in self.replicates if each.boot == boot]
         runs = pd.concat([*(part["runs"] for part in self._written), pd.DataFrame(rows)])
         events, torn = collector.read_events(trace, runs, self._offsets)
-        self._heard |= bool((events["event"] == "deliver").any())
-        self._heard |= not notes.named(events, _ONLY_DETECTS).empty
+        self._heard |= has_reports(events)
         unsent = unsent_deliveries.reasons(events)
         for each in self.replicates:
             # A killed source may take the record of its multicast with it.
@@ -78,3 +77,10 @@ class EmulationTables(RunTableBuffer):
         self.repeated += 1
         self.repeated_runs += len(runs)
         self._discarded[cell.index] += len(runs)
+
+
+def has_reports(events: pd.DataFrame) -> bool:
+    """Whether any host has reported a multicast, or none had to."""
+    delivering = events["run"][events["event"] == "deliver"]
+    is_reported = not delivering.isin(notes.named(events, _UNREPORTED)["run"]).all()
+    return is_reported or not notes.named(events, _ONLY_DETECTS).empty

@@ -26,6 +26,7 @@ from testbed.experiment.batches import batches
 from testbed.experiment.faults.weather import needs
 from testbed.experiment.orders import SessionReport
 from testbed.experiment.programs import catalog as programs
+from testbed.experiment.programs.description import Program
 from testbed.experiment.void_reasons import VoidReason
 from testbed.progress import Progress
 from testbed.records import atomic_files, collector, provenance, unfinished
@@ -305,17 +306,8 @@ class Emulation(EmulationTables):
             and not self._heard
             and not self._failed(boot)
         ):
-            why = (
-                "no reply to `read` listed any broadcast; the replies are in"
-                if session.program.speaks
-                else "no host reported any multicast, not even its source; "
-                "compare the pattern `delivered` with"
-            )
-            where = "the folder `logs` of the run directory"
-            if not session.program._promises_deliveries:
-                where += "; a failure detector needs the pattern `failed`, and a stream such as "
-                where += "the experiment failure_detection"
-            report.complaints.insert(0, f"{cells[0].protocol}: {why} {where}")
+            why = _why_unreported(session.program, self._findings.is_impaired)
+            report.complaints.insert(0, f"{cells[0].protocol}: {why}")
         if session.program is not None and session.program.counts:
             texts = (log.decode(errors="replace") for log in logs.values())
             report.facts["counts"] = session.program.counted(texts)
@@ -394,6 +386,23 @@ def _is_impaired(cell: Cell) -> bool:
     if programs.find(cell.protocol_source) is None:
         return False
     return bool(cell.faults or cell.loss_ratio or cell.losses()) or has_rates(cell.graph())
+
+
+def _why_unreported(program: Program, is_impaired: bool) -> str:
+    """The possible causes if no host has reported any multicast."""
+    if program.speaks:
+        why = "no reply to `read` listed any broadcast; the replies are in"
+    else:
+        why = "no host reported any multicast, not even its source; "
+        if is_impaired:
+            why += "if a source does not print its own, loss, a rate or a fault may have stopped "
+            why += "them all, so try without these; otherwise "
+        why += "compare the pattern `delivered` with"
+    why += " the folder `logs` of the run directory"
+    if not program._promises_deliveries:
+        why += "; a failure detector needs the pattern `failed`, and a stream such as "
+        why += "the experiment failure_detection"
+    return why
 
 
 def _needs_router_times(graph: Graph, cells: Sequence[Cell]) -> bool:

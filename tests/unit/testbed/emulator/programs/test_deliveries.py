@@ -3,13 +3,18 @@
 from __future__ import annotations
 
 from pathlib import Path
+from types import SimpleNamespace
 
 import numpy as np
+import pandas as pd
 import pytest
 
 from agents.runtime.shared_trace import DTYPE, SharedTrace
 from agents.trace import Event
 from testbed.emulator.programs._deliveries import Multicast, Runs
+from testbed.records import collector
+from testbed.runner.emulation._tables import has_reports
+from testbed.runner.emulation.networks import _why_unreported
 
 ORDER = {
     "run": 1,
@@ -109,3 +114,27 @@ def test_an_id_that_is_printed_again_names_no_further_multicast(told: Told) -> N
     for node, id in ((1, "x"), (0, "a"), (0, "a"), (0, "b")):
         told.runs.take_id(node, id, 20)
     assert [told.runs.id_of(each) for each in (told.multicast, second)] == ["a", "b"]
+
+
+def test_a_silent_source_has_a_lost_multicast_before_any_has_spread(told: Told) -> None:
+    told.runs.accept(told.multicast, 20)
+    told.runs.end([1])
+    assert told.events(Event.deliver) == [(0, 10)]
+
+
+@pytest.mark.parametrize("matches", [True, False])
+def test_a_credited_source_does_not_hide_that_no_line_matches(tmp_path: Path, matches) -> None:
+    told = Told(tmp_path)
+    told.runs.accept(told.multicast, 20)
+    told.runs.deliver(1, told.multicast.id if matches else "other", 50)
+    told.runs.end([1])
+    assert told.events(Event.deliver)
+    events, _ = collector.read_events(tmp_path, pd.DataFrame({"run": [1], "start_ns": [0]}))
+    assert has_reports(events) == matches
+
+
+@pytest.mark.parametrize("is_impaired", [True, False])
+def test_loss_is_a_possible_cause_if_nobody_reports(is_impaired: bool) -> None:
+    program = SimpleNamespace(speaks="", _promises_deliveries=True)
+    why = _why_unreported(program, is_impaired)
+    assert "the pattern `delivered`" in why and ("loss" in why) == is_impaired
