@@ -2,12 +2,16 @@
 
 from __future__ import annotations
 
+import sys
+import threading
 import warnings
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 from typing import Any
 
 from testbed.errors import Notice
+
+_LIBRARIES = {"testbed", "mininet", *sys.stdlib_module_names}
 
 
 @dataclass
@@ -22,6 +26,8 @@ class ProgramFindings:
     """Whether the program has failed because no line of its output matched."""
     _caveats: list[str] = field(default_factory=list)
     _stall: str = ""
+    _thread: int = field(default_factory=threading.get_ident)
+    """The user's thread. In a script, another thread takes the reports."""
 
     def take(self, report: Mapping[str, Any]) -> bool:
         """Notes a report of `Diagnosis`. Returns whether it ends the session."""
@@ -29,7 +35,7 @@ class ProgramFindings:
         if kind == "caveat":
             self.add_caveat(text)
         elif kind == "warning" and not self.is_retry:
-            _warn(text)
+            self._warn(text)
         elif kind == "unready":
             self.is_unmatched = True
         elif kind == "spread":
@@ -43,12 +49,22 @@ class ProgramFindings:
 
     def add_caveat(self, text: str) -> None:
         self._caveats.append(text)
-        _warn(text)
+        self._warn(text)
 
     def notes(self) -> list[str]:
         """The findings that a reader of the results must know."""
         return [*self._caveats, *filter(None, [self._stall])]
 
-
-def _warn(text: str) -> None:
-    warnings.warn(f"warning: {text}", Notice, stacklevel=1)
+    def _warn(self, text: str) -> None:
+        """Warns at the line that the user's code has reached."""
+        frame = sys._current_frames().get(self._thread) or sys._getframe()
+        while frame.f_back and frame.f_globals.get("__name__", "").split(".")[0] in _LIBRARIES:
+            frame = frame.f_back
+        warnings.warn_explicit(
+            f"warning: {text}",
+            Notice,
+            frame.f_code.co_filename,
+            frame.f_lineno,
+            frame.f_globals.get("__name__", "<string>"),
+            frame.f_globals.setdefault("__warningregistry__", {}),
+        )

@@ -2,9 +2,12 @@
 
 from __future__ import annotations
 
+from threading import Thread
+
 import pytest
 
 from testbed.emulator.hosts._program_findings import ProgramFindings
+from testbed.errors import Notice
 from testbed.reports import text_tables
 
 STALLED = {"kind": "stalled", "text": "program p: why", "is_certain": True, "packets_arrive": True}
@@ -31,3 +34,15 @@ def test_a_report_has_each_warning_once_for_each_program():
     texts = ["program v1: h2 buffers", "program v1: h13 buffers", "program v2: h2 buffers"]
     lines = text_tables._health_remarks({"program_warnings": texts})
     assert lines == [f"warning: {text}" for text in texts[::2]]
+
+
+@pytest.mark.parametrize("in_thread", [True, False])
+def test_a_warning_points_at_the_code_of_the_user(in_thread):
+    findings, report = ProgramFindings(), {"kind": "warning", "text": "program p: why"}
+    with pytest.warns(Notice, match="program p: why") as caught:
+        if in_thread:
+            (thread := Thread(target=findings.take, args=[report])).start()
+            thread.join()
+        else:
+            findings.take(report)
+    assert caught[0].filename == __file__
