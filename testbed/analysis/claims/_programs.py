@@ -21,7 +21,7 @@ from testbed.analysis.claims import (
     push_latency,
     uniform_core_load,
 )
-from testbed.analysis.queries import _added_load, _costs, program_runs
+from testbed.analysis.queries import _added_load, _costs, cell_conditions, program_runs
 from testbed.analysis.stats import estimates
 from testbed.analysis.verdicts import assumptions as assume
 from testbed.analysis.verdicts import rules, selection
@@ -131,7 +131,9 @@ def _without_total(tables: Sequence[RunTables], arm: Arm) -> Iterator[str]:
     for place, cell, nodes in arm.rows[["directory", "cell", "nodes"]].drop_duplicates().to_numpy():
         runs = tables[place].healthy()
         if reason := _added_load.reason(tables[place], cell):
-            yield f"N={nodes}: the load is not measurable: {_added_load.REASONS[reason]}"
+            has_period = bool(cell_conditions.of(tables[place])[cell].rounds_s)
+            why = _added_load.explained(reason, has_period)
+            yield f"N={nodes}: the load is not measurable: {why}"
         elif not _costs.is_total(runs[runs["cell"] == cell]).all():
             yield f"N={nodes}: the count of packets was cut short; raise horizon_rounds"
 

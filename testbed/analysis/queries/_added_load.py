@@ -24,8 +24,8 @@ Floats = npt.NDArray[np.float64]
 METRIC = "added_core_packets"
 NOT_MEASURABLE = "not measurable"
 REASONS = {
-    "noise": "it drowns in the idle traffic; raise repeats, or set period_s to the period of the "
-    "program's heartbeats and settle_s to the length of its start",
+    "noise": "it drowns in the idle traffic; raise repeats, or set {period}settle_s to the length "
+    "of the program's start",
     "faults": "faults change the idle traffic; measure it without faults",
     "no_idle_count": "the idle traffic was not counted; use `testbed run core_load`",
 }
@@ -113,6 +113,12 @@ def reason(tables: RunTables, cell: int) -> str:
     """The key of `REASONS` if the load at the core is not measurable; otherwise ""."""
     added = at_core(tables).get(cell)
     return added.reason if added else ""
+
+
+def explained(reason: str, has_period: bool) -> str:
+    """A key of `REASONS` in words, with the remedies that are left."""
+    period = "period_s to the period of the heartbeats and "
+    return REASONS[reason].format(period="" if has_period else period)
 
 
 def with_idle_error(estimate: Estimate, metric: str, tables: RunTables, cell: int) -> Estimate:

@@ -115,7 +115,7 @@ def unmeasurable_loads(rows: Sequence[Row]) -> list[str]:
         some = f" in {len(own)} of {names.count(name)} cells" * (len(own) < names.count(name))
         sentences.append(
             f"the load of a multicast of {name} is {_added_load.NOT_MEASURABLE}{some}: "
-            f"{_added_load.REASONS[reason]}"
+            + _added_load.explained(reason, all(row.get("has_period") for row in own))
         )
     return sentences
 

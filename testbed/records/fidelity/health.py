@@ -125,9 +125,10 @@ def void_runs(runs: pd.DataFrame, events: pd.DataFrame) -> pd.DataFrame:
     reasons, known = [], []
     for row in judged.to_dict("records"):
         stored = row.get("reasons", "")
-        causes = [*filter(None, (refusals.get(row["run"]), *_late(row)))]
-        reasons.append("; ".join([*filter(None, [stored]), *causes]))
         before = row.get("causes", void_reasons.OTHER if stored else "")
+        has_failed = void_reasons.FAILED in before.split()
+        causes = [*filter(None, (refusals.get(row["run"]), *_late(row, has_failed)))]
+        reasons.append("; ".join([*filter(None, [stored]), *causes]))
         known.append(void_reasons.joined([*before.split(), *map(void_reasons.of, causes)]))
     judged["reasons"], judged["causes"] = reasons, known
     judged["voided"] = judged["reasons"] != ""
@@ -154,8 +155,9 @@ def add_void_reasons(
     return runs.assign(reasons=joined, causes=known, voided=[text != "" for text in joined])
 
 
-def _late(run: Mapping[Any, Any]) -> Iterator[str]:
-    if not any(np.isfinite(run[name]) for name in ("tick_p99_s", "receive_p99_s")):
+def _late(run: Mapping[Any, Any], has_failed: bool) -> Iterator[str]:
+    """A failure explains why a run has no records."""
+    if not (has_failed or any(np.isfinite(run[name]) for name in ("tick_p99_s", "receive_p99_s"))):
         yield "neither a round nor a receipt was recorded"
     for name, (word, _) in GATES.items():
         yield late(word, run[name], run["round_s"])

@@ -123,3 +123,11 @@ def test_core_load_keeps_the_users_settings() -> None:
     assert (push.options["retention"], serf.nodes, serf.run.repeats) == ("forever", 6, 2)
     with pytest.raises(UsageError, match="only for protocols"):
         experiment.load("core_load", protocols=["serf"], settings=["kind=saturated"])
+
+
+@pytest.mark.parametrize("period_s", [None, 0.5])
+def test_period_s_is_advised_only_if_it_is_not_set(period_s) -> None:
+    tables = counted([100] * 5, [386] * 3)
+    manifest = {**tables.manifest, "programs": {"mine": {"period_s": period_s}}}
+    text = headline.of(cell_summary.rows(replace(tables, manifest=manifest)))
+    assert "settle_s" in text and ("set period_s" in text) == (period_s is None)

@@ -64,6 +64,12 @@ def test_a_run_without_a_round_and_a_receipt_is_voided() -> None:
     assert reasons == ["", "neither a round nor a receipt was recorded", ""]
 
 
+def test_a_failure_is_reason_enough_for_a_run_without_records() -> None:
+    broken = runs(1).assign(reasons="program p: it ended", causes=void_reasons.FAILED)
+    judged = health.void_runs(broken, events((2, "tick", 1e6)))
+    assert judged["reasons"].tolist() == ["program p: it ended"] and judged["voided"].all()
+
+
 def test_a_reason_given_before_voids_a_run_that_was_on_time() -> None:
     given = runs(1).assign(reasons="the agent of h3 died (SIGKILL)")
     judged = health.void_runs(given, events((1, "tick", 1e6)))
