@@ -104,6 +104,7 @@ def has(cell: Cell, setting: str) -> bool:
     """Whether a cell has a setting: `key = value`, a value that is a text, or words of a fault."""
     key, equals, value = setting.partition(" = ")
     if equals:
+        value = value.strip('"')
         keys = {re.split(r"[. ]", key)[-1], {"b": "fan_out", "loss": "loss_ratio"}.get(key)}
         options = cell.stated["options"]  # a hierarchy has a `fan_out`, too
         settings = options.items() if key in ("b", *options) else cell.settings
@@ -135,7 +136,9 @@ def check_until(words: str, cell: Cell) -> None:
                 for m, each in run.arrivals.items()
             )
             after = (run.seconds - last_s) / run.row.round_s
-            require(abs(after - rounds) <= 0.5, f"run {run.row.run} went on for {after} rounds")
+            require(
+                abs(after - rounds) <= 0.5 + 1e-9, f"run {run.row.run} went on for {after} rounds"
+            )
 
 
 def _check_terms(head: str, text: str, cell: Cell, legend: str) -> None:

@@ -58,7 +58,10 @@ def of(rows: Sequence[Row], swept: Sequence[str] = ()) -> Axes:
     ordered = [cell for cell in cells if cell in pivots]
     naming = [key for key in swept if len({str(cell.row.get(key)) for cell in ordered}) > 1]
     names = varied.labels([cell.row for cell in ordered], naming)
-    name_of = {cell.variant: name for cell, name in zip(ordered, names, strict=True)}
+    name_of = {
+        cell.variant: name if naming else _with_options(name, _unset(cell.row, ordered))
+        for cell, name in zip(ordered, names, strict=True)
+    }
     found: dict[str, list[Varied]] = {}
     for variant, own in variants.items():
         for key in _axes(own):
@@ -130,7 +133,18 @@ def _series(cells: Sequence[_Cell], key: str, name: str, grid: Sequence[Row]) ->
     rows = [cell.row for cell in line]
     following = [each for each in pivot.numbers if each != key and _count(line, each) > 1]
     values = [" ".join(map(cell.words, [key, *following])) for cell in line]
-    if options := [pivot.words(k).removeprefix("with ") for k in held if k not in LOSS_AND_SIZE]:
-        start = f"{name[:-1]}, " if name.endswith(")") else f"{name} ("
-        name = f"{start}{', '.join(options)})"
+    options = [pivot.words(k).removeprefix("with ") for k in held if k not in LOSS_AND_SIZE]
+    name = _with_options(name, options)
     return Varied(rows, [name] * len(rows), values, key, varied._held_loss(rows, grid))
+
+
+def _with_options(name: str, options: Sequence[str]) -> str:
+    start = f"{name[:-1]}, " if name.endswith(")") else f"{name} ("
+    return f"{start}{', '.join(options)})" if options else name
+
+
+def _unset(row: Row, cells: Sequence[_Cell]) -> list[str]:
+    """The empty parameters that another variant sets. Without them, a name would fit both."""
+    others = [c.row.get("parameters", {}) for c in cells if c.row["protocol"] == row["protocol"]]
+    empty = (key for key, value in row.get("parameters", {}).items() if value == "")
+    return [f'{key} = ""' for key in empty if any(each.get(key) for each in others)]
