@@ -143,6 +143,8 @@ def test_watch_shows_each_round_with_the_hosts_that_were_alive(start_network) ->
     gossip = start_network("two_subnets", nodes=4).start_gossip("push", round_s=ROUND_S)
     gossip.partition("s1")
     spread = gossip.multicast("h1")
+    # A row that is printed live may lack an arrival whose report is still under way.
+    assert [*_progress_tables.of_spread(spread)]
     before = [*_progress_tables.of_spread(spread)]
     gossip.kill("h2")
     gossip.heal()

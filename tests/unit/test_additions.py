@@ -124,7 +124,7 @@ def test_a_topology_a_column_and_a_kind_of_fault_are_added_where_the_page_says(t
     wide = {"COLUMNS": "200", "PATH": "", "HOME": str(tmp_path)}
     done = subprocess.run(command, cwd=tmp_path, env=wide, capture_output=True, text=True)
     assert done.returncode == 0, done.stderr
-    head, _, row = done.stdout.splitlines()[2:5]  # below the headline
+    head, _, row = done.stdout.partition("\n protocol")[2].splitlines()[:3]
     assert re.search("rounds to half  +alive  +rounds to all", head)
     assert re.search(r"push +12 +0 +2 +\S+ +12 ", row)
     results = tmp_path / "results/mine/latest"
