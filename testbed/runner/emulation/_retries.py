@@ -41,7 +41,7 @@ class Retries:
         self,
         session: Session,
         tables: EmulationTables,
-        pace: LoadController,
+        load_controller: LoadController,
         progress: Progress,
         workloads: Workloads,
         *,
@@ -51,7 +51,7 @@ class Retries:
         """`boot` is the number of the session's network."""
         self._session = session
         self._tables = tables
-        self._pace = pace
+        self._load_controller = load_controller
         self._progress = progress
         self._workloads = workloads
         self._experiment = experiment
@@ -65,13 +65,13 @@ class Retries:
                 return
             cell = _skipping_pace.for_one_process(_skipping.with_clock(cell, "real"))
         if cell.run.kind == "dissemination" and not cell.faults:
-            self._spread_calmly(cell)
+            self._run_dissemination(cell)
             return
         if cell.run.kind == "stream" and cell.run.round_s and self._session.program is None:
-            self._stream_in_time(cell, cell.run.round_s)
+            self._run_streams(cell, cell.run.round_s)
             return
         for part in self._parts(cell):
-            self._in_time(part)
+            self._run_until_on_time(part)
 
     def _skip(self, cell: Cell) -> bool:
         """Plays a cell that skips idle time until its runs are on time, at most `ATTEMPTS` times.
@@ -103,7 +103,7 @@ class Retries:
         self._progress._needs_idle_machine()
         name, why = f"{cell.protocol}, {cell.nodes} nodes", self._session.skip_failure
         self._tables.forget(runs)
-        self._tables.in_real_time.append({"cell": cell.index, "name": name, "reason": why})
+        self._tables.pending.in_real_time.append({"cell": cell.index, "name": name, "reason": why})
         self._session.discard_losses()
         if self._session.run_counters:
             self._session.run_counters.clear()
@@ -122,8 +122,8 @@ class Retries:
             return
         left = cell.run.rounds
         while left > 0:
-            paced = self._pace.set(cell)
-            round_s = self._pace.round_of(paced)
+            paced = self._load_controller.set(cell)
+            round_s = self._load_controller.round_of(paced)
             rounds_each = max(PART_S / round_s, PART_ROUNDS)
             parts = ceil(left / min(concurrency(paced, round_s), left) / rounds_each)
             rounds = ceil(left / parts)
@@ -132,34 +132,34 @@ class Retries:
             yield replace(cell, run=replace(cell.run, rounds=rounds))
             left -= rounds
 
-    def _in_time(self, cell: Cell) -> None:
+    def _run_until_on_time(self, cell: Cell) -> None:
         """Plays a cell until its runs are on time, at most `ATTEMPTS` times."""
         long = self._session.program is not None and playing_s(cell) > SHORT_S
         for attempt in range(ATTEMPTS):
             first = len(self._tables.replicates)
             self._session.mark_losses()
-            paced, before_s = self._pace.set(cell), self._session.worked_s()
+            paced, before_s = self._load_controller.set(cell), self._session.worked_s()
             self._workloads.play(paced)
             judged, _ = self._judge(self._tables.replicates[first:])
             if self._session.program is None:
-                self._pace.learn_from(judged)
-                self._pace.leave_room(paced, judged, self._session.worked_s() - before_s)
+                self._load_controller.learn_from(judged)
+                self._load_controller.leave_room(paced, judged, self._session.worked_s() - before_s)
             if long or attempt + 1 == ATTEMPTS or not health.cell_void_for_lateness(judged):
                 break
             self._repeat(cell, set(judged["run"]), len(judged))
             self._session.discard_losses()
         self._progress.judged(len(judged), int(judged["voided"].sum()))
 
-    def _stream_in_time(self, cell: Cell, round_s: float) -> None:
+    def _run_streams(self, cell: Cell, round_s: float) -> None:
         """Plays streams with a fixed round. If too many were late, repeats their batches. The other
         batches stay, because they would run at the same pace again."""
         planned, kept = [*self._workloads.batches(cell, round_s)], pd.DataFrame()
         for attempt in range(ATTEMPTS):
             self._session.mark_losses()
-            self._workloads.stream(self._pace.set(cell), planned)
+            self._workloads.stream(self._load_controller.set(cell), planned)
             latest, _ = self._judge([each for batch in planned for each in batch.replicates])
             judged = pd.concat([kept, latest], ignore_index=True)
-            self._pace.learn_from(latest)
+            self._load_controller.learn_from(latest)
             if attempt + 1 == ATTEMPTS or not health.cell_void_for_lateness(judged):
                 break
             if self._session.lossless():  # otherwise nobody knows which batch lost datagrams
@@ -172,33 +172,35 @@ class Retries:
             planned = [batch.again(repeated, self._tables.run_numbers) for batch in planned]
         self._progress.judged(len(judged), int(judged["voided"].sum()))
 
-    def _spread_calmly(self, cell: Cell) -> None:
+    def _run_dissemination(self, cell: Cell) -> None:
         """Spreads the multicasts of a cell without faults. If too many were late, repeats all that
         were under way while the machine was busy.
 
         If that were most of them, the whole cell is repeated at a slower pace. A program keeps its
         own pace, but has fewer multicasts at the same time.
         """
-        mine = self._session.program is None
+        is_protocol = self._session.program is None
         paced, batch, kept = cell, None, pd.DataFrame()
         for attempt in range(ATTEMPTS):
             if batch is None:
-                paced = self._pace.set(cell) if mine else cell
-                (batch,) = self._workloads.batches(paced, self._pace.round_of(paced))
+                paced = self._load_controller.set(cell) if is_protocol else cell
+                (batch,) = self._workloads.batches(paced, self._load_controller.round_of(paced))
             self._session.mark_losses()
             round_s, before_s = batch.replicates[0].order.round_s, self._session.worked_s()
             self._workloads.spread(paced, batch, round_s)
             latest, events = self._judge(batch.replicates)
             judged = pd.concat([kept, latest], ignore_index=True)
-            if mine:
-                self._pace.learn_from(latest)
-                self._pace.leave_room(paced, latest, self._session.worked_s() - before_s)
+            if is_protocol:
+                self._load_controller.learn_from(latest)
+                self._load_controller.leave_room(paced, latest, self._session.worked_s() - before_s)
             if attempt + 1 == ATTEMPTS or not health.cell_void_for_lateness(
-                judged, together=not mine
+                judged, together=not is_protocol
             ):
                 break
-            busy = self._under_way(latest, events) if mine else health.disturbed(latest, events)
-            if mine and (len(busy) > len(latest) / 2 or not self._session.lossless()):
+            busy = (
+                self._under_way(latest, events) if is_protocol else health.disturbed(latest, events)
+            )
+            if is_protocol and (len(busy) > len(latest) / 2 or not self._session.lossless()):
                 self._repeat(cell, set(judged["run"]), len(judged))
                 self._session.discard_losses()
                 batch, kept = None, pd.DataFrame()
@@ -206,8 +208,8 @@ class Retries:
                 self._repeat(cell, busy, len(judged))
                 batch = batch.again(busy, self._tables.run_numbers)
                 kept = judged[~judged["run"].isin(busy)]
-                if mine:
-                    paced = self._pace.set(cell)
+                if is_protocol:
+                    paced = self._load_controller.set(cell)
                 else:
                     at_once = 1 if fixed_concurrency(cell) else 2
                     paced = replace(cell, run=replace(cell.run, concurrent=at_once))
@@ -239,6 +241,6 @@ class Retries:
         runs = pd.DataFrame([replicate.row() for replicate in latest])
         events = events[events["run"].isin(runs["run"])]
         excused = without_expected_lateness(
-            events, runs, self._tables.windows, self._tables.unplugged
+            events, runs, self._tables.pending.fault_windows, self._tables.pending.unplugged
         )
         return health.void_runs(runs, excused), events

@@ -63,7 +63,7 @@ class Workloads:
         self,
         session: Session,
         tables: EmulationTables,
-        pace: LoadController,
+        load_controller: LoadController,
         progress: Progress,
         *,
         experiment: Experiment,
@@ -73,7 +73,7 @@ class Workloads:
         """`boot` is the number of the session's network."""
         self._session = session
         self._tables = tables
-        self._pace = pace
+        self._load_controller = load_controller
         self._progress = progress
         self._experiment = experiment
         self._seed = seed
@@ -100,13 +100,13 @@ class Workloads:
         if cell.run.kind == "saturated":
             self._saturate(cell)
         elif cell.run.kind == "stream":
-            self.stream(cell, [*self.batches(cell, self._pace.round_of(cell))])
+            self.stream(cell, [*self.batches(cell, self._load_controller.round_of(cell))])
         else:
             self._disseminate(cell)
 
     def _disseminate(self, cell: Cell) -> None:
         """Keeps `concurrent` multicasts under way until all repeats are done."""
-        round_s = self._pace.round_of(cell)
+        round_s = self._load_controller.round_of(cell)
         for batch in self.batches(cell, round_s):
             self.spread(cell, batch, round_s)
 
@@ -193,7 +193,7 @@ class Workloads:
     def _saturate(self, cell: Cell) -> None:
         """Lets every node spread `concurrent` multicasts at once, and counts packets at the
         routers."""
-        round_s = self._pace.round_of(cell)
+        round_s = self._load_controller.round_of(cell)
         at_once = min(concurrency(cell, round_s), cell.run.rounds)
         periods = -(-cell.run.rounds // at_once)
         replicates = list(self._orders(cell, at_once, round_s))
@@ -250,7 +250,7 @@ class Workloads:
         Without multicasts, each stream of a program gets a new group, because a failure detector
         need not readmit the hosts that it has convicted.
         """
-        round_s = self._pace.round_of(cell)
+        round_s = self._load_controller.round_of(cell)
         program = self._session.program
         renews = program is not None and not cell.run.messages
         for together in planned:
@@ -347,8 +347,8 @@ class Workloads:
         """Stores the faults that took place, and the lateness that they excuse. If a step was too
         late, voids all runs."""
         if cell.faults:
-            self._tables.windows |= dict.fromkeys(batch.runs, player.windows)
-            self._tables.unplugged |= dict.fromkeys(batch.runs, frozenset(player.unplugged))
+            self._tables.pending.fault_windows |= dict.fromkeys(batch.runs, player.windows)
+            self._tables.pending.unplugged |= dict.fromkeys(batch.runs, frozenset(player.unplugged))
             self._tables.timelines.append({**batch.facts(), "played": player.played})
             for replicate in batch.replicates if player.late else ():
                 replicate.reasons.append(player.late)
@@ -357,7 +357,7 @@ class Workloads:
         """Voids runs whose packets left the links too late. Call this before other runs start."""
         late_s = self._session.shaping.late_ms() / 1e3
         if self._session.program is None:
-            self._pace.note_links(late_s / replicates[0].order.round_s)
+            self._load_controller.note_links(late_s / replicates[0].order.round_s)
         for replicate in replicates:
             if reason := health.late("packets", late_s, replicate.order.round_s):
                 replicate.reasons.append(reason)

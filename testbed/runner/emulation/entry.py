@@ -52,13 +52,13 @@ def emulate(
             check_commands(program)
     run_directory.remove_abandoned(folder)
     plan = _finish.plan(experiment, seed, "emulated", pcap=pcap)
-    with unfinished.open_checkpoints(folder, plan, resume=resume) as parts:
-        _finish.keep_sources(parts, experiment)
+    with unfinished.open_checkpoints(folder, plan, resume=resume) as checkpoints:
+        _finish.keep_sources(checkpoints, experiment)
         if pcap:
-            atomic_files.make(parts.files)
-        captures = parts.files if pcap else None
-        Emulation(experiment, seed, progress, nice, pace, captures, parts).run()
-        return _finish.write(parts, folder)
+            atomic_files.make(checkpoints.files)
+        captures = checkpoints.files if pcap else None
+        Emulation(experiment, seed, progress, nice, pace, captures, checkpoints).run()
+        return _finish.write(checkpoints, folder)
 
 
 def _without_modelled_tcp(experiment: Experiment) -> Experiment:

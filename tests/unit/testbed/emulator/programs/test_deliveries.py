@@ -13,8 +13,8 @@ from agents.runtime.shared_trace import DTYPE, SharedTrace
 from agents.trace import Event
 from testbed.emulator.programs._deliveries import Multicast, Runs
 from testbed.records import collector
+from testbed.runner.emulation._program_sessions import explain_missing_reports
 from testbed.runner.emulation._tables import has_reports
-from testbed.runner.emulation.networks import _why_unreported
 
 ORDER = {
     "run": 1,
@@ -136,5 +136,5 @@ def test_a_credited_source_does_not_hide_that_no_line_matches(tmp_path: Path, ma
 @pytest.mark.parametrize("is_impaired", [True, False])
 def test_loss_is_a_possible_cause_if_nobody_reports(is_impaired: bool) -> None:
     program = SimpleNamespace(speaks="", _promises_deliveries=True)
-    why = _why_unreported(program, is_impaired)
+    why = explain_missing_reports(program, is_impaired)
     assert "the pattern `delivered`" in why and ("loss" in why) == is_impaired

@@ -59,7 +59,7 @@ def test_a_step_that_came_late_voids_every_run_of_its_batch(late: str) -> None:
     faulty = cast(Cell, SimpleNamespace(faults=["a kill"]))
     workloads(mine)._note_faults(faulty, batch, cast(FaultInjector, player))
     assert [each.reasons for each in batch.replicates] == [[late] if late else []] * 2
-    assert mine.unplugged == {1: {3}, 2: {3}}
+    assert mine.pending.unplugged == {1: {3}, 2: {3}}
 
 
 def test_an_agent_that_stood_still_voids_the_runs_that_it_spoilt_and_no_other() -> None:
@@ -101,7 +101,7 @@ class Played:
             discard_losses=self._discard_losses,
             lossless=lambda: self._lossless,
         )
-        retries = mine._retries(session, 0)
+        retries = mine._make_retries(session, 0)
         retries._workloads.spread = self._spread
         retries.play(self.cell)
 
@@ -124,7 +124,7 @@ class Played:
         ticks = pd.DataFrame({"run": self.batches[-1].runs, "event": "tick", "value": 1e6})
         ticks.loc[ticks.index.isin(late), "value"] = self._late_ns
         found = ticks.assign(time_ns=1, host=0, reason=0)
-        self.emulation.events.append(found)
+        self.emulation.pending.events.append(found)
         return found
 
 
@@ -136,7 +136,7 @@ def test_runs_of_a_program_that_began_in_a_busy_moment_are_repeated_with_their_s
     kept = {each.order.run for each in mine.emulation.replicates}
     assert kept == {*range(1, 5), *range(17, 41), *range(41, 53)}
     assert mine.seeds() == sorted(each.order.seed for each in mine.batches[0].replicates)
-    assert len({*mine.seeds()}) == 40 and mine.emulation.repeated == 1
+    assert len({*mine.seeds()}) == 40 and mine.emulation.pending.repeated_cells == 1
     assert [cell.run.concurrent for cell in mine.cells] == [None, 2]
 
 
@@ -147,7 +147,7 @@ def test_only_runs_that_were_under_way_in_a_busy_moment_are_repeated() -> None:
     assert [len(batch.replicates) for batch in mine.batches] == [40, 5]
     kept = {each.order.run for each in mine.emulation.replicates}
     assert kept == {*range(1, 19), *range(24, 41), *range(41, 46)}
-    assert {*pd.concat(mine.emulation.events)["run"]} == kept
+    assert {*pd.concat(mine.emulation.pending.events)["run"]} == kept
     assert mine.seeds() == sorted(each.order.seed for each in mine.batches[0].replicates)
     assert len({*mine.seeds()}) == 40 and mine.forgiven == 0
 

@@ -1,0 +1,213 @@
+"""Runs the sessions of an external program, which may fail in ways that a protocol cannot.
+
+A program that does not start or cannot work voids only its own cells, and its logs are kept. If
+none of its lines matches on a terminal, it gets a second attempt with a pipe.
+"""
+
+from __future__ import annotations
+
+import warnings
+from collections.abc import Callable, Sequence
+from contextlib import suppress
+
+from testbed.emulator.hosts._agent_control import BrokenProgram
+from testbed.emulator.hosts._program_findings import ProgramFindings
+from testbed.emulator.hosts.session import SessionError
+from testbed.emulator.shaping.backend import has_rates
+from testbed.errors import Notice
+from testbed.experiment import Cell, Experiment, void_reasons
+from testbed.experiment.batches import batches
+from testbed.experiment.orders import SessionReport
+from testbed.experiment.programs import catalog
+from testbed.experiment.programs.description import Program
+from testbed.experiment.void_reasons import VoidReason
+from testbed.progress import Progress
+from testbed.records import atomic_files, collector, unfinished
+from testbed.runner.emulation._tables import EmulationTables, NetworkResults
+from testbed.runner.emulation.duration import expected_s
+
+Logs = dict[str, bytes]
+"""The output of each host, by the name of its file."""
+
+_PIPED = (
+    "no line matched on a terminal, so it ran with a pipe, where it must flush each line; "
+    "write terminal = false in its description to skip the first attempt"
+)
+
+
+class ProgramSessions:
+    """Remembers what the sessions of one experiment have shown about its programs."""
+
+    def __init__(
+        self,
+        tables: EmulationTables,
+        run_session: Callable[[int, Sequence[Cell], Logs], None],
+        experiment: Experiment,
+        seed: int,
+        progress: Progress,
+    ) -> None:
+        """`run_session` builds the network with a number, runs cells on it, and fills the logs."""
+        self._tables = tables
+        self._run_session = run_session
+        self._experiment = experiment
+        self._seed = seed
+        self._progress = progress
+        self.findings = ProgramFindings()
+        """The diagnosis of the program in the present session."""
+        self.piped: set[str] = set()
+        """The programs whose lines match only if they have no terminal."""
+        self._broken: dict[object, str] = {}
+        """Why a program cannot work, by the setup in which it has failed."""
+
+    def begin_network(self, cells: Sequence[Cell]) -> None:
+        """Forgets the findings about the previous network's program."""
+        self.findings = ProgramFindings(any(map(_is_impaired, cells)))
+
+    def run(
+        self, program: Program, boot: int, cells: Sequence[Cell], logs: Logs, setup: object
+    ) -> None:
+        """Runs the cells that share a session, or voids them if the program fails.
+
+        Sessions with an equal `setup` differ only in their size, so a program that cannot work in
+        one is not started for the others. Raises `SessionError` if the program fails after some
+        runs, or if the experiment would have no other results.
+        """
+        if setup in self._broken:
+            self._void_cells(boot, cells, self._broken[setup])
+            return
+        try:
+            self._run_with_pipe_fallback(program, boot, cells, logs)
+        except SessionError as error:
+            if isinstance(error, BrokenProgram) and not self._tables.network.checkpointed:
+                self._broken[setup] = str(error)
+                self._forget_session()
+            if self._has_runs(boot) or self._is_only_result(cells[0].protocol_source):
+                raise
+            if setup in self._broken:
+                warnings.warn(f"{error}; its runs are void", Notice, stacklevel=1)
+            self._void_cells(boot, cells, str(error))
+
+    def complete_report(
+        self, program: Program, boot: int, cells: Sequence[Cell], logs: Logs, report: SessionReport
+    ) -> None:
+        """Adds the program's own counts to the report of a finished session, and a complaint if no
+        host has reported any multicast."""
+        expects_reports = any(cell.run.messages for cell in cells) and not self._all_failed(boot)
+        if expects_reports and not self._tables.network.has_reports:
+            why = explain_missing_reports(program, self.findings.is_impaired)
+            report.complaints.insert(0, f"{cells[0].protocol}: {why}")
+        if program.counts:
+            texts = (log.decode(errors="replace") for log in logs.values())
+            report.facts["counts"] = program.counted(texts)
+            discarded = self._tables.discarded_runs
+            report.facts["discarded_runs"] = sum(discarded[cell.index] for cell in cells)
+
+    def save_logs(self, logs: Logs, error: SessionError) -> None:
+        """Saves the logs of a command that ends without a run directory, and adds their folder to
+        the error."""
+        checkpoints = self._tables.parts
+        if checkpoints.folder is None or not any(logs.values()):
+            return
+        folder = checkpoints.folder.parent / "logs" / str(unfinished.final_name(checkpoints))
+        with suppress(OSError):  # the program's error matters more
+            atomic_files.make(folder)
+            for name, text in logs.items():
+                (folder / name).write_bytes(text)
+                atomic_files.chown_to_sudo_user(folder / name)
+            error.add_note(f"its whole output is in {folder}")
+
+    def _run_with_pipe_fallback(
+        self, program: Program, boot: int, cells: Sequence[Cell], logs: Logs
+    ) -> None:
+        """Runs a session. If no line of the program matches, runs it again without a terminal,
+        because many programs print another format to a pipe."""
+        source = cells[0].protocol_source
+        try:
+            self._run_session(boot, cells, logs)
+        except SessionError as error:
+            if not self._may_pipe_help(program, source, error):
+                raise
+            self._forget_session()
+            self.findings.is_retry = True
+            self.piped.add(source)
+            self._progress.note(f"{program.name}: trying a pipe in place of the terminal")
+            first_logs = dict(logs)
+            try:
+                self._run_session(boot, cells, logs)
+            except SessionError:
+                has_pipe_helped = self._tables.network.checkpointed or not self.findings.is_retry
+                if has_pipe_helped:
+                    raise
+                self.piped.remove(source)
+                logs |= first_logs  # in a pipe, the program may have held its lines back
+                raise error from None
+            self.findings.add_caveat(f"program {program.name}: {_PIPED}")
+
+    def _may_pipe_help(self, program: Program, source: str, error: SessionError) -> bool:
+        """Whether a session has failed only because no line matched, on a terminal that the
+        description does not ask for."""
+        has_failed_restart = self._tables.replicates and not isinstance(error, BrokenProgram)
+        has_worked = has_failed_restart or self._tables.network.checkpointed
+        has_default_terminal = program.terminal is None and not program.speaks
+        is_untried = has_default_terminal and source not in self.piped
+        return self.findings.is_unmatched and is_untried and not has_worked
+
+    def _has_runs(self, boot: int) -> bool:
+        """Whether any run has taken place on a network."""
+        is_pending = any(each.boot == boot for each in self._tables.replicates)
+        return is_pending or bool(self._tables.network.checkpointed)
+
+    def _is_only_result(self, source: str) -> bool:
+        """Whether the experiment has no other protocol than a program, and no finished cell."""
+        sources = {cell.protocol_source for cell in self._experiment.cells}
+        return sources == {source} and not self._tables.parts.joined("cells")
+
+    def _all_failed(self, boot: int) -> bool:
+        """Whether an error of a node has voided each of the latest runs of a network."""
+        runs = (each for each in self._tables.replicates if each.boot == boot)
+        return all(void_reasons.FAILED in map(void_reasons.of, each.reasons) for each in runs)
+
+    def _forget_session(self) -> None:
+        """Forgets the runs and findings of a failed session, and its idle count, which is run 0."""
+        tables = self._tables
+        tables.drop({0, *(each.order.run for each in tables.replicates)})
+        tables.pending.events.clear()
+        tables.network = NetworkResults()
+        self.findings = ProgramFindings(self.findings.is_impaired)
+
+    def _void_cells(self, boot: int, cells: Sequence[Cell], why: str) -> None:
+        """Adds the runs of cells whose program does not start, as void runs."""
+        tables = self._tables
+        for cell in cells:
+            round_s = cell.run.planned_round_s
+            for batch in batches(self._seed, tables.run_numbers, boot, cell, round_s):
+                for replicate in batch.replicates:
+                    replicate.reasons.append(VoidReason(why, void_reasons.FAILED))
+                tables.replicates += batch.replicates
+            self._progress.advance(expected_s(cell))
+        tables.add_network(boot, cells[0].graph())
+        tables.pending.events.append(collector.no_events())
+
+
+def explain_missing_reports(program: Program, is_impaired: bool) -> str:
+    """Names the possible causes if no host has reported any multicast."""
+    if program.speaks:
+        why = "no reply to `read` listed any broadcast; the replies are in"
+    else:
+        why = "no host reported any multicast, not even its source; "
+        if is_impaired:
+            why += "if a source does not print its own, loss, a rate or a fault may have stopped "
+            why += "them all, so try without these; otherwise "
+        why += "compare the pattern `delivered` with"
+    why += " the folder `logs` of the run directory"
+    if not program._promises_deliveries:
+        why += "; a failure detector needs the pattern `failed`, and a stream such as "
+        why += "the experiment failure_detection"
+    return why
+
+
+def _is_impaired(cell: Cell) -> bool:
+    """Whether a program runs with loss, rates or faults."""
+    if catalog.find(cell.protocol_source) is None:
+        return False
+    return bool(cell.faults or cell.loss_ratio or cell.losses()) or has_rates(cell.graph())
