@@ -32,6 +32,7 @@ LEAST_RUNS, SIZES, SPAN = 3, 3, 8
 CLAIM = Claim(
     id="C23",
     title="gossip is attractive at scale",
+    rests_on=(LOAD, ARRIVES),
     statement=(
         "With 30% of the datagrams lost, more than 99% of gossip's deliveries take place. The "
         "load of its busiest node for a multicast grows more slowly than the square root of the "
@@ -61,6 +62,7 @@ CLAIM = Claim(
     ),
     parts={
         LOAD: Part(
+            needs_sizes=True,
             summary="gossip scales: the busiest host's load grows only like N^{value:.2f}",
             says="the load of the busiest host grew like N^{}",
             margin=Interval(-math.inf, rules.EXPONENT_REFUTES),
@@ -72,6 +74,7 @@ CLAIM = Claim(
             reason="share of all deliveries that took place",
         ),
         CENTRAL: Part(
+            needs_sizes=True,
             margin=Interval(0.75, math.inf),
             reason="the same exponent for a central sender with acknowledgements. It sends N-1 "
             "copies and receives N-1 answers, which gives 1; a load like N / log N would give "

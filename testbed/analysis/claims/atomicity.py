@@ -34,6 +34,7 @@ PROTOCOL = "push"
 CLAIM = Claim(
     id="C20",
     title="gossip for c ln n rounds reaches everybody",
+    rests_on=(WHOLE,),
     statement=(
         "If each node gossips a multicast for c ln n of its own rounds and then stops, all nodes "
         "get it, with small c and b that do not depend on n."

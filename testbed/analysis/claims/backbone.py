@@ -41,6 +41,7 @@ _CYCLES = assume.Assumption(
 CLAIM = Claim(
     id="backbone",
     title="the routes predict the load of every link",
+    rests_on=(LINKS,),
     statement=(
         "On a network with cycles every link carries what its routes predict. With uniform choice "
         "the load of the busiest link grows like N; with topology-aware choice it stays constant."
@@ -61,6 +62,7 @@ CLAIM = Claim(
             "a third",
         ),
         UNIFORM: Part(
+            needs_sizes=True,
             summary="uniform choice: O(N)",
             by_size=BY_SIZE,
             margin=Interval(0.9, 1.1),
@@ -68,6 +70,7 @@ CLAIM = Claim(
             "nodes",
         ),
         AWARE: Part(
+            needs_sizes=True,
             summary="topology-aware choice: O(1)",
             by_size=BY_SIZE,
             margin=Interval(-0.1, 0.1),

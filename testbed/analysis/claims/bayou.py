@@ -31,6 +31,7 @@ REASON = "share of the runs. It should be 1, and 40 runs can show this bound"
 CLAIM = Claim(
     id="bayou",
     title="conflicting writes on both sides of a partition become one result",
+    rests_on=(PARTED, AGREED, COMMITTED),
     statement=(
         "Servers accept writes even while the network is partitioned, so their databases differ. "
         "When the network is whole again, all servers agree on one order of the writes, and so "

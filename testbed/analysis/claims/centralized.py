@@ -69,6 +69,7 @@ _ONE_BOTTLENECK = assume.Assumption(
 CLAIM = Claim(
     id="C13",
     title="a centralized multicast costs the sender O(N)",
+    rests_on=(LOAD, ARRIVES),
     statement=(
         "If the source itself sends to all other nodes, it sends N-1 messages and gets N-1 "
         "acknowledgements, and the last receiver waits for a time that grows in proportion to N."

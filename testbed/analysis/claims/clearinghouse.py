@@ -51,6 +51,7 @@ _TWO_HALVES = assume.Assumption(
 CLAIM = Claim(
     id="clearinghouse",
     title="anti-entropy repairs what mail and rumors miss",
+    rests_on=(MAIL, BACKUP),
     statement=(
         "Mail and rumors leave some replicas without an update, and anti-entropy brings it to "
         "all. A deleted item comes back from a node that missed the deletion, unless a death "

@@ -73,6 +73,7 @@ _CRASHES = (
 CLAIM = Claim(
     id="C7",
     title="dying out is possible, improbable, and early",
+    rests_on=(SELDOM, ESTABLISHED),
     statement=(
         "With failures an epidemic may die out, but that is improbable. Once m nodes are "
         "infected, the probability falls like q0^m. Packet loss alone never ends an epidemic as "

@@ -38,6 +38,7 @@ this much."""
 CLAIM = Claim(
     id="C8",
     title="the first half takes O(log N) rounds in every form",
+    rests_on=(FORM,),
     statement=(
         "With push, pull and push-pull, the number of rounds until half of the nodes have the "
         "multicast grows like log N. Push cannot take fewer than log_(1+b) (N/2) rounds."
@@ -52,6 +53,7 @@ CLAIM = Claim(
     requires=(*assume.IN_STEP, assume.setting("fan_out", 1)),
     parts={
         FORM: Part(
+            needs_sizes=True,
             summary="reaching the first half of the hosts takes O(log N) rounds",
             margin=Interval(-math.inf, rules.EXPONENT_SUPPORTS),
             reason="exponent of the rounds in N, with the margin of C1. The exact exponents over "
@@ -69,6 +71,7 @@ CLAIM = Claim(
             "there can be none",
         ),
         FASTEST: Part(
+            needs_sizes=True,
             margin=Interval(0.5, math.inf),
             reason="rounds that each doubling of N adds to the mean, in each form. It is 1 for "
             "push and pull and 0.63 for push-pull. If the time grew like log log N, it would be "

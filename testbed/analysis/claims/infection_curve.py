@@ -33,6 +33,7 @@ FROM = 64
 CLAIM = Claim(
     id="C21",
     title="the infected follow the logistic curve at rate b",
+    rests_on=(RISE, FALL),
     statement=(
         "The share of nodes that have a multicast grows at the rate b until half of them have it, "
         "and the share that lacks it falls at the same rate after that."

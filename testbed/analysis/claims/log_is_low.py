@@ -26,6 +26,7 @@ RUNS = 60
 CLAIM = Claim(
     id="C4",
     title="log N is low: some 55 rounds reach all IPv4 addresses",
+    rests_on=(ADDRESSES,),
     statement=(
         "The logarithm to base 2 is about 10 for a thousand nodes, 20 for a million, 30 for a "
         "billion, 32 for all IPv4 addresses and 128 for all IPv6 addresses. Push with fan-out 1 "

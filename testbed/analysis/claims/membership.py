@@ -66,6 +66,7 @@ def _outlasts_death(cell: Conditions) -> bool:
 CLAIM = Claim(
     id="membership",
     title="a death gets known to all; probes cost a member O(1), digests O(N)",
+    rests_on=(KNOWN, CONSTANT, LINEAR),
     statement=(
         "All members learn that one has died, and hardly ever take a living one for dead. What a "
         "member sends for that does not depend on the size of the group with SWIM, and grows with "
@@ -103,12 +104,14 @@ CLAIM = Claim(
             plot="membership",
         ),
         CONSTANT: Part(
+            needs_sizes=True,
             margin=Interval(-0.25, 0.25),
             reason="exponent in N of the bytes for each member. O(1) means 0; the number of copies "
             "of each piece of news grows like log N",
             plot="membership",
         ),
         LINEAR: Part(
+            needs_sizes=True,
             margin=Interval(0.5, 1.1),
             reason="exponent in N of the bytes for each member. O(N) means 1; headers, which do "
             "not grow, make it 0.7 to 0.9 for 16 to 64 members",

@@ -65,6 +65,7 @@ _STATUS = (
 CLAIM = Claim(
     id="C15",
     title="trees, SRM and RMTP cost O(N) ACKs or NAKs",
+    rests_on=(TREE, SIZED, RMTP),
     statement=(
         "Trees need O(N) acknowledgements for each multicast, and the other protocols do not "
         "avoid that growth. With fixed timers, SRM's requests for one packet grow in proportion "
@@ -81,6 +82,7 @@ CLAIM = Claim(
     ),
     parts={
         TREE: Part(
+            needs_sizes=True,
             requires=(assume.NO_LOSS, *_STREAM),
             margin=Interval(0.9, 1.2),
             reason="exponent in N of the acknowledgements in the whole network. N-1 "
@@ -162,6 +164,7 @@ CLAIM = Claim(
             "0.9 or less, and 0.95",
         ),
         RMTP: Part(
+            needs_sizes=True,
             requires=_STATUS,
             margin=Interval(0.9, 1.1),
             reason="exponent in N of the status messages in the whole network. N-1 messages give "

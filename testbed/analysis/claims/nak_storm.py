@@ -41,6 +41,7 @@ RUNS = 400
 CLAIM = Claim(
     id="C16",
     title="random delays and exponential backoff avoid NAK storms",
+    rests_on=(RUN_SPREAD, RUN_BACKOFF),
     statement=(
         "If all receivers lose a packet, random delays divide the largest number of requests "
         "within one network delay by C2, and each backoff halves that number again. Without "

@@ -51,6 +51,7 @@ _BRANCHES = assume.Assumption(
 CLAIM = Claim(
     id="C22",
     title="topology-aware choice: b packets a round for each branch of the core",
+    rests_on=(LOAD,),
     statement=(
         "If each node chooses a target outside a group of g nodes around it with probability "
         "1/g, the core router carries b packets a round for each group directly below it, "

@@ -50,6 +50,7 @@ _NO_OTHER_FAULT = assume.Assumption(
 CLAIM = Claim(
     id="C6",
     title="50% of the nodes failed: as with n/2 nodes and half the fan-out",
+    rests_on=(REACH, HALVED),
     statement=(
         "If half of the nodes have failed and the others do not know that, push needs the same "
         "time to reach all survivors as a group of half the size with half the fan-out. For the "

@@ -49,6 +49,7 @@ _LOSSY = (assume.NO_FAULTS, assume.UNIFORM_LOSS, assume.WHOLE_MESSAGES)
 CLAIM = Claim(
     id="overlays",
     title="an overlay of a few neighbours repairs itself, and gossip finds a tree in it",
+    rests_on=(REPAIR, TREE),
     statement=(
         "When up to nine of ten nodes die at once, HyParView soon brings multicasts to all others "
         "again. Over the same overlay, Plumtree brings each node a single copy. Gossip "

@@ -46,7 +46,8 @@ PERIODS = np.arange(0.0, 80.0)
 
 CLAIM = Claim(
     id="C5",
-    title="50% packet loss: as with half the fan-out, twice the rounds",
+    title="50% packet loss takes twice the rounds",
+    rests_on=(RELIABILITY,),
     statement=(
         "If half of the packets are lost, push behaves as if its fan-out were halved. The time "
         "is still O(log N), and it takes twice as many rounds until equally few nodes are "
@@ -69,6 +70,7 @@ CLAIM = Claim(
     ),
     parts={
         FORM: Part(
+            needs_sizes=True,
             margin=Interval(-math.inf, rules.EXPONENT_SUPPORTS),
             reason="exponent of the time in N, with the margin of C1. log N has the exponent "
             "0.30 over 8..128 nodes, sqrt N has 0.5",

@@ -42,6 +42,7 @@ ROUNDS, LOSS = (1, 3), 0.1
 CLAIM = Claim(
     id="pbcast",
     title="Bimodal Multicast reaches almost none or almost all",
+    rests_on=(BETWEEN,),
     statement=(
         "A multicast of pbcast reaches almost none of the nodes if its first copy is lost next "
         "to its source, and almost all of them otherwise. An exact recurrence gives the "

@@ -43,6 +43,7 @@ a tenth of it."""
 CLAIM = Claim(
     id="C9",
     title="pull leaves p^(k+1) of a fraction p",
+    rests_on=(RECURRENCE,),
     statement=(
         "If a fraction p of the nodes lacks the multicast, and each of these nodes asks k random "
         "others, a fraction p^(k+1) is left after the round."

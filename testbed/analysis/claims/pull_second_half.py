@@ -45,6 +45,7 @@ FROM = 16
 CLAIM = Claim(
     id="C10",
     title="the second half of pull takes O(log log N) rounds",
+    rests_on=(FORM, RUNS_FORM),
     statement=(
         "Once half of the nodes have the multicast, pull reaches the rest in O(log log N) rounds, "
         "faster than push."

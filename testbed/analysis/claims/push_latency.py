@@ -46,6 +46,7 @@ ten validations."""
 CLAIM = Claim(
     id="C1",
     title="push reaches everyone in O(log N) rounds",
+    rests_on=(FORM,),
     statement=(
         "If every node that has a multicast sends it to b random other nodes in each round, all "
         "N nodes have it after a number of rounds that grows like log N."
@@ -58,6 +59,7 @@ CLAIM = Claim(
     requires=assume.SPREADS_TO_ALL,
     parts={
         FORM: Part(
+            needs_sizes=True,
             summary="push needs O(log N) rounds",
             by_size=rules.ROUNDS_BY_SIZE,
             says=rules.SAYS_LOG_GROWTH,

@@ -35,6 +35,7 @@ COLUMNS = {WITHIN: "most_early_sends", ALTOGETHER: "most_sends"}
 CLAIM = Claim(
     id="C3",
     title="a node sends at most c b ln n messages",
+    rests_on=(ALTOGETHER, WITHIN),
     statement=(
         "If nodes gossip a multicast for c ln n rounds, no node sends it more than c b ln n "
         "times, and everybody gets it, with a c that does not depend on n."
@@ -48,6 +49,7 @@ CLAIM = Claim(
     requires=(assume.NO_FAULTS,),
     parts={
         ENOUGH: Part(
+            needs_sizes=True,
             requires=(assume.FREE_TIMING, *assume.SPREADS_TO_ALL),
             margin=Interval(-math.inf, rules.EXPONENT_SUPPORTS),
             reason="exponent in N of the most messages that a host sends until everybody has the "

@@ -42,6 +42,7 @@ MEDIAN_SIZES, MEDIAN_RUNS = tuple(2**power for power in (6, 8, 10, 12, 14, 16)),
 CLAIM = Claim(
     id="C19",
     title="push-pull takes log3 N + O(log log N) rounds",
+    rests_on=(FORM, CONSTANT),
     statement=(
         "If every node calls a random other node in each round and news travels both ways, all "
         "nodes have the multicast after log3 N + O(log log N) rounds. With a rule that ends the "

@@ -32,6 +32,7 @@ HIGH, MIDDLE = 0.8, 0.7
 CLAIM = Claim(
     id="radio",
     title="radio nodes that gossip reach almost all, with fewer broadcasts than flooding",
+    rests_on=(ALMOST, SAVED),
     statement=(
         "If nodes broadcast a multicast with a probability between 0.6 and 0.8, almost every node "
         "gets it in almost every run, for up to 35% fewer broadcasts than flooding. When it fails, "

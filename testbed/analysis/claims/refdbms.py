@@ -38,6 +38,7 @@ _ONE_KILL = assume.Assumption(
 CLAIM = Claim(
     id="refdbms",
     title="replicas apply updates in one order, and a dead replica stops the purging",
+    rests_on=(ORDER, GROWS),
     statement=(
         "With timestamped anti-entropy all replicas apply the same updates in the same order. An "
         "update leaves the logs when every replica has it, so logs grow while one replica is dead."

@@ -40,6 +40,7 @@ RUNS = 400
 CLAIM = Claim(
     id="C17",
     title="rumor mongering misses a fraction e^(-(k+1)(1-s))",
+    rests_on=(FREE_FORM, FREE_CONSTANT),
     statement=(
         "If nodes stop spreading a rumor after about k unnecessary contacts, a fraction s of "
         "the nodes never gets it, with s = e^(-(k+1)(1-s)). If nodes send m updates each on "

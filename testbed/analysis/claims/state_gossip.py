@@ -38,6 +38,7 @@ def _flips_at_rest(cell: Conditions) -> bool:
 CLAIM = Claim(
     id="state_gossip",
     title="one flipped bit misleads all servers, unless states carry a checksum",
+    rests_on=(MISLED, CHECKED),
     statement=(
         "Servers gossip their states. If one bit flips in the state of one server, all servers "
         "take the wrong state, and gossip may use all the traffic that their links allow. A "

@@ -71,6 +71,7 @@ _AT_CORE = (_predicted_load.USED_CORE, _predicted_load.INDEPENDENT_TARGETS)
 CLAIM = Claim(
     id="C12",
     title="topology-aware choice: core load O(1) a round, time O(log N)",
+    rests_on=((_GROWTH, LOAD), TIME),
     statement=(
         "If a node in a subnet of n_i members chooses each target inside the subnet with "
         "probability 1 - 1/n_i, the number of packets through the core router in a round does "
@@ -89,6 +90,7 @@ CLAIM = Claim(
     requires=(_SUBNETS,),
     parts={
         LOAD: Part(
+            constant=True,
             requires=(*_predicted_load.KNOWN_LOAD, *_AT_CORE),
             summary="topology-aware choice: O(1), theory says {predicted:.3g}",
             by_size=rules.CORE_BY_SIZE,
@@ -117,6 +119,7 @@ CLAIM = Claim(
             experiments=("latency",),
         ),
         TIME: Part(
+            needs_sizes=True,
             requires=assume.SPREADS_TO_ALL,
             summary="topology-aware gossip needs O(log N)",
             by_size=rules.ROUNDS_BY_SIZE,
@@ -128,6 +131,7 @@ CLAIM = Claim(
             experiments=("latency",),
         ),
         SLOWDOWN: Part(
+            constant=True,
             requires=(*assume.SPREADS_TO_ALL, *_predicted_time.MODELLED),
             margin=Interval(0.9, 1.1),
             reason="time over that of uniform choice, over the reference's value for this ratio, "

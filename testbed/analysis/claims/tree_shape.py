@@ -47,6 +47,7 @@ SIZES = (2, 3, 4, 8, 9, 16, 27, 64, 81, 256, 1024)
 CLAIM = Claim(
     id="C14",
     title="a tree has depth O(log_K N) and load O(K), and a failure cuts off a subtree",
+    rests_on=(DEPTH_RUNS, LOAD_RUNS, CUT_RUNS),
     statement=(
         "In a complete K-ary spanning tree a multicast takes at most ceil(log_K N) hops, and a "
         "node sends it to at most K others. If an interior node fails, all nodes below it miss "

@@ -32,6 +32,7 @@ FORM, CONSTANT = "form", "constant"
 CLAIM = Claim(
     id="C11",
     title="uniform choice loads the core router O(N)",
+    rests_on=(FORM,),
     statement=(
         "If targets are chosen at random from the whole group, the number of packets through the "
         "core router in a round grows in proportion to N."
@@ -45,6 +46,7 @@ CLAIM = Claim(
     requires=(_predicted_load.USED_CORE, *_predicted_load.KNOWN_LOAD),
     parts={
         FORM: Part(
+            needs_sizes=True,
             summary="uniform choice: O(N)",
             by_size=rules.CORE_BY_SIZE,
             says="the load of the core router grew like N^{}",
@@ -55,6 +57,7 @@ CLAIM = Claim(
             plot="core_load",
         ),
         CONSTANT: Part(
+            constant=True,
             margin=Interval(0.97, 1.03),
             reason="packets a round over the formula, pooled over the sizes. If nodes also chose "
             "themselves, the rate would change by 1/N; a margin of 3% is narrow enough to notice "

@@ -31,6 +31,7 @@ LARGEST = 256
 CLAIM = Claim(
     id="C18",
     title="the analysis holds without synchronised rounds",
+    rests_on=(FORM, PERIODS),
     statement=(
         "If the timers of the nodes are not synchronised, push also reaches all nodes in O(log "
         "N) periods. It needs no more periods than with synchronous rounds, and the same number "
@@ -52,6 +53,7 @@ CLAIM = Claim(
     ),
     parts={
         FORM: Part(
+            needs_sizes=True,
             margin=Interval(-math.inf, rules.EXPONENT_SUPPORTS),
             reason="exponent of the time in N, with the margin of C1. log N has the exponent "
             "0.24 over 8..1024 nodes",

@@ -31,6 +31,7 @@ LOAD = "core_bytes_per_message"
 CLAIM = Claim(
     id="usenet",
     title="news servers bring each article to all, and CHECK keeps most copies off the network",
+    rests_on=(COMPLETE, SAVED),
     statement=(
         "Servers that pass on each new article to their peers bring it to every server. If they "
         "first ask whether a peer wants it, fewer bytes cross the network."

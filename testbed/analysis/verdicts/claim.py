@@ -71,6 +71,11 @@ class Part:
     open, only they get more runs."""
     requires: tuple[Assumption, ...] = ()
     """What this part assumes besides `Claim.requires`."""
+    needs_sizes: bool = False
+    """Whether it is about growth with the size. Then runs of a single size do not judge it."""
+    constant: bool = False
+    """Whether it compares with a constant of the lecture's protocol. A user's protocol may have
+    another constant, and still do what the claim says."""
 
 
 @dataclass(frozen=True)
@@ -120,6 +125,9 @@ class Claim:
     _baseline: str = ""
     """An experiment that has the same undisturbed cells as the claim's own. A quick validation that
     runs it anyway takes these runs from there."""
+    rests_on: tuple[str | tuple[str, ...], ...] = ()
+    """The parts that must be judged, and hold, before the title is said to hold; by default, all.
+    Of the parts in an inner tuple, the first one that has a finding counts."""
 
     @property
     def tests(self) -> int:

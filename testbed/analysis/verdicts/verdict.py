@@ -100,6 +100,11 @@ class Finding:
     """For the claim's pictures on the page."""
     summary: str = ""
     """Replaces `Part.summary` and `Part.says` where these would not be true of the network."""
+    shown: str = ""
+    """What the runs showed, in plain words and true whatever the verdict, such as "the load grows
+    like N over 8 to 128 hosts". It is printed in the claim's line."""
+    remedy: str = ""
+    """What the user can do if the part is open or not judged, unless more runs are the remedy."""
 
 
 @dataclass(frozen=True)
@@ -147,6 +152,10 @@ class Verdict:
     curves: tuple[Curve, ...] = ()
     summary: str = ""
     """See `Finding.summary`."""
+    shown: str = ""
+    """See `Finding.shown`."""
+    remedy: str = ""
+    """See `Finding.remedy`."""
 
     def row(self) -> dict[str, Any]:
         """The fields as plain values. Numbers that are not finite become None."""
@@ -282,6 +291,8 @@ def _verdict(
         from_model=finding.from_model,
         curves=finding.curves,
         summary=finding.summary,
+        shown=finding.shown,
+        remedy=finding.remedy,
     )
 
 
