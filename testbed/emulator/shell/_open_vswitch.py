@@ -26,7 +26,7 @@ from testbed.emulator.kernel import namespaces, open_ports
 from testbed.emulator.network.nodes import netns_of
 from testbed.emulator.shell import _openflow_use, scripts
 from testbed.emulator.shell._datapath_monitor import DatapathMonitor
-from testbed.emulator.shell.scripts import _say
+from testbed.emulator.shell.scripts import warn
 from testbed.errors import TestbedError, UsageError
 
 CHOICE = "TESTBED_OVS"
@@ -54,7 +54,7 @@ done
 exec {real} "$@"
 """
 
-_monitor = DatapathMonitor(FOLDER, _say)
+_monitor = DatapathMonitor(FOLDER, warn)
 
 
 def classes(script: Path, arguments: Sequence[str]) -> dict[str, Any]:
@@ -67,15 +67,15 @@ def classes(script: Path, arguments: Sequence[str]) -> dict[str, Any]:
     if not installed or choice == "0" or not (uses or choice):
         remedy = f"set {CHOICE}=1" if installed else _INSTALL
         if uses:
-            _say(f"{uses}: no effect without Open vSwitch, so switches forward all; {remedy}")
+            warn(f"{uses}: no effect without Open vSwitch, so switches forward all; {remedy}")
         for name in _openflow_use.COMMANDS:
             message = f"{name}: no effect, because the switches are Linux bridges; {remedy}"
             scripts.add_command(name, f"echo '{message}' >&2; exit 1")
         return {}
     _start_daemons()
     _monitor.start()
-    scripts._at_end.callback(_monitor.check)
-    _say(f"Open vSwitch runs in userspace, for {uses or f'{CHOICE}=1'}")
+    scripts.at_end.callback(_monitor.check)
+    warn(f"Open vSwitch runs in userspace, for {uses or f'{CHOICE}=1'}")
     by_name: dict[str, Any] = dict.fromkeys(
         ("OVSSwitch", "OVSKernelSwitch", "UserSwitch"), OVSSwitch
     )
@@ -90,7 +90,7 @@ def _start_daemons() -> None:
     # The datapath `dummy` is the same, but a bridge's own port is no tap device.
     taps = os.access("/dev/net/tun", os.R_OK | os.W_OK)
     if not taps:
-        _say("no access to /dev/net/tun, so switches have no interface of their own (port LOCAL)")
+        warn("no access to /dev/net/tun, so switches have no interface of their own (port LOCAL)")
     daemon = "--pidfile --detach --log-file -vsyslog:off"
     for command in (
         f"ovsdb-tool create {FOLDER}/conf.db",
@@ -157,7 +157,7 @@ class Controller(mininet.node.Controller):  # type: ignore[misc]
         if self.command == "controller" and type(self).start is Controller.start:
             self.command = shutil.which(self.command) or shutil.which("ovs-testcontroller") or ""
             if not self.command:
-                _say(f"{self}: no ovs-testcontroller, so switches learn by themselves; {_INSTALL}")
+                warn(f"{self}: no ovs-testcontroller, so switches learn by themselves; {_INSTALL}")
         if self.command.endswith("ovs-testcontroller"):  # 3.1 dies of a packet with OpenFlow 1.5
             self.cargs = f"-O OpenFlow10,OpenFlow11,OpenFlow12,OpenFlow13,OpenFlow14 {self.cargs}"
 
@@ -165,7 +165,7 @@ class Controller(mininet.node.Controller):  # type: ignore[misc]
         """Whether the controller takes this switch, too."""
         served = self._served | {switch.name}
         if self.command.endswith("ovs-testcontroller") and len(served) > TEST_CONTROLLER_SWITCHES:
-            _say(f"{switch} learns by itself: {self} takes only {len(self._served)} switches")
+            warn(f"{switch} learns by itself: {self} takes only {len(self._served)} switches")
             return False
         self._served = served
         return bool(self.command)
@@ -181,7 +181,7 @@ class Controller(mininet.node.Controller):  # type: ignore[misc]
         deadline = time.monotonic() + PATIENCE_S
         while not self.listens(self.port):
             if time.monotonic() > deadline:
-                _say(f"{self} has not opened port {self.port}; see /tmp/{self}.log")
+                warn(f"{self} has not opened port {self.port}; see /tmp/{self}.log")
                 return
             time.sleep(0.02)
 
@@ -202,7 +202,7 @@ class RemoteController(mininet.node.RemoteController, Controller):  # type: igno
 
     def start(self) -> None:
         if not self.listens(self.port) or not self.ip.startswith(("127.", "0.")):
-            _say(
+            warn(
                 f"{self}: a controller outside the lab cannot be reached at {self.ip}:{self.port}; "
                 f"start yours on 127.0.0.1 in the script or at the prompt ({self} COMMAND &), "
                 f"or set {CHOICE}=0 for Linux bridges"

@@ -7,12 +7,12 @@ from typing import Any
 
 import pytest
 
+from testbed._interactive import saved_cells
 from testbed.analysis.queries.cell_conditions import Conditions
 from testbed.experiment import Cell
 from testbed.experiment.faults import Fault
 from testbed.experiment.settings import RunSettings
 from testbed.records import _listing
-from testbed.runner import _saved_cells
 from topologies.formats import manifest_json
 from topologies.two_subnets import build
 
@@ -35,7 +35,7 @@ def cell(loss_ratio: float, loss: str = "end_to_end", **links: Any) -> Cell:
     ],
 )
 def test_a_link_that_changes_along_with_the_loss_is_named(cells, names) -> None:
-    assert _saved_cells.told_apart(cells)[1] == names
+    assert saved_cells.told_apart(cells)[1] == names
 
 
 @pytest.mark.parametrize(
@@ -48,15 +48,15 @@ def test_a_link_that_changes_along_with_the_loss_is_named(cells, names) -> None:
 )
 def test_protocols_that_never_met_the_same_conditions_are_named(other: Cell) -> None:
     pull = replace(cell(0), protocol="pull")
-    (line,) = _saved_cells.unequal_conditions([other, pull])
+    (line,) = saved_cells.unequal_conditions([other, pull])
     assert line.startswith("push and pull met different")
-    assert not _saved_cells.unequal_conditions([other, cell(0), pull])
+    assert not saved_cells.unequal_conditions([other, cell(0), pull])
 
 
 @pytest.mark.parametrize(("name", "values"), [("round_s", [0.1, 0.2]), ("payload_bytes", [8, 64])])
 def test_a_setting_of_the_run_varies_under_its_own_name(name: str, values: list[Any]) -> None:
     runs = [RunSettings(**{"round_s": 0.1, name: value}) for value in values]
-    cells, _ = _saved_cells.told_apart([replace(cell(0), run=run) for run in runs])
+    cells, _ = saved_cells.told_apart([replace(cell(0), run=run) for run in runs])
     one, other = (Conditions(parameters=c.parameters, run=c.run).settings for c in cells)
     assert [key for key in one if one[key] != other[key]] == [name]
     assert _listing._varied([_listing._settings(asdict(c)) for c in cells]) == {name: values}

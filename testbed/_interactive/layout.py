@@ -51,7 +51,7 @@ class Layout(NamedTuple):
         return {**nodes}
 
 
-def read(net: Network, hosts: list[Any], core: Any) -> Layout:
+def read_layout(net: Network, hosts: list[Any], core: Any) -> Layout:
     """`hosts` are those that do not forward. Raises `UsageError` or `GraphError`."""
     if net.graph is not None:
         graph = net.graph

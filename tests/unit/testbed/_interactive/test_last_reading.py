@@ -6,7 +6,7 @@ from pathlib import Path
 from types import SimpleNamespace
 from unittest.mock import MagicMock
 
-from testbed.emulator.live import _monitor
+from testbed._interactive import monitor as monitoring
 
 
 def test_a_reading_that_began_before_the_last_arrival_ends_no_run(monkeypatch, tmp_path: Path):
@@ -18,15 +18,15 @@ def test_a_reading_that_began_before_the_last_arrival_ends_no_run(monkeypatch, t
         clock.now_ns += 100
         return load
 
-    monkeypatch.setattr(_monitor, "time", clock)
-    monkeypatch.setattr(_monitor.Monitor, "_watch", lambda self: None)
-    monkeypatch.setattr(_monitor.Monitor, "_load", lambda self, load: load)
-    monkeypatch.setattr(_monitor, "FaultInjector", MagicMock())
+    monkeypatch.setattr(monitoring, "time", clock)
+    monkeypatch.setattr(monitoring.Monitor, "_watch", lambda self: None)
+    monkeypatch.setattr(monitoring.Monitor, "_load", lambda self, load: load)
+    monkeypatch.setattr(monitoring, "FaultInjector", MagicMock())
     session = MagicMock(trace=tmp_path, read_counters=read_slowly, read_by_run=lambda: None)
     session.graph.nodes = 2
     order = SimpleNamespace(round_s=1.0, protocol="push", run=1)
-    monitor = _monitor.Monitor(session, MagicMock(), order)
-    run = _monitor.Run(order, None, 105, {0: 105, 1: 120}, monitor.alive, [*monitor.samples])
+    monitor = monitoring.Monitor(session, MagicMock(), order)
+    run = monitoring.Run(order, None, 105, {0: 105, 1: 120}, monitor.alive, [*monitor.samples])
     monitor.running.append(run)
     monitor.sample()
     monitor._follow_runs()

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import pytest
 
-from testbed.emulator.live._changes import Change
-from testbed.emulator.live._recorded_faults import RecordedFaults, record
+from testbed._interactive.changes import Change
+from testbed._interactive.recorded_faults import RecordedFaults, record
 from topologies import catalog
 from topologies.graph import Impairment
 
