@@ -1,5 +1,6 @@
 """Statistics.
 
-`estimates` has confidence intervals and tests, `growth_fit` finds the law by which a time grows
-with the group, and `alpha_spending` divides an error rate among interim analyses.
+`estimates` has confidence intervals and tests, `_growth` names the law by which a mean grows with
+the group, `growth_fit` has the coefficients of such laws, and `alpha_spending` divides an error
+rate among interim analyses.
 """

@@ -1,0 +1,208 @@
+"""Classifies how a mean grows with the number of hosts, and has the words for the result.
+
+A law is named only if it fits the means, and if the sizes tell it from its neighbours. It describes
+the sizes that ran, so its words come with their range. docs/internals/statistics.md has the error
+rates. This module needs no `scipy.optimize`, unlike `growth_fit`, because headlines use it.
+"""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Callable, Mapping
+from dataclasses import dataclass
+from functools import cached_property
+
+import numpy as np
+import scipy
+
+from testbed.analysis.stats import estimates
+from testbed.analysis.stats.estimates import Estimate, Floats
+
+CONSTANT, LOG, LINEAR, POWER, UNDECIDED = "constant", "log N", "N", "power", "undecided"
+
+MIN_SIZES, MIN_SPAN = 3, 4
+"""The fewest sizes, and the smallest ratio of the largest to the smallest. Every law with two
+coefficients fits two sizes."""
+
+TOLERANCE = 0.03
+"""A mean may be this far off a law, however many runs there are. Laws hold only for large N, and
+late timers add up to 3% to a time on hosts."""
+
+MAX_EXCESS = 0.15
+"""log N fits only if the runs show that the largest size is less than this above it. Over 8..256
+hosts, N^(1/4) is 15% above."""
+
+DELTA_AIC = 10.0
+"""A law that loses by this much has "essentially no support" [Burnham & Anderson 2002, 2.6]."""
+
+LEVEL = 0.95
+"""Of the intervals in words, and of the bounds that a law must keep."""
+
+MISFIT_ALPHA = 0.025
+"""The probability that chance makes a true law misfit."""
+
+LINEAR_EXPONENTS = (0.8, 1.2)
+"""Over 16..256 hosts, N / log N has the exponent 0.75, and N log N has 1.25."""
+
+SQRT, FOURTH_ROOT = "sqrt N", "N^(1/4)"
+RIVALS: dict[str, Callable[[Floats], Floats]] = {
+    "log log N": lambda n: np.log(np.log(n)),
+    "log^2 N": lambda n: np.log(n) ** 2,
+    FOURTH_ROOT: lambda n: n**0.25,
+    "N^(1/3)": np.cbrt,
+    SQRT: np.sqrt,
+}
+"""Laws a + b f(N) that look like log N if the groups are small."""
+
+
+@dataclass(frozen=True)
+class Growth:
+    """The growth of independent means, which are given by the number of hosts.
+
+    `law`, `words` and `size_range` work for any means. The other members need `has_enough_sizes`.
+    """
+
+    means: Mapping[int, Estimate]
+
+    @cached_property
+    def law(self) -> str:
+        """`CONSTANT`, `LOG`, `LINEAR`, `POWER` or `UNDECIDED`."""
+        if not self.has_enough_sizes:
+            return UNDECIDED
+        low, high = self.exponent.interval(LEVEL)
+        if -self.max_flat_exponent < low and high < self.max_flat_exponent and not self.still_rises:
+            return CONSTANT
+        if self._is_linear():
+            return LINEAR
+        if low > 0 and self.log_fits and self.log_lead(SQRT) > DELTA_AIC:
+            return LOG
+        not_log = self.exceeds_log or self.log_lead(SQRT) < -DELTA_AIC
+        if ((low > 0 and not_log) or high < 0) and self._power_fits():
+            return POWER
+        return UNDECIDED
+
+    @property
+    def words(self) -> str:
+        """The predicate of a sentence, such as "grows like N" or "is constant"."""
+        if self.law == CONSTANT:
+            return "is constant"
+        if self.law == LOG and not self._fits(np.log):
+            return "grows no faster than log N"
+        if self.law in (LOG, LINEAR):
+            return f"grows like {self.law}"
+        if not self.has_enough_sizes:
+            return "follows no law that these sizes can show"
+        low, high = self.exponent.interval(LEVEL)
+        if self.law == POWER:
+            power = f"N^{self.exponent.value:.2f} [{low:.2f}, {high:.2f}]"
+            return f"{'grows' if low > 0 else 'falls'} like {power}"
+        if low > 0:
+            return "grows faster than log N" if self.exceeds_log else "grows by an undecided law"
+        return "falls" if high < 0 else "may or may not grow"
+
+    @property
+    def size_range(self) -> str:
+        """Such as "8 to 1,024 hosts"."""
+        ends = dict.fromkeys((min(self.means), max(self.means)))
+        return f"{' to '.join(f'{nodes:,}' for nodes in ends)} hosts"
+
+    @property
+    def has_enough_sizes(self) -> bool:
+        """Whether a law can be fitted. That also needs positive means with finite errors."""
+        return (
+            len(self.means) >= MIN_SIZES
+            and max(self.means) >= MIN_SPAN * min(self.means) >= MIN_SPAN * 2
+            and all(0 < m.value < math.inf and math.isfinite(m.se) for m in self.means.values())
+        )
+
+    @cached_property
+    def exponent(self) -> Estimate:
+        """The slope in log-log axes."""
+        return estimates.exponent([*self.means], [*self.means.values()])
+
+    @property
+    def max_flat_exponent(self) -> float:
+        """The highest exponent of a constant: half that of log N at these sizes, so 0.125 over
+        16..256 hosts."""
+        logs = [Estimate(math.log(nodes), 0.0) for nodes in self.means]
+        return estimates.exponent([*self.means], logs).value / 2
+
+    @property
+    def still_rises(self) -> bool:
+        """Whether the means rise among the larger sizes, beyond chance and `TOLERANCE`. A constant
+        may be lower in the smallest groups, but a term such as N/200 shows in the largest."""
+        larger = self._larger_sizes()
+        rise = larger.exponent.value * math.log(max(larger.means) / min(larger.means))
+        return rise > 2 * TOLERANCE and larger.exponent.p_above(0) < MISFIT_ALPHA
+
+    @cached_property
+    def log_prediction(self) -> Estimate:
+        """The mean at the largest size, as a + b ln N through the smaller sizes predicts it."""
+        sizes, _, errors = self._arrays
+        design = np.column_stack([np.ones_like(sizes), np.log(sizes)])
+        weights = design[-1] @ np.linalg.pinv(design[:-1] / errors[:-1, None]) / errors[:-1]
+        return estimates.combine([*weights], [self.means[n] for n in sorted(self.means)[:-1]])
+
+    @cached_property
+    def excess(self) -> Estimate:
+        """The share by which the mean at the largest size lies above `log_prediction`."""
+        largest = self.means[max(self.means)]
+        difference = estimates.combine([1.0, -1.0], [largest, self.log_prediction])
+        return difference.scaled(1 / max(self.log_prediction.value, TOLERANCE * largest.value))
+
+    @property
+    def exceeds_log(self) -> bool:
+        """Whether the `excess` is beyond chance and `TOLERANCE`."""
+        return self.excess.value > TOLERANCE and self.excess.p_above(0) < MISFIT_ALPHA
+
+    @property
+    def log_fits(self) -> bool:
+        """Whether log N bounds the growth. The test is one-sided, because O(log N) is an upper
+        bound, and the times of gossip bend downwards in small groups."""
+        return not self.exceeds_log and self.excess.p_below(MAX_EXCESS) < 1 - LEVEL
+
+    def log_lead(self, rival: str) -> float:
+        """By how much log N fits better than one of `RIVALS`, in Akaike's criterion."""
+        sizes, values, errors = self._arrays
+        of_rival = _chi_square(RIVALS[rival](sizes), values, errors)
+        return of_rival - _chi_square(np.log(sizes), values, errors)
+
+    @property
+    def not_ruled_out(self) -> list[str]:
+        """The `RIVALS` that fit nearly as well as log N, or better."""
+        return [rival for rival in RIVALS if self.log_lead(rival) <= DELTA_AIC]
+
+    @cached_property
+    def _arrays(self) -> tuple[Floats, Floats, Floats]:
+        """Sizes, means and errors, from the smallest size. Runs that all take the same whole number
+        of rounds have no scatter, but their mean is not exact."""
+        rows = [(n, m.value, max(m.se, 1e-3 * m.value)) for n, m in sorted(self.means.items())]
+        sizes, values, errors = np.array(rows, dtype=float).T
+        return sizes, values, errors
+
+    def _larger_sizes(self) -> Growth:
+        """Without the smallest third of the sizes."""
+        return Growth({n: self.means[n] for n in sorted(self.means)[len(self.means) // 3 :]})
+
+    def _is_linear(self) -> bool:
+        within = self._larger_sizes().exponent.p_within(*LINEAR_EXPONENTS) < 1 - LEVEL
+        return within and self._fits(lambda sizes: sizes)
+
+    def _fits(self, shape: Callable[[Floats], Floats]) -> bool:
+        sizes, values, errors = self._arrays
+        return _is_line(shape(sizes), values, np.hypot(errors, TOLERANCE * values))
+
+    def _power_fits(self) -> bool:
+        sizes, values, errors = self._arrays
+        return _is_line(np.log(sizes), np.log(values), np.hypot(errors / values, TOLERANCE))
+
+
+def _is_line(x: Floats, y: Floats, errors: Floats) -> bool:
+    """Whether points lie on a straight line, by the chi-square test of fit."""
+    return bool(scipy.special.chdtrc(len(x) - 2, _chi_square(x, y, errors)) > MISFIT_ALPHA)
+
+
+def _chi_square(x: Floats, y: Floats, errors: Floats) -> float:
+    """The squared residuals of the best straight line, in units of the errors."""
+    line = np.polyfit(x, y, 1, w=1 / errors)
+    return float((((y - np.polyval(line, x)) / errors) ** 2).sum())
