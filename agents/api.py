@@ -29,6 +29,8 @@ from dataclasses import dataclass
 from random import Random
 from typing import Any, ClassVar, NamedTuple, TypeAlias
 
+from agents import _hooks
+
 __all__ = [
     "CREATED",
     "LAWS",
@@ -266,6 +268,10 @@ class Protocol:
     is no such limit. It tells when a multicast has died out although nodes keep sending other
     messages. A subclass must set it again."""
 
+    def __init_subclass__(cls, **keywords: Any) -> None:
+        super().__init_subclass__(**keywords)
+        _hooks.uncover_mixins(cls)
+
     def __init__(self, view: View, options: Any, rng: Random) -> None:
         self.view = view
         self.options = options
@@ -319,9 +325,11 @@ class Protocol:
         A run then continues until no node `is_gossiping`, no timer is set and no message is under
         way, so its costs are totals. Otherwise they count until the last host has the multicast.
         By default, a protocol stops if it defines `is_gossiping`, or has neither rounds nor timers.
+        Unless its own class overrides this method, a short dry run must confirm that: a random
+        walk never stops.
         """
         only_reacts = cls.on_round is Protocol.on_round and cls.on_timer is Protocol.on_timer
-        return only_reacts or cls.is_gossiping is not Protocol.is_gossiping
+        return only_reacts or _hooks.find_owner(cls, "is_gossiping") is not Protocol
 
     def is_gossiping(self) -> bool:
         """Whether a later `on_round` may send, even if no further message arrives."""

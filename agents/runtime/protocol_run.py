@@ -14,6 +14,7 @@ from math import inf
 from typing import Any, NamedTuple, Protocol
 
 from agents import _edge_list, api, groups, streams
+from agents._hooks import is_gossiping
 from agents._large_messages import MAX_SMALL, body_bytes, wire_bytes
 from agents.api import (
     Action,
@@ -368,7 +369,7 @@ class ProtocolRun:
                     self._do(action, now_ns, cause)
             if self._activity is not None:
                 timers = len(self.waiting) - (ROUND in self.waiting)
-                busy = timers or self.begun < self.mine or self.protocol.is_gossiping()
+                busy = timers or self.begun < self.mine or is_gossiping(self.protocol)
                 self._activity.update(bool(busy), self.encoded[1] if cause is None else now_ns)
         except (Exception, Hung, SystemExit) as error:
             reason = error_location.describe_error(error, self.protocol)

@@ -10,11 +10,12 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Any
 
+from agents._hooks import get_hook
 from agents.api import Protocol
 from agents.options import OptionError, describe, make
 from testbed.errors import Notice
 from testbed.experiment import experiment_file
-from testbed.experiment._termination import knows_options
+from testbed.experiment._protocol_traits import knows_options
 from testbed.experiment.cells import build_graph
 from testbed.experiment.experiment_file import BySize, Document, as_list
 from testbed.experiment.files import _overlays
@@ -166,7 +167,8 @@ def warn_of_misfits(
     """Names the `given` options of a protocol that do not fit rounds of this length."""
     if not knows_options(protocol, "misfits"):
         return
-    for key, instead in protocol.misfits(make(protocol.Options, given), round_s).items():
+    misfits = get_hook(protocol, "misfits")(make(protocol.Options, given), round_s)
+    for key, instead in misfits.items() if isinstance(misfits, Mapping) else ():
         if key in given:
             message = f"{key} = {given[key]} does not fit a round of {round_s:g} s, so {name}"
             warnings.warn(f"warning: {message} {instead}; set round_s", Notice, stacklevel=2)

@@ -18,7 +18,7 @@ from agents.parts.retention import round_limit
 from agents.seeds import derive_seed as derive_seed
 from testbed.errors import UsageError
 from testbed.experiment import faults, link_state, void_reasons
-from testbed.experiment._termination import runs_until_quiet
+from testbed.experiment._protocol_traits import runs_until_quiet
 from testbed.experiment.cells import Cell
 from testbed.experiment.orders import Order
 from testbed.experiment.programs import catalog

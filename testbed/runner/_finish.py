@@ -15,7 +15,7 @@ from testbed.analysis.queries import loads, networks, notes, program_runs
 from testbed.analysis.summaries import cell_summary, network_line
 from testbed.analysis.verdicts import bounds, user_protocols
 from testbed.analysis.verdicts.selection import LEAST_RUNS
-from testbed.experiment import Experiment, _memory
+from testbed.experiment import Experiment, _protocol_traits
 from testbed.experiment.programs import catalog, note_names
 from testbed.records import _selection, atomic_files, provenance, run_directory, unfinished
 from testbed.records.atomic_files import ResultsError
@@ -50,7 +50,7 @@ def plan(
         **message_types(experiment),
         "programs": _programs(experiment),
         "failure_detectors": _failure_detectors(experiment),
-        "memory": _memory.for_manifest(experiment.cells),
+        "memory": _protocol_traits.describe_memory(experiment.cells),
         **provenance.describe(file for source in sources for file in catalog.files(source)),
         unfinished.ASKED: [name for name, value in asked.items() if value],
     }

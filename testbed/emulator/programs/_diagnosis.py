@@ -98,6 +98,8 @@ class Diagnosis:
 
     def note_delivery(self, node: HostProgram) -> None:
         self._deliveries += 1
+        if node.echoes:
+            self._warn("echo", f"{node.name} {_terminal.ECHOES}")
         self._blocks += node.in_block
         if self._blocks >= FEWEST_BLOCKS and 2 * self._blocks > self._deliveries:
             self._warn("blocks", f"{node.name} {_terminal.BUFFERS}")

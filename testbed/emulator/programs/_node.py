@@ -127,6 +127,9 @@ class HostProgram:
         """Whether the latest output looked like a full buffer."""
         self.ends_late = False
         """Whether it began with the overdue newline of a delivery."""
+        self.echoes = False
+        """Whether it has echoed a command letter by letter."""
+        self._command, self._echo_pieces = b"", 0
         self._heard_ns = 0
         self._group = group
         self._lines, self._errors, self._beside = Lines(), Lines(), Lines()
@@ -136,6 +139,11 @@ class HostProgram:
         self.recent: deque[str] = deque(maxlen=RECENT_LINES)
         self._second = self._count = self._bytes = 0
         self.syslog = self._open_syslog()
+        self._preloads = self.wants_terminal and not (program.terminal or program.interactive)
+        if self._preloads:
+            preload = control / self.name / _terminal.NODE_PRELOAD_FILE
+            preload.write_text(_terminal.NODE_PRELOAD)
+            preload.chmod(0o644)
 
     def start(self, now_ns: int, first: str = "") -> None:
         """Starts the program. `first` is the address of a host to join, if there is one. The caller
@@ -203,7 +211,8 @@ class HostProgram:
         placeholders. Returns why that was not possible, or ""."""
         if len(self.unsent) > MOST_UNSENT:
             return FULL
-        self.unsent += f"{self.program.tell.format_map(values)}\n".encode()
+        self._command, self._echo_pieces = self.program.tell.format_map(values).encode(), 0
+        self.unsent += self._command + b"\n"
         return "" if self.feed() else CLOSED
 
     def feed(self) -> bool:
@@ -226,12 +235,18 @@ class HostProgram:
         variables |= {"HOME": folder, "TMPDIR": folder, "PATH": self.program.search_path}
         if self.wants_terminal:  # nobody would answer a query to the terminal, or turn a page
             variables |= {"TERM": "dumb", "PAGER": "cat"}
+        if self._preloads:
+            require = f"--require /run/testbed/{_terminal.NODE_PRELOAD_FILE}"
+            variables["NODE_OPTIONS"] = f"{os.environ.get('NODE_OPTIONS', '')} {require}".strip()
         return {**USUAL, **os.environ, **variables}
 
     def hear(self, now_ns: int) -> Iterator[ProgramEvent]:
         """Reads the program's output so far."""
         assert self.life is not None
         data = _terminal.read(self.life.stdout)
+        if self.wants_terminal and _terminal.is_echo(data, self._command):
+            self._echo_pieces += 1
+            self.echoes |= self._echo_pieces >= _terminal.ECHO_PIECES
         is_late = now_ns - self._heard_ns > _terminal.LATE_NEWLINE_NS
         waiting = self._lines.unfinished(RECENT_LETTERS) if is_late and data else ""
         self.ends_late = bool(waiting) and any(

@@ -4,6 +4,9 @@ C, C++, Perl and Ruby write each line to a terminal at once, but collect 4 or 8 
 other two streams stay pipes: standard error has no such buffer, and many programs change the format
 of their log, or become interactive, if these are terminals. An `interactive` program gets a second
 terminal for its input.
+
+The line reader of Node.js looks only at the output. On a terminal it would echo each command letter
+by letter, which takes 10 ms for each kB. So Node.js first loads a file that prevents this.
 """
 
 from __future__ import annotations
@@ -31,6 +34,31 @@ BUFFERS = (
     "prints its deliveries in blocks of many lines, so the times probably include the wait in "
     "its output buffer; make it flush each line"
 )
+ECHOES = (
+    "echoes its commands letter by letter, so the times include that; write terminal = false in "
+    "its description, or switch the echo off"
+)
+ECHO_PIECES = 8
+"""A program that prints a command in so many short pieces echoes it. Others need one or two."""
+
+NODE_PRELOAD_FILE = "readline.cjs"
+NODE_PRELOAD = """\
+// Written by gossip-testbed: readline treats the output as a pipe, and so echoes no input.
+for (const name of ["readline", "readline/promises"]) {
+  if (!require("module").builtinModules.includes(name)) continue;
+  const readline = require(name);
+  const create = readline.createInterface;
+  readline.createInterface = function (...parameters) {
+    const isTTY = process.stdout.isTTY;
+    process.stdout.isTTY = false;
+    try {
+      return create.apply(this, parameters);
+    } finally {
+      process.stdout.isTTY = isTTY;
+    }
+  };
+}
+"""
 
 
 def open_output(terminal: bool) -> tuple[int, int]:
@@ -66,6 +94,11 @@ def read(source: int) -> bytes:
         if error.errno not in (errno.EAGAIN, errno.EIO):  # EIO is a terminal's end of file
             raise
     return data
+
+
+def is_echo(data: bytes, command: bytes) -> bool:
+    """Whether a piece of output is a few letters of a command. A full buffer has 1 kB or more."""
+    return 0 < len(data) < 1000 and b"\n" not in data and data in command
 
 
 def is_block(data: bytes) -> bool:

@@ -14,7 +14,7 @@ from collections.abc import Callable
 
 from testbed.emulator.hosts.fault_injector import FaultInjector
 from testbed.emulator.hosts.session import Session
-from testbed.experiment import Cell, _memory, _skipping
+from testbed.experiment import Cell, _protocol_traits, _skipping
 from testbed.experiment.batches import Batch
 from testbed.experiment.horizon import Horizon
 from testbed.experiment.link_state import fixed_concurrency, runs_interfere
@@ -53,7 +53,7 @@ class Dissemination:
         self._has: dict[int, set[int]] = {}
         self._had: dict[int, set[int]] = {}
         """As `_has`, with the nodes that have forgotten the multicast."""
-        self._forgets = _memory.forgets(cell)
+        self._forgets = _protocol_traits.forgets(cell)
         self._complete_ns: dict[int, int] = {}
 
     def play(self, start: Callable[[list[Replicate]], None], over: Callable[[int], None]) -> None:

@@ -17,7 +17,7 @@ import numpy as np
 import numpy.typing as npt
 
 from agents import registry
-from testbed.experiment import Cell, _memory
+from testbed.experiment import Cell, _protocol_traits
 from testbed.experiment.batches import Batch
 from testbed.experiment.horizon import Horizon
 from testbed.experiment.replicates import Replicate
@@ -264,7 +264,7 @@ def _injector(simulation: Simulation, batch: Batch, run: Replicate) -> Simulated
         seed=run.order.seed,
         source=batch.source(run),
         start_ns=run.start_ns,
-        forgets=run.cell.run.kind != "stream" and _memory.forgets(run.cell),
+        forgets=run.cell.run.kind != "stream" and _protocol_traits.forgets(run.cell),
     )
 
 

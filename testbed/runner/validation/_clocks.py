@@ -11,7 +11,7 @@ from testbed import _spelling
 from testbed.analysis.verdicts import _real_time
 from testbed.analysis.verdicts.verdict import INCONCLUSIVE, Finding, Verdict
 from testbed.experiment import Cell, Experiment, _skipping
-from testbed.experiment._termination import runs_until_quiet
+from testbed.experiment._protocol_traits import runs_until_quiet
 from testbed.records.fidelity import health
 from testbed.records.tables import RunTables
 from testbed.reports import _clock_lines

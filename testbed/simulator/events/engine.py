@@ -27,6 +27,7 @@ from random import Random
 from typing import Any, cast
 
 from agents import _edge_list, streams
+from agents._hooks import is_gossiping
 from agents.api import (
     Action,
     Actions,
@@ -299,7 +300,7 @@ class Simulation:
         for _ in self.nodes:
             node = self.nodes[self._busy]
             try:
-                if not node.over and (node.timers or node.protocol.is_gossiping()):
+                if not node.over and (node.timers or is_gossiping(node.protocol)):
                     return True
             except Exception as error:
                 self._fail(node, error)

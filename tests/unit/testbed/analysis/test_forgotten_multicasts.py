@@ -7,7 +7,7 @@ import pytest
 from agents import registry
 from testbed import experiment
 from testbed.analysis.summaries import headline
-from testbed.experiment import _memory
+from testbed.experiment import _protocol_traits
 from tests.unit.testbed.analysis.summaries.test_headline import simulated
 
 GRID = '[grid]\nnodes = 8\nprotocol = "{}"\n{}\n[run]\nrepeats = 3\nhorizon_rounds = 40\n'
@@ -100,5 +100,5 @@ def test_a_stream_names_the_deliveries_that_a_restart_erased(tmp_path, protocol,
 
 def test_only_the_databases_store_their_multicasts() -> None:
     cells = experiment.load("churn", protocols=registry.names()).cells
-    storing = {cell.protocol for cell in cells if not _memory.forgets(cell)}
+    storing = {cell.protocol for cell in cells if not _protocol_traits.forgets(cell)}
     assert storing == {"bayou", "clearinghouse", "refdbms"}

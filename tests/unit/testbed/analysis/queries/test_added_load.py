@@ -13,7 +13,7 @@ from testbed.analysis import claims, metrics
 from testbed.analysis.stats._idle_rate import IdleRate
 from testbed.analysis.summaries import cell_summary, headline
 from testbed.errors import Notice, UsageError
-from testbed.experiment._termination import runs_until_quiet
+from testbed.experiment._protocol_traits import runs_until_quiet
 from testbed.records.tables import RunTables
 from testbed.reports import text_tables
 from testbed.reports.plots import _general, core_traffic

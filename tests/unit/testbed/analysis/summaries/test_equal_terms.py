@@ -156,7 +156,8 @@ def test_whether_a_users_protocol_has_totals(code: str, is_total: bool, tmp_path
     (row,) = simulate(
         tmp_path, protocols=tmp_path / "own.py", access="delay_ms=5", repeats=1, nodes=20
     ).summary
-    assert (not row["cost_until"]) == is_total == (row["traffic"]["mean"] == 19)
+    assert row["cost_until"] == ("" if is_total else UNTIL)
+    assert (row["traffic"]["mean"] == 19) == (code != REMINDER)  # all forward their first copy
 
 
 def test_rounds_that_we_chose_decide_no_comparison(tmp_path: Path) -> None:

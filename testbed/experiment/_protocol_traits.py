@@ -1,0 +1,67 @@
+"""What the protocol of a cell declares: whether it stops by itself, and how long its nodes keep a
+multicast. A subclass inherits no declaration that its own code may have made untrue."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from typing import Any
+
+from agents import registry
+from agents._hooks import defines, find_owner, get_hook
+from agents.api import Protocol
+from agents.options import make
+from testbed.experiment._dry_run import keeps_sending
+from testbed.experiment.cells import Cell
+from testbed.experiment.programs import catalog
+
+
+def runs_until_quiet(cell: Cell) -> bool:
+    """Whether runs continue after the last delivery, until the protocol has stopped by itself.
+
+    A subclass with its own rounds, timers or options does not inherit the promise to stop. Unless
+    a protocol's own class makes that promise, a dry run must confirm it.
+    """
+    run = cell.run
+    if run.kind == "saturated" or not run.messages or catalog.find(cell.protocol_source):
+        return False
+    plugin = catalog.load(cell.protocol_source)
+    protocol = plugin.protocol
+    for cls in protocol.__mro__:
+        if defines(cls, "stops_by_itself") or defines(cls, "is_gossiping"):
+            break
+        if vars(cls).keys() & {"on_round", "on_timer"}:
+            return False
+    if not knows_options(protocol, "stops_by_itself"):
+        return False
+    if not get_hook(protocol, "stops_by_itself")(make(protocol.Options, cell.options)):
+        return False
+    is_promised = plugin.path.parent == registry.FOLDER or defines(protocol, "stops_by_itself")
+    return is_promised or not keeps_sending(protocol, cell)
+
+
+def knows_options(protocol: type[Protocol], hook: str) -> bool:
+    """Whether a class method can read the protocol's options. A subclass may have replaced them."""
+    return issubclass(protocol.Options, getattr(find_owner(protocol, hook), "Options", object))
+
+
+def forgets(cell: Cell) -> bool:
+    """Whether a restarted node is known to lack its earlier multicasts. A program may have them in
+    its files."""
+    if catalog.find(cell.protocol_source):
+        return False
+    classes = catalog.load(cell.protocol_source).protocol.__mro__
+    nearest = next(cls for cls in classes if defines(cls, "FORGETS") or "on_stored" in vars(cls))
+    return defines(nearest, "FORGETS") and get_hook(nearest, "FORGETS")
+
+
+def describe_memory(cells: Iterable[Cell]) -> dict[str, Any]:
+    """Returns the manifest's `memory`, so that stored runs are read without the protocols' code."""
+    return {
+        name: {"forgets": forgets(cell), "kept_rounds": _get_kept_rounds(cell)}
+        for name, cell in {cell.protocol: cell for cell in cells}.items()
+    }
+
+
+def _get_kept_rounds(cell: Cell) -> int | None:
+    protocol = catalog.load(cell.protocol_source).protocol
+    return get_hook(protocol, "KEPT_ROUNDS") if defines(protocol, "KEPT_ROUNDS") else None
