@@ -124,7 +124,7 @@ def test_starved_agents_make_the_claim_inconclusive(
 ) -> None:
     """Agents of the lowest priority get 3% of a processor each. These runs need twice as much."""
     # Further attempts are just as late.
-    monkeypatch.setattr("testbed.runner.emulation._retries.ATTEMPTS", 2)
+    monkeypatch.setattr("testbed.runner.emulation._late_runs.ATTEMPTS", 2)
     settings = ("grid.nodes=[128]", "run.rounds=4", "run.round_s=0.5", "run.concurrent=4")
     with busy_loops(4 * len(os.sched_getaffinity(0))):
         tables = run(tmp_path, "core_load", *settings, nice=19)

@@ -1,13 +1,14 @@
 """Repeats the runs of a cell that are void only because the machine was busy.
 
-Whether a run is repeated depends on its lateness, never on its result. Likewise, a cell is repeated
-in real time if skipping its idle time has failed.
+`_late_runs` says which runs these are. A cell is also repeated, in real time, if skipping its idle
+time has failed.
 """
 
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
+from itertools import count
 from math import ceil
 
 import pandas as pd
@@ -20,14 +21,14 @@ from testbed.progress import Progress
 from testbed.records.fidelity import health
 from testbed.records.fidelity.expected_lateness import without_expected_lateness
 from testbed.runner.emulation import _skipping_pace
+from testbed.runner.emulation._late_runs import PART_S, needs_repeat, select_disturbed
 from testbed.runner.emulation._tables import EmulationTables
 from testbed.runner.emulation._workloads import Workloads
 from testbed.runner.emulation.duration import planned_s, playing_s
-from testbed.runner.emulation.load_control import ATTEMPTS, LoadController
+from testbed.runner.emulation.load_control import LoadController
 
-PART_S, PART_ROUNDS = 5.0, 5
-"""A saturated cell is measured in parts of about so many seconds or rounds, whichever is longer. If
-the machine was busy for a moment, only one part is repeated."""
+PART_ROUNDS = 5
+"""A part of a saturated cell has about so many rounds, if they take longer than `PART_S`."""
 
 SHORT_S = 30.0
 """If a cell of a program takes longer than this, it is not repeated. The next attempt would
@@ -81,7 +82,7 @@ class Retries:
         """
         session = self._session
         assert session.skipping is not None
-        for attempt in range(ATTEMPTS):
+        for attempt in count():
             first = len(self._tables.replicates)
             session.mark_losses()
             session.skipping.forget_failure()
@@ -91,7 +92,7 @@ class Retries:
             if session.skip_failure:
                 self._fall_back(cell, set(judged["run"]))
                 return False
-            if attempt + 1 == ATTEMPTS or not health.cell_void_for_lateness(judged):
+            if not needs_repeat(judged, attempt):
                 break
             self._repeat(cell, set(judged["run"]), len(judged))
             session.discard_losses()
@@ -135,7 +136,7 @@ class Retries:
     def _run_until_on_time(self, cell: Cell) -> None:
         """Plays a cell until its runs are on time, at most `ATTEMPTS` times."""
         long = self._session.program is not None and playing_s(cell) > SHORT_S
-        for attempt in range(ATTEMPTS):
+        for attempt in count():
             first = len(self._tables.replicates)
             self._session.mark_losses()
             paced, before_s = self._load_controller.set(cell), self._session.worked_s()
@@ -144,7 +145,7 @@ class Retries:
             if self._session.program is None:
                 self._load_controller.learn_from(judged)
                 self._load_controller.leave_room(paced, judged, self._session.worked_s() - before_s)
-            if long or attempt + 1 == ATTEMPTS or not health.cell_void_for_lateness(judged):
+            if long or not needs_repeat(judged, attempt):
                 break
             self._repeat(cell, set(judged["run"]), len(judged))
             self._session.discard_losses()
@@ -154,13 +155,13 @@ class Retries:
         """Plays streams with a fixed round. If too many were late, repeats their batches. The other
         batches stay, because they would run at the same pace again."""
         planned, kept = [*self._workloads.batches(cell, round_s)], pd.DataFrame()
-        for attempt in range(ATTEMPTS):
+        for attempt in count():
             self._session.mark_losses()
             self._workloads.stream(self._load_controller.set(cell), planned)
             latest, _ = self._judge([each for batch in planned for each in batch.replicates])
             judged = pd.concat([kept, latest], ignore_index=True)
             self._load_controller.learn_from(latest)
-            if attempt + 1 == ATTEMPTS or not health.cell_void_for_lateness(judged):
+            if not needs_repeat(judged, attempt):
                 break
             if self._session.lossless():  # otherwise nobody knows which batch lost datagrams
                 late = set(latest.loc[latest["voided"], "run"])
@@ -181,7 +182,7 @@ class Retries:
         """
         is_protocol = self._session.program is None
         paced, batch, kept = cell, None, pd.DataFrame()
-        for attempt in range(ATTEMPTS):
+        for attempt in count():
             if batch is None:
                 paced = self._load_controller.set(cell) if is_protocol else cell
                 (batch,) = self._workloads.batches(paced, self._load_controller.round_of(paced))
@@ -193,12 +194,12 @@ class Retries:
             if is_protocol:
                 self._load_controller.learn_from(latest)
                 self._load_controller.leave_room(paced, latest, self._session.worked_s() - before_s)
-            if attempt + 1 == ATTEMPTS or not health.cell_void_for_lateness(
-                judged, together=not is_protocol
-            ):
+            if not needs_repeat(judged, attempt, together=not is_protocol):
                 break
             busy = (
-                self._under_way(latest, events) if is_protocol else health.disturbed(latest, events)
+                select_disturbed(latest, events)
+                if is_protocol
+                else health.disturbed(latest, events)
             )
             if is_protocol and (len(busy) > len(latest) / 2 or not self._session.lossless()):
                 self._repeat(cell, set(judged["run"]), len(judged))
@@ -216,14 +217,6 @@ class Retries:
             else:
                 break
         self._progress.judged(len(judged), int(judged["voided"].sum()))
-
-    def _under_way(self, runs: pd.DataFrame, events: pd.DataFrame) -> set[int]:
-        """The runs that may have been under way while the machine was busy: all of them if some run
-        is void and no timer shows when that was."""
-        void = set(runs.loc[runs["voided"], "run"])
-        longest_ns = float((runs["stop_ns"] - runs["start_ns"]).max())
-        busy = health.disturbed(runs, events[events["run"].isin(void)], longest_ns)
-        return busy if void <= busy else set(runs["run"])
 
     def _repeat(self, cell: Cell, runs: set[int], among: int) -> None:
         """Forgets runs that were late, and says that they are repeated. `among` is the number of
