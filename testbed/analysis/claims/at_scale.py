@@ -52,7 +52,7 @@ CLAIM = Claim(
         assume.setting("loss_ratio", LOSS),
         assume.ONE_PACKET,
         assume.NO_DUPLICATES,
-        assume.NO_QUEUES,
+        assume.SPARE_CAPACITY,
         assume.DELAY_WITHIN_ROUND,
         assume.setting("sources", "one"),
         assume.setting("retention", "rounds"),

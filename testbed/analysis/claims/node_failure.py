@@ -14,19 +14,18 @@ from __future__ import annotations
 
 import math
 from collections.abc import Mapping, Sequence
-from dataclasses import replace
 from typing import Any
 
 import numpy as np
 
-from testbed.analysis.claims.packet_loss import LEFT, expected_rounds_until, rounds_until
+from testbed.analysis.claims.packet_loss import LEFT, rounds_until
 from testbed.analysis.stats import estimates
 from testbed.analysis.stats.estimates import Interval
+from testbed.analysis.verdicts import _fault_tolerance, rules, target_check
 from testbed.analysis.verdicts import assumptions as assume
-from testbed.analysis.verdicts import rules, target_check
 from testbed.analysis.verdicts.claim import Claim, Part
 from testbed.analysis.verdicts.model_samples import ModelSampler
-from testbed.analysis.verdicts.selection import Arm, dissemination
+from testbed.analysis.verdicts.selection import Arm
 from testbed.analysis.verdicts.verdict import Finding
 from testbed.experiment.faults import Fault
 from testbed.records.tables import RunTables
@@ -63,7 +62,7 @@ CLAIM = Claim(
         "nodes",
         "nodes gossip for ever; C7 is about failures during the epidemic",
     ),
-    requires=(assume.FREE_TIMING, assume.KEEP_GOSSIPING, _NO_OTHER_FAULT, *assume.LOSS_RATIO_ONLY),
+    requires=(assume.KEEP_GOSSIPING, _NO_OTHER_FAULT, *_fault_tolerance.NETWORK),
     parts={
         REACH: Part(
             requires=(assume.LONG_HORIZON,),
@@ -114,8 +113,9 @@ def predict(conditions: Mapping[str, Any]) -> dict[str, float]:
 
 
 def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Finding]:
-    arms = dissemination(tables, stand_in.get(PROTOCOL, PROTOCOL))
-    failed, outside = CLAIM.split([arm for arm in arms if arm.faults], also=(assume.NO_LOSS,))
+    arms = _fault_tolerance.select_arms(tables, stand_in.get(PROTOCOL, PROTOCOL))
+    no_further_loss = (assume.setting("loss_ratio", 0),)
+    failed, outside = CLAIM.split([arm for arm in arms if arm.faults], also=no_further_loss)
     findings = [
         finding
         for arm in failed
@@ -128,9 +128,7 @@ def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Find
 def unharmed(failed: Arm, arms: Sequence[Arm], loss_ratio: float = 0.0) -> Arm | None:
     """The arm with the same conditions in which no node fails, and this share of the packets is
     lost."""
-    conditions = {**failed.conditions, "faults": "", "loss_ratio": loss_ratio}
-    alike = replace(failed, conditions=conditions)
-    return next((arm for arm in arms if arm.matches(alike)), None)
+    return _fault_tolerance.find_counterpart(failed, arms, faults="", loss_ratio=loss_ratio)
 
 
 def assess(failed: Arm, lossy: Arm | None, clean: Arm | None) -> list[Finding]:
@@ -154,7 +152,8 @@ def assess(failed: Arm, lossy: Arm | None, clean: Arm | None) -> list[Finding]:
     if lossy is None or clean is None:
         because = "no runs without dead nodes, with and without 50% loss"
         return findings + CLAIM.not_run(HALVED, RELIABILITY, because=because)
-    return [*findings, _halved(failed, lossy), _reliability(failed, clean)]
+    factors = _halved(failed, lossy), _reliability(failed, clean)
+    return findings + [_fault_tolerance.skip_if_network_dominates(each, failed) for each in factors]
 
 
 def _halved(failed: Arm, lossy: Arm) -> Finding:
@@ -164,8 +163,8 @@ def _halved(failed: Arm, lossy: Arm) -> Finding:
         for n in sizes
     }
     expected = [
-        rules.expected_time(n, failed.conditions, crashed=n // 2).value
-        / rules.expected_time(n // 2, lossy.conditions).value
+        _fault_tolerance.expected_time(failed, n, crashed=n // 2).value
+        / _fault_tolerance.expected_time(lossy, n // 2).value
         for n in sizes
     ]
     predicted, unit = rules.geometric_mean(expected), "mean T over that of N/2 nodes at 50% loss"
@@ -179,8 +178,8 @@ def _reliability(failed: Arm, clean: Arm) -> Finding:
         for n in sizes
     }
     expected = [
-        expected_rounds_until(LEFT / 2, n, failed.conditions, crashed=n // 2)
-        / expected_rounds_until(LEFT, n, clean.conditions)
+        _fault_tolerance.expected_rounds_until(LEFT / 2, failed, n, crashed=n // 2)
+        / _fault_tolerance.expected_rounds_until(LEFT, clean, n)
         for n in sizes
     ]
     predicted = rules.geometric_mean(expected)

@@ -18,15 +18,21 @@ from dataclasses import replace
 from functools import partial
 from typing import Any
 
-import numpy as np
-
 from testbed.analysis.stats import estimates
 from testbed.analysis.stats.estimates import Estimate, Interval
+from testbed.analysis.theory.target_laws import UNIFORM
+from testbed.analysis.verdicts import (
+    _fault_tolerance,
+    _predicted_time,
+    infection_curves,
+    rules,
+    selection,
+    target_check,
+)
 from testbed.analysis.verdicts import assumptions as assume
-from testbed.analysis.verdicts import infection_curves, rules, selection, target_check
 from testbed.analysis.verdicts.claim import Claim, Part
 from testbed.analysis.verdicts.model_samples import ModelSampler
-from testbed.analysis.verdicts.selection import Arm, dissemination
+from testbed.analysis.verdicts.selection import Arm
 from testbed.analysis.verdicts.verdict import Finding
 from testbed.records.tables import RunTables
 
@@ -41,7 +47,7 @@ RUNS, GROWTH_RUNS = 4000, 200
 LEFT = 1.0
 """Nodes missing on average at which reliability is compared, in groups of `FROM` nodes or more."""
 FROM = 16
-PERIODS = np.arange(0.0, 80.0)
+PERIODS = _fault_tolerance.PERIODS
 """When the missing nodes of a run are counted."""
 
 CLAIM = Claim(
@@ -57,14 +63,14 @@ CLAIM = Claim(
     "takes twice as many rounds",
     assumptions=(
         "each datagram is lost independently with probability 1/2, from end to end",
+        "links may have further losses and delays; the runs without the 50% have them, too",
         "nodes gossip for ever; each factor is for one timing, fan-out and size",
     ),
     requires=(
-        assume.FREE_TIMING,
         assume.KEEP_GOSSIPING,
         assume.WITH_REPLACEMENT,
         assume.NO_FAULTS,
-        *assume.LOSS_RATIO_ONLY,
+        *_fault_tolerance.NETWORK,
         assume.setting("loss_ratio", 0, LOSS),
         assume.LONG_HORIZON,
     ),
@@ -92,6 +98,7 @@ CLAIM = Claim(
             plot="half_the_packets_die",
         ),
         MESSAGES: Part(
+            requires=(assume.NEGLIGIBLE_DELAY,),
             margin=Interval(1.9, 2.1),
             reason="factor by which the number of messages grows. The coupon collector gives 2 "
             "for any timing; the margin is 5%",
@@ -138,11 +145,13 @@ def predict(conditions: Mapping[str, Any]) -> dict[str, float]:
 
 
 def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Finding]:
-    arms, outside = CLAIM.split(dissemination(tables, stand_in.get(PROTOCOL, PROTOCOL)))
+    arms, outside = CLAIM.split(
+        _fault_tolerance.select_arms(tables, stand_in.get(PROTOCOL, PROTOCOL))
+    )
     quick = all(each.manifest.get("experiment", {}).get("variant") == "quick" for each in tables)
     findings = [
         finding
-        for alike in selection.alike(arms, but=("fan_out", "loss_ratio"))
+        for alike in selection.alike(arms, but=("fan_out", "loss_ratio", "network"))
         for finding in _with_achieved_loss(assess(alike, quick=quick), tables, alike)
     ]
     because = "no runs of push that spread for ever, with and without 50% loss on every path"
@@ -168,14 +177,14 @@ def assess(arms: Sequence[Arm], *, quick: bool = False) -> list[Finding]:
     """
     clean = {arm.conditions["fan_out"]: arm for arm in arms if not arm.conditions["loss_ratio"]}
     lossy = {arm.conditions["fan_out"]: arm for arm in arms if arm.conditions["loss_ratio"]}
-    both = sorted(clean.keys() & lossy.keys())
+    both = [b for b in sorted(clean) if b in lossy]
+    both = [b for b in both if _fault_tolerance.share_network(lossy[b], clean[b])]
     if not both:
         return []
     b = both[0]
     pair = lossy[b], clean[b]
-    predicted = predict({**lossy[b].conditions, "sizes": lossy[b].sizes})[FORM]
     findings = [
-        CLAIM.finding(FORM, lossy[b], **rules.log_growth(lossy[b]).report(predicted)),
+        _growth(lossy[b]),
         _factor(RELIABILITY, "rounds until one node is missing, over those without", pair),
         _factor(TIME, "mean T over that without loss, over theory's factor", pair),
     ]
@@ -188,6 +197,13 @@ def assess(arms: Sequence[Arm], *, quick: bool = False) -> list[Finding]:
         unit = "messages to the last infection, over those without"
         findings.append(_factor(MESSAGES, unit, *((lossy[each], clean[each]) for each in both)))
     return findings
+
+
+def _growth(lossy: Arm) -> Finding:
+    if not lossy.meets(*assume.LOSS_RATIO_ONLY):
+        return CLAIM.finding(FORM, lossy, **_predicted_time.growth(lossy, UNIFORM))
+    predicted = predict({**_fault_tolerance.uniform_choice(lossy), "sizes": lossy.sizes})[FORM]
+    return CLAIM.finding(FORM, lossy, **rules.log_growth(lossy).report(predicted))
 
 
 def _with_achieved_loss(
@@ -236,21 +252,19 @@ def _factor(part: str, unit: str, *pairs: tuple[Arm, Arm]) -> Finding:
     predicted = LIMITS[part]
     if theory := _THEORY.get(part):
         predicted = rules.geometric_mean(
-            [theory(n, over.conditions) / theory(n, under.conditions) for over, under, n in cases]
+            [theory(over, n) / theory(under, n) for over, under, n in cases]
         )
     arms = [arm for pair in pairs for arm in pair]
-    return CLAIM.compared(part, arms, ratios, predicted=predicted, unit=unit)
+    finding = CLAIM.compared(part, arms, ratios, predicted=predicted, unit=unit)
+    return _fault_tolerance.skip_if_network_dominates(finding, arms[0])
 
 
 def expected_rounds_until(
     left: float, nodes: int, conditions: Mapping[str, Any], crashed: int = 0
 ) -> float:
-    """The prediction for `rounds_until`."""
-    means = rules.expected_missing(nodes, conditions, PERIODS, crashed)
-    some = means > 0
-    if not some.any():
-        return math.nan
-    return float(np.interp(-math.log(left), -np.log(means[some]), PERIODS[some], right=math.nan))
+    """The prediction for `rounds_until`, if `loss_ratio` is the only impairment."""
+    missing = rules.expected_missing(nodes, conditions, PERIODS, crashed)
+    return _fault_tolerance.interpolate_rounds(left, missing)
 
 
 def rounds_until(left: float, arm: Arm, nodes: int) -> Estimate:
@@ -265,7 +279,7 @@ def _messages(arm: Arm, nodes: int) -> Estimate:
 
 
 def _time_over_theory(arm: Arm, nodes: int) -> Estimate:
-    return estimates.ratio(rules.mean_time(arm, nodes), rules.expected_time(nodes, arm.conditions))
+    return estimates.ratio(rules.mean_time(arm, nodes), _fault_tolerance.expected_time(arm, nodes))
 
 
 MEASURES: dict[str, Callable[[Arm, int], Estimate]] = {
@@ -274,8 +288,8 @@ MEASURES: dict[str, Callable[[Arm, int], Estimate]] = {
     MESSAGES: _messages,
     TIME: _time_over_theory,
 }
-_THEORY: dict[str, Callable[[int, Mapping[str, Any]], float]] = {
-    HALVED: lambda nodes, conditions: rules.expected_time(nodes, conditions).value,
-    RELIABILITY: partial(expected_rounds_until, LEFT),
+_THEORY: dict[str, Callable[[Arm, int], float]] = {
+    HALVED: lambda arm, nodes: _fault_tolerance.expected_time(arm, nodes).value,
+    RELIABILITY: partial(_fault_tolerance.expected_rounds_until, LEFT),
 }
 """The expected measures of the parts whose factor depends on the size."""

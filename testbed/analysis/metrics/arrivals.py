@@ -16,7 +16,6 @@ from agents.parts.buffer import DUPLICATES
 from testbed.analysis.metrics import metric
 from testbed.analysis.queries import (
     _arrivals,
-    _backlog,
     _tcp_counts,
     membership,
     notes,
@@ -24,6 +23,7 @@ from testbed.analysis.queries import (
     program_runs,
     streams,
 )
+from testbed.analysis.queries._link_use import IP_AND_UDP_BYTES
 from testbed.analysis.queries.by_run import count_per_run, events_of, of_run, pair, recorded
 from testbed.experiment.programs.note_names import _SENT_BYTES
 from testbed.records.tables import RunTables
@@ -132,7 +132,7 @@ def _carried_bytes(tables: RunTables) -> pd.Series[float]:
 
 def _total_bytes(tables: RunTables, event: str) -> pd.Series[float]:
     run, time_ns, size = events_of(tables, event, "run", "time_ns", "bytes")
-    size = size + _backlog.IP_AND_UDP_BYTES * _arrivals.packets(size)
+    size = size + IP_AND_UDP_BYTES * _arrivals.packets(size)
     return count_per_run(tables, run[time_ns >= 0], size[time_ns >= 0])
 
 

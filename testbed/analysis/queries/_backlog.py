@@ -14,13 +14,10 @@ import pandas as pd
 from agents import _tcp_notes
 from agents.wire import MAX_DATAGRAM
 from testbed.analysis.queries import _tcp_counts, cell_conditions
+from testbed.analysis.queries._link_use import ETHERNET_BYTES, IP_AND_UDP_BYTES
 from testbed.analysis.queries.by_run import by_row, count_per_run, events_of, of_run
 from testbed.analysis.queries.cell_conditions import Conditions
 from testbed.records.tables import RunTables, cached_frame
-
-IP_AND_UDP_BYTES = 28
-ETHERNET_BYTES = 14
-"""A rate counts this header, too."""
 
 
 def has_fixed_rates(cell: Conditions) -> bool:

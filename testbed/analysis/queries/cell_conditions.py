@@ -22,6 +22,7 @@ import pandas as pd
 from agents._large_messages import MAX_SMALL, packets, wire_bytes
 from testbed.analysis.queries import faults as stored_faults
 from testbed.analysis.queries import networks
+from testbed.analysis.queries._link_use import LinkUse, measure_link_use
 from testbed.experiment.faults import KINDS, Fault
 from testbed.experiment.settings import RunSettings
 from testbed.records.tables import RunTables
@@ -69,6 +70,8 @@ class Conditions:
     impairment_rule: int = _rule_version.LATEST
     rounds_s: tuple[float, ...] = ()
     """The lengths of a round that its runs had. A program without a period has none."""
+    link_use: LinkUse | None = None
+    """How near its runs came to the rates and queue limits; None if that is not known."""
 
     def __eq__(self, other: object) -> bool:
         return isinstance(other, Conditions) and not differences([self, other])
@@ -294,6 +297,22 @@ class Conditions:
         return _effects.any_has(self.impairments, *_effects.QUEUES)
 
     @property
+    def queueing_ms(self) -> float:
+        """The time that links with a rate add to a message; 0 if it is not known. In synchronous
+        rounds, all messages of a round wait together."""
+        if (use := self.link_use) is None:
+            return 0.0
+        waiting_ms = 1000 * use.busy_ratio * min(self.rounds_s) if self.timing == "sync" else 0.0
+        return use.transmission_ms + waiting_ms
+
+    @property
+    def may_overflow(self) -> bool:
+        """Whether a full queue may have dropped a packet."""
+        limited = _effects.any_has(self.impairments, "overflows")
+        use = self.link_use
+        return limited and (use is None or use.may_overflow or use.busy_ratio >= 1)
+
+    @property
     def _runs_interfere(self) -> bool:
         """Whether runs that share the links change each other's result; see `link_state`."""
         return (
@@ -355,10 +374,21 @@ def of(tables: RunTables) -> Mapping[int, Conditions]:
         origin = tables.evidence, str(tables.manifest.get("engine", ""))
         rounds = _rounds_s(tables)
         _made[tables] = {
-            index: replace(from_cell(cell, *origin), rounds_s=rounds.get(index, ()))
+            index: _with_link_use(
+                replace(from_cell(cell, *origin), rounds_s=rounds.get(index, ())), tables, index
+            )
             for index, cell in cells.items()
         }
     return _made[tables]
+
+
+def _with_link_use(cell: Conditions, tables: RunTables, index: int) -> Conditions:
+    try:
+        if cell.is_program or cell.over_tcp or not (cell.rounds_s and cell.has_queues):
+            return cell
+    except GraphError:  # a topology that is not known here
+        return cell
+    return replace(cell, link_use=measure_link_use(tables, index, cell.graph))
 
 
 def _rounds_s(tables: RunTables) -> dict[int, tuple[float, ...]]:
@@ -437,7 +467,7 @@ def loss_in_words(cells: Sequence[Conditions]) -> str:
 def _other_losses(cells: Sequence[Conditions]) -> list[str]:
     """What may lose packets besides the loss of links."""
     kinds = dict.fromkeys(fault.kind for cell in cells for fault in cell.lossy_faults)
-    limited = any(_effects.any_has(cell.impairments, "overflows") for cell in cells)
+    limited = any(cell.may_overflow for cell in cells)
     return [
         *dict.fromkeys(words for cell in cells for words in cell._further_link_losses),
         *(["any full queue"] if limited else []),

@@ -30,6 +30,7 @@ from testbed.analysis.queries import (
     program_runs,
     streams,
 )
+from testbed.analysis.queries._link_use import ETHERNET_BYTES, IP_AND_UDP_BYTES
 from testbed.analysis.queries.by_run import of_run
 from testbed.records.tables import AMOUNTS, RunTables, cached_frame
 from topologies.parts.elements import link_label
@@ -152,7 +153,7 @@ def _carried(tables: RunTables, load: CellLoad) -> Floats | float:
     mbit = np.array([cell.graph.link(a, b).leaving(a).rate_mbit or np.nan for a, b in ends])
     round_s = of_run(tables, "round_s")[of_run(tables, "cell") == load.cell].max()
     most = mbit / 8e-6 * load.values("rounds") * round_s
-    frames = load.values("bytes") + _backlog.ETHERNET_BYTES * load.values("packets")
+    frames = load.values("bytes") + ETHERNET_BYTES * load.values("packets")
     shares: Floats = np.fmin(1, most / np.maximum(frames, 1))
     return shares
 
@@ -223,7 +224,7 @@ def _access_datagrams(
     frame = pd.DataFrame(index=range(2 * hosts))
     rows = 2 * events["host"].to_numpy(int) + (events["event"] != "send").to_numpy()
     packets = np.ceil(events["bytes"].to_numpy(float) / MAX_DATAGRAM)
-    size = events["bytes"].to_numpy(float) + _backlog.IP_AND_UDP_BYTES * packets
+    size = events["bytes"].to_numpy(float) + IP_AND_UDP_BYTES * packets
     data = streams.carry_data(tables, events["type"])
     waiting = _backlog.by_host(tables)
     waiting = waiting[waiting["run"].isin(runs["run"])]

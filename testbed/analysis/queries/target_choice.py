@@ -162,7 +162,7 @@ def _chances(law: str, cell: Mapping[str, Any]) -> Callable[[int], target_laws.F
 
 def _pool(law: str, cell: Mapping[str, Any]) -> NDArray[np.int64]:
     """The first node and the size of the group in which each node draws uniformly: all nodes, or
-    its subnet."""
+    its smallest group with another node."""
     nodes = int(cell["nodes"])
     if law == target_laws.UNIFORM:
         return np.tile([0, nodes], (nodes, 1))
@@ -183,7 +183,8 @@ def _pairs(made: pd.DataFrame, pools: NDArray[np.int64]) -> dict[str, target_law
     host, run, nth, k, within = (made[name].to_numpy(np.int64) for name in names)
     distance = (peer - host) % size
     others = (size - 1).astype(float)
-    by_number, by_round = _key(run, first, nth), _key(run, first, k, within)
+    pool = _key(first, size)  # the pool of a lone host may begin where a subnet does
+    by_number, by_round = _key(run, pool, nth), _key(run, pool, k, within)
     # Contacts of one round that must differ cannot meet again.
     free = made["replacement"].to_numpy(dtype=bool) | (within == 0)
     return {

@@ -21,15 +21,37 @@ MOST_ROUNDS = 1000
 """An epidemic that takes longer has an infinite time."""
 
 
-@lru_cache(maxsize=64)
 def rounds_to_all(
     graph: Graph, law: str, fan_out: int, replacement: bool, round_s: float, runs: int
 ) -> Floats:
     """The times of so many epidemics, in rounds. The same arguments give the same times."""
+    return infection_times(graph, law, fan_out, replacement, round_s, runs)[:, -1]
+
+
+@lru_cache(maxsize=64)
+def infection_times(
+    graph: Graph,
+    law: str,
+    fan_out: int,
+    replacement: bool,
+    round_s: float,
+    runs: int,
+    crashed: int = 0,
+) -> Floats:
+    """A row for each epidemic: the rounds at which 1, 2, ... living hosts had the multicast.
+
+    `crashed` random hosts are dead from the start, but not the source.
+    """
     nodes, rng = graph.nodes, np.random.default_rng([graph.nodes, law == NESTED])
     targets, paths = _Targets(graph, law, rng), _HostPaths(graph)
     phase, infected_at = rng.random((runs, nodes)), np.full((runs, nodes), np.inf)
-    infected_at[np.arange(runs), rng.integers(nodes, size=runs)] = 0
+    source = np.arange(runs), rng.integers(nodes, size=runs)
+    infected_at[source] = 0
+    if crashed:
+        lots = rng.random((runs, nodes))
+        lots[source] = 1
+        dead = lots.argsort(axis=1).argsort(axis=1) < crashed
+        infected_at[dead], phase[dead] = -1, np.inf  # nobody waits for them, and they never send
     for number in range(MOST_ROUNDS):
         tick = number + phase
         waiting = tick < infected_at.max(axis=1, keepdims=True)
@@ -44,7 +66,7 @@ def rounds_to_all(
                 arrival = tick[run, sender] + delay_ms / (1000 * round_s)
                 arrival[rng.random(len(run)) >= passing] = np.inf
                 np.minimum.at(infected_at.ravel(), run * nodes + receiver, arrival)
-    return np.asarray(infected_at.max(axis=1))
+    return np.sort(infected_at, axis=1)[:, crashed:]
 
 
 class _Targets:

@@ -20,13 +20,15 @@ from testbed.analysis.verdicts.selection import Arm
 MODELLED = (
     *(assume.FREE_TIMING, assume.WHOLE_MESSAGES, assume.NO_DUPLICATES),
     assume.Assumption(
-        f"jitter, reordering and check_ms change a delay by at most {assume.NEGLIGIBLE:.0%} of a "
-        "round",
+        f"jitter, reordering, rates and check_ms change a delay by at most {assume.NEGLIGIBLE:.0%} "
+        "of a round",
         lambda cell: (
             cell.run.check_ms
+            + cell.queueing_ms
             + max(way.jitter_ms + way.reorder_ratio * way.delay_ms for way in cell.impairments)
             <= 1000 * assume.NEGLIGIBLE * cell.run.planned_round_s
         ),
+        broken_by=("jitter_ms", "reorder_ratio", "rate_mbit"),
     ),
 )
 """What `reference_time` assumes besides `SPREADS_TO_ALL`."""

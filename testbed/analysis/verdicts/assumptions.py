@@ -7,12 +7,14 @@ Otherwise `unmet` names the first that fails.
 from __future__ import annotations
 
 import math
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass
 from typing import Any
 
 from testbed.analysis.queries.cell_conditions import Conditions, loss_in_words
+from testbed.analysis.queries.networks import UNIMPAIRED
 from testbed.experiment.settings import MOST_PAYLOAD
+from topologies.graph import PERFECT, Impairment
 from topologies.parts import _effects
 
 
@@ -27,11 +29,38 @@ class Assumption:
     """What a cell has if it does not hold, in a few words."""
     if_unfinished: bool = False
     """Whether a claim needs it only in cells in which a run ended before all nodes were reached."""
+    broken_by: Sequence[str] | Callable[[Conditions], Sequence[str]] = ()
+    """The fields of a link's `Impairment` that can make it fail, for `remedy`."""
 
     def failure(self, cell: Conditions) -> str:
         """In words, for a cell in which it does not hold."""
         here = f" (here: {self.instead(cell)})" if self.instead else ""
         return f"assumes that {self.text}{here}"
+
+    def remedy(self, cell: Conditions) -> str:
+        """Names the settings of links that make it fail, such as "remove rate_mbit from access".
+        Empty if `failure` names the cause."""
+        fields = self.broken_by(cell) if callable(self.broken_by) else self.broken_by
+        links = cell.impairments - {Impairment(loss_ratio=cell.loss_ratio)}
+        used = [
+            name
+            for name in fields
+            if any(getattr(link, name) != getattr(PERFECT, name) for link in links)
+        ]
+        steps = [_how_to_remove(name, cell) for name in used]
+        if "loss_ratio" in fields and not self.holds(Conditions(loss_ratio=cell.loss_ratio)):
+            steps.insert(0, "leave out loss_ratio")
+        return " and ".join(dict.fromkeys(steps))
+
+
+def _how_to_remove(impairment: str, cell: Conditions) -> str:
+    """An impairment comes from a setting of its own (`core_delay_ms`), from a setting that lists
+    impairments (`access`), or from the topology."""
+    given = {name: value for name in UNIMPAIRED if (value := cell.parameters.get(name))}
+    steps = [f"leave out {name}" for name in given if name.endswith(impairment)]
+    if lists := [name for name, value in given.items() if impairment in str(value)]:
+        steps.append(f"remove {impairment} from {' and '.join(lists)}")
+    return " and ".join(steps) or f"remove {impairment} from the links of {cell.topology}"
 
 
 def hold(assumptions: Iterable[Assumption], cells: Iterable[Conditions]) -> bool:
@@ -78,7 +107,10 @@ def loss_up_to(ratio: float) -> Assumption:
 def delay_up_to(ms: float) -> Assumption:
     """For protocols whose timers are in seconds. `check_ms` counts as a delay."""
     return Assumption(
-        f"a message takes at most {ms:g} ms", lambda cell: _late_ms(cell) <= ms, _lateness
+        f"a message takes at most {ms:g} ms",
+        lambda cell: _late_ms(cell) <= ms,
+        _lateness,
+        broken_by=_delaying_fields,
     )
 
 
@@ -161,13 +193,50 @@ def _loss(cell: Conditions) -> str:
     return loss_in_words([cell])
 
 
+def _dead_links(cell: Conditions) -> str:
+    links = () if cell.engine else cell.graph.links
+    dead = [link for link in links if 1 in (link.up.loss_ratio, link.down.loss_ratio)]
+    if not dead:
+        return _loss(cell)
+    more = f" and {len(dead) - 1} more" if len(dead) > 1 else ""
+    return f"100% loss on the link {dead[0].upper}-{dead[0].lower}{more}"
+
+
 def _late_ms(cell: Conditions) -> float:
-    return cell.longest_delay_ms + cell.run.check_ms
+    return cell.longest_delay_ms + cell.run.check_ms + cell.queueing_ms
+
+
+def _delaying_fields(cell: Conditions) -> tuple[str, ...]:
+    """A rate counts only if it makes a tenth of the delay or more."""
+    by_rate = cell.queueing_ms > _late_ms(cell) / 10
+    return _effects.fields("delays", "throttles") if by_rate else _effects.fields("delays")
+
+
+def _overloaded_fields(cell: Conditions) -> tuple[str, ...]:
+    if (use := cell.link_use) is None:
+        return _QUEUES
+    return _effects.fields("throttles" if use.busy_ratio > _MAX_BUSY else "overflows")
+
+
+def _has_spare_capacity(cell: Conditions) -> bool:
+    if (use := cell.link_use) is None:
+        return not cell.has_queues
+    return use.busy_ratio <= _MAX_BUSY and not use.may_overflow
+
+
+def _link_use(cell: Conditions) -> str:
+    if (use := cell.link_use) is None:
+        return "links have limits, and their use is not known"
+    if use.busy_ratio > _MAX_BUSY:
+        return f"the busiest round needs up to {use.busy_ratio:.0%} of a link's rate"
+    return "the packets of a round may not fit into a queue"
 
 
 def _lateness(cell: Conditions) -> str:
+    by_rate = "rate_mbit" in _delaying_fields(cell)
     parts = [
         *([f"a delay of up to {cell.longest_delay_ms:.4g} ms"] if cell.longest_delay_ms else []),
+        *([f"{cell.queueing_ms:.3g} ms on links with a rate"] if by_rate else []),
         *([f"check_ms = {cell.run.check_ms:g}"] if cell.run.check_ms else []),
     ]
     return f"{' and '.join(parts)}, rounds of {1000 * cell.run.planned_round_s:g} ms"
@@ -188,14 +257,27 @@ NEGLIGIBLE = 0.02
 """The longest negligible delay, as a share of a round. A multicast takes about one hop a round, so
 its time grows by about this share. The narrowest margin of a time is several times as wide."""
 
+_MAX_BUSY = 0.5
+"""The largest share of a round in which a link may be sending. Up to there, a packet waits on
+average for half of another packet at most (the M/D/1 queue), and every queue empties in each round.
+"""
+
+_LOSSES = _effects.fields("loses")
+_QUEUES = _effects.fields(*_effects.QUEUES)
+
 DATAGRAMS = Assumption(
     "messages are datagrams", lambda cell: not cell.over_tcp, lambda cell: "transport = tcp"
 )
 """Every prediction assumes this: none knows of retransmissions and ACKs."""
 NO_FAULTS = only_faults()
-NO_LOSS = Assumption("nothing is lost", lambda cell: not cell.loses_packets, _loss)
+NO_LOSS = Assumption(
+    "nothing is lost", lambda cell: not cell.loses_packets, _loss, broken_by=_LOSSES
+)
 NO_LOSS_ON_LINKS = Assumption(
-    "links lose nothing", lambda cell: not (cell.path_loss[1] or cell._further_link_losses), _loss
+    "links lose nothing",
+    lambda cell: not (cell.path_loss[1] or cell._further_link_losses),
+    _loss,
+    broken_by=_LOSSES,
 )
 """Faults may still lose packets."""
 UNIFORM_LOSS = Assumption(
@@ -204,6 +286,7 @@ UNIFORM_LOSS = Assumption(
         cell.uniform_loss == cell.loss_ratio and not (cell.has_bursts or cell._further_link_losses)
     ),
     _loss,
+    broken_by=_LOSSES,
 )
 """It says nothing of faults and queues."""
 LOSS_AFTER_CORE = Assumption(
@@ -212,11 +295,38 @@ LOSS_AFTER_CORE = Assumption(
     _loss,
 )
 """So routers count all packets, and no two receivers of a multicast share a loss."""
-NO_CORRUPTION = Assumption("no link corrupts packets", lambda cell: not cell.corrupts)
-NO_DUPLICATES = Assumption("no link duplicates packets", lambda cell: not cell.duplicates)
-NO_QUEUES = Assumption("no link has a rate or a limited queue", lambda cell: not cell.has_queues)
-NO_BURSTS = Assumption("packets are lost independently", lambda cell: not cell.has_bursts, _loss)
-CONNECTED = Assumption("no path loses everything", lambda cell: cell.path_loss[1] < 1, _loss)
+NO_CORRUPTION = Assumption(
+    "no link corrupts packets",
+    lambda cell: not cell.corrupts,
+    broken_by=_effects.fields("corrupts"),
+)
+NO_DUPLICATES = Assumption(
+    "no link duplicates packets",
+    lambda cell: not cell.duplicates,
+    broken_by=_effects.fields("copies"),
+)
+NO_QUEUES = Assumption(
+    "no link has a rate or a limited queue", lambda cell: not cell.has_queues, broken_by=_QUEUES
+)
+"""For protocols that send in bursts, or whose timers are shorter than a round."""
+SPARE_CAPACITY = Assumption(
+    f"no link is busy for more than {_MAX_BUSY:.0%} of a round, and no queue overflows",
+    _has_spare_capacity,
+    _link_use,
+    broken_by=_overloaded_fields,
+)
+NO_BURSTS = Assumption(
+    "packets are lost independently",
+    lambda cell: not cell.has_bursts,
+    _loss,
+    broken_by=("burst_packets",),
+)
+CONNECTED = Assumption(
+    "no path loses everything",
+    lambda cell: cell.path_loss[1] < 1,
+    _dead_links,
+    broken_by=("loss_ratio",),
+)
 ONE_PACKET = Assumption(
     "a message is one packet",
     lambda cell: cell.run.payload_bytes <= MOST_PAYLOAD,
@@ -232,11 +342,13 @@ NEGLIGIBLE_DELAY = Assumption(
     f"a message takes at most {NEGLIGIBLE:.0%} of a round",
     lambda cell: _late_ms(cell) <= 1000 * NEGLIGIBLE * cell.run.planned_round_s,
     _lateness,
+    broken_by=_delaying_fields,
 )
 DELAY_WITHIN_ROUND = Assumption(
     "a message takes at most half a round",
     lambda cell: _late_ms(cell) <= 500 * cell.run.planned_round_s,
     _lateness,
+    broken_by=_delaying_fields,
 )
 EQUAL_DELAYS = Assumption(
     "all paths have the same delay, above 0 and without jitter",
@@ -275,7 +387,7 @@ TWO_SUBNETS = Assumption(
     _number_of_subnets,
 )
 
-INSTANT = (NO_QUEUES, NEGLIGIBLE_DELAY)
+INSTANT = (SPARE_CAPACITY, NEGLIGIBLE_DELAY)
 """A message arrives at once, if it arrives."""
 LOSS_RATIO_ONLY = (UNIFORM_LOSS, WHOLE_MESSAGES, NO_DUPLICATES, *INSTANT)
 """The network of the models: a message is lost with the probability `loss_ratio`, or else arrives
@@ -285,7 +397,7 @@ UNDISTURBED = (NO_FAULTS, NO_LOSS, NO_DUPLICATES, *INSTANT)
 CLEAN_LINKS = (NO_LOSS_ON_LINKS, NO_DUPLICATES, NO_QUEUES)
 """Links only delay packets. It says nothing of faults."""
 SPREADS_TO_ALL = (
-    *(KEEP_GOSSIPING, NO_FAULTS, CONNECTED, NO_BURSTS, NO_CORRUPTION, NO_QUEUES),
+    *(KEEP_GOSSIPING, NO_FAULTS, CONNECTED, NO_BURSTS, NO_CORRUPTION, SPARE_CAPACITY),
     LONG_HORIZON,
 )
 """Enough for a time of O(log N): loss and delay, wherever they are, add only a factor."""
@@ -300,7 +412,7 @@ IN_STEP = (
 """The exact chains of push, pull and push-pull."""
 SATURATED = (
     setting("kind", "saturated"),
-    *(KEEP_GOSSIPING, NO_FAULTS, ONE_PACKET, NO_DUPLICATES, NO_CORRUPTION, NO_QUEUES),
+    *(KEEP_GOSSIPING, NO_FAULTS, ONE_PACKET, NO_DUPLICATES, NO_CORRUPTION, SPARE_CAPACITY),
     Assumption(
         "the first packets arrive within the warm-up",
         lambda cell: (

@@ -149,9 +149,10 @@ class Claim:
                     cells = arm.unfinished_cells
                     cell = next((each for each in cells if not assumption.holds(each)), None)
                 if cell is not None:
+                    reason = filter(None, (assumption.failure(cell), assumption.remedy(cell)))
                     (finding,) = self.skipped(
                         *([part] if part in self.parts else []),
-                        because=f"it {assumption.failure(cell)}",
+                        because=f"it {'; '.join(reason)}",
                     )
                     stated = _stated(arm) | {"runs": 0, "voided": 0}
                     return replace(finding, assumption=assumption.text, **stated)

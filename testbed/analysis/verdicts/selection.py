@@ -148,14 +148,16 @@ class Arm:
         rows = self.healthy if nodes is None else self.healthy[self.healthy["nodes"] == nodes]
         return estimates.rate(rows["core_packets"], rows["rounds"] * rows["runs"])
 
-    def matches(self, other: Arm) -> bool:
-        """Whether the two arms differ only in the protocol, its own options, and the sizes."""
+    def matches(self, other: Arm, but: Collection[str] = ()) -> bool:
+        """Whether the two arms differ only in the protocol, its own options, and the sizes. `but`
+        names settings of `[run]`, or "network", that may also differ."""
         shared = self.options.keys() & other.options.keys()
         alike = all(self.options[name] == other.options[name] for name in shared)
         same = self.parameters == other.parameters and all(
             self.conditions[name] == other.conditions[name] for name in CONDITIONS
         )
-        return alike and same and _one_series(self.cells, other.cells, _beside_run(self, other))
+        free = {*_beside_run(self, other), *but}
+        return alike and same and _one_series(self.cells, other.cells, free)
 
     def blocks(self, least: int = LEAST_RUNS) -> tuple[str, ...]:
         """Reasons against any verdict on the arm."""

@@ -18,7 +18,8 @@ from matplotlib.figure import Figure
 from testbed.analysis.claims.node_failure import HALF_DEAD, unharmed
 from testbed.analysis.verdicts import assumptions as assume
 from testbed.analysis.verdicts import rules
-from testbed.analysis.verdicts.selection import Arm, dissemination
+from testbed.analysis.verdicts._fault_tolerance import ADDED_LOSS, select_arms, uniform_choice
+from testbed.analysis.verdicts.selection import Arm
 from testbed.records.tables import RunTables
 from testbed.reports.plots import _captions, _style
 from testbed.reports.plots.half_the_packets_die import LEVEL, line, measured
@@ -29,14 +30,12 @@ CLAIMS = ("C6",)
 
 
 def draw(tables: Sequence[RunTables]) -> Figure | None:
-    arms = [
-        a
-        for a in dissemination(tables, "push")
-        if a.meets(assume.KEEP_GOSSIPING, assume.UNIFORM_LOSS)
-    ]
+    arms = [a for a in select_arms(tables, "push") if a.meets(assume.KEEP_GOSSIPING, ADDED_LOSS)]
     arms = [arm for arm in arms if measured(arm)]
     failed = [
-        a for a in arms if a.faults in HALF_DEAD and len(a.sizes) > 1 and a.meets(assume.NO_LOSS)
+        a
+        for a in arms
+        if a.faults in HALF_DEAD and len(a.sizes) > 1 and not a.conditions["loss_ratio"]
     ]
     if not failed:
         return None
@@ -77,7 +76,7 @@ def _expected(axes: Axes, dead: Arm) -> Any:
     if not (sizes and dead.meets(assume.FREE_TIMING, *assume.LOSS_RATIO_ONLY)):
         return None
     means = [
-        rules.expected_time(n // 2, dead.conditions | {"loss_ratio": 0.5}).value for n in sizes
+        rules.expected_time(n // 2, uniform_choice(dead) | {"loss_ratio": 0.5}).value for n in sizes
     ]
     style = _style.nth_style(2)
     (drawn,) = axes.plot(sizes, means, style.line, color=style.colour, marker=style.marker)

@@ -8,7 +8,6 @@ fan-out").
 from __future__ import annotations
 
 from collections.abc import Sequence
-from dataclasses import replace
 from typing import Any
 
 import numpy as np
@@ -18,8 +17,14 @@ from matplotlib.figure import Figure
 from testbed.analysis.queries import cell_conditions
 from testbed.analysis.stats import estimates
 from testbed.analysis.verdicts import assumptions as assume
+from testbed.analysis.verdicts._fault_tolerance import (
+    ADDED_LOSS,
+    NETWORK,
+    find_counterpart,
+    select_arms,
+)
 from testbed.analysis.verdicts.rules import mean_time
-from testbed.analysis.verdicts.selection import Arm, dissemination
+from testbed.analysis.verdicts.selection import Arm
 from testbed.records.tables import RunTables
 from testbed.reports.plots import _captions, _numbers, _style
 
@@ -27,7 +32,7 @@ TITLE = "half of the packets lost"
 NEEDS = "it needs push with and without 50% loss, such as the experiment half_the_packets_die"
 CLAIMS = ("C5",)
 LEVEL, LOSS = _style.LEVEL, 0.5
-_DOUBLES = (assume.FREE_TIMING, assume.ONE_PACKET, *assume.LOSS_RATIO_ONLY)
+_DOUBLES = (assume.ONE_PACKET, *NETWORK, assume.NEGLIGIBLE_DELAY)
 
 
 def fits(tables: Sequence[RunTables]) -> bool:
@@ -37,17 +42,19 @@ def fits(tables: Sequence[RunTables]) -> bool:
 
 
 def draw(tables: Sequence[RunTables]) -> Figure | None:
-    every = dissemination(tables, "push")
+    every = select_arms(tables, "push")
     arms = [arm for arm in every if _wanted(arm)]
     pairs = [
-        (arm, _like(arm, arms, loss_ratio=0.0)) for arm in arms if arm.conditions["loss_ratio"]
+        (arm, find_counterpart(arm, arms, loss_ratio=0.0))
+        for arm in arms
+        if arm.conditions["loss_ratio"]
     ]
     both = [(lossy, clean) for lossy, clean in pairs if clean and len(_sizes(lossy, clean)) > 1]
     if not both:
         return None
     lossy, clean = min(both, key=lambda pair: int(pair[0].conditions["fan_out"]))
     b = int(lossy.conditions["fan_out"])
-    doubled = _like(lossy, arms, fan_out=2 * b)
+    doubled = find_counterpart(lossy, arms, fan_out=2 * b)
     figure, axes = _style.canvas(width=7.8)
     entries = [(line(axes, lossy, 1, 0), f"fan-out {b}, 50% loss")]
     unmet = assume.unmet(_DOUBLES, clean.cells)
@@ -73,18 +80,12 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
     return figure
 
 
-def _like(arm: Arm, arms: Sequence[Arm], **conditions: Any) -> Arm | None:
-    """The arm that is like another except for these conditions, if there is one."""
-    alike = replace(arm, conditions={**arm.conditions, **conditions})
-    return next((other for other in arms if other.matches(alike)), None)
-
-
 def _sizes(one: Arm, other: Arm) -> set[int]:
     return {*one.sizes} & {*other.sizes}
 
 
 def _wanted(arm: Arm) -> bool:
-    halved = assume.UNIFORM_LOSS, assume.setting("loss_ratio", 0, LOSS)
+    halved = ADDED_LOSS, assume.setting("loss_ratio", 0, LOSS)
     return arm.meets(assume.KEEP_GOSSIPING, assume.NO_FAULTS, *halved) and measured(arm)
 
 

@@ -79,7 +79,7 @@ def _residue(cell: Conditions) -> float:
         assume.setting("protocol", "push"),
         assume.setting("retention", "infect_and_die"),
         *(assume.WITH_REPLACEMENT, assume.UNIFORM_LOSS, assume.WHOLE_MESSAGES),
-        *(assume.NO_DUPLICATES, assume.NO_QUEUES),
+        *(assume.NO_DUPLICATES, assume.SPARE_CAPACITY),
     )
     if cell.nodes > MOST_NODES["residue"] or not assume.hold(needs, [cell]):
         return math.nan

@@ -32,16 +32,18 @@ pytestmark = pytest.mark.long
 TIMES = {"C1", "C3", "C12"}
 """They say O(log N) on any network that connects all hosts without queues."""
 LOADS = {"C11", "C12", "C22", "backbone"}
+FACTORS = {"C5", "C6"}
+"""They compare runs on the same network."""
 BOUNDED = {"C3"}
 """Nothing that links do makes a host send more."""
 
 ON_LINKS: dict[str, tuple[dict[str, Any], set[str]]] = {
-    "between routers": ({"link_loss_ratio": 0.3}, TIMES | LOADS),
-    "core": ({"core": "loss_ratio=0.3"}, TIMES | LOADS),
-    "towards the core": ({"core_up": "loss_ratio=0.3"}, TIMES | LOADS),
-    "uplinks": ({"access_up": "loss_ratio=0.3"}, TIMES | LOADS),
-    "one link": ({"links": "h1 loss_ratio=0.4"}, TIMES | LOADS),
-    "classes": ({"host_classes": "50% loss_ratio=0.4"}, TIMES | LOADS),
+    "between routers": ({"link_loss_ratio": 0.3}, TIMES | LOADS | FACTORS),
+    "core": ({"core": "loss_ratio=0.3"}, TIMES | LOADS | FACTORS),
+    "towards the core": ({"core_up": "loss_ratio=0.3"}, TIMES | LOADS | FACTORS),
+    "uplinks": ({"access_up": "loss_ratio=0.3"}, TIMES | LOADS | FACTORS),
+    "one link": ({"links": "h1 loss_ratio=0.4"}, TIMES | LOADS | FACTORS),
+    "classes": ({"host_classes": "50% loss_ratio=0.4"}, TIMES | LOADS | FACTORS),
     "bursts": ({"access": "loss_ratio=0.3,burst_packets=20"}, BOUNDED),
     "corruption": ({"access": "corrupt_ratio=0.3"}, BOUNDED),
     "queues": ({"access": "delay_ms=1,queue_packets=1"}, BOUNDED),
@@ -125,7 +127,7 @@ def test_a_file_with_lossy_links_counts_like_the_parameter() -> None:
         lossy = replace(cell, parameters={**cell.parameters, "access_up": "loss_ratio=0.3"})
         return replace(cell, parameters={}, network=manifest_json.to_text(lossy.graph))
 
-    assert still_judged(depart) == TIMES | LOADS
+    assert still_judged(depart) == TIMES | LOADS | FACTORS
 
 
 @pytest.mark.parametrize("fault", FAULTS, ids=lambda fault: fault.kind)
@@ -222,7 +224,9 @@ def test_one_line_and_the_json_name_the_assumption(
     outcome = simulation.run(loaded, folder=tmp_path, progress=Progress(), seed=1, plots=False)
     outcome.show()
     shown = " ".join(capsys.readouterr().out.split())
-    assert shown.count("No verdict on C13: it assumes that nothing is lost (here: loss 10%).") == 1
+    assert (
+        shown.count("it assumes that nothing is lost (here: loss 10%); leave out loss_ratio") == 1
+    )
     assert [row["assumption"] for row in outcome.document()["verdicts"]] == ["nothing is lost"]
 
 

@@ -1,0 +1,137 @@
+"""What C5 and C6 share: their assumptions, and the reference for push on the runs' own network.
+
+Links may have losses and delays of their own. Both claims compare runs on the same network, with
+and without a further loss of 50%, or with half of the hosts dead.
+"""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Sequence
+from dataclasses import replace
+from typing import Any
+
+import numpy as np
+
+from testbed.analysis.queries.cell_conditions import Conditions, loss_in_words
+from testbed.analysis.stats import estimates
+from testbed.analysis.stats.estimates import Estimate
+from testbed.analysis.theory._network_time import infection_times
+from testbed.analysis.theory.target_laws import UNIFORM, Floats
+from testbed.analysis.verdicts import _predicted_time, _size_series, infection_curves, rules
+from testbed.analysis.verdicts import assumptions as assume
+from testbed.analysis.verdicts.selection import Arm, dissemination
+from testbed.analysis.verdicts.verdict import Finding
+from testbed.records.tables import RunTables
+
+
+def _loses_on_every_path(cell: Conditions) -> bool:
+    if not cell.loss_ratio or cell.uniform_loss == cell.loss_ratio:
+        return True
+    least = min(host.receive.loss_ratio for host in cell.graph.hosts)  # `links` can exempt a host
+    return cell.settings["loss"] == "end_to_end" and least >= cell.loss_ratio - 1e-9
+
+
+ADDED_LOSS = assume.Assumption(
+    "every path loses the share loss_ratio of its packets, besides the loss of its links",
+    _loses_on_every_path,
+    lambda cell: (
+        "loss = per_link" if cell.settings["loss"] == "per_link" else loss_in_words([cell])
+    ),
+)
+NETWORK = (
+    *(assume.CONNECTED, assume.NO_BURSTS, assume.NO_CORRUPTION, ADDED_LOSS),
+    *(assume.SPARE_CAPACITY, *_predicted_time.MODELLED),
+)
+"""The networks that the reference models."""
+PERIODS = np.arange(0.0, 80.0)
+"""The rounds at which the missing nodes of a run are counted."""
+
+
+def select_arms(tables: Sequence[RunTables], protocol: str) -> list[Arm]:
+    """The disseminations of a protocol. A network is one arm, also if its subnets vary with N."""
+    return _size_series.joined(dissemination(tables, protocol))
+
+
+def find_counterpart(arm: Arm, arms: Sequence[Arm], **changed: Any) -> Arm | None:
+    """The arm on the same network that differs only in the `changed` conditions."""
+    for other in arms:
+        wanted = {**arm.conditions, **changed, "subnets": other.conditions["subnets"]}
+        is_alike = other.matches(replace(arm, conditions=wanted), but=("network",))
+        if is_alike and share_network(arm, other):
+            return other
+    return None
+
+
+def uniform_choice(arm: Arm) -> dict[str, Any]:
+    """The conditions for the reference without a network. Subnets mean nothing to push."""
+    return {**arm.conditions, "subnets": 2}
+
+
+def expected_time(arm: Arm, nodes: int, crashed: int = 0) -> Estimate:
+    """The mean rounds until all living hosts have the multicast; nan if some never get it."""
+    if arm.meets(*assume.LOSS_RATIO_ONLY):
+        return rules.expected_time(nodes, uniform_choice(arm), crashed)
+    times = _draw_on_network(arm, nodes, crashed)[:, -1]
+    return estimates.mean(times) if np.isfinite(times).all() else Estimate(math.nan, math.nan)
+
+
+def expected_rounds_until(left: float, arm: Arm, nodes: int, crashed: int = 0) -> float:
+    """The rounds until `left` living hosts lack the multicast on average."""
+    if arm.meets(*assume.LOSS_RATIO_ONLY):
+        missing = rules.expected_missing(nodes, uniform_choice(arm), PERIODS, crashed)
+    else:
+        missing = infection_curves.missing(_draw_on_network(arm, nodes, crashed), PERIODS).mean(0)
+    return interpolate_rounds(left, missing)
+
+
+def interpolate_rounds(left: float, missing: Floats) -> float:
+    """The round at which `missing`, a mean for each of `PERIODS`, falls to `left`; nan if never."""
+    some = missing > 0
+    if not some.any():
+        return math.nan
+    return float(np.interp(-math.log(left), -np.log(missing[some]), PERIODS[some], right=math.nan))
+
+
+def _draw_on_network(arm: Arm, nodes: int, crashed: int) -> Floats:
+    round_s = float(arm.rows.loc[arm.rows["nodes"] == nodes, "round_s"].median())
+    choice = UNIFORM, int(arm.conditions["fan_out"]), bool(arm.conditions["replacement"])
+    runs = rules.reference_runs(nodes)
+    return infection_times(arm.cell(nodes).graph, *choice, round_s, runs, crashed)
+
+
+def share_network(one: Arm, other: Arm) -> bool:
+    """Whether two arms ran on the same network, apart from `loss_ratio`. The text of a network from
+    a file includes that loss, so the texts cannot be compared."""
+    pairs = [(a, b) for a in one.cells for b in other.cells if a.nodes == b.nodes]
+    return all(
+        (a.subnet_sizes, a.delay_ms) == (b.subnet_sizes, b.delay_ms)
+        and np.allclose(
+            np.subtract(1, a.path_loss) * (1 - b.loss_ratio),
+            np.subtract(1, b.path_loss) * (1 - a.loss_ratio),
+        )
+        for a, b in pairs
+        if a.network != b.network
+    )
+
+
+def skip_if_network_dominates(finding: Finding, arm: Arm) -> Finding:
+    """Skips a factor if the network puts the reference's own factor outside the margin.
+
+    Loss and dead hosts lengthen the wait for a message, but not its way. So with long delays, the
+    factor is smaller than the lecture's although the protocol is right. Very unequal losses move
+    it, too: the last host is then always the same, unless it is dead.
+    """
+    predicted, margin = finding.predicted, finding.margin
+    if margin is None or not isinstance(predicted, float) or math.isnan(predicted):
+        return finding
+    if margin.low < predicted < margin.high:
+        return finding
+    measured = f", and the runs {finding.measured.value:.2f}" if finding.measured else ""
+    factors = f"On this network theory gives the factor {predicted:.2f}{measured}"
+    for assumption in (assume.NEGLIGIBLE_DELAY, assume.UNIFORM_LOSS):
+        for cell in arm.cells:
+            if not assumption.holds(cell):
+                reason = f"it {assumption.failure(cell)}. {factors}; {assumption.remedy(cell)}"
+                return replace(finding, skipped=reason.rstrip("; "), assumption=assumption.text)
+    return finding

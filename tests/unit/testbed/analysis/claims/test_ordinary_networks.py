@@ -1,0 +1,123 @@
+"""Unequal losses, delays and unused rates are no obstacle to a verdict; a real one is named."""
+
+from __future__ import annotations
+
+import math
+from pathlib import Path
+
+import numpy as np
+import pytest
+
+from testbed.analysis import claims
+from testbed.analysis.queries import cell_conditions
+from testbed.analysis.queries.cell_conditions import Conditions
+from testbed.analysis.stats import estimates
+from testbed.analysis.theory._network_time import infection_times
+from testbed.analysis.theory.target_laws import UNIFORM
+from testbed.analysis.verdicts import assumptions as assume
+from testbed.analysis.verdicts.verdict import NOT_RUN, VERIFIED
+from testbed.simulator.oracles import reference
+from tests.unit.testbed.analysis.claims.test_assumptions import simulated, verdicts
+from topologies import catalog
+
+CAMPUS = "source,target,loss_ratio\ntop,west,0.3\ntop,east,0.02\neast,lab,0.1\n"
+LOSS = ("half_the_packets_die", "nodes=16,32", "fan_out=2", "round_s=0.3")
+
+
+def network(folder: Path, text: str) -> tuple[str, ...]:
+    (folder / "campus.csv").write_text(text)
+    return f"topology={folder / 'campus.csv'}", "weights=*=1,top=0"
+
+
+def rows_of(claim, *tables):
+    return {row.part: row for row in claims.decide_claims(claims.load(claim).judge(tables, {}))}
+
+
+def test_both_references_agree_if_half_of_the_hosts_are_dead():
+    ours = infection_times(catalog.build("two_subnets", hosts=16), UNIFORM, 2, True, 1.0, 2000, 8)
+    theirs = reference.sample(16, 2, runs=2000, replacement=True, crashed=8).rounds_to_all
+    assert ours.shape == (2000, 8) and np.all(ours[:, 0] == 0)
+    a, b = estimates.mean(ours[:, -1]), estimates.mean(theirs)
+    assert abs(a.value - b.value) < 4 * math.hypot(a.se, b.se)
+
+
+@pytest.mark.long
+def test_loss_and_dead_hosts_are_judged_on_a_file_with_unequal_losses(tmp_path):
+    campus = network(tmp_path, CAMPUS)
+    lossy = simulated(tmp_path, *LOSS, *campus, repeats=400)
+    dead = simulated(tmp_path, "half_the_nodes_die", "nodes=32", *campus, repeats=400)
+    failures = rows_of("C6", lossy, dead)
+    halved = failures["half the group"]  # 1.05 is too near its margin for so few runs
+    assert halved.low < halved.predicted < halved.high
+    for row in (rows_of("C5", lossy)["same reliability"], failures["same reliability"]):
+        assert row.verdict == VERIFIED and row.conditions["topology"] == "campus"
+        assert row.measured == pytest.approx(row.predicted, rel=0.1)
+
+
+@pytest.mark.long
+def test_long_delays_do_not_refute_the_factor_of_two(tmp_path):
+    tables = simulated(tmp_path, *LOSS, "access_delay_ms=600", repeats=60)
+    row = rows_of("C5", tables)["same reliability"]
+    assert row.verdict == NOT_RUN and row.predicted < 1.5
+    assert row.reasons[0].endswith("; leave out access_delay_ms")
+
+
+def test_a_cut_network_gets_the_name_of_its_dead_link(tmp_path):
+    cut = network(tmp_path, "source,target,loss_ratio\ntop,west,1\ntop,east,0\n")
+    tables = simulated(tmp_path, "half_the_packets_die", "nodes=4", "fan_out=2", *cut, repeats=1)
+    (row,) = rows_of("C5", tables).values()
+    assert row.verdict == NOT_RUN and "100% loss on the link top-west" in row.reasons[0]
+
+
+@pytest.mark.parametrize(
+    ("access", "remedy"),
+    [
+        ("rate_mbit=100,queue_packets=1000", None),
+        ("rate_mbit=0.005", "remove rate_mbit from access"),
+        ("rate_mbit=100,queue_packets=1", "remove queue_packets from access"),
+    ],
+)
+def test_only_a_limit_that_runs_come_near_prevents_a_verdict(tmp_path, access, remedy):
+    settings = "protocol=push", "nodes=8", "rounds=20", f"access={access}"
+    (cell,) = cell_conditions.of(simulated(tmp_path, "core_load", *settings)).values()
+    assert assume.hold(assume.SATURATED, [cell]) == (remedy is None)
+    assert remedy is None or assume.SPARE_CAPACITY.remedy(cell) == remedy
+
+
+def test_the_use_of_a_link_is_that_of_its_sends(tmp_path):
+    settings = "protocol=push", "nodes=8", "rounds=20", "round_s=0.5", "access_up=rate_mbit=0.1"
+    tables = simulated(tmp_path, "core_load", *settings)
+    frame_bytes = tables.events.query("event == 'send'")["bytes"].max() + 42
+    (cell,) = cell_conditions.of(tables).values()
+    assert cell.link_use.transmission_ms == pytest.approx(8 * frame_bytes / 100)
+    assert cell.link_use.busy_ratio == pytest.approx(2 * 8 * frame_bytes / 100 / 500)
+
+
+@pytest.mark.parametrize(
+    ("assumption", "given", "remedy"),
+    [
+        (assume.NO_LOSS, {"loss_ratio": 0.2}, "leave out loss_ratio"),
+        (assume.CONNECTED, {"parameters": {"link_loss_ratio": 1.0}}, "leave out link_loss_ratio"),
+        (
+            assume.NEGLIGIBLE_DELAY,
+            {"parameters": {"core_delay_ms": 50.0, "access": "delay_ms=30"}},
+            "leave out core_delay_ms and remove delay_ms from access",
+        ),
+        (
+            assume.NO_CORRUPTION,
+            {"loss_ratio": 0.2, "parameters": {"core": "corrupt_ratio=0.1"}},
+            "remove corrupt_ratio from core",
+        ),
+    ],
+)
+def test_a_failed_assumption_names_the_setting_to_remove(assumption, given, remedy):
+    cell = Conditions(nodes=8, **given)
+    assert not assumption.holds(cell) and assumption.remedy(cell) == remedy
+
+
+@pytest.mark.long
+def test_a_subnet_of_one_host_passes_the_check_of_targets(tmp_path):
+    star = "topology=star", "subnets=3", "hosts_per_subnet=[[3,2,1]]"
+    tables = simulated(tmp_path, "core_load", "protocol=topology_aware", "rounds=400", *star)
+    (check,) = (row for row in verdicts("C12", tables) if row.part == "check: targets")
+    assert check.verdict == VERIFIED
