@@ -53,6 +53,7 @@ def prepared(sshd: Path, folder: Path, script: str, settings: str = "") -> Machi
     machine.known()
     os.environ["HOME"] = str(machine.here)
     os.environ.pop(connection.AGENT, None)
+    os.environ.pop("XDG_CONFIG_HOME", None)
     subprocess.run(["sh", "-ec", FUNCTIONS + script], cwd=machine.here / ".ssh", check=True)
     return machine
 
@@ -62,6 +63,30 @@ def test_the_testbed_logs_in_where_ssh_does(sshd: Path, tmp_path: Path, name: st
     prepared(sshd, tmp_path, SET_UPS[name])
     with connection.connect(LAB1) as connected:
         assert connected.ask("look")["jobs"] == []
+
+
+@pytest.mark.parametrize("name", ["certificate", "pattern"])
+def test_paramiko_fails_only_the_first_login(sshd: Path, tmp_path: Path, name: str) -> None:
+    machine = prepared(sshd, tmp_path, SET_UPS[name], "LogLevel VERBOSE")
+    for _ in range(3):
+        connection.connect(LAB1).close()
+    log = (machine.folder / "sshd.log").read_text()
+    assert (log.count("Connection from"), log.count("Accepted publickey")) == (4, 3)
+
+
+@pytest.mark.parametrize(
+    ("change", "cause"),
+    [
+        (f"{OTHER_KEY}; say StrictHostKeyChecking no", "has changed"),
+        ("rm known_hosts", "unknown key, ssh-ed25519 SHA256:"),
+    ],
+)
+def test_host_keys_are_checked_where_ssh_comes_first(sshd, tmp_path, change, cause) -> None:
+    machine = prepared(sshd, tmp_path, SET_UPS["certificate"])
+    connection.connect(LAB1).close()
+    subprocess.run(["sh", "-ec", FUNCTIONS + change], cwd=machine.here / ".ssh", check=True)
+    with pytest.raises(UnreachableError, match=cause):
+        connection.connect(LAB1)
 
 
 def test_a_machine_may_ask_for_two_keys(sshd: Path, tmp_path: Path) -> None:

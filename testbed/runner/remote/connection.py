@@ -9,6 +9,7 @@ The machine must show the host key that a file of known hosts has for it. For an
 
 If the user's ssh keeps a connection to the machine open, that one is used, as ssh does. Otherwise
 paramiko logs in. If it cannot, ssh itself does, and has the last word on the cause of a failure.
+Where that has worked, ssh comes first from then on.
 """
 
 from __future__ import annotations
@@ -31,7 +32,8 @@ from typing import Any
 
 import paramiko
 
-from testbed.runner.remote import _login_errors, ssh_endpoint
+from testbed.records import atomic_files
+from testbed.runner.remote import _login_errors, _login_memory, ssh_endpoint
 from testbed.runner.remote._private_master import LoginError, PrivateMaster
 from testbed.runner.remote.control_master import Master
 from testbed.runner.remote.errors import LostError, RemoteError, UnreachableError
@@ -231,14 +233,30 @@ def connect(machine: Machine, trust: Trust | None = None) -> Connection:
 def _log_in(machine: Machine, options: dict[str, Any]) -> Any:
     """paramiko's client, or else a master of ssh. A key is unknown only if ssh agrees, because ssh
     understands more lines of known hosts."""
+    host, port = options.get("hostname", machine.host), options.get("port", PORT)
+    account = f"{options.get('user', '')}@{host}:{port}"
+    target = _as_arguments(options) if machine.vagrant else _address(machine)
+    ssh_failure = None
+    if _login_memory.needs_ssh(account) and shutil.which("ssh"):
+        try:
+            return PrivateMaster(target, options, accept_new=_checks_no_keys(options))
+        except LoginError as error:
+            ssh_failure = error
     try:
-        return _by_paramiko(machine, options)
-    except _ParamikoError as error:
+        client = _by_paramiko(machine, options)
+    except _ParamikoError as failure:
         if not shutil.which("ssh"):
             raise
-        failure = error
+        if ssh_failure and not _login_errors.UNKNOWN_KEY.search(str(ssh_failure)):
+            raise ssh_failure from failure
+        client = _log_in_by_ssh(target, options, failure)
+    _login_memory.remember(account, by_ssh=isinstance(client, Master))
+    return client
+
+
+def _log_in_by_ssh(target: list[str], options: dict[str, Any], failure: _ParamikoError) -> Master:
+    """Logs in after this failure of paramiko."""
     accept_new = _accepts_new(options) and not isinstance(failure, _ChangedKeyError)
-    target = _as_arguments(options) if machine.vagrant else _address(machine)
     try:
         return PrivateMaster(target, options, accept_new)
     except LoginError as error:
@@ -265,8 +283,7 @@ def _by_paramiko(machine: Machine, options: dict[str, Any]) -> Any:
         os.environ[AGENT] = _agent(options)
         files = _known_hosts(options)
         revoked = _load_hosts(client, [*files, *map(Path, _words(options, "globalknownhostsfile"))])
-        unchecked = _accepts_new(options) and files == [Path(os.devnull)]  # as Vagrant says
-        client.set_missing_host_key_policy(_Policy(machine, unchecked, revoked))
+        client.set_missing_host_key_policy(_Policy(machine, _checks_no_keys(options), revoked))
         if reached := _proxy(options, host, port):
             on_failure.callback(reached.process.terminate)
         elif alias:
@@ -319,6 +336,11 @@ def _accepts_new(options: dict[str, Any]) -> bool:
     return options.get("stricthostkeychecking") in _ACCEPTS_NEW
 
 
+def _checks_no_keys(options: dict[str, Any]) -> bool:
+    """Whether any host key is accepted and none is kept, as in Vagrant's settings."""
+    return _accepts_new(options) and _known_hosts(options) == [Path(os.devnull)]
+
+
 def _known_hosts(options: dict[str, Any]) -> list[Path]:
     """The user's files of known hosts. New keys belong into the first one."""
     names = _words(options, "userknownhostsfile") or ["~/.ssh/known_hosts"]
@@ -327,10 +349,13 @@ def _known_hosts(options: dict[str, Any]) -> list[Path]:
 
 def _remember(file: Path, line: str) -> None:
     try:
+        new = [path for path in (file, *file.parents) if not path.exists()]
         file.parent.mkdir(mode=0o700, parents=True, exist_ok=True)
         with open(file, "ab") as lines:
             cut = lines.tell() and not file.read_bytes().endswith(b"\n")
             lines.write((f"\n{line}" if cut else line).encode())
+        for path in new:
+            atomic_files.chown_to_sudo_user(path)
     except OSError as error:
         raise _ParamikoError(f"{file}: {error.strerror}; make it writable for the key") from error
 

@@ -1,0 +1,41 @@
+"""Remembers the accounts where only OpenSSH's ssh could log in.
+
+A failed attempt of paramiko in every command would get the user's address blocked: by sshd 9.8 and
+later (`PerSourcePenalties`), or by fail2ban. The file is apart from the list of machines, which
+older versions read, too.
+"""
+
+from __future__ import annotations
+
+from contextlib import suppress
+from pathlib import Path
+
+import click
+
+from testbed.errors import TestbedError
+from testbed.records import atomic_files
+
+
+def needs_ssh(account: str) -> bool:
+    return account in _read()
+
+
+def remember(account: str, *, by_ssh: bool) -> None:
+    """Notes which client has logged in. The login counts even if the file cannot be written."""
+    before = _read()
+    after = before | {account} if by_ssh else before - {account}
+    if after != before:
+        with suppress(OSError, UnicodeError, TestbedError):
+            atomic_files.make(_locate().parent)
+            atomic_files.write_atomically(_locate(), "".join(f"{a}\n" for a in sorted(after)))
+
+
+def _read() -> set[str]:
+    try:
+        return set(_locate().read_text("utf-8", "replace").splitlines())
+    except OSError:
+        return set()
+
+
+def _locate() -> Path:
+    return Path(click.get_app_dir("gossip-testbed")) / "needs_ssh.txt"
