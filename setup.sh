@@ -13,6 +13,7 @@ set -eu
 
 PATH="${PATH:-/usr/local/bin:/usr/bin:/bin}:/usr/sbin:/sbin" # a plain user's lacks nft and tc
 export PATH PIP_DISABLE_PIP_VERSION_CHECK=1
+[ -z "${SUDO_UID:-}" ] || export PYTHONDONTWRITEBYTECODE=1 # root runs the user's Python, too
 root=$(CDPATH='' cd -- "$(dirname -- "$0")" && pwd -P)
 cd -- "$root"
 
@@ -234,10 +235,11 @@ apt_install() {
     apt_get install -y --no-install-recommends "$@"
 }
 
-# sudo reports each attempt of a user without rights. So once .venv is ready, only the members of the
-# administrators' groups are asked again.
+# sudo reports each command of a user without rights, but not a question with -l. So once .venv is
+# ready, it is used only if it needs no password, or for a member of the administrators' groups.
 may_ask_sudo() {
     is_ready || return 0
+    ! sudo -n -l env true >/dev/null 2>&1 || return 0
     for group in $(id -Gn 2>/dev/null); do
         case $group in sudo | admin | wheel) return 0 ;; esac
     done

@@ -72,8 +72,9 @@ def _recorded(repository: Path) -> list[str]:
 def _git(repository: Path, *arguments: str) -> str | None:
     """The output of git; None if it is missing or refuses."""
     # Under sudo, the clone belongs to another user. git refuses such a clone unless it is declared
-    # safe.
-    command = ["git", "-c", f"safe.directory={repository}", "-C", str(repository), *arguments]
+    # safe. With optional locks, `status` would write a new index, which root would own.
+    options = ["--no-optional-locks", "-c", f"safe.directory={repository}"]
+    command = ["git", *options, "-C", str(repository), *arguments]
     try:
         done = subprocess.run(command, capture_output=True, text=True, timeout=10, check=False)
     except (OSError, subprocess.TimeoutExpired):

@@ -7,12 +7,10 @@ import shutil
 import subprocess
 import sys
 
+from testbed import _sudo_command
 from testbed.cli.exits import say
 from testbed.emulator import lab
 from testbed.emulator.lab import refusals
-
-_KEPT = ("TESTBED_", "PYTHONPATH", "NO_COLOR", "COLUMNS")
-"""How the names of the variables begin that the command needs. sudo would remove them."""
 
 
 def restart_if_apparmor_refuses() -> None:
@@ -24,8 +22,7 @@ def restart_if_apparmor_refuses() -> None:
     # A wrong password must not end the command, so sudo asks for it first.
     if subprocess.run(["sudo", "env", "true"], check=False).returncode:
         return
-    kept = [f"{name}={value}" for name, value in os.environ.items() if name.startswith(_KEPT)]
-    # Root must leave no compiled files in the user's folders.
-    caches = ["PYTHONDONTWRITEBYTECODE=1", "NUMBA_CACHE_DIR=/var/cache/gossip-testbed"]
+    kept = _sudo_command.list_kept_variables()
+    kept += [f"{name}={os.environ[name]}" for name in ("NO_COLOR", "COLUMNS") if name in os.environ]
     command = [sys.executable, "-P", "-m", "testbed", *sys.argv[1:]]
-    os.execvp("sudo", ["sudo", "env", *kept, *caches, *command])
+    os.execvp("sudo", ["sudo", "env", *kept, *command])

@@ -16,6 +16,7 @@ from itertools import chain
 
 import click
 
+from testbed import _sudo_command
 from testbed.cli._help import keep_words_whole
 from testbed.cli.commands.check import check
 from testbed.cli.commands.compare import compare
@@ -107,7 +108,8 @@ def main(arguments: Sequence[str] | None = None) -> int:
 
     complete_environment()
     given = None if arguments is None else list(arguments)
-    with warnings.catch_warnings():
+    words = sys.argv[1:] if given is None else given
+    with warnings.catch_warnings(), _sudo_command.running_command(words):
         warnings.showwarning = partial(say_warning, warnings.showwarning)
         return catch_user_errors(
             lambda: cli.main(given, prog_name="testbed", standalone_mode=False)

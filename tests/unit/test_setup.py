@@ -412,7 +412,15 @@ def test_only_administrators_meet_sudo_again(user: Clone, group: str, calls: lis
     user.program("sudo", LOGS + "exit 1\n")
     user.setup()
     assert "packages missing" in user.setup().stderr
-    assert user.done() == calls
+    assert user.done() == ["sudo -n -l env true", *calls]
+
+
+def test_sudo_without_a_password_needs_no_group(user: Clone) -> None:
+    user.program("id", '#!/bin/sh\n[ "$1" = -u ] && echo 1000 || echo vagrant\n')
+    user.program("sudo", LOGS)
+    user.setup()
+    assert "packages missing" not in user.setup().stderr
+    assert user.done()[-1].endswith("--no-install-recommends mininet nftables")
 
 
 def test_a_named_python_that_does_not_exist_is_an_error(clone: Clone) -> None:

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import os
 import platform
+import shlex
 import shutil
 import sys
 from collections.abc import Sequence
@@ -16,7 +17,7 @@ from typing import Any
 
 import click
 
-from testbed import machine
+from testbed import _sudo_command, machine
 from testbed.cli.exits import print_json
 from testbed.cli.options import as_json
 from testbed.emulator import lab
@@ -34,6 +35,8 @@ WHOLE = (BY_LOSS, BY_DELAY, "faults", "IP multicast")
 
 FORMER = {"IP multicast": "IP_MROUTE"}
 """The former name of each renamed check. Programs may look for it in the JSON document."""
+
+_PRIVATE_WORLD = "private world"
 
 
 @click.command()
@@ -101,6 +104,14 @@ def show(checks: Sequence[Check]) -> None:
 
 def summary(checks: Sequence[Check]) -> str:
     """Which validations work here."""
+    refusal = next((c.found for c in checks if c.name == _PRIVATE_WORLD and not c.ok), "")
+    if "only for root" in refusal:
+        under_sudo = f"sudo {shlex.join(_sudo_command.spell_testbed())}"
+        validate = "testbed validate --sudo" if "AppArmor" in refusal else f"{under_sudo} validate"
+        return (
+            f"Hosts need root here, and work with sudo. For the main job, type: {validate}\n"
+            f"Begin other commands on hosts with: {under_sudo}"
+        )
     if not works(checks):
         return "The main job, testbed validate, does not work here on hosts, only by simulation."
     missing = [check.name for check in checks if check.name in WHOLE and not check.ok]
@@ -115,8 +126,8 @@ def summary(checks: Sequence[Check]) -> str:
 def _private_world(problem: str | None) -> Check:
     detail, remedy = "root" if os.geteuid() == 0 else "user namespaces", ""
     if problem is not None:
-        detail, remedy = split_remedy(problem)
-    return Check("private world", "every run", True, problem is None, detail, remedy, NO_HOSTS)
+        detail, remedy = split_remedy(problem.partition(": sudo ")[0])  # not `sudo testbed doctor`
+    return Check(_PRIVATE_WORLD, "every run", True, problem is None, detail, remedy, NO_HOSTS)
 
 
 def _linux() -> Check:

@@ -23,6 +23,7 @@ from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import Any
 
+from testbed import _sudo_command
 from testbed.emulator.kernel import namespaces
 from testbed.emulator.lab import init_process, parent_watch, refusals
 from testbed.emulator.lab.init_process import FORWARDED, Message
@@ -154,7 +155,7 @@ class Supervisor:
                 _write_maps(self._child)
             except OSError as error:
                 text = refusals.explain("maps", error.errno or 0, str(error))
-                self._failure = LabRefused(text)
+                self._failure = LabRefused(_sudo_command.append_to(text))
                 self._channel.shutdown(socket.SHUT_WR)
             else:
                 self._go()
@@ -162,7 +163,9 @@ class Supervisor:
             self._go()
         elif kind == Message.FAILED:
             step, number, text = value
-            self._failure = LabRefused(refusals.explain(step, number, text))
+            self._failure = LabRefused(
+                _sudo_command.append_to(refusals.explain(step, number, text))
+            )
         elif kind == Message.STATUS:
             self._status = value
 
