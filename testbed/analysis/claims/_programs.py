@@ -23,8 +23,9 @@ from testbed.analysis.claims import (
 )
 from testbed.analysis.queries import _added_load, _costs, cell_conditions, program_runs
 from testbed.analysis.stats import estimates
+from testbed.analysis.stats._growth import LINEAR, Growth
+from testbed.analysis.verdicts import _predicted_load, rules, selection
 from testbed.analysis.verdicts import assumptions as assume
-from testbed.analysis.verdicts import rules, selection
 from testbed.analysis.verdicts.claim import Claim
 from testbed.analysis.verdicts.selection import Arm
 from testbed.analysis.verdicts.verdict import Finding
@@ -106,18 +107,21 @@ def _load(tables: Sequence[RunTables], program: str) -> list[Finding]:
         blocks = list(arm.blocks(least=2))
         if not by_rate:
             blocks = [*dict.fromkeys(_without_total(tables, whole)), *blocks]
+        loads = {} if blocks else {n: estimates.mean(arm.values(metric, n)) for n in arm.sizes}
+        growth = Growth(loads)
+        shown = growth.describe("the core's load") if growth.has_enough_sizes else ""
         if len(arm.sizes) < rules.LEAST_SIZES:
             blocks.append(f"sizes {arm.sizes}: needs {rules.LEAST_SIZES} or more")
         if blocks:
-            findings.append(claim.finding("form", arm, blocks=tuple(blocks)))
+            findings.append(claim.finding("form", arm, blocks=tuple(blocks), shown=shown))
             continue
-        loads = {n: estimates.mean(arm.values(metric, n)) for n in arm.sizes}
-        measured = estimates.exponent(list(loads), list(loads.values()))
         finding = claim.finding(
             "form",
             arm,
             predicted=1.0,
-            measured=measured,
+            measured=growth.exponent,
+            shown=shown,
+            doubts=() if growth.law == LINEAR else (_predicted_load.NOT_LINEAR,),
             unit=f"exponent of packets per {unit} in N",
             notes=(", ".join(f"N={n}: {load.value:.1f}" for n, load in loads.items()),),
         )

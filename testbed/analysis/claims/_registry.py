@@ -13,7 +13,7 @@ from types import ModuleType
 import numpy as np
 
 from testbed.analysis.queries import program_runs
-from testbed.analysis.verdicts import target_check, verdict
+from testbed.analysis.verdicts import _larger_sizes, target_check, verdict
 from testbed.analysis.verdicts.claim import ALL, Claim
 from testbed.analysis.verdicts.model_samples import ModelSampler
 from testbed.analysis.verdicts.user_protocols import failures, unchecked
@@ -57,7 +57,10 @@ def experiments(tables: Sequence[RunTables] = ()) -> dict[str, tuple[str, ...]]:
 
 
 def _experiments_of(claim: Claim, tables: Sequence[RunTables]) -> tuple[str, ...]:
-    """The claim's own experiments, and its baseline if their undisturbed cells were left out."""
+    """The claim's own experiments and their larger sizes, or its baseline if their undisturbed
+    cells were left out."""
+    if claim.id in _larger_sizes.CLAIMS and len(_larger_sizes.without(tables)) < len(tables):
+        return (*claim.experiments, _larger_sizes.EXPERIMENT)
     undisturbed = {
         _experiment(each)
         for each in tables
@@ -142,7 +145,7 @@ def on_runs(
         else:
             protocols = [str(each.conditions["protocol"]) for each in findings if each.runs]
             checked = target_check.assess(claim, own, protocols)
-        findings = target_check.with_target_checks(findings, checked)
+        findings = _with_target_checks(claim, findings, checked, users(own))
     if mine := [each for each in findings if each.conditions.get("protocol") in users(own)]:
         # All other checks compare agents and network with a model of the claim's own protocol.
         asked = [each for each in mine if not each.check or each.part == target_check.CHECK]
@@ -162,6 +165,28 @@ def on_runs(
             for f in findings
         ]
     return findings
+
+
+def _with_target_checks(
+    claim: Claim,
+    findings: Sequence[verdict.Finding],
+    checks: Sequence[verdict.Finding],
+    own: Collection[str],
+) -> list[verdict.Finding]:
+    """Adds the checks and their doubts. The growth under a user's protocol is judged without them,
+    as far as `Part.any_targets` and `Part.set_by_targets` say."""
+    other_constant = {
+        each.conditions.get("protocol")
+        for each in findings
+        if each.part in claim.parts and claim.parts[each.part].set_by_targets
+        if each.p_refute <= verdict.ALPHA / target_check.SURE
+    }
+    doubted = target_check.with_target_checks(findings, checks)
+    for place, each in enumerate(findings):
+        protocol, part = each.conditions.get("protocol"), claim.parts.get(each.part)
+        if protocol in own and (protocol in other_constant or (part and part.any_targets)):
+            doubted[place] = each
+    return doubted
 
 
 def _with_assumptions_once(findings: list[verdict.Finding]) -> list[verdict.Finding]:

@@ -14,6 +14,7 @@ from typing import Any
 
 from testbed.analysis import metrics
 from testbed.analysis.stats import estimates
+from testbed.analysis.stats._growth import Growth
 from testbed.analysis.stats.estimates import Estimate, Interval
 from testbed.analysis.verdicts import assumptions as assume
 from testbed.analysis.verdicts import rules, selection
@@ -129,9 +130,8 @@ def _blocks(arm: Arm) -> tuple[str, ...]:
     return blocks
 
 
-def _growth(arm: Arm) -> Estimate:
-    means = [rules.mean_of(arm, "busiest_node", n) for n in arm.sizes]
-    return estimates.exponent(arm.sizes, means)
+def _growth(arm: Arm) -> Growth:
+    return Growth({n: rules.mean_of(arm, "busiest_node", n) for n in arm.sizes})
 
 
 def assess_load(part: str, arm: Arm, rows: Sequence[Mapping[str, Any]] = ()) -> Finding:
@@ -142,7 +142,8 @@ def assess_load(part: str, arm: Arm, rows: Sequence[Mapping[str, Any]] = ()) -> 
         part,
         arm,
         predicted=predict({"sizes": arm.sizes})[part],
-        measured=_growth(arm),
+        measured=_growth(arm).exponent,
+        shown=_growth(arm).describe(f"the load of {arm.protocol}'s busiest host"),
         unit="exponent in N of the datagrams of the busiest node for a multicast",
         notes=(each,),
         details=tuple(rows),
@@ -177,11 +178,11 @@ def _arrives(arm: Arm) -> Finding:
 
 def _row(arm: Arm) -> dict[str, Any]:
     """One protocol of the comparison."""
-    low, high = _growth(arm).interval(LEVEL)
+    low, high = _growth(arm).exponent.interval(LEVEL)
     largest = max(arm.sizes)
     return {
         "protocol": arm.protocol,
-        "exponent": _growth(arm).value,
+        "exponent": _growth(arm).exponent.value,
         "low": low,
         "high": high,
         "busiest": float(arm.values("busiest_node", largest).mean()),

@@ -138,7 +138,7 @@ def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Find
 def assess(form: str, arm: Arm) -> list[Finding]:
     """The findings on one form of gossip: push, pull or push_pull."""
     predicted = predict({"protocol": form, "sizes": arm.sizes})
-    grown = rules.log_growth(arm, HALF)
+    grown = rules.log_growth(arm, HALF, subject=f"{arm.protocol}'s time to half of the hosts")
     times = {n: arm.values(HALF, n) for n in arm.sizes}
     findings = [
         CLAIM.finding(

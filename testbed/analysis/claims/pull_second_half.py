@@ -184,7 +184,7 @@ def _form(engines: ModelSampler) -> Finding:
     tails = {n: _tail(engines, RUNS, n, "pull") for n in SIZES}
     lead = _lead(tails)
     stated = conditions("pull", sizes=list(SIZES))
-    doubt = f"log log N beats log N by dAIC {lead:.1f} only, not {rules.DELTA_AIC:g}"
+    doubt = "these runs do not tell log log N from log N"
     return CLAIM.modelled(
         FORM,
         stated,

@@ -1,7 +1,8 @@
 """C1: push gossip reaches everyone in O(log N) rounds.
 
 At the sizes that can be emulated, log N looks like a power of N with an exponent of 0.24..0.35. So
-the rule demands an exponent below 0.4, and that log N fits better than sqrt N.
+the rule demands an exponent below 0.4, that log N fits the means, and that it fits better than
+sqrt N. A default validation simulates larger groups, in which log N must also beat N^(1/4).
 
 Emulated agents run in `free` timing, for which there is no formula. So the claim has two checks.
 One compares the number of messages until the last infection with the coupon collector's count,
@@ -18,12 +19,14 @@ from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from typing import Any
 
-from testbed.analysis.stats import estimates, growth_fit
+from testbed.analysis.stats import estimates
+from testbed.analysis.stats._growth import Growth
 from testbed.analysis.stats.estimates import Estimate, Interval
 from testbed.analysis.theory import coupon_collector, target_laws
 from testbed.analysis.verdicts import (
+    _larger_sizes,
+    _log_law,
     _predicted_time,
-    _size_series,
     rules,
     target_check,
     user_protocols,
@@ -31,7 +34,7 @@ from testbed.analysis.verdicts import (
 from testbed.analysis.verdicts import assumptions as assume
 from testbed.analysis.verdicts.claim import Claim, Part
 from testbed.analysis.verdicts.model_samples import ModelSampler, conditions
-from testbed.analysis.verdicts.selection import Arm, dissemination
+from testbed.analysis.verdicts.selection import Arm
 from testbed.analysis.verdicts.verdict import ALPHA, Finding
 from testbed.records.tables import RunTables
 
@@ -66,14 +69,16 @@ CLAIM = Claim(
             margin=Interval(-math.inf, rules.EXPONENT_SUPPORTS),
             reason="exponent of the time T in N. log N has the exponent 0.24 over 8..1024 "
             "nodes, sqrt N has 0.5. Above 0.5 the claim is refuted; between 0.4 and 0.5 it is "
-            "inconclusive. These sizes cannot tell log N from N^0.25. On other networks than two "
-            "equal subnets, both bounds rise by as much as the reference's exponent does",
+            "inconclusive. log N must also fit: the mean of the largest size lies at most 3% above "
+            "a + b ln N through the smaller sizes, or chance explains that, and surely less than "
+            "15%. The verdict names the laws that its sizes cannot rule out. On other networks "
+            "than two equal subnets, both bounds rise by as much as the reference's exponent does",
             plot="dissemination_time",
         ),
         LARGE: Part(
             margin=Interval(0.95, 1.05),
             reason="rounds for each unit of ln N from 16 to 2^20 nodes, over 1/ln(1+b) + 1/b. "
-            "These sizes tell log N from all other laws that are tried, such as N^0.25 and log^2 N",
+            "These sizes tell log N from all laws that are tried, such as N^(1/4) and log^2 N",
         ),
         SENDS: Part(
             requires=assume.LOSS_RATIO_ONLY,
@@ -98,7 +103,8 @@ CLAIM = Claim(
     "0.5, at the family's level",
     evidence=("emulated", "simulated"),
     estimator="log-log slope of the mean number of rounds over the sizes, unweighted; share of "
-    "the runs that reach every node; Akaike's criterion between laws fitted to the runs",
+    "the runs that reach every node; excess of the largest size over log N; Akaike's criterion "
+    "between laws fitted to the runs",
     expect=(
         "b = 1: log2 N + ln N periods in synchronous rounds, nearly 2 ln N in free timing; any "
         "b: 1/ln(1+b) + 1/b for each unit of ln N in synchronous rounds",
@@ -131,7 +137,7 @@ def reference_time(nodes: int, conditions: Mapping[str, Any]) -> Estimate:
 
 def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Finding]:
     protocol = stand_in.get(PROTOCOL, PROTOCOL)
-    arms = _size_series.joined(dissemination(tables, protocol))
+    arms = _larger_sizes.series(CLAIM, FORM, tables, protocol)
     if protocol in user_protocols.protocols(tables):
         return CLAIM.each(arms, lambda arm: growth_of(user_protocols.like_push(arm)))
     return CLAIM.each(arms, assess) or CLAIM.not_run(FORM, because=f"no run of {protocol}")
@@ -142,9 +148,8 @@ def model(engines: ModelSampler) -> list[Finding]:
     times = {
         n: estimates.mean(engines.rounds(runs, nodes=n).rounds_to_all) for n, runs in SIZES.items()
     }
-    laws = growth_fit.fit(list(times), list(times.values()))
-    lead = min(laws[law].aic for law in rules.RIVALS) - laws["log N"].aic
-    doubt = f"log N beats the next law by dAIC {lead:.1f} only, not {rules.DELTA_AIC:g}"
+    growth = Growth(times)
+    untold = (f"these runs do not tell log N from {law}" for law in growth.not_ruled_out)
     return [
         CLAIM.modelled(
             LARGE,
@@ -153,8 +158,9 @@ def model(engines: ModelSampler) -> list[Finding]:
             predicted=1.0,
             unit="rounds per ln N, over 1/ln 2 + 1",
             runs=sum(map(engines.runs, SIZES.values())),
-            doubts=() if lead > rules.DELTA_AIC else (doubt,),
-            notes=(f"log N beats the next law by dAIC {lead:.0f}",),
+            doubts=(*_log_law.doubts(growth), *untold)[:1],
+            notes=tuple(_log_law.notes(growth)),
+            shown=_log_law.describe(growth, "in a model of rounds, the time"),
         )
     ]
 

@@ -108,7 +108,8 @@ def assess_enough(arm: Arm) -> Finding:
     """How the messages of the busiest host until the last infection grow with the group."""
     rows = arm.rows
     sent = rows["most_sends"].where(np.isfinite(rows["rounds_to_all"]), math.inf)
-    grown = rules.log_growth(replace(arm, rows=rows.assign(most_sends=sent)), "most_sends")
+    finished = replace(arm, rows=rows.assign(most_sends=sent))
+    grown = rules.log_growth(finished, "most_sends", subject="the busiest host's load")
     predicted = push_latency.exponent_of(arm)
     unit = "exponent of the most messages of a host in N"
     return CLAIM.finding(ENOUGH, arm, **grown.report(predicted, unit))

@@ -1,11 +1,13 @@
 """C12: topology-aware choice loads the core router O(1) per round, and still takes O(log N) time.
 
-Load: when every node of two subnets spreads the multicast, 2b datagrams cross the core in a round,
-at any size. A slope that is not significant would be no evidence for O(1). So the rate must lie
-within 5% of 2b over all sizes together, and within 20% at *every* size. A load that grew like log N
-would become 2.5 times as large from 16 to 1,024 nodes. One packet at the core takes N/2 datagrams,
-so a narrower margin for large sizes would take most of the time and would not reject any further
-growth law.
+Load: its growth comes first, and is judged for any protocol, whatever its constant. A slope that is
+not significant would be no evidence for O(1). So the exponent must be surely below half of that of
+log N, and the load must not rise among the larger sizes.
+
+The constant is a second statement. When every node of two subnets spreads the multicast, 2b
+datagrams cross the core in a round, at any size. The rate must lie within 5% of 2b over all sizes
+together, and within 20% at *every* size. One packet at the core takes N/2 datagrams, so a narrower
+margin for large sizes would take most of the time.
 
 While the multicast spreads, only infected nodes send it, so fewer datagrams cross. The saturated
 load is a bound for these rounds. They are judged apart, because saturated rounds have no first
@@ -30,15 +32,18 @@ from dataclasses import replace
 from typing import Any
 
 from testbed.analysis.stats import estimates
+from testbed.analysis.stats._growth import CONSTANT, Growth
 from testbed.analysis.stats.estimates import Estimate, Interval
 from testbed.analysis.theory import target_laws
 from testbed.analysis.theory.topology_aware_crossings import topology_aware_crossings
 from testbed.analysis.verdicts import (
+    _larger_sizes,
     _predicted_load,
     _predicted_time,
     _size_series,
     rules,
     target_check,
+    user_protocols,
 )
 from testbed.analysis.verdicts import assumptions as assume
 from testbed.analysis.verdicts.claim import Claim, Part
@@ -59,7 +64,6 @@ SLOWDOWN_FROM = 16
 distinguished."""
 
 _GROWTH = "load: form"
-"""A further part, for networks on which the predicted load does not show O(1)."""
 _FLAT = 0.1
 """The highest predicted exponent that counts as O(1). log N has 0.25 over 16..256 nodes."""
 
@@ -71,7 +75,7 @@ _AT_CORE = (_predicted_load.USED_CORE, _predicted_load.INDEPENDENT_TARGETS)
 CLAIM = Claim(
     id="C12",
     title="topology-aware choice: core load O(1) a round, time O(log N)",
-    rests_on=((_GROWTH, LOAD), TIME),
+    rests_on=(_GROWTH, TIME),
     statement=(
         "If a node in a subnet of n_i members chooses each target inside the subnet with "
         "probability 1 - 1/n_i, the number of packets through the core router in a round does "
@@ -89,17 +93,30 @@ CLAIM = Claim(
     ),
     requires=(_SUBNETS,),
     parts={
+        _GROWTH: Part(
+            needs_sizes=True,
+            any_targets=True,
+            requires=(*assume.SATURATED, _predicted_load.USED_CORE),
+            by_size=rules.CORE_BY_SIZE,
+            says="the load of the core router has the exponent {:.2f} in N",
+            margin=Interval(-math.inf, 0.125),
+            reason="exponent of the packets a round in N. The bound is half of the exponent that "
+            "log N has at the sizes that ran, here 16..256 nodes. The part stays open if the load "
+            "rises by more than 6% among the larger sizes, beyond chance",
+            plot="core_load",
+            experiments=("core_load",),
+        ),
         LOAD: Part(
             constant=True,
-            requires=(*_predicted_load.KNOWN_LOAD, *_AT_CORE),
+            set_by_targets=True,
+            requires=(*_predicted_load.KNOWN_LOAD, _predicted_load.HAS_FAN_OUT, *_AT_CORE),
             summary="topology-aware choice: O(1), theory says {predicted:.3g}",
             by_size=rules.CORE_BY_SIZE,
             says="the core router carried {} packets a round, whatever the size",
             margin=Interval(0.95, 1.05),
             reason="packets a round at the core over 2b, for all sizes together, and within 20% "
-            "at every size; the verdicts show the packets. If the load grew like log N, it would "
-            "double from 16 to 256 nodes. On other networks than two subnets, the prediction from "
-            "routes and losses takes the place of 2b",
+            "at every size; the verdicts show the packets. On other networks than two subnets, the "
+            "prediction from routes and losses takes the place of 2b",
             plot="core_load",
             experiments=("core_load",),
         ),
@@ -107,6 +124,7 @@ CLAIM = Claim(
             requires=(
                 assume.setting("timing", "free", "sync", "restart", "poisson"),
                 assume.ONE_PACKET,
+                _predicted_load.HAS_FAN_OUT,
                 *_AT_CORE,
                 assume.NO_DUPLICATES,
                 *assume.SPREADS_TO_ALL,
@@ -115,7 +133,8 @@ CLAIM = Claim(
             reason="datagrams a round between the subnets until the last node is infected, over "
             "2b, at every size; the verdicts show the datagrams at the size with the most. The "
             "bound is that of saturated rounds. On other networks than two subnets, the core's own "
-            "count is compared with its predicted load",
+            "count is compared with its predicted load. A user's protocol is compared with its own "
+            "saturated load, if that is constant and higher",
             experiments=("latency",),
         ),
         TIME: Part(
@@ -142,7 +161,8 @@ CLAIM = Claim(
         ),
         target_check.CHECK: target_check.part(topology_aware=target_check.NESTED),
     },
-    refuted_if="load: the interval of packets a round lies outside 5% of 2b for all sizes "
+    refuted_if="load, form: the interval of the exponent lies above its bound; "
+    "load, constant: the interval of packets a round lies outside 5% of 2b for all sizes "
     "together, or outside 20% at some size; load, while spreading: it lies over 1.2 times 2b at "
     "some size; time, form: as for C1; time, constant: the interval "
     "of the slowdown lies outside 10% of the reference's value",
@@ -168,11 +188,12 @@ def predict(conditions: Mapping[str, Any]) -> dict[str, float]:
     sizes = conditions["sizes"]
     load = core_packets(int(conditions["fan_out"]))
     if conditions["timing"] != "free":  # the reference draws no other
-        return {LOAD: load, SPREADING: load, TIME: math.nan, SLOWDOWN: math.nan}
+        return {_GROWTH: 0.0, LOAD: load, SPREADING: load, TIME: math.nan, SLOWDOWN: math.nan}
     aware = {n: _reference_time(n, conditions, True) for n in sizes}
     larger = [n for n in sizes if n >= SLOWDOWN_FROM]
     ratios = [_ratio(aware[n], _reference_time(n, conditions, False)) for n in larger]
     return {
+        _GROWTH: 0.0,
         LOAD: load,
         SPREADING: load,  # an upper bound: all nodes send only in a saturated round
         TIME: estimates.exponent(sizes, list(aware.values())).value,
@@ -187,28 +208,39 @@ def core_packets(fan_out: int) -> float:
 
 def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Finding]:
     aware, uniform = (stand_in.get(name, name) for name in (PROTOCOL, UNIFORM))
-    spread, baselines = (_size_series.joined(dissemination(tables, p)) for p in (aware, uniform))
+    usual = _larger_sizes.without(tables)
+    spread, baselines = (_size_series.joined(dissemination(usual, p)) for p in (aware, uniform))
+    full = _size_series.joined(saturated(usual, aware))
+    own_load = _constant_load(full) if aware in user_protocols.protocols(usual) else 0.0
 
     def slowdown(arm: Arm) -> Finding:
         return assess_slowdown(arm, next((b for b in baselines if b.matches(arm)), None))
 
     def while_spreading(arm: Arm) -> Finding:
         if arm.meets(assume.TWO_SUBNETS):
-            return assess_spreading(arm)
-        counted = _size_series.joined(spreading(tables, aware))
-        return _counted_spreading(arm, next((c for c in counted if c.cells == arm.cells), None))
+            return assess_spreading(arm, own_load)
+        counted = _size_series.joined(spreading(usual, aware))
+        same = next((c for c in counted if c.cells == arm.cells), None)
+        return _counted_spreading(arm, same, own_load)
 
-    loads = CLAIM.each(_size_series.joined(saturated(tables, aware)), _load_and_growth, LOAD)
+    loads = [*CLAIM.each(full, _assess_growth, _GROWTH), *CLAIM.each(full, assess_load, LOAD)]
     times = [
         *CLAIM.each(spread, while_spreading, SPREADING),
-        *CLAIM.each(spread, assess_time, TIME),
+        *CLAIM.each(_larger_sizes.series(CLAIM, TIME, tables, aware), assess_time, TIME),
         *CLAIM.each(spread, slowdown, SLOWDOWN),
     ]
     because = "no run of topology_aware that spreads from one source"
     return [
-        *(loads or CLAIM.not_run(LOAD, because="no saturated run of topology_aware")),
+        *(loads or CLAIM.not_run(_GROWTH, LOAD, because="no saturated run of topology_aware")),
         *(times or CLAIM.not_run(SPREADING, TIME, SLOWDOWN, because=because)),
     ]
+
+
+def _constant_load(arms: Sequence[Arm]) -> float:
+    """The highest saturated load at any size, if the runs show that it is O(1); otherwise 0."""
+    judged = [_predicted_load.measured_growth(arm) for arm in arms if not arm.blocks(least=1)]
+    constant = [growth for growth in judged if growth.law == CONSTANT]
+    return max((load.value for each in constant for load in each.means.values()), default=0.0)
 
 
 def _around(margin: Interval, predicted: float) -> Interval:
@@ -216,34 +248,58 @@ def _around(margin: Interval, predicted: float) -> Interval:
     return Interval(margin.low * predicted, margin.high * predicted)
 
 
-def _load_and_growth(arm: Arm) -> list[Finding]:
-    """The finding on the load. If that does not show O(1), a second finding says why."""
-    load = assess_load(arm)
-    if load.blocks:
-        return [load]
-    growth = _growing(arm) or _size_series.without_growth(CLAIM, LOAD, arm, rules.LEAST_SPAN)
-    if growth is None:
-        return [load]
-    summary = "topology-aware choice: as the routes predict"
-    return [replace(load, summary=summary), replace(growth, part=_GROWTH, margin=None)]
-
-
-def _growing(arm: Arm) -> Finding | None:
-    """The finding that theory itself predicts a growing load on these networks."""
+def _assess_growth(arm: Arm) -> Finding:
+    """Whether the load is O(1), whatever its constant."""
     expected = _predicted_load.core_by_size(arm, target_laws.NESTED)
-    if len(expected) < 2 or (predicted := _predicted_load.exponent(expected)) <= _FLAT:
+    if blocks := _predicted_load.blocks(arm, expected):
+        return CLAIM.finding(_GROWTH, arm, blocks=blocks)
+    growth = _predicted_load.measured_growth(arm)
+    finding = (
+        _network_that_raises_the_load(arm, growth)
+        or _size_series.without_growth(CLAIM, _GROWTH, arm, rules.LEAST_SPAN)
+        or _test_constant(arm, growth, _predicted_load.exponent(expected))
+    )
+    return replace(finding, shown=_predicted_load.describe(growth))
+
+
+def _test_constant(arm: Arm, growth: Growth, predicted: float) -> Finding:
+    if not growth.has_enough_sizes:
+        idle = min(growth.means, key=lambda n: growth.means[n].value)
+        return CLAIM.finding(_GROWTH, arm, blocks=(f"N={idle}: no packet crossed the core",))
+    rising = f"the load still rises over {growth.larger_sizes().size_range}"
+    return CLAIM.finding(
+        _GROWTH,
+        arm,
+        predicted=predicted,
+        measured=growth.exponent,
+        margin=Interval(-math.inf, round(growth.max_flat_exponent, 3)),
+        unit="exponent of core packets per round in N",
+        doubts=(rising,) if growth.still_rises else (),
+        refutation="the load is not O(1)",
+        notes=(", ".join(f"N={n}: {load.value:.2f}" for n, load in growth.means.items()),),
+        details=rules.by_size(growth.means),
+    )
+
+
+def _network_that_raises_the_load(arm: Arm, growth: Growth) -> Finding | None:
+    """The finding that theory itself predicts a growing load on these networks. A protocol whose
+    load is constant even there is judged as usual."""
+    routes = _predicted_load.predicted_growth(arm, target_laws.NESTED)
+    if growth.law == CONSTANT or len(arm.sizes) < 2:
         return None
-    measured = estimates.exponent(arm.sizes, [arm.core_load(n) for n in arm.sizes]).value
-    here = f"the load is predicted to grow like N^{predicted:.2f}, and grew like N^{measured:.2f}"
+    if not (routes.exponent.value > _FLAT or (routes.has_enough_sizes and routes.still_rises)):
+        return None
+    here = f"the routes predict a load like N^{routes.exponent.value:.2f}"
     first, last = arm.cells[0].graph, arm.cells[-1].graph
     if len(first.subnets) < len(last.subnets):
         assumed = "the number of subnets is fixed, because only then is the load O(1)"
-        here = f"{len(first.subnets)} to {len(last.subnets)} subnets; {here}"
+        here = f"{len(first.subnets)} to {len(last.subnets)} subnets"
     elif last.lan == "routed" and any(map(last.subnets_of, last.cores)):
         assumed = "the core forwards no packets within a subnet"
+        here = "a subnet is attached to the core; set lan=switched"
     else:
         assumed = "a fixed share of the packets between subnets gets to the core"
-    return _size_series.outside(CLAIM, LOAD, arm, assumed, here)
+    return _size_series.outside(CLAIM, _GROWTH, arm, assumed, here)
 
 
 def assess_load(arm: Arm) -> Finding:
@@ -268,9 +324,12 @@ def assess_load(arm: Arm) -> Finding:
     if not arm.meets(assume.TWO_SUBNETS):
         notes.append(f"predicted: {', '.join(f'{load:.2f}' for load in expected.values())}")
         notes.append("the load is O(1) only for a fixed number of subnets, or of core branches")
+    is_flat = len(loads) >= rules.LEAST_SIZES and Growth(loads).law == CONSTANT
     return CLAIM.finding(
         LOAD,
         arm,
+        summary="" if is_flat else "topology-aware choice: as the routes predict",
+        refutation=_worst_load(tests, arm.sizes),
         predicted=predicted,
         measured=pooled,
         unit="core packets per round, all sizes together",
@@ -282,8 +341,22 @@ def assess_load(arm: Arm) -> Finding:
     )
 
 
-def assess_spreading(arm: Arm) -> Finding:
-    """While a multicast spreads, no size loads the core more than saturated rounds may."""
+def _worst_load(tests: Sequence[tuple[Estimate, Interval]], sizes: Sequence[int]) -> str:
+    """Names the load that is most surely outside its margin. The first test is on all sizes."""
+    places = ["over all sizes", *(f"with {n:,} hosts" for n in sizes)]
+    place, (load, margin) = min(
+        zip(places, tests, strict=True), key=lambda pair: pair[1][0].p_outside(*pair[1][1])
+    )
+    predicted = (margin.low + margin.high) / 2
+    return (
+        f"{place}, the load is {load.value:.3g} packets a round, and the lecture's protocol has "
+        f"{predicted:.3g} (allowed: {margin.low:.3g} to {margin.high:.3g})"
+    )
+
+
+def assess_spreading(arm: Arm, own_load: float = 0.0) -> Finding:
+    """While a multicast spreads, no size loads the core more than saturated rounds may.
+    `own_load` is the saturated load of a user's protocol, which may have a higher constant."""
     column = "core_crossings_per_round"
     rates = {n: _finite(arm, n, column) if column in arm.rows else [] for n in arm.sizes}
     blocks = arm.blocks()
@@ -291,11 +364,11 @@ def assess_spreading(arm: Arm) -> Finding:
         blocks = blocks or ("too few runs with traces reached every node",)
     if blocks:
         return CLAIM.finding(SPREADING, arm, blocks=blocks)
-    sent = dict.fromkeys(rates, core_packets(int(arm.conditions["fan_out"])))
+    sent = dict.fromkeys(rates, max(own_load, core_packets(int(arm.conditions["fan_out"]))))
     return _below_saturation(arm, {n: estimates.mean(each) for n, each in rates.items()}, sent)
 
 
-def _counted_spreading(arm: Arm, counted: Arm | None) -> Finding:
+def _counted_spreading(arm: Arm, counted: Arm | None, own_load: float) -> Finding:
     """The same from the core's own counts. The senders' traces do not tell which datagrams get to
     the core of any network."""
     if blocks := arm.blocks():
@@ -305,7 +378,8 @@ def _counted_spreading(arm: Arm, counted: Arm | None) -> Finding:
     if counted is None or counted.sizes != arm.sizes:
         return CLAIM.finding(SPREADING, arm, skipped="the core's load is missing at some size")
     loads = {n: counted.core_load(n) for n in arm.sizes}
-    return _below_saturation(arm, loads, _predicted_load.core_by_size(arm, target_laws.NESTED))
+    predicted = _predicted_load.core_by_size(arm, target_laws.NESTED)
+    return _below_saturation(arm, loads, {n: max(own_load, predicted[n]) for n in loads})
 
 
 def _below_saturation(

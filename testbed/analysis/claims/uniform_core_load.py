@@ -6,16 +6,18 @@ multicast. With two equal subnets, N/2 of the N-1 possible targets are across th
 slope is 0.979 over 16..256 nodes and not 1.
 
 On any other network, the load and its exponent follow from the routes and the losses, see
-`theory._network_load`. If one side of the core does not grow with N, the exponent is far below 1.
+`theory._network_load`. If one side of the core does not grow with N, the exponent is far below 1,
+and only the constant is judged. The growth needs no fan-out, so it is judged for any protocol.
 """
 
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
+from dataclasses import replace
 from statistics import fmean
 from typing import Any
 
-from testbed.analysis.stats import estimates
+from testbed.analysis.stats._growth import LINEAR, LINEAR_EXPONENTS, Growth
 from testbed.analysis.stats.estimates import Estimate, Interval
 from testbed.analysis.theory.target_laws import UNIFORM
 from testbed.analysis.theory.uniform_crossings import uniform_exponent
@@ -53,11 +55,15 @@ CLAIM = Claim(
             margin=Interval(0.9, 1.1),
             reason="exponent of the packets a round in N. The nearest slower law, N / log N, has "
             "the exponent 0.75 over 16..256 nodes. On other networks than two equal subnets, the "
-            "margin is as wide, around the exponent that the routes predict",
+            "margin is as wide, around the exponent that the routes predict. A load a + c N with a "
+            "large a has a lower exponent; it passes if that line fits, and if the larger sizes "
+            "have an exponent of 0.8..1.2",
             plot="core_load",
         ),
         CONSTANT: Part(
             constant=True,
+            set_by_targets=True,
+            requires=(_predicted_load.HAS_FAN_OUT,),
             margin=Interval(0.97, 1.03),
             reason="packets a round over the formula, pooled over the sizes. If nodes also chose "
             "themselves, the rate would change by 1/N; a margin of 3% is narrow enough to notice "
@@ -98,41 +104,56 @@ def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Find
 def assess(arm: Arm) -> list[Finding]:
     """The findings on one arm: form and constant."""
     formula = _predicted_load.core_by_size(arm, UNIFORM)
-    blocks = _predicted_load.blocks(arm, formula)
-    if _size_series.is_registered_series(arm):
-        blocks += _size_series.too_few_sizes(arm)
-    if blocks:
+    if blocks := _predicted_load.blocks(arm, formula):
         return [CLAIM.finding(part, arm, blocks=blocks) for part in (FORM, CONSTANT)]
-    loads = {n: load(arm, n) for n in arm.sizes}
-    each = ", ".join(f"N={n}: {loads[n].value:.1f}, formula {formula[n]:.1f}" for n in loads)
-    shown = {"notes": (each,), "details": rules.by_size(loads)}
-    form = _size_series.without_growth(CLAIM, FORM, arm)
+    growth = _predicted_load.measured_growth(arm)
+    form = replace(_assess_growth(arm, growth), shown=_predicted_load.describe(growth))
+    if _size_series.is_registered_series(arm) and (blocks := _size_series.too_few_sizes(arm)):
+        return [form, CLAIM.finding(CONSTANT, arm, blocks=blocks)]
+    each = (
+        f"N={n}: {load.value:.1f}, formula {formula[n]:.1f}" for n, load in growth.means.items()
+    )
     constant = CLAIM.finding(
         CONSTANT,
         arm,
         predicted=1.0,
         measured=_predicted_load.over_prediction(arm, formula),
         unit=f"packets per round over {_formula_name(arm)}",
-        **shown,
+        notes=(", ".join(each),),
+        details=rules.by_size(growth.means),
     )
-    return [form or CLAIM.finding(FORM, arm, **_growth(arm, loads, formula), **shown), constant]
+    return [form, constant]
 
 
-def _growth(
-    arm: Arm, loads: Mapping[int, Estimate], formula: Mapping[int, float]
-) -> dict[str, Any]:
-    """The fields of the finding on the exponent."""
-    predicted, margin = _predicted_load.exponent(formula), CLAIM.parts[FORM].margin
-    linear = margin.low < predicted < margin.high
-    if not (linear and arm.meets(*_predicted_load.LECTURES_NETWORK)):
+def _assess_growth(arm: Arm, growth: Growth) -> Finding:
+    """Whether the load grows in proportion to N, whatever its constant."""
+    if too_few := _size_series.without_growth(CLAIM, FORM, arm):
+        return too_few
+    routes = _predicted_load.predicted_growth(arm, UNIFORM)
+    predicted, margin = round(routes.exponent.value, 9), CLAIM.parts[FORM].margin
+    low, high = LINEAR_EXPONENTS
+    if growth.law != LINEAR and not low < routes.larger_sizes().exponent.value < high:
+        assumed = "a fixed share of the hosts is on each side of the core"
+        here = f"the routes predict a load like N^{predicted:.2f}"
+        return _size_series.outside(CLAIM, FORM, arm, assumed, here)
+    if not (margin.low < predicted < margin.high and arm.meets(*_predicted_load.LECTURES_NETWORK)):
         margin = Interval(*(predicted + bound - 1 for bound in margin))
-    return {
-        "predicted": predicted,
-        "measured": estimates.exponent([*loads], [*loads.values()]),
-        "margin": margin,
-        "unit": "exponent of packets per round in N",
-        "summary": "" if linear else f"uniform choice: N^{predicted:.2f} on these networks",
-    }
+    measured, unit = growth.exponent, "exponent of packets per round in N"
+    if growth.law == LINEAR and not margin.low < measured.value < margin.high:
+        measured, margin = growth.larger_sizes().exponent, Interval(low, high)
+        predicted, unit = 1.0, f"{unit}, over {growth.larger_sizes().size_range}"
+    misfit = growth.law != LINEAR and routes.law == LINEAR
+    return CLAIM.finding(
+        FORM,
+        arm,
+        predicted=predicted,
+        measured=measured,
+        margin=margin,
+        unit=unit,
+        doubts=(_predicted_load.NOT_LINEAR,) * misfit,
+        notes=(", ".join(f"N={n}: {load.value:.1f}" for n, load in growth.means.items()),),
+        details=rules.by_size(growth.means),
+    )
 
 
 def _formula_name(arm: Arm) -> str:

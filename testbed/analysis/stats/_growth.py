@@ -38,7 +38,7 @@ DELTA_AIC = 10.0
 LEVEL = 0.95
 """Of the intervals in words, and of the bounds that a law must keep."""
 
-MISFIT_ALPHA = 0.025
+MISFIT_ALPHA = 0.01
 """The probability that chance makes a true law misfit."""
 
 LINEAR_EXPONENTS = (0.8, 1.2)
@@ -59,7 +59,7 @@ RIVALS: dict[str, Callable[[Floats], Floats]] = {
 class Growth:
     """The growth of independent means, which are given by the number of hosts.
 
-    `law`, `words` and `size_range` work for any means. The other members need `has_enough_sizes`.
+    `law` and the words work for any means. The other members need `has_enough_sizes`.
     """
 
     means: Mapping[int, Estimate]
@@ -100,6 +100,10 @@ class Growth:
             return "grows faster than log N" if self.exceeds_log else "grows by an undecided law"
         return "falls" if high < 0 else "may or may not grow"
 
+    def describe(self, subject: str) -> str:
+        """Such as "the load grows like N over 8 to 128 hosts"."""
+        return f"{subject} {self.words} over {self.size_range}"
+
     @property
     def size_range(self) -> str:
         """Such as "8 to 1,024 hosts"."""
@@ -131,7 +135,7 @@ class Growth:
     def still_rises(self) -> bool:
         """Whether the means rise among the larger sizes, beyond chance and `TOLERANCE`. A constant
         may be lower in the smallest groups, but a term such as N/200 shows in the largest."""
-        larger = self._larger_sizes()
+        larger = self.larger_sizes()
         rise = larger.exponent.value * math.log(max(larger.means) / min(larger.means))
         return rise > 2 * TOLERANCE and larger.exponent.p_above(0) < MISFIT_ALPHA
 
@@ -180,12 +184,12 @@ class Growth:
         sizes, values, errors = np.array(rows, dtype=float).T
         return sizes, values, errors
 
-    def _larger_sizes(self) -> Growth:
-        """Without the smallest third of the sizes."""
+    def larger_sizes(self) -> Growth:
+        """The growth without the smallest third of the sizes."""
         return Growth({n: self.means[n] for n in sorted(self.means)[len(self.means) // 3 :]})
 
     def _is_linear(self) -> bool:
-        within = self._larger_sizes().exponent.p_within(*LINEAR_EXPONENTS) < 1 - LEVEL
+        within = self.larger_sizes().exponent.p_within(*LINEAR_EXPONENTS) < 1 - LEVEL
         return within and self._fits(lambda sizes: sizes)
 
     def _fits(self, shape: Callable[[Floats], Floats]) -> bool:

@@ -7,6 +7,7 @@ from collections.abc import Mapping
 
 from testbed.analysis.queries.cell_conditions import Conditions, loss_in_words
 from testbed.analysis.stats import estimates
+from testbed.analysis.stats._growth import Growth
 from testbed.analysis.stats.estimates import Estimate
 from testbed.analysis.theory._network_load import ExpectedLoad, network_load
 from testbed.analysis.theory.target_laws import NESTED, UNIFORM
@@ -19,6 +20,8 @@ LAWS = {"push": UNIFORM, "topology_aware": NESTED}
 
 LEAST_PACKETS = 20
 """The error of a smaller count is far from normal, so chance could refute a true claim."""
+
+NOT_LINEAR = "the runs do not show that a straight line fits the loads"
 
 INDEPENDENT_LOSS = assume.Assumption(
     "links before a router lose packets independently",
@@ -44,6 +47,11 @@ USED_CORE = assume.Assumption(
         else f"{cell.topology} has no core; name its routers with core=A,B"
     ),
 )
+HAS_FAN_OUT = assume.Assumption(
+    "the protocol has a fan_out, from which the load is predicted",
+    lambda cell: cell.options.get("fan_out") is not None,
+    lambda cell: f"{cell.protocol} has none",
+)
 KNOWN_LOAD = (*assume.SATURATED, INDEPENDENT_LOSS)
 LECTURES_NETWORK = (assume.TWO_SUBNETS, assume.EQUAL_SUBNETS)
 
@@ -66,9 +74,11 @@ def predicted_load(cell: Conditions) -> ExpectedLoad | None:
 
 def core_by_size(arm: Arm, law: str) -> dict[int, float]:
     """Packets a round through the core if all hosts gossip by this law, whatever the arm's
-    protocol does. An arm without cells has two equal subnets."""
+    protocol does. An arm without cells has two equal subnets. Without a fan-out, the loads are
+    those of b = 1, which still show how the network makes them grow."""
     cells = arm.cells or [Conditions(nodes=nodes) for nodes in arm.sizes]
-    return {cell.nodes: _at_core(cell, law, int(arm.conditions["fan_out"])) for cell in cells}
+    fan_out = int(arm.conditions["fan_out"] or 1)
+    return {cell.nodes: _at_core(cell, law, fan_out) for cell in cells}
 
 
 def _at_core(cell: Conditions, law: str, fan_out: int) -> float:
@@ -84,6 +94,26 @@ def exponent(predicted: Mapping[int, float]) -> float:
     """The log-log slope of predictions over two sizes or more."""
     exact = [Estimate(load, 0.0) for load in predicted.values()]
     return round(estimates.exponent([*predicted], exact).value, 9) + 0.0  # never -0
+
+
+def predicted_growth(arm: Arm, law: str) -> Growth:
+    """The growth of `core_by_size`."""
+    return Growth({n: Estimate(load, 0.0) for n, load in core_by_size(arm, law).items()})
+
+
+def measured_growth(arm: Arm) -> Growth:
+    """The growth of the packets that the core counted. The arm must have no `blocks`."""
+    return Growth({n: arm.core_load(n) for n in arm.sizes})
+
+
+def describe(growth: Growth) -> str:
+    """The loads in a sentence, with their law if the sizes can show one."""
+    first, last = (growth.means[n].value for n in (min(growth.means), max(growth.means)))
+    ends = dict.fromkeys(f"{load:,.{0 if load >= 10 else 1}f}" for load in (first, last))
+    loads = f"{' to '.join(ends)} packets a round"
+    if not growth.has_enough_sizes:
+        return f"the core's load is {loads} with {growth.size_range}"
+    return growth.describe("the core's load") + f" ({loads})"
 
 
 def over_prediction(arm: Arm, predicted: Mapping[int, float]) -> Estimate:

@@ -3,16 +3,18 @@
 from __future__ import annotations
 
 import math
+from functools import partial
 from typing import Any
 
 import numpy as np
 
 from testbed.analysis.stats import estimates
+from testbed.analysis.stats._growth import FOURTH_ROOT, SQRT
 from testbed.analysis.stats.estimates import Estimate, Interval
 from testbed.analysis.theory._network_time import rounds_to_all
 from testbed.analysis.theory.target_laws import NESTED, UNIFORM
+from testbed.analysis.verdicts import _larger_sizes, rules, user_protocols
 from testbed.analysis.verdicts import assumptions as assume
-from testbed.analysis.verdicts import rules, user_protocols
 from testbed.analysis.verdicts._predicted_load import LECTURES_NETWORK
 from testbed.analysis.verdicts._size_series import too_few_sizes
 from testbed.analysis.verdicts.selection import Arm
@@ -71,19 +73,21 @@ def growth(arm: Arm, law: str) -> dict[str, Any]:
     0.33 for two subnets, 0.37 for four and 0.42 for eight. So the bounds rise by as much as the
     reference does. There is no verdict if sqrt N would then pass.
     """
+    rival = FOURTH_ROOT if _larger_sizes.must_rule_out_fourth_root(arm) else SQRT
+    log_growth = partial(rules.log_growth, arm, rule_out=rival)
     sizes, plain = arm.sizes, _is_plain(arm, law)
     modelled, registered = arm.meets(*MODELLED), plain or arm.meets(*LECTURES_NETWORK)
     # A model of rounds has no network, and its groups may be too large for a reference.
     unfit = too_few_sizes(arm, rules.LEAST_SPAN) or any(cell.engine for cell in arm.cells)
     if len(sizes) < 2 or (unfit and not plain) or (registered and not modelled):
-        return rules.log_growth(arm).report(math.nan)
+        return log_growth().report(math.nan)
     expected = reference_exponent(arm, law)
     predicted = expected if modelled else math.nan
     if registered:
-        return rules.log_growth(arm).report(predicted)
+        return log_growth().report(predicted)
     usual = estimates.exponent(sizes, [_on_two_subnets(arm, n, law) for n in sizes]).value
     higher = max(0.0, round(expected - usual, 2))
-    fields = rules.log_growth(arm, higher_by=higher).report(predicted)
+    fields = log_growth(higher_by=higher).report(predicted)
     if rules.EXPONENT_SUPPORTS + higher >= rules.EXPONENT_REFUTES:
         steep = (
             f"sizes {sizes}: on this network the reference itself has the exponent {expected:.2f}, "

@@ -98,8 +98,7 @@ def without_growth(claim: Claim, part: str, arm: Arm, span: int = 1) -> Finding 
     return outside(claim, part, arm, assumed, f"only {', '.join(map(str, arm.sizes))} hosts")
 
 
-def outside(claim: Claim, part: str, arm: Arm, assumed: str, instead: str) -> Finding | None:
+def outside(claim: Claim, part: str, arm: Arm, assumed: str, instead: str) -> Finding:
     """The finding that a series as a whole does not meet an assumption."""
-    return claim.outside(
-        part, arm, also=[assume.Assumption(assumed, lambda _: False, lambda _: instead)]
-    )
+    unmet = assume.Assumption(assumed, lambda _: False, lambda _: instead)
+    return claim.outside(part, arm, also=[unmet]) or claim.finding(part, arm, skipped=instead)

@@ -76,6 +76,11 @@ class Part:
     constant: bool = False
     """Whether it compares with a constant of the lecture's protocol. A user's protocol may have
     another constant, and still do what the claim says."""
+    set_by_targets: bool = False
+    """Whether that constant follows from the lecture's choice of targets. A user's protocol with
+    another constant must choose otherwise, so the check of its targets casts no doubts."""
+    any_targets: bool = False
+    """Whether it judges a user's protocol however that chooses its targets."""
 
 
 @dataclass(frozen=True)

@@ -14,11 +14,11 @@ from typing import Any
 
 import numpy as np
 
-from testbed.analysis.stats import estimates, growth_fit
+from testbed.analysis.stats import _growth, estimates
 from testbed.analysis.theory.chain import Floats, mean
 from testbed.analysis.theory.push_chain import push_chain
+from testbed.analysis.verdicts import _log_law, infection_curves
 from testbed.analysis.verdicts import assumptions as assume
-from testbed.analysis.verdicts import infection_curves
 from testbed.analysis.verdicts.selection import Arm
 from testbed.simulator.oracles import reference
 
@@ -29,9 +29,8 @@ outside the protocol."""
 EXPONENT_SUPPORTS, EXPONENT_REFUTES = 0.4, 0.5
 """A power law through log N has the exponent 0.24..0.35 at feasible sizes; sqrt N has 0.5."""
 
-DELTA_AIC = 10.0
-"""The difference in AIC by which log N must beat sqrt N. At 10 the loser has "essentially no
-support" [Burnham & Anderson 2002, 2.6]."""
+DELTA_AIC = _growth.DELTA_AIC
+"""The difference in AIC by which log N must beat sqrt N."""
 
 RIVALS = ("log log N", "log^2 N", "N^0.25", "sqrt N")
 """Laws that look like log N if the groups are small."""
@@ -72,23 +71,26 @@ class LogGrowth:
     notes: tuple[str, ...]
     details: tuple[Mapping[str, Any], ...] = ()
     """The mean time of each size, see `by_size`."""
+    shown: str = ""
+    remedy: str = ""
+    """These two are for the finding."""
 
     def report(self, predicted: float, unit: str = "exponent of T in N") -> dict[str, Any]:
         """The fields of a finding: the exponent with its `unit` or, if there is none, the share of
         the runs that reached every node."""
-        shown: dict[str, Any] = {
+        figure: dict[str, Any] = {
             "predicted": predicted,
             "measured": self.exponent,
             "unit": unit,
         }
         if self.exponent is None and self.complete.trials:
-            shown = {
+            figure = {
                 "predicted": 1.0,
                 "measured": self.complete,
                 "unit": "share of runs that reach every node",
                 "margin": estimates.Interval(COMPLETE, math.inf),
             }
-        return shown | {
+        return figure | {
             "p_support": self.p_support,
             "p_refute": self.p_refute,
             "blocks": self.blocks,
@@ -96,6 +98,8 @@ class LogGrowth:
             "refutation": self.refutation,
             "notes": self.notes,
             "details": self.details,
+            "shown": self.shown,
+            "remedy": self.remedy,
         }
 
 
@@ -104,34 +108,47 @@ def by_size(means: Mapping[int, estimates.Estimate]) -> tuple[Mapping[str, Any],
     return tuple({"nodes": int(n), "mean": float(mean.value)} for n, mean in means.items())
 
 
-def log_growth(arm: Arm, column: str = "rounds_to_all", higher_by: float = 0.0) -> LogGrowth:
-    """Judges the growth of a time.
+def log_growth(
+    arm: Arm,
+    column: str = "rounds_to_all",
+    higher_by: float = 0.0,
+    *,
+    subject: str = "the time",
+    rule_out: str = _growth.SQRT,
+) -> LogGrowth:
+    """Judges the growth of a time, or of the `subject` that another column has.
 
     Supported: more than `COMPLETE` of the runs reach every node, the exponent is below
-    `EXPONENT_SUPPORTS`, and log N beats sqrt N by `DELTA_AIC`. Refuted: fewer runs reach every
-    node, or the exponent is above `EXPONENT_REFUTES`. `higher_by` raises both bounds.
+    `EXPONENT_SUPPORTS`, and the means are constant, or log N fits them and beats `rule_out`.
+    Refuted: fewer runs reach every node, or the exponent is above `EXPONENT_REFUTES`. `higher_by`
+    raises both bounds.
     """
     times = {n: arm.values(column, n) for n in arm.sizes}
     finished = {n: t[np.isfinite(t)] for n, t in times.items()}
-    complete = estimates.Proportion(
-        sum(map(len, finished.values())), sum(len(t) for t in times.values())
-    )
+    shares = {n: estimates.Proportion(len(finished[n]), len(t)) for n, t in times.items()}
+    complete = estimates.Proportion(sum(map(len, finished.values())), sum(map(len, times.values())))
     notes = [f"{complete.successes} of {complete.trials} runs reached every node"]
     blocks = list(arm.blocks())
+    # The finished runs of such a size are its fastest, so their mean would hide growth.
+    doubts = [
+        f"only {share.successes} of {share.trials} runs with {n:,} hosts reached every host"
+        for n, share in shares.items()
+        if share.p_below(COMPLETE) < _growth.MISFIT_ALPHA / len(shares) or share.successes < 2
+    ][:1]
+    has_means = not blocks and all(len(t) > 1 for t in finished.values())
+    means = {n: estimates.mean(t) for n, t in finished.items()} if has_means else {}
+    growth = _growth.Growth(means)
+    shown = _log_law.describe(growth, subject) if growth.has_enough_sizes and not doubts else ""
     if len(times) < LEAST_SIZES or max(times) < LEAST_SPAN * min(times):
         blocks.append(
             f"sizes {arm.sizes}: needs {LEAST_SIZES} or more, the largest {LEAST_SPAN} times the "
             "smallest"
         )
-    means: dict[int, estimates.Estimate] = {}
-    if blocks or any(len(t) < 2 for t in finished.values()):
-        measured, doubts = None, ["too few runs reached every node to fit their times"]
-        p_exponent = (1.0, 1.0)
-    else:
-        means = {n: estimates.mean(t) for n, t in finished.items()}
-        measured = estimates.exponent(list(means), list(means.values()))
-        doubts, fitted = _compare_laws(means)
-        notes += fitted
+    measured, p_exponent = None, (1.0, 1.0)
+    if means and not blocks:
+        measured = growth.exponent
+        doubts += _log_law.doubts(growth, rule_out)
+        notes += _log_law.notes(growth)
         p_exponent = (
             measured.p_below(EXPONENT_SUPPORTS + higher_by),
             measured.p_above(EXPONENT_REFUTES + higher_by),
@@ -153,41 +170,9 @@ def log_growth(arm: Arm, column: str = "rounds_to_all", higher_by: float = 0.0) 
         doubts=tuple(doubts),
         refutation=f"T is infinite: only {notes[0]}" if incomplete else _FASTER,
         notes=tuple(notes),
-        details=by_size(means),
-    )
-
-
-def _compare_laws(means: Mapping[int, estimates.Estimate]) -> tuple[list[str], list[str]]:
-    """Doubts and notes on which law of growth the mean times follow."""
-    laws = growth_fit.fit(list(means), list(means.values()))
-    lead = laws["sqrt N"].aic - laws["log N"].aic
-    best = sorted(laws.values(), key=lambda f: f.aic)[:3]
-    near = [law for law, each in laws.items() if _rivals(law, each, laws["log N"])]
-    notes = [
-        f"log N beats sqrt N by dAIC {lead:.0f}",
-        *([f"these sizes do not tell log N from {', '.join(near)}"] if near else []),
-        "weights: " + ", ".join(f"{f.law} {f.weight:.2f}" for f in best),
-        _extrapolation(means),
-    ]
-    doubts = [f"log N beats sqrt N by dAIC {lead:.1f} only, not {DELTA_AIC:g}; more repeats decide"]
-    return (doubts if lead <= DELTA_AIC else []), notes
-
-
-def _rivals(law: str, fit: growth_fit.Fit, log: growth_fit.Fit) -> bool:
-    """Whether another law of growth fits the times nearly as well as log N."""
-    return law in RIVALS and fit.aic - log.aic <= DELTA_AIC
-
-
-def _extrapolation(means: Mapping[int, estimates.Estimate], up_to: int = 64) -> str:
-    """Fits a + b ln N to the small sizes, and says how well that predicts the largest."""
-    small, largest = [n for n in means if n <= up_to], max(means)
-    if len(small) < 3 or largest <= up_to:
-        return "no sizes to extrapolate between"
-    law = growth_fit.fit(small, [means[n] for n in small])["log N"]
-    predicted = float(law.predict(np.array([float(largest)]))[0])
-    return (
-        f"log N fitted up to N={up_to} gives {predicted:.2f} at N={largest}, measured "
-        f"{means[largest].value:.2f} +- {1.96 * means[largest].se:.2f}"
+        details=by_size(means) if measured else (),
+        shown=shown,
+        remedy="" if blocks else _log_law.remedy(growth),
     )
 
 

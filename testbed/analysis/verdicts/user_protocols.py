@@ -94,6 +94,10 @@ def _compared(arm: Arm) -> str:
         return f"{reaches}, {ratio.value:.1f} times slower than the lecture's push"
     if high < 1 and ratio.value < 1 / ALIKE:
         return f"{reaches}, {1 / ratio.value:.1f} times faster than the lecture's push"
+    largest = max(comparison)
+    if (last := comparison[largest]).value > ALIKE and last.interval(LEVEL).low > 1:
+        slower = f"{last.value:.1f} times slower than the lecture's push"
+        return f"{reaches}, but with {largest:,} hosts it is {slower}"
     if high - low > VAGUE:
         return f"{reaches}; more runs would tell how fast it is beside the lecture's push"
     return f"{reaches}, as fast as the lecture's push"

@@ -12,12 +12,13 @@ from __future__ import annotations
 import warnings
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, field, replace
+from functools import partial
 from typing import Any
 
 from testbed import _spelling, experiment
 from testbed.analysis import claims as claim_registry
 from testbed.analysis.stats.alpha_spending import EARLY, POWER, portion, spending
-from testbed.analysis.verdicts import _real_time, target_check
+from testbed.analysis.verdicts import _larger_sizes, _real_time, target_check
 from testbed.analysis.verdicts.claim import Claim
 from testbed.analysis.verdicts.selection import LEAST_RUNS
 from testbed.analysis.verdicts.verdict import ALPHA
@@ -25,7 +26,7 @@ from testbed.errors import PluginWarning, UsageError, suggest_names
 from testbed.experiment import Experiment, _skipping, experiment_file
 from testbed.experiment.programs import catalog as programs
 from testbed.runner import emulation, simulation
-from testbed.runner.validation import _clocks, _resumption
+from testbed.runner.validation import _clocks, _extension, _resumption
 
 ONCE = (1.0,)
 TWICE = (0.5, 1.0)
@@ -59,6 +60,11 @@ class Step:
     def expected_s(self) -> float:
         expected_s = simulation.expected_s if self.simulated else emulation.expected_s
         return sum(expected_s(cell) for cell in self.experiment.cells)
+
+    @property
+    def extends(self) -> bool:
+        """Whether it has the larger sizes of `latency`. They get the same looks."""
+        return self.experiment.name == _larger_sizes.EXPERIMENT
 
     @property
     def skips(self) -> bool:
@@ -128,9 +134,12 @@ class Plan:
         return [name for name in self.claims if claim_registry.load(name).CLAIM.family == family]
 
     def with_baselines(self, experiments: Collection[str]) -> set[str]:
-        """The baseline of an experiment that skips idle time is also the check in real time."""
+        """The baseline of an experiment that skips idle time is also the check in real time.
+        `latency` comes with its larger sizes."""
         steps = [step for step in self.steps if step.experiment.name in experiments]
         checks = {_real_time.EXPERIMENT for step in steps if step.skips}
+        if _larger_sizes.CONTINUES in experiments:
+            checks |= {step.experiment.name for step in self.steps if step.extends}
         return {*experiments, *checks, *(step.baseline for step in steps if step.baseline)}
 
     def steps_of(self, experiments: Collection[str], look: int) -> list[Step]:
@@ -138,7 +147,8 @@ class Plan:
         experiments = self.with_baselines(experiments)
         if look:
             experiments -= {_real_time.EXPERIMENT}
-        steps = [s for s in self.steps if s.experiment.name in experiments and not s.thin]
+        steps = [s for s in self.steps if s.experiment.name in experiments]
+        steps = [step for step in steps if step.extends or not step.thin]
         if self.divided:
             return [step for step in steps if step.look == look]
         return [replace(step, look=look) for step in steps]
@@ -185,9 +195,11 @@ def make(
             f"{unknown[0]}: no claim is about this protocol; {suggest_names(unknown[0], protocols)}"
         )
 
-    def load(name: str) -> Experiment:
+    def load(name: str, more: Sequence[str] = ()) -> Experiment:
         """The experiment without the protocols that no claim needs."""
-        loaded = experiment.load(name, variant=variant, settings=settings, stand_ins=stand_ins)
+        loaded = experiment.load(
+            name, variant=variant, settings=[*settings, *more], stand_ins=stand_ins
+        )
         used, spare = (
             {programs.load(stand_ins.get(old, old)).name for old in names}
             for names in (needed[name], {*read[name].names("protocol")} - needed[name])
@@ -238,6 +250,13 @@ def make(
             warnings.warn(f"{error}; {name} is left out", PluginWarning, stacklevel=2)
             absent.add(name)
     _check_used(stand_ins, steps, wanted)
+    # A quick validation takes the time for larger sizes only if a protocol is replaced.
+    about_time = any(claim.id in _larger_sizes.CLAIMS for claim in wanted)
+    usual = next((s for s in steps if s.experiment.name == _larger_sizes.CONTINUES), None)
+    if usual and about_time and not foreign and (variant != "quick" or stand_ins):
+        load_usual = partial(load, _larger_sizes.CONTINUES)
+        if larger := _extension.extend(usual.experiment, load_usual, on_hosts=hosts):
+            steps.append(Step(larger, simulated=True, thin=True))
     return Plan(
         claims=tuple(claims),
         variant=variant,

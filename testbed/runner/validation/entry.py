@@ -16,7 +16,7 @@ from typing import Any, NamedTuple
 from testbed import _spelling, machine
 from testbed.analysis import claims as claim_registry
 from testbed.analysis.summaries import cell_summary
-from testbed.analysis.verdicts import user_protocols
+from testbed.analysis.verdicts import _larger_sizes, user_protocols
 from testbed.experiment import _skipping, replicates
 from testbed.progress import Progress
 from testbed.records import provenance, run_directory
@@ -124,7 +124,9 @@ def _validate(
             done = ahead.answers()
             work._queue_all({name: t for name, t in (first | rest).items() if name not in done})
         elif hosts:
-            ahead.begin({**first, **rest, **work.simulations()})
+            # The larger sizes are simulated with their look, which needs them before the end.
+            later = [step for step in plan.steps if not step.extends]
+            ahead.begin({**first, **rest, **work.simulations(later)})
         if cluster is not None:  # one family alone would leave workers idle
             work.carry_out(hosts)
         known = work._look_at_first_claim(ahead.finished)
@@ -195,7 +197,7 @@ def _conclude(
         tables=claim_registry.tables(verdicts),
         notes=(
             *work._early.notes(verdicts),
-            *user_protocols.compared(_clocks.judged(tables)),
+            *user_protocols.compared(_larger_sizes.without(_clocks.judged(tables))),
             *clock_notes,
             *_notes(plan, ledger),
         ),

@@ -169,7 +169,8 @@ def test_a_load_that_grows_with_the_subnets_is_not_called_constant(tmp_path: Pat
     load, form = rows["C12 load: constant"], rows["C12 load: form"]
     assert load.verdict == rows["C11 form"].verdict == VERIFIED
     assert rows["C11 form"].predicted == pytest.approx(1.13, abs=0.01)  # of 2 N (N-2) / (N-1)
-    assert "2 to 32 subnets; the load is predicted to grow like N^1.00" in form.reasons[0]
+    assert form.verdict == NOT_RUN and "2 to 32 subnets" in form.reasons[0]
+    assert form.shown.startswith("the core's load grows like N over 4 to 64 hosts")
     assert "O(1)" not in wording.summary(load, claims.load("C12").CLAIM.parts[load.part])
     assert load.parts == 5
 

@@ -37,6 +37,7 @@ def true(spread: RunTables) -> dict[str, Verdict]:
 
 def test_topology_aware_choice_is_supported(true: dict[str, Verdict]) -> None:
     assert {part: v.verdict for part, v in true.items()} == {
+        "load: form": "supported",
         "load: constant": "supported",
         "load: while spreading": "supported",
         "time: form": "supported",
@@ -78,6 +79,32 @@ def test_choosing_uniformly_refutes_the_load_and_the_slowdown() -> None:
 def test_a_load_that_is_not_two_b_at_every_size_is_refuted(chance: Callable[[int], float]) -> None:
     found = judged(synthetic.core_load(rounds=1500, chances={"topology_aware": chance}))
     assert found["load: constant"].verdict == "refuted"
+
+
+@pytest.mark.parametrize(
+    ("load", "verdict", "words"),
+    [
+        (lambda n: 2, "supported", "is constant"),
+        (lambda n: 8, "supported", "is constant"),
+        (lambda n: 4 + n / 200, "inconclusive", "grows"),
+        (math.log2, "refuted", "grows like log N"),
+        (lambda n: n / 4, "refuted", "grows like N"),
+    ],
+)
+def test_the_growth_of_the_load_is_judged_whatever_its_constant(
+    load: Callable[[int], float], verdict: str, words: str
+) -> None:
+    chances = {"topology_aware": lambda n: load(n) / (2 * n)}
+    found = judged(synthetic.core_load(rounds=1500, chances=chances))
+    assert found["load: form"].verdict == verdict
+    assert found["load: form"].shown.startswith(f"the core's load {words}")
+    assert "O(1)" not in found["load: constant"].summary
+
+
+def test_the_reason_names_the_size_whose_load_is_off() -> None:
+    chances = {"topology_aware": lambda n: 2 / n * (1.6 if n == 256 else 0.9)}
+    found = judged(synthetic.core_load(rounds=600, chances=chances))
+    assert found["load: constant"].reasons[0].startswith("with 256 hosts, the load is 6.")
 
 
 def test_a_hundred_rounds_are_too_few_to_show_a_constant_load() -> None:

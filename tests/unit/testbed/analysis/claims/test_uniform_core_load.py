@@ -46,6 +46,12 @@ def test_another_power_of_n_refutes_the_form(chance: object) -> None:
     assert judged(rounds=400, chances={"push": chance})["form"].verdict == "refuted"
 
 
+def test_a_constant_besides_the_linear_load_is_still_o_n() -> None:
+    form = judged(rounds=400, chances={"push": lambda n: (5 + n / 2) / (2 * n)})["form"]
+    assert form.verdict == "supported"
+    assert form.shown.startswith("the core's load grows like N over 16 to")
+
+
 def test_a_few_rounds_are_inconclusive() -> None:
     tables = synthetic.core_load(rounds=1, sizes=(2, 4, 8, 16, 32), fan_out=1)
     rows = tables.batches.groupby("cell").head(1).assign(rounds=0.1)

@@ -53,7 +53,7 @@ def test_the_verdict_is_about_the_users_code(
     file = tmp_path / f"{name}.py"
     file.write_text(text)
     latency = experiment.load(
-        "latency", protocols=(str(file),), settings=("nodes=8,16,32,64,128",), repeats=20
+        "latency", protocols=(str(file),), settings=("nodes=8,16,32,64,128",), repeats=60
     )
     path = simulation.simulate(latency, seed=1, folder=tmp_path, progress=Progress())
     tables = run_directory.load(path)

@@ -1,0 +1,47 @@
+"""The larger groups that a validation simulates, to tell log N from laws that resemble it.
+
+They continue the series of `latency` with the protocols' own code. Only the growth of the time is
+judged from them.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import replace
+
+from testbed.analysis.verdicts import _size_series
+from testbed.analysis.verdicts.claim import Claim
+from testbed.analysis.verdicts.selection import Arm, dissemination
+from testbed.records.tables import RunTables
+
+EXPERIMENT, CONTINUES = "larger_sizes", "latency"
+CLAIMS = ("C1", "C12")
+
+DECISIVE_SPAN = 256
+"""With a largest size of so many times the smallest, the means can tell log N from N^(1/4)."""
+
+
+def without(tables: Sequence[RunTables]) -> list[RunTables]:
+    """The run directories other than those of the larger sizes."""
+    return [t for t in tables if t.manifest.get("experiment", {}).get("name") != EXPERIMENT]
+
+
+def series(claim: Claim, part: str, tables: Sequence[RunTables], protocol: str) -> list[Arm]:
+    """The series of disseminations, with the larger sizes unless these break an assumption. For
+    example, a horizon that the user has set may be too short for them."""
+    usual = without(tables)
+    arms = _size_series.joined(dissemination(tables, protocol))
+    larger = [place for place, each in enumerate(tables) if all(each is not t for t in usual)]
+    extended = [arm for arm in arms if arm.rows["directory"].isin(larger).any()]
+    if any(claim.outside(part, arm) for arm in extended):
+        return _size_series.joined(dissemination(usual, protocol))
+    return [
+        replace(arm, rows=arm.rows.assign(**{EXPERIMENT: arm.rows["directory"].isin(larger)}))
+        for arm in arms
+    ]
+
+
+def must_rule_out_fourth_root(arm: Arm) -> bool:
+    """Whether sizes were added to a `series` until it can rule out N^(1/4)."""
+    extended = EXPERIMENT in arm.rows and arm.rows[EXPERIMENT].any()
+    return bool(extended) and max(arm.sizes) >= DECISIVE_SPAN * min(arm.sizes)

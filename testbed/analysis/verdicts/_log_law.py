@@ -1,0 +1,81 @@
+"""Whether means support O(log N), in the words of a finding. `stats._growth` has the tests."""
+
+from __future__ import annotations
+
+from testbed.analysis.stats import _growth
+from testbed.analysis.stats._growth import DELTA_AIC, SQRT, Growth
+
+_SURE = 0.001
+"""At this p-value, further runs hardly ever undo a misfit."""
+
+
+def describe(growth: Growth, subject: str) -> str:
+    """How the `subject` grows. Beside log N stand the faster laws that are not ruled out."""
+    sentence = growth.describe(subject)
+    if growth.law != _growth.LOG:
+        return sentence
+    faster = [law for law in growth.not_ruled_out if law != "log log N"]
+    return f"{sentence}, which cannot rule out {_either(faster)}" if faster else sentence
+
+
+def doubts(growth: Growth, rule_out: str = SQRT) -> list[str]:
+    """The reasons against O(log N), if it must also beat the law `rule_out`. A mean that is
+    constant or falls is O(log N), too."""
+    if not growth.has_enough_sizes:
+        return ["no law can be fitted to a mean of 0"]
+    if growth.law == _growth.LOG and rule_out in growth.not_ruled_out:
+        return [f"these runs do not tell log N from {rule_out}"]
+    if growth.law in (_growth.CONSTANT, _growth.LOG):
+        return []
+    largest = max(growth.means)
+    figures = (
+        f"the smaller sizes predict {growth.log_prediction.value:.3g} for {largest:,} hosts, and "
+        f"the runs have {growth.means[largest].value:.3g}"
+    )
+    if growth.log_lead(SQRT) < -DELTA_AIC and growth.exponent.value > 0:
+        return [f"log N does not fit, and sqrt N fits far better: {figures}"]
+    if growth.exceeds_log:
+        return [f"log N does not fit: {figures}"]
+    if not growth.log_fits:
+        return [f"the runs scatter too much to show that log N fits: {figures}"]
+    if growth.exponent.interval(_growth.LEVEL).high < 0:
+        return []
+    return ["these runs do not tell log N from sqrt N"]
+
+
+def remedy(growth: Growth) -> str:
+    """What helps if log N surely does not fit. Otherwise "", because more runs may help."""
+    if not (growth.has_enough_sizes and doubts(growth)):
+        return ""
+    surely_above = growth.exceeds_log and growth.excess.p_above(0) < _SURE
+    if surely_above or growth.log_lead(SQRT) < -DELTA_AIC:
+        return "look for a step of the protocol, or a path, that takes longer in larger groups"
+    return ""
+
+
+def notes(growth: Growth) -> list[str]:
+    """The evidence on the law, for the page."""
+    if not growth.has_enough_sizes:
+        return []
+    low, high = growth.excess.interval(2 * _growth.LEVEL - 1)
+    lines = [
+        f"at {max(growth.means):,} hosts the mean is {growth.excess.value:+.0%} [{low:+.0%}, "
+        f"{high:+.0%}] off log N through the smaller sizes; log N fits if chance or "
+        f"{_growth.TOLERANCE:.0%} explain an excess, and the interval ends below "
+        f"{_growth.MAX_EXCESS:+.0%}"
+    ]
+    if growth.law == _growth.CONSTANT:
+        return lines
+    if growth.log_fits:
+        lines.append(
+            "a further term that grows like N is ruled out only if it exceeds that interval"
+        )
+    if open_laws := growth.not_ruled_out:
+        lines.append(f"{growth.size_range} cannot rule out {_either(open_laws)}")
+    if ruled_out := [law for law in _growth.RIVALS if law not in open_laws]:
+        lines.append(f"{growth.size_range} rule out {', '.join(ruled_out)}")
+    return lines
+
+
+def _either(laws: list[str]) -> str:
+    return " or ".join(filter(None, [", ".join(laws[:-1]), laws[-1]]))

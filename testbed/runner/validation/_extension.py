@@ -1,0 +1,100 @@
+"""Extends `latency` by larger groups, which are simulated with the protocols' own code.
+
+`testbed.analysis.verdicts._larger_sizes` has the other half: how claims use these runs.
+"""
+
+from __future__ import annotations
+
+import warnings
+from collections.abc import Callable, Sequence
+from dataclasses import replace
+from pathlib import Path
+from tempfile import TemporaryDirectory
+
+from testbed.analysis import metrics
+from testbed.analysis.verdicts import _larger_sizes
+from testbed.analysis.verdicts._predicted_load import LAWS
+from testbed.analysis.verdicts.rules import LEAST_SIZES, LEAST_SPAN
+from testbed.errors import Notice, TestbedError, UsageError
+from testbed.experiment import Cell, Experiment
+from testbed.progress import Progress
+from testbed.records import run_directory
+from testbed.runner import simulation
+from testbed.runner.simulation._costs import check_size
+
+FACTOR, REPEATS = 4, 12
+"""From one size to the next, and the runs of each."""
+
+QUICK_NODES, MAX_NODES = 1024, 8192
+"""No larger group is added to a quick validation, or to any. Push takes 0.1 s a run with 1,024."""
+
+FLOOD_MESSAGES, FLOOD_SHARE = 40, 1 / 8
+"""A protocol floods if a host sends more than so many messages, and more than this share of N.
+Gossip sends about ln N. A flood of 4,096 hosts would take several minutes a run."""
+
+
+def sizes_to_add(sizes: Sequence[int], variant: str) -> list[int]:
+    """One size for a quick validation. For the others, as many as can rule out N^(1/4)."""
+    if len(sizes) < LEAST_SIZES or max(sizes) < LEAST_SPAN * min(sizes):
+        return []
+    if variant == "quick":
+        return [FACTOR * max(sizes)] if FACTOR * max(sizes) <= QUICK_NODES else []
+    series = [max(sizes)]
+    while series[-1] < _larger_sizes.DECISIVE_SPAN * min(sizes):
+        series.append(FACTOR * series[-1])
+    return [nodes for nodes in series[1:] if nodes <= MAX_NODES]
+
+
+def extend(
+    usual: Experiment, load: Callable[[Sequence[str]], Experiment], *, on_hosts: bool
+) -> Experiment | None:
+    """The experiment of the larger sizes, or None with a warning if they cannot be run.
+
+    `load` returns `usual` with further settings. Runs on hosts and simulated runs are never one
+    series, so after runs `on_hosts` the usual sizes are simulated, too.
+    """
+    sizes = sizes_to_add(sorted({cell.nodes for cell in usual.cells}), usual.variant)
+    if not sizes or any(cell.run.kind != "dissemination" for cell in usual.cells):
+        return None
+    try:
+        with warnings.catch_warnings(action="ignore"):  # those of `usual` were given already
+            larger = load([f"nodes={sizes}", f"repeats={REPEATS}"])
+            cells = [*(load([]).cells if on_hosts else ()), *larger.cells]
+            _check_can_run(usual, larger, sizes)
+    except TestbedError as error:
+        remark = f"warning: no groups of {sizes[0]:,} hosts or more are simulated: {error}"
+        warnings.warn(remark, Notice, stacklevel=2)
+        return None
+    return replace(
+        larger,
+        name=_larger_sizes.EXPERIMENT,
+        description="How long a multicast takes in larger groups, which tell log N from other laws",
+        claims=(),
+        cells=tuple(replace(cell, index=index) for index, cell in enumerate(cells)),
+    )
+
+
+def _check_can_run(usual: Experiment, larger: Experiment, sizes: Sequence[int]) -> None:
+    """Raises `UsageError` unless the larger cells continue the usual ones at a bearable cost."""
+    if sorted({cell.nodes for cell in larger.cells}) != sizes:
+        raise UsageError("the network's own parameters set its size")
+    check_size(larger.cells, thin=True)
+    for cell in {cell.protocol: cell for cell in sorted(usual.cells, key=_size)}.values():
+        limit = max(FLOOD_MESSAGES, FLOOD_SHARE * cell.nodes)
+        if cell.protocol_source not in LAWS and _messages_per_host(usual, cell) > limit:
+            raise UsageError(f"{cell.protocol} sends too many messages for that")
+
+
+def _size(cell: Cell) -> int:
+    return cell.nodes
+
+
+def _messages_per_host(usual: Experiment, cell: Cell) -> float:
+    """From one simulated run of the cell."""
+    once = replace(cell, index=0, run=replace(cell.run, repeats=1))
+    trial = replace(usual, claims=(), cells=(once,))
+    with TemporaryDirectory() as folder:
+        path = simulation.simulate(
+            trial, seed=1, folder=Path(folder), progress=Progress(), thin=True
+        )
+        return float(metrics.per_run(run_directory.load(path))["traffic"].max())
