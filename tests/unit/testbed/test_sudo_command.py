@@ -58,7 +58,7 @@ def test_doctor_says_that_hosts_work_with_sudo(capfd: pytest.CaptureFixture[str]
 
 def test_the_command_keeps_the_variables_that_it_needs(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("TESTBED_NFT_FAMILY", "a b")
-    monkeypatch.setenv("PATH", "/opt/node/bin:/usr/bin")
+    monkeypatch.setenv("PATH", "~/node/bin:/usr/bin")
     with _sudo_command.running_command(["run", "chat.toml"]):
         assert _sudo_command.append_to("run with sudo") == (
             "run with sudo: sudo env 'TESTBED_NFT_FAMILY=a b' "
