@@ -13,6 +13,8 @@ from functools import cached_property
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
+from testbed import _spelling
+
 if TYPE_CHECKING:
     import pandas as pd
     from matplotlib.axes import Axes
@@ -132,6 +134,19 @@ class _Judged(_Stored):
 
     def _verdicts(self) -> Sequence[Verdict]:
         return self.verdicts
+
+    @property
+    def claims(self) -> dict[str, dict[str, Any]]:
+        """The standing of each claim, by its number: `claims["C1"]["holds"]`. The entries are those
+        of `claims` in `--json`. A protocol of your own has the key "C1 mine"."""
+        from testbed.analysis.claims import _registry
+        from testbed.analysis.summaries import _claim_lines
+
+        with _spelling.in_python():
+            return {
+                f"{each.id} {each.own}".strip(): _claim_lines.document(each)
+                for each in _registry.standings(self.verdicts)
+            }
 
     @property
     def verdict_table(self) -> pd.DataFrame:

@@ -21,11 +21,11 @@ from testbed.reports.docs.markdown import REFERENCE, head, table
 _KEPT = "<!-- `make docs` keeps the rest of this page. Edit it here. -->"
 
 _STATUSES = {
-    0: "done; for `validate`, all claims hold",
+    0: "done; for `validate`, all that was judged holds",
     1: "the command failed, or all runs of a cell are void",
     2: "an argument or an input file is wrong",
     3: "a claim is refuted, a bound is broken, or `check` found a broken promise",
-    4: "a claim or a bound is open, and none is refuted",
+    4: "none is refuted, but a claim or a bound is open, or a named claim could not be judged",
     129: "ended by SIGHUP: the terminal was closed",
     130: "interrupted",
     137: "killed, perhaps because the machine lacks memory",
@@ -64,6 +64,7 @@ completes commands and names in bash; other shells take `zsh_source` or `fish_so
 {groups}## Exit statuses
 
 {table(("Status", "Meaning"), _STATUSES.items())}
+[Statistics](../internals/statistics.md#when-a-claim-holds) has the status of each standing.
 With `--registered`, the status of `validate` is 0 if every verdict is the one that the claim
 expects. All shipped claims expect to hold.
 """

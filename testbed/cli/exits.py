@@ -61,45 +61,66 @@ def _left_in(runs: Path, since_s: float) -> str:
 
 
 def present(
-    outcome: Outcome, as_json: bool, junit: Path | None = None, *, registered: bool | None = None
+    outcome: Outcome,
+    as_json: bool,
+    junit: Path | None = None,
+    *,
+    registered: bool | None = None,
+    named: bool = False,
 ) -> int:
     """Prints the result, and writes the verdicts into the file `junit`. Returns the exit status.
 
     An experiment's bounds decide it, see `exit_code`, and cells without a result, see `status_of`.
-    A validation gives `registered`, and then all its verdicts decide it.
+    A validation gives `registered`, and then the standings of its claims decide it. If the user has
+    `named` them, each one must have been judged.
     """
     if as_json:
         print_json(outcome.document())
     else:
         outcome.show()
-    return _status(outcome, junit, registered)
+    if registered is None:
+        return _status(outcome, junit)
+    return _validation_status(outcome, junit, registered=registered, named=named)
 
 
-def _status(outcome: Outcome, junit: Path | None, registered: bool | None = None) -> int:
-    validates = registered is not None
-    deciding = outcome.verdicts if validates else outcome.bounds
+def _status(outcome: Outcome, junit: Path | None) -> int:
     # If there are bounds, a protocol that only runs for comparison does not count.
     judged = {row.conditions.get("protocol") for row in outcome.bounds}
-    cells = [row for row in outcome.summary if not judged or row["protocol"] in judged]
-    void = not validates and status_of(cells)
-    status = void or exit_code(deciding, registered=bool(registered))
+    void = status_of(row for row in outcome.summary if not judged or row["protocol"] in judged)
+    status = void or exit_code(outcome.bounds, registered=False)
     if junit is not None:
-        from testbed.analysis.verdicts.verdict import BOUND
         from testbed.reports import junit as report
 
         statuses = [
-            exit_code([row], registered=bool(registered))
-            if validates or row.claim == BOUND
-            else None
+            exit_code([row], registered=False) if row in outcome.bounds else None
             for row in outcome.verdicts
         ]
         error = ""
         if void:
             error = "; ".join(["all runs of a cell are void", *outcome.health["reasons"]])
-        elif status and all(row.verdict == "not run" for row in deciding):
+        elif status and all(row.verdict == "not run" for row in outcome.bounds):
             error = "no claim was run"
         report.write(junit, outcome, statuses, error)
     return status
+
+
+def _validation_status(
+    outcome: Outcome, junit: Path | None, *, registered: bool, named: bool
+) -> int:
+    from testbed.analysis.claims import _registry
+    from testbed.analysis.verdicts import _standing
+    from testbed.reports import junit as report
+
+    rows = (
+        [*map(_standing.against_expectation, outcome.verdicts)] if registered else outcome.verdicts
+    )
+    standings = _registry.standings(rows)
+    statuses = _standing.exit_statuses(standings, named=named)
+    if junit is not None:
+        deciding = {id(row) for each in standings for row in each.deciding}
+        of_rows = [exit_code([r], registered=False) if id(r) in deciding else None for r in rows]
+        report.write(junit, outcome, of_rows, claims=[*zip(standings, statuses, strict=True)])
+    return _standing.worst(statuses)
 
 
 def exit_code(verdicts: Sequence[Any], *, registered: bool) -> int:

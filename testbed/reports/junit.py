@@ -2,7 +2,8 @@
 
 Each verdict is a test. The report has a failure or an error if and only if the command's exit
 status is not 0. An open verdict is an error, because the runs could not decide it. A verdict that
-does not hold, but has no part in the exit status, is skipped.
+does not hold, but has no part in the exit status, is skipped. A claim whose title was not judged
+is a test of its own: an error if the user asked for it, and otherwise skipped.
 """
 
 from __future__ import annotations
@@ -17,6 +18,7 @@ from xml.etree import ElementTree
 from testbed.records import atomic_files
 
 if TYPE_CHECKING:
+    from testbed.analysis.verdicts._standing import Standing
     from testbed.reports.outcome import Outcome
 
 WORDS = {"refuted": "failure", "inconclusive": "error", "not run": "skipped"}
@@ -43,15 +45,20 @@ def begin(path: Path) -> None:
 
 
 def write(
-    path: Path, outcome: Outcome, statuses: Sequence[int | None] = (), error: str = ""
+    path: Path,
+    outcome: Outcome,
+    statuses: Sequence[int | None] = (),
+    error: str = "",
+    claims: Sequence[tuple[Standing, int]] = (),
 ) -> None:
     """Writes the report of a command.
 
     `statuses` has the exit status that each verdict gives by itself, or None if the verdict does
     not count. Without them, all verdicts should hold. `error` is a further reason for failing.
+    `claims` has the standing of each claim of a validation, with its exit status.
     """
     # These load numpy, which `begin` must not wait for.
-    from testbed.analysis.summaries import wording
+    from testbed.analysis.summaries import _claim_lines, wording
     from testbed.analysis.verdicts.verdict import BOUND, NOT_RUN, REFUTED
 
     rows, cases = outcome.verdicts, []
@@ -62,7 +69,8 @@ def write(
                 element = _BY_STATUS[status]
             elif element != _PASSED:
                 element = "skipped"
-                reasons = f"{row.verdict}, but no bound of the experiment: {reasons}"
+                unless = "it does not decide the claim" if claims else "no bound of the experiment"
+                reasons = f"{row.verdict}, but {unless}: {reasons}"
         if element == "failure" and row.verdict != REFUTED:
             reasons = f"{row.verdict}, but registered as {row.expected}"
         figures = {"measured": wording.measured(row), "holds if": wording.rule(row)}
@@ -73,6 +81,11 @@ def write(
         if element == "failure" and row.claim == BOUND:  # the notes may have the cause
             summary = "\n".join([summary, *outcome.notes])
         cases.append(_Case(wording.name(row, rows), element, reasons, summary))
+    for standing, status in claims:
+        if not (standing.holds or standing.failed):
+            name = f"{standing.own}, as {standing.id}" if standing.own else standing.id
+            element = _BY_STATUS[status] if status else "skipped"
+            cases.append(_Case(name, element, _claim_lines.sentence(standing)))
     if error:
         cases.append(_Case("the runs", "error", error))
     _write(path, outcome.experiment, cases)

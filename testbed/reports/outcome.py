@@ -10,7 +10,8 @@ from typing import Any
 from rich.box import SIMPLE_HEAD
 from rich.table import Table
 
-from testbed.analysis.summaries import _kinds, headline, wording
+from testbed.analysis.claims import _registry
+from testbed.analysis.summaries import _claim_lines, _kinds, headline, wording
 from testbed.analysis.verdicts.verdict import BOUND, NOT_RUN, REFUTED, Verdict
 from testbed.reports import _validation_screen, text_tables
 from testbed.reports.terminal import Terminal
@@ -57,6 +58,12 @@ class Outcome:
         """The verdicts on the bounds that the experiment expects."""
         return [row for row in self.verdicts if row.claim == BOUND]
 
+    @property
+    def _shown_verdicts(self) -> Sequence[Verdict]:
+        """The user has asked for all claims of a validation, but an experiment shows only those
+        that its runs can judge."""
+        return self.verdicts if self.brief or self.shows_open else wording.judgeable(self.verdicts)
+
     def document(self) -> dict[str, Any]:
         engine = {"engine": self.engine} if self.engine else {}
         return {
@@ -66,6 +73,7 @@ class Outcome:
             **engine,
             "experiment": self.experiment,
             "seed": self.seed,
+            "claims": [*map(_claim_lines.document, _registry.standings(self._shown_verdicts))],
             "verdicts": [verdict.row() for verdict in self.verdicts],
             "health": {"ok": self.health["ok"], "reasons": self.health["reasons"]},
             "summary": self.summary,
@@ -127,11 +135,8 @@ class Outcome:
             console.say(self.headline, style="bold")
 
     def _show_verdicts(self, console: Terminal) -> None:
-        # The user asked for the verdicts of a validation, and for those on bounds. Those of an
-        # experiment stand there if its runs decide the claim, or if more runs would.
-        shows_all = self.brief or self.shows_open
-        asked = self.verdicts if shows_all else wording.judgeable(self.verdicts)
-        open_claims = [] if shows_all else wording.undecided_claims(asked)
+        asked = self._shown_verdicts
+        open_claims = [] if self.brief or self.shows_open else wording.undecided_claims(asked)
         settled = [row for row in asked if row.claim == BOUND or row.claim not in open_claims]
         run = _each_check_once([row for row in settled if row.verdict != NOT_RUN])
         bounds = [row for row in run if row.claim == BOUND]
@@ -142,13 +147,15 @@ class Outcome:
                 columns = text_tables.of_verdicts(title, rows)
                 console.print(text_tables.table(columns, console.width, STYLE))
         reasons: dict[str, dict[str, str]] = {}
-        for row in asked:
+        for row in asked if self.brief else self.bounds:
             left_out = row.notes if row.claim == BOUND and row.verdict != REFUTED else ()
             for reason in () if row.assumption else (*row.reasons, *left_out):
                 reasons.setdefault(reason, {})[wording.name(row, asked)] = row.claim
         for reason, names in reasons.items():
             console.say(f"{', '.join(_briefly(names))}: {reason}")
-        for text in _validation_screen.outside_assumptions(self.verdicts):
+        for line in () if self.brief else _validation_screen.claim_lines(asked):
+            console.say(line.text, style=line.style, indent=line.indent)
+        for text in _validation_screen.outside_assumptions(asked):
             console.say(text)
 
     def _show_summary(self, console: Terminal) -> None:

@@ -24,7 +24,7 @@ from testbed.analysis.claims import (
 from testbed.analysis.queries import _added_load, _costs, cell_conditions, program_runs
 from testbed.analysis.stats import estimates
 from testbed.analysis.stats._growth import LINEAR, Growth
-from testbed.analysis.verdicts import _predicted_load, rules, selection
+from testbed.analysis.verdicts import _one_size, _predicted_load, rules, selection
 from testbed.analysis.verdicts import assumptions as assume
 from testbed.analysis.verdicts.claim import Claim
 from testbed.analysis.verdicts.selection import Arm
@@ -64,7 +64,7 @@ def _latency(tables: Sequence[RunTables], program: str) -> list[Finding]:
         grown = rules.log_growth(arm).report(math.nan)
         words = f"A multicast of {program} reaches all N hosts in a time that grows like log N."
         findings.append(replace(claim.finding("form", arm, **grown), statement=words))
-        findings += _left_out(claim, arm)
+        findings += [*_one_size.judge_reach(claim, "form", [arm]), *_left_out(claim, arm)]
     return findings
 
 

@@ -13,7 +13,8 @@ from types import ModuleType
 import numpy as np
 
 from testbed.analysis.queries import program_runs
-from testbed.analysis.verdicts import _larger_sizes, target_check, verdict
+from testbed.analysis.verdicts import _larger_sizes, _one_size, target_check, verdict
+from testbed.analysis.verdicts._standing import Standing, decide_standing
 from testbed.analysis.verdicts.claim import ALL, Claim
 from testbed.analysis.verdicts.model_samples import ModelSampler
 from testbed.analysis.verdicts.user_protocols import failures, unchecked
@@ -215,7 +216,12 @@ def on_experiment(name: str, tables: RunTables) -> list[verdict.Finding]:
     findings = [] if {*about} & {*own} else on_runs(name, [tables])
     if len(about) == 1:
         findings += [each for new in own for each in on_runs(name, [tables], {about[0]: new})]
-    return findings
+    return _without_reach(findings)
+
+
+def _without_reach(findings: Sequence[verdict.Finding]) -> list[verdict.Finding]:
+    """The headline of an experiment says already how many runs reached every host."""
+    return [each for each in findings if each.part != _one_size.REACH]
 
 
 def programs(tables: Sequence[RunTables]) -> list[str]:
@@ -225,7 +231,8 @@ def programs(tables: Sequence[RunTables]) -> list[str]:
 
 def of_programs(tables: Sequence[RunTables]) -> list[verdict.Finding]:
     """What claims find on the programs among the nodes, whatever claims the runs were made for."""
-    return [each for name in programs(tables) for each in _judge_programs(tables, name)]
+    findings = [each for name in programs(tables) for each in _judge_programs(tables, name)]
+    return _without_reach(findings)
 
 
 def _judge_programs(
@@ -268,6 +275,25 @@ def decide_claims(
 ) -> list[verdict.Verdict]:
     """Turns the findings of several claims into verdicts, see `verdict.decide`."""
     return verdict.decide(found, registered(), families(), alphas, among)
+
+
+def standings(verdicts: Sequence[verdict.Verdict]) -> list[Standing]:
+    """The standing of each claim in these verdicts, and of each user's protocol by a claim. A claim
+    that has judged only a user's protocol has no standing of its own."""
+    rows = [row for row in verdicts if row.claim != verdict.BOUND]
+    replaced = {row.claim for row in rows if row.own}
+    groups: dict[tuple[str, str], list[verdict.Verdict]] = {}
+    for row in rows:
+        if row.own or row.claim not in replaced or row.verdict != verdict.NOT_RUN or row.assumption:
+            groups.setdefault((row.claim, row.own), []).append(row)
+    return [*map(standing, groups.values())]
+
+
+def standing(rows: Sequence[verdict.Verdict]) -> Standing:
+    """The standing of the one claim that these verdicts are about."""
+    name = rows[0].claim
+    is_known = name != verdict.BOUND and name.lower() in _known()
+    return decide_standing(load(name).CLAIM if is_known else None, rows)
 
 
 def tables(verdicts: Sequence[verdict.Verdict]) -> dict[str, list[list[str]]]:

@@ -70,6 +70,7 @@ CLAIM = Claim(
     id="C13",
     title="a centralized multicast costs the sender O(N)",
     rests_on=(LOAD, ARRIVES),
+    needs_sizes=True,
     statement=(
         "If the source itself sends to all other nodes, it sends N-1 messages and gets N-1 "
         "acknowledgements, and the last receiver waits for a time that grows in proportion to N."

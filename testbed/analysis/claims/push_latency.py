@@ -26,6 +26,7 @@ from testbed.analysis.theory import coupon_collector, target_laws
 from testbed.analysis.verdicts import (
     _larger_sizes,
     _log_law,
+    _one_size,
     _predicted_time,
     rules,
     target_check,
@@ -139,8 +140,10 @@ def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Find
     protocol = stand_in.get(PROTOCOL, PROTOCOL)
     arms = _larger_sizes.series(CLAIM, FORM, tables, protocol)
     if protocol in user_protocols.protocols(tables):
-        return CLAIM.each(arms, lambda arm: growth_of(user_protocols.like_push(arm)))
-    return CLAIM.each(arms, assess) or CLAIM.not_run(FORM, because=f"no run of {protocol}")
+        findings = CLAIM.each(arms, lambda arm: growth_of(user_protocols.like_push(arm)))
+    else:
+        findings = CLAIM.each(arms, assess) or CLAIM.not_run(FORM, because=f"no run of {protocol}")
+    return findings + _one_size.judge_reach(CLAIM, FORM, arms)
 
 
 def model(engines: ModelSampler) -> list[Finding]:
@@ -168,7 +171,8 @@ def model(engines: ModelSampler) -> list[Finding]:
 def assess(arm: Arm) -> list[Finding]:
     """The findings on one arm: the claim, and its two checks."""
     form = growth_of(arm)
-    checks = [_sends_check(arm, form.blocks), _time_check(arm, form.blocks)]
+    blocks = form.blocks or arm.blocks()
+    checks = [_sends_check(arm, blocks), _time_check(arm, blocks)]
     failed = tuple(
         f"{check.part} is not passed"
         for check in checks

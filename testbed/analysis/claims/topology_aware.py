@@ -38,6 +38,7 @@ from testbed.analysis.theory import target_laws
 from testbed.analysis.theory.topology_aware_crossings import topology_aware_crossings
 from testbed.analysis.verdicts import (
     _larger_sizes,
+    _one_size,
     _predicted_load,
     _predicted_time,
     _size_series,
@@ -75,7 +76,7 @@ _AT_CORE = (_predicted_load.USED_CORE, _predicted_load.INDEPENDENT_TARGETS)
 CLAIM = Claim(
     id="C12",
     title="topology-aware choice: core load O(1) a round, time O(log N)",
-    rests_on=(_GROWTH, TIME),
+    rests_on=((_GROWTH, LOAD), TIME),  # older versions judged the growth by the constant
     statement=(
         "If a node in a subnet of n_i members chooses each target inside the subnet with "
         "probability 1 - 1/n_i, the number of packets through the core router in a round does "
@@ -227,6 +228,7 @@ def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Find
     times = [
         *CLAIM.each(spread, while_spreading, SPREADING),
         *CLAIM.each(_larger_sizes.series(CLAIM, TIME, tables, aware), assess_time, TIME),
+        *_one_size.judge_reach(CLAIM, TIME, spread),
         *CLAIM.each(spread, slowdown, SLOWDOWN),
     ]
     because = "no run of topology_aware that spreads from one source"
@@ -412,6 +414,9 @@ def assess_slowdown(arm: Arm, baseline: Arm | None) -> Finding:
         )
     if outside := CLAIM.outside(SLOWDOWN, arm, baseline):
         return outside
+    if max(arm.sizes) < SLOWDOWN_FROM:
+        assumed = f"there are {SLOWDOWN_FROM} hosts or more, so that the slowdown shows"
+        return _size_series.outside(CLAIM, SLOWDOWN, arm, assumed, f"{max(arm.sizes)} hosts")
     sizes = [n for n in arm.sizes if n >= SLOWDOWN_FROM and n in baseline.sizes]
     blocks = (*arm.blocks(), *baseline.blocks())
     pairs = {n: (_finite(arm, n), _finite(baseline, n)) for n in sizes}

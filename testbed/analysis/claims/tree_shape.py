@@ -48,6 +48,7 @@ CLAIM = Claim(
     id="C14",
     title="a tree has depth O(log_K N) and load O(K), and a failure cuts off a subtree",
     rests_on=(DEPTH_RUNS, LOAD_RUNS, CUT_RUNS),
+    needs_sizes=True,
     statement=(
         "In a complete K-ary spanning tree a multicast takes at most ceil(log_K N) hops, and a "
         "node sends it to at most K others. If an interior node fails, all nodes below it miss "

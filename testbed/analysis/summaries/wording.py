@@ -7,12 +7,14 @@ from collections import Counter
 from collections.abc import Mapping, Sequence
 from typing import Any
 
+from testbed.analysis.claims import _registry
 from testbed.analysis.queries import _costs
 from testbed.analysis.stats.estimates import Interval
+from testbed.analysis.verdicts import _standing
+from testbed.analysis.verdicts._standing import Standing
 from testbed.analysis.verdicts.claim import Part
 from testbed.analysis.verdicts.selection import distinguishing_conditions
 from testbed.analysis.verdicts.verdict import (
-    ALPHA,
     BOUND,
     INCONCLUSIVE,
     NOT_RUN,
@@ -25,19 +27,22 @@ from testbed.analysis.verdicts.verdict import (
 SOURCE = {"emulated": "hosts"}
 """A simpler word for a kind of evidence."""
 
-OPEN = "is still open"
+OPEN = _standing.IS_OPEN
 
 HELD = (SUPPORTED, VERIFIED)
 WORDS = {SUPPORTED: "holds", VERIFIED: "holds", INCONCLUSIVE: "open"}
 """People read one word for each outcome. Files and `--json` have the verdict's own name."""
 
 STANDINGS = {
-    "holds": "hold",
-    "holds in simulation": "hold in simulation",
-    "holds in part": "hold in part",
-    "is refuted": "are refuted",
-    OPEN: "are still open",
-    "was not run": "were not run",
+    _standing.HOLDS: "hold",
+    _standing.HOLDS_IN_SIMULATION: "hold in simulation",
+    _standing.HOLDS_IN_PART: "hold in part",
+    _standing.IS_REFUTED: "are refuted",
+    _standing.IS_OPEN: "are still open",
+    _standing.JUDGED_IN_PART: "were judged in part",
+    _standing.ONLY_IN_MODEL: "were judged only in a model",
+    _standing.NOT_JUDGED: "were not judged",
+    _standing.WAS_NOT_RUN: "were not run",
 }
 """The summary of the verdicts on all parts of a claim, in words for one claim and for several."""
 
@@ -206,17 +211,8 @@ def word(row: Verdict) -> str:
 
 
 def claim_status(rows: Sequence[Verdict]) -> str:
-    """The summary of the verdicts on one claim: a key of `STANDINGS`. Checks only count if there is
-    nothing else."""
-    verdicts = {row.verdict for row in rows if not row.check} or {row.verdict for row in rows}
-    held = verdicts & {SUPPORTED, VERIFIED}
-    if REFUTED in verdicts:
-        return "holds in part" if held else "is refuted"
-    if INCONCLUSIVE in verdicts:
-        return OPEN
-    if not held:
-        return "was not run"
-    return "holds" if SUPPORTED in verdicts else "holds in simulation"
+    """The summary of the verdicts on one claim: a key of `STANDINGS`."""
+    return _registry.standing(rows).word if rows else _standing.WAS_NOT_RUN
 
 
 def judged(rows: Sequence[Verdict]) -> tuple[int, int]:
@@ -242,58 +238,61 @@ def undecided_claims(rows: Sequence[Verdict]) -> list[str]:
 
 
 def judgeable(rows: Sequence[Verdict]) -> list[Verdict]:
-    """The verdicts on claims that these runs decide, or would decide if there were more of them."""
-    stuck = {
-        row.claim
+    """The verdicts that an experiment shows: its bounds, and the claims that its runs judge."""
+    hidden = {(each.id, each.own) for each in _registry.standings(rows) if _is_unfit(each)}
+    return [row for row in rows if (row.claim, row.own) not in hidden]
+
+
+def _is_unfit(standing: Standing) -> bool:
+    """Whether there are too few runs or sizes for a claim, and what remains is not worth a line:
+    it is no part of the title, refutes nothing, and has no sentence."""
+    parts = standing.claim.parts if standing.claim else {}
+    rows = [row for row in standing.rows if not row.check]
+    too_few = [row for row in rows if row.blocked or _standing.lacks_sizes(standing.claim, row)]
+    return bool(too_few) and not any(
+        row.part in standing.title_parts
+        or row.verdict == REFUTED
+        or row.assumption
+        or row.shown
+        or (row.part in parts and parts[row.part].summary)
         for row in rows
-        if row.claim != BOUND and not row.check
-        if row.verdict == INCONCLUSIVE and not row.more_runs
-    }
-    return [row for row in rows if row.claim not in stuck]
+        if row not in too_few
+    )
 
 
 def sum_up(rows: Sequence[Verdict]) -> str:
-    """One sentence on all claims: `12 claims hold; C2 and C5 hold in part, with 4 of 8 parts
-    judged; C7 is still open.`"""
-    claims: dict[str, list[str]] = {word: [] for word in STANDINGS}
+    """One sentence on all claims: `12 claims hold; C2 and C5 were judged in part; C7 is still
+    open.` If there is only one claim, it also says what the runs showed against its title."""
+    standings = _registry.standings(rows)
     bounds = [row for row in rows if row.claim == BOUND]
-    own_rows = [row for row in rows if row.own]
-    own = {row.claim for row in own_rows}
-    rows = [
-        row
-        for row in rows
-        if row.claim != BOUND and not row.own and (row.verdict != NOT_RUN or row.claim not in own)
-    ]
-    for claim in dict.fromkeys(row.claim for row in rows):
-        claims[claim_status([row for row in rows if row.claim == claim])].append(claim)
-    clauses = [
-        f"{listed(names)} {STANDINGS[word] if len(names) > 1 else word}{_share(names, rows)}"
-        for word, names in claims.items()
-        if names
-    ]
-    clauses += [
-        of_own([row for row in own_rows if (row.own, row.claim) == pair])
-        for pair in dict.fromkeys((row.own, row.claim) for row in own_rows)
-    ]
-    clauses = [_kept(bounds), *clauses] if bounds else clauses
-    return f"{'; '.join(clauses)}."
+    clauses = [_kept(bounds)] if bounds else []
+    for one, several in STANDINGS.items():
+        if names := [each.id for each in standings if each.word == one and not each.own]:
+            clauses.append(f"{listed(names)} {several if len(names) > 1 else one}")
+    clauses += [_standing.subject(each) for each in standings if each.own]
+    against = _standing.findings_against(standings[0]) if len(standings) == 1 else []
+    return f"{'; '.join(clauses)}{': ' * bool(against)}{'; '.join(against)}."
 
 
 def count_up(rows: Sequence[Verdict]) -> str:
     """The answer of a validation: `Of 23 claims about gossip, 20 hold, none is refuted, and 3 were
     not run.` A few claims, or a user's protocols, are named as in `sum_up`."""
-    claims = dict.fromkeys(row.claim for row in rows)
-    if len(claims) <= NAMED or any(row.own or row.claim == BOUND for row in rows):
+    standings = _registry.standings(rows)
+    if len(standings) <= NAMED or any(row.own or row.claim == BOUND for row in rows):
         return sum_up(rows)
-    by_claim = [[row for row in rows if row.claim == claim] for claim in claims]
-    counts = Counter(claim_status(each).removesuffix(" in simulation") for each in by_claim)
-    clauses = [
+    counted_as = {
+        _standing.HOLDS_IN_SIMULATION: _standing.HOLDS,
+        _standing.ONLY_IN_MODEL: _standing.JUDGED_IN_PART,
+    }
+    counts = Counter(counted_as.get(each.word, each.word) for each in standings)
+    always = [_standing.HOLDS, *[_standing.IS_REFUTED] * (not counts[_standing.HOLDS_IN_PART])]
+    *others, last = (
         f"{counts[one]} {several if counts[one] > 1 else one}" if counts[one] else f"none {one}"
         for one, several in STANDINGS.items()
-        if counts[one] or one == "holds" or (one == "is refuted" and not counts["holds in part"])
-    ]
-    answer = f"Of {len(claims)} claims about gossip, {', '.join(clauses[:-1])}, and {clauses[-1]}."
-    simulated = sum(claim_status(each) != "was not run" and not on_hosts(each) for each in by_claim)
+        if counts[one] or one in always
+    )
+    answer = f"Of {len(standings)} claims about gossip, {', '.join(others)}, and {last}."
+    simulated = sum(bool(each.deciding) and not on_hosts(each.rows) for each in standings)
     if not simulated:
         return answer
     if not on_hosts(rows):
@@ -308,22 +307,7 @@ def on_hosts(rows: Sequence[Verdict]) -> list[Verdict]:
 
 def of_own(rows: Sequence[Verdict]) -> str:
     """One sentence on a user's protocol, judged by one claim: `your mine does what C1 says`."""
-    first, status = rows[0], claim_status(rows)
-    if status == OPEN and any(row.check and row.p_refute <= ALPHA for row in rows):
-        return f"your {first.own} does not choose its targets as {first.claim} assumes"
-    if status == OPEN:
-        return f"it is still open whether your {first.own} does what {first.claim} says"
-    if status == "was not run":
-        return f"your {first.own} was not {'judged' if any(r.assumption for r in rows) else 'run'}"
-    does = {"holds in part": "does a part of", "is refuted": "does not do"}.get(status, "does")
-    return f"your {first.own} {does} what {first.claim} says"
-
-
-def _share(claims: Sequence[str], rows: Sequence[Verdict]) -> str:
-    """How many parts of these claims were judged, unless it is all or none."""
-    counts = [judged([row for row in rows if row.claim == claim]) for claim in claims]
-    part, whole = (sum(each) for each in zip(*counts, strict=True))
-    return f", with {part} of {whole} parts judged" if 0 < part < whole else ""
+    return _standing.subject(_registry.standing(rows))
 
 
 def _kept(bounds: Sequence[Verdict]) -> str:

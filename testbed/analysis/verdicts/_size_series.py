@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+from bisect import insort
 from collections.abc import Sequence
 from dataclasses import replace
+from itertools import pairwise
 
 import pandas as pd
 
@@ -71,6 +73,17 @@ def too_few_sizes(arm: Arm, span: int = 1) -> tuple[str, ...]:
         return ()
     largest = f", the largest {span} times the smallest" * (span > 1)
     return (f"sizes {arm.sizes}: needs {rules.LEAST_SIZES} or more{largest}",)
+
+
+def enough_sizes(sizes: Sequence[int]) -> list[int]:
+    """These sizes, with as few doublings of them as a law of growth needs."""
+    enough = sorted(sizes)
+    while enough[-1] < rules.LEAST_SPAN * enough[0]:
+        enough.append(2 * enough[-1])
+    while len(enough) < rules.LEAST_SIZES:
+        below, _ = max(pairwise(enough), key=lambda pair: pair[1] / pair[0])  # the widest gap
+        insort(enough, 2 * below)
+    return enough
 
 
 def is_registered_series(arm: Arm) -> bool:

@@ -16,6 +16,13 @@ from testbed.analysis.verdicts.verdict import SUPPORTED, Curve, Finding
 ALL = "all"
 """Stands for the name of a part in a finding on the whole claim."""
 
+_SEVERAL_SIZES = Assumption(
+    "there are several sizes to show growth",
+    lambda _: False,
+    lambda cell: f"only {cell.nodes:,} hosts",
+)
+"""It is tested only for an arm of one size, and fails there."""
+
 
 @dataclass(frozen=True)
 class Choice:
@@ -133,6 +140,8 @@ class Claim:
     rests_on: tuple[str | tuple[str, ...], ...] = ()
     """The parts that must be judged, and hold, before the title is said to hold; by default, all.
     Of the parts in an inner tuple, the first one that has a finding counts."""
+    needs_sizes: bool = False
+    """Whether the title states a growth, although its parts are judged size by size."""
 
     @property
     def tests(self) -> int:
@@ -193,6 +202,9 @@ class Claim:
         if arm is not None and (outside := self.outside(part, arm)):
             return outside
         registered = self.parts[part]
+        has_one_size = arm is not None and len(arm.sizes) == 1 and registered.needs_sizes
+        if arm and has_one_size and (outside := self.outside(part, arm, also=[_SEVERAL_SIZES])):
+            return outside
         frame: dict[str, Any] = {"margin": registered.margin, **measured}
         if "measured" in frame and "p_support" not in frame:
             frame["p_support"], frame["p_refute"] = margin_p_values(
@@ -297,4 +309,16 @@ def _stated(arm: Arm) -> dict[str, Any]:
         "voided": arm.voided,
         "evidence": arm.conditions["evidence"],
         "from_model": any(cell.engine for cell in arm.cells),
+        "length": _length(arm),
     }
+
+
+def _length(arm: Arm) -> dict[str, int]:
+    """The setting that the user raises for more runs, with its largest value at any size."""
+    if not arm.cells or arm.rows.empty:
+        return {}
+    rows = arm.rows
+    if arm.cells[0].run.kind == "saturated" and {"rounds", "runs"} <= {*rows}:
+        watched = (rows["rounds"] * rows["runs"]).groupby(rows["nodes"]).sum()
+        return {"rounds": math.ceil(watched.max())}
+    return {"repeats": int(rows["nodes"].value_counts().max())}

@@ -31,6 +31,12 @@ VERIFIED = "verified (model)"
 MODELLED = ("simulated", "computed")
 """Kinds of evidence that come from a model. Arithmetic does not."""
 
+_MAX_FACTOR = 20
+"""A part that needs more than so many times its runs is at the edge of its margin. There the
+estimate of the runs says little, so none are asked for."""
+_UNKNOWN_FACTOR = 3
+"""The advice if the runs that would decide cannot be estimated."""
+
 CURVE_LEVEL = 0.95
 """Of the intervals in a `Curve`. They are only drawn, so they are not adjusted for the family."""
 
@@ -105,6 +111,8 @@ class Finding:
     like N over 8 to 128 hosts". It is printed in the claim's line."""
     remedy: str = ""
     """What the user can do if the part is open or not judged, unless more runs are the remedy."""
+    length: Mapping[str, int] = field(default_factory=dict)
+    """The setting that makes more runs, `repeats` or `rounds`, with the value that these have."""
 
 
 @dataclass(frozen=True)
@@ -156,6 +164,12 @@ class Verdict:
     """See `Finding.shown`."""
     remedy: str = ""
     """See `Finding.remedy`."""
+    needs: Mapping[str, int] = field(default_factory=dict)
+    """The setting that would decide an open part, such as {"repeats": 80}, if there is one."""
+    blocked: bool = False
+    """Whether its runs may not be judged, so that `measured` decided nothing."""
+    refutation: str = ""
+    """The fact that refuted it, if that is not only the measured number."""
 
     def row(self) -> dict[str, Any]:
         """The fields as plain values. Numbers that are not finite become None."""
@@ -165,7 +179,14 @@ class Verdict:
     def of_row(cls, row: Mapping[str, Any]) -> Verdict:
         """The verdict of a `row`. Fields that an older version did not write are empty."""
         known = {each.name for each in fields(cls)}
-        return cls(**{**_EMPTY, **{name: _read(name, row[name]) for name in known & row.keys()}})
+        stored = {name: _read(name, row[name]) for name in known & row.keys()}
+        return cls(**{**_EMPTY, "blocked": _was_blocked(row), **stored})
+
+
+def _was_blocked(row: Mapping[str, Any]) -> bool:
+    """For a row of an older version, which did not say so: it is open, and no test was near."""
+    is_untested = row.get("verdict") == INCONCLUSIVE and row.get("p") == row.get("p_refute") == 1
+    return is_untested and not any("not shown" in text for text in row.get("reasons") or ())
 
 
 _TEXTS = ("part", "statement", "source", "unit", "evidence", "expected", "plot", "own")
@@ -253,7 +274,8 @@ def _verdict(
     finding: Finding, support: estimates.Step, refute: estimates.Step, parts: int = 0
 ) -> Verdict:
     more = 0 if support.rejected or refute.rejected else _more_runs(finding, 1 - 2 * support.alpha)
-    word, reasons = _word(finding, support, refute, more)
+    needs = {} if support.rejected or refute.rejected else _needed_length(finding, more)
+    word, reasons = _word(finding, support, refute, _advice(finding, more, needs))
     step = refute if word == REFUTED else support
     level = 1 - 2 * step.alpha
     measured = finding.measured
@@ -293,6 +315,9 @@ def _verdict(
         summary=finding.summary,
         shown=finding.shown,
         remedy=finding.remedy,
+        needs=needs,
+        blocked=bool(finding.blocks),
+        refutation=finding.refutation if word == REFUTED else "",
     )
 
 
@@ -309,6 +334,7 @@ def _more_runs(finding: Finding, level: float) -> int:
         finding.blocks
         or finding.doubts
         or finding.skipped
+        or finding.remedy
         or not 0 < high - low < math.inf > room > 0
     ):
         return 0
@@ -320,16 +346,42 @@ def _more_runs(finding: Finding, level: float) -> int:
     return estimates.extra_runs(finding.runs, high - value if bound > value else value - low, room)
 
 
+def _needed_length(finding: Finding, more: int) -> dict[str, int]:
+    """The value of `repeats` or `rounds` that gives `more` runs, rounded up to two digits."""
+    if finding.blocks or finding.skipped or finding.remedy or _is_at_edge(finding, more):
+        return {}
+    factor = 1 + more / finding.runs if more else _UNKNOWN_FACTOR
+    needs = {}
+    for setting, value in finding.length.items():
+        step = 10 ** max(0, len(str(math.ceil(factor * value))) - 2)
+        needs[setting] = step * math.ceil(factor * value / step)
+    return needs
+
+
+def _is_at_edge(finding: Finding, more: int) -> bool:
+    return bool(finding.length) and more > _MAX_FACTOR * finding.runs
+
+
+def _advice(finding: Finding, more: int, needs: Mapping[str, int]) -> str:
+    """What more runs would do for an open part; "" if something else stands in the way."""
+    if finding.doubts or finding.remedy:
+        return ""
+    if _is_at_edge(finding, more):
+        return "it is at the edge of that margin"
+    for setting, value in needs.items():
+        return f"about {value:,} {setting} at each size {'would' if more else 'may'} decide"
+    return f"some {more:,} more runs would decide" if more else "more repeats narrow the interval"
+
+
 def _word(
-    finding: Finding, support: estimates.Step, refute: estimates.Step, more: int
+    finding: Finding, support: estimates.Step, refute: estimates.Step, advice: str
 ) -> tuple[str, tuple[str, ...]]:
     if finding.skipped:
         return NOT_RUN, (f"not run: {finding.skipped}",)
     if finding.blocks:
         return INCONCLUSIVE, finding.blocks
     if refute.rejected and not finding.check:
-        what = finding.refutation or f"not {_bounds(finding.margin)}"
-        return REFUTED, (f"{what}; p = {refute.p:.2g}",)
+        return REFUTED, (finding.refutation or f"not {_bounds(finding.margin)}",)
     if refute.rejected:
         what = finding.refutation or f"not {_bounds(finding.margin)}"
         if finding.own:
@@ -339,13 +391,8 @@ def _word(
             "support the claim",
         )
     if not support.rejected:
-        remedy = (
-            f"some {more:,} more runs would decide" if more else "more repeats narrow the interval"
-        )
-        return INCONCLUSIVE, (
-            f"not shown to be {_bounds(finding.margin)}, p = {support.p:.2g}; {remedy}",
-            *finding.doubts,
-        )
+        unproven = f"not shown to be {_bounds(finding.margin)}"
+        return INCONCLUSIVE, ("; ".join(filter(None, [unproven, advice])), *finding.doubts)
     if finding.doubts:
         return INCONCLUSIVE, finding.doubts
     return (VERIFIED if finding.evidence in MODELLED else SUPPORTED), ()

@@ -77,8 +77,8 @@ def validate(
     With --simulate, and where hosts cannot be emulated, simulations judge the claims, as far as
     they can.
 
-    Exits with 0 if all claims are supported, 3 if one is refuted, and 4 if one is inconclusive and
-    none refuted.
+    Exits with 3 if a claim is refuted, else with 4 if one is open, or if no run judges a claim that
+    you named.
     """
     from testbed.runner import tasks
 
@@ -104,7 +104,7 @@ def validate(
             what = kept if stop.args else cells[0]
             return say(f"interrupted; {what}", INTERRUPTED)
         outcome = dataclasses.replace(outcome, details=details)
-        status = present(outcome, as_json, junit, registered=registered)
+        status = present(outcome, as_json, junit, registered=registered, named=bool(claims))
         if not outcome.verdicts:
             return say("no claim got a verdict; try again without --set and --replace", 4)
         _write_page(outcome.run_dir, quiet=as_json)

@@ -158,6 +158,7 @@ def _section(claim: Claim) -> str:
                 for protocol, choice in part.choices.items()
             ),
             *(_item("Expected", text) for text in claim.expect),
+            _item("The title rests on", _title_parts(claim)),
             _item("Estimator", claim.estimator),
             _item("Refuted if", claim.refuted_if),
             "",
@@ -165,6 +166,11 @@ def _section(claim: Claim) -> str:
             "",
         ]
     )
+
+
+def _title_parts(claim: Claim) -> str:
+    names = (part if isinstance(part, str) else part[0] for part in claim.rests_on)
+    return ", ".join(f'"{name}"' for name in names) or "all parts"
 
 
 def _reason(part: Part) -> str:

@@ -17,8 +17,17 @@ from itertools import accumulate, zip_longest
 from pathlib import Path
 from typing import Any, TypeVar
 
-from testbed.analysis import claims
-from testbed.analysis.summaries import _kinds, cell_summary, figures, headline, varied, wording
+from testbed.analysis.claims import _registry
+from testbed.analysis.summaries import (
+    _claim_lines,
+    _kinds,
+    cell_summary,
+    figures,
+    headline,
+    varied,
+    wording,
+)
+from testbed.analysis.verdicts._standing import Standing
 from testbed.analysis.verdicts.claim import Part as RegisteredPart
 from testbed.analysis.verdicts.verdict import BOUND, INCONCLUSIVE, NOT_RUN, Verdict
 from testbed.records import run_directory, schema_checks
@@ -348,26 +357,38 @@ def _tables(run_dir: Path) -> tuple[list[RunTables], list[str]]:
 
 
 def _claims(verdicts: Sequence[Verdict], left_out: Sequence[str] = ()) -> list[Claim]:
-    known = {claim.id: claim for claim in (claims.load(name).CLAIM for name in claims.names())}
     entries = []
-    for claim in dict.fromkeys(row.claim for row in verdicts):
-        rows = [row for row in verdicts if row.claim == claim]
-        registered = known.get(claim)
+    bounds = [row for row in verdicts if row.claim == BOUND]
+    for standing in [
+        *_registry.standings(verdicts),
+        *[_registry.standing(bounds) for _ in bounds[:1]],
+    ]:
+        claim, rows, registered = standing.id, standing.rows, standing.claim
         parts = registered.parts if registered else {}
         title = registered.title if registered else rows[0].statement
         if rows[0].own:
             title = f"your {rows[0].own}, judged by: {title}"
         if claim == BOUND and len({row.part for row in rows}) > 1:
             title = "the bounds that the experiment expects"
-        speaking = _speaking(rows, parts)
+        speaking = _speaking(standing.deciding, parts)
         facts = [_fact(row, parts.get(row.part), wording.part(row, rows)) for row in speaking]
         missing = [name for name in left_out if registered and name in registered.experiments]
         entries.append(
             Claim(
                 id=claim,
                 title=title,
-                standing=wording.claim_status(rows),
-                facts=[*facts, *_blocked(rows), *outside_assumptions(rows)],
+                standing=standing.word,
+                facts=[
+                    *_shown(standing),
+                    *facts,
+                    *_blocked(standing.deciding),
+                    *outside_assumptions(rows),
+                    *(
+                        f"What to do: {remedy}."
+                        for remedy in [_claim_lines.remedy(standing)]
+                        if remedy and registered
+                    ),
+                ],
                 unjudged=_unjudged(rows, parts),
                 unjudged_note=_unjudged_note(rows, parts, missing),
                 of_system=bool(registered and registered.system),
@@ -376,6 +397,13 @@ def _claims(verdicts: Sequence[Verdict], left_out: Sequence[str] = ()) -> list[C
             )
         )
     return entries
+
+
+def _shown(standing: Standing) -> list[str]:
+    """What the runs showed, in the words of their findings."""
+    texts = _claim_lines.shown(standing, [row for row in standing.rows if not row.from_model])
+    texts += [*_claim_lines.other_constants(standing), *[_claim_lines.ONE_SIZE] * standing.one_size]
+    return [f"{text[0].upper()}{text[1:]}." for text in texts]
 
 
 def _speaking(rows: Sequence[Verdict], parts: Mapping[str, RegisteredPart]) -> list[Verdict]:

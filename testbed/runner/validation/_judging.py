@@ -14,7 +14,9 @@ from typing import Any
 
 from testbed.analysis import claims as claim_registry
 from testbed.analysis import metrics
-from testbed.analysis.summaries import wording
+from testbed.analysis.claims import _registry
+from testbed.analysis.summaries import _claim_lines
+from testbed.analysis.verdicts import _standing
 from testbed.analysis.verdicts.model_samples import FACTOR, ModelSampler
 from testbed.analysis.verdicts.verdict import ALPHA, INCONCLUSIVE, REFUTED, Finding, Verdict
 from testbed.progress import Progress
@@ -121,16 +123,16 @@ class Family:
 
     def sentence(self, claim: str) -> str:
         rows = [row for row in self.rows.values() if row.claim == claim]
-        title = claim_registry.load(claim).CLAIM.title
+        text = "; ".join(map(_claim_lines.sentence, _registry.standings(rows)))
         if lost := [row.achieved_loss_ratio for row in rows if row.achieved_loss_ratio is not None]:
-            title += f" (the kernel dropped {lost[-1]:.1%})"
-        return f"{status(claim, rows)}: {title}"
+            text += f" (the kernel dropped {lost[-1]:.1%})"
+        return text
 
 
 def status(claim: str, verdicts: Iterable[Verdict]) -> str:
     """Such as "C1 holds"."""
     rows = [row for row in verdicts if row.claim == claim]
-    return wording.of_own(rows) if rows[0].own else f"{claim} {wording.claim_status(rows)}"
+    return "; ".join(map(_standing.subject, _registry.standings(rows)))
 
 
 def _keys(rows: Iterable[Verdict]) -> Iterator[str]:
@@ -170,6 +172,9 @@ def samples(
     """
 
     def draw(name: str) -> Sampled:
+        if plan.unmodelled:
+            because = f"its model does not know the setting {plan.unmodelled}"
+            return claim_registry.load(name).CLAIM.skipped(because=because), []
         engines = ModelSampler(seed, times * FACTOR[plan.variant])
         return claim_registry.on_samples(name, engines, plan.stand_in), engines.drawn
 

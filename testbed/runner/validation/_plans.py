@@ -25,8 +25,9 @@ from testbed.analysis.verdicts.verdict import ALPHA
 from testbed.errors import PluginWarning, UsageError, suggest_names
 from testbed.experiment import Experiment, _skipping, experiment_file
 from testbed.experiment.programs import catalog as programs
+from testbed.experiment.settings import Grid
 from testbed.runner import emulation, simulation
-from testbed.runner.validation import _clocks, _extension, _resumption
+from testbed.runner.validation import _clocks, _extension, _missing_sizes, _resumption
 
 ONCE = (1.0,)
 TWICE = (0.5, 1.0)
@@ -37,6 +38,9 @@ runs would be too few to decide anything."""
 LIGHT_NODES, LIGHT_SHARE = 64, 0.05
 """The most hosts of a light experiment, and the time of its simulation over its time on hosts. The
 start of a larger network would make other experiments late."""
+
+_EFFORT = ("repeats", "rounds", "clock", "round_s", "concurrent", "datagrams_per_s", "agents")
+"""The settings that say how many runs are made and at what pace, but not of what."""
 
 
 @dataclass(frozen=True)
@@ -102,6 +106,9 @@ class Plan:
     request: Mapping[str, Any] = field(default_factory=dict)
     needs_real_time: str = ""
     """What keeps a quick validation from skipping idle time."""
+    unmodelled: str = ""
+    """A setting of the user that changes the conditions. The claims' models have fixed conditions,
+    so no samples are drawn then."""
 
     @property
     def clock(self) -> str:
@@ -207,11 +214,16 @@ def make(
         cells = tuple(cell for cell in loaded.cells if cell.protocol not in spare - used)
         return replace(loaded, cells=cells or loaded.cells)  # the user may have asked for others
 
+    def load_with_enough_sizes(name: str) -> Experiment:
+        shipped = experiment_file.as_list(read[name].grid.get("nodes", Grid().nodes))
+        return _missing_sizes.complete(partial(load, name), shipped, wanted, chosen)
+
+    chosen = [*map(_key, settings)]
     looks = _looks(wanted, variant)
     steps: list[Step] = []
     absent: set[str] = set()
     for name in run:
-        loaded = load(name)
+        loaded = load_with_enough_sizes(name)
         if not foreign:
             try:
                 loaded = experiment.installed(loaded)
@@ -243,7 +255,9 @@ def make(
     ]
     for name in instead:
         try:
-            steps.append(Step(simulation.without_programs(load(name)), simulated=True))
+            steps.append(
+                Step(simulation.without_programs(load_with_enough_sizes(name)), simulated=True)
+            )
         except UsageError as error:
             if hosts:
                 raise
@@ -267,7 +281,13 @@ def make(
         request=_resumption.request_of(claims, variant, settings, stand_ins)
         | ({} if hosts else {"simulated": True}),
         needs_real_time=obstacle,
+        unmodelled=next((key for key in chosen if key not in _EFFORT), ""),
     )
+
+
+def _key(setting: str) -> str:
+    """`repeats` for `run.repeats=10`."""
+    return setting.partition("=")[0].strip().removeprefix("run.").removeprefix("grid.")
 
 
 def _without_repeated_cells(step: Step, wanted: Sequence[Claim], run: Collection[str]) -> Step:

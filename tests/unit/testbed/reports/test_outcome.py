@@ -81,7 +81,7 @@ def test_a_table_of_80_columns_breaks_no_word_and_has_hosts_first(
         *words
     }
     assert words.index("topology_aware:") < words.index("simulation")
-    assert lines[-1] == "C12 holds; C15 is refuted."
+    assert lines[-1] == "C15 is refuted; C12 was judged in part."
 
 
 def summary_row(**values: object) -> dict[str, object]:
@@ -114,7 +114,7 @@ def test_an_experiment_shows_the_claims_that_its_runs_can_judge(
 ) -> None:
     few = {"evidence": "simulated", "verdict": INCONCLUSIVE}
     rows = [
-        verdict(claim="C1", reasons=("needs 5 sizes",), **few),
+        verdict(claim="C1", reasons=("needs 5 sizes",), blocked=True, **few),
         verdict(claim="C2", reasons=("some 20 more runs would decide",), more_runs=20, **few),
         verdict(claim="C5", evidence="simulated", verdict=VERIFIED),
     ]
@@ -122,6 +122,6 @@ def test_an_experiment_shows_the_claims_that_its_runs_can_judge(
     summary = [summary_row(rounds_to_all=mean)]
     Outcome(Path("results"), "latency", 1, {"ok": True, "reasons": []}, summary, rows).show()
     text = capsys.readouterr().out
-    assert "C2 form: some 20 more runs would decide\n" in text
-    assert "C5 form" in text and "C1" not in text and "open" not in text.split()
+    assert "C2 is still open: " in text and "1 [0.9, 1.1]; some 20 more runs would decide\n" in text
+    assert "C5 form" in text and "C1" not in text
     assert shown(rows, capsys).count("1.1] open") == 2

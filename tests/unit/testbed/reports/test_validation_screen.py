@@ -60,10 +60,8 @@ def test_a_figure_of_a_model_does_not_stand_for_the_code(screen) -> None:
     code = verdict("C15", "arrives", evidence="simulated")
     model = verdict("C15", "requests: form", evidence="simulated", from_model=True)
     text = screen([code, model])
-    assert "in a model" in text and "N^1.98" in text and "the protocols' code," not in text
-    assert "the protocols' code," in screen([code]) and "judged only: arrives" in " ".join(
-        screen([replace(code, parts=11)]).split()
-    )
+    assert "Only a model" in text and "N^1.98" in text and "the protocols' code," not in text
+    assert "only this much\n  C15  factor: 1.98 [1.9, 2.1], as predicted" in screen([code])
 
 
 def test_a_simulated_number_never_stands_under_hosts(screen) -> None:
@@ -76,21 +74,26 @@ def test_a_simulated_number_never_stands_under_hosts(screen) -> None:
 
 @pytest.mark.parametrize(
     ("word", "status", "remedy"),
-    [(REFUTED, "is refuted", "compare the plot"), (INCONCLUSIVE, "is still open", "add --full")],
+    [
+        (REFUTED, "is refuted", "compare the plot"),
+        (INCONCLUSIVE, "is still open", "--set repeats=80"),
+    ],
 )
 def test_a_claim_that_does_not_hold_says_why_and_what_to_do(screen, word, status, remedy) -> None:
-    text = " ".join(screen([verdict("C1", "form", verdict=word, reasons=["because"])]).split())
+    row = verdict("C1", "form", verdict=word, reasons=["because"], needs={"repeats": 80})
+    text = " ".join(screen([row]).split())
     assert f"C1 {status}: " in text and "1.98 [1.9, 2.1]; because" in text and remedy in text
     assert "needs O(log N)" not in text
 
 
 def test_an_open_check_is_not_hidden(screen) -> None:
     check = verdict("C1", "check: time", check=True, verdict=INCONCLUSIVE, reasons=["late"])
-    assert "holds, but a check is open" in screen([verdict("C1", "form"), check])
+    text = screen([verdict("C1", "form"), check])
+    assert text.startswith("C1 is still open.") and "; late" in text
 
 
 def test_a_busy_machine_is_named_once(screen) -> None:
-    blocked = {"verdict": INCONCLUSIVE, "reasons": ["too late"], "low": None, "voided": 9}
+    blocked = {"verdict": INCONCLUSIVE, "reasons": ["too late"], "blocked": True, "voided": 9}
     text = screen(everything(**blocked))
     assert text.count("too late") == text.count("idle") == 1
 
@@ -130,7 +133,7 @@ def test_the_page_quotes_the_cell_that_broke_a_bound() -> None:
 
 def test_the_page_names_the_parts_that_were_not_judged() -> None:
     (claim,) = content._claims([verdict("C12", "time: form"), verdict("C12", "time: constant")])
-    assert claim.unjudged == ["load: constant", "load: while spreading"]
+    assert claim.unjudged == ["load: form", "load: constant", "load: while spreading"]
 
 
 def test_a_refuted_part_does_not_get_the_sentence_of_one_that_holds() -> None:

@@ -160,10 +160,10 @@ def test_the_p_of_an_early_look_is_compared_with_the_same_bound() -> None:
     assert row.verdict == "supported" and row.p == pytest.approx(0.045)
 
 
-def test_the_summary_counts_the_parts_that_were_judged() -> None:
+def test_the_details_count_the_parts_that_were_judged() -> None:
     found = [finding(), finding(part="constant"), finding(part="growth", skipped="too long")]
     rows = decide(found, {"C1": 4})
-    assert wording.sum_up(rows) == "C1 holds, with 2 of 4 parts judged."
+    assert wording.sum_up(rows) == "C1 holds."
     assert wording.missing(rows) == "C1 (2 of 4)"
     whole = decide(found[:2], {"C1": 2})
     assert wording.sum_up(whole) == "C1 holds." and not wording.missing(whole)

@@ -1,0 +1,210 @@
+"""The standing of a claim: what the verdicts on its parts add up to.
+
+`decide_standing` is the only place where that is decided. Progress lines, the screen, the page,
+JSON, JUnit, the Python results and the exit status all read its result.
+
+A title holds only if runs have judged every part that it rests on, see `Claim.rests_on`. A model
+of the protocol never stands in for such runs.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import dataclass, replace
+
+from testbed.analysis.verdicts.claim import ALL, Claim
+from testbed.analysis.verdicts.verdict import (
+    ALPHA,
+    INCONCLUSIVE,
+    NOT_RUN,
+    REFUTED,
+    SUPPORTED,
+    VERIFIED,
+    Verdict,
+)
+
+HOLDS, HOLDS_IN_SIMULATION = "holds", "holds in simulation"
+HOLDS_IN_PART = "holds in part"
+"""The title holds, but a further part is refuted."""
+IS_REFUTED, IS_OPEN = "is refuted", "is still open"
+JUDGED_IN_PART = "was judged in part"
+"""All judged parts hold, but the title needs more."""
+ONLY_IN_MODEL = "was judged only in a model"
+NOT_JUDGED = "was not judged"
+"""There were runs, but they do not meet the claim's assumptions."""
+WAS_NOT_RUN = "was not run"
+
+OK, FAILED, UNDECIDED = 0, 3, 4
+"""Exit statuses."""
+
+
+@dataclass(frozen=True)
+class Standing:
+    """The standing of one claim, or of a user's protocol by that claim."""
+
+    claim: Claim | None
+    """None for the bounds of an experiment, and for a claim that only an older version had."""
+    rows: Sequence[Verdict]
+    word: str
+    """One of the constants above. It continues the claim's number: "C1 holds"."""
+    status: int
+    """The exit status if the user asked for this claim."""
+    deciding: Sequence[Verdict]
+    """The verdicts that count."""
+    title_parts: Sequence[str]
+    missing: Sequence[str]
+    """The parts of the title that were not judged, under some conditions or all."""
+    one_size: bool
+    """Whether the title lacks only further sizes to be judged, or these and further experiments."""
+
+    @property
+    def id(self) -> str:
+        return self.rows[0].claim
+
+    @property
+    def own(self) -> str:
+        """The user's protocol that was judged, if there is one."""
+        return self.rows[0].own
+
+    @property
+    def holds(self) -> bool:
+        return self.word in (HOLDS, HOLDS_IN_SIMULATION)
+
+    @property
+    def failed(self) -> list[Verdict]:
+        """The deciding verdicts that are refuted, then the open ones. The title's come first."""
+        rows = sorted(self.deciding, key=lambda row: row.part not in self.title_parts)
+        return [row for bad in (REFUTED, INCONCLUSIVE) for row in rows if row.verdict == bad]
+
+    @property
+    def held(self) -> list[Verdict]:
+        """The deciding verdicts that hold, without checks unless the claim has only those."""
+        held = [row for row in self.deciding if row.verdict in (SUPPORTED, VERIFIED)]
+        return [row for row in held if not row.check or row.part in self.title_parts]
+
+
+def decide_standing(claim: Claim | None, rows: Sequence[Verdict]) -> Standing:
+    """The standing of a claim, from the verdicts on its parts."""
+    title_parts = _title_parts(claim, rows)
+    outside = [row for row in rows if row.assumption and not lacks_sizes(claim, row)]
+    deciding = [row for row in rows if _counts(claim, row, bool(outside))]
+    held = [row for row in deciding if row.verdict in (SUPPORTED, VERIFIED)]
+    held = [row for row in held if not row.check or row.part in title_parts]
+    missing = [part for part in title_parts if not _is_judged(part, rows, deciding, outside)]
+    unmet = any(row.part in (ALL, *missing) for row in outside)
+    one_size = any(row.part in missing and lacks_sizes(claim, row) for row in rows)
+    if claim and claim.needs_sizes and held:
+        one_size |= all(has_one_size(row) for row in held if not row.from_model)
+        one_size &= not all(row.from_model for row in held)
+    refuted = {row.part for row in deciding if row.verdict == REFUTED}
+    still_open = {row.part for row in deciding if row.verdict == INCONCLUSIVE}
+
+    if refuted:
+        title_holds = not missing and (refuted | still_open).isdisjoint(title_parts)
+        word, status = HOLDS_IN_PART if title_holds else IS_REFUTED, FAILED
+    elif still_open:
+        word, status = IS_OPEN, UNDECIDED
+    elif not held:
+        has_runs = any(row.assumption or row.runs for row in rows)
+        word, status = NOT_JUDGED if has_runs else WAS_NOT_RUN, UNDECIDED
+    elif not (missing or one_size):
+        on_hosts = any(row.verdict == SUPPORTED for row in held)
+        word, status = HOLDS if on_hosts else HOLDS_IN_SIMULATION, OK
+    elif claim and claim.experiments and all(row.from_model for row in held):
+        word, status = ONLY_IN_MODEL, UNDECIDED
+    else:
+        word, status = JUDGED_IN_PART, UNDECIDED if unmet else OK
+    return Standing(claim, rows, word, status, deciding, title_parts, missing, one_size)
+
+
+def exit_statuses(standings: Sequence[Standing], *, named: bool) -> list[int]:
+    """The exit status that each claim of a validation gives.
+
+    If the user has not `named` the claims, one that could not be judged is only left out. But some
+    runs must have been judged, and those of the user's protocol if there is one.
+    """
+    asked = [each for each in standings if each.own] or standings
+    has_result = any(each.failed or each.status == OK for each in asked)
+    if named or not has_result:
+        return [each.status for each in standings]
+    return [each.status if each.failed else OK for each in standings]
+
+
+def against_expectation(row: Verdict) -> Verdict:
+    """The verdict as it counts if refutations may be expected: such a one as support, and support
+    in its place as a refutation."""
+    if row.expected != REFUTED or row.verdict in (INCONCLUSIVE, NOT_RUN):
+        return row
+    return replace(row, verdict=SUPPORTED if row.verdict == REFUTED else REFUTED)
+
+
+def worst(statuses: Sequence[int]) -> int:
+    """A refutation beats an open claim."""
+    return FAILED if FAILED in statuses else max(statuses, default=OK)
+
+
+def subject(standing: Standing) -> str:
+    """The standing as a clause: "C1 holds", or "your mine does what C1 says"."""
+    claim, yours = standing.id, f"your {standing.own}"
+    if not standing.own:
+        return f"{claim} {standing.word}"
+    if standing.holds:
+        return f"{yours} does what {claim} says"
+    if standing.word == IS_OPEN:
+        if any(row.check and row.p_refute <= ALPHA for row in standing.rows):
+            return f"{yours} does not choose its targets as {claim} assumes"
+        return f"it is still open whether {yours} does what {claim} says"
+    return {
+        HOLDS_IN_PART: f"{yours} does a part of what {claim} says",
+        IS_REFUTED: f"{yours} does not do what {claim} says",
+        WAS_NOT_RUN: f"{yours} was not run",
+    }.get(standing.word, f"{yours} {standing.word} by {claim}")
+
+
+def findings_against(standing: Standing) -> list[str]:
+    """What the runs showed of the title's parts that do not hold, if these have one result each."""
+    rows = [row for row in standing.rows if row.part in standing.title_parts and not row.from_model]
+    if len({row.part for row in rows}) < len(rows):
+        return []  # the sentences would need their conditions
+    return [row.shown for row in rows if row.shown and row.verdict not in (SUPPORTED, VERIFIED)]
+
+
+def has_one_size(row: Verdict) -> bool:
+    return len(row.conditions.get("sizes") or ()) == 1
+
+
+def lacks_sizes(claim: Claim | None, row: Verdict) -> bool:
+    """Whether a part about growth was not judged, and its runs had a single size."""
+    part = claim.parts.get(row.part) if claim else None
+    return bool(part and part.needs_sizes and row.verdict == NOT_RUN and has_one_size(row))
+
+
+def _title_parts(claim: Claim | None, rows: Sequence[Verdict]) -> list[str]:
+    found = dict.fromkeys(row.part for row in rows)
+    if claim is None or not claim.rests_on:
+        return [*found]
+    choices = ((each,) if isinstance(each, str) else each for each in claim.rests_on)
+    return [next((part for part in parts if part in found), parts[0]) for parts in choices]
+
+
+def _counts(claim: Claim | None, row: Verdict, runs_are_outside: bool) -> bool:
+    """A model knows nothing of conditions that put the runs outside the assumptions. A user's
+    protocol may differ from the lecture's in its constants. A check of such a protocol counts only
+    by the doubts that it casts on other parts."""
+    if row.verdict == NOT_RUN or (row.from_model and runs_are_outside):
+        return False
+    part = claim.parts.get(row.part) if claim else None
+    if row.own and part and part.constant:
+        return row.verdict in (SUPPORTED, VERIFIED)
+    return not (row.own and row.check)
+
+
+def _is_judged(
+    part: str, rows: Sequence[Verdict], deciding: Sequence[Verdict], outside: Sequence[Verdict]
+) -> bool:
+    """Whether a part has a verdict under all conditions that ran. A model counts only for a part
+    that no runs are to judge."""
+    if any(row.part in (ALL, part) for row in outside):
+        return False
+    needs_runs = any(row.part == part and not row.from_model for row in rows)
+    return any(row.part == part and not (needs_runs and row.from_model) for row in deciding)

@@ -1,0 +1,64 @@
+"""Sees to it, before anything runs, that a validation has the sizes to judge growth."""
+
+from __future__ import annotations
+
+import warnings
+from collections.abc import Callable, Collection, Sequence
+from contextlib import suppress
+
+from testbed.analysis.summaries._claim_lines import spelled_sizes
+from testbed.analysis.verdicts._size_series import enough_sizes
+from testbed.analysis.verdicts.claim import Claim
+from testbed.analysis.verdicts.rules import LEAST_SIZES, LEAST_SPAN
+from testbed.errors import Notice, UsageError
+from testbed.experiment import Experiment
+
+MAX_GROWTH = 4
+"""Sizes are added up to so many times the largest shipped one. Larger networks take so much longer
+that the user should ask for them."""
+
+
+def complete(
+    load: Callable[[Sequence[str]], Experiment],
+    shipped: Sequence[int],
+    claims: Sequence[Claim],
+    chosen: Collection[str],
+) -> Experiment:
+    """Loads an experiment. `load` takes further settings, and `chosen` are the keys of the user's.
+
+    If the network has no room for the smallest of the `shipped` sizes, others are added. If the
+    user chose too few, a notice says which sizes would do.
+    """
+    loaded = load(())
+    sizes = sorted({cell.nodes for cell in loaded.cells})
+    names = ", ".join(claim.id for claim in claims if _judges_growth(claim, loaded.name))
+    enough = enough_sizes(sizes)
+    if not names or enough == sizes or enough_sizes(shipped) != sorted(shipped):
+        return loaded
+    needs = f"{LEAST_SIZES} sizes, the largest {LEAST_SPAN} times the smallest"
+    if "nodes" not in chosen and enough[-1] <= MAX_GROWTH * max(shipped):
+        with suppress(UsageError):  # the network has sizes of its own
+            with warnings.catch_warnings(action="ignore"):  # the first load has given them
+                larger = load([f"nodes={','.join(map(str, enough))}"])
+            added = _joined([size for size in enough if size not in sizes])
+            _say(f"{loaded.name} also runs with {added} hosts, because growth needs {needs}")
+            return larger
+    remedy = f"; give {spelled_sizes(enough)}" * ("nodes" in chosen)
+    _say(
+        f"{loaded.name} has only {_joined(sizes)} hosts, so it cannot judge the growth in {names}: "
+        f"that needs {needs}{remedy}"
+    )
+    return loaded
+
+
+def _judges_growth(claim: Claim, experiment: str) -> bool:
+    parts = (name for name, part in claim.parts.items() if part.needs_sizes)
+    return any(experiment in claim.experiments_of(name) for name in parts)
+
+
+def _joined(sizes: Sequence[int]) -> str:
+    return ", ".join(map(str, sizes))
+
+
+def _say(message: str) -> None:
+    warnings.warn(message, Notice, stacklevel=3)

@@ -1,0 +1,182 @@
+"""A title holds only if runs have judged the parts that it rests on."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+import pytest
+
+from testbed.analysis import claims
+from testbed.analysis.claims._registry import standing, standings
+from testbed.analysis.stats.estimates import Estimate, Interval
+from testbed.analysis.summaries import _claim_lines, wording
+from testbed.analysis.verdicts._standing import exit_statuses, worst
+from testbed.analysis.verdicts.verdict import (
+    INCONCLUSIVE,
+    NOT_RUN,
+    REFUTED,
+    SUPPORTED,
+    VERIFIED,
+    Finding,
+    Verdict,
+    decide,
+)
+
+SIZES = [8, 16, 32, 64, 128]
+MODEL = {"verdict": VERIFIED, "from_model": True, "evidence": "simulated"}
+OUTSIDE = {"verdict": NOT_RUN, "runs": 0, "assumption": "x", "reasons": ["not run: it assumes x"]}
+ONE = {"conditions": {"sizes": [12]}}
+MINE = {"own": "mine"}
+
+
+def row(claim: str, part: str, **values: object) -> Verdict:
+    usual = {"verdict": SUPPORTED, "expected": SUPPORTED, "evidence": "emulated", "runs": 20}
+    about = {"claim": claim, "part": part, "conditions": {"sizes": SIZES}}
+    return Verdict.of_row({**about, **usual, **values})
+
+
+def title_parts(name: str) -> list[str]:
+    claim = claims.load(name).CLAIM
+    return [part if isinstance(part, str) else part[0] for part in claim.rests_on]
+
+
+@pytest.mark.parametrize("name", claims.names())
+def test_a_title_needs_each_part_that_it_rests_on(name: str) -> None:
+    claim = claims.load(name).CLAIM
+    assert claim.rests_on or all(part.check for part in claim.parts.values())
+    parts = {*claim.parts, *title_parts(name)}
+    rows = [row(claim.id, part, check=part.startswith("check")) for part in parts]
+    assert standing(rows).holds
+    for needed in title_parts(name):
+        assert needed in claim.parts
+        unjudged = [row(claim.id, needed, **OUTSIDE) if r.part == needed else r for r in rows]
+        assert not standing(unjudged).holds and standing(unjudged).status == 4
+        assert claim.title not in _claim_lines.sentence(standing(unjudged))
+
+
+CASES = {
+    "a model beside runs outside the assumptions": (
+        [row("C1", "all", **OUTSIDE), row("C1", "large groups", **MODEL)],
+        ("was not judged", 4),
+    ),
+    "a model of the title's own part": (
+        [
+            row("C5", "same reliability", verdict=NOT_RUN, runs=0),
+            row("C5", "same reliability", **MODEL),
+        ],
+        ("was judged only in a model", 4),
+    ),
+    "a claim that is about a model": (
+        [row("C4", "rounds: IPv4", **MODEL)],
+        ("holds in simulation", 0),
+    ),
+    "a model that holds beside refuted runs": (
+        [row("C1", "form", verdict=REFUTED), row("C1", "large groups", **MODEL)],
+        ("is refuted", 3),
+    ),
+    "one of two networks outside the assumptions": (
+        [row("C1", "form"), row("C1", "all", **OUTSIDE)],
+        ("was judged in part", 4),
+    ),
+    "a check outside its assumptions": (
+        [row("C1", "form"), row("C1", "check: time", check=True, **OUTSIDE)],
+        ("holds", 0),
+    ),
+    "only checks": (
+        [row("C1", "form", **OUTSIDE), row("C1", "check: time", check=True)],
+        ("was not judged", 4),
+    ),
+    "one size": (
+        [row("C11", "form", **OUTSIDE, **ONE), row("C11", "constant", **ONE)],
+        ("was judged in part", 0),
+    ),
+    "one size with a wrong constant": (
+        [row("C11", "form", **OUTSIDE, **ONE), row("C11", "constant", verdict=REFUTED, **ONE)],
+        ("is refuted", 3),
+    ),
+    "one size for a title about growth": (
+        [row("C13", "load", **ONE), row("C13", "arrives", **ONE)],
+        ("was judged in part", 0),
+    ),
+    "the lecture's protocol with another constant": (
+        [row("C11", "form"), row("C11", "constant", verdict=REFUTED)],
+        ("holds in part", 3),
+    ),
+    "a user's protocol with another constant": (
+        [row("C11", "form", **MINE), row("C11", "constant", verdict=REFUTED, **MINE)],
+        ("holds", 0),
+    ),
+    "an older version, which judged the load's growth by its constant": (
+        [row("C12", "load: constant"), row("C12", "time: form")],
+        ("holds", 0),
+    ),
+}
+
+
+@pytest.mark.parametrize(("rows", "expected"), CASES.values(), ids=CASES)
+def test_standings_and_their_statuses(rows: list[Verdict], expected: tuple[str, int]) -> None:
+    assert (standing(rows).word, standing(rows).status) == expected
+
+
+def status(rows: list[Verdict], *, named: bool) -> int:
+    return worst(exit_statuses(standings(rows), named=named))
+
+
+def test_a_claim_without_a_judged_run_fails_the_command_only_if_it_was_named() -> None:
+    rows = [row("C1", "form"), row("C11", "all", **OUTSIDE)]
+    assert (status(rows, named=True), status(rows, named=False)) == (4, 0)
+    assert status(rows[1:], named=False) == 4
+
+
+def test_other_claims_do_not_make_up_for_a_users_protocol_that_was_not_judged() -> None:
+    assert status([row("C9", "recurrence"), row("C1", "all", **OUTSIDE, **MINE)], named=False) == 4
+
+
+def test_the_headline_has_the_growth_that_contradicts_the_title() -> None:
+    grows = row("C12", "load: form", shown="the load grows like N", **OUTSIDE)
+    rows = [grows, row("C12", "load: constant"), row("C12", "time: form")]
+    assert wording.count_up(rows) == "C12 was judged in part: the load grows like N."
+
+
+def open_claim(value: float, length: dict[str, int], **more: object) -> list[Verdict]:
+    measured, margin = Estimate(value, 0.05), Interval(0.9, 1.1)
+    finding = Finding("C11", "form", "", "", SUPPORTED, {"sizes": SIZES}, runs=100, length=length)
+    tests = {"p_support": measured.p_within(*margin), "p_refute": measured.p_outside(*margin)}
+    return decide([replace(finding, measured=measured, margin=margin, **tests, **more)], {"C11": 1})
+
+
+@pytest.mark.parametrize("setting", ["rounds", "repeats"])
+def test_the_remedy_is_the_setting_that_narrows_the_interval_enough(setting: str) -> None:
+    rows = open_claim(1.05, {setting: 20})
+    # 1.645 standard errors must fit into 0.05, which takes 1.645^2 = 2.7 times the runs.
+    assert _claim_lines.remedy(standing(rows)) == f"give --set {setting}=55"
+    assert "p =" not in _claim_lines.reasons(standing(rows))[0]
+
+
+@pytest.mark.parametrize(
+    ("value", "more", "remedy"),
+    [
+        (1.099, {}, ""),
+        (1.05, {"remedy": "mend the protocol"}, "mend the protocol"),
+        (1.05, {"blocks": ("no core",)}, ""),
+        (
+            1.05,
+            {"blocks": ("few sizes",), "conditions": {"sizes": [8, 32]}},
+            "add sizes: --set nodes=8,16,32,64,128",
+        ),
+    ],
+)
+def test_runs_are_not_asked_for_if_they_cannot_help(value, more, remedy) -> None:
+    found = standing(open_claim(value, {"repeats": 20}, **more))
+    assert _claim_lines.remedy(found) == remedy
+    assert "decide" not in " ".join(_claim_lines.reasons(found))
+
+
+def test_a_claim_that_is_open_under_one_condition_says_where_it_holds() -> None:
+    rows = [
+        row("C1", "form", conditions={"loss_ratio": 0.0}, shown="the time grows like log N"),
+        row("C1", "form", conditions={"loss_ratio": 0.5}, verdict=INCONCLUSIVE, reasons=["wide"]),
+    ]
+    held, still_open = _claim_lines.details(standing(wording.judgeable(rows)))
+    assert held == "it holds: the time grows like log N (loss = 0.0)"
+    assert still_open == "wide (loss = 0.5)"

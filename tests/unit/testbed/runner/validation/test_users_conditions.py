@@ -1,0 +1,64 @@
+"""Validations on a user's network, with the user's settings and sizes."""
+
+from __future__ import annotations
+
+import json
+from xml.etree import ElementTree
+
+import pytest
+
+import testbed
+from testbed.cli.app import main
+from testbed.errors import Notice
+from testbed.runner.validation import _plans
+
+
+def planned_sizes(*settings: str) -> list[int]:
+    (step,) = _plans.make(["C1"], "quick", settings, {}, hosts=False).steps
+    return sorted({cell.nodes for cell in step.experiment.cells})
+
+
+def test_a_size_that_the_network_has_no_room_for_is_replaced() -> None:
+    with pytest.warns(Notice) as notices:
+        assert planned_sizes("topology=star", "subnets=12") == [16, 32, 64, 128, 256]
+    assert "also runs with 128 hosts" in str(notices[-1].message)
+
+
+def test_too_few_sizes_are_named_before_the_runs_with_a_setting_that_works() -> None:
+    with pytest.warns(Notice, match="growth in C1: .*; give --set nodes=8,16,32,64,128$"):
+        assert planned_sizes("nodes=8,16") == [8, 16]
+    assert planned_sizes("nodes=8,16,32,64,128") == [8, 16, 32, 64, 128]
+
+
+@pytest.mark.parametrize(
+    ("setting", "unmodelled"), [("run.repeats=10", ""), ("link_loss_ratio=0.1", "link_loss_ratio")]
+)
+def test_no_model_is_sampled_under_other_conditions(setting: str, unmodelled: str) -> None:
+    assert _plans.make(["C1"], "quick", [setting], {}, hosts=False).unmodelled == unmodelled
+
+
+@pytest.mark.long
+@pytest.mark.filterwarnings("ignore::testbed.errors.Notice")
+@pytest.mark.parametrize(
+    ("setting", "status", "standing", "said"),
+    [
+        ("link_loss_ratio=1", 4, "was not judged", "no path loses everything"),
+        ("link_loss_ratio=0.1", 0, "was judged in part", "all 200 runs reached all 8 hosts"),
+    ],
+)
+def test_all_outputs_have_one_standing(setting, status, standing, said, tmp_path, capsys) -> None:
+    report = tmp_path / "junit.xml"
+    command = ["validate", "C1", "--quick", "--simulate", "--seed", "1", "--json"]
+    paths = ["--results", str(tmp_path), "--junit", str(report)]
+    assert main([*command, *paths, "--set", "nodes=8", "--set", setting]) == status
+    printed = capsys.readouterr()
+    document = json.loads(printed.out)
+    (claim,) = document["claims"]
+    assert (claim["standing"], claim["holds"]) == (standing, False) and said in claim["line"]
+    assert document["headline"] == f"C1 {standing}." and "C1 holds" not in printed.err
+    assert not any(row["from_model"] for row in document["verdicts"])
+    stored = testbed.load(document["run_dir"])
+    assert stored.claims["C1"]["standing"] == standing
+    assert f"</span> {standing}</span>" in (stored.run_dir / "report.html").read_text()
+    case = ElementTree.parse(report).find("testcase[@name='C1']")
+    assert (case[0].tag, case[0].text) == ("error" if status else "skipped", claim["line"])
