@@ -24,6 +24,9 @@ INTERRUPTED = 130
 KILLED = (137, 134)
 """The exit status after SIGKILL, and after the SIGABRT of a library that gets no memory."""
 
+_BEFORE_BLOCK = ":\n\n    "
+"""Separates a message from an indented block of lines for copying."""
+
 
 def in_lab(work: Callable[[], int], runs: Path | None = None, *, kept: str = "") -> int:
     """Does the work in a lab. Errors are printed there. If the lab is killed, this says so, and
@@ -190,7 +193,8 @@ def _noted(words: str, error: BaseException) -> str:
     notes = [*getattr(error, "__notes__", ())]
     if dashed := re.search(r"(?<!\w)[\u2010-\u2015\u2212]+(\w[\w-]*)", words):
         notes.append(f"{dashed[0]} begins with a typographic dash; type --{dashed[1]}")
-    return "; ".join([words, *notes])
+    sentence, gap, block = words.partition(_BEFORE_BLOCK)
+    return "; ".join([sentence, *notes]) + gap + block
 
 
 def _as_setting(error: click.ClickException) -> str:
@@ -216,6 +220,6 @@ def say_warning(
 
 def say(message: str, status: int) -> int:
     """Prints a message as one line. An indented block after it is for copying, and stays."""
-    words, gap, block = message.partition(":\n\n    ")
+    words, gap, block = message.partition(_BEFORE_BLOCK)
     click.echo(f"testbed: {' '.join(words.split())}{gap}{block}", err=True)
     return status

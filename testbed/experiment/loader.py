@@ -492,6 +492,7 @@ def _cell(
         _defaults.warn_of_lowering("sources", int(settings.sources), grid.nodes, grid)
         settings = replace(settings, sources=str(grid.nodes))
     if program is not None:
+        program.check_group_size(grid.nodes)
         settings = _program_settings.for_program(program, settings, faults)
     name, filled = grid.topology, catalog.fill(grid.topology, parameters)
     own, sized = catalog.is_file(name), (grid.nodes, grid.loss_ratio)

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import socket
 from pathlib import Path
+from types import SimpleNamespace
 from typing import Any
 
 import pytest
@@ -46,6 +47,16 @@ def test_connections_have_it_also_after_a_link_was_down(lan: str) -> None:
         first.intf().ifconfig("down")
         first.intf().ifconfig("up")
         assert in_use(first, near) == in_use(first, far) == {"cubic"}
+
+
+def test_local_routes_give_it_to_a_program_with_a_base_port() -> None:
+    graph = catalog.build("two_subnets", hosts=2)
+    with Network(graph) as net:
+        host = net.hosts[0]
+        _congestion_control.choose(net, graph, "reno")
+        _congestion_control.choose_by_local_routes(net, "cubic")
+        loopback = SimpleNamespace(netns=host.netns, IP=lambda: "127.0.0.1")
+        assert in_use(host, host) == in_use(loopback, loopback) == {"cubic"}
 
 
 def test_a_program_gets_it_and_the_manifest_records_it(tmp_path: Path) -> None:

@@ -158,7 +158,10 @@ def test_programs_run_with_a_warning_when_the_terminals_run_out(tmp_path: Path) 
 
 SEND = f"udp.sendto(id.encode(), {PEER})"
 MISTAKES = {
-    "port 7000 is open on 127.0.0.1 only": {'("",': '("127.0.0.1",', SEND: "pass"},
+    "port 7000 is open on 127.0.0.1 only": {
+        '("",': '("127.0.0.1",',
+        "udp.sendto": "socket.socket(type=socket.SOCK_DGRAM).sendto",
+    },
     "h1 sends UDP to 127.0.0.1:7001, which is h1 itself": {PEER: '("127.0.0.1", 7001)'},
     ":7001, but nobody listens there": {PEER: "(peer, 7001)"},
     "has UDP port 7000 open": {SEND: f"socket.socket().connect_ex({PEER})"},
@@ -219,10 +222,32 @@ def test_a_program_may_wait_for_its_next_round(tmp_path: Path) -> None:
     assert reached_live(flood(tmp_path, {PRINT: f"{PRINT}; {to_itself}"}, "period_s = 3.5")) == 4
 
 
-def test_a_program_that_cannot_join_is_not_waited_for(tmp_path: Path) -> None:
-    program = flood(tmp_path, {'("",': '("127.0.0.1",'}, "patterns.joined = 'hello (?P<node>.+)'")
-    with pytest.raises(errors.TestbedError, match=r"open on 127\.0\.0\.1 only"):
+ON_LOOPBACK = r"open on 127\.0\.0\.1 only"
+JOINED = "patterns.joined = 'hello (?P<node>.+)'"
+
+
+def test_a_program_that_cannot_join_gets_its_cause_before_its_time_is_over(tmp_path: Path) -> None:
+    program = flood(tmp_path, {'("",': '("127.0.0.1",'}, f"{JOINED}\nready_s = 7")
+    warned = pytest.warns(Notice, match=ON_LOOPBACK)
+    with warned, pytest.raises(errors.TestbedError, match=ON_LOOPBACK):
         play(tmp_path, program)
+
+
+def test_a_program_that_stays_silent_on_loopback_fails_at_the_end(tmp_path: Path) -> None:
+    program = flood(tmp_path, {'("",': '("127.0.0.1",', SEND: "pass"})
+    with pytest.raises(errors.TestbedError, match=ON_LOOPBACK):
+        play(tmp_path, program, repeats=1, horizon_rounds=1)
+
+
+@pytest.mark.parametrize(("late_s", "more"), [(4, ""), (10, JOINED)], ids=["ready", "joining"])
+def test_a_program_may_open_its_port_on_loopback_long_before(tmp_path, late_s, more) -> None:
+    """Its port for clients is open at once, and that for its peers only later."""
+    clients = 'clients = socket.create_server(("127.0.0.1", 7000))'
+    # All hosts have bound their port before the source reads its command.
+    wait = f"select.select([], [], [], {late_s}); {BIND}; select.select([], [], [], 1)"
+    hello = "[print('hello', peer) for peer in sys.argv[1:]]"
+    with pytest.warns(Notice, match=ON_LOOPBACK):
+        assert reached_live(flood(tmp_path, {BIND: f"{clients}; {wait}; {hello}"}, more)) == 4
 
 
 def test_a_program_that_cannot_work_spoils_only_itself(tmp_path: Path) -> None:

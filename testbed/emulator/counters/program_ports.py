@@ -103,14 +103,15 @@ update @rest {{ {key} }}
 
 
 class LoopbackCounters:
-    """Counts the UDP datagrams that each host sends to itself."""
+    """Counts the UDP datagrams that each host sends to itself. It counts after routing, because
+    `base_port` sends some datagrams for 127.0.0.1 to other hosts."""
 
     def __init__(self, net: Nodes, graph: Graph) -> None:
         self._nft = {host.name: Nft(net.get(host.name).netns) for host in graph.hosts}
         for nft in self._nft.values():
             nft.change(
                 f"table ip {TABLE} {{\ncounter looped {{ }}\nchain out {{\n"
-                "type filter hook output priority 0;\n"
+                "type filter hook postrouting priority 0;\n"
                 'oifname "lo" meta l4proto udp counter name looped\n}\n}\n'
             )
 

@@ -19,16 +19,27 @@ from topologies.graph import Graph
 
 _AVAILABLE = Path("/proc/sys/net/ipv4/tcp_available_congestion_control")
 _EVERYWHERE = rtnetlink.Prefix("0.0.0.0/0")
+_LOOPBACK = rtnetlink.Address("127.0.0.1")
 
 
-def choose(net: Network, graph: Graph, name: str) -> None:
-    """Raises `UsageError` if the kernel has no congestion control of this name."""
+def choose(net: Network, graph: Graph, name: str, *, also_local: bool = False) -> None:
+    """Raises `UsageError` if the kernel has no congestion control of this name. `also_local` is for
+    a program that reaches its peers at its host's own addresses."""
     try:
         for host in net.hosts:
             with namespaces.in_netns(host.netns):
                 sysctls.apply({"ipv4/tcp_congestion_control": name}, host.name)
     except TestbedError:
         choose_by_routes(net, graph, name)
+        if also_local:
+            choose_by_local_routes(net, name)
+
+
+def choose_by_local_routes(net: Network, name: str) -> None:
+    for host in net.hosts:
+        addresses = _LOOPBACK, rtnetlink.Address(host.IP())
+        with channel_of(host) as channel:
+            channel.ask([rtnetlink.local_route(address, name) for address in addresses])
 
 
 def choose_by_routes(net: Network, graph: Graph, name: str) -> None:

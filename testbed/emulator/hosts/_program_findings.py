@@ -14,6 +14,12 @@ from testbed.errors import Notice
 _LIBRARIES = {"testbed", "mininet", *sys.stdlib_module_names}
 
 
+def split_message(text: str) -> tuple[str, str]:
+    """Divides a diagnosis into its sentence and the block of lines to paste, which may be empty."""
+    sentence, gap, block = text.partition(":\n\n")
+    return sentence, gap + block
+
+
 @dataclass
 class ProgramFindings:
     """Of one session. They outlive a session that fails."""
@@ -24,6 +30,9 @@ class ProgramFindings:
     """Whether the session only tries if a pipe helps a program that has failed on a terminal."""
     is_unmatched: bool = False
     """Whether the program has failed because no line of its output matched."""
+    error_at_end: str = ""
+    """Why the program cannot work, unless it is still starting. That is known when the session
+    ends."""
     _caveats: list[str] = field(default_factory=list)
     _stall: str = ""
     _thread: int = field(default_factory=threading.get_ident)
@@ -39,9 +48,10 @@ class ProgramFindings:
         elif kind == "unready":
             self.is_unmatched = True
         elif kind == "spread":
-            self._stall, self.is_retry = "", False
+            self._stall, self.error_at_end, self.is_retry = "", "", False
         elif kind == "stalled":
-            self._stall = f"no multicast has spread with {text}"
+            self._stall = f"no multicast has spread with {split_message(text)[0]}"
+            self.error_at_end = text if report.get("may_start_late") else ""
             if (report["is_certain"] or self.is_retry) and not self.is_impaired:
                 self.is_unmatched = report["packets_arrive"]
                 return True

@@ -33,6 +33,7 @@ from testbed.emulator.hosts._agent_control import SessionError as SessionError
 from testbed.emulator.hosts._fault_rules import FaultRules
 from testbed.emulator.hosts._fleet import Fleet
 from testbed.emulator.hosts._hang_detector import PACE_S
+from testbed.emulator.hosts._port_forwarding import forward_ports
 from testbed.emulator.hosts._process_per_host import ProcessPerHost
 from testbed.emulator.hosts._program_findings import ProgramFindings
 from testbed.emulator.hosts._programs import Programs
@@ -134,6 +135,9 @@ class Session:
     def __enter__(self) -> Self:
         with ExitStack() as stack:
             self._prepare_network(stack)
+            if self.program is not None and self.program.base_port is not None:
+                by_node = self._names, self._namespaces, self._addresses
+                stack.enter_context(forward_ports(self.program, *by_node))
             # /run belongs to the lab, so nothing remains there after a SIGKILL.
             folder = stack.enter_context(tempfile.TemporaryDirectory(prefix="testbed-", dir="/run"))
             self._folder = Path(folder)
@@ -192,7 +196,10 @@ class Session:
         net = self.net = stack.enter_context(Network(self.graph, ipv6=False, shaped=False))
         _neighbours.fill(net)
         if self.program is not None and self._congestion_control:
-            _congestion_control.choose(net, self.graph, self._congestion_control)
+            is_local = self.program.base_port is not None
+            _congestion_control.choose(
+                net, self.graph, self._congestion_control, also_local=is_local
+            )
         self._namespaces = [host.netns for host in net.hosts]
         self.shaping = shaping.apply(
             net, self.graph, seed=self._seed, later=self._later, whole_paths=self._whole_paths
@@ -203,7 +210,7 @@ class Session:
             self.run_counters = RunCounters(net, self.graph, multicast=self._uses_ip_multicast)
             stack.callback(self.run_counters.close)
         else:
-            self.counters = PortCounters(net, self.graph, self.program.ports)
+            self.counters = PortCounters(net, self.graph, self.program.all_ports(self.graph.nodes))
             self._loops = LoopbackCounters(net, self.graph)
             stack.callback(self._loops.close)
         stack.callback(self.counters.close)

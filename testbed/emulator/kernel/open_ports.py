@@ -8,18 +8,18 @@ from pathlib import Path
 
 _LISTENING = "0A"
 """The state of a listening TCP socket."""
-_ANY = ("0.0.0.0", "::")
+WILDCARDS = ("0.0.0.0", "::")
 
 
 def opened(pid: int, protocol: str) -> set[int]:
     """The open ports of "udp" or "tcp" in the namespace of a process, for IPv4 and IPv6. A process
     that has ended has none."""
-    return {port for _, port in _sockets(pid, protocol)}
+    return {port for _, port in sockets(pid, protocol)}
 
 
-def _sockets(pid: int, protocol: str) -> set[tuple[str, int]]:
-    """The same, each port after the address to which it is bound."""
-    folder, sockets = Path(f"/proc/{pid}/net"), set()
+def sockets(pid: int, protocol: str) -> set[tuple[str, int]]:
+    """Returns the address and port of each open socket of a protocol, as for `opened`."""
+    folder, found = Path(f"/proc/{pid}/net"), set()
     for version in ("", "6"):
         try:
             # For its table, the kernel looks at the sockets of all namespaces. That takes
@@ -34,8 +34,8 @@ def _sockets(pid: int, protocol: str) -> set[tuple[str, int]]:
             _, local, _, state = row.split()[:4]
             if protocol == "udp" or state == _LISTENING:
                 address, _, port = local.partition(":")
-                sockets.add((_address(address), int(port, 16)))
-    return sockets
+                found.add((_address(address), int(port, 16)))
+    return found
 
 
 def _address(digits: str) -> str:

@@ -56,7 +56,8 @@ _RTA_METRICS, _RTAX_CC_ALGO = 8, 16
 _RTNH_F_ONLINK = 4
 MAIN_TABLE, _RTPROT_STATIC, _RTN_UNICAST, _RTN_THROW = 254, 4, 1, 9
 _LAST_METRIC = 0xFFFFFFFF
-_RT_SCOPE_UNIVERSE, _RT_SCOPE_LINK = 0, 253
+_RT_SCOPE_UNIVERSE, _RT_SCOPE_LINK, _RT_SCOPE_HOST = 0, 253, 254
+_LOCAL_TABLE, _RTN_LOCAL = 255, 2
 _NDA_DST, _NDA_LLADDR = 1, 2
 _NUD_PERMANENT, _NUD_NOARP = 0x80, 0x40
 _NTF_MASTER = 0x04
@@ -87,6 +88,7 @@ class LinkInfo:
     """The index of the bridge whose port it is."""
     carrier: bool = False
     """Whether both ends are up."""
+    mtu: int = 0
 
 
 def _mac(value: str) -> bytes:
@@ -206,6 +208,12 @@ def set_mac(index: int, mac: str, name: str) -> Request:
     return Request(_RTM_SETLINK, 0, body, f"give {name} the address {mac}")
 
 
+def set_mtu(index: int, mtu: int, name: str) -> Request:
+    """Sets the size of the largest packet that an interface sends."""
+    body = _link(index) + number(_IFLA_MTU, mtu)
+    return Request(_RTM_SETLINK, 0, body, f"give {name} the MTU {mtu}")
+
+
 def set_alias(index: int, alias: str, name: str) -> Request:
     """Gives an interface a text that means nothing to the kernel."""
     return Request(
@@ -254,6 +262,16 @@ def route(
         body += attribute(_RTA_METRICS, text(_RTAX_CC_ALGO, congestion_control))
     target = f"via {via} dev {name}" if via else f"dev {name}"
     return Request(_RTM_NEWROUTE, CREATE | REPLACE, body, f"add the route {prefix} {target}")
+
+
+def local_route(own: Address, congestion_control: str) -> Request:
+    """A route to one of the namespace's own addresses, which gives TCP a congestion control."""
+    body = _ROUTE.pack(
+        socket.AF_INET, 32, 0, 0, _LOCAL_TABLE, _RTPROT_STATIC, _RT_SCOPE_HOST, _RTN_LOCAL, 0
+    )
+    body += number(_RTA_OIF, LOOPBACK) + attribute(_RTA_DST, own.packed)
+    body += attribute(_RTA_METRICS, text(_RTAX_CC_ALGO, congestion_control))
+    return Request(_RTM_NEWROUTE, CREATE | REPLACE, body, f"add the local route {own}")
 
 
 def refuse(prefix: Prefix, metric: int = _LAST_METRIC) -> Request:
@@ -325,6 +343,7 @@ def _info(answer: bytes) -> LinkInfo:
         peer=struct.unpack("=I", fields.get(_IFLA_LINK, bytes(4)))[0],
         master=struct.unpack("=I", fields.get(_IFLA_MASTER, bytes(4)))[0],
         carrier=carrier,
+        mtu=struct.unpack("=I", fields.get(_IFLA_MTU, bytes(4)))[0],
     )
 
 

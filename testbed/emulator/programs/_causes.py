@@ -15,6 +15,7 @@ from pathlib import Path
 from typing import NamedTuple
 
 from testbed.emulator.kernel import open_ports, snmp
+from testbed.emulator.programs._base_port_advice import propose_lines
 from testbed.emulator.programs._node import HostProgram
 from testbed.emulator.programs._output_parser import complaint, nearest, printable
 from testbed.emulator.programs._packet_watch import Packet
@@ -25,6 +26,10 @@ SAMPLE = 8
 
 PEERS = "give it the other hosts by {peers}, each_peer or {first}"
 BIND = "make it bind {address} or 0.0.0.0"
+SAME_PORT = "make it listen on {port}"
+LISTEN = "check base_port, and make it listen on {port}"
+BIND_LOOPBACK = "make it bind 127.0.0.1 or 0.0.0.0"
+PEER_PORTS = "give it its peers' ports by {peer_ports}, each_peer or {first_port}"
 ADVERTISE = "make it advertise {address} to its peers"
 UNREAD = (
     "has not read the order on its standard input; give orders by a command multicast, or write "
@@ -38,6 +43,9 @@ class Certainty(Enum):
     """No wait can help."""
     UNLESS_SLOW = auto()
     """Certain if it still holds at the end of the run."""
+    UNLESS_LATE = auto()
+    """Certain if it still holds when the time to get ready is over, or when the session ends. Until
+    then, the program may still be starting."""
     LIKELY = auto()
     POSSIBLE = auto()
 
@@ -45,6 +53,8 @@ class Certainty(Enum):
 class Cause(NamedTuple):
     text: str
     certainty: Certainty
+    lines_to_paste: str = ""
+    """An indented block of lines for the description, to be appended to the text."""
 
 
 class Evidence:
@@ -52,7 +62,9 @@ class Evidence:
 
     def __init__(self, nodes: Sequence[HostProgram]) -> None:
         self._nodes, self._program = nodes, nodes[0].program
-        self._hosts = {str(node.values["address"]): node for node in nodes}
+        self._hosts = {node.address: node for node in nodes}
+        self._ports = nodes[0].group.ports
+        self._program_ports = {*self._program.all_ports(len(nodes))}
         self.receivers: set[int] = set()
         """The hosts at whose open ports packets of other hosts have arrived."""
         self._carriers: set[int] = set()
@@ -68,11 +80,11 @@ class Evidence:
     def take(self, number: int, packet: Packet, id: str) -> None:
         """Notes a packet that has arrived at a host. `id` is that of an awaited multicast."""
         node = self._nodes[number]
-        sender = self._hosts.get(packet.sender, node)
+        sender = self._host_at(packet.sender, packet.sender_port) or node
         has_id = bool(id) and id.encode() in packet.data
         self._has_traffic |= bool(id) and sender is not node
-        is_gossip = packet.port in self._program.ports and not self._has_client
-        if is_gossip and _is_loopback(packet.address):
+        is_gossip = packet.port in self._program_ports and not self._has_client
+        if is_gossip and _is_loopback(packet.address) and sender is node:
             self._to_itself = f"{node.name} sends to {packet.address}:{packet.port}"
         if number in self.receivers and not has_id:  # spares a look at the host's sockets
             return
@@ -89,6 +101,13 @@ class Evidence:
             if len(self._strays) > SAMPLE:
                 del self._strays[next(iter(self._strays))]
 
+    def _host_at(self, address: str, port: int) -> HostProgram | None:
+        """Returns the node that the programs know by an address and a port, if there is one."""
+        if self._ports is None or not _is_loopback(address):
+            return self._hosts.get(address)
+        owner = self._ports.owner(port)
+        return None if owner is None else self._nodes[owner]
+
     @property
     def _has_client(self) -> bool:
         return bool(self._program.multicast or self._program.ask)
@@ -102,39 +121,70 @@ class Evidence:
 
     def of_network(self, id: str = "") -> Cause | None:
         """The surest reason why the packets of the programs do not arrive."""
-        causes = [*self._loopback_only()]
+        causes: list[Cause] = []
         for sender, packet in self._strays.values():
             has_id = bool(id) and id.encode() in packet.data
             if (has_id and not self._carriers) or not self.receivers:
                 causes += self._of_stray(sender, packet, has_id)
+        if not self.receivers and self._ports is None:
+            is_proven = any(cause.certainty is Certainty.CERTAIN for cause in causes)
+            causes = [*self._of_sockets(is_proven), *causes]
         return min(causes, key=lambda cause: cause.certainty.value, default=None)
 
-    def _loopback_only(self) -> Iterator[Cause]:
-        if self.receivers:
-            return
+    def _of_sockets(self, is_proven: bool) -> Iterator[Cause]:
+        """Yields a cause if the program listens as on one machine: only on loopback, or on another
+        port on each host. `is_proven` says whether its packets show that it cannot work."""
         sockets = [each for node in self._nodes[:SAMPLE] for each in node.sockets()]
-        own = sorted(each for each in sockets if each[1] in self._program.ports)
+        base_port = self._find_base_port()
+        own = sorted(each for each in sockets if each[1] in {*self._program_ports, base_port})
         if own and all(_is_loopback(address) for address, _ in own):
             address, port = own[0]
             text = f"port {port} is open on {address} only, where no other host reaches it; {BIND}"
-            shut = all(_is_loopback(address) for address, _ in sockets)
-            yield Cause(text, self._if_isolated(Certainty.CERTAIN) if shut else Certainty.LIKELY)
+            certainty = Certainty.LIKELY
+            if all(_is_loopback(address) for address, _ in sockets):
+                certainty = Certainty.CERTAIN if is_proven else Certainty.UNLESS_LATE
+            yield self._offer_base_port(text, self._if_isolated(certainty), port)
+        elif base_port is not None and not all(node.up for node in self._nodes):
+            text = f"h1 has opened port {base_port}, and h2 port {base_port + 1}; {SAME_PORT}"
+            yield self._offer_base_port(text, Certainty.LIKELY, base_port)
+
+    def _find_base_port(self) -> int | None:
+        """Returns the port of the first host, if each further host has opened the next port instead
+        of it. Hosts without an open port may still be starting."""
+        opened = [{port for _, port in node.sockets()} for node in self._nodes[:SAMPLE]]
+        if len(opened) < 2 or not opened[1]:
+            return None
+        fitting = (
+            base
+            for base in opened[0] - opened[1]
+            if all(base + number in ports for number, ports in enumerate(opened) if ports)
+        )
+        return min(fitting, default=None)
+
+    def _offer_base_port(self, text: str, certainty: Certainty, port: int) -> Cause:
+        """Returns a cause with a second remedy. `port` is the base if the sockets show none."""
+        base_port = self._find_base_port() or port
+        lines = "".join(f"\n    {line}" for line in propose_lines(self._program, base_port))
+        remedy = (
+            "if it was written for one machine, with a port for each node, write "
+            f"base_port = {base_port} in its description instead"
+        )
+        return Cause(f"{text}; {remedy}", certainty, f":\n{lines}")
 
     def _of_stray(self, sender: HostProgram, packet: Packet, has_id: bool) -> Iterator[Cause]:
         sends = f"{sender.name} sends {packet.protocol.upper()} to {packet.address}:{packet.port}"
-        target = self._hosts.get(packet.address)
+        target = self._host_at(packet.address, packet.port)
         certain = self._if_isolated(Certainty.CERTAIN)
-        if target is sender or _is_loopback(packet.address):
+        if target is sender or (target is None and _is_loopback(packet.address)):
             is_order = self._has_client or self._program.beside
             if not (is_order and _listens(sender, packet)) and not _has_sent(sender):
-                is_gossip = has_id or packet.port in self._program.ports
+                is_gossip = has_id or packet.port in self._program_ports
                 sure = self._if_isolated(Certainty.UNLESS_SLOW) if is_gossip else Certainty.LIKELY
                 if not _listens(sender, packet):  # else it may pass the message on in a later round
                     sure = certain if has_id and not is_order else sure
                 elif target is sender:  # it may draw its targets from all hosts
                     sure = Certainty.LIKELY
-                text = f"{sends}, which is {sender.name} itself, and nothing to other hosts"
-                yield Cause(f"{text}; {PEERS}", sure)
+                yield self._of_sending_to_itself(sends, sender, packet, sure)
             elif has_id and self.receivers and not self._has_client:
                 text = f"{sends}, which is {sender.name} itself, and no other host got the message"
                 yield Cause(f"{text}; {ADVERTISE}", Certainty.LIKELY)
@@ -150,13 +200,30 @@ class Evidence:
         elif target.up and not packet.is_returned and not _listens(target, packet):
             same = [each for each, port in target.sockets(packet.protocol) if port == packet.port]
             if same:
-                why = f"port {packet.port} is open on {same[0]} only; {BIND}"
+                remedy = BIND_LOOPBACK if self._ports else BIND
+                why = f"port {packet.port} is open on {same[0]} only; {remedy}"
+                if not all(node.ready for node in self._nodes):
+                    certain = self._if_isolated(Certainty.UNLESS_LATE)
             else:
                 why = f"nobody listens there: {target.name} has {target.open_ports_text()}; "
-                why += "make it send to the port on which it listens"
-            if not (has_id or packet.port in self._program.ports):  # it may be a mere probe
+                why += LISTEN if self._ports else "make it send to the port on which it listens"
+            if not (has_id or packet.port in self._program_ports):  # it may be a mere probe
                 certain = self._if_isolated(Certainty.UNLESS_SLOW)
             yield Cause(f"{sends}, but {why}", certain)
+
+    def _of_sending_to_itself(
+        self, sends: str, sender: HostProgram, packet: Packet, certainty: Certainty
+    ) -> Cause:
+        """Returns the cause for a host whose packets all stay there. `sends` describes one."""
+        text = f"{sends}, which is {sender.name} itself, and nothing to other hosts"
+        if self._ports is not None:
+            first, last = self._ports.listening[0], self._ports.listening[-1]
+            ports = f"base_port = {first} gives the nodes the ports {first} to {last}"
+            return Cause(f"{text}; {ports}; {PEER_PORTS}", certainty)
+        if _listens(sender, packet):
+            return Cause(f"{text}; {PEERS}", certainty)
+        lowest = min((port for _, port in self._nodes[0].sockets()), default=self._program.ports[0])
+        return self._offer_base_port(f"{text}; {PEERS}", certainty, lowest)
 
     def _if_isolated(self, certainty: Certainty) -> Certainty:
         """A cause is only likely if some packets do arrive, or if a host is away."""
@@ -178,7 +245,8 @@ class Evidence:
                 return None
             how = "the command multicast" if self._program.multicast else "tell, its input line"
             text = f"{source.name} has sent no packet to another host; {source.last_words}"
-            return Cause(f"{text}; check {how}, and {PEERS}", Certainty.POSSIBLE)
+            peers = PEER_PORTS if self._ports else PEERS
+            return Cause(f"{text}; check {how}, and {peers}", Certainty.POSSIBLE)
         sure = Certainty.LIKELY if any_report else Certainty.UNLESS_SLOW
         for node in others:
             if line := nearest([each for each in node.lines() if id in each], pattern):
@@ -224,7 +292,7 @@ def _is_loopback(address: str) -> bool:
 
 
 def _listens(node: HostProgram, packet: Packet) -> bool:
-    fitting = {(each, packet.port) for each in (packet.address, *open_ports._ANY)}
+    fitting = {(each, packet.port) for each in (packet.address, *open_ports.WILDCARDS)}
     return not fitting.isdisjoint(node.sockets(packet.protocol))
 
 

@@ -148,7 +148,7 @@ class Diagnosis:
         if node is None:
             return
         if any(each.up for each in started) and (cause := self._evidence.of_network()):
-            self._say(cause)
+            self._report_cause(cause, now_ns)
         if "start" not in self._said:
             why = node.missing(len(self._nodes) - 1)
             self._warn("start", f"still waiting for {node.name} to be ready: {why}")
@@ -159,7 +159,7 @@ class Diagnosis:
         awaited = self._awaited
         if awaited is None:  # a failure detector
             if cause := self._evidence.of_network():
-                self._say(cause, is_over)
+                self._report_cause(cause, now_ns, is_over)
             return
         source, waited_ns = self._nodes[awaited.source], now_ns - awaited.due_ns
         is_due = waited_ns >= (CHECK_NS if is_over else self._overdue_ns)
@@ -179,7 +179,7 @@ class Diagnosis:
         any_report = self._runs.sources_report or self._is_answered
         cause = cause or self._evidence.of_output(source, id, any_report)
         if cause and (is_over or waited_ns > SLOW_NS or cause.certainty is not Certainty.POSSIBLE):
-            self._say(cause, is_over)
+            self._report_cause(cause, now_ns, is_over)
 
     def _check_broadcasts(self, run: ProgramRun) -> None:
         """Warns if a program broadcasts, and no multicast has left its subnet so far."""
@@ -198,18 +198,27 @@ class Diagnosis:
                 "subnets = 1",
             )
 
-    def _say(self, cause: Cause, is_over: bool = False) -> None:
-        certainty = cause.certainty
-        if certainty is Certainty.CERTAIN:
-            self._send("broken", "broken", cause.text)
+    def _report_cause(self, cause: Cause, now_ns: int, is_over: bool = False) -> None:
+        """Reports a cause as an error or as a warning. `is_over` says whether its run has ended."""
+        certainty, whole_text = cause.certainty, cause.text + cause.lines_to_paste
+        if certainty is Certainty.CERTAIN or (
+            certainty is Certainty.UNLESS_LATE and self._has_had_time_to_start(now_ns)
+        ):
+            self._send("broken", "broken", whole_text)
             return
         if is_over:
             facts = {
                 "is_certain": certainty is Certainty.UNLESS_SLOW,
+                "may_start_late": certainty is Certainty.UNLESS_LATE,
                 "packets_arrive": bool(self._evidence.receivers),
             }
-            self._send("stalled", ("stalled", certainty), cause.text, **facts)
-        self._send("warning", certainty, f"nothing has spread so far: {cause.text}")
+            self._send("stalled", ("stalled", certainty), whole_text, **facts)
+        self._send("warning", certainty, f"nothing has spread so far: {whole_text}")
+
+    def _has_had_time_to_start(self, now_ns: int) -> bool:
+        """Whether the time to get ready is over on every host."""
+        last_start_ns = max(node.since_ns for node in self._nodes)
+        return now_ns - last_start_ns > self._program.ready_limit_s(len(self._nodes)) * 1e9
 
     def _warn(self, topic: str, text: str) -> None:
         self._send("warning" if topic == "start" else "caveat", topic, text)

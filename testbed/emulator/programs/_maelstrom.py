@@ -92,7 +92,7 @@ class MaelstromNode(HostProgram):
         super().__init__(*rest)
         self._cluster = cluster
 
-    def start(self, now_ns: int, first: str = "") -> None:
+    def start(self, now_ns: int, first: HostProgram | None = None) -> None:
         super().start(now_ns, first)
         assert self.life is not None
         self._messages = Lines(LONGEST_MESSAGE)

@@ -6,6 +6,7 @@ from __future__ import annotations
 import json
 import os
 import random
+import re
 import signal
 import socket
 from collections import Counter, deque
@@ -17,6 +18,7 @@ from testbed.emulator.kernel import open_ports
 from testbed.emulator.programs import _host_sandbox, _terminal
 from testbed.emulator.programs._host_sandbox import Ending, HostSandbox, RunningProgram
 from testbed.emulator.programs._log import HostLog
+from testbed.emulator.programs._node_ports import LOOPBACK, NodePorts
 from testbed.emulator.programs._output_parser import (
     LONGEST,
     Lines,
@@ -51,17 +53,28 @@ USUAL = {"PYTHONUNBUFFERED": "1", "GOMAXPROCS": "1"}
 """Python would hold back its output until it has 8 kB. Go would start threads for all processors of
 the machine, which costs a fifth more processor time with many hosts."""
 
+_PORT = re.compile(r"(?<![\d.])\d{1,5}(?!\.?\d)")
+"""A number that may be a port, and is no part of an address."""
+
 
 class Group:
     """The names and addresses of all hosts."""
 
     def __init__(
-        self, names: Sequence[str], addresses: Sequence[str], hostnames: Sequence[str] = ()
+        self,
+        names: Sequence[str],
+        addresses: Sequence[str],
+        hostnames: Sequence[str] = (),
+        base_port: int | None = None,
     ) -> None:
         """`hostnames` are the names that the program has built in. They also work without their
         domain, where that is unambiguous."""
         self.names = names
         self.addresses = addresses
+        self.ports = None if base_port is None else NodePorts(base_port, len(names))
+        """The ports of each node, if the program believes that all nodes share one machine."""
+        self.seen_addresses = [LOOPBACK] * len(names) if self.ports else addresses
+        """The addresses by which the program knows the hosts."""
         self.hostnames = hostnames or names
         short = [hostname.partition(".")[0] for hostname in self.hostnames]
         uses = Counter(name.lower() for name in (*short, *names))
@@ -76,12 +89,17 @@ class Group:
 
     def number(self, word: str) -> int | None:
         """Returns the number of the host with this name or address. A port or an incarnation may
-        follow after a colon."""
-        return self._numbers.get(word.partition(":")[0].lower())
+        follow after a colon. With `base_port`, a port names its host, too."""
+        number = self._numbers.get(word.partition(":")[0].lower())
+        if number is not None or self.ports is None:
+            return number
+        owners = (self.ports.owner(int(port)) for port in _PORT.findall(word))
+        return next((owner for owner in owners if owner is not None), None)
 
     def table(self) -> str:
         """Returns the text of /etc/hosts."""
-        return "\n".join(["127.0.0.1 localhost", *map(" ".join, self._rows), ""])
+        rows = ([seen, *row[1:]] for seen, row in zip(self.seen_addresses, self._rows, strict=True))
+        return "\n".join([f"{LOOPBACK} localhost", *map(" ".join, rows), ""])
 
 
 class HostProgram:
@@ -93,6 +111,8 @@ class HostProgram:
         self.program = program
         self.number = number
         self.name = group.names[number]
+        self.address = group.addresses[number]
+        """The host's address in the emulated network."""
         self.place = HostSandbox(
             self.name, control / "own" / self.name, control, program.user, group.hostnames[number]
         )
@@ -131,7 +151,7 @@ class HostProgram:
         """Whether it has echoed a command letter by letter."""
         self._command, self._echo_pieces = b"", 0
         self._heard_ns = 0
-        self._group = group
+        self.group = group
         self._lines, self._errors, self._beside = Lines(), Lines(), Lines()
         self.answers = Answers()
         self._ear = OutputParser({**program.patterns, **program.events})
@@ -145,11 +165,13 @@ class HostProgram:
             preload.write_text(_terminal.NODE_PRELOAD)
             preload.chmod(0o644)
 
-    def start(self, now_ns: int, first: str = "") -> None:
-        """Starts the program. `first` is the address of a host to join, if there is one. The caller
-        must be in the host's network namespace.
+    def start(self, now_ns: int, first: HostProgram | None = None) -> None:
+        """Starts the program. `first` is a node to join, if there is one. The caller must be in the
+        host's network namespace.
         """
-        self.values["first"] = first or self.values["address"]
+        self.values["first"] = (first or self).values["address"]
+        if "first_port" not in self.program.options:
+            self.values["first_port"] = (first or self).values["port"]
         self.place.folder.mkdir(parents=True, exist_ok=True)
         for name, text in self.program.files.items():
             path = self.place.folder / name
@@ -186,12 +208,14 @@ class HostProgram:
         self.since_ns = now_ns
 
     def _words_for_peers(self) -> Iterator[str]:
-        for other, address in enumerate(self._group.addresses):
+        for other, address in enumerate(self.group.seen_addresses):
             if other != self.number:
+                port = self.program.port_of(other)
                 peer = {
-                    "peer": f"{address}:{self.program.ports[0]}",
+                    "peer": f"{address}:{port}",
+                    "peer_port": self.program.options.get("peer_port", port),
                     "peer_address": address,
-                    "peer_name": self._group.hostnames[other],
+                    "peer_name": self.group.hostnames[other],
                     "peer_number": other,
                 }
                 yield from self.program.filled(self.program.each_peer, {**self.values, **peer})
@@ -352,7 +376,8 @@ class HostProgram:
         if "ready" in self.program.patterns:
             return f"no line of its output matches the pattern ready ({self._nearest('ready')})"
         closed = ", ".join(map(str, self.closed_ports()))
-        instead = f", but has {self.open_ports_text()} (see ports)" if self.sockets() else ""
+        key = "base_port and {port}" if self.group.ports else "ports"
+        instead = f", but has {self.open_ports_text()} (see {key})" if self.sockets() else ""
         prompt = printable(self._lines.unfinished(RECENT_LETTERS))
         asks = f" (if {prompt!r} is a prompt, see first_input)" if prompt else ""
         return f"it has not opened port {closed} (UDP or TCP){instead}{asks}"
@@ -382,7 +407,7 @@ class HostProgram:
         """The addresses and ports that are open on its host: for "udp", "tcp" or both."""
         if not protocol:
             return self.sockets("udp") | self.sockets("tcp")
-        return open_ports._sockets(self.life.pid, protocol) if self.life else set()
+        return open_ports.sockets(self.life.pid, protocol) if self.life else set()
 
     def open_ports_text(self) -> str:
         """The lowest open ports, for a message."""
@@ -393,11 +418,13 @@ class HostProgram:
     def closed_ports(self) -> list[int]:
         """Returns the program's ports that are not open yet."""
         open_now = {port for _, port in self.sockets()}
-        return [port for port in self.program.ports if port not in open_now]
+        shared = self.program.shared_ports(len(self.group.names))
+        needed = dict.fromkeys([self.program.port_of(self.number), *shared])
+        return [port for port in needed if port not in open_now]
 
     def member(self, word: str) -> int | None:
         """Returns the number of the host that the program names, or None if there is none."""
-        number = self._group.number(word)
+        number = self.group.number(word)
         if number is None and word and not self.unknown_name:
             self.unknown_name = printable(word)
             self.log(f"{self.unknown_name!r} is no host's name or address")
@@ -458,16 +485,22 @@ def _values(
     program: Program, group: Group, number: int, folder: Path, seed: int
 ) -> dict[str, object]:
     """Returns the value of each of `description.PLACEHOLDERS` on one host."""
-    port = program.ports[0]
-    others = [address for other, address in enumerate(group.addresses) if other != number]
+    addresses = group.seen_addresses
+    peers = [
+        (address, program.port_of(other))
+        for other, address in enumerate(addresses)
+        if other != number
+    ]
     return {
         "name": group.hostnames[number],
         "number": number,
         "nodes": len(group.names),
-        "address": group.addresses[number],
-        "port": port,
-        "first": group.addresses[0],
-        "peers": ",".join(f"{address}:{port}" for address in others),
+        "address": addresses[number],
+        "port": program.port_of(number),
+        "first": addresses[0],
+        "first_port": program.port_of(0),
+        "peers": ",".join(f"{address}:{port}" for address, port in peers),
+        "peer_ports": ",".join(str(port) for _, port in peers),
         "folder": folder,
         "here": program.path.parent,
         "seed": random.Random(f"{seed}:{number}").getrandbits(31),

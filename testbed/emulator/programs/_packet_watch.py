@@ -32,6 +32,7 @@ class Packet(NamedTuple):
     """Whether it belongs to a TCP connection that was accepted."""
     is_returned: bool = False
     """Whether ICMP has reported that no way leads to the address."""
+    sender_port: int = 0
 
 
 class PacketWatch:
@@ -77,6 +78,7 @@ def _parse(data: bytes, is_returned: bool = False) -> Packet | None:
         lost = kind == _TIME_EXCEEDED or (kind == _UNREACHABLE and code in (_NO_NETWORK, _NO_HOST))
         return _parse(body[8:], True) if lost and not is_returned else None
     packet = Packet(socket.inet_ntoa(sender), socket.inet_ntoa(address), port, PROTOCOLS[number])
+    packet = packet._replace(sender_port=int.from_bytes(body[:2]))
     if is_returned or packet.protocol == "udp":
         return packet._replace(data=body, is_returned=is_returned)
     (flags,) = struct.unpack_from("13xB", body)

@@ -22,9 +22,10 @@ class StartOrder:
     def __init__(self, nodes: Sequence[HostProgram], at_once: int) -> None:
         self._nodes, self._at_once = nodes, at_once
         program = nodes[0].program
-        self._grace_ns = GRACE_NS if program.join or program._uses("first") else SHORT_NS
+        joins = program.join or program._uses("first") or program._uses("first_port")
+        self._grace_ns = GRACE_NS if joins else SHORT_NS
         # The other half of the time limit is left for meeting the peers.
-        self._longest_ns = (program.ready_s + len(nodes)) * 1e9 / 2
+        self._longest_ns = program.ready_limit_s(len(nodes)) * 1e9 / 2
         self._closed_ns: dict[int, int] = {}
         """When each host was last seen with a closed port."""
 
@@ -38,12 +39,11 @@ class StartOrder:
         starting = self._starting(now_ns)
         return len(starting) < self._at_once and self._nodes[0] not in starting
 
-    def first(self, now_ns: int) -> str:
-        """The address of the host to join, or "". After a fault, that may be any host."""
+    def first(self, now_ns: int) -> HostProgram | None:
+        """Returns the node to join, if there is one. After a fault, that may be any host."""
         starting = self._starting(now_ns)
         started = (node for node in self._nodes if node.life and node not in starting)
-        node = min(started, key=lambda node: not node.up, default=None)
-        return str(node.values["address"]) if node else ""
+        return min(started, key=lambda node: not node.up, default=None)
 
     def _not_up(self) -> list[HostProgram]:
         return [node for node in self._nodes if node.life and not node.up]

@@ -153,7 +153,7 @@ class Driver:
         """Checks which programs have become ready, and starts the next ones."""
         self._loop.at(due_ns + LOOK_NS, self._look)
         others = len(self._queued()) + sum(node.life is not None for node in self.nodes) - 1
-        patience_s = self.program.ready_s + len(self.nodes)
+        patience_s = self.program.ready_limit_s(len(self.nodes))
         for node in self.nodes:
             if node.life is None or node.ready or node.why:
                 continue
@@ -651,7 +651,8 @@ def main(arguments: list[str]) -> int:
     hosts = AddressTable.load(options.hosts)
     addresses = [hosts.address(node) for node in range(len(hosts))]
     hostnames = [program._hostname(node) for node in range(len(hosts))]
-    group = Group([f"h{node + 1}" for node in range(len(hosts))], addresses, hostnames)
+    names = [f"h{node + 1}" for node in range(len(hosts))]
+    group = Group(names, addresses, hostnames, program.base_port)
     (options.control / "hosts").write_text(group.table())
     (options.control / "resolv.conf").write_text("")
     make: Callable[..., HostProgram] = HostProgram

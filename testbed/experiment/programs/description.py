@@ -7,6 +7,7 @@
     ports = [7946]                                         UDP and TCP; the first one is {port}
 
     speaks = "maelstrom"                                   instead of the three lines above
+    base_port = 8000                                       node n listens on 127.0.0.1:8000 + n
 
 Without `multicast` and `tell`, the program gets just the id as a line. All words may contain
 `PLACEHOLDERS`, which are also in the environment as `TESTBED_NAME` and so on.
@@ -38,18 +39,23 @@ PLACEHOLDERS = {
     "number": "the host's number, from 0",
     "nodes": "how many hosts there are",
     "address": "the host's IPv4 address",
-    "port": "the first of `ports`",
+    "port": "the first of `ports`, or `base_port` plus the host's number",
     "first": "the address of the first host that is up, for the others to join",
     "peers": "the others, ADDRESS:PORT,ADDRESS:PORT",
     "folder": "the host's own folder, where its program starts; it survives a restart",
     "here": "the folder of the TOML file",
     "seed": "a whole number that differs between hosts",
 }
+_OF_OTHER_PORTS = {
+    "first_port": "the port of the host {first}",
+    "peer_ports": "the ports of the others, PORT,PORT",
+}
 _OF_THE_PAYLOAD = {
     "payload_bytes": "the size of a multicast's payload",
     "payload_file": "the path of a file with that many random letters",
 }
-"""Further placeholders for all words. A program's option of the same name replaces one."""
+"""These two tables have further placeholders for all words. A program's option of the same name
+replaces one."""
 OF_A_MULTICAST = {
     "id": "the name of the multicast, letters and digits",
     "payload": "as many letters as payload_bytes in the experiment",
@@ -57,9 +63,17 @@ OF_A_MULTICAST = {
 _OF_A_PEER = {
     "peer": "another host, ADDRESS:PORT",
     "peer_address": "its address",
+    "peer_port": "its port",
     "peer_name": "its name",
     "peer_number": "its number, from 0",
 }
+
+PEERS_BY_PORT = {
+    "{first}:{port}": "{first}:{first_port}",
+    "{peer_address}:{port}": "{peer}",
+    "{peer_name}:{port}": "{peer_name}:{peer_port}",
+}
+"""Ways to name a peer that need the same port on all hosts, and what `base_port` needs instead."""
 
 GROUPS = {
     "ready": "",
@@ -90,9 +104,12 @@ _COUNTER = re.compile(r"\{(\d{1,9})\.\.\}")
 """In `hostnames`, {01..} stands for 01, 02 and so on."""
 
 DEFAULT_PORT = 7000
+_LAST_PORT = 65535
 MAELSTROM = "maelstrom"
 """The protocol that a program may speak instead of printing its deliveries. Before a colon and a
 command, it stands for a whole description: `maelstrom:./my-node`."""
+
+_NOT_WITH_SPEAKS = ("terminal", "interactive", "first_input", "base_port")
 
 WIRES = ("udp", "tcp")
 
@@ -128,6 +145,7 @@ KINDS: Mapping[str, tuple[str, str]] = {
     "stop": ("text", 'stop = "SIGTERM"'),
     "user": ("text", 'user = "news"'),
     "ports": ("numbers", "ports = [7946]"),
+    "base_port": ("whole number", "base_port = 8000"),
     "period_s": ("number", "period_s = 0.2"),
     "ready_s": ("number", "ready_s = 60"),
     "settle_s": ("number", "settle_s = 3"),
@@ -144,6 +162,7 @@ KINDS: Mapping[str, tuple[str, str]] = {
 _DOMAINS = (
     OptionInfo("speaks", str, "", choices=(MAELSTROM,)),
     OptionInfo("wires", str, choices=WIRES),
+    OptionInfo("base_port", int, low=1, high=_LAST_PORT),
     OptionInfo("period_s", float, low=0.01, high=3600),
     OptionInfo("ready_s", float, low=1, high=1e6),
     OptionInfo("settle_s", float, low=0, high=1e6),
@@ -220,6 +239,9 @@ class Program:
     """Whether its standard input is a terminal."""
     first_input: str = ""
     """The lines that answer its prompts after each start."""
+    base_port: int | None = None
+    """For a program that expects all nodes on one machine: node n listens on this port plus n, and
+    reaches the others at 127.0.0.1."""
 
     @property
     def name(self) -> str:
@@ -236,6 +258,33 @@ class Program:
     def search_path(self) -> str:
         """The PATH on the program's hosts."""
         return ":".join([os.environ.get("PATH", os.defpath), *self.folders])
+
+    def ready_limit_s(self, nodes: int) -> float:
+        """Returns the time that each node of a group has to get ready."""
+        return self.ready_s + nodes
+
+    def port_of(self, number: int) -> int:
+        """Returns the main port of the node with this number, from 0."""
+        return self.ports[0] if self.base_port is None else self.base_port + number
+
+    def shared_ports(self, nodes: int) -> list[int]:
+        """Returns the ports that every node of a group opens: `ports`, except those that
+        `base_port` gives to one node."""
+        own = () if self.base_port is None else range(self.base_port, self.base_port + nodes)
+        return [port for port in self.ports if port not in own]
+
+    def all_ports(self, nodes: int) -> list[int]:
+        """Returns the ports that any node of a group opens."""
+        return sorted({*self.ports, *map(self.port_of, range(nodes))})
+
+    def check_group_size(self, nodes: int) -> None:
+        """Raises `UsageError` if `base_port` leaves too few ports for a group."""
+        if self.port_of(nodes - 1) > _LAST_PORT:
+            raise UsageError(
+                f"program {self.name}: base_port = {self.base_port} gives the last of {nodes} "
+                f"nodes the port {self.port_of(nodes - 1)}, but ports end at {_LAST_PORT}; "
+                f"write {_LAST_PORT + 1 - nodes} or less"
+            )
 
     def counted(self, logs: Iterable[str]) -> dict[str, int]:
         """Returns the totals over all hosts. Of a group `count`, the last match in each host's log
@@ -398,6 +447,8 @@ def read(path: Path, source: str = "") -> Program:
     if len(ways) > 1:
         raise UsageError(f"{source}: {' and '.join(ways)}; keep only one of them")
     values = {key: _frozen(value) for key, value in tables.items()}
+    if "base_port" in values:
+        values.setdefault("ports", ())
     if values.get("speaks"):
         values["options"] = {NEIGHBOURS: SHAPES[0], **values.get("options", {})}
         shape = values["options"][NEIGHBOURS]
@@ -414,9 +465,9 @@ def read(path: Path, source: str = "") -> Program:
             )
     for key, pattern in program.patterns.items():
         _check_pattern(source, f"[patterns] {key}", pattern, GROUPS[key])
-    of_streams = [key for key in ("terminal", "interactive", "first_input") if tables.get(key)]
-    if program.speaks and (of_streams or "sent" in program.patterns):
-        key = of_streams[0] if of_streams else "[patterns] sent"
+    excluded = [key for key in _NOT_WITH_SPEAKS if tables.get(key)]
+    if program.speaks and (excluded or "sent" in program.patterns):
+        key = excluded[0] if excluded else "[patterns] sent"
         raise UsageError(f"{source}: speaks and {key}; keep only one of them")
     for key, pattern in program.events.items():
         if key in GROUPS or not 0 < len(key.encode()) <= LONGEST_NAME:
@@ -487,6 +538,7 @@ def _check_kind(source: str, key: str, value: Any) -> None:
         "text": isinstance(value, str),
         "boolean": isinstance(value, bool),
         "number": number,
+        "whole number": type(value) is int,
         "words": words,
         "text or words": words or isinstance(value, str),
         "commands": isinstance(value, dict)
@@ -511,10 +563,16 @@ def _check_placeholders(source: str, program: Program) -> None:
             raise UsageError(
                 f"{source}: [options] {name}: give another name, of small letters, digits and _"
             )
-    known = {**PLACEHOLDERS, **_OF_THE_PAYLOAD, **program.options}
+    known = {**PLACEHOLDERS, **_OF_OTHER_PORTS, **_OF_THE_PAYLOAD, **program.options}
     further = {"multicast": OF_A_MULTICAST, "tell": OF_A_MULTICAST, "each_peer": _OF_A_PEER}
     for key, each in program._templates():
         _check_text(source, key, each, {**known, **further.get(key, {})})
+        for wrong, right in PEERS_BY_PORT.items() if program.base_port else ():
+            if wrong in each:
+                raise UsageError(
+                    f"{source}: {key}: {wrong} names the node itself, because base_port gives "
+                    f"each node another port; write {right}"
+                )
     names = any("{id}" in each for each in program.multicast or (program.tell,))
     if not names and "sent" not in program.patterns:
         key = "multicast" if program.multicast else "tell"
@@ -600,7 +658,8 @@ def _check_hostnames(source: str, program: Program) -> None:
 
 
 def _check_numbers(source: str, program: Program) -> None:
-    if not program.ports or not all(0 < port < 1 << 16 for port in program.ports):
+    has_port = program.ports or program.base_port
+    if not has_port or not all(0 < port <= _LAST_PORT for port in program.ports):
         raise UsageError(
             f"{source}: ports = {list(program.ports)}: give whole numbers from 1 to 65535"
         )

@@ -11,7 +11,7 @@ from collections.abc import Callable, Sequence
 from contextlib import suppress
 
 from testbed.emulator.hosts._agent_control import BrokenProgram
-from testbed.emulator.hosts._program_findings import ProgramFindings
+from testbed.emulator.hosts._program_findings import ProgramFindings, split_message
 from testbed.emulator.hosts.session import SessionError
 from testbed.emulator.shaping.backend import has_rates
 from testbed.errors import Notice
@@ -84,14 +84,17 @@ class ProgramSessions:
             if self._has_runs(boot) or self._is_only_result(cells[0].protocol_source):
                 raise
             if setup in self._broken:
-                warnings.warn(f"{error}; its runs are void", Notice, stacklevel=1)
+                cause, lines_to_paste = split_message(str(error))
+                warnings.warn(f"{cause}; its runs are void{lines_to_paste}", Notice, stacklevel=1)
             self._void_cells(boot, cells, str(error))
 
     def complete_report(
         self, program: Program, boot: int, cells: Sequence[Cell], logs: Logs, report: SessionReport
     ) -> None:
         """Adds the program's own counts to the report of a finished session, and a complaint if no
-        host has reported any multicast."""
+        host has reported any multicast. Raises `BrokenProgram` if it never became reachable."""
+        if self.findings.error_at_end:
+            raise BrokenProgram(self.findings.error_at_end)
         expects_reports = any(cell.run.messages for cell in cells) and not self._all_failed(boot)
         if expects_reports and not self._tables.network.has_reports:
             why = explain_missing_reports(program, self.findings.is_impaired)
@@ -177,12 +180,12 @@ class ProgramSessions:
 
     def _void_cells(self, boot: int, cells: Sequence[Cell], why: str) -> None:
         """Adds the runs of cells whose program does not start, as void runs."""
-        tables = self._tables
+        tables, cause = self._tables, split_message(why)[0]
         for cell in cells:
             round_s = cell.run.planned_round_s
             for batch in batches(self._seed, tables.run_numbers, boot, cell, round_s):
                 for replicate in batch.replicates:
-                    replicate.reasons.append(VoidReason(why, void_reasons.FAILED))
+                    replicate.reasons.append(VoidReason(cause, void_reasons.FAILED))
                 tables.replicates += batch.replicates
             self._progress.advance(expected_s(cell))
         tables.add_network(boot, cells[0].graph())

@@ -16,7 +16,7 @@ from testbed.experiment.programs.description import Program
 )
 def test_the_head_start_counts_from_open_ports_at_every_start(join, closed_s, held_s) -> None:
     program = Program(Path("mine.toml"), ("mine",), join=join, patterns={"ready": "up"})
-    first = Mock(program=program, number=0, up=False, values={"address": "10.0.0.1"})
+    first = Mock(program=program, number=0, up=False)
     order = StartOrder([first, Mock(life=None)], 8)
     for first.since_ns in (0, 100 * 10**9):
         for second in range(held_s + 1):
@@ -24,4 +24,4 @@ def test_the_head_start_counts_from_open_ports_at_every_start(join, closed_s, he
             first.closed_ports.return_value = [7000] * (second <= closed_s)
             order.check_ports(now_ns)
             assert order.has_room(now_ns) == (second == held_s)
-        assert order.first(now_ns) == "10.0.0.1"
+        assert order.first(now_ns) is first

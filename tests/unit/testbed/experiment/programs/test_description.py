@@ -21,6 +21,19 @@ def test_one_line_is_a_description(tmp_path) -> None:
     assert (program.name, program.tell, program.ports) == ("mine", "{id}", (7000,))
 
 
+def test_a_base_port_gives_each_node_a_port_beside_those_that_all_share(tmp_path) -> None:
+    assert read(tmp_path, START + "base_port = 8000").all_ports(2) == [8000, 8001]
+    program = read(tmp_path, START + "base_port = 8000\nports = [8001, 9000]")
+    assert (program.port_of(3), program.shared_ports(4)) == (8003, [9000])
+
+
+def test_a_base_port_must_leave_a_port_for_each_node(tmp_path) -> None:
+    program = read(tmp_path, START + "base_port = 65532")
+    program.check_group_size(4)
+    with pytest.raises(UsageError, match=r"last of 5 nodes the port 65536.* write 65531 or less"):
+        program.check_group_size(5)
+
+
 def test_the_last_count_of_a_host_counts_and_more_is_added(tmp_path) -> None:
     counts = "[counts]\nlast = 'sent (?P<count>\\S+)'\nall = 'sent (?P<more>\\S+)'"
     logs = ["sent 1\nsent some\nsent 20", "sent 300", "silence"]
@@ -50,6 +63,10 @@ def test_a_shipped_program_is_described_and_names_its_package(name: str) -> None
     ("text", "error"),
     [
         ("", "no start; write start = "),
+        (START + "base_port = 8000.5", "write base_port = 8000"),
+        (START + "base_port = 0", "base_port"),
+        (START + 'base_port = 8000\nspeaks = "maelstrom"', "speaks and base_port"),
+        (START + 'base_port = 8000\njoin = ["{first}:{port}"]', "write {first}:{first_port}"),
         ("start = 3", "start = 3: write start = "),
         ('start = "serf agent"', "write start = ["),
         (START + "strat = 1", "unknown key strat; did you mean start?"),

@@ -1,0 +1,44 @@
+"""Proposes the lines that give a description the key `base_port`, for its user to paste."""
+
+from __future__ import annotations
+
+import json
+import re
+from collections.abc import Iterator, Sequence
+
+from testbed.experiment.programs.description import PEERS_BY_PORT, Program
+
+_KEYS = ("start", "each_peer", "join", "rejoin", "beside", "multicast")
+"""The commands in which a description may name ports."""
+
+
+def propose_lines(program: Program, base_port: int) -> list[str]:
+    """Returns lines of TOML: the key, and each command that must name its ports differently."""
+    lines = [f"# in {program.path.name}", f"base_port = {base_port}"]
+    for key in _KEYS:
+        words = getattr(program, key)
+        changed = [*_with_placeholders(key, words, base_port)]
+        if changed != [*words]:
+            lines.append(f"{key} = {json.dumps(changed, ensure_ascii=False)}")
+    return lines
+
+
+def _with_placeholders(key: str, words: Sequence[str], base_port: int) -> Iterator[str]:
+    """Yields the words of a command, with placeholders for the ports that it spells out.
+
+    "800{number}" names a port only up to the tenth node. The base port itself is the first node's
+    port in a command that joins, and elsewhere the node's own, unless the command has that already.
+    """
+    # With the base port 8000, these are 800{number} and 8000 as a number of its own.
+    stem = rf"(?<!\d){base_port // 10}" if base_port % 10 == 0 else "(?!)"
+    literal = re.compile(rf"(?<![\d.]){base_port}(?![\d.{{])")
+    words = [re.sub(stem + r"\{number\}", "{port}", word) for word in words]
+    words = [re.sub(stem + r"\{peer_number\}", "{peer_port}", word) for word in words]
+    placeholder = {"join": "{first_port}", "rejoin": "{first_port}", "each_peer": "{peer_port}"}
+    is_named = key not in placeholder and any("{port}" in word for word in words)
+    for word in words:
+        if not is_named and literal.search(word):
+            word, is_named = literal.sub(placeholder.get(key, "{port}"), word, count=1), True
+        for wrong, right in PEERS_BY_PORT.items():
+            word = word.replace(wrong, right)
+        yield word
