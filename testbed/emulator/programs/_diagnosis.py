@@ -13,7 +13,7 @@ It watches the programs until the first multicast has reached another host. The 
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Sequence
+from collections.abc import Callable, Sequence
 from pathlib import Path
 from typing import Any
 
@@ -48,10 +48,9 @@ class Diagnosis:
         self,
         nodes: Sequence[HostProgram],
         runs: Runs,
-        paused: Collection[int],
         report: Callable[[dict[str, Any]], None],
     ) -> None:
-        self._nodes, self._runs, self._paused, self._report = nodes, runs, paused, report
+        self._nodes, self._runs, self._report = nodes, runs, report
         self._program = nodes[0].program
         self._watch, self._evidence = PacketWatch(), Evidence(nodes)
         self._awaited: Multicast | None = None
@@ -163,7 +162,8 @@ class Diagnosis:
             return
         source, waited_ns = self._nodes[awaited.source], now_ns - awaited.due_ns
         is_due = waited_ns >= (CHECK_NS if is_over else self._overdue_ns)
-        if awaited.run != run.number or not is_due or not source.ready or self._paused:
+        has_pause = any(node.state.is_paused for node in self._nodes)
+        if awaited.run != run.number or not is_due or not source.ready or has_pause:
             return
         id = self._runs.id_of(awaited)
         cause = self._evidence.of_network(id)

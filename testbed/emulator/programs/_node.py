@@ -19,6 +19,7 @@ from testbed.emulator.programs import _host_sandbox, _terminal
 from testbed.emulator.programs._host_sandbox import Ending, HostSandbox, RunningProgram
 from testbed.emulator.programs._log import HostLog
 from testbed.emulator.programs._node_ports import LOOPBACK, NodePorts
+from testbed.emulator.programs._node_state import NodeState
 from testbed.emulator.programs._output_parser import (
     LONGEST,
     Lines,
@@ -117,6 +118,7 @@ class HostProgram:
             self.name, control / "own" / self.name, control, program.user, group.hostnames[number]
         )
         self.values = _values(program, group, number, self.place.folder, seed)
+        self.state = NodeState()
         self.life: RunningProgram | None = None
         self.up = False
         """Whether the program has reported that it is ready, or has opened its ports."""

@@ -4,12 +4,14 @@
         --trace DIR --seed 1 --number 0 0<>SOCKET
 
 It replaces `agents.runtime.shared_process` if the nodes are programs. The runner sends it the same
-orders over the same kind of socket, and gets the same reports and the same trace of events. The
+commands over the same kind of socket, and gets the same reports and the same trace of events. The
 time of an event is the time when the driver reads its line. The trace lacks everything that
 programs do not print: sends, receipts and rounds.
 
 The driver also has a timer for each host. If it fires late, the machine had too little processor
 time for that host.
+
+Each node has a `NodeState`, whose table says how starts, faults and exits follow one another.
 """
 
 from __future__ import annotations
@@ -23,8 +25,10 @@ import socket
 import string
 import sys
 from collections.abc import Callable, Iterator, Sequence
+from contextlib import contextmanager
 from dataclasses import replace
 from functools import partial
+from itertools import cycle
 from pathlib import Path
 from random import Random
 from time import monotonic_ns
@@ -42,6 +46,7 @@ from testbed.emulator.programs._diagnosis import Diagnosis
 from testbed.emulator.programs._event_loop import EventLoop
 from testbed.emulator.programs._maelstrom import Cluster, MaelstromNode
 from testbed.emulator.programs._node import CLOSED, FULL, Group, HostProgram
+from testbed.emulator.programs._node_state import Change, Phase
 from testbed.emulator.programs._output_parser import ProgramEvent
 from testbed.emulator.programs._polling import Get
 from testbed.emulator.programs._start_order import StartOrder
@@ -73,7 +78,7 @@ USAGE_NS = 2 * SECOND_NS
 AGAIN_NS = SECOND_NS // 2
 """The time after which a command that should have succeeded, or gone on, is run again."""
 REJOIN_NS = 2 * SECOND_NS
-"""The time that a host has to hear of all others, before it joins again."""
+"""The time that a host has to learn of all others, before it joins again."""
 STOP_NS = 5 * SECOND_NS
 """The time that a program has to end before it is killed."""
 AT_ONCE = 8
@@ -98,158 +103,158 @@ class Driver:
                 node.records = self._runs
         self._loop = EventLoop()
         self._commands = Commands(self._loop)
-        self._order = StartOrder(nodes, AT_ONCE)
-        self._waiting: dict[HostProgram, int] = {}
-        """Programs to start, each with the descriptor of its host's network namespace."""
-        self._stepping: set[int] = set()
-        """Hosts that run their step `once_up`, or wait to try it again."""
-        self._asking: set[int] = set()
-        """Hosts whose program has not answered the last question yet."""
-        self._joined_ns: dict[int, int] = {}
-        """When a host was last told to join again."""
-        self._asked: set[int] = set()
-        """Nodes that the runner has asked to end."""
-        self._paused: set[int] = set()
-        """Nodes that a fault has paused. They cannot multicast."""
-        self._parting: set[int] = set()
-        """Nodes that a fault has asked to leave the group. The runner kills them later."""
-        self._diagnosis = Diagnosis(nodes, self._runs, self._paused, self._report)
-        self._leaving = False
-        self._said: list[dict[str, Any]] = []
-        self._usage: dict[int, _usage.Usage] = {}
-        """The last measured usage of each host, by its number."""
+        self._start_order = StartOrder(nodes, AT_ONCE)
+        self._diagnosis = Diagnosis(nodes, self._runs, self._report)
+        self._is_shutting_down = False
+        self._unsent_reports: list[dict[str, Any]] = []
         self._sent_before: dict[int, list[int]] = {}
         """For each stream, the bytes that each host had sent at its start."""
-        self._detects = FAILED in self.program.patterns
+        self._reports_failures = FAILED in self.program.patterns
         """Whether the program is known to report failures."""
-        self._weighed = 0
-        self._witnesses = 0
-        self._inquiries = 0
+        # Three timers visit the nodes in turn, so that no turn of the loop takes long.
+        self._next_to_measure = cycle(nodes)
+        self._next_to_probe = cycle(nodes)
+        self._next_to_ask = cycle(nodes)
         self._home = os.open("/proc/self/ns/net", os.O_RDONLY | os.O_CLOEXEC)
-        self._deaths, ring = os.pipe2(os.O_NONBLOCK | os.O_CLOEXEC)
+        self._child_signals, wakeup = os.pipe2(os.O_NONBLOCK | os.O_CLOEXEC)
         signal.signal(signal.SIGCHLD, lambda *_: None)
-        signal.set_wakeup_fd(ring, warn_on_full_buffer=False)
-        self._loop.read(self._deaths, self._handle_exits)
-        self._loop.read(channel.fileno(), self._obey)
+        signal.set_wakeup_fd(wakeup, warn_on_full_buffer=False)
+        self._loop.read(self._child_signals, self._handle_exits)
+        self._loop.read(channel.fileno(), self._handle_command)
         for node in nodes:
-            self._loop.read(node.syslog.fileno(), partial(self._hear_syslog, node))
+            self._loop.read(node.syslog.fileno(), partial(self._read_syslog, node))
 
     def serve(self) -> None:
-        """Serves until all programs have ended on the runner's order, or the runner is gone."""
+        """Serves until all programs have ended on the runner's command, or the runner is gone."""
         now_ns = monotonic_ns()
-        for start in (self._look, self._weigh, self._witness):
+        for start in (
+            self._check_starting,
+            self._sample_resource_usage,
+            self._probe_timer_lateness,
+        ):
             self._loop.at(now_ns, start)
         if any(isinstance(node, MaelstromNode) for node in self.nodes):
-            self._loop.at(now_ns, self._ask)
+            self._loop.at(now_ns, self._poll_maelstrom_nodes)
         if self.program.ask:
-            self._loop.at(now_ns, self._inquire)
+            self._loop.at(now_ns, self._ask_next_program)
         while not self.over:
             self._loop.turn()
-            self._flush()
+            self._send_reports()
 
-    # The life of the programs
+    # Starting and ending the programs
 
-    def _look(self, due_ns: int) -> None:
+    def _check_starting(self, due_ns: int) -> None:
         """Checks which programs have become ready, and starts the next ones."""
-        self._loop.at(due_ns + LOOK_NS, self._look)
-        others = len(self._queued()) + sum(node.life is not None for node in self.nodes) - 1
-        patience_s = self.program.ready_limit_s(len(self.nodes))
+        self._loop.at(due_ns + LOOK_NS, self._check_starting)
+        others = len(self._list_queued()) + sum(node.life is not None for node in self.nodes) - 1
+        limit_s = self.program.ready_limit_s(len(self.nodes))
         for node in self.nodes:
             if node.life is None or node.ready or node.why:
                 continue
             if node.look(others):
                 self._report({"is": "ready", "node": node.number})
-            elif due_ns - node.since_ns > patience_s * 1e9:
+            elif due_ns - node.since_ns > limit_s * 1e9:
                 self._diagnosis.note_unready(node)
                 why = self._diagnosis.why_unready(node, others)
-                self._end(node, f"was not ready after {patience_s:.0f} s: {why}")
+                self._end(node, f"was not ready after {limit_s:.0f} s: {why}")
             elif node.up and node.steps:
-                self._step(node)
+                self._run_step(node)
             elif self.program.rejoin and node.up:
                 self._rejoin(node, due_ns)
         self._start_next()
-        if not self._leaving:
+        if not self._is_shutting_down:
             self._diagnosis.look(monotonic_ns())
 
-    def _queued(self) -> list[HostProgram]:
-        """The programs that are about to start. One that a fault has paused must wait."""
-        return [node for node in self._waiting if node.number not in self._paused]
+    def _list_queued(self) -> list[HostProgram]:
+        """Returns the programs that are about to start. One that a fault has paused must wait."""
+        return [node for node in self.nodes if node.state.may_start]
 
     def _start_next(self) -> None:
         """Starts the waiting programs whose turn has come."""
-        if self._waiting:
-            self._order.check_ports(monotonic_ns())
-        for node in self._queued():
-            if not self._order.has_room(monotonic_ns()):
+        if any(node.state.phase is Phase.QUEUED for node in self.nodes):
+            self._start_order.check_ports(monotonic_ns())
+        for node in self._list_queued():
+            if not self._start_order.has_room(monotonic_ns()):
                 return
-            namespace = self._waiting.pop(node)
-            first = self._order.first(monotonic_ns())
-            _enter(namespace)
-            try:
+            first = self._start_order.first(monotonic_ns())
+            node.state.apply(Change.START)
+            with self._enter_and_close(node.state.namespace):
                 self._diagnosis.add(node)
                 node.start(monotonic_ns(), first)
-            finally:
-                _enter(self._home)
-                os.close(namespace)
             for source, hear in node.sources().items():
-                self._loop.read(source, partial(self._hear, node, hear))
+                self._loop.read(source, partial(self._read_output, node, hear))
             if self.program.beside:
-                self._stand_by(node)
+                self._run_beside(node)
+
+    @contextmanager
+    def _enter_and_close(self, namespace: int) -> Iterator[None]:
+        """Runs this context in a host's network namespace, and then closes its descriptor."""
+        ns.setns(namespace, ns.CLONE_NEWNET)
+        try:
+            yield
+        finally:
+            ns.setns(self._home, ns.CLONE_NEWNET)
+            os.close(namespace)
 
     def _rejoin(self, node: HostProgram, now_ns: int) -> None:
         """Lets a host join again if it does not know all others some time after they are up. The
         reason is that gossip about new members may miss a host, which would then wait long for
         it."""
-        if self._queued() or len(self._commands) >= AT_ONCE:
+        if self._list_queued() or len(self._commands) >= AT_ONCE:
             return
         started_ns = max(other.since_ns for other in self.nodes if other.life is not None)
-        if now_ns - max(started_ns, self._joined_ns.get(node.number, 0)) > REJOIN_NS:
-            self._joined_ns[node.number] = now_ns
+        if now_ns - max(started_ns, node.state.rejoined_ns) > REJOIN_NS:
+            node.state.rejoined_ns = now_ns
             self._commands.run(node, self.program.filled(self.program.rejoin, node.values))
 
-    def _step(self, node: HostProgram) -> None:
+    def _run_step(self, node: HostProgram) -> None:
         """Runs the next step `once_up` of a host if all programs are up, until it succeeds."""
-        if self._queued() or not all(each.up for each in self.nodes if each.life is not None):
+        if self._list_queued() or not all(each.up for each in self.nodes if each.life is not None):
             return
-        if node.number not in self._stepping:
-            self._stepping.add(node.number)
+        if not node.state.is_in_step:
+            node.state.is_in_step = True
             node.stumbled = "has not ended"
-            self._commands.run(node, node.steps[0], partial(self._stepped, node), patient=True)
+            self._commands.run(node, node.steps[0], partial(self._finish_step, node), patient=True)
 
-    def _stepped(self, node: HostProgram, result: Result) -> None:
+    def _finish_step(self, node: HostProgram, result: Result) -> None:
+        """Allows the next step of a host, or after a pause another attempt at a failed one."""
+
+        def allow_step(_due_ns: int) -> None:
+            node.state.is_in_step = False
+
         node.stumbled = str(result) if result.status else ""
         if not result.status:
             del node.steps[0]
-        again_ns = monotonic_ns() + (AGAIN_NS if result.status else 0)
-        self._loop.at(again_ns, lambda _due_ns: self._stepping.discard(node.number))
+        self._loop.at(monotonic_ns() + (AGAIN_NS if result.status else 0), allow_step)
 
-    def _stand_by(self, node: HostProgram, _due_ns: int = 0, life: object = None) -> None:
+    def _run_beside(self, node: HostProgram, _due_ns: int = 0, life: object = None) -> None:
         """Runs the command `beside` the program, and again whenever it ends."""
         if node.life is None or (life is not None and node.life is not life):
             return
         life = node.life
         if not node.runs:
-            self._loop.at(monotonic_ns() + LOOK_NS, partial(self._stand_by, node, life=life))
+            self._loop.at(monotonic_ns() + LOOK_NS, partial(self._run_beside, node, life=life))
             return
 
         def hear(data: bytes) -> None:
-            self._hear(node, partial(node.hear_beside, data), monotonic_ns())
+            self._read_output(node, partial(node.hear_beside, data), monotonic_ns())
 
         def ended(_result: Result) -> None:
-            self._loop.at(monotonic_ns() + AGAIN_NS, partial(self._stand_by, node, life=life))
+            self._loop.at(monotonic_ns() + AGAIN_NS, partial(self._run_beside, node, life=life))
 
         words = self.program.filled(self.program.beside, node.values)
         self._commands.run(node, words, ended, hear)
 
     def _end(self, node: HostProgram, why: str = "") -> None:
+        """Kills all processes of a host. `why` is the driver's own reason, if it has one."""
         if node.life is not None:
             node.why = node.why or why
             os.kill(node.life.pid, signal.SIGKILL)
 
     def _handle_exits(self, now_ns: int) -> None:
         """Handles the processes that have ended."""
-        os.read(self._deaths, 4096)
-        firsts = {node.life.pid: node for node in self.nodes if node.life is not None}
+        os.read(self._child_signals, 4096)
+        by_pid = {node.life.pid: node for node in self.nodes if node.life is not None}
         while True:
             try:
                 pid, status = os.waitpid(-1, os.WNOHANG)
@@ -257,46 +262,46 @@ class Driver:
                 return
             if pid == 0:
                 return
-            if not self._commands.ended(pid, os.waitstatus_to_exitcode(status)) and pid in firsts:
-                self._gone(firsts[pid], now_ns)
+            if not self._commands.ended(pid, os.waitstatus_to_exitcode(status)) and pid in by_pid:
+                self._handle_exit(by_pid[pid], now_ns)
 
-    def _gone(self, node: HostProgram, now_ns: int) -> None:
+    def _handle_exit(self, node: HostProgram, now_ns: int) -> None:
+        """Reads the last output of a program that has ended, and reports its end."""
         assert node.life is not None
         for source in (*node.sources(), node.life.stdin):
             self._loop.forget(source)
-        self._paused.discard(node.number)
-        self._hear_syslog(node, now_ns)  # its last lines may still be unread
-        words, how = node.end()
-        for event in words:
-            self._take(node, event, now_ns)
+        phase_before = node.state.apply(Change.EXIT)
+        self._read_syslog(node, now_ns)  # its last lines may still be unread
+        last_events, how = node.end()
+        for event in last_events:
+            self._record_event(node, event, now_ns)
         self._runs.forget_ids(node.number)
-        if self._leaving:
+        if self._is_shutting_down:
             self._report({"is": "exited", "node": node.number})
             self.over = not any(each.life for each in self.nodes)
-        elif node.number in self._parting:  # it has left; the runner hears that when it kills it
-            pass
-        elif node.number in self._asked:
-            self._asked.discard(node.number)
-            self._report({"is": "died", "node": node.number, "status": -signal.SIGKILL})
-        else:
+        elif phase_before is Phase.BEING_KILLED:
+            self._report_kill(node)
+        elif phase_before is Phase.RUNNING:
             node.gone = how
             self._report({"is": "died", "node": node.number, "status": 1, "said": how})
 
     # The output of the programs
 
-    def _hear(
+    def _read_output(
         self, node: HostProgram, hear: Callable[[int], Iterator[ProgramEvent]], now_ns: int
     ) -> None:
+        """Handles the events in one source of a program's output, which `hear` reads."""
         for event in hear(now_ns):
-            self._take(node, event, now_ns)
+            self._record_event(node, event, now_ns)
         if node.why:
             self._end(node)
 
-    def _hear_syslog(self, node: HostProgram, now_ns: int) -> None:
+    def _read_syslog(self, node: HostProgram, now_ns: int) -> None:
         for event in node.hear_syslog(now_ns):
-            self._take(node, event, now_ns)
+            self._record_event(node, event, now_ns)
 
-    def _take(self, node: HostProgram, event: ProgramEvent, now_ns: int) -> None:
+    def _record_event(self, node: HostProgram, event: ProgramEvent, now_ns: int) -> None:
+        """Records one event that a program has printed."""
         if event.kind == "ready":
             node.up = True
         elif event.kind == "delivered":
@@ -307,16 +312,16 @@ class Driver:
         elif event.kind in self.program.events:
             self._runs.note(node.number, event.kind, 1.0, now_ns)
         else:
-            self._take_member(node, event, now_ns)
+            self._record_member(node, event, now_ns)
 
-    def _take_member(self, node: HostProgram, report: ProgramEvent, now_ns: int) -> None:
+    def _record_member(self, node: HostProgram, report: ProgramEvent, now_ns: int) -> None:
         """Records that a host has joined, left or failed."""
         other = node.member(report.what)
         if other is None and report.kind == FAILED:
             self._runs.note(node.number, _UNKNOWN_HOST, 1.0, now_ns)
         if other is None or other == node.number:
             return
-        self._detects |= report.kind not in self.program.patterns  # it prints our JSON
+        self._reports_failures |= report.kind not in self.program.patterns  # it prints our JSON
         (node.convicted.add if report.kind == FAILED else node.convicted.discard)(other)
         if report.kind == JOINED:
             node.known.add(other)
@@ -324,52 +329,53 @@ class Driver:
             node.known.discard(other)  # a mere detector need not readmit a host to be ready
         self._runs.note(node.number, report.kind, float(other), now_ns)
 
-    def _ask(self, due_ns: int, turn: int = 0) -> None:
+    def _poll_maelstrom_nodes(self, due_ns: int, turn: int = 0) -> None:
         """Asks the nodes that were written for Maelstrom which multicasts they have."""
         now_ns = monotonic_ns()
         turns = min(_ASK_TURNS, len(self.nodes))
         step_ns = ASK_NS // turns
         next_ns = max(due_ns + step_ns, now_ns + step_ns // 2)
-        self._loop.at(next_ns, partial(self._ask, turn=(turn + 1) % turns))
-        all_up = not self._queued() and all(node.up for node in self.nodes if node.life is not None)
+        self._loop.at(next_ns, partial(self._poll_maelstrom_nodes, turn=(turn + 1) % turns))
+        all_up = not self._list_queued() and all(
+            node.up for node in self.nodes if node.life is not None
+        )
         for node in self.nodes[turn::turns]:
             if isinstance(node, MaelstromNode) and node.life is not None:
                 node.ask(now_ns, all_up)
                 if sent := node.count():
                     self._runs.note(node.number, EXCHANGED, sent, now_ns)
 
-    def _inquire(self, due_ns: int) -> None:
+    def _ask_next_program(self, due_ns: int) -> None:
         """Asks the programs what they know, one after the other."""
-        node = self.nodes[self._inquiries % len(self.nodes)]
-        self._inquiries += 1
-        self._loop.at(due_ns + int(self.program.ask_s * 1e9) // len(self.nodes), self._inquire)
-        if not node.runs or node.number in self._asking or node.number in self._paused:
+        node = next(self._next_to_ask)
+        self._loop.at(
+            due_ns + int(self.program.ask_s * 1e9) // len(self.nodes), self._ask_next_program
+        )
+        if not node.runs or node.state.owes_answer or node.state.is_paused:
             return
         assert node.life is not None
         words = self.program.filled(self.program.questions, node.values)
         if isinstance(self.program.ask, tuple):
-            self._asking.add(node.number)
-            self._commands.run(node, words, lambda result: self._answered(node, result.said))
+            node.state.owes_answer = True
+            self._commands.run(node, words, lambda result: self._record_answer(node, result.said))
             return
         namespace = os.open(f"/proc/{node.life.pid}/ns/net", os.O_RDONLY | os.O_CLOEXEC)
-        _enter(namespace)
-        try:
+        with self._enter_and_close(namespace):
             request = Get(words[0])
-        finally:
-            _enter(self._home)
-            os.close(namespace)
-        self._asking.add(node.number)
-        self._loop.read(request.fileno(), partial(self._get, node, request))
+        node.state.owes_answer = True
+        self._loop.read(request.fileno(), partial(self._read_http_answer, node, request))
 
-    def _get(self, node: HostProgram, request: Get, _now_ns: int) -> None:
+    def _read_http_answer(self, node: HostProgram, request: Get, _now_ns: int) -> None:
+        """Reads more of the answer to a question by HTTP."""
         answer = request.read()
         if answer is not None:
             self._loop.forget(request.fileno())
             request.close()
-            self._answered(node, answer)
+            self._record_answer(node, answer)
 
-    def _answered(self, node: HostProgram, answer: str) -> None:
-        self._asking.discard(node.number)
+    def _record_answer(self, node: HostProgram, answer: str) -> None:
+        """Records what is new in a program's answer to `ask`."""
+        node.state.owes_answer = False
         now_ns = monotonic_ns()
         if node.life is None or not answer:
             return
@@ -378,30 +384,30 @@ class Driver:
                 self._runs.deliver(node.number, event.what, now_ns, asked=True)
                 self._diagnosis.note_answer(event.what)
             else:
-                self._take(node, event, now_ns)
+                self._record_event(node, event, now_ns)
 
     # Measurements
 
-    def _witness(self, due_ns: int) -> None:
-        """Fires the timers of the hosts one after the other."""
-        node = self.nodes[self._witnesses % len(self.nodes)]
-        self._witnesses += 1
+    def _probe_timer_lateness(self, due_ns: int) -> None:
+        """Fires the timer of the next host, and records how late it is."""
+        node = next(self._next_to_probe)
         now_ns = monotonic_ns()
         if node.ready:
             self._runs.tick(node.number, now_ns - due_ns, now_ns)
-        self._loop.at(due_ns + min(SHORTEST_NS, WITNESS_NS // len(self.nodes)), self._witness)
+        self._loop.at(
+            due_ns + min(SHORTEST_NS, WITNESS_NS // len(self.nodes)), self._probe_timer_lateness
+        )
 
-    def _weigh(self, due_ns: int) -> None:
+    def _sample_resource_usage(self, due_ns: int) -> None:
         """Measures the usage of one host after the other, and ends a host that uses too much
         memory."""
-        self._loop.at(due_ns + USAGE_NS // len(self.nodes), self._weigh)
-        node = self.nodes[self._weighed % len(self.nodes)]
-        self._weighed += 1
+        self._loop.at(due_ns + USAGE_NS // len(self.nodes), self._sample_resource_usage)
+        node = next(self._next_to_measure)
         if node.life is None:
-            self._usage.pop(node.number, None)
+            node.state.usage = None
             return
-        before = self._usage.get(node.number)
-        usage = self._usage[node.number] = _usage.of(node.life.pid)
+        before = node.state.usage
+        usage = node.state.usage = _usage.of(node.life.pid)
         if not usage.pids:
             return
         if usage.resident_mb > self.program.memory_mb:
@@ -416,10 +422,11 @@ class Driver:
     # Runs and their multicasts
 
     def _begin_run(self, order: dict[str, Any], at_ns: int) -> None:
+        """Schedules the multicasts of a run that starts at `at_ns`."""
         run = order["run"]
         is_new = run not in self._runs.active
         for multicast in self._runs.begin(order, at_ns):
-            self._loop.at(multicast.due_ns, partial(self._multicast, multicast))
+            self._loop.at(multicast.due_ns, partial(self._start_multicast, multicast))
         if is_new and order["settle"]:
             self._loop.at(at_ns, partial(self._count_bytes, run))
         for node in self.nodes:
@@ -433,25 +440,26 @@ class Driver:
         self._sent_before[run] = [node.sent_bytes.total() for node in self.nodes]
 
     def _end_run(self, run: int) -> None:
+        """Records the totals of a run, and voids it if a source has not multicast."""
         now_ns = monotonic_ns()
         for node, before in zip(self.nodes, self._sent_before.pop(run, ()), strict=False):
             self._runs.note(node.number, _SENT_BYTES, node.sent_bytes.total() - before, now_ns, run)
-        if self._detects and not self._needs_deliveries(run):
+        if self._reports_failures and not self._needs_deliveries(run):
             self._runs.mark_detection_only(run, now_ns)
         elif run in self._runs.active:
             for node in self.nodes:
-                if node.life and node.number not in self._paused:
-                    self._check_orders(node, run, now_ns)
+                if node.life and not node.state.is_paused:
+                    self._check_commands(node, run, now_ns)
         self._diagnosis.end_run(run, now_ns)
         self._runs.end([run])
 
-    def _check_orders(self, node: HostProgram, run: int, now_ns: int) -> None:
-        """Voids a run whose source has not taken all its orders."""
+    def _check_commands(self, node: HostProgram, run: int, now_ns: int) -> None:
+        """Voids a run whose source has not taken all its commands."""
         unnamed = self._runs.unnamed(node.number)
         if node.unsent:
-            self._spoil(node, run, FULL)
+            self._void_run(node, run, FULL)
         elif any(each.run == run and now_ns - each.due_ns > AGAIN_NS for each in unnamed):
-            self._spoil(node, run, node.without_id())
+            self._void_run(node, run, node.without_id())
 
     def _needs_deliveries(self, number: int) -> bool:
         """A stream needs none from a failure detector that shows no sign of multicasting."""
@@ -460,7 +468,7 @@ class Driver:
             return True
         return bool(run.total) and (self.program._promises_deliveries or self._runs.has_deliveries)
 
-    def _multicast(self, multicast: Multicast, _due_ns: int = 0) -> None:
+    def _start_multicast(self, multicast: Multicast, _due_ns: int = 0) -> None:
         """Tells a source to multicast, unless it is dead or the run is over."""
         node = self.nodes[multicast.source]
         if node.life is None or multicast.run not in self._runs.active:
@@ -468,49 +476,51 @@ class Driver:
         values = {**node.values, "id": multicast.id, "payload": "x" * multicast.payload_bytes}
         now_ns = monotonic_ns()
         self._runs.tell(multicast, now_ns)
-        if not self._detects or self._needs_deliveries(multicast.run):
+        if not self._reports_failures or self._needs_deliveries(multicast.run):
             self._diagnosis.note_order(multicast)
         if self.program.multicast:
             words = self.program.filled(self.program.multicast, values)
-            self._commands.run(node, words, partial(self._told, node, multicast))
+            self._commands.run(node, words, partial(self._finish_multicast, node, multicast))
         elif why := node.tell(values):
-            if not self._detects or self._needs_deliveries(multicast.run):
-                self._spoil(node, multicast.run, why)
+            if not self._reports_failures or self._needs_deliveries(multicast.run):
+                self._void_run(node, multicast.run, why)
         else:
             self._runs.accept(multicast, now_ns)
             if "sent" in self.program.patterns:
                 self._runs.await_id(multicast)
             if node.unsent:
                 self._loop.forget(node.life.stdin)
-                self._loop.write(node.life.stdin, partial(self._feed, node, multicast.run))
+                self._loop.write(node.life.stdin, partial(self._write_stdin, node, multicast.run))
 
-    def _feed(self, node: HostProgram, run: int, _now_ns: int) -> None:
+    def _write_stdin(self, node: HostProgram, run: int, _now_ns: int) -> None:
+        """Writes more of the commands that did not fit into a program's standard input."""
         assert node.life is not None
-        is_needed = run in self._runs.active and node.number not in self._asked | self._parting
+        is_needed = run in self._runs.active and node.state.phase is Phase.RUNNING
         if not node.feed() and is_needed:
-            self._spoil(node, run, CLOSED)
+            self._void_run(node, run, CLOSED)
         if not node.unsent:
             self._loop.forget(node.life.stdin)
 
-    def _told(self, node: HostProgram, multicast: Multicast, result: Result) -> None:
+    def _finish_multicast(self, node: HostProgram, multicast: Multicast, result: Result) -> None:
         """Checks whether a command that multicasts has succeeded."""
-        if node.life is None or node.number in self._paused:
+        if node.life is None or node.state.is_paused:
             return
         command = self.program.multicast[0]
         if result.status:
             node.log(f"{command} could not multicast:\n{result.said}")
-            self._spoil(node, multicast.run, f"could not multicast: {command} {result}")
+            self._void_run(node, multicast.run, f"could not multicast: {command} {result}")
         elif "sent" in self.program.patterns:
             if id := node.id_in(result.said):
                 self._runs.rename(multicast, id, monotonic_ns())
             else:
                 node.log(f"{command} printed:\n{result.said}")
                 why = f"could not multicast: no line of {command} matches the pattern sent"
-                self._spoil(node, multicast.run, why)
+                self._void_run(node, multicast.run, why)
         else:
             self._runs.accept(multicast, monotonic_ns())
 
-    def _spoil(self, node: HostProgram, run: int, why: str) -> None:
+    def _void_run(self, node: HostProgram, run: int, why: str) -> None:
+        """Reports an error of a node, which voids a run."""
         text = f"{self.program.name} on {node.name} {why}"
         self._report({"is": "error", "node": node.number, "run": run, "text": text})
 
@@ -518,21 +528,21 @@ class Driver:
 
     def _report(self, message: dict[str, Any]) -> None:
         """Queues a report to the runner, which is sent at the end of this turn of the loop."""
-        self._said.append(message)
+        self._unsent_reports.append(message)
 
-    def _flush(self) -> None:
-        while self._said:
+    def _send_reports(self) -> None:
+        while self._unsent_reports:
             try:
-                self._channel.send(json.dumps(self._said[:REPORTS]).encode())
+                self._channel.send(json.dumps(self._unsent_reports[:REPORTS]).encode())
             except BlockingIOError:
                 return
             except ConnectionError:  # the runner is gone, which the next read will notice
-                self._said.clear()
+                self._unsent_reports.clear()
                 return
-            del self._said[:REPORTS]
+            del self._unsent_reports[:REPORTS]
 
-    def _obey(self, _now_ns: int) -> None:
-        """Obeys one command of the runner, or ends if the runner is gone."""
+    def _handle_command(self, _now_ns: int) -> None:
+        """Carries out one command of the runner, or ends if the runner is gone."""
         try:
             data, descriptors, _, _ = socket.recv_fds(self._channel, COMMAND_BYTES, MAX_DESCRIPTORS)
         except ConnectionResetError:  # the runner closed the socket before it read all reports
@@ -545,10 +555,11 @@ class Driver:
         addressed = self.nodes if nodes is None else [self.nodes[node] for node in nodes]
         do = command["do"]
         if do == "spawn":
-            self._waiting.update(zip(addressed, descriptors, strict=True))
+            for node, namespace in zip(addressed, descriptors, strict=True):
+                self._queue(node, namespace)
         elif do == "signal":
             for node in addressed:
-                self._signal(node, command["number"])
+                self._send_signal(node, command["number"])
         elif do == "start":
             for order in command["runs"]:
                 self._begin_run(order, order.get("at_ns", command.get("at_ns")))
@@ -558,38 +569,44 @@ class Driver:
         elif do == "leave":
             for node in addressed:
                 if node.life is not None:
-                    self._parting.add(node.number)
+                    node.state.apply(Change.LEAVE)
                     os.kill(node.life.pid, _host_sandbox.END)
         elif do == "exit":
-            self._leave()
+            self._shut_down()
 
-    def _signal(self, node: HostProgram, number: int) -> None:
+    def _queue(self, node: HostProgram, namespace: int) -> None:
+        """Queues a program for its start in a network namespace, unless it is queued or runs."""
+        if node.state.apply(Change.SPAWN) is node.state.phase:
+            os.close(namespace)
+        else:
+            node.state.namespace = namespace
+
+    def _send_signal(self, node: HostProgram, number: int) -> None:
         """Kills, pauses or continues a program, also one that still waits for its start."""
         if number == signal.SIGKILL:
             self._kill(node)
             return
         pause = number == signal.SIGSTOP
-        if not pause:
-            self._paused.discard(node.number)
-        elif node.life is not None or node in self._waiting:
-            self._paused.add(node.number)
+        node.state.set_paused(pause)
         if node.life is not None:
             os.kill(node.life.pid, _host_sandbox.PAUSE if pause else _host_sandbox.GO_ON)
 
     def _kill(self, node: HostProgram) -> None:
+        """Kills a program for a fault. The runner waits for a report, also if nothing runs."""
+        phase_before = node.state.apply(Change.KILL)
+        if phase_before is Phase.QUEUED:
+            os.close(node.state.namespace)
         if node.life is not None:
-            self._asked.add(node.number)
             self._end(node)
-        elif node in self._waiting or node.number in self._parting or node.gone:
-            self._paused.discard(node.number)
-            self._report({"is": "died", "node": node.number, "status": -signal.SIGKILL})
-        if node in self._waiting:
-            os.close(self._waiting.pop(node))
-        self._parting.discard(node.number)
+        elif phase_before in (Phase.QUEUED, Phase.LEFT) or node.gone:
+            self._report_kill(node)
 
-    def _leave(self) -> None:
+    def _report_kill(self, node: HostProgram) -> None:
+        self._report({"is": "died", "node": node.number, "status": -signal.SIGKILL})
+
+    def _shut_down(self) -> None:
         """Ends all programs, and kills those that do not end in time."""
-        self._leaving = True
+        self._is_shutting_down = True
         living = [node for node in self.nodes if node.life is not None]
         for node in self.nodes:
             if node.life is not None:
@@ -607,11 +624,7 @@ class Driver:
         """Kills all remaining programs, and sends the last reports."""
         self._end_all()
         self._channel.settimeout(1.0)
-        self._flush()
-
-
-def _enter(namespace: int) -> None:
-    ns.setns(namespace, ns.CLONE_NEWNET)
+        self._send_reports()
 
 
 def _provide_payload(nodes: Sequence[HostProgram], size: int, control: Path) -> None:
