@@ -72,9 +72,9 @@ def order(protocol: str, nodes: int, settings: Mapping[str, Any]) -> Order:
             raise UsageError(
                 f"program {program.name}: has its own rounds; leave round_s and timing out"
             )
-        program._check_payload(run.payload_bytes)
-        unused = program._unused_payload(run.payload_bytes) if given("payload_bytes") else ()
-        for remark in (*unused, *program._unused_options(asdict(checked))):
+        program.check_payload(run.payload_bytes)
+        unused = program.unused_payload(run.payload_bytes) if given("payload_bytes") else ()
+        for remark in (*unused, *program.unused_options(asdict(checked))):
             warnings.warn(f"program {program.name}: {remark}", Notice, stacklevel=4)
         round_s, source = program.period_s or catalog.SECOND, program.source
     return Order(

@@ -68,7 +68,7 @@ def for_program(program: Program, run: RunSettings, faults: Sequence[Fault]) -> 
             f"program {program.name}: leave out the fault of the kind {inside[0]}; the testbed can "
             "change the clock, data and sends of protocols, but not of programs"
         )
-    program._check_payload(run.payload_bytes)
+    program.check_payload(run.payload_bytes)
     alone = program.apart_s is None or run.kind == "stream" or faults
     at_once = run.concurrent or (1 if alone else None)
     return replace(run, round_s=program.period_s or catalog.SECOND, concurrent=at_once)
@@ -107,8 +107,8 @@ def _unused(program: Program, cell: Cell, asked: Mapping[str, Any]) -> Iterator[
     if run.messages and (
         "payload_bytes" in asked or run.payload_bytes != RunSettings().payload_bytes
     ):
-        yield from program._unused_payload(run.payload_bytes)
-    yield from program._unused_options(cell.options)
+        yield from program.unused_payload(run.payload_bytes)
+    yield from program.unused_options(cell.options)
     if asked.get("round_s", "auto") not in ("auto", run.round_s):
         yield (
             f"round_s = {asked['round_s']} is unused, and a round counts as {run.round_s:g} s; "

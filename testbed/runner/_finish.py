@@ -296,7 +296,7 @@ def _unknown_hosts(tables: RunTables) -> Iterator[str]:
     """The failure reports that no metric counts, in a line for each program."""
     if not program_runs.programs(tables):
         return
-    counts = notes.total(tables, note_names._UNKNOWN_HOST)
+    counts = notes.total(tables, note_names.UNKNOWN_HOST)
     for name, runs in tables.runs.groupby("protocol")["run"]:
         if count := counts[runs].sum():
             yield (

@@ -25,7 +25,7 @@ from testbed.analysis.queries import (
 )
 from testbed.analysis.queries._link_use import IP_AND_UDP_BYTES
 from testbed.analysis.queries.by_run import count_per_run, events_of, of_run, pair, recorded
-from testbed.experiment.programs.note_names import _SENT_BYTES
+from testbed.experiment.programs.note_names import SENT_BYTES
 from testbed.records.tables import RunTables
 
 
@@ -118,7 +118,7 @@ def sent_bytes_per_second(tables: RunTables) -> pd.Series[float]:
 
     Lost packets count, but no backlog. For a program, the host's interface counts all packets.
     """
-    counted = notes.mean(tables, _SENT_BYTES) * of_run(tables, "nodes")
+    counted = notes.mean(tables, SENT_BYTES) * of_run(tables, "nodes")
     traced = _tcp_counts.link_bytes(tables, _tcp_notes.SENT, _carried_bytes(tables))
     total = counted.where(program_runs.runs(tables), traced.where(recorded(tables)))
     return (total / membership._host_seconds(tables)["all"]).where(

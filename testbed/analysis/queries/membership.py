@@ -22,7 +22,7 @@ from agents.parts.membership_notes import FAILED, JOINED, LEFT
 from testbed.analysis.queries import _played_faults, faults, notes, program_runs, streams
 from testbed.analysis.queries.by_run import of_run
 from testbed.analysis.queries.spread import of_correct
-from testbed.experiment.programs.note_names import _ONLY_DETECTS, _UNKNOWN_HOST
+from testbed.experiment.programs.note_names import ONLY_DETECTS, UNKNOWN_HOST
 from testbed.records.tables import RunTables, cached_frame
 
 LEAVES = {"leave": "restart", "kill": "restart", "pause": "resume", "down": "up", "cut": "join"}
@@ -147,7 +147,7 @@ def _reporters(tables: RunTables, name: str) -> set[str]:
         elif patterns:
             detectors.discard(program)
     if name == FAILED:  # if we understood none of its reports, then 0 would be a wrong count
-        detectors.difference_update(writers["protocol"][writers["note"] == _UNKNOWN_HOST])
+        detectors.difference_update(writers["protocol"][writers["note"] == UNKNOWN_HOST])
     detectors.update(writers["protocol"][writers["note"] == name])
     return detectors.intersection(tables.runs["protocol"].unique())
 
@@ -158,7 +158,7 @@ def _writers(tables: RunTables) -> pd.DataFrame:
     protocols = of_run(tables, "protocol")
     rows = [
         (protocol, name)
-        for name in ((*CAUSES, _ONLY_DETECTS, _UNKNOWN_HOST) if notes.has_notes(tables) else ())
+        for name in ((*CAUSES, ONLY_DETECTS, UNKNOWN_HOST) if notes.has_notes(tables) else ())
         for protocol in protocols.reindex(notes.named(tables.events, name)["run"].unique()).unique()
     ]
     return pd.DataFrame(rows, columns=["protocol", "note"])

@@ -14,7 +14,7 @@ from numpy.typing import ArrayLike, NDArray
 from testbed.analysis.queries import notes, program_runs
 from testbed.analysis.queries.by_run import by_row, count_per_run, events_of, of_run, pair
 from testbed.analysis.queries.spread import of_correct
-from testbed.experiment.programs.note_names import _ONLY_DETECTS, EXCHANGED
+from testbed.experiment.programs.note_names import EXCHANGED, ONLY_DETECTS
 from testbed.records.tables import RunTables, cached_frame
 
 NAME = ["run", "origin", "sequence"]
@@ -39,7 +39,7 @@ def _only_detect(tables: RunTables) -> pd.Series[bool]:
     planned = of_run(tables, "messages") == 0
     if not program_runs.programs(tables):
         return planned
-    return planned | (notes.total(tables, _ONLY_DETECTS) > 0)
+    return planned | (notes.total(tables, ONLY_DETECTS) > 0)
 
 
 def of_streams(tables: RunTables) -> pd.Series[bool]:

@@ -80,8 +80,8 @@ class Session:
         payload_bytes: int = 0,
         congestion_control: str = "",
         clock: str = "real",
-        _pipe: bool = False,
-        _findings: ProgramFindings | None = None,
+        pipe: bool = False,
+        findings: ProgramFindings | None = None,
     ) -> None:
         """`protocols` are names or paths of files. Agents write their traces below `trace`.
 
@@ -89,6 +89,7 @@ class Session:
         agents of many hosts, and each core gets `crews_per_core` of them. A program is the only one
         of its session: it runs from the first order to the last, with these `options` and
         `payload_bytes`. Its hosts' TCP has this `congestion_control`; if empty, the machine's.
+        With `pipe`, its output is no terminal. `findings` gets the diagnosis of the program.
 
         `seed` is for the random loss, delay and so on of links, if the testbed draws them and not
         the kernel. `later` has the impairments that `impair` may set later, see
@@ -114,9 +115,9 @@ class Session:
         self._seed = seed
         self._congestion_control = congestion_control
         self._programs = partial(
-            Programs, seed=seed, options=options or {}, payload_bytes=payload_bytes, pipe=_pipe
+            Programs, seed=seed, options=options or {}, payload_bytes=payload_bytes, pipe=pipe
         )
-        self._findings = _findings
+        self._findings = findings
         self._later = places(graph, later or {})
         self._uses_ip_multicast = any(catalog.load(each).protocol.GROUPS for each in protocols)
         self.program = catalog.find(protocols[0]) if len(protocols) == 1 else None

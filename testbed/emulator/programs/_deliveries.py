@@ -21,10 +21,10 @@ from agents.runtime.shared_trace import NodeTrace, SharedTrace
 from agents.streams import due_ns
 from agents.trace import Event
 from testbed.experiment.programs.note_names import (
-    _ONLY_DETECTS,
-    _UNREPORTED,
     ACKNOWLEDGED,
     BROADCASTS,
+    ONLY_DETECTS,
+    UNREPORTED,
 )
 
 
@@ -223,7 +223,7 @@ class Runs:
     def mark_detection_only(self, run: int, now_ns: int) -> None:
         """Records that the programs only detect failures, so no multicast counts as sent."""
         self.active[run].told.clear()
-        self.note(0, _ONLY_DETECTS, 1.0, now_ns, run)
+        self.note(0, ONLY_DETECTS, 1.0, now_ns, run)
 
     def tick(self, node: int, late_ns: int, now_ns: int) -> None:
         """Records how late a host's timer has fired."""
@@ -243,7 +243,7 @@ class Runs:
 
     def _undelivered(self, run: ProgramRun) -> None:
         if run.told and not run.has:
-            self.note(0, _UNREPORTED, 1.0, run.at_ns, run.number)
+            self.note(0, UNREPORTED, 1.0, run.at_ns, run.number)
         for id, told_ns in [*run.told.items()]:
             self._sent(run, multicast := self._known[id], told_ns)
             if id in run.accepted and not self.sources_report:

@@ -171,7 +171,7 @@ class Diagnosis:
             has_read = self._runs.sources_report or self._runs.has_names
             sure = Certainty.LIKELY if has_read else Certainty.UNLESS_SLOW
             reports_members = not {"joined", "failed"}.isdisjoint(self._program.patterns)
-            only_members = reports_members and not self._program._promises_deliveries
+            only_members = reports_members and not self._program.promises_deliveries
             cause = Cause(f"{source.name} {UNREAD}" + f"; {ONLY_MEMBERS}" * only_members, sure)
         if not cause and awaited in self._runs.unnamed(source.number):
             sure = Certainty.LIKELY if self._runs.has_names else Certainty.UNLESS_SLOW

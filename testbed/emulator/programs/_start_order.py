@@ -22,7 +22,7 @@ class StartOrder:
     def __init__(self, nodes: Sequence[HostProgram], at_once: int) -> None:
         self._nodes, self._at_once = nodes, at_once
         program = nodes[0].program
-        joins = program.join or program._uses("first") or program._uses("first_port")
+        joins = program.join or program.uses("first") or program.uses("first_port")
         self._grace_ns = GRACE_NS if joins else SHORT_NS
         # The other half of the time limit is left for meeting the peers.
         self._longest_ns = program.ready_limit_s(len(nodes)) * 1e9 / 2

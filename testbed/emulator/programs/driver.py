@@ -52,11 +52,11 @@ from testbed.emulator.programs._polling import Get
 from testbed.emulator.programs._start_order import StartOrder
 from testbed.experiment.programs import description
 from testbed.experiment.programs.note_names import (
-    _SENT_BYTES,
-    _UNKNOWN_HOST,
     EXCHANGED,
     MEMORY,
     PROCESSOR,
+    SENT_BYTES,
+    UNKNOWN_HOST,
 )
 
 COMMAND_BYTES = 1 << 18
@@ -318,14 +318,14 @@ class Driver:
         """Records that a host has joined, left or failed."""
         other = node.member(report.what)
         if other is None and report.kind == FAILED:
-            self._runs.note(node.number, _UNKNOWN_HOST, 1.0, now_ns)
+            self._runs.note(node.number, UNKNOWN_HOST, 1.0, now_ns)
         if other is None or other == node.number:
             return
         self._reports_failures |= report.kind not in self.program.patterns  # it prints our JSON
         (node.convicted.add if report.kind == FAILED else node.convicted.discard)(other)
         if report.kind == JOINED:
             node.known.add(other)
-        elif self.nodes[other].life is None or self.program._promises_deliveries:
+        elif self.nodes[other].life is None or self.program.promises_deliveries:
             node.known.discard(other)  # a mere detector need not readmit a host to be ready
         self._runs.note(node.number, report.kind, float(other), now_ns)
 
@@ -443,7 +443,7 @@ class Driver:
         """Records the totals of a run, and voids it if a source has not multicast."""
         now_ns = monotonic_ns()
         for node, before in zip(self.nodes, self._sent_before.pop(run, ()), strict=False):
-            self._runs.note(node.number, _SENT_BYTES, node.sent_bytes.total() - before, now_ns, run)
+            self._runs.note(node.number, SENT_BYTES, node.sent_bytes.total() - before, now_ns, run)
         if self._reports_failures and not self._needs_deliveries(run):
             self._runs.mark_detection_only(run, now_ns)
         elif run in self._runs.active:
@@ -466,7 +466,7 @@ class Driver:
         run = self._runs.active.get(number)
         if run is None or not run.settles:
             return True
-        return bool(run.total) and (self.program._promises_deliveries or self._runs.has_deliveries)
+        return bool(run.total) and (self.program.promises_deliveries or self._runs.has_deliveries)
 
     def _start_multicast(self, multicast: Multicast, _due_ns: int = 0) -> None:
         """Tells a source to multicast, unless it is dead or the run is over."""
@@ -663,7 +663,7 @@ def main(arguments: list[str]) -> int:
         program = replace(program, terminal=False)
     hosts = AddressTable.load(options.hosts)
     addresses = [hosts.address(node) for node in range(len(hosts))]
-    hostnames = [program._hostname(node) for node in range(len(hosts))]
+    hostnames = [program.hostname(node) for node in range(len(hosts))]
     names = [f"h{node + 1}" for node in range(len(hosts))]
     group = Group(names, addresses, hostnames, program.base_port)
     (options.control / "hosts").write_text(group.table())

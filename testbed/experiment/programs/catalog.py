@@ -114,7 +114,7 @@ def files(name: str) -> list[str]:
     if program is None:
         shipped = name in registry.names()
         return [name, *(() if shipped else _user_modules.files(Path(name).expanduser()))]
-    return [str(program.path), *program._code_files()]
+    return [str(program.path), *program.code_files()]
 
 
 def known() -> list[str]:

@@ -314,12 +314,12 @@ class Program:
         return [word.format_map(values) for word in words]
 
     @property
-    def _promises_deliveries(self) -> bool:
+    def promises_deliveries(self) -> bool:
         """Whether the description says how the program multicasts or delivers."""
         sends = self.multicast or self.speaks or self.tell != "{id}"
         return bool(sends or self.patterns.keys() & {"delivered", "sent"})
 
-    def _hostname(self, number: int) -> str:
+    def hostname(self, number: int) -> str:
         """The name by which programs know the host with this number, from 0."""
         if isinstance(self.hostnames, str):
             return _COUNTER.sub(
@@ -338,23 +338,23 @@ class Program:
         yield "tell", self.tell
         yield "first_input", self.first_input
 
-    def _code_files(self) -> list[str]:
+    def code_files(self) -> list[str]:
         """The files that its commands name by a whole path."""
         words = (*self.start, *self.multicast, *self.beside, *self.questions)
         paths = (word.replace("{here}", str(self.path.parent)) for word in words)
         return [path for path in paths if path[:1] == "/" and os.path.isfile(path)]
 
-    def _uses(self, placeholder: str) -> bool:
+    def uses(self, placeholder: str) -> bool:
         """Whether the description has a placeholder, or its code names the matching variable."""
         variable = f"TESTBED_{placeholder.upper()}"
         if any(f"{{{placeholder}}}" in each or variable in each for _, each in self._templates()):
             return True
-        readable = (Path(file) for file in self._code_files() if os.access(file, os.R_OK))
+        readable = (Path(file) for file in self.code_files() if os.access(file, os.R_OK))
         return any(
             variable.encode() in _variables(file, file.stat().st_mtime_ns) for file in readable
         )
 
-    def _check_payload(self, size: int) -> None:
+    def check_payload(self, size: int) -> None:
         """Raises `UsageError` if the command `multicast` cannot hold a payload."""
         if any(size * word.count("{payload}") > _LONGEST_WORD for word in self.multicast):
             raise UsageError(
@@ -363,21 +363,21 @@ class Program:
                 f"{{payload_file}} or {{payload_bytes}} in {self.path}"
             )
 
-    def _unused_payload(self, size: int) -> Iterator[str]:
+    def unused_payload(self, size: int) -> Iterator[str]:
         """A remark if the payload does not reach the program."""
         unused = f"payload_bytes = {size} is unused, because"
-        if any(map(self._uses, {"payload", *_OF_THE_PAYLOAD} - self.options.keys())):
+        if any(map(self.uses, {"payload", *_OF_THE_PAYLOAD} - self.options.keys())):
             return
         if self.speaks:
             yield f"{unused} Maelstrom broadcasts numbers"
         else:
             yield unused + " the description has no {payload}, {payload_bytes} or {payload_file}"
 
-    def _unused_options(self, options: Mapping[str, object]) -> Iterator[str]:
+    def unused_options(self, options: Mapping[str, object]) -> Iterator[str]:
         """A remark for each changed option that may not reach the program."""
         for name, value in options.items():
             is_ours = self.speaks and name == NEIGHBOURS
-            if value != self.options[name] and not is_ours and not self._uses(name):
+            if value != self.options[name] and not is_ours and not self.uses(name):
                 yield (
                     f"the description has no {{{name}}}, so that option is unused unless the "
                     f"program reads TESTBED_{name.upper()}"
@@ -642,7 +642,7 @@ def _check_hostnames(source: str, program: Program) -> None:
             f"{source}: hostnames = {given!r}: no open-ended counter; write {KINDS['hostnames'][1]}"
         )
     taken = {"localhost"}
-    for number, name in enumerate([program._hostname(0)] if isinstance(given, str) else given):
+    for number, name in enumerate([program.hostname(0)] if isinstance(given, str) else given):
         if not _HOSTNAME.fullmatch(name):
             raise UsageError(
                 f"{source}: hostnames: {name!r} is no host name; use up to 64 letters, digits, "

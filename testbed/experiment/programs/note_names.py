@@ -17,14 +17,14 @@ FORGOTTEN = "forgotten"
 TRANSIT = "transit_s"
 """The time that a message took from one Maelstrom node's output to another's input."""
 
-_SENT_BYTES = "ip_bytes_sent"
+SENT_BYTES = "ip_bytes_sent"
 """The bytes that a host has sent during a stream, with IP headers."""
 
-_ONLY_DETECTS = "only_detects"
+ONLY_DETECTS = "only_detects"
 """The program reports failures, and has never reported a delivery."""
 
-_UNKNOWN_HOST = "unknown_host"
+UNKNOWN_HOST = "unknown_host"
 """The program has reported the failure of something that is no host's name or address."""
 
-_UNREPORTED = "unreported"
+UNREPORTED = "unreported"
 """No host reported a multicast of this run. Its deliveries are only credited to the sources."""

@@ -203,7 +203,7 @@ def explain_missing_reports(program: Program, is_impaired: bool) -> str:
             why += "them all, so try without these; otherwise "
         why += "compare the pattern `delivered` with"
     why += " the folder `logs` of the run directory"
-    if not program._promises_deliveries:
+    if not program.promises_deliveries:
         why += "; a failure detector needs the pattern `failed`, and a stream such as "
         why += "the experiment failure_detection"
     return why

@@ -11,7 +11,7 @@ import pandas as pd
 
 from testbed.analysis.queries import notes
 from testbed.experiment import Cell
-from testbed.experiment.programs.note_names import _ONLY_DETECTS, _UNREPORTED
+from testbed.experiment.programs.note_names import ONLY_DETECTS, UNREPORTED
 from testbed.records import collector
 from testbed.records.checkpoints import Checkpoints
 from testbed.records.fidelity import unsent_deliveries
@@ -105,5 +105,5 @@ class EmulationTables(RunTableBuffer):
 def has_reports(events: pd.DataFrame) -> bool:
     """Whether any host has reported a multicast, or none had to."""
     delivering = events["run"][events["event"] == "deliver"]
-    is_reported = not delivering.isin(notes.named(events, _UNREPORTED)["run"]).all()
-    return is_reported or not notes.named(events, _ONLY_DETECTS).empty
+    is_reported = not delivering.isin(notes.named(events, UNREPORTED)["run"]).all()
+    return is_reported or not notes.named(events, ONLY_DETECTS).empty

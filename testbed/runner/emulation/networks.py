@@ -193,8 +193,8 @@ class Emulation(EmulationTables):
                 congestion_control=cells[0].run.congestion_control,
                 clock=cells[0].run.clock,
                 whole_paths=self.captures is None and not _needs_router_times(graph, cells),
-                _pipe=cells[0].protocol_source in self._programs.piped,
-                _findings=self._programs.findings,
+                pipe=cells[0].protocol_source in self._programs.piped,
+                findings=self._programs.findings,
             ) as session:
                 self.progress.advance(sum(map(start_s, cells)))
                 self.pace.datagram_cost = session.shaping.datagram_cost

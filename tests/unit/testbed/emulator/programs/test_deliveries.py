@@ -135,6 +135,6 @@ def test_a_credited_source_does_not_hide_that_no_line_matches(tmp_path: Path, ma
 
 @pytest.mark.parametrize("is_impaired", [True, False])
 def test_loss_is_a_possible_cause_if_nobody_reports(is_impaired: bool) -> None:
-    program = SimpleNamespace(speaks="", _promises_deliveries=True)
+    program = SimpleNamespace(speaks="", promises_deliveries=True)
     why = explain_missing_reports(program, is_impaired)
     assert "the pattern `delivered`" in why and ("loss" in why) == is_impaired
