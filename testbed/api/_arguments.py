@@ -222,6 +222,12 @@ class Arguments:
             "repeats": whole("repeats", repeats),
         }
 
+    def stored_run(self, argument: str, value: Any) -> str | None:
+        if value is None:
+            return None
+        run_dir = getattr(value, "run_dir", value)  # a `Result` has one
+        return name_or_path(argument, run_dir, 'give a run directory, or "latest"')
+
     def protocol(self, value: Any, argument: str = "protocol") -> str:
         if isinstance(value, Protocol):
             raise wrong(argument, value, f"give the class {type(value).__name__}, not an instance")

@@ -33,6 +33,7 @@ def run(
     seed: int | None = None,
     results: str | Path = "results",
     resume: bool = False,
+    extend: str | Path | Result | None = None,
     pcap: bool = False,
     plots: bool = True,
     progress: bool = True,
@@ -47,9 +48,10 @@ def run(
     file; a string is a name unless it looks like a path.
 
     `variant` is "quick", "default" or "full". An interrupt keeps the finished cells, and the same
-    call with `resume=True` continues. `pcap` saves the packets that reach the core router, and
-    `plots` writes the plots as files. Raises `UsageError` for a wrong argument, before a network is
-    built, and `LabError` if no network can be made.
+    call with `resume=True` continues. `extend` names a stored run, whose missing repeats or sizes
+    are added in a new directory. `pcap` saves the packets that reach the core router, and `plots`
+    writes the plots as files. Raises `UsageError` for a wrong argument, before a network is built,
+    and `LabError` if no network can be made.
     """
     machine.refuse_windows()
     from testbed.api._arguments import Arguments, flag, whole, worded
@@ -62,6 +64,7 @@ def run(
             results=given.results,
             seed=whole("seed", seed),
             resume=flag("resume", resume),
+            extend=given.stored_run("extend", extend),
             pcap=flag("pcap", pcap),
             plots=flag("plots", plots),
             **given.experiment(experiment, variant, settings, protocols, repeats, keywords),
@@ -79,6 +82,7 @@ def simulate(
     seed: int | None = None,
     results: str | Path = "results",
     resume: bool = False,
+    extend: str | Path | Result | None = None,
     engine: Literal["event", "rounds", "counts"] = "event",
     plots: bool = True,
     progress: bool = True,
@@ -100,6 +104,7 @@ def simulate(
             results=given.results,
             seed=whole("seed", seed),
             resume=flag("resume", resume),
+            extend=given.stored_run("extend", extend),
             engine=choice("engine", engine, simulation.ENGINES),
             plots=flag("plots", plots),
             **given.experiment(experiment, variant, settings, protocols, repeats, keywords),

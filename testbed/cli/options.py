@@ -72,6 +72,14 @@ results_option = click.option(
 resume_option = click.option(
     "--resume", is_flag=True, help="Continue the newest run of this command that was interrupted."
 )
+extend_option = click.option(
+    "--extend",
+    metavar="RUN",
+    is_eager=True,
+    shell_complete=runs,
+    help="Add the missing repeats or sizes to this stored run, in a new directory. EXPERIMENT "
+    "and the run's settings may be left out.",
+)
 plots_option = click.option(
     "--no-plots", is_flag=True, help="Draw no plots; `testbed plot` draws them later."
 )
@@ -144,6 +152,12 @@ def variant_option(name: str, help: str) -> Callable[[Any], Any]:
     return click.option(f"--{name}", is_flag=True, expose_value=False, callback=_variant, help=help)
 
 
+def _require_experiment(ctx: click.Context, argument: click.Parameter, name: str | None) -> Any:
+    if name is None and not (ctx.params.get("extend") or ctx.resilient_parsing):
+        raise click.MissingParameter(ctx=ctx, param=argument)
+    return name
+
+
 def experiment_options(command: Callable[..., Any]) -> Callable[..., Any]:
     """The options of every command that runs an experiment.
 
@@ -152,7 +166,13 @@ def experiment_options(command: Callable[..., Any]) -> Callable[..., Any]:
     """
     for option in reversed(
         (
-            click.argument("name", metavar="EXPERIMENT", shell_complete=names_of("experiments")),
+            click.argument(
+                "name",
+                metavar="EXPERIMENT",
+                required=False,
+                callback=_require_experiment,
+                shell_complete=names_of("experiments"),
+            ),
             click.option(
                 "--protocol",
                 "protocols",

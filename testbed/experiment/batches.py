@@ -88,7 +88,7 @@ def batches(
     if cell.run.kind != "stream" and alike and drawing.draw(0).settled:
         size = max(size, -(-cell.run.repeats // (SETTLED if cell.faults else 1)))
     for place, first in enumerate(range(0, cell.run.repeats, size)):
-        own = derive_seed(seed, "faults", cell.index, place)
+        own = derive_seed(seed, "faults", cell.index, cell.first_repeat + place)
         timeline = drawing.draw(own)
         count = min(size, cell.run.repeats - first)
         members = list(

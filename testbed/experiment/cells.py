@@ -3,10 +3,11 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from dataclasses import asdict, dataclass
+from dataclasses import asdict, dataclass, field, replace
 from functools import lru_cache
 from typing import Any
 
+from testbed.experiment._sources import Sources
 from testbed.experiment.expectations import Bound
 from testbed.experiment.faults import Fault
 from testbed.experiment.faults.weather import Weather
@@ -45,6 +46,9 @@ class Cell:
     """For the manifest: the version of the rule by which impairments of one link combine."""
     left_out: tuple[str, ...] = ()
     """The parts of a script's network that the experiment lacks."""
+    first_repeat: int = 0
+    """The number of its first repeat, from which seeds are derived. Above 0 if the cell adds runs
+    to a stored result."""
 
     def graph(self) -> Graph:
         """The network of this cell; equal cells share one object."""
@@ -79,10 +83,19 @@ class Experiment:
     expect: tuple[Bound, ...] = ()
     baseline: str = ""
     """The protocol that runs only for comparison with the user's programs. No bound judges it."""
+    by_size: tuple[str, ...] = field(default=(), compare=False)
+    """The settings of `[run]` that have a value for each size."""
+    sources: Sources = field(default_factory=Sources, compare=False, repr=False)
+    """Copies of the user's files that it has read."""
+    origin: Mapping[str, Any] = field(default_factory=dict, compare=False, repr=False)
+    """Entries for the run's manifest: the command's arguments, and the run that it extends."""
 
     def manifest(self) -> dict[str, Any]:
         """Every parameter with its defaults filled in, as plain values."""
-        return asdict(self)
+        values = asdict(replace(self, sources=Sources(), origin={}))
+        for cell in values["cells"]:
+            del cell["first_repeat"]
+        return {key: values[key] for key in values if key not in ("by_size", "sources", "origin")}
 
 
 def build_graph(

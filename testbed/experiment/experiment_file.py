@@ -84,6 +84,8 @@ class Document:
     """The names of the protocols that the grid has or had."""
     _typed_core: Any = None
     """The user's value of `core`, if the experiment's impairments were added to it."""
+    _files: list[Path] = field(default_factory=list)
+    """The overlays and weathers that `_path` has found."""
 
     def is_default(self, name: str) -> bool:
         """Whether a value is that of a shipped experiment, and not the user's."""
@@ -147,7 +149,23 @@ class Document:
             warnings.warn(
                 f"{key}: there is no {places[0]}, so {path} is read", Notice, stacklevel=1
             )
+        self._files.append(path)
         return path
+
+    def data_files(self) -> list[Path]:
+        """The overlays and weathers that were read."""
+        profiles = (each for fault in self.faults for each in as_list(fault.get("profile", ())))
+        paths = [*self._files, *(self.folder / text.user_path(str(each)) for each in profiles)]
+        return [path for path in dict.fromkeys(paths) if os.path.isfile(path)]
+
+    def settings_by_size(self) -> tuple[str, ...]:
+        """The settings of [run] that have a value for each size."""
+
+        def is_by_size(value: Any) -> bool:
+            nested = isinstance(value, dict) and any(map(is_by_size, value.values()))
+            return isinstance(value, BySize) or nested
+
+        return tuple(key for key, value in self.run.items() if is_by_size(value))
 
     def kind(self, key: str) -> type:
         """The type of a key's value. Raises `UsageError` for an unknown key."""

@@ -31,6 +31,7 @@ from testbed.experiment import (
     link_state,
     plugin_index,
 )
+from testbed.experiment._sources import collect_sources
 from testbed.experiment.cells import Cell, Experiment, build_graph
 from testbed.experiment.experiment_file import DEFAULT, Document, as_list
 from testbed.experiment.faults import Fault, sampling
@@ -120,6 +121,8 @@ def load(
         cells,
         tables.expect,
         programs.load(tables.names("protocol")[0]).name if beside else "",
+        by_size=tables.settings_by_size(),
+        sources=collect_sources(tables, (cell.protocol_source for cell in cells)),
     )
 
 

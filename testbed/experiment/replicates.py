@@ -174,7 +174,7 @@ def replicates(
     """
     warming_s, until_quiet = warm_up_s(cell), runs_until_quiet(cell)
     for repeat in range(first, first + count):
-        own = derive_seed(seed, "run", cell.index, repeat)
+        own = derive_seed(seed, "run", cell.index, cell.first_repeat + repeat)
         drawn = Random(derive_seed(own, "source"))
         order = Order(
             run=next(numbers),

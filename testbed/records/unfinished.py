@@ -40,6 +40,7 @@ SAME = {
     "engine": "engine",
     ASKED: "option",
     "format": "format",
+    "extends": "run to extend",
     "code": "code",
     "python": "python",
     "kernel": "kernel",

@@ -15,16 +15,18 @@ from testbed.analysis.queries import loads, networks, notes, program_runs
 from testbed.analysis.summaries import cell_summary, network_line
 from testbed.analysis.verdicts import bounds, user_protocols
 from testbed.analysis.verdicts.selection import LEAST_RUNS
-from testbed.experiment import Experiment, _protocol_traits
+from testbed.experiment import Experiment, _protocol_traits, _sources
 from testbed.experiment.programs import catalog, note_names
 from testbed.records import _selection, atomic_files, provenance, run_directory, unfinished
+from testbed.records._merging import describe_looks, merge_stored_run
+from testbed.records._repeat_command import repeat_command
 from testbed.records.atomic_files import ResultsError
 from testbed.records.checkpoints import Checkpoints
 from testbed.records.run_directory import KeptElsewhere, RunDirectory
 from testbed.records.tables import RunTables
 from testbed.reports import _clock_lines, plots
 from testbed.reports.outcome import Outcome
-from testbed.runner import _message_types, background, fast_imports
+from testbed.runner import _message_types, _repetition, background, fast_imports
 from testbed.simulator.sandbox import captured_output
 
 Answer = Callable[[Outcome], None]
@@ -41,7 +43,7 @@ def plan(
     """
     catalog.forget_edited()  # the hash is that of the files, so the runs must use them as they are
     sources = {cell.protocol_source for cell in experiment.cells}
-    return {
+    planned = {
         "format": run_directory.FORMAT,
         "evidence": evidence,
         **({"engine": engine} if engine else {}),
@@ -53,14 +55,28 @@ def plan(
         "memory": _protocol_traits.describe_memory(experiment.cells),
         **provenance.describe(file for source in sources for file in catalog.files(source)),
         unfinished.ASKED: [name for name, value in asked.items() if value],
+        "testbed_code": provenance.code_hash(),
+        "sources": experiment.sources.digests(),
+        **experiment.origin,
     }
+    if "arguments" in planned:
+        options = ["--pcap"] if asked.get("pcap") else []
+        planned["repeat"] = _repetition.commands(planned, experiment.sources, options)
+    return planned
 
 
 def keep_sources(parts: Checkpoints, experiment: Experiment) -> None:
-    """Copies the files of users' protocols into the folder `sources` of the run directory."""
-    for source in {cell.protocol_source for cell in experiment.cells}:
-        if source.endswith(".py") and not catalog.find(source):
-            parts.add_file(f"sources/{Path(source).name}", Path(source).read_bytes())
+    """Writes the user's files into the folder `sources` of the run directory."""
+    for name, content in experiment.sources.contents.items():
+        parts.add_file(f"{_sources.FOLDER}/{name}", content)
+        if name in experiment.sources.executable:
+            _repetition.make_executable(parts.files / _sources.FOLDER / name)
+    for source in {cell.protocol_source for cell in experiment.cells}:  # of cells made by hand
+        name = Path(source).name
+        if source.endswith(".py") and not (
+            name in experiment.sources.contents or catalog.find(source)
+        ):
+            parts.add_file(f"{_sources.FOLDER}/{name}", Path(source).read_bytes())
 
 
 def write(parts: Checkpoints, folder: Path) -> Path:
@@ -73,8 +89,12 @@ def write(parts: Checkpoints, folder: Path) -> Path:
 
     def fill(directory: RunDirectory) -> None:
         parts.save(directory.partial)
-        directory.write_json("health.json", health)
-        directory.write_json(run_directory.MANIFEST, manifest)
+        whole, state = manifest, health
+        if "extends" in manifest:
+            whole, state = merge_stored_run(directory, manifest, health)
+        command = repeat_command(whole, directory.final) or whole["command"]
+        directory.write_json("health.json", state)
+        directory.write_json(run_directory.MANIFEST, {**whole, "command": command})
 
     name = unfinished.final_name(parts)
     with run_directory.new_run(
@@ -199,6 +219,7 @@ def _judged(measured: Outcome, tables: RunTables) -> Outcome:
         notes=(
             *network_line.of_runs([tables]),
             *_clock_lines.of_runs([tables]),
+            *describe_looks(tables.manifest),
             *unfit,
             *(few if tables.runs["nodes"].nunique() > 1 or script.get("claims") else ()),
             *user_protocols.compared([tables]),

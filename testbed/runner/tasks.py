@@ -19,7 +19,7 @@ from testbed.errors import Notice, UsageError, suggest_names
 from testbed.experiment import plugin_index
 from testbed.progress import Progress
 from testbed.records import run_directory
-from testbed.runner import fast_imports
+from testbed.runner import _repetition, fast_imports
 
 if TYPE_CHECKING:
     from testbed.analysis.summaries.differences import Comparison
@@ -48,12 +48,13 @@ def run(
     resume: bool,
     pcap: bool,
     plots: bool,
+    extend: str | None = None,
     _answer: Callable[[Outcome], None] | None = None,
     **asked: Any,
 ) -> Task[Outcome]:
     """An experiment on emulated hosts."""
-    loaded = experiment.load(**asked)
-    if not asked["protocols"]:
+    loaded, seed = _load(asked, seed, extend, results, evidence="emulated")
+    if not (asked["protocols"] or extend):
         loaded = experiment.installed(loaded)
     run_directory.check_writable(results)
 
@@ -82,11 +83,12 @@ def simulate(
     resume: bool,
     engine: str,
     plots: bool,
+    extend: str | None = None,
     _answer: Callable[[Outcome], None] | None = None,
     **asked: Any,
 ) -> Task[Outcome]:
     """An experiment in virtual time."""
-    loaded = experiment.load(**asked, network=engine == "event")
+    loaded, seed = _load(asked, seed, extend, results, evidence="simulated", engine=engine)
     run_directory.check_writable(results)
 
     def work(progress: Progress) -> Outcome:
@@ -105,6 +107,25 @@ def simulate(
         )
 
     return Task(loaded.name, work, needs_lab=False)
+
+
+def _load(
+    asked: Mapping[str, Any],
+    seed: int | None,
+    extend: str | None,
+    results: Path,
+    *,
+    evidence: str,
+    engine: str = "",
+) -> tuple[experiment.Experiment, int | None]:
+    """The runs that a command has to make, and their seed."""
+    if extend is not None:
+        from testbed.runner._extension import Extension  # loads pandas
+
+        extension = Extension(extend, results, evidence=evidence, engine=engine)
+        return extension.missing_runs(asked), extension.seed(seed)
+    loaded = experiment.load(**asked, network=engine in ("", "event"))
+    return _repetition.with_arguments(loaded, asked), seed
 
 
 @contextmanager

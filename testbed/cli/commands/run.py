@@ -11,6 +11,7 @@ from testbed.cli._screen import Screen
 from testbed.cli.exits import in_lab
 from testbed.cli.options import (
     experiment_options,
+    extend_option,
     junit_option,
     plots_option,
     resume_option,
@@ -22,6 +23,7 @@ from testbed.cli.options import (
 @experiment_options
 @seed_option()
 @resume_option
+@extend_option
 @junit_option
 @click.option("--live", is_flag=True, help="Show in the terminal how the multicasts spread.")
 @click.option(

@@ -13,6 +13,7 @@ from testbed.cli._screen import Screen
 from testbed.cli.exits import in_lab
 from testbed.cli.options import (
     experiment_options,
+    extend_option,
     junit_option,
     plots_option,
     resume_option,
@@ -33,6 +34,7 @@ start, and no matrix here is large. Both settings save a seventh of a small simu
 @experiment_options
 @seed_option()
 @resume_option
+@extend_option
 @junit_option
 @click.option(
     "--engine",

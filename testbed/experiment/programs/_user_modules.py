@@ -24,7 +24,7 @@ def files(protocol: Path) -> list[str]:
     paths: dict[str, Path] = {}
     waiting = [(protocol, "")]
     while waiting:
-        for name in _imports(*waiting.pop()):
+        for name in imported_names(*waiting.pop()):
             if name not in paths and (module := _locate(name)):
                 paths[name] = module[0]
                 waiting.append(module)
@@ -51,7 +51,7 @@ def _text(path: Path) -> bytes:
     return b""
 
 
-def _imports(path: Path, package: str) -> Iterator[str]:
+def imported_names(path: Path, package: str) -> Iterator[str]:
     """The names in a file that may be modules of the user, each after its packages."""
     names: list[str] = []
     # Running the file reports these errors.

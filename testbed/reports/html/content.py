@@ -31,6 +31,8 @@ from testbed.analysis.verdicts._standing import Standing
 from testbed.analysis.verdicts.claim import Part as RegisteredPart
 from testbed.analysis.verdicts.verdict import BOUND, INCONCLUSIVE, NOT_RUN, Verdict
 from testbed.records import run_directory, schema_checks
+from testbed.records._merging import describe_looks
+from testbed.records._repeat_command import repeat_command
 from testbed.records.schema_checks import RunError
 from testbed.records.tables import RunTables
 from testbed.reports import _clock_lines, redraw, text_tables
@@ -269,10 +271,14 @@ def of(run_dir: Path) -> tuple[Content, list[RunTables]]:
         health=health,
         runs=sum(len(each.runs) for each in tables),
         voided=sum(len(each.runs) - len(each.healthy()) for each in tables),
-        command=_command(manifest),
+        command=repeat_command(manifest, run_dir) or _command(manifest),
         seed=manifest.get("seed", 0),
         machine=_machine(manifest),
-        notes=[*notes, *(_clock_note(manifest) if validated else _clock_lines.of_runs(tables))],
+        notes=[
+            *notes,
+            *describe_looks(manifest),
+            *(_clock_note(manifest) if validated else _clock_lines.of_runs(tables)),
+        ],
     )
     return content, tables
 
@@ -324,7 +330,7 @@ def _of_sweep(folder: Path) -> tuple[Content, list[RunTables]]:
         health={"ok": all(each.health["ok"] for each in tables), "reasons": list(reasons)},
         runs=sum(len(each.runs) for each in tables),
         voided=sum(len(each.runs) - len(each.healthy()) for each in tables),
-        command=_command(plan),
+        command=repeat_command(plan, folder) or _command(plan),
         seed=plan.get("seed", 0),
         machine=_machine(tables[0].manifest),
         notes=[

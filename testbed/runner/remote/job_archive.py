@@ -21,9 +21,10 @@ from pathlib import Path
 from typing import Any
 
 from testbed.errors import Notice
+from testbed.experiment.programs import _program_files
 from testbed.experiment.programs.description import MAELSTROM
 from testbed.records import atomic_files, provenance, run_directory
-from testbed.runner.remote import _program_files, source_archive
+from testbed.runner.remote import source_archive
 from testbed.runner.remote.errors import RemoteError
 from testbed.runner.remote.job import FILE, Job
 

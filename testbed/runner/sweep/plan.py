@@ -27,6 +27,7 @@ from testbed.experiment.programs import catalog
 from testbed.experiment.replicates import derive_seed
 from testbed.records import atomic_files, provenance, run_directory, schema_checks
 from testbed.records.schema_checks import RunError
+from testbed.runner._repetition import keep_for_command
 from testbed.runner.remote import dask_worker
 from testbed.runner.sweep.space import Point, canonical
 
@@ -150,7 +151,9 @@ def opened(plan: Plan, results_folder: Path) -> Iterator[Path]:
             check(document, plan.code, folder)
             _check_machine(document, plan.machine(), folder)
         else:
-            text = json.dumps(plan.document(), indent=2, default=str)
+            experiments = (trial.experiment for trial in plan.trials)
+            repetition = keep_for_command("sweep", experiments, plan.seed, folder, folder)
+            text = json.dumps(plan.document() | repetition, indent=2, default=str)
             atomic_files.write_atomically(folder / FILE, text + "\n")
         yield folder
     finally:

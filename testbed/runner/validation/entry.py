@@ -26,6 +26,7 @@ from testbed.records.tables import RunTables
 from testbed.reports.outcome import Outcome
 from testbed.runner import emulation, simulation
 from testbed.runner._process_pool import Workers, run_parallel
+from testbed.runner._repetition import keep_for_command
 from testbed.runner.emulation.load_control import LoadController
 from testbed.runner.preflight import preflight_check
 from testbed.runner.remote.dask_cluster import Cluster, ClusterWorkers
@@ -164,6 +165,10 @@ def _conclude(
         verdicts = _clocks.reopened(verdicts, tables)
         clock_notes = _clocks.notes(tables, plan.needs_real_time)
         state = health.merged([each.health for each in filter(_clocks.counts_for_health, tables)])
+        experiments = (step.experiment for step in plan.steps)
+        repetition = keep_for_command(
+            "validate", experiments, ledger.seed, directory.partial, directory.final
+        )
         directory.write_json(
             "manifest.json",
             {
@@ -180,6 +185,7 @@ def _conclude(
                 "stand_in": plan.stand_in,
                 "engines": drawn_samples,
                 **provenance.describe(),
+                **repetition,
             },
         )
         directory.write_json("verdicts.json", {"verdicts": [each.row() for each in verdicts]})

@@ -40,7 +40,7 @@ def choose(protocol: Path) -> tuple[set[Path], str]:
         sent, left = _with_mentioned({protocol, *_named(protocol)})
         remedy = "if it needs one, add a line `# {here}/NAME` to that file"
     code = {Path(os.path.normpath(file)) for file in catalog.files(str(protocol))}
-    left |= {file for file in code - sent if not str(file).startswith(_SYSTEM)}
+    left |= {file for file in code - sent if is_users(file)}
     left.discard(protocol.with_name("results"))
     if not left:
         return sent, ""
@@ -49,6 +49,11 @@ def choose(protocol: Path) -> tuple[set[Path], str]:
     names = ", ".join(str(path).removeprefix(f"{protocol.parent}/") for path in first[:_NAMED])
     more = f" and {len(left) - _NAMED} more" if len(left) > _NAMED else ""
     return sent, f"{protocol.name} is sent without {names}{more}; {remedy}"
+
+
+def is_users(file: Path) -> bool:
+    """Whether a file is the user's own, and not part of the system."""
+    return not str(file).startswith(_SYSTEM)
 
 
 def _named(description: Path) -> Iterator[Path]:

@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from testbed.runner.remote._program_files import choose
+from testbed.experiment.programs._program_files import choose
 
 
 def chosen(folder: Path, word: str, files: dict[str, str]) -> tuple[set[Path], str]:

@@ -1,0 +1,127 @@
+"""Adds a stored run directory to the new one that extends it.
+
+The stored runs, batches and networks keep their numbers, and the new ones follow them. The stored
+directory is only read.
+"""
+
+from __future__ import annotations
+
+import shutil
+from collections.abc import Mapping
+from pathlib import Path
+from typing import Any
+
+import pandas as pd
+
+from testbed.experiment import _sources
+from testbed.records import atomic_files, run_directory
+from testbed.records.fidelity import health
+from testbed.records.run_directory import RunDirectory
+from testbed.records.tables import COLUMNS
+
+Document = dict[str, Any]
+
+_EARLIER = "logs/earlier"
+"""The folder for the stored run's logs and captures, whose names may occur again."""
+
+
+def merge_stored_run(
+    directory: RunDirectory, manifest: Mapping[str, Any], state: Mapping[str, Any]
+) -> tuple[Document, Document]:
+    """Rewrites the tables in `directory` with the stored rows before them. Returns the manifest and
+    the health of all runs."""
+    extends = manifest["extends"]
+    stored_dir = Path(extends["run"])
+    stored, indices = run_directory.load(stored_dir), dict(extends["indices"])
+    offsets = {
+        "run": int(stored.runs["run"].max()),
+        "batch": int(stored.batches["batch"].max()) + 1 if len(stored.batches) else 0,
+        "boot": max(boot["boot"] for boot in stored.manifest["boots"]) + 1,
+    }
+    for name in COLUMNS:
+        old = getattr(stored, name)
+        old = old.assign(cell=old["cell"].map(indices)) if "cell" in old else old
+        new = _renumbered(pd.read_parquet(directory.partial / f"{name}.parquet"), offsets)
+        table = _concatenated(old, new)
+        directory.write_table(name, table)
+        if name == "runs":
+            state = _merged_health(table, stored.health, state)
+    _copy_files(stored_dir, directory.partial)
+    return _merged_manifest(stored.manifest, manifest, offsets, indices), dict(state)
+
+
+def describe_looks(manifest: Mapping[str, Any]) -> list[str]:
+    """For an extended result, a warning of its error rate. By Bonferroni's inequality, k looks at
+    growing data err at most k times as often as one."""
+    if "extends" not in manifest:
+        return []
+    looks = len(manifest["arguments"])
+    return [
+        f"This is look {looks} at these runs. If you added runs because of an earlier result, a "
+        f"verdict errs in up to {min(5 * looks, 100)}% of such cases, not 5%. For a result to "
+        "quote, fix the runs beforehand and take a new seed."
+    ]
+
+
+def _renumbered(table: pd.DataFrame, offsets: Mapping[str, int]) -> pd.DataFrame:
+    shifted = {name: table[name] + offset for name, offset in offsets.items() if name in table}
+    if "first_run" in table:  # an idle batch has no run, and keeps its 0
+        shifted["first_run"] = table["first_run"] + offsets["run"] * (table["first_run"] > 0)
+    return table.assign(**shifted)
+
+
+def _concatenated(old: pd.DataFrame, new: pd.DataFrame) -> pd.DataFrame:
+    if old.empty or new.empty:  # an empty table has no types
+        return new if old.empty else old
+    table = pd.concat([old, new], ignore_index=True)
+    return table.astype(dict.fromkeys(old.select_dtypes("category"), "category"))
+
+
+def _merged_health(runs: pd.DataFrame, old: Mapping[str, Any], new: Mapping[str, Any]) -> Document:
+    computed = {"ok", "reasons", "unexplained", "runs", "voided", *health.GATES}
+    notes = {
+        name: old[name] + new[name] if name in old and name in new else value
+        for name, value in {**old, **new}.items()
+        if name not in computed
+    }
+    return health.summarize(runs, [*old["unexplained"], *new["unexplained"]], notes)
+
+
+def _merged_manifest(
+    old: Mapping[str, Any],
+    new: Mapping[str, Any],
+    offsets: Mapping[str, int],
+    indices: Mapping[int, int],
+) -> Document:
+    extends = new["extends"]
+    boots = [{**boot, "boot": boot["boot"] + offsets["boot"]} for boot in new["boots"]]
+    timelines = [{**each, "cell": indices[each["cell"]]} for each in old["timelines"]]
+    timelines += [
+        {**each, "runs": [run + offsets["run"] for run in each["runs"]]}
+        for each in new["timelines"]
+    ]
+    checked = {cell["index"]: cell["checked"] for cell in new["experiment"]["cells"]}
+    cells = [
+        {**cell, "checked": checked.get(cell["index"], cell["checked"])}
+        for cell in extends["cells"]
+    ]
+    # The entries on protocols and message types are those of the stored run, which has them all.
+    return {
+        **old,
+        **{name: new[name] for name in ("arguments", "repeat", "machine", "tools", "sysctls")},
+        "experiment": {**new["experiment"], "cells": cells},
+        "sources": {**old["sources"], **new["sources"]},
+        "extends": {name: extends[name] for name in ("run", "renumberings")},
+        "boots": [*old["boots"], *boots],
+        "timelines": timelines,
+    }
+
+
+def _copy_files(stored_dir: Path, folder: Path) -> None:
+    with atomic_files.catch_write_errors(folder):
+        for name, target in ((_sources.FOLDER, _sources.FOLDER), ("logs", _EARLIER)):
+            if (stored_dir / name).is_dir():
+                shutil.copytree(stored_dir / name, folder / target, dirs_exist_ok=True)
+        for capture in stored_dir.glob("*.pcap"):
+            (folder / _EARLIER).mkdir(parents=True, exist_ok=True)
+            shutil.copy(capture, folder / _EARLIER)

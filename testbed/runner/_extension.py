@@ -1,0 +1,242 @@
+"""Plans `--extend`: the runs that a stored result lacks for more repeats or another size.
+
+The stored run's own arguments come first, with the copies of its files. The typed arguments may
+raise the repeats or the rounds, and add sizes. Any other change is refused, because the old and the
+new runs are judged together. `testbed.records._merging` joins their tables.
+"""
+
+from __future__ import annotations
+
+import json
+import platform
+import warnings
+from collections.abc import Collection, Iterator, Mapping, Sequence
+from dataclasses import asdict, replace
+from pathlib import Path
+from typing import Any, NoReturn
+
+from testbed import _spelling
+from testbed.analysis.queries.cell_conditions import from_cell
+from testbed.analysis.queries.networks import UNIMPAIRED
+from testbed.errors import UsageError
+from testbed.experiment import Cell, Experiment, load
+from testbed.experiment.programs import catalog as programs
+from testbed.records import provenance, run_directory, schema_checks, unfinished
+from testbed.records._repeat_command import locate_sources
+from testbed.runner import _message_types
+from testbed.runner._repetition import Arguments, with_arguments
+
+StoredCell = Mapping[str, Any]
+"""A cell as the manifest has it."""
+
+_REPEATS_PER_NUMBERING = 10**7
+"""A run's seed comes from the numbers of its cell and repeat, and a new size renumbers the cells.
+Each numbering therefore has a range of repeats of its own, so that no two runs share a seed."""
+
+
+class Extension:
+    """One stored run, to which a command adds runs. Raises `UsageError` if it cannot."""
+
+    def __init__(self, name: str, results: Path, *, evidence: str, engine: str = "") -> None:
+        self._run_dir = run_directory.find(name, results)
+        self._option = _spelling.option("extend", name)
+        if unfinished.is_unfinished(self._run_dir):
+            resume = _spelling.option("resume", True)
+            self._refuse("this run is unfinished", f"finish it first, with {resume}")
+        self._manifest = schema_checks.document(self._run_dir / run_directory.MANIFEST)
+        self._check_origin(evidence, engine)
+        cells = self._manifest["experiment"]["cells"]
+        self._cells: dict[str, StoredCell] = {_key(cell): cell for cell in cells}
+        if len(self._cells) < len(cells):
+            self._refuse("it has two cells with the same conditions")
+
+    def seed(self, typed: int | None) -> int:
+        """The stored run's seed, from which the new runs derive theirs."""
+        seed = int(self._manifest["seed"])
+        if typed not in (None, seed):
+            self._refuse(f"this run has the seed {seed}", f"leave out {_spelling.option('seed')}")
+        return seed
+
+    def missing_runs(self, typed: Arguments) -> Experiment:
+        """An experiment with only the runs that the stored one lacks."""
+        steps = [self._located(step) for step in self._manifest["arguments"]]
+        wanted = load(**_combined([*steps, typed]))
+        self._check_files(wanted)
+        cells = [*self._stored_cells_again(steps, typed), *self._runnable(wanted)]
+        grid = self._arrange(cells, _size_settings(wanted, typed))
+        renumberings = self._manifest.get("extends", {}).get("renumberings", 0)
+        renumberings += len(grid) > len(self._cells)
+        missing, whole, indices = [], [], []
+        for index, cell in enumerate(grid):
+            stored, length = self._cells.get(_key(asdict(cell))), _length_setting(cell)
+            done, asked = stored["run"][length] if stored else 0, getattr(cell.run, length)
+            entry = stored or _as_json(asdict(cell))
+            run = {**entry["run"], length: max(done, asked)}
+            whole.append({**entry, "index": index, "run": run})
+            indices += [[stored["index"], index]] if stored else []
+            if asked > done:
+                first = done + renumberings * _REPEATS_PER_NUMBERING
+                rest = replace(cell.run, **{length: asked - done})
+                missing.append(replace(cell, index=index, run=rest, first_repeat=first))
+        added = replace(wanted, name=self._manifest["experiment"]["name"], cells=tuple(missing))
+        self._check_addition(added, replace(added, cells=tuple(grid)))
+        self._keep_both_experiment_files(added)
+        extends = {"run": str(self._run_dir), "renumberings": renumberings}
+        extends |= {"cells": whole, "indices": indices}
+        return with_arguments(added, typed, self._manifest["arguments"], extends=extends)
+
+    def _check_addition(self, added: Experiment, whole: Experiment) -> None:
+        if not added.cells:
+            more = _spelling.either(
+                "--repeats, --set rounds= or --set nodes=", "repeats, rounds or nodes"
+            )
+            self._refuse("it has all these runs already", f"ask for more with {more}")
+        numbers = _message_types.numbers(whole)
+        if any(numbers[name] != own for name, own in _message_types.numbers(added).items()):
+            self._refuse("its protocols share message types", "ask for more runs of all of them")
+
+    def _refuse(self, reason: str, remedy: str = "") -> NoReturn:
+        anew = f"start a new run without {_spelling.option('extend')}"
+        raise UsageError(f"{self._option}: {reason}; {remedy or anew}")
+
+    def _check_origin(self, evidence: str, engine: str) -> None:
+        manifest = self._manifest
+        if "arguments" not in manifest:
+            self._refuse("this result is not from `run` or `simulate` of this version")
+        if manifest["evidence"] != evidence:
+            verb = "run" if manifest["evidence"] == "emulated" else "simulate"
+            self._refuse(
+                f"its runs are {manifest['evidence']}", f"use {_spelling.subcommand(verb)}"
+            )
+        if model := {manifest.get("engine", ""), engine} - {"", "event"}:
+            self._refuse(f"the engine {min(model)} draws each cell as a whole")
+        now = {"testbed_code": provenance.code_hash(), "python": platform.python_version()}
+        now |= {"kernel": platform.release()} if evidence == "emulated" else {}
+        for key, value in now.items():
+            if manifest[key] != value:
+                what = "the testbed's code" if key == "testbed_code" else f"the version of {key}"
+                self._refuse(f"{what} has changed since, from {manifest[key]} to {value}")
+
+    def _check_files(self, wanted: Experiment) -> None:
+        """The experiment's own file may differ, because its cells are compared."""
+        stored, sources = self._manifest["sources"], wanted.sources
+        for name, digest in sources.digests().items():
+            if name != sources.experiment and stored.get(name, digest) != digest:
+                anew = f"start a new run without {_spelling.option('extend')}"
+                self._refuse(f"{name} has changed since", f"undo the edit, or {anew}")
+
+    def _located(self, step: Arguments) -> Arguments:
+        lists = {
+            key: [locate_sources(word, self._run_dir) for word in step[key]]
+            for key in ("protocols", "settings")
+        }
+        return {**step, **lists, "name": locate_sources(step["name"], self._run_dir)}
+
+    def _stored_cells_again(self, steps: Sequence[Arguments], typed: Arguments) -> Iterator[Cell]:
+        """The stored run's cells, with the typed number of repeats or rounds if it is only one."""
+        lengths = [each for each in typed["settings"] if _sets(each, "repeats", "rounds")]
+        longer = {"settings": [each for each in lengths if each.rpartition("=")[2].isdecimal()]}
+        with warnings.catch_warnings(action="ignore"):  # the stored run has given them
+            for count in range(1, len(steps) + 1):
+                arguments = _combined([*steps[:count], longer | {"repeats": typed["repeats"]}])
+                yield from self._runnable(load(**arguments))
+
+    def _runnable(self, experiment: Experiment) -> list[Cell]:
+        """The cells without those that the stored run has left out, such as programs in a
+        simulation."""
+        ran = {cell["protocol"] for cell in self._cells.values()}
+        typed = self._manifest["arguments"][0]["protocols"]
+        simulated = self._manifest["evidence"] == "simulated"
+
+        def was_left_out(cell: Cell) -> bool:
+            if programs.find(cell.protocol_source):
+                return cell.protocol not in ran and (simulated or not typed)
+            return not simulated and cell.run.transport == "tcp"
+
+        return [cell for cell in experiment.cells if not was_left_out(cell)]
+
+    def _arrange(self, cells: Sequence[Cell], by_size: Collection[str]) -> list[Cell]:
+        """The stored cells in their order, with each new size in its series. Of two cells with the
+        same conditions, the later one counts."""
+        latest = {_key(asdict(cell)): cell for cell in cells}
+        if lost := [cell for key, cell in self._cells.items() if key not in latest]:
+            self._refuse(f"its files give another cell {lost[0]['index']} today")
+        grid = [latest.pop(key) for key in self._cells]
+        for cell in latest.values():
+            changes = [_changes(other, cell, by_size) for other in grid]
+            series = [place for place, changed in enumerate(changes) if not changed]
+            if not series:
+                fewest = min(changes, key=len)
+                self._refuse(f"the conditions have changed: {', '.join(fewest)}")
+            smaller = [place for place in series if grid[place].nodes < cell.nodes]
+            grid.insert(smaller[-1] + 1 if smaller else series[0], cell)
+        return grid
+
+    def _keep_both_experiment_files(self, added: Experiment) -> None:
+        """The first command still needs the stored file, so an edited one gets another name."""
+        name, digests = added.sources.experiment, added.sources.digests()
+        if name and self._manifest["sources"].get(name, digests[name]) != digests[name]:
+            step = len(self._manifest["arguments"])
+            added.sources.rename_experiment(f"extension-{step}-{Path(name).name}")
+
+
+def _size_settings(wanted: Experiment, typed: Arguments) -> set[str]:
+    """The settings that may differ between two sizes of a series. If the user has not set `nodes`,
+    a whole number or a list among the topology's parameters sets the size."""
+    names = {"nodes", "network", "overlay", *wanted.by_size}
+    has_nodes = any(_sets(each, "nodes") for each in typed["settings"])
+    for cell in wanted.cells:
+        for name, value in cell.parameters.items():
+            if isinstance(value, int | list | tuple) and (value == cell.nodes or not has_nodes):
+                names |= {name, f"topology.{name}"} if name not in UNIMPAIRED else set()
+    return names
+
+
+def _changes(old: Cell, new: Cell, by_size: Collection[str]) -> list[str]:
+    """The settings in which two cells differ, in words. The size and the number of runs may."""
+    was, now = (
+        {**asdict(cell.run), **from_cell(_as_json(asdict(cell))).settings} for cell in (old, new)
+    )
+    free = {_length_setting(new), *(by_size if old.nodes != new.nodes else ())}
+    changed = [name for name in was | now if name not in free and was.get(name) != now.get(name)]
+    # Another protocol has other options, and any change of the links gives another network.
+    causes = [name for name in changed if name in ("protocol", "topology")]
+    causes = causes or [name for name in changed if name != "network"] or changed
+    return [f"{name} was {was.get(name)} and is {now.get(name)}" for name in causes]
+
+
+def _combined(steps: Sequence[Arguments]) -> dict[str, Any]:
+    """The arguments of several commands as those of one. Later values replace earlier ones."""
+    arguments: dict[str, Any] = {"settings": [], "protocols": []}
+    for step in steps:
+        arguments["settings"] = [*arguments["settings"], *step["settings"]]
+        if step["repeats"] is not None:  # as a setting, so that a later setting can replace it
+            arguments["settings"].append(f"run.repeats={step['repeats']}")
+        arguments |= {key: step[key] for key in ("name", "protocols") if step.get(key)}
+        if step.get("variant", "default") != "default":
+            arguments["variant"] = step["variant"]
+    return arguments
+
+
+def _sets(setting: str, *names: str) -> bool:
+    key = setting.partition("=")[0].strip()
+    return key.removeprefix("run.").removeprefix("grid.") in names
+
+
+def _length_setting(cell: Cell) -> str:
+    return "rounds" if cell.run.kind == "saturated" else "repeats"
+
+
+def _key(cell: StoredCell) -> str:
+    """Equal for cells with the same conditions, wherever their files lie."""
+    unlike = ("index", "protocol_source", "checked", "first_repeat")
+    length = "rounds" if cell["run"]["kind"] == "saturated" else "repeats"
+    run = {**cell["run"], length: 0, "overlay": ""}
+    conditions = {name: cell[name] for name in cell if name not in unlike} | {"run": run}
+    return json.dumps(conditions, sort_keys=True, default=str)
+
+
+def _as_json(cell: Mapping[str, Any]) -> StoredCell:
+    stored: dict[str, Any] = json.loads(json.dumps(cell, default=str))
+    del stored["first_repeat"]
+    return stored
