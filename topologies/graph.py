@@ -11,14 +11,21 @@ from __future__ import annotations
 import inspect
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, fields, replace
-from functools import wraps
+from functools import partial, wraps
 from ipaddress import IPv4Network
 from typing import Any, get_type_hints
 
-from topologies.parts import _link_settings, _script_hint
-from topologies.parts._core import split_core, with_core
+from topologies.parts import _link_settings, _rule_version, _script_hint
+from topologies.parts._core import Grouping, split_core, with_core
 from topologies.parts._link_settings import UNSET
-from topologies.parts._mesh import MOST_ROUTERS, Mesh, Site, populate, spanning_tree
+from topologies.parts._mesh import (
+    MOST_ROUTERS,
+    Mesh,
+    Site,
+    populate,
+    spanning_tree,
+    subnets_by_router,
+)
 from topologies.parts._precedence import general_settings, of_links, overlay
 from topologies.parts._uniform_load import Load, uniform_load
 from topologies.parts.checks import check
@@ -159,8 +166,9 @@ class Graph(Tree):
     ) -> Graph:
         """Makes a network from any connected graph of routers. The impairments are as for `grow`;
         "up" is towards the root of the spanning tree."""
-        network = _connected(mesh, hosts, hosts_per_subnet, lan, receive, send, across, across_up)
-        return cls._checked(network)
+        ways = receive, send, across, across_up
+        on_tree = partial(_connected, mesh, hosts, hosts_per_subnet, lan, *ways)
+        return cls._checked(_with_hierarchy(mesh, on_tree, hosts_per_subnet, "levels"))
 
     @classmethod
     def _checked(cls, network: Tree) -> Graph:
@@ -194,12 +202,14 @@ def _connected(
     hosts: int | None,
     hosts_per_subnet: Sizes | None,
     lan: Lan,
-    receive: Impairment = UNSET,
-    send: Impairment = UNSET,
-    across: Impairment = UNSET,
-    across_up: Impairment | None = None,
+    receive: Impairment,
+    send: Impairment,
+    across: Impairment,
+    across_up: Impairment | None,
+    routers: Sequence[Router],
 ) -> Tree:
-    routers, sites = spanning_tree(mesh), populate(mesh, hosts, hosts_per_subnet)
+    """The network of a mesh on the spanning tree of these routers."""
+    sites = populate(mesh, hosts, hosts_per_subnet)
     members = [(site.router, size) for site, size in sites]
     parts = lay_out(routers, members, receive, across, send, across_up, mesh.edges)
     # The subnets of a router are in the order of its sites.
@@ -216,6 +226,34 @@ def _connected(
     )
     name, core = mesh.name or "mesh", tuple(mesh.core)
     return Tree(name, *parts._replace(hosts=made), lan, (), core, mesh.routing)
+
+
+def _with_hierarchy(
+    mesh: Mesh,
+    on_tree: Callable[[Sequence[Router]], Tree],
+    hosts_per_subnet: Sizes | None,
+    grouping: str,
+) -> Tree:
+    """The network of a mesh with its core and groups. `on_tree` lays it out on a spanning tree."""
+    network = on_tree(spanning_tree(mesh))
+    if not _rule_version.finds_hierarchy():
+        return network
+    from topologies.parts import _groups, _hierarchy  # they import networkx, which takes 0.2 s
+
+    hierarchy = _hierarchy.of_network(network, subnets_by_router(mesh, hosts_per_subnet))
+    is_table_of_regions = mesh.routing == "direct"
+    chosen: tuple[str, ...] = ()
+    if not (network.cores or is_table_of_regions):
+        is_rooted = mesh.root and hierarchy.is_tree_below(mesh.root)
+        chosen = (str(mesh.root),) if is_rooted else tuple(sorted(hierarchy.choose_core()))
+
+    def with_chosen_core(tree: Tree) -> Tree:
+        return replace(tree, core_routers=chosen, core_is_chosen=True) if chosen else tree
+
+    network = with_chosen_core(network)
+    if grouping == "subnets" or is_table_of_regions:
+        return _groups.with_subnets_as_groups(network)
+    return _groups.with_groups(network, hierarchy, lambda tree: with_chosen_core(on_tree(tree)))
 
 
 Shape = tuple[Sequence[Router], Sequence[Router]]
@@ -235,6 +273,8 @@ def topology(shape: Callable[..., Shape | RadioShape | Mesh]) -> Callable[..., G
     _script_hint.print_if_only_defined(shape)
     hosts, *common = list(inspect.signature(_build_graph).parameters.values())[2:]
     own = inspect.signature(shape).parameters
+    if "grouping" in own:  # a topology may be older than the common parameter of this name
+        common = [each for each in common if each.name != "grouping"]
     signature = inspect.Signature([hosts, *own.values(), *common])
 
     @wraps(shape)
@@ -276,21 +316,35 @@ def _build_graph(
     lan: LanKind = "routed",
     links: OfSingleLinks = "",
     host_classes: HostClasses = "",
+    grouping: Grouping = "levels",
 ) -> Graph:
     core_routers, core = split_core(core)
     general = general_settings(
         *(loss_ratio, loss, link_loss_ratio, access_delay_ms, core_delay_ms),
         *(access, access_up, core, core_up),
     )
+
+    def with_settings(network: Tree) -> Tree:
+        return _link_settings.apply(with_core(network, core_routers), general, host_classes, links)
+
     if isinstance(shape, Mesh):
-        network = _connected(replace(shape, name=name), hosts, hosts_per_subnet, lan)
-    else:
-        routers, edges = shape
-        members = sizes(hosts, hosts_per_subnet, len(edges))
-        subnets = [(edge.name, size) for edge, size in zip(edges, members, strict=True)]
-        network = Tree(name, *lay_out(routers, subnets, UNSET, UNSET, UNSET), lan)
-    network = with_core(network, core_routers)
-    return Graph._checked(_link_settings.apply(network, general, host_classes, links))
+        mesh, unset = replace(shape, name=name), (UNSET, UNSET, UNSET, None)
+
+        def on_tree(routers: Sequence[Router]) -> Tree:
+            return with_settings(_connected(mesh, hosts, hosts_per_subnet, lan, *unset, routers))
+
+        return Graph._checked(_with_hierarchy(mesh, on_tree, hosts_per_subnet, grouping))
+    routers, edges = shape
+    members = sizes(hosts, hosts_per_subnet, len(edges))
+    subnets = [(edge.name, size) for edge, size in zip(edges, members, strict=True)]
+    graph = Graph._checked(
+        with_settings(Tree(name, *lay_out(routers, subnets, UNSET, UNSET, UNSET), lan))
+    )
+    if grouping == "subnets":
+        from topologies.parts._groups import with_subnets_as_groups  # it imports networkx
+
+        return with_subnets_as_groups(graph)
+    return graph
 
 
 def impaired(graph: Graph, links: str, loss_ratio: float = 0.0) -> Graph:

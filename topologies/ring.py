@@ -1,6 +1,6 @@
 """Routers in a circle, each with one subnet. One broken link leaves them connected.
 
-r0 is joined to r1, r1 to r2, and the last router to r0. All routers are alike, so there is no core.
+r0 is joined to r1, r1 to r2, and the last router to r0. All routers are alike, so all are the core.
 """
 
 from __future__ import annotations

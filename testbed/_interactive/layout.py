@@ -9,6 +9,7 @@ from __future__ import annotations
 import re
 from collections import defaultdict
 from collections.abc import Collection
+from dataclasses import replace
 from typing import Any, NamedTuple
 
 from testbed.emulator.kernel import rtnetlink
@@ -39,6 +40,13 @@ class Layout(NamedTuple):
         nodes = [old[host.name] for host in group.hosts]
         hosts, addresses = [self.hosts[n] for n in nodes], [self.addresses[n] for n in nodes]
         return self._replace(hosts=hosts, addresses=addresses, group=group)
+
+    def with_core_of(self, routed: Graph) -> Layout:
+        """Takes the core that was chosen for `routed`, which also has the network's routes."""
+        if not routed.core_is_chosen:
+            return self
+        core = tuple(sorted(routed.cores & self.graph.numbers.keys()))
+        return self._replace(graph=replace(self.graph, core_routers=core, core_is_chosen=True))
 
     def subnets(self) -> dict[str, list[int]]:
         """The nodes of each subnet, by its name, and by that of a switch with hosts."""

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
+from contextlib import nullcontext
 from dataclasses import asdict, dataclass, field, replace
 from functools import lru_cache
 from typing import Any
@@ -113,4 +114,6 @@ def _built(
     loss_ratio: float,
     parameters: tuple[tuple[str, Any], ...],
 ) -> Graph:
-    return catalog.build(topology, hosts=nodes, loss_ratio=loss_ratio, **dict(parameters))
+    values = dict(parameters)
+    with nullcontext() if catalog.is_file(topology) else _rule_version.as_stored(values):
+        return catalog.build(topology, hosts=nodes, loss_ratio=loss_ratio, **values)

@@ -30,5 +30,4 @@ def read_periods(cell: Cell, everywhere: Sequence[int]) -> Sequence[int]:
 def leaving_core(graph: Graph, counts: Iterable[Count]) -> list[Count]:
     """The counts of packets where they leave the core. So a packet that crosses several core
     routers counts once."""
-    cores = graph.cores
-    return [each for each in counts if each.router in cores and each.target(graph) not in cores]
+    return [c for c in counts if graph.leaves_core(c.router, c.input, c.target(graph))]

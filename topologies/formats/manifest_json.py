@@ -27,6 +27,10 @@ def to_text(graph: Graph) -> str:
     if graph.core_routers is not None or graph.has_cycles:
         core = sorted(graph.cores) if graph.core_routers is None else graph.core_routers
         document |= {"core_routers": core, "routing": graph.routing}
+    if graph.core_is_chosen:
+        document["core_is_chosen"] = True
+    if graph.group_ranges is not None:
+        document["group_ranges"] = graph.group_ranges
     if graph.static_paths:
         document["static_paths"] = graph.static_paths
     document |= {kind: [_plain(part) for part in getattr(graph, kind)] for kind in _PARTS}
@@ -56,6 +60,9 @@ def from_text(text: str) -> Graph:
     near = tuple(map(frozenset, document["near"]))
     if "core_routers" in document:
         parts |= {"core_routers": tuple(document["core_routers"]), "routing": document["routing"]}
+    parts["core_is_chosen"] = document.get("core_is_chosen", False)
+    if "group_ranges" in document:
+        parts["group_ranges"] = tuple(map(tuple, document["group_ranges"]))
     paths = tuple(StaticPath._make(map(tuple, path)) for path in document.get("static_paths", ()))
     return Graph(document["name"], **parts, lan=document["lan"], near=near, static_paths=paths)
 

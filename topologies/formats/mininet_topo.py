@@ -19,7 +19,7 @@ MININETS_LENGTH = 8
 
 
 def read(topo: Any, name: str, core: Sequence[str] = "") -> Graph:
-    """The Graph of a `Topo`. `core` names the core's routers; "" means the one in the middle.
+    """The Graph of a `Topo`. `core` names the core's routers; without names, the testbed chooses.
 
     Raises GraphError.
     """

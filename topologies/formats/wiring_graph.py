@@ -9,16 +9,18 @@ from __future__ import annotations
 
 import re
 from collections import Counter
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import replace
+from functools import cached_property
 from ipaddress import IPv4Interface
-from itertools import count, groupby, pairwise
-from typing import Any, NamedTuple
+from itertools import count, groupby, pairwise, permutations
+from typing import TYPE_CHECKING, Any, NamedTuple
 
 from topologies.formats.wiring import End, Wire, Wiring, listed, of_kind, usable
-from topologies.graph import Graph, Mesh
+from topologies.graph import Graph, Lan, Mesh
 from topologies.parts import _effects, _mesh
 from topologies.parts._core import check_names, core_names
+from topologies.parts._next_hops import cost
 from topologies.parts._static_paths import StaticPath, aggregate
 from topologies.parts.checks import NAME_LENGTH, check_path
 from topologies.parts.elements import (
@@ -30,6 +32,9 @@ from topologies.parts.elements import (
     mac_of,
 )
 from topologies.parts.layout import lay_out
+
+if TYPE_CHECKING:
+    from topologies.parts._hierarchy import Hierarchy
 
 
 class Converted(NamedTuple):
@@ -49,13 +54,21 @@ class _Lan(NamedTuple):
 
 
 def convert(
-    wiring: Wiring, name: str, core: Sequence[str] = "", spanning_tree: bool = True
+    wiring: Wiring,
+    name: str,
+    core: Sequence[str] = "",
+    spanning_tree: bool = True,
+    grouping: str = "levels",
 ) -> Converted:
-    """`core` names the routers of the core. "" means the router in the middle of a tree; other
-    networks then have no core. Raises GraphError."""
+    """`core` names the routers or switches of the core. Without names, the routes decide.
+    `grouping` is "levels" or "subnets". Raises GraphError."""
     net, left_out = usable(wiring, spanning_tree)
-    layout = _Layout(net, name, core_names(core), _walks(net, wiring))
-    graph, unfit = layout.with_paths(layout.graph(), spanning_tree)
+    walks, named = _walks(net, wiring), core_names(core)
+    layout = _Layout(net, name, named, walks, spanning_tree)
+    if not named:
+        layout = layout.with_chosen_core()
+    graph, unfit = layout.with_paths(layout.graph(grouping))
+    left_out += graph.left_out
     if unfit:
         left_out.append(f"its routes ({listed(unfit)}: the experiment takes shortest paths)")
     node = layout.numbers(graph)
@@ -94,10 +107,15 @@ def _walks(net: Any, wiring: Wiring) -> _Walks:
 class _Layout:
     """The routers, links and subnets that the nodes of a `usable` network become."""
 
-    def __init__(self, net: Any, name: str, core: Sequence[str], walks: _Walks) -> None:
+    def __init__(
+        self, net: Any, name: str, core: Sequence[str], walks: _Walks, spanning_tree: bool
+    ) -> None:
         import networkx as nx  # it takes 0.2 s
 
         self._net, self._name, self._walks = net, name, walks
+        self._spanning_tree, self._core_is_chosen = spanning_tree, False
+        self._cables: dict[frozenset[str], str] = {}
+        """The switch that has become the link between two routers."""
         self._taken = {*net, "up"}
         self._hosts = {host: next(iter(net[host])) for host in of_kind(net, "host")}
         self._routers = of_kind(net, "router")
@@ -113,19 +131,68 @@ class _Layout:
         self.names = {node: self._fitting(node, "", "n") for node in self._backbone}
         self.names |= {host: self._fitting(host, "-eth0", "h") for host in self._hosts}
         check_names(core, self._backbone)
-        self._core = [self.names[router] for router in core or self._middle()]
+        self._core = [self.names[router] for router in core]
 
-    def _middle(self) -> list[str]:
-        """The router in the middle of a tree, among those that packets between hosts pass."""
-        import networkx as nx
+    def with_chosen_core(self) -> _Layout:
+        """A switch that has become a link stays a router if it is the core."""
+        from topologies.parts._hierarchy import Hierarchy  # it imports networkx
 
-        if not nx.is_tree(self._backbone):
-            return []
-        first, *others = (lan.gateway.node for lan in self._lans)
-        paths = nx.single_source_shortest_path(self._backbone, first)
-        walks = {*self._walks.values(), *(tuple(paths[other]) for other in others)}
-        passed = {node for walk in walks for node in walk}
-        return sorted((each for each in self._routers if each in passed), key=self._remoteness)[:1]
+        used, old = self._hierarchy, {new: old for old, new in self.names.items()}
+        links = {*used.links}
+        for a, b in used.links:
+            if switch := self._cables.get(frozenset((old[a], old[b]))):
+                links ^= {(a, b), (a, switch), (b, switch)}
+        core = Hierarchy(
+            links, used.subnets, {*used.switches, *self._cables.values()}
+        ).choose_core()
+        if any(self.names.get(f"{host}.sw") in core for host in self._hosts):
+            return self  # the switches that stand for hosts with several links are no core
+        if core and core.isdisjoint(old):
+            layout = _Layout(self._net, self._name, [*core], self._walks, self._spanning_tree)
+        else:
+            layout = self
+            self._core = sorted(self._with_idle_spares(core & {*old}))
+        layout._core_is_chosen = bool(core)
+        return layout
+
+    def _with_idle_spares(self, core: frozenset[str]) -> frozenset[str]:
+        """Static routes may use one spine of a fabric. The idle ones belong to the core, too."""
+        used = self._hierarchy
+        if not core or len(used.graph) == len(self._backbone):
+            return core
+        pairs = permutations(used.subnets, 2)
+        whole = replace(used, links=self._shortest_links(pairs, "delay")).choose_core()
+        return whole if whole & {*used.graph} == core else core
+
+    @cached_property
+    def _hierarchy(self) -> Hierarchy:
+        """The links that the script's routes use. Pairs without a route take shortest paths."""
+        from topologies.parts._hierarchy import Hierarchy  # it imports networkx
+
+        home = {host: self.names[lan.gateway.node] for lan in self._lans for host in lan.hosts}
+        routes = {walk: self._route(walk, ()) for walk in {*self._walks.values()}}
+        links = {(min(hop), max(hop)) for route in routes.values() for hop in pairwise(route)}
+        traced = Counter((home[a], home[b]) for (a, b), walk in self._walks.items() if routes[walk])
+        hosts = Counter(home.values())
+        pairs = ((a, b) for a, b in permutations(hosts, 2) if not traced[a, b])
+        subnets = Counter(self.names[lan.gateway.node] for lan in self._lans)
+        switches = {self.names[node] for node in self._backbone if node not in self._routers}
+        return Hierarchy(links | self._shortest_links(pairs, "hops"), subnets, switches)
+
+    def _shortest_links(
+        self, pairs: Iterable[tuple[str, str]], routing: str
+    ) -> frozenset[tuple[str, str]]:
+        """The links on the shortest paths between these pairs of routers."""
+        from topologies.parts._hierarchy import links_on_shortest_paths  # it imports networkx
+
+        costs = tuple(
+            (self.names[near.node], self.names[far.node], cost(near.out.delay_ms, routing))
+            for a, b, _ in self._wires()
+            for near, far in ((a, b), (b, a))
+        )
+        by_source = groupby(pairs, key=lambda pair: pair[0])
+        targets = tuple((source, frozenset(b for _, b in own)) for source, own in by_source)
+        return links_on_shortest_paths(costs, targets)
 
     def _place(self, switches: list[str], core: Sequence[str]) -> None:
         """Makes linked switches a subnet, a link of two routers, or routers of their own."""
@@ -141,6 +208,7 @@ class _Layout:
         elif plain and not hosts and (wire := self._joined(uplinks, perfect or len(wires) == 2)):
             self._backbone.remove_nodes_from(switches)
             self._backbone.add_edge(*wire.nodes, wire=wire)
+            self._cables[frozenset(wire.nodes)] = min(switches)
         else:
             for switch in switches:
                 own = [host for host in hosts if self._hosts[host] == switch]
@@ -195,29 +263,37 @@ class _Layout:
     def _new(self, subnet: str) -> str:
         return self._fitting("" if subnet in self._taken else subnet)
 
-    def _remoteness(self, router: str) -> tuple[int, int]:
-        """The core's farthest subnet is nearest. Of several such routers, it has the most links."""
-        import networkx as nx
-
-        hops = nx.single_source_shortest_path_length(self._backbone, router)
-        return max(hops[lan.gateway.node] for lan in self._lans), -self._net.degree[router]
-
     def _wires(self) -> list[Wire]:
         return [wire for *_, wire in self._backbone.edges(data="wire")]
 
-    def graph(self) -> Graph:
-        """The Graph, with addresses of its own."""
+    def _edges(self) -> list[Edge]:
         names = self.names
+        return [Edge(names[a.node], names[b.node], a.out, b.out) for a, b, _ in self._wires()]
+
+    def graph(self, grouping: str) -> Graph:
+        """The Graph with its groups, and with addresses of its own."""
+        from topologies.parts import _groups  # it imports networkx
+
+        names, edges = self.names, self._edges()
         routers = [Router(names[node], switch=node not in self._routers) for node in self._backbone]
-        edges = [Edge(names[a.node], names[b.node], a.out, b.out) for a, b, _ in self._wires()]
-        sizes = [(names[lan.gateway.node], len(lan.hosts)) for lan in self._lans]
         # Multicasts follow the spanning tree, so it prefers the links that the routes use.
         paths = map(self._path, {*self._walks.values()} if self._routers else ())
         used = {frozenset(hop) for path in paths for hop in pairwise(path)}
         costs = [Edge(e.a, e.b, Impairment(delay_ms=int({e.a, e.b} not in used))) for e in edges]
-        tree = _mesh.spanning_tree(Mesh(routers, costs, core=self._core))
-        tree.sort(key=lambda router: router.level)
-        drawn = lay_out(tree, sizes, PERFECT, PERFECT, edges=edges)
+        # A chosen core with cycles does not move the root, so hosts keep their numbers.
+        has_cycles = len(edges) >= len(routers)
+        roots = [] if self._core_is_chosen and has_cycles else self._core
+        tree = _mesh.spanning_tree(Mesh(routers, costs, core=roots))
+        graph = self._on_tree(sorted(tree, key=lambda router: router.level))
+        if grouping == "subnets":
+            return _groups.with_subnets_as_groups(graph)
+        return _groups.with_groups(graph, self._hierarchy, self._on_tree)
+
+    def _on_tree(self, routers: list[Router]) -> Graph:
+        """The Graph on the spanning tree of these routers."""
+        names = self.names
+        sizes = [(names[lan.gateway.node], len(lan.hosts)) for lan in self._lans]
+        drawn = lay_out(routers, sizes, PERFECT, PERFECT, edges=self._edges())
         place = {subnet.router: at for at, subnet in enumerate(drawn.subnets)}
         lans = sorted(self._lans, key=lambda lan: place[names[lan.gateway.node]])
         members = [(lan.name, *self._ends(host)) for lan in lans for host in lan.hosts]
@@ -231,8 +307,9 @@ class _Layout:
         counts = all(len(lan.hosts) == 1 for lan in lans if lan.gateway.node in self._routers)
         routed = counts and any(router.switch for router in routers)
         parts = drawn._replace(hosts=hosts, subnets=subnets)
-        graph = Graph(self._name, *parts, "routed" if routed else "switched")
-        if len(self._core) == 1 and not graph.has_cycles:
+        kind: Lan = "routed" if routed else "switched"
+        graph = Graph(self._name, *parts, kind, core_is_chosen=self._core_is_chosen)
+        if self._core == [graph.core.name] and not graph.has_cycles:
             return graph
         return replace(graph, core_routers=tuple(self._core), routing="hops")
 
@@ -271,7 +348,7 @@ class _Layout:
         """Without the switches that have become a subnet or a link."""
         return tuple(self.names[node] for node in walk if node in self.names)
 
-    def with_paths(self, graph: Graph, spanning_tree: bool) -> tuple[Graph, list[str]]:
+    def with_paths(self, graph: Graph) -> tuple[Graph, list[str]]:
         """The Graph with the script's paths, and the pairs of hosts whose paths it cannot have."""
         node, paths, unfit = self.numbers(graph), {}, []
         for (sender, receiver), walk in self._walks.items():
@@ -279,7 +356,7 @@ class _Layout:
             if graph.hosts[a].subnet == graph.hosts[b].subnet:
                 continue
             shortest = graph.path(a, b)
-            path = self._path(walk) if spanning_tree else self._with_shortcuts(walk, shortest)
+            path = self._route(walk, shortest)
             # With cycles, a shortest path might change when any other link goes down.
             if path == shortest and not (graph.has_cycles and self._routers):
                 continue
@@ -289,6 +366,9 @@ class _Layout:
             except GraphError:
                 unfit.append(f"{sender} to {receiver}")
         return replace(graph, static_paths=aggregate(paths, graph.hosts)), unfit
+
+    def _route(self, walk: tuple[str, ...], shortest: tuple[str, ...]) -> tuple[str, ...]:
+        return self._path(walk) if self._spanning_tree else self._with_shortcuts(walk, shortest)
 
     def _with_shortcuts(self, walk: tuple[str, ...], shortest: tuple[str, ...]) -> tuple[str, ...]:
         """The path of a walk, if switches take shortest paths instead of their spanning tree."""

@@ -8,13 +8,23 @@ from __future__ import annotations
 import re
 from collections.abc import Collection, Sequence
 from dataclasses import replace
-from typing import TypeVar
+from typing import Annotated, Literal, TypeVar
 
+from topologies.parts._uniform_load import uniform_load
 from topologies.parts.errors import GraphError, suggest_names
 from topologies.parts.impairments import FIELDS
+from topologies.parts.parameters import Domain
 from topologies.parts.tree import Tree
 
 Network = TypeVar("Network", bound=Tree)
+
+Grouping = Annotated[
+    Literal["levels", "subnets"],
+    Domain(
+        help="the groups that protocols see. levels: the branches below the core, and so on "
+        "downwards; subnets: only the subnets of each router"
+    ),
+]
 
 
 def core_names(value: object) -> tuple[str, ...]:
@@ -49,9 +59,17 @@ def check_names(names: Sequence[str], routers: Collection[str]) -> None:
 def with_core(network: Network, names: Sequence[str]) -> Network:
     """The network with this core; without names, with its own. Routes and groups stay."""
     check_names(names, network.numbers)
-    if not names and network.core_routers is None:
+    if not names and network.core_routers is None and not network.core_is_chosen:
         names = _below_idle_root(network)
-    return replace(network, core_routers=tuple(names)) if names else network
+    return replace(network, core_routers=tuple(names), core_is_chosen=False) if names else network
+
+
+def core_proposal(network: Tree) -> str:
+    """The remedy for a network without a core: its busiest routers under uniform gossip."""
+    loads, _ = uniform_load(network, 1)
+    first, *others = sorted(loads, key=lambda name: (-round(loads[name], 9), name))[:3]
+    alternatives = f" (next are {' and '.join(others)})" if others else ""
+    return f"; name one, such as its busiest router: core={first}{alternatives}"
 
 
 def _below_idle_root(tree: Tree) -> tuple[str, ...]:

@@ -56,7 +56,7 @@ class Mesh:
     """None: one at each router."""
     core: Sequence[str] = ()
     """The routers of the core, also as "c1,c2". A packet counts once, where it leaves the core.
-    Without a core, the metrics of the core are missing."""
+    Empty: the testbed chooses the core, if the network has one."""
     routing: Metric = "delay"
     name: str | None = None
     """None: the name of the topology's file."""
@@ -151,3 +151,15 @@ def populate(
         ends = [math.floor(hosts * each / sums[-1] + Fraction(1, 2)) for each in sums]
         numbers = [stop - start for start, stop in pairwise(ends)]
     return [(site, number) for site, number in zip(sites, numbers, strict=True) if number]
+
+
+def subnets_by_router(mesh: Mesh, hosts_per_subnet: Sizes | None) -> Counter[str]:
+    """The number of subnets of each router if there are enough hosts. So all sizes of an
+    experiment get the same core."""
+    if mesh.sites is None:
+        return Counter(router.name for router in mesh.routers)
+    return Counter(
+        site.router
+        for site in mesh.sites
+        if hosts_per_subnet is not None or (site.weight if site.hosts is None else site.hosts)
+    )

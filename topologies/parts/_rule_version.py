@@ -10,13 +10,30 @@ and the network of a stored run is built again by the rule under which it ran.
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Collection, Iterator
 from contextlib import contextmanager
 from contextvars import ContextVar
 
 LATEST = 3
 
 _version = ContextVar("impairment_rule", default=LATEST)
+_finds_hierarchy = ContextVar("finds_hierarchy", default=True)
+
+
+def finds_hierarchy() -> bool:
+    """Whether a `Mesh` gets a core and levels from its routes."""
+    return _finds_hierarchy.get()
+
+
+@contextmanager
+def as_stored(parameters: Collection[str]) -> Iterator[None]:
+    """Builds the shipped topology of a cell with the core and groups with which it ran. A cell
+    without the parameter `grouping` is older than the rule that finds them."""
+    token = _finds_hierarchy.set("grouping" in parameters)
+    try:
+        yield
+    finally:
+        _finds_hierarchy.reset(token)
 
 
 def current() -> int:

@@ -199,7 +199,8 @@ def _check_routes(graph: Tree) -> None:
     for name in graph.cores:
         graph.router(name)
     # Finding the routes takes time, and most networks cannot have either fault.
-    if graph.most_hops <= LONGEST and len(graph.cores) in (0, 1, len(graph.routers)):
+    named_in_parts = 1 < len(graph.cores) < len(graph.routers) and not graph.core_is_chosen
+    if graph.most_hops <= LONGEST and not named_in_parts:
         return
     table = graph.next_hops()
     length, *ends = table.longest
@@ -209,7 +210,7 @@ def _check_routes(graph: Tree) -> None:
             f"the route from {here} to {there} has {length} routers; the highest TTL allows "
             f"{LONGEST}, add links or use fewer routers"
         )
-    if table.twice:
+    if table.twice and named_in_parts:
         here, there = (graph.routers[end].name for end in table.twice)
         raise GraphError(
             f"the route from {here} to {there} leaves the core and enters it again, so its packets "

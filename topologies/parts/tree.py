@@ -48,6 +48,11 @@ class Tree:
     """A sentence for each impairment that has replaced another one on some link."""
     left_out: tuple[str, ...] = field(default=(), compare=False, repr=False)
     """The parts of a script's network that it lacks."""
+    core_is_chosen: bool = False
+    """Whether the testbed has found the core, because nobody has named it."""
+    group_ranges: tuple[tuple[int, int], ...] | None = None
+    """(start, stop) of the nodes of each group between the subnets and the whole network.
+    None: the groups follow the spanning tree, and a network with cycles has no levels."""
 
     @property
     def nodes(self) -> int:
@@ -62,6 +67,13 @@ class Tree:
     def cores(self) -> frozenset[str]:
         """The routers of the core; there may be none."""
         return frozenset((self.core.name,) if self.core_routers is None else self.core_routers)
+
+    def leaves_core(self, router: str, came_from: str, goes_to: str) -> bool:
+        """Whether a packet counts for the core at this router. It comes from a subnet or router,
+        and goes to one. A chosen core does not count the packets within its own subnets."""
+        if router not in self.cores or goes_to in self.cores:
+            return False
+        return not (self.core_is_chosen and came_from == goes_to and goes_to in self._subnets)
 
     @property
     def has_cycles(self) -> bool:
@@ -145,13 +157,14 @@ class Tree:
         return self._routers[self._subnets[host.subnet].router]
 
     def groups(self, node: int) -> tuple[range, ...]:
-        """The nested groups of a node: its subnet, all nodes below its router, and so on up to all
-        nodes. Each appears once, the smallest first.
+        """The nested groups of a node, from its subnet to all nodes. Each appears once.
 
-        A network with cycles has no levels. There the groups are the subnet, all subnets of the
-        same router, and all nodes.
+        In a tree they are all nodes below its router, below the next router, and so on. A network
+        without a core has only the subnet, all subnets of the same router, and all nodes.
         """
         host = self.host(node)
+        if self.group_ranges is not None:
+            return self._groups_of_subnets[host.subnet]
         spans = [self._spans[host.subnet]]
         if self.has_cycles:
             own = [self._spans[each.name] for each in self._subnets_of[self.router_of(host).name]]
@@ -301,6 +314,16 @@ class Tree:
     def receiver_group(self) -> list[int]:
         """The place of each node in `receiver_groups`."""
         return group_numbers(self.receiver_groups)
+
+    @cached_property
+    def _groups_of_subnets(self) -> dict[str, tuple[range, ...]]:
+        ranges = [*sorted((range(*ends) for ends in self.group_ranges or ()), key=len)]
+        ranges.append(range(self.nodes))
+        return {
+            name: tuple(dict.fromkeys([span, *(each for each in ranges if span.start in each)]))
+            for name in self._subnets
+            for span in [self._spans[name]]
+        }
 
     @cached_property
     def _static(self) -> dict[tuple[int, int], tuple[str, ...]]:

@@ -42,6 +42,8 @@ _IN_ROUNDS = ("push", "pull", "push_pull", "topology_aware", "rumor")
 """Protocols that act once a round and have no timers, so that a round may have any length."""
 _WITHOUT_NETWORK = ("rounds", "counts")
 """The engines that have no network. Their groups may be too large to build one."""
+_CHOSEN_CORE = ', "core_is_chosen": true'
+"""In the text of a network. It is the same network whether its core was named or chosen."""
 _LONGEST = 40
 """The most characters of a value in `settings`. A longer one is replaced by its digest."""
 
@@ -106,7 +108,9 @@ class Conditions:
             if name in run and value == run[name]:  # a saved script repeats these as parameters
                 continue
             values[f"topology.{name}" if name in taken or name in self.options else name] = value
-        values["network"] = self.network and _digest(self.network)
+        if "grouping" not in self.parameters:  # of the older topologies, only one has new levels
+            values["grouping"] = "subnets" if self.topology == "fat_tree" else "levels"
+        values["network"] = self.network and _digest(self.network.replace(_CHOSEN_CORE, ""))
         if self._has_outdated_links:
             values["impairment_rule"] = self.impairment_rule
         values["faults"] = ", ".join(fault.kind for fault in self.faults)

@@ -27,7 +27,7 @@ def graph(cell: Mapping[str, Any]) -> Graph:
     if network := cell.get("network"):
         return manifest_json.from_text(network)
     own: Mapping[str, Any] = cell["parameters"]
-    with _rule_version.using(impairment_rule(cell)):
+    with _rule_version.using(impairment_rule(cell)), _rule_version.as_stored(own):
         return catalog.build(
             cell["topology"], hosts=cell["nodes"], loss_ratio=cell["loss_ratio"], **own
         )

@@ -39,12 +39,16 @@ def network_load(graph: Graph, law: str, fan_out: int) -> ExpectedLoad:
     # The last entries are for -1, beyond the end of a path.
     loads, core = np.zeros(len(graph.places) + 1), 0.0
     in_core = np.array([*(router.name in graph.cores for router in graph.routers), False])
-    for paths, sent in zip(routed_paths(graph), _sent(graph, law).T, strict=True):
+    senders_subnets = np.array([graph.hosts[nodes[0]].subnet for nodes in graph.sender_groups])
+    by_receivers = graph.receiver_groups, routed_paths(graph), _sent(graph, law).T
+    for receivers, paths, sent in zip(*by_receivers, strict=True):
         packets = fan_out * sent * paths.arriving
         np.add.at(loads, paths.routers.ravel(), packets.ravel())
         np.add.at(loads, paths.links.ravel(), packets.ravel())
         leaving = in_core[paths.routers]
         leaving[:-1] &= ~leaving[1:]
+        if graph.core_is_chosen:  # it does not count the packets within a subnet
+            leaving[:, senders_subnets == graph.hosts[receivers[0]].subnet] = False
         core += float(packets[leaving].sum())
     return ExpectedLoad(
         core if graph.cores else math.nan,

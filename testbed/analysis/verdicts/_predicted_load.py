@@ -15,6 +15,7 @@ from testbed.analysis.theory.topology_aware_crossings import topology_aware_cros
 from testbed.analysis.theory.uniform_crossings import uniform_crossings
 from testbed.analysis.verdicts import assumptions as assume
 from testbed.analysis.verdicts.selection import Arm
+from topologies.parts._core import core_proposal
 
 LAWS = {"push": UNIFORM, "topology_aware": NESTED}
 
@@ -44,7 +45,7 @@ USED_CORE = assume.Assumption(
     lambda cell: (
         f"none gets through {', '.join(sorted(cell.graph.cores))}"
         if not cell.engine and cell.graph.cores
-        else f"{cell.topology} has no core; name its routers with core=A,B"
+        else f"{cell.topology} has no core{'' if cell.engine else core_proposal(cell.graph)}"
     ),
 )
 HAS_FAN_OUT = assume.Assumption(

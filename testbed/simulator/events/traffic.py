@@ -32,7 +32,7 @@ class Way:
         self.exits: tuple[tuple[str, str, str], ...] = ()
         """(router, input, output) wherever it leaves the core. A static path may do so twice."""
         for at in range(1, len(stops) - 1) if graph.cores else ():
-            if stops[at] in graph.cores and stops[at + 1] not in graph.cores:
+            if graph.leaves_core(stops[at], stops[at - 1], stops[at + 1]):
                 router, links = stops[at], graph.adjacent(stops[at])
                 came, went = (
                     links[end].side(router) if end in links else end

@@ -96,7 +96,7 @@ def test_an_unknown_router_is_refused() -> None:
 
 @pytest.mark.parametrize("links", ["h1-s1 h2-s1 s1-r1 r1-r2", "h1-s1 h2-s2 s1-s2:0.1 s2-r1"])
 def test_a_router_that_no_packet_passes_is_not_chosen(links: str) -> None:
-    assert not convert(wired(links), "mine").graph.cores
+    assert convert(wired(links), "mine").graph.cores <= {"s1"}
 
 
 @pytest.mark.parametrize(

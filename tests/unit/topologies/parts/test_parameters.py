@@ -88,6 +88,7 @@ def test_defaults_are_filled_in_and_lists_become_tuples() -> None:
         "access_up": "",
         "core": "",
         "core_up": "",
+        "grouping": "levels",
         "lan": "routed",
         "links": "",
         "host_classes": "",

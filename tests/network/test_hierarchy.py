@@ -1,0 +1,22 @@
+"""A Topo or a script has the same core, groups and load as the same network in a file."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from tests.unit.topologies import hierarchies
+from tests.unit.topologies.parts.test_hierarchy import check_generated
+
+pytestmark = [pytest.mark.long, pytest.mark.filterwarnings("ignore::testbed.errors.Notice")]
+
+
+@pytest.mark.parametrize("write", [hierarchies.as_topo, hierarchies.as_script])
+@pytest.mark.parametrize("seed", range(50))
+def test_a_network_of_mininet_has_the_core_groups_and_load_of_its_construction(
+    seed: int, write: Callable[..., Any], tmp_path: Path
+) -> None:
+    check_generated(seed, write, tmp_path)

@@ -1,0 +1,156 @@
+"""The core and the groups follow from the routes, whatever the source of a network."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from pathlib import Path
+from typing import Any
+
+import networkx as nx
+import pytest
+
+from testbed import experiment
+from testbed.analysis.queries import networks
+from testbed.analysis.theory._network_load import network_load
+from testbed.experiment.files.networks import of_networkx
+from testbed.simulator.events.traffic import Way
+from tests.unit.topologies import hierarchies
+from tests.unit.topologies.formats.test_mininet_topo import wired
+from topologies import catalog
+from topologies.formats import manifest_json
+from topologies.formats.wiring_graph import convert
+from topologies.graph import Edge, Graph, Mesh, Router, Site, topology
+from topologies.parts._core import core_proposal
+
+pytestmark = pytest.mark.filterwarnings("ignore::testbed.errors.Notice")
+
+TREE = "top-d1 top-d2 d1-a1 d1-a2 d2-a3 d2-a4"
+
+
+def check_generated(seed: int, write: Callable[..., Any], folder: Path) -> None:
+    made = hierarchies.generate(seed)
+    path, parameters = write(made, folder)
+    graph = catalog.build(str(path), **parameters)
+    graph = manifest_json.from_text(manifest_json.to_text(graph))
+    assert graph.cores == {*made.core}, made
+    homes = [graph.router_of(host).name for host in graph.hosts]
+    for node, home in enumerate(homes):
+        groups = [{homes[member] for member in group} for group in graph.groups(node)]
+        assert groups == made.nested_groups(home), made
+    for protocol, law in ("push", "uniform"), ("topology_aware", "nested"):
+        assert network_load(graph, law, 2).core == pytest.approx(made.core_load(protocol, 2))
+
+
+@pytest.mark.parametrize("write", [hierarchies.as_csv, hierarchies.as_graphml])
+@pytest.mark.parametrize("seed", range(50))
+def test_a_file_has_the_core_groups_and_load_of_its_construction(
+    seed: int, write: Callable[..., Any], tmp_path: Path
+) -> None:
+    check_generated(seed, write, tmp_path)
+
+
+def from_links(links: str, **parameters: Any) -> Graph:
+    """Links such as "a-b", or "a-b:50" with a delay. Every router has hosts by default."""
+    graph = nx.Graph()
+    for ends, _, delay_ms in (link.partition(":") for link in links.split()):
+        graph.add_edge(*ends.split("-"), delay_ms=float(delay_ms or 1))
+    return of_networkx(graph)(**parameters)
+
+
+def group_sizes(graph: Graph) -> set[tuple[int, ...]]:
+    return {tuple(map(len, graph.groups(node))) for node in range(graph.nodes)}
+
+
+@pytest.mark.parametrize(
+    ("links", "weights", "core"),
+    [
+        (TREE, "", "top"),
+        (f"{TREE} a2-a3", "*=0,a*=1", "top"),
+        (f"{TREE} a1-a2", "", "top"),
+        ("a-b b-c c-a", "", "a b c"),
+        ("a-b b-c c-a a-office", "", "a b c"),
+        ("a-b b-c c-a:9", "", "b"),
+        ("a-b a-c a-d b-c b-d c-d", "", "a b c d"),
+        ("r10-r2", "", "r2"),
+        ("c1-c2 c1-a1 c1-a2 c2-a3 c2-a4", "c*=0", "c1 c2"),
+        ("c1-c2 c1-a1 c2-a1 c1-a2 c2-a2 c1-a3", "c*=0", "c1 c2"),
+        ("c1-a1 c1-a2 c1-a3 c2-a1:9 c2-a2:9 c2-a3:9", "c*=0", "c1"),
+        ("c1-l1 c1-l2 c1-l3 c2-l1 c2-l2 c2-l3", "", "c1 c2"),
+        ("isp-top top-a top-b", "*=0,a=1,b=1", "top"),
+    ],
+)
+def test_the_core_of_a_file(links: str, weights: str, core: str) -> None:
+    assert from_links(links, weights=weights).cores == {*core.split()}
+
+
+def test_all_sizes_of_a_file_have_the_same_core() -> None:
+    assert {from_links(TREE, hosts=hosts).cores for hosts in (2, 3, 14)} == {frozenset({"top"})}
+
+
+@pytest.mark.parametrize(
+    ("links", "core"),
+    [
+        ("s0-r1 s0-r2 s0-r3 r1-h1 r2-h2 r3-r4 r4-r5 r5-r6 r6-h3", "s0"),
+        ("s0-r1 s0-r2 r1-h1 r1-h2 r2-h3", "s0"),
+        ("s0-s1 s0-s2 s1-h1 s1-h2 s2-h3", "s0"),
+        ("h1-s1 s1-s2:0.1 s2-s3:0.1 s3-r1 r1-h2", "r1"),
+    ],
+)
+def test_a_switch_is_the_core_unless_it_is_part_of_a_lan(links: str, core: str) -> None:
+    assert convert(wired(links), "mine").graph.cores == {core}
+
+
+def test_a_mesh_has_no_core_and_its_busiest_router_is_proposed() -> None:
+    graph = of_networkx(nx.relabel_nodes(nx.krackhardt_kite_graph(), "r{}".format))()
+    mesh = of_networkx(nx.grid_2d_graph(4, 5))()
+    assert (mesh.cores, group_sizes(mesh)) == (frozenset(), {(4, 80)})
+    assert "core=r7 " in core_proposal(graph)  # the kite's node of highest betweenness
+
+
+def test_the_pods_of_a_fat_tree_are_groups() -> None:
+    assert group_sizes(catalog.build("fat_tree", hosts=32)) == {(4, 8, 32)}
+    assert network_load(catalog.build("fat_tree", hosts=32), "nested", 2).core == pytest.approx(8)
+
+
+def test_a_fat_tree_with_hosts_at_all_routers_keeps_its_pods() -> None:
+    graph = from_links(" ".join(link.name for link in catalog.build("fat_tree", k=6).links))
+    assert graph.cores == {f"core{number}" for number in range(1, 10)}
+    assert (group_sizes(graph), graph.left_out) == ({(4, 24, 180), (4, 180)}, ())
+
+
+def test_levels_follow_a_named_core() -> None:
+    graph = from_links(TREE, core="d1", hosts=16, weights="*=0,a*=1")
+    assert (graph.cores, group_sizes(graph)) == ({"d1"}, {(4, 16), (4, 8, 16)})
+
+
+def test_grouping_by_subnets_has_no_levels() -> None:
+    graphs = [
+        catalog.build(name, hosts=32, grouping="subnets") for name in ("fat_tree", "hierarchy")
+    ]
+    assert [*map(group_sizes, graphs)] == [{(4, 32)}, {(8, 32)}]
+
+
+def test_a_topology_keeps_its_own_parameter_called_grouping() -> None:
+    @topology
+    def build(grouping: int = 2) -> Mesh:
+        return Mesh([Router("a"), Router("b")], [Edge("a", "b")], [Site("a")] * grouping)
+
+    assert len(build(grouping=3).subnets) == 3
+
+
+@pytest.mark.parametrize(("core", "counted"), [("", 0), ("r0,r1,r2", 1)])
+def test_only_a_named_core_counts_packets_within_its_subnets(core: str, counted: int) -> None:
+    graph = catalog.build("ring", subnets=3, core=core)
+    assert len(Way(graph, ("s1", "r0", "s1")).exits) == counted
+    assert network_load(graph, "nested", 2).core == pytest.approx(24 if counted else 6)
+
+
+@pytest.mark.parametrize("name", ["fat_tree", "ring"])
+def test_a_stored_cell_keeps_the_core_and_groups_with_which_it_ran(name: str) -> None:
+    loaded = experiment.load("latency", settings=[f"topology={name}", "nodes=48"])
+    cell = loaded.manifest()["cells"][0]
+    assert networks.graph(cell) == catalog.build(name, hosts=48)
+    del cell["parameters"]["grouping"]
+    stored = networks.graph(cell)
+    assert {len(sizes) for sizes in group_sizes(stored)} == {2}
+    assert bool(stored.cores) == (name == "fat_tree")

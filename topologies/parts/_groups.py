@@ -1,0 +1,111 @@
+"""Gives a network the groups that `_hierarchy` has found.
+
+Protocols know a group as a range of nodes, and nodes are numbered along the spanning tree. If the
+usual tree splits a group, the network is laid out again on a tree that keeps the groups together.
+"""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Callable, Sequence
+from dataclasses import replace
+from typing import TypeVar
+
+import networkx as nx
+
+from topologies.parts._hierarchy import Hierarchy, Routers
+from topologies.parts.elements import Router
+from topologies.parts.tree import Tree
+
+Network = TypeVar("Network", bound=Tree)
+
+
+def with_groups(
+    network: Network, hierarchy: Hierarchy, lay_out: Callable[[list[Router]], Network]
+) -> Network:
+    """`lay_out` makes the same network on another spanning tree."""
+    groups = hierarchy.groups(network.cores)
+    if not groups:
+        return with_subnets_as_groups(network)
+    if None in _node_ranges(network, groups):
+        network = lay_out(_spanning_tree(network, groups))
+    ranges = _node_ranges(network, groups)
+    if split := [min(group) for group, nodes in zip(groups, ranges, strict=True) if nodes is None]:
+        remark = (
+            f"the groups of {', '.join(sorted(split))} (their hosts cannot be numbered in a row)"
+        )
+        network = replace(network, left_out=(*network.left_out, remark))
+    return _with_ranges(network, [nodes for nodes in ranges if nodes])
+
+
+def with_subnets_as_groups(network: Network) -> Network:
+    """Without levels: the only groups are the subnets, and all subnets of one router."""
+    ranges = _node_ranges(network, [frozenset({subnet.router}) for subnet in network.subnets])
+    return _with_ranges(network, [nodes for nodes in ranges if nodes])
+
+
+def _with_ranges(network: Network, ranges: Sequence[range]) -> Network:
+    """Keeps the network if it has these groups already, so that it equals its stored runs."""
+    implied = {range(network.nodes), *(network.span(subnet.name) for subnet in network.subnets)}
+    firsts = (network.span(subnet.name).start for subnet in network.subnets)
+    if implied | {*ranges} == {group for node in firsts for group in network.groups(node)}:
+        return network
+    ends = sorted((nodes.start, nodes.stop) for nodes in {*ranges} - implied)
+    return replace(network, group_ranges=tuple(ends))
+
+
+def _node_ranges(network: Tree, groups: Sequence[Routers]) -> list[range | None]:
+    """The nodes of each group; None if they are not consecutive."""
+    ranges: list[range | None] = []
+    for group in groups:
+        spans = [network.span(each.name) for router in group for each in network.subnets_of(router)]
+        start = min((span.start for span in spans), default=0)
+        nodes = range(start, max((span.stop for span in spans), default=0))
+        ranges.append(nodes if len(nodes) == sum(map(len, spans)) else None)
+    return ranges
+
+
+def _spanning_tree(network: Tree, groups: Sequence[Routers]) -> list[Router]:
+    """A tree in which each group is connected. Other routers that hang below a group come after
+    all its own routers."""
+    member_of: defaultdict[str, list[int]] = defaultdict(list)
+    for number, group in enumerate(groups):
+        for router in group:
+            member_of[router].append(number)
+    grouped = {*member_of}
+    tops = [each.name for each in network.routers if each.name not in grouped]
+    root = min(tops, key=lambda name: (name not in network.cores, not network.adjacent(name), name))
+
+    def shared_groups(a: str, b: str) -> int:
+        return len({*member_of[a]} & {*member_of[b]})
+
+    def priority(link: tuple[str, str]) -> tuple[object, ...]:
+        return -shared_groups(*link), len(grouped & {*link}), root not in link, link
+
+    # Kruskal's algorithm. Only one router of a branch can come last, so the first pass lets only
+    # one lead to further routers outside the branch.
+    links = sorted(((link.upper, link.lower) for link in network.links), key=priority)
+    tree, joined = nx.Graph(), nx.utils.UnionFind()
+    exits: dict[int, str] = {}
+    for is_strict in True, False:
+        for link in (link for link in links if joined[link[0]] != joined[link[1]]):
+            leaving = grouped & {*link} if root not in link and not shared_groups(*link) else ()
+            if is_strict and any(
+                exits.setdefault(member_of[end][0], end) != end for end in leaving
+            ):
+                continue
+            joined.union(*link)
+            tree.add_edge(*link)
+
+    parents = dict(nx.bfs_predecessors(tree, root))
+    levels = nx.single_source_shortest_path_length(tree, root)
+    # For each router, the fewest groups that a link in its subtree stays within.
+    kept = {name: shared_groups(name, parent) for name, parent in parents.items()}
+    for name in reversed(parents):
+        if parents[name] != root:
+            kept[parents[name]] = min(kept[parents[name]], kept[name])
+    routers = [
+        replace(router, level=levels[router.name], parent=parents.get(router.name))
+        for router in network.routers
+    ]
+    return sorted(routers, key=lambda router: (router.level, -kept.get(router.name, 0)))
