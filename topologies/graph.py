@@ -248,7 +248,7 @@ def _with_hierarchy(
         chosen = (str(mesh.root),) if is_rooted else tuple(sorted(hierarchy.choose_core()))
 
     def with_chosen_core(tree: Tree) -> Tree:
-        return replace(tree, core_routers=chosen, core_is_chosen=True) if chosen else tree
+        return replace(tree, core_routers=chosen, chosen_core=frozenset(chosen)) if chosen else tree
 
     network = with_chosen_core(network)
     if grouping == "subnets" or is_table_of_regions:

@@ -45,8 +45,9 @@ class Layout(NamedTuple):
         """Takes the core that was chosen for `routed`, which also has the network's routes."""
         if not routed.core_is_chosen:
             return self
-        core = tuple(sorted(routed.cores & self.graph.numbers.keys()))
-        return self._replace(graph=replace(self.graph, core_routers=core, core_is_chosen=True))
+        core = routed.cores.intersection(self.graph.numbers)
+        graph = replace(self.graph, core_routers=tuple(sorted(core)), chosen_core=core)
+        return self._replace(graph=graph)
 
     def subnets(self) -> dict[str, list[int]]:
         """The nodes of each subnet, by its name, and by that of a switch with hosts."""

@@ -30,6 +30,7 @@ from testbed.experiment.programs.description import MAELSTROM
 from testbed.experiment.settings import Grid, RunSettings, check_type
 from topologies import catalog as topologies
 from topologies.parts._core import only_names, split_core
+from topologies.parts._topo_parameters import PREFIX, UntypedParameter
 
 FOLDER = Path(__file__).parent / "shipped"
 VARIANTS = ("quick", "default", "full")
@@ -45,6 +46,7 @@ ABOUT = {
 HEAD = tuple(ABOUT)
 GRID = tuple(info.name for info in describe(Grid))
 RUN = tuple(info.name for info in describe(RunSettings))
+_TEXTS_OF_NETWORKS = ("core", "lan", "links", "loops", "which", "grouping")
 _FIRST_SETTINGS = (
     *("protocol", "topology", "nodes", "loss_ratio", "timing", "kind", "sources", "messages"),
     *("interval_s", "round_s", "warmup_rounds", "rounds", "horizon_rounds", "linger_rounds"),
@@ -123,6 +125,7 @@ class Document:
 
     def _choose(self, key: str, value: Any) -> None:
         """Assigns a value that the user typed."""
+        key = self._key_of_topo(key, value)
         self.chosen.add(key.rpartition(".")[2])
         if re.fullmatch(r"faults\.\d+\.profile", key):
             paths = [str(self._path("profile", str(each)).absolute()) for each in as_list(value)]
@@ -138,6 +141,19 @@ class Document:
                 if any(fields):
                     self._typed_core, names = value, ",".join(as_list(value))
                     self.topology[owner]["core"] = [f"{names},{each}" for each in fields]
+
+    def _key_of_topo(self, key: str, value: Any) -> str:
+        """The key of a Topo's own parameter, if a setting of every network has the same name.
+        A number means the Topo's `core` or `links`, because ours are texts."""
+        match = re.fullmatch(r"(topology\.(?:.+\.)?)?(\w+)", key)
+        if not match or match[2] not in (*topologies.COMMON, *_TEXTS_OF_NETWORKS):
+            return key
+        table, name = match[1] or "", match[2]
+        if name == "loss_ratio" and not table:
+            return key
+        if name in _TEXTS_OF_NETWORKS and any(isinstance(each, str) for each in as_list(value)):
+            return key
+        return table + PREFIX + name if PREFIX + name in self.options("topology") else key
 
     def _path(self, key: str, name: str) -> Path:
         """A typed path starts in the current folder, and a path in the file beside that file.
@@ -251,6 +267,8 @@ class Document:
                 return beside
         short = [known for known in keys if known.count(".") == 1]
         homes = [known for known in short if known.partition(".")[2] == key]
+        if len(homes) > 1 and self._yields_its_name(key):
+            homes = [home for home in homes if home != f"topology.{key}"]
         if len(homes) == 1:
             return homes[0]
         for kind in ("protocol", "topology") if key not in _FIRST_SETTINGS else ():
@@ -264,6 +282,14 @@ class Document:
         bare = [known.partition(".")[2] for known in short]
         known = keys if "." in key else bare
         raise UsageError(f"{self.source}: unknown key {key}; {suggest_names(key, known)}")
+
+    def _yields_its_name(self, key: str) -> bool:
+        """Whether a Topo's parameter needs the key `topology.NAME` if another setting has its
+        name. Its `nodes` needs no key, because the testbed's `nodes` sets it."""
+        infos = (info for name in self.names("topology") for info in topologies.parameters(name))
+        return key == "nodes" or any(
+            info.name == key and isinstance(info, UntypedParameter) for info in infos
+        )
 
 
 class BySize(dict[int, Any]):

@@ -244,7 +244,7 @@ def unjudged(
     run is not named.
     """
     graphs = ((cell["topology"], networks.graph(cell)) for cell in cells if cell.get("network"))
-    brought = {(name, graph.cores): graph for name, graph in graphs}
+    brought = dict(graphs)
     protocols = {cell["protocol"] for cell in cells}
     # A protocol from a file may stand in for that of a claim.
     own = any(cell.get("protocol_source", "").endswith(".py") for cell in cells)
@@ -253,7 +253,7 @@ def unjudged(
         if claim.id not in judged and (own or not about or about & protocols):
             assumed = "".join(f"\n  - {each}" for each in claim.assumptions)
             yield f"{claim.id} is not judged here. It assumes:{assumed}"
-    for (name, _), graph in brought.items():
+    for name, graph in brought.items():
         counts = [len(graph.span(subnet.name)) for subnet in graph.subnets]
         if len(counts) > 8:
             ends = sorted({min(counts), max(counts)})
@@ -262,7 +262,7 @@ def unjudged(
             titles = (graph.router(subnet.router).title for subnet in graph.subnets)
             places = (f"{count:,} at {title}" for count, title in zip(counts, titles, strict=True))
             sizes = f"hosts: {', '.join(places)}"
-        yield f"{name}: {network_line._core_in_words(graph)}; {sizes}"
+        yield f"{name}: {sizes}"
 
 
 def _access_loads(tables: RunTables) -> Iterator[str]:

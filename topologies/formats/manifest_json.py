@@ -60,7 +60,9 @@ def from_text(text: str) -> Graph:
     near = tuple(map(frozenset, document["near"]))
     if "core_routers" in document:
         parts |= {"core_routers": tuple(document["core_routers"]), "routing": document["routing"]}
-    parts["core_is_chosen"] = document.get("core_is_chosen", False)
+    if document.get("core_is_chosen"):
+        roots = (router.name for router in parts["routers"] if router.parent is None)
+        parts["chosen_core"] = frozenset(parts.get("core_routers", roots))
     if "group_ranges" in document:
         parts["group_ranges"] = tuple(map(tuple, document["group_ranges"]))
     paths = tuple(StaticPath._make(map(tuple, path)) for path in document.get("static_paths", ()))

@@ -308,7 +308,8 @@ class _Layout:
         routed = counts and any(router.switch for router in routers)
         parts = drawn._replace(hosts=hosts, subnets=subnets)
         kind: Lan = "routed" if routed else "switched"
-        graph = Graph(self._name, *parts, kind, core_is_chosen=self._core_is_chosen)
+        chosen = frozenset(self._core if self._core_is_chosen else ())
+        graph = Graph(self._name, *parts, kind, chosen_core=chosen)
         if self._core == [graph.core.name] and not graph.has_cycles:
             return graph
         return replace(graph, core_routers=tuple(self._core), routing="hops")

@@ -61,7 +61,9 @@ def with_core(network: Network, names: Sequence[str]) -> Network:
     check_names(names, network.numbers)
     if not names and network.core_routers is None and not network.core_is_chosen:
         names = _below_idle_root(network)
-    return replace(network, core_routers=tuple(names), core_is_chosen=False) if names else network
+    if not names:
+        return network
+    return replace(network, core_routers=tuple(names), chosen_core=frozenset())
 
 
 def core_proposal(network: Tree) -> str:

@@ -48,8 +48,8 @@ class Tree:
     """A sentence for each impairment that has replaced another one on some link."""
     left_out: tuple[str, ...] = field(default=(), compare=False, repr=False)
     """The parts of a script's network that it lacks."""
-    core_is_chosen: bool = False
-    """Whether the testbed has found the core, because nobody has named it."""
+    chosen_core: frozenset[str] = frozenset()
+    """The core that the testbed has found, because nobody had named one."""
     group_ranges: tuple[tuple[int, int], ...] | None = None
     """(start, stop) of the nodes of each group between the subnets and the whole network.
     None: the groups follow the spanning tree, and a network with cycles has no levels."""
@@ -67,6 +67,10 @@ class Tree:
     def cores(self) -> frozenset[str]:
         """The routers of the core; there may be none."""
         return frozenset((self.core.name,) if self.core_routers is None else self.core_routers)
+
+    @property
+    def core_is_chosen(self) -> bool:
+        return bool(self.chosen_core) and self.chosen_core == self.cores
 
     def leaves_core(self, router: str, came_from: str, goes_to: str) -> bool:
         """Whether a packet counts for the core at this router. It comes from a subnet or router,

@@ -18,12 +18,11 @@ from testbed.analysis.queries._path_ranges import (
     over_paths,
 )
 from testbed.analysis.queries.cell_conditions import _WITHOUT_NETWORK, from_cell
+from testbed.analysis.summaries._hierarchy_line import hierarchy_lines
 from testbed.experiment.cells import build_graph
 from testbed.records.tables import RunTables
 from topologies.graph import Graph, GraphError
 from topologies.parts import _rule_version
-from topologies.parts._core import split_core
-from topologies.parts.elements import LISTED
 
 
 def of_runs(tables: Sequence[RunTables]) -> list[str]:
@@ -38,7 +37,7 @@ def of_runs(tables: Sequence[RunTables]) -> list[str]:
 
 def of_cells(cells: Iterable[Mapping[str, Any]], engine: str = "") -> list[str]:
     """A line for each topology of a manifest's cells, with ranges over all its cells. Further
-    lines name the core that a shipped topology has chosen, and what a script's network has lost."""
+    lines name its core and groups, and what a script's network has lost."""
     if engine in _WITHOUT_NETWORK:
         return ["network: none, because a model of rounds has no routers, delays or rates"]
     cells, by_topology = [*cells], defaultdict(list)
@@ -53,31 +52,11 @@ def of_cells(cells: Iterable[Mapping[str, Any]], engine: str = "") -> list[str]:
         faults = ", without its faults" if any(cell.get("faults") for cell in own) else ""
         graphs = [*map(_graph, distinct.values())]
         lines.append(f"network {name}{faults}: {_describe(graphs)}")
-        lines += dict.fromkeys(
-            f"{name}: {_core_in_words(graph)}"
-            for cell, graph in zip(distinct.values(), graphs, strict=True)
-            if _has_chosen_its_core(cell, graph)
-        )
+        if name != "two_subnets" or own[0].get("network"):  # the lecture's network needs none
+            lines += hierarchy_lines((name, graph) for graph in graphs)
         if left_out := dict.fromkeys(part for cell in own for part in cell.get("left_out", ())):
             lines.append(f"left out of {name}: {'; '.join(left_out)}")
     return lines + _transport(cells)
-
-
-def _has_chosen_its_core(cell: Mapping[str, Any], graph: Graph) -> bool:
-    """Whether a shipped topology took its default core. That of two subnets needs no name."""
-    if cell.get("network") or cell["topology"] == "two_subnets" or graph.near:
-        return False
-    named, _ = split_core(cell["parameters"].get("core") or "")
-    return not named
-
-
-def _core_in_words(graph: Graph) -> str:
-    """For example "core router r0", "core routers c1, c2" or "no core router"."""
-    cores = [router.name for router in graph.routers if router.name in graph.cores]
-    if not cores:
-        return "no core router"
-    more = f" and {len(cores) - LISTED} more" if len(cores) > LISTED else ""
-    return f"core router{'s' * (len(cores) > 1)} {', '.join(cores[:LISTED])}{more}"
 
 
 def _transport(cells: Sequence[Mapping[str, Any]]) -> list[str]:

@@ -9,6 +9,7 @@ import math
 from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
+from itertools import cycle
 from typing import NamedTuple
 
 import numpy as np
@@ -40,6 +41,8 @@ POINTS = 72 * PANEL_INCHES / _map_layout.WIDTH
 """The points of a unit of the layout."""
 SHADES = LinearSegmentedColormap.from_list("load", ["#b4c6d4", "#3d8fc4", "#0b4f80"])
 BUSIEST = RED
+_GROUP_COLOURS = "#e69f00", "#009e73", "#cc79a7", "#5d3a9b", "#8c6d31", "#b5c200", "#222222"
+"""Without the blue and the red of the links."""
 ALIKE = 0.05
 """Links that are within this share of the busiest are counted, because chance may order them."""
 
@@ -151,11 +154,36 @@ def _figure(panels: Sequence[_Panel], left_out: str) -> Figure:
         figure,
         "A link is as thick as its packets in both directions"
         f"{', on the same scale in all maps' * (len(panels) > 1)}. Dots are routers; filled ones "
-        f"have hosts. {_style.means(panel.runs for panel in panels)}. "
+        f"have hosts. {_hierarchy_legend(panels)}{_style.means(panel.runs for panel in panels)}. "
         + _captions.conditions((panel.cell for panel in panels), ("topology", "nodes"))
         + left_out,
     )
     return figure
+
+
+def _top_groups(graph: Graph) -> dict[str, range]:
+    """The top-level group of each router with hosts. Empty if each such router is its own."""
+    groups = {
+        subnet.router: graph.groups(graph.span(subnet.name).start)[-2:][0]
+        for subnet in graph.subnets
+    }
+    return groups if len({*groups.values()}) < len(groups) else {}
+
+
+def _group_colours(graph: Graph) -> dict[str, str]:
+    """The colour of each router with hosts."""
+    groups = _top_groups(graph)
+    colours = dict(zip(dict.fromkeys(groups.values()), cycle(_GROUP_COLOURS), strict=False))
+    inked = {subnet.router: _style.INK for subnet in graph.subnets}
+    return inked | {router: colours[group] for router, group in groups.items()}
+
+
+def _hierarchy_legend(panels: Sequence[_Panel]) -> str:
+    has_core = any(panel.graph.cores for panel in panels)
+    groups = max(len({*_top_groups(panel.graph).values()}) for panel in panels)
+    repeated = ", and colours repeat" * (groups > len(_GROUP_COLOURS))
+    legend = f"The routers of a top-level group share a colour{repeated}. " * bool(groups)
+    return "A ring marks the core. " * has_core + legend
 
 
 def _radius(graph: Graph) -> float:
@@ -198,14 +226,19 @@ def _draw(
             axes.plot(x, y, color=BUSIEST, lw=width, alpha=alpha, solid_capstyle="round")
     radius, hosted = _radius(graph), [bool(graph.subnets_of(name)) for name in drawn.routers]
     x, y = zip(*drawn.routers.values(), strict=True)
-    faces = [_style.INK if each else "white" for each in hosted]
+    colours = _group_colours(graph)
+    faces = [colours.get(name, "white") for name in drawn.routers]
     rims = ["white" if each else _style.INK for each in hosted]
     axes.scatter(
         x, y, (2 * radius * scale * POINTS) ** 2, faces, edgecolors=rims, lw=radius / 6, zorder=3
     )
+    if core := [drawn.routers[name] for name in sorted(graph.cores)]:
+        ring = (3.2 * radius * scale * POINTS) ** 2
+        x, y = zip(*core, strict=True)
+        axes.scatter(x, y, ring, "none", edgecolors=_style.INK, lw=radius / 5, zorder=3)
     size = 12 if len(hosted) <= 12 else 9
     order = [(link.upper, link.lower) for link in reversed(links)]
-    radii = dict.fromkeys(drawn.routers, radius + 2)
+    radii = {name: radius * (1.6 if name in graph.cores else 1) + 2 for name in drawn.routers}
     halo = [withStroke(linewidth=2.5, foreground="white")]
     for title, place in _map_layout.labels(graph, drawn, radii, order, size / POINTS):
         axes.annotate(

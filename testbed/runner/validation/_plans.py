@@ -18,12 +18,14 @@ from typing import Any
 from testbed import _spelling, experiment
 from testbed.analysis import claims as claim_registry
 from testbed.analysis.stats.alpha_spending import EARLY, POWER, portion, spending
+from testbed.analysis.summaries._hierarchy_line import hierarchy_lines
 from testbed.analysis.verdicts import _larger_sizes, _real_time, target_check
 from testbed.analysis.verdicts.claim import Claim
 from testbed.analysis.verdicts.selection import LEAST_RUNS
 from testbed.analysis.verdicts.verdict import ALPHA
-from testbed.errors import PluginWarning, UsageError, suggest_names
+from testbed.errors import Notice, PluginWarning, UsageError, suggest_names
 from testbed.experiment import Experiment, _skipping, experiment_file
+from testbed.experiment.loader import forget_files
 from testbed.experiment.programs import catalog as programs
 from testbed.experiment.settings import Grid
 from testbed.runner import emulation, simulation
@@ -202,11 +204,16 @@ def make(
             f"{unknown[0]}: no claim is about this protocol; {suggest_names(unknown[0], protocols)}"
         )
 
+    forget_files()  # once for all experiments
+
     def load(name: str, more: Sequence[str] = ()) -> Experiment:
         """The experiment without the protocols that no claim needs."""
         loaded = experiment.load(
-            name, variant=variant, settings=[*settings, *more], stand_ins=stand_ins
+            name, variant=variant, settings=[*settings, *more], stand_ins=stand_ins, reread=False
         )
+        of_user = ((cell.topology, cell.graph()) for cell in loaded.cells if cell.network)
+        for line in hierarchy_lines(of_user):
+            warnings.warn(line, Notice, stacklevel=1)
         used, spare = (
             {programs.load(stand_ins.get(old, old)).name for old in names}
             for names in (needed[name], {*read[name].names("protocol")} - needed[name])

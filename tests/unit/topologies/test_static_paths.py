@@ -10,7 +10,6 @@ from testbed.analysis.claims import backbone
 from testbed.analysis.queries import networks
 from testbed.simulator.events import unicast_paths
 from tests import meshes
-from topologies.parts._core import with_core
 
 GRAPH = replace(meshes.with_random_paths(meshes.ring(15, ms=1)), core_routers=("B",))
 PATHS = {pair: GRAPH.path(*pair) for pair in permutations(range(GRAPH.nodes), 2)}
@@ -31,7 +30,7 @@ def test_predictions_are_the_sum_over_all_pairs():
 
 def test_the_simulator_counts_a_packet_each_time_that_it_passes_the_core():
     assert any(path.count("B") > 1 for path in PATHS.values())
-    paths = unicast_paths.Paths(unicast_paths.Network(with_core(GRAPH, ["B"])), 1)
+    paths = unicast_paths.Paths(unicast_paths.Network(GRAPH), 1)
     for (a, b), routers in PATHS.items():
         path = paths[GRAPH.sender_group[a] * paths.network.columns + paths.column[b]]
         assert [*path.carry(a, b, 1, 8)] == [delay_ms(routers) * 1_000_000]

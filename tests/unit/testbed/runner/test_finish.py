@@ -18,15 +18,8 @@ def test_assumptions_that_a_network_does_not_meet_are_said() -> None:
     }
     claim, network = unjudged([cell, cell], CHOSEN, {"C1"})
     assert claim.startswith("C12 is not judged here. It assumes:\n  - two subnets or more")
-    assert network == "mine: core router r0; hosts: 3 at r1, 2 at r2, 1 at r3, 1 at r4"
+    assert network == "mine: hosts: 3 at r1, 2 at r2, 1 at r3, 1 at r4"
     assert [*unjudged([{**cell, "protocol": "push"}], CHOSEN, {"C1"})] == [network]
-
-
-def test_each_core_of_a_network_is_named() -> None:
-    texts = (manifest_json.to_text(catalog.build("star", core=core)) for core in ("r0", "r1"))
-    cells = [{"topology": "mine", "protocol": "push", "network": text} for text in texts]
-    lines = [line.partition(";")[0] for line in unjudged(cells, [], set())]
-    assert lines == ["mine: core router r0", "mine: core router r1"]
 
 
 def test_nothing_is_said_about_shipped_topologies() -> None:

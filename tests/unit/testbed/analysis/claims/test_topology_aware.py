@@ -153,7 +153,10 @@ def test_two_b_is_the_load_of_a_core_with_two_branches(topology: str, verdict: s
 
 def test_a_network_without_a_core_is_told_to_name_one() -> None:
     found = judged(synthetic.core_load(rounds=100, topology="ring"))
-    assert "ring has no core; name its routers" in found["load: constant"].reasons[0]
+    assert (
+        "has no core; name one, such as its busiest router: core=r0"
+        in found["load: constant"].reasons[0]
+    )
 
 
 def test_the_whole_family_is_judged_together(spread: RunTables) -> None:

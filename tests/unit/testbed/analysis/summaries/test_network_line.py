@@ -11,7 +11,8 @@ import testbed
 from testbed.analysis.queries._path_ranges import DELAY_MS, LOSS_RATIO, RATE_MBIT, over_paths
 from testbed.analysis.summaries import network_line
 from tests import meshes
-from topologies import fat_tree, hierarchy, ring
+from topologies import catalog, fat_tree, hierarchy, ring
+from topologies.formats import manifest_json
 from topologies.graph import Impairment
 from topologies.parts import _rule_version
 
@@ -63,18 +64,43 @@ def test_a_result_has_one_line_for_all_its_cells(tmp_path, monkeypatch):
     assert result.notes[0] in result.report().read_text()
 
 
+LEVELS = "groups: 2 at the top level, 4 subnets"
+
+
 @pytest.mark.parametrize(
     ("topology", "parameters", "said"),
     [
-        ("hierarchy", {}, ["hierarchy: core router r0"]),
-        ("hierarchy", {"core": "delay_ms=5"}, ["hierarchy: core router r0"]),
-        ("hierarchy", {"core": "r1"}, []),
-        ("leaf_spine", {"spines": 2}, ["leaf_spine: core routers spine1, spine2"]),
-        ("ring", {}, ["ring: no core router"]),
+        ("hierarchy", {}, [f"hierarchy: core router r0; {LEVELS}"]),
+        ("hierarchy", {"core": "r1"}, [f"hierarchy: core router r1; {LEVELS}"]),
+        (
+            "hierarchy",
+            {"grouping": "subnets"},
+            ["hierarchy: core router r0; groups: the 4 subnets"],
+        ),
+        ("leaf_spine", {}, ["leaf_spine: core routers spine1, spine2; groups: the 4 subnets"]),
+        (
+            "ring",
+            {"subnets": 3, "grouping": "levels"},
+            [
+                "ring: core routers r0, r1, r2, chosen from the routes (for another: --set "
+                "core=NAME); groups: the 3 subnets"
+            ],
+        ),
+        ("ring", {}, ["ring: no core router; groups: the 6 subnets"]),  # an older run
         ("two_subnets", {}, []),
     ],
 )
-def test_a_core_that_the_user_did_not_name_is_named_once(topology, parameters, said):
+def test_one_line_names_the_core_and_the_groups(topology, parameters, said):
     cell = {"topology": topology, "parameters": parameters, "loss_ratio": 0.0}
     cell["impairment_rule"] = _rule_version.LATEST
     assert network_line.of_cells([{**cell, "nodes": 16}, {**cell, "nodes": 32}])[1:] == said
+
+
+def test_each_core_of_a_network_is_named():
+    texts = (manifest_json.to_text(catalog.build("star", core=core)) for core in ("r0", "r1"))
+    cell = {"topology": "mine", "nodes": 16, "loss_ratio": 0.0, "parameters": {}}
+    assert network_line.of_cells([{**cell, "network": text} for text in texts])[1:] == [
+        "mine: core router r0; groups: the 4 subnets",
+        "mine: core router r1, with the packets within the core's subnets (without them: --set "
+        "lan=switched); groups: the 4 subnets",
+    ]

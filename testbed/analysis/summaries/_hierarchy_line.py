@@ -1,0 +1,55 @@
+"""The line that names the core and the groups of a network."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Iterable, Sequence
+
+from testbed import _spelling
+from topologies.graph import Graph
+from topologies.parts.elements import LISTED
+
+
+def hierarchy_lines(networks: Iterable[tuple[str, Graph]]) -> list[str]:
+    """A line for each name of a network and each of its cores. A radio field gets none."""
+    graphs = defaultdict(list)
+    for name, graph in networks:
+        if not graph.near:
+            graphs[name, _core_in_words(graph)].append(graph)
+    return [f"{name}: {core}; {_groups_in_words(own)}" for (name, core), own in graphs.items()]
+
+
+def _core_in_words(graph: Graph) -> str:
+    """For example "core router r0", "core switches s1, s2" or "no core router"."""
+    cores = [router for router in graph.routers if router.name in graph.cores]
+    if not cores:
+        return "no core router"
+    nouns = ("switch", "switches") if all(each.switch for each in cores) else ("router", "routers")
+    more = f" and {len(cores) - LISTED} more" if len(cores) > LISTED else ""
+    words = f"core {nouns[len(cores) > 1]} {', '.join(each.name for each in cores[:LISTED])}{more}"
+    if graph.core_is_chosen:
+        return f"{words}, chosen from the routes (for another: {_spelling.setting('core', 'NAME')})"
+    if graph.lan == "routed" and any(map(graph.subnets_of, graph.cores)):
+        switched = _spelling.setting("lan", "switched")
+        return f"{words}, with the packets within the core's subnets (without them: {switched})"
+    return words
+
+
+def _groups_in_words(graphs: Sequence[Graph]) -> str:
+    """For example "groups: 2 at the top level, 4 within them, 8 subnets"."""
+    tops, inner = [], []
+    for graph in graphs:
+        nested = [graph.groups(graph.span(subnet.name).start) for subnet in graph.subnets]
+        tops.append(len({groups[-2:][0] for groups in nested}))
+        inner.append(len({group for groups in nested for group in groups[1:-2]}))
+    counts = [len(graph.subnets) for graph in graphs]
+    if max(counts) == 1:
+        return "all hosts are one group"
+    if tops == counts:
+        return f"groups: the {_span(counts)} subnets"
+    within = f"{_span(inner)} within them, " if any(inner) else ""
+    return f"groups: {_span(tops)} at the top level, {within}{_span(counts)} subnets"
+
+
+def _span(counts: Sequence[int]) -> str:
+    return " to ".join(dict.fromkeys(f"{count:,}" for count in (min(counts), max(counts))))

@@ -1,0 +1,95 @@
+"""The parameters of a user's Mininet `Topo`, and the one among them that sets its size."""
+
+from __future__ import annotations
+
+import inspect
+import re
+from collections.abc import Callable, Collection, Iterable, Sequence
+from dataclasses import dataclass
+from typing import Any
+
+from topologies.parts.errors import GraphError
+from topologies.parts.parameters import Parameter
+
+PREFIX = "topo_"
+"""Stands before the name of a parameter if every network has a setting of that name."""
+
+_HOSTS = "(host|node|client|pc|peer|machine|server)s?"
+_TOTAL = re.compile(rf"(n|nb|no|num|number|total)?(of)?{_HOSTS}(count|num|number)?")
+_SIZES = (_TOTAL, re.compile(rf".*{_HOSTS}per.*|per(lan|subnet|switch|site|router)"), "n|size")
+"""Names that tell of the number of hosts, in lower case without `_`. The clearest come first."""
+_MOST_READINGS = 4
+"""Two readings show how a network grows with its parameter. Two more allow for rounding."""
+
+
+@dataclass(frozen=True, slots=True)
+class UntypedParameter(Parameter):
+    """A parameter whose default does not tell which values it takes."""
+
+    def check(self, value: Any) -> Any:
+        return tuple(value) if isinstance(value, list) else value
+
+
+@dataclass(frozen=True, slots=True)
+class NumberParameter(Parameter):
+    """A parameter with a whole number as its default. `loss=0` also takes 0.5."""
+
+    def accepts(self, value: Any) -> bool:
+        return type(value) is float or Parameter.accepts(self, value)
+
+
+def describe_topo(
+    declared: Iterable[inspect.Parameter], taken: Collection[str], has_defaults: bool
+) -> list[Parameter]:
+    """Without `has_defaults`, a script gives the values, so the Topo's defaults do not count."""
+    parameters: list[Parameter] = []
+    for each in declared:
+        if each.kind in (each.VAR_POSITIONAL, each.VAR_KEYWORD):
+            continue
+        name, kind = PREFIX * (each.name in taken) + each.name, type(each.default)
+        if kind in (int, float, str, tuple):
+            default = each.default if has_defaults and name == each.name else None
+            parameters.append((NumberParameter if kind is int else Parameter)(name, kind, default))
+        else:
+            parameters.append(UntypedParameter(name, tuple if kind is list else float, None))
+    return parameters
+
+
+def size_parameter(parameters: Sequence[Parameter]) -> str:
+    """The name of the parameter that evidently sets the number of hosts; "" if there is none."""
+    numbers = [
+        each.name
+        for each in parameters
+        if each.kind is int or (isinstance(each, UntypedParameter) and each.kind is float)
+    ]
+    for pattern in _SIZES:
+        if found := [name for name in numbers if re.fullmatch(pattern, _plain(name))]:
+            return found[0] if len(found) == 1 else ""
+    return ""
+
+
+def _plain(name: str) -> str:
+    return name.removeprefix(PREFIX).replace("_", "").lower()
+
+
+def value_for_size(name: str, nodes: int, start: int, count_hosts: Callable[[int], int]) -> int:
+    """The value of a parameter that gives so many hosts. Raises GraphError.
+
+    The parameter may count the hosts of each subnet, or leave out a server. So the search begins
+    at `start`, and assumes that the hosts grow linearly with the value.
+    """
+    value = nodes if _TOTAL.fullmatch(_plain(name)) else start
+    tried = [(0, 0)]
+    while value > 0 and value not in dict(tried) and len(tried) <= _MOST_READINGS:
+        if (hosts := count_hosts(value)) == nodes:
+            return value
+        last_value, last_hosts = tried[-1]
+        tried.append((value, hosts))
+        if hosts == last_hosts:
+            break
+        step = (nodes - hosts) * (value - last_value) / (hosts - last_hosts)
+        value += round(step) or (1 if step > 0 else -1)
+    own = name.removeprefix(PREFIX)
+    nearest = sorted(sorted(tried[1:], key=lambda each: abs(each[1] - nodes))[:2])
+    found = " and ".join(f"{own}={value} gives {hosts} hosts" for value, hosts in nearest)
+    raise GraphError(f"{found}; choose such a size, or set topology.{own} instead of nodes")
