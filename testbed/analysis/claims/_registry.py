@@ -60,7 +60,7 @@ def experiments(tables: Sequence[RunTables] = ()) -> dict[str, tuple[str, ...]]:
 def _experiments_of(claim: Claim, tables: Sequence[RunTables]) -> tuple[str, ...]:
     """The claim's own experiments and their larger sizes, or its baseline if their undisturbed
     cells were left out."""
-    if claim.id in _larger_sizes.CLAIMS and len(_larger_sizes.without(tables)) < len(tables):
+    if claim.id in _larger_sizes.PROTOCOLS and len(_larger_sizes.without(tables)) < len(tables):
         return (*claim.experiments, _larger_sizes.EXPERIMENT)
     undisturbed = {
         _experiment(each)

@@ -215,7 +215,8 @@ def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Find
     own_load = _constant_load(full) if aware in user_protocols.protocols(usual) else 0.0
 
     def slowdown(arm: Arm) -> Finding:
-        return assess_slowdown(arm, next((b for b in baselines if b.matches(arm)), None))
+        stated = user_protocols.like_push(arm)
+        return assess_slowdown(arm, next((b for b in baselines if b.matches(stated)), None))
 
     def while_spreading(arm: Arm) -> Finding:
         if arm.meets(assume.TWO_SUBNETS):

@@ -15,7 +15,8 @@ from testbed.analysis.verdicts.selection import Arm, dissemination
 from testbed.records.tables import RunTables
 
 EXPERIMENT, CONTINUES = "larger_sizes", "latency"
-CLAIMS = ("C1", "C12")
+PROTOCOLS = {"C1": "push", "C12": "topology_aware"}
+"""The protocol whose time each claim is about."""
 
 DECISIVE_SPAN = 256
 """With a largest size of so many times the smallest, the means can tell log N from N^(1/4)."""

@@ -5,8 +5,8 @@ from __future__ import annotations
 from testbed.analysis.stats import _growth
 from testbed.analysis.stats._growth import DELTA_AIC, SQRT, Growth
 
-_SURE = 0.001
-"""At this p-value, further runs hardly ever undo a misfit."""
+_SURE = 0.0001
+"""At this p-value a misfit gets a remedy in place of a second look."""
 
 
 def describe(growth: Growth, subject: str) -> str:
@@ -48,7 +48,7 @@ def remedy(growth: Growth) -> str:
     if not (growth.has_enough_sizes and doubts(growth)):
         return ""
     surely_above = growth.exceeds_log and growth.excess.p_above(0) < _SURE
-    if surely_above or growth.log_lead(SQRT) < -DELTA_AIC:
+    if surely_above or (growth.exponent.value > 0 and growth.log_lead(SQRT) < -DELTA_AIC):
         return "look for a step of the protocol, or a path, that takes longer in larger groups"
     return ""
 

@@ -6,7 +6,7 @@
 from __future__ import annotations
 
 import warnings
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Collection, Sequence
 from dataclasses import replace
 from pathlib import Path
 from tempfile import TemporaryDirectory
@@ -34,11 +34,13 @@ Gossip sends about ln N. A flood of 4,096 hosts would take several minutes a run
 
 
 def sizes_to_add(sizes: Sequence[int], variant: str) -> list[int]:
-    """One size for a quick validation. For the others, as many as can rule out N^(1/4)."""
+    """One size near `QUICK_NODES` for a quick validation, in which a term N/200 shows. For the
+    others, as many as can rule out N^(1/4)."""
     if len(sizes) < LEAST_SIZES or max(sizes) < LEAST_SPAN * min(sizes):
         return []
     if variant == "quick":
-        return [FACTOR * max(sizes)] if FACTOR * max(sizes) <= QUICK_NODES else []
+        doublings = (QUICK_NODES // max(sizes)).bit_length() - 1
+        return [max(sizes) * 2**doublings] if doublings > 0 else []
     series = [max(sizes)]
     while series[-1] < _larger_sizes.DECISIVE_SPAN * min(sizes):
         series.append(FACTOR * series[-1])
@@ -46,20 +48,29 @@ def sizes_to_add(sizes: Sequence[int], variant: str) -> list[int]:
 
 
 def extend(
-    usual: Experiment, load: Callable[[Sequence[str]], Experiment], *, on_hosts: bool
+    usual: Experiment,
+    protocols: Collection[str],
+    load: Callable[[Sequence[str]], Experiment],
+    *,
+    on_hosts: bool,
 ) -> Experiment | None:
-    """The experiment of the larger sizes, or None with a warning if they cannot be run.
+    """The larger sizes of these protocols, or None. If they cannot be run, a warning says why.
 
     `load` returns `usual` with further settings. Runs on hosts and simulated runs are never one
     series, so after runs `on_hosts` the usual sizes are simulated, too.
     """
+
+    def chosen(loaded: Experiment) -> Experiment:
+        return replace(loaded, cells=tuple(c for c in loaded.cells if c.protocol in protocols))
+
+    usual = chosen(usual)
     sizes = sizes_to_add(sorted({cell.nodes for cell in usual.cells}), usual.variant)
     if not sizes or any(cell.run.kind != "dissemination" for cell in usual.cells):
         return None
     try:
         with warnings.catch_warnings(action="ignore"):  # those of `usual` were given already
-            larger = load([f"nodes={sizes}", f"repeats={REPEATS}"])
-            cells = [*(load([]).cells if on_hosts else ()), *larger.cells]
+            larger = chosen(load([f"nodes={sizes}", f"repeats={REPEATS}"]))
+            cells = [*(chosen(load([])).cells if on_hosts else ()), *larger.cells]
             _check_can_run(usual, larger, sizes)
     except TestbedError as error:
         remark = f"warning: no groups of {sizes[0]:,} hosts or more are simulated: {error}"

@@ -94,8 +94,9 @@ class Family:
             hopeless = row.claim in failed or (row.check and row.claim in blocked)
             if row.verdict != INCONCLUSIVE or hopeless:
                 continue
-            # More runs cannot help if there are too few sizes, for example.
-            if place < len(of_runs) and (plan.divided or row.voided or not finding.blocks):
+            # More runs cannot help if there are too few sizes, or if a law surely does not fit.
+            is_stuck = bool(finding.blocks or finding.remedy)
+            if place < len(of_runs) and (plan.divided or row.voided or not is_stuck):
                 self.rerun.update(claim_registry.load(row.claim).CLAIM.experiments_of(row.part))
             elif place >= len(of_runs) and not finding.blocks:
                 self.resample.add(row.claim)

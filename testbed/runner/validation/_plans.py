@@ -271,12 +271,14 @@ def make(
             warnings.warn(f"{error}; {name} is left out", PluginWarning, stacklevel=2)
             absent.add(name)
     _check_used(stand_ins, steps, wanted)
-    # A quick validation takes the time for larger sizes only if a protocol is replaced.
-    about_time = any(claim.id in _larger_sizes.CLAIMS for claim in wanted)
+    # A quick validation takes the time for larger sizes only for a replaced protocol.
+    timed = [_larger_sizes.PROTOCOLS.get(claim.id, "") for claim in wanted]
+    timed = [stand_ins.get(old, old) for old in timed if old in stand_ins or variant != "quick"]
     usual = next((s for s in steps if s.experiment.name == _larger_sizes.CONTINUES), None)
-    if usual and about_time and not foreign and (variant != "quick" or stand_ins):
+    if usual and not foreign:
+        extended = {programs.load(name).name for name in timed if name}
         load_usual = partial(load, _larger_sizes.CONTINUES)
-        if larger := _extension.extend(usual.experiment, load_usual, on_hosts=hosts):
+        if larger := _extension.extend(usual.experiment, extended, load_usual, on_hosts=hosts):
             steps.append(Step(larger, simulated=True, thin=True))
     return Plan(
         claims=tuple(claims),

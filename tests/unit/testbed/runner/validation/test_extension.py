@@ -43,6 +43,7 @@ def larger_sizes(
         ((8, 16, 32, 64, 128), "default", [512, 2048]),
         ((8, 16, 32, 64, 8192), "full", []),
         ((8, 16, 32, 64, 256), "quick", [1024]),
+        ((6, 12, 24, 48, 96), "quick", [768]),
         ((8, 16, 32), "default", []),
     ],
 )
@@ -68,7 +69,7 @@ def test_a_quick_validation_adds_a_size_only_for_a_replaced_protocol() -> None:
 @pytest.mark.long
 def test_a_flood_is_not_simulated_in_larger_groups(tmp_path: Path) -> None:
     (file := tmp_path / "flood.py").write_text(FLOOD)
-    with pytest.warns(Notice, match="no groups of 256 hosts or more .* too many messages"):
+    with pytest.warns(Notice, match="no groups of 1,024 hosts or more .* too many messages"):
         assert not larger_sizes(
             "quick", settings=["nodes=4,8,16,32,64"], stand_ins={"push": str(file)}
         )

@@ -86,7 +86,8 @@ def test_what_only_a_longer_validation_runs_is_no_failure_of_a_short_one() -> No
     rows = claims.judge(["C12"], [loads], left_out=["latency"])
     found = {row.part: row.verdict for row in rows}
     longer = ("load: while spreading", "time: form", "time: constant")
-    assert found == {"load: constant": SUPPORTED, **dict.fromkeys(longer, NOT_RUN)}
+    load = {"load: form": SUPPORTED, "load: constant": SUPPORTED}
+    assert found == load | dict.fromkeys(longer, NOT_RUN)
 
 
 @pytest.mark.long
@@ -132,7 +133,8 @@ def protocols(names: list[str], variant: str, **stand_ins: str) -> dict[str, set
 def test_a_claim_alone_runs_only_the_protocols_that_it_needs() -> None:
     both = {"push", "topology_aware"}
     assert protocols(["C1"], "quick") == {"latency": {"push"}}
-    assert protocols(["C1"], "quick", push="rumor") == {"latency": {"rumor"}}
+    replaced = {"latency": {"rumor"}, "larger_sizes, simulated": {"rumor"}}
+    assert protocols(["C1"], "quick", push="rumor") == replaced
     assert protocols(["C12"], "quick") == {"core_load": {"topology_aware"}, "latency": both}
     assert protocols(["C1", "C11", "C12"], "quick") == {"latency": both, "core_load": both}
     assert protocols(["C9"], "default") == {"in_step": {"pull"}}
