@@ -60,8 +60,7 @@ def plan(
         **experiment.origin,
     }
     if "arguments" in planned:
-        options = ["--pcap"] if asked.get("pcap") else []
-        planned["repeat"] = _repetition.commands(planned, experiment.sources, options)
+        planned["repeat"] = _repetition.commands(planned, experiment.sources)
     return planned
 
 

@@ -11,7 +11,7 @@ from typing import Any
 
 from testbed.experiment import Experiment
 from testbed.experiment._sources import FOLDER, PLACEHOLDER, Sources
-from testbed.records import atomic_files
+from testbed.records import atomic_files, unfinished
 from testbed.records._repeat_command import repeat_command
 
 Arguments = Mapping[str, Any]
@@ -35,11 +35,12 @@ def with_arguments(
     return replace(experiment, origin={"arguments": [*earlier, relocated], **more})
 
 
-def commands(plan: Mapping[str, Any], sources: Sources, options: Sequence[str]) -> list[list[str]]:
+def commands(plan: Mapping[str, Any], sources: Sources) -> list[list[str]]:
     """The words of the commands that repeat a run: its own, and one for each extension."""
     verb = "run" if plan["evidence"] == "emulated" else "simulate"
+    options = ["--pcap"] if "pcap" in plan[unfinished.ASKED] else []
     if plan.get("engine", "event") != "event":
-        options = [*options, "--engine", plan["engine"]]
+        options += ["--engine", plan["engine"]]
     endings = ["--seed", str(plan["seed"])], ["--extend", plan["experiment"]["name"]]
     return [
         [*_executable(sources), verb, *_words(arguments), *options, *endings[step > 0]]
