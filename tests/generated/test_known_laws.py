@@ -1,0 +1,23 @@
+"""A title holds only if it is true of the protocol and the network, and the runs have shown it."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+import pytest
+
+from tests.generated import known_laws
+
+pytestmark = pytest.mark.long
+
+SEEDS = range(6)
+"""A term N/200, a cut network, growing subnets, and a true title of C12, C1 and C11."""
+
+
+@pytest.mark.parametrize("seed", SEEDS)
+def test_a_title_holds_if_and_only_if_it_is_true(seed: int, tmp_path: Path) -> None:
+    case = known_laws.draw(seed)
+    report = known_laws.check(case, tmp_path)
+    shown = "\n".join([str(case), report.screen, *report.findings])
+    assert not report.findings, shown
+    assert report.holds == case.may_hold, shown
