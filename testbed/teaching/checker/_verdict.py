@@ -10,6 +10,7 @@ from agents.options import OptionError
 from agents.runtime import error_location
 from testbed.simulator.sandbox.watchdog import call_time_limit
 from testbed.teaching.checker import diagnosis, promises, purity
+from testbed.teaching.checker._shared_variables import SharedVariables
 from testbed.teaching.checker.findings import Finding
 from testbed.teaching.checker.promises import Report
 from testbed.teaching.checker.task import Task
@@ -47,6 +48,7 @@ def judge(
     differs from its model answer needs no such test. Raises `Hung`."""
     plugin = task.plugin
     shipped = plugin.path.parent == registry.FOLDER
+    variables = None if shipped else SharedVariables(plugin)
     try:
         result = diagnosis.Diagnosis() if shipped else diagnosis.diagnose(task)
     except (OptionError, MemoryError):  # callers have their own words for these
@@ -59,4 +61,9 @@ def judge(
         fuzz = not task.question.model  # no shipped text says what to do with malformed datagrams
         with call_time_limit([str(plugin.path)]):
             report = promises.examine(plugin, schedules, seed, step, draws=draws, fuzz=fuzz)
-    return report._replace(findings=result.findings, example=result.example, history=task.history)
+    shared = variables.describe_changed() if variables else []
+    if failure := report.failure:  # the likeliest cause comes first
+        report = report._replace(failure=failure._replace(violations=shared + failure.violations))
+    return report._replace(
+        findings=result.findings, example=result.example, history=task.history, shared=shared
+    )

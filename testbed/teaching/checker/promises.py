@@ -31,6 +31,7 @@ tree gives up dead nodes one after the other, after 55 s each."""
 STEP_S = 3.0
 NOTHING: Mapping[str, Any] = MappingProxyType({})
 """The default options."""
+_NOT_REPEATED = "the failure does not repeat, so the protocol keeps state outside its objects"
 
 
 class Failure(NamedTuple):
@@ -62,6 +63,9 @@ class Report(NamedTuple):
     """The smallest history found in which it differs from the model answer, line by line."""
     checked: bool = True
     """Whether each delivery needed its payload."""
+    shared: Sequence[str] = ()
+    """The variables that all nodes share and change, in words. Alone they are no failure: a cache
+    does no harm."""
 
     @property
     def ok(self) -> bool:
@@ -155,9 +159,12 @@ def examine(
             (broken_promises, turn),
         ):
             failing = partial(find, plugin, values=values)
-            if (fuzz or find is not broken_under_fuzzing) and failing(schedule):
+            if (fuzz or find is not broken_under_fuzzing) and (broken := failing(schedule)):
                 simplest = shrink(schedule, failing, least)
-                failure = Failure(failing(simplest), simplest, values)
+                if again := failing(simplest):
+                    failure = Failure(again, simplest, values)
+                else:
+                    failure = Failure([*broken, _NOT_REPEATED], schedule, values)
                 return Report(plugin.name, number + 1, promises, failure, [])
         step()
     calm = options(plugin, declared_targets.CALM, NOTHING)

@@ -16,6 +16,7 @@ from testbed.experiment.programs import catalog as programs
 from testbed.progress import Progress
 from testbed.simulator.sandbox import captured_output, payload_probe
 from testbed.simulator.sandbox.captured_output import Log
+from testbed.simulator.sandbox.schedule import Schedule
 from testbed.simulator.sandbox.watchdog import call_time_limit, describe_hang
 from testbed.teaching.checker import _verdict
 from testbed.teaching.checker.findings import Example, Finding
@@ -113,6 +114,7 @@ def document(report: Report) -> dict[str, Any]:
         "ok": report.ok,
         "impurities": report.impurities,
         "findings": [finding.text for finding in report.findings],
+        "shared_state": [*report.shared],
         "history": [*report.history],
         "failure": counterexample,
         "payloads_checked": report.checked,
@@ -136,6 +138,9 @@ def show(report: Report) -> None:
             click.echo(f"    {line}")
     if report.schedules:
         _show_schedules(report)
+    if report.failure is None:
+        for line in report.shared:
+            click.echo(f"{report.protocol}: warning: {line}")
     if report.log and report.log.text:
         _show_log(report.log)
 
@@ -154,9 +159,28 @@ def _show_schedules(report: Report) -> None:
         click.echo(f"  {line}")
     if len(failure.violations) > SHOWN:
         click.echo(f"  and {len(failure.violations) - SHOWN} more")
-    click.echo(f"  the simplest schedule found: {failure.schedule}")
+    click.echo(f"  the simplest schedule found: {_describe_schedule(failure.schedule)}")
     for name, value in failure.values.items():
         click.echo(f"  with {name}={value}; the other options have their defaults")
+
+
+def _describe_schedule(schedule: Schedule) -> str:
+    """Its group and its faults. `--json` has all its values."""
+    nodes, multicasts = schedule.nodes, len(schedule.multicasts)
+    parts = [f"{nodes} hosts" + f" in {schedule.subnets} subnets" * (schedule.subnets > 1)]
+    parts.append(f"{multicasts} multicast{'s' * (multicasts != 1)}")
+    shares = {"loss": schedule.loss_ratio, "duplicates": schedule.duplicate_ratio}
+    parts += [f"{share:.0%} {name}" for name, share in shares.items() if share]
+    times = {"delays of": schedule.delay_s, "timers late by": schedule.late_s}
+    parts += [f"{name} up to {1000 * seconds:.3g} ms" for name, seconds in times.items() if seconds]
+    for crash in schedule.crashes:
+        back = "" if crash.back_s is None else f" and restarts at {crash.back_s:.2f} s"
+        parts.append(f"host {crash.node % nodes} dies at {crash.at_s:.2f} s{back}")
+    for cut in schedule.partitions:
+        parts.append(f"a partition from {cut.at_s:.2f} to {cut.until_s:.2f} s")
+    for step in schedule.clock_steps:
+        parts.append(f"the clock of host {step.node % nodes} jumps by {step.seconds:.3g} s")
+    return ", ".join(parts)
 
 
 def _show_example(example: Example) -> None:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import re
 from dataclasses import replace
 from pathlib import Path
 from typing import Any
@@ -232,7 +233,7 @@ def test_the_command_names_the_promise_and_the_schedule_of_a_file(
     assert cli.main(["check", str(file)]) == 3
     told = capsys.readouterr().out
     assert "mine: broke a promise in schedule 1" in told
-    assert "deliver of" in told and "Schedule(seed=" in told
+    assert "deliver of" in told and re.search(r"simplest schedule found: \d hosts", told)
 
 
 def test_the_command_is_content_with_a_shipped_protocol(

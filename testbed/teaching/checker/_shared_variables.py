@@ -1,0 +1,89 @@
+"""Finds the variables of a protocol's file that change while its nodes run.
+
+A variable of the module or of a class, and a default argument, exist once for all nodes of a
+process. Real nodes have no such common memory.
+"""
+
+from __future__ import annotations
+
+import ast
+import sys
+from collections.abc import Iterator, Mapping
+from contextlib import suppress
+from random import Random
+from types import FunctionType, ModuleType
+
+from agents.registry import Plugin
+
+
+class SharedVariables:
+    """Remembers the values before the nodes run."""
+
+    def __init__(self, plugin: Plugin) -> None:
+        self._plugin = plugin
+        self._before = self._read_values()
+
+    def describe_changed(self) -> list[str]:
+        """A sentence for each variable that has changed since."""
+        values, lines = self._read_values(), dict(_definitions(self._plugin))
+        changed = [name for name in values if values[name] != self._before.get(name)]
+        places = {name: f" (line {lines[name]})" if name in lines else "" for name in changed}
+        return [
+            f"all nodes share `{name.rpartition('.')[2]}`{place}; create it anew in __init__"
+            for name, place in places.items()
+        ]
+
+    def _read_values(self) -> dict[str, str]:
+        module = sys.modules.get(self._plugin.protocol.__module__)
+        if module is None:
+            return {}
+        return {name: _as_text(value) for name, value in _variables(module, module.__name__, "")}
+
+
+def _variables(owner: object, module: str, prefix: str) -> Iterator[tuple[str, object]]:
+    """The data in a module or class, by dotted name, such as `Push.rumors`."""
+    for name, value in [*vars(owner).items()]:
+        is_own = getattr(value, "__module__", None) == module
+        if isinstance(value, FunctionType):
+            defaults = _defaults(value).items() if is_own else ()
+            yield from ((f"{prefix}{name}.{argument}", each) for argument, each in defaults)
+        elif isinstance(value, type):
+            if is_own and value.__qualname__ == prefix + name:
+                yield from _variables(value, module, f"{prefix}{name}.")
+        elif not (
+            isinstance(value, ModuleType) or callable(value) or name.startswith(("__", "_abc"))
+        ):
+            yield prefix + name, value
+
+
+def _defaults(function: FunctionType) -> Mapping[str, object]:
+    positional = function.__code__.co_varnames[: function.__code__.co_argcount]
+    values = zip(reversed(positional), reversed(function.__defaults__ or ()), strict=False)
+    return dict(values) | (function.__kwdefaults__ or {})
+
+
+def _as_text(value: object) -> str:
+    """Changes with the content of a container, a random source or a plain object."""
+    with suppress(Exception):  # a user's `__repr__` may fail in any way
+        if isinstance(value, Random):
+            return repr(value.getstate())
+        return repr((value, getattr(value, "__dict__", None)))
+    return ""
+
+
+def _definitions(plugin: Plugin) -> Iterator[tuple[str, int]]:
+    """The dotted name and the line of each variable that the file defines."""
+
+    def walk(body: list[ast.stmt], prefix: str) -> Iterator[tuple[str, int]]:
+        for node in body:
+            match node:
+                case ast.Assign([ast.Name(name), *_]) | ast.AnnAssign(ast.Name(name)):
+                    yield prefix + name, node.lineno
+                case ast.ClassDef(name):
+                    yield from walk(node.body, f"{prefix}{name}.")
+                case ast.FunctionDef(name, arguments):
+                    for each in (*arguments.args, *arguments.kwonlyargs):
+                        yield f"{prefix}{name}.{each.arg}", each.lineno
+
+    with suppress(OSError, SyntaxError, ValueError):
+        yield from walk(ast.parse(plugin.path.read_bytes()).body, "")
