@@ -80,12 +80,19 @@ def lines(verdicts: Sequence[Verdict], *, explain_not_run: bool) -> list[Line]:
 def claim_lines(verdicts: Sequence[Verdict]) -> Iterator[Line]:
     """For an experiment: a line for each claim that its runs have judged, and the reasons."""
     for standing in _registry.standings(verdicts):
-        if standing.held or standing.failed or any(row.shown for row in standing.rows):
+        shows_growth = not standing.one_size and any(row.shown for row in standing.rows)
+        if (
+            standing.held
+            or standing.failed
+            or shows_growth
+            or _claim_lines.other_constants(standing)
+        ):
             yield Line(_claim_lines.sentence(standing, brief=True), _style(standing), indent=4)
-            for text in _claim_lines.details(standing):
-                yield Line(f"  {text}", indent=4)
-            if remedy := _claim_lines.remedy(standing, more_runs=False):
-                yield Line(f"  {remedy}", indent=4)
+            details = _claim_lines.details(standing)
+            remedy = _claim_lines.remedy(standing, of_validation=False)
+            if remedy and not any(remedy in text for text in details):
+                details.append(remedy)
+            yield from (Line(f"  {text}", indent=4) for text in details)
 
 
 def outside_assumptions(verdicts: Sequence[Verdict]) -> Iterator[str]:
@@ -96,10 +103,10 @@ def outside_assumptions(verdicts: Sequence[Verdict]) -> Iterator[str]:
     for standing in _registry.standings(verdicts):
         if standing.deciding:
             judged.add(standing.id)
-        for row in standing.rows:
-            is_said = standing.held and _standing.lacks_sizes(standing.claim, row)
-            if row.assumption and not is_said:
-                unmet.setdefault(row.assumption, []).append(row)
+        outside = [row for row in standing.rows if row.assumption]
+        others = [row for row in outside if not _standing.lacks_sizes(standing.claim, row)]
+        for row in others if others or standing.held or standing.failed else outside:
+            unmet.setdefault(row.assumption, []).append(row)
     for rows in unmet.values():
         names = []
         for claim in dict.fromkeys(row.claim for row in rows):
@@ -269,6 +276,8 @@ def _reasons(standing: Standing) -> tuple[str, ...]:
         *_claim_lines.findings(standing, [row for row in standing.rows if not row.from_model]),
         *reasons[:REASONS],
         *([f"{more} more: see --details"] if more > 0 else []),
+        *_claim_lines.other_constants(standing),
+        *[_claim_lines.ONE_SIZE] * standing.one_size,
     )
 
 

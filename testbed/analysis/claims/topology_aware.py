@@ -331,7 +331,7 @@ def assess_load(arm: Arm) -> Finding:
     return CLAIM.finding(
         LOAD,
         arm,
-        summary="" if is_flat else "topology-aware choice: as the routes predict",
+        summary="" if is_flat else "the load is as predicted",
         refutation=_worst_load(tests, arm.sizes),
         predicted=predicted,
         measured=pooled,

@@ -116,6 +116,7 @@ def assess(arm: Arm) -> list[Finding]:
     constant = CLAIM.finding(
         CONSTANT,
         arm,
+        summary="the load is as predicted" if form.skipped else "",
         predicted=1.0,
         measured=_predicted_load.over_prediction(arm, formula),
         unit=f"packets per round over {_formula_name(arm)}",

@@ -10,7 +10,8 @@ from testbed import _spelling
 from testbed.analysis.summaries import wording
 from testbed.analysis.verdicts import _size_series, _standing
 from testbed.analysis.verdicts._standing import Standing
-from testbed.analysis.verdicts.verdict import ALPHA, NOT_RUN, REFUTED, Verdict
+from testbed.analysis.verdicts.claim import ALL
+from testbed.analysis.verdicts.verdict import ALPHA, NOT_RUN, REFUTED, Verdict, describe_needs
 
 ONE_SIZE = "one size cannot show growth"
 
@@ -53,12 +54,12 @@ def shown_in_part(standing: Standing) -> list[str]:
     parts = standing.claim.parts if standing.claim else {}
     held = [row for row in standing.held if not row.from_model] or standing.held
     others = [row for row in standing.rows if not row.from_model and row not in held]
-    sentences = shown(standing, [*others, *held])
-    if not standing.own:  # a summary names the lecture's protocol
-        summaries = {
-            row.part: wording.summary(row, parts.get(row.part)) for row in held if not row.shown
-        }
-        sentences += filter(None, summaries.values())
+    sentences = shown(standing, others)
+    for row in held:
+        # A registered summary names the lecture's protocol.
+        summary = row.summary if standing.own else wording.summary(row, parts.get(row.part))
+        if text := row.shown or summary:
+            sentences.append(_with_conditions(standing, row, text))
     if held and not sentences:
         sentences = [f"{_figure(held[0])}, as predicted"]
     return [*dict.fromkeys(sentences)]
@@ -67,7 +68,7 @@ def shown_in_part(standing: Standing) -> list[str]:
 def why_not_judged(standing: Standing) -> list[str]:
     """Why the title has no verdict."""
     unjudged = [row for row in standing.rows if row.verdict == NOT_RUN]
-    outside = [row for row in unjudged if row.assumption]
+    outside = [row for row in unjudged if row.assumption and row.part in (ALL, *standing.missing)]
     outside = [row for row in outside if not _standing.lacks_sizes(standing.claim, row)]
     reasons = [text.removeprefix("not run: ") for row in outside for text in row.reasons][:1]
     if standing.one_size:
@@ -84,9 +85,7 @@ def reasons(standing: Standing) -> list[str]:
     for row in standing.failed:
         if new := [reason for reason in row.reasons if reason not in given]:
             given.update(new)
-            has_figure = not (row.blocked or row.refutation or math.isnan(row.measured))
-            text = "; ".join([_figure(row), *new] if has_figure else new)
-            lines.append(_with_conditions(standing, row, text))
+            lines.append(_with_conditions(standing, row, _decisive(row, new)))
     return lines
 
 
@@ -96,7 +95,8 @@ def details(standing: Standing) -> list[str]:
         return other_constants(standing)
     said = _standing.findings_against(standing)
     rows = [row for row in standing.rows if not row.from_model and row.shown not in said]
-    return [*findings(standing, rows), *reasons(standing)]
+    one_size = [ONE_SIZE] * standing.one_size
+    return [*findings(standing, rows), *reasons(standing), *other_constants(standing), *one_size]
 
 
 def findings(standing: Standing, rows: Sequence[Verdict]) -> list[str]:
@@ -110,29 +110,33 @@ def findings(standing: Standing, rows: Sequence[Verdict]) -> list[str]:
             _with_conditions(standing, row, f"it holds: {row.shown or _figure(row)}")
             for row in held
         ),
-        *other_constants(standing),
     ]
 
 
 def other_constants(standing: Standing) -> list[str]:
-    """Where a user's protocol differs from the lecture's, unless a finding says so itself."""
+    """Where a user's protocol has other constants than the lecture's."""
     return [
-        f"not the lecture's constant of {wording.number(row.predicted)}: {_figure(row)}"
+        _with_conditions(
+            standing, row, f"unlike the lecture's protocol: {_decisive(row, row.reasons)}"
+        )
         for row in standing.rows
-        if row.verdict == REFUTED and row not in standing.deciding and row.own and not row.shown
+        if row.own and row.verdict == REFUTED and row not in standing.deciding
     ]
 
 
-def remedy(standing: Standing, *, more_runs: bool = True) -> str:
+def remedy(standing: Standing, *, of_validation: bool = True) -> str:
     """What the user can do about a claim that is refuted or open; "" if the reasons say it all. It
-    asks for `more_runs` only if nothing else stands in the way."""
+    asks for more runs only if nothing else stands in the way. Only a validation's remedy spells
+    the option, because the runs of an experiment may come from a script."""
     if not (failed := standing.failed):
         return ""
     first = failed[0]
     if first.verdict == REFUTED:
         if first.expected == REFUTED:
             return "this was expected; docs/reference/claims.md says why"
-        return first.remedy or "compare the plot with the assumptions in docs/reference/claims.md"
+        if first.remedy or standing.own or not of_validation:
+            return first.remedy
+        return "compare the plot with the assumptions in docs/reference/claims.md"
     for row in failed:
         if row.voided and row.blocked:
             return "runs were voided; if they were late, repeat them on an idle machine"
@@ -140,7 +144,7 @@ def remedy(standing: Standing, *, more_runs: bool = True) -> str:
             return text
     if any(row.blocked or (row.check and row.p_refute <= ALPHA) for row in standing.rows):
         return ""
-    return _more_runs(failed) if more_runs else ""
+    return _more_runs(failed, as_option=of_validation)
 
 
 def document(standing: Standing) -> dict[str, Any]:
@@ -181,14 +185,22 @@ def spelled_sizes(sizes: Sequence[int]) -> str:
     return _spelling.either(f"--set nodes={','.join(map(str, sizes))}", f"nodes={list(sizes)}")
 
 
-def _more_runs(rows: Sequence[Verdict]) -> str:
+def _decisive(row: Verdict, reasons: Sequence[str]) -> str:
+    """The reasons, after the figure if that has decided."""
+    has_figure = not (row.blocked or row.refutation or math.isnan(row.measured))
+    return "; ".join([_figure(row), *reasons] if has_figure else reasons)
+
+
+def _more_runs(rows: Sequence[Verdict], *, as_option: bool) -> str:
     needs: dict[str, int] = {}
     for row in rows:
         for setting, value in row.needs.items():
             needs[setting] = max(value, needs.get(setting, 0))
+    if not as_option:
+        return describe_needs(needs)
     if needs:
         options = (_spelling.either(f"--set {k}={n}", f"{k}={n}") for k, n in needs.items())
-        return f"give {' and '.join(options)}"
+        return f"take more runs: {' '.join(options)}"
     if all(row.from_model for row in rows):
         return "a longer validation draws more samples of the model"
     return ""

@@ -15,6 +15,7 @@ from testbed.analysis.verdicts._standing import Standing
 from testbed.analysis.verdicts.claim import Part
 from testbed.analysis.verdicts.selection import distinguishing_conditions
 from testbed.analysis.verdicts.verdict import (
+    ALPHA,
     BOUND,
     INCONCLUSIVE,
     NOT_RUN,
@@ -205,7 +206,9 @@ def _allowed(margin: Interval | None, place: str) -> str:
 
 def word(row: Verdict) -> str:
     """The verdict in a word. A user's protocol keeps a claim or breaks it; only the lecture's can
-    refute it."""
+    refute it. In its constants and its choice of targets, it may just differ."""
+    if row.own and row.p_refute <= ALPHA and not _registry.standing([row]).deciding and row.runs:
+        return "differs"
     words = {SUPPORTED: "kept", VERIFIED: "kept", REFUTED: "broken"} if row.own else {}
     return (WORDS | words).get(row.verdict, row.verdict)
 
@@ -245,15 +248,16 @@ def judgeable(rows: Sequence[Verdict]) -> list[Verdict]:
 
 def _is_unfit(standing: Standing) -> bool:
     """Whether there are too few runs or sizes for a claim, and what remains is not worth a line:
-    it is no part of the title, refutes nothing, and has no sentence."""
+    it is no part of the title, refutes nothing, and no sentence describes it."""
     parts = standing.claim.parts if standing.claim else {}
     rows = [row for row in standing.rows if not row.check]
     too_few = [row for row in rows if row.blocked or _standing.lacks_sizes(standing.claim, row)]
+    is_described = any(row.shown for row in rows)
     return bool(too_few) and not any(
         row.part in standing.title_parts
         or row.verdict == REFUTED
         or row.assumption
-        or row.shown
+        or is_described
         or (row.part in parts and parts[row.part].summary)
         for row in rows
         if row not in too_few

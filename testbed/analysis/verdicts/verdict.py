@@ -32,10 +32,11 @@ MODELLED = ("simulated", "computed")
 """Kinds of evidence that come from a model. Arithmetic does not."""
 
 _MAX_FACTOR = 20
-"""A part that needs more than so many times its runs is at the edge of its margin. There the
-estimate of the runs says little, so none are asked for."""
+"""An estimate of more than so many times the runs says little: the value is near a bound."""
 _UNKNOWN_FACTOR = 3
 """The advice if the runs that would decide cannot be estimated."""
+_RESERVE = 2
+"""The estimated runs decide only every second time, so the advice is for so many times as many."""
 
 CURVE_LEVEL = 0.95
 """Of the intervals in a `Curve`. They are only drawn, so they are not adjusted for the family."""
@@ -274,7 +275,8 @@ def _verdict(
     finding: Finding, support: estimates.Step, refute: estimates.Step, parts: int = 0
 ) -> Verdict:
     more = 0 if support.rejected or refute.rejected else _more_runs(finding, 1 - 2 * support.alpha)
-    needs = {} if support.rejected or refute.rejected else _needed_length(finding, more)
+    is_decided = refute.rejected or (support.rejected and not finding.doubts)
+    needs = {} if is_decided else _needed_length(finding, more, 1 - 2 * support.alpha)
     word, reasons = _word(finding, support, refute, _advice(finding, more, needs))
     step = refute if word == REFUTED else support
     level = 1 - 2 * step.alpha
@@ -346,11 +348,15 @@ def _more_runs(finding: Finding, level: float) -> int:
     return estimates.extra_runs(finding.runs, high - value if bound > value else value - low, room)
 
 
-def _needed_length(finding: Finding, more: int) -> dict[str, int]:
-    """The value of `repeats` or `rounds` that gives `more` runs, rounded up to two digits."""
-    if finding.blocks or finding.skipped or finding.remedy or _is_at_edge(finding, more):
+def _needed_length(finding: Finding, more: int, level: float) -> dict[str, int]:
+    """The value of `repeats` or `rounds` that is likely to decide, rounded up to two digits."""
+    if finding.blocks or finding.skipped or finding.remedy:
         return {}
-    factor = 1 + more / finding.runs if more else _UNKNOWN_FACTOR
+    factor = _RESERVE * (1 + more / finding.runs) if more else _UNKNOWN_FACTOR
+    if more > _MAX_FACTOR * finding.runs:
+        factor = _factor_for_margin(finding, level)
+    if factor <= 1:
+        return {}
     needs = {}
     for setting, value in finding.length.items():
         step = 10 ** max(0, len(str(math.ceil(factor * value))) - 2)
@@ -358,19 +364,32 @@ def _needed_length(finding: Finding, more: int) -> dict[str, int]:
     return needs
 
 
-def _is_at_edge(finding: Finding, more: int) -> bool:
-    return bool(finding.length) and more > _MAX_FACTOR * finding.runs
+def _factor_for_margin(finding: Finding, level: float) -> float:
+    """How many times the runs make the interval half as wide as the margin. A one-sided margin
+    counts as 10% to each side of its bound. If the interval is narrower already, the true value is
+    at the edge of the margin, and more runs hardly help."""
+    if finding.measured is None or finding.margin is None:
+        return 0.0
+    low, high = finding.measured.interval(level)
+    width = finding.margin.high - finding.margin.low
+    if math.isinf(width):
+        width = 0.2 * min(map(abs, finding.margin))
+    return (2 * (high - low) / width) ** 2 if width else 0.0
 
 
 def _advice(finding: Finding, more: int, needs: Mapping[str, int]) -> str:
     """What more runs would do for an open part; "" if something else stands in the way."""
     if finding.doubts or finding.remedy:
         return ""
-    if _is_at_edge(finding, more):
-        return "it is at the edge of that margin"
-    for setting, value in needs.items():
-        return f"about {value:,} {setting} at each size {'would' if more else 'may'} decide"
+    if finding.length:
+        return describe_needs(needs) or "it is at the edge of that margin"
     return f"some {more:,} more runs would decide" if more else "more repeats narrow the interval"
+
+
+def describe_needs(needs: Mapping[str, int]) -> str:
+    """`Verdict.needs` in words; "" if there are none."""
+    amounts = " and ".join(f"{value:,} {setting}" for setting, value in needs.items())
+    return amounts and f"about {amounts} at each size would decide"
 
 
 def _word(

@@ -508,7 +508,8 @@ def _notes(plan: Plan, ledger: ResumeLog) -> tuple[str, ...]:
         for name, path in ledger.spoilt.items()
     ]
     if more := ledger.whole.keys() - {step.name for step in plan.steps}:
-        notes.append(f"Claims were open at first, so more runs followed: {'; '.join(sorted(more))}")
+        again = ", ".join(sorted({name.partition(",")[0] for name in more}))
+        notes.append(f"Claims were open at first, so more runs followed: {again}")
     if not plan.left_out:
         return tuple(notes)
     judged = (claim_registry.load(name).CLAIM for name in plan.claims)

@@ -138,8 +138,8 @@ def test_the_headline_has_the_growth_that_contradicts_the_title() -> None:
     assert wording.count_up(rows) == "C12 was judged in part: the load grows like N."
 
 
-def open_claim(value: float, length: dict[str, int], **more: object) -> list[Verdict]:
-    measured, margin = Estimate(value, 0.05), Interval(0.9, 1.1)
+def open_claim(value: float, length: dict[str, int], se=0.05, **more: object) -> list[Verdict]:
+    measured, margin = Estimate(value, se), Interval(0.9, 1.1)
     finding = Finding("C11", "form", "", "", SUPPORTED, {"sizes": SIZES}, runs=100, length=length)
     tests = {"p_support": measured.p_within(*margin), "p_refute": measured.p_outside(*margin)}
     return decide([replace(finding, measured=measured, margin=margin, **tests, **more)], {"C11": 1})
@@ -148,15 +148,15 @@ def open_claim(value: float, length: dict[str, int], **more: object) -> list[Ver
 @pytest.mark.parametrize("setting", ["rounds", "repeats"])
 def test_the_remedy_is_the_setting_that_narrows_the_interval_enough(setting: str) -> None:
     rows = open_claim(1.05, {setting: 20})
-    # 1.645 standard errors must fit into 0.05, which takes 1.645^2 = 2.7 times the runs.
-    assert _claim_lines.remedy(standing(rows)) == f"give --set {setting}=55"
+    # 1.645 standard errors fit into 0.05 with 2.7 times the runs, and the advice is twice that.
+    assert _claim_lines.remedy(standing(rows)) == f"take more runs: --set {setting}=110"
     assert "p =" not in _claim_lines.reasons(standing(rows))[0]
 
 
 @pytest.mark.parametrize(
     ("value", "more", "remedy"),
     [
-        (1.099, {}, ""),
+        (1.099, {"se": 0.01}, ""),
         (1.05, {"remedy": "mend the protocol"}, "mend the protocol"),
         (1.05, {"blocks": ("no core",)}, ""),
         (
@@ -170,6 +170,18 @@ def test_runs_are_not_asked_for_if_they_cannot_help(value, more, remedy) -> None
     found = standing(open_claim(value, {"repeats": 20}, **more))
     assert _claim_lines.remedy(found) == remedy
     assert "decide" not in " ".join(_claim_lines.reasons(found))
+
+
+def test_a_wide_interval_near_a_bound_is_not_taken_for_a_value_at_the_edge() -> None:
+    (found,) = open_claim(1.099, {"rounds": 10}, se=0.2)
+    assert found.needs == {"rounds": 440}  # (2 * 0.658 / 0.2)^2 = 43.3 times the rounds
+
+
+def test_a_users_other_constant_is_a_second_statement() -> None:
+    other = {"verdict": REFUTED, "p_refute": 0.0, "reasons": ["6.4 at 256"], "refutation": "x"}
+    rows = [row("C11", "form", **MINE), row("C11", "constant", **other, **MINE)]
+    assert _claim_lines.details(standing(rows)) == ["unlike the lecture's protocol: 6.4 at 256"]
+    assert [*map(wording.word, rows)] == ["kept", "differs"]
 
 
 def test_a_claim_that_is_open_under_one_condition_says_where_it_holds() -> None:
