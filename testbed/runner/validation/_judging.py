@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from functools import partial
 from pathlib import Path
 from typing import Any
@@ -175,7 +175,8 @@ def samples(
     def draw(name: str) -> Sampled:
         if plan.unmodelled:
             because = f"its model does not know the setting {plan.unmodelled}"
-            return claim_registry.load(name).CLAIM.skipped(because=because), []
+            (skipped,) = claim_registry.load(name).CLAIM.skipped(because=because)
+            return [replace(skipped, evidence="simulated")], []
         engines = ModelSampler(seed, times * FACTOR[plan.variant])
         return claim_registry.on_samples(name, engines, plan.stand_in), engines.drawn
 

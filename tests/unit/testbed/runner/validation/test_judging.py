@@ -24,7 +24,7 @@ def test_a_verdict_stands_once_it_has_fallen() -> None:
     assert family.look([few], plan, first) == []
     assert family.rerun == {"core_load"}
     assert family.look([few, more], plan, second) == [
-        "C11 holds: uniform choice loads the core router O(N)"
+        "C11 holds: uniform choice loads the core router O(N) (16 to 256 hosts)"
     ]
     assert not family.rerun
     rows = dict(family.rows)
@@ -34,7 +34,7 @@ def test_a_verdict_stands_once_it_has_fallen() -> None:
 
 def test_the_achieved_loss_stands_beside_the_verdict(monkeypatch) -> None:
     claim = claims.load("C5").CLAIM
-    found = [claim.finding("mean time", p_support=0.0, runs=10, achieved_loss_ratio=0.4986)]
+    found = [claim.finding("same reliability", p_support=0.0, runs=10, achieved_loss_ratio=0.4986)]
     monkeypatch.setattr(_judging, "_on_runs", lambda *_: found)
     family = Family(claim.family, ["C5"], sampled={"C5": ([], [])})
     (said,) = family.look([], _plans.make(["C5"], "quick", (), {}), 0.04)

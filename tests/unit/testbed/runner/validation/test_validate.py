@@ -184,7 +184,7 @@ def test_what_chance_left_open_runs_a_second_time(tmp_path: Path, ran: list[str]
         run_directory.load(path).runs["seed"] for path in tmp_path.glob("core_load/2*")
     )
     assert not {*first} & {*second}
-    assert "core_load, look 2" in outcome.notes[0]
+    assert outcome.notes[0].endswith("more runs followed: core_load")
 
 
 @pytest.mark.long
@@ -203,7 +203,7 @@ def test_simulations_get_a_second_look_too(tmp_path: Path) -> None:
         run_directory.load(path).runs["seed"] for path in tmp_path.glob("core_load/2*")
     )
     assert not {*first} & {*second}
-    assert "core_load, look 2, simulated" in outcome.notes[0]
+    assert outcome.notes[0].endswith("more runs followed: core_load")
 
 
 @pytest.mark.long
