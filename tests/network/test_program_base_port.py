@@ -127,8 +127,9 @@ def test_a_flood_has_the_same_figures_by_ports_as_by_addresses(tmp_path: Path, w
         "kind = 'partition'\nsets = [[3]]",
         "kind = 'loss'\nnodes = [3]\nloss_ratio = 1.0",
         "kind = 'kill'\nnodes = [3]",
+        "kind = 'link_down'\nnodes = [3]",
     ],
-    ids=["partition", "loss", "kill"],
+    ids=["partition", "loss", "kill", "link_down"],
 )
 def test_a_fault_cuts_a_node_off_and_the_packets_balance(tmp_path: Path, fault: str) -> None:
     text = f"{EXPERIMENT}[[faults]]\n{fault}\nsource = 'excluded'\nat_s = 0"
@@ -152,9 +153,10 @@ def test_a_script_keeps_its_hosts_as_they_were(tmp_path: Path) -> None:
         assert net["h1"].cmd(state) == before
 
 
+@pytest.mark.filterwarnings("error:.*nothing has spread")
 def test_the_lines_of_the_diagnosis_make_the_program_work(tmp_path: Path) -> None:
     words = "127.0.0.1:800{number}", "127.0.0.1:800{peer_number}"
-    file = describe(tmp_path / "mine.toml", "udp", *words, "ports = [8000]\npatterns.ready = 'up'")
+    file = describe(tmp_path / "mine.toml", "tcp", *words, "ports = [8000]\npatterns.ready = 'up'")
     with pytest.raises(errors.TestbedError, match=r"8000 is open on 127\.0\.0\.1 only") as raised:
         play(tmp_path, file)
     proposed = textwrap.dedent(str(raised.value).partition("\n\n")[2])

@@ -241,8 +241,10 @@ def test_a_program_that_stays_silent_on_loopback_fails_at_the_end(tmp_path: Path
 
 @pytest.mark.parametrize(("late_s", "more"), [(4, ""), (10, JOINED)], ids=["ready", "joining"])
 def test_a_program_may_open_its_port_on_loopback_long_before(tmp_path, late_s, more) -> None:
-    """Its port for clients is open at once, and that for its peers only later."""
-    clients = 'clients = socket.create_server(("127.0.0.1", 7000))'
+    """Its port for clients is open at once, and that for its peers only later. It greets its peers
+    before that."""
+    greet = f"[socket.socket(type=socket.SOCK_DGRAM).sendto(b'', {PEER}) for peer in sys.argv[1:]]"
+    clients = f'clients = socket.create_server(("127.0.0.1", 7000)); {greet}'
     # All hosts have bound their port before the source reads its command.
     wait = f"select.select([], [], [], {late_s}); {BIND}; select.select([], [], [], 1)"
     hello = "[print('hello', peer) for peer in sys.argv[1:]]"

@@ -125,7 +125,7 @@ class Evidence:
         for sender, packet in self._strays.values():
             has_id = bool(id) and id.encode() in packet.data
             if (has_id and not self._carriers) or not self.receivers:
-                causes += self._of_stray(sender, packet, has_id)
+                causes += self._of_stray(sender, packet, has_id, is_awaited=bool(id))
         if not self.receivers and self._ports is None:
             is_proven = any(cause.certainty is Certainty.CERTAIN for cause in causes)
             causes = [*self._of_sockets(is_proven), *causes]
@@ -142,6 +142,7 @@ class Evidence:
             text = f"port {port} is open on {address} only, where no other host reaches it; {BIND}"
             certainty = Certainty.LIKELY
             if all(_is_loopback(address) for address, _ in sockets):
+                is_proven = is_proven or self._seeks_peers_on_loopback(base_port)
                 certainty = Certainty.CERTAIN if is_proven else Certainty.UNLESS_LATE
             yield self._offer_base_port(text, self._if_isolated(certainty), port)
         elif base_port is not None and not all(node.up for node in self._nodes):
@@ -161,6 +162,15 @@ class Evidence:
         )
         return min(fitting, default=None)
 
+    def _seeks_peers_on_loopback(self, base_port: int | None) -> bool:
+        """Whether a host has sent to another node's port on its own loopback device."""
+        return base_port is not None and any(
+            _is_loopback(packet.address)
+            and packet.port - base_port in range(len(self._nodes))
+            and packet.port - base_port != sender.number
+            for sender, packet in self._strays.values()
+        )
+
     def _offer_base_port(self, text: str, certainty: Certainty, port: int) -> Cause:
         """Returns a cause with a second remedy. `port` is the base if the sockets show none."""
         base_port = self._find_base_port() or port
@@ -171,7 +181,11 @@ class Evidence:
         )
         return Cause(f"{text}; {remedy}", certainty, f":\n{lines}")
 
-    def _of_stray(self, sender: HostProgram, packet: Packet, has_id: bool) -> Iterator[Cause]:
+    def _of_stray(
+        self, sender: HostProgram, packet: Packet, has_id: bool, *, is_awaited: bool
+    ) -> Iterator[Cause]:
+        """Yields the cause for a packet that no other host took. `is_awaited` says whether a source
+        has got the command to multicast, and `has_id` whether the packet has that multicast."""
         sends = f"{sender.name} sends {packet.protocol.upper()} to {packet.address}:{packet.port}"
         target = self._host_at(packet.address, packet.port)
         certain = self._if_isolated(Certainty.CERTAIN)
@@ -197,19 +211,32 @@ class Evidence:
             elif not _listens(sender, packet):
                 text = f"{sends}, but nobody listens; broadcasts need that port open on 0.0.0.0"
                 yield Cause(text, certain if has_id else Certainty.LIKELY)
-        elif target.up and not packet.is_returned and not _listens(target, packet):
-            same = [each for each, port in target.sockets(packet.protocol) if port == packet.port]
-            if same:
-                remedy = BIND_LOOPBACK if self._ports else BIND
-                why = f"port {packet.port} is open on {same[0]} only; {remedy}"
-                if not all(node.ready for node in self._nodes):
-                    certain = self._if_isolated(Certainty.UNLESS_LATE)
-            else:
-                why = f"nobody listens there: {target.name} has {target.open_ports_text()}; "
-                why += LISTEN if self._ports else "make it send to the port on which it listens"
-            if not (has_id or packet.port in self._program_ports):  # it may be a mere probe
+        elif target.up and not packet.is_returned:
+            # This comes first, because the port may open between two readings of the sockets.
+            if self._may_be_starting(target, is_awaited):
+                certain = self._if_isolated(Certainty.UNLESS_LATE)
+            elif not (has_id or packet.port in self._program_ports):  # it may be a mere probe
                 certain = self._if_isolated(Certainty.UNLESS_SLOW)
-            yield Cause(f"{sends}, but {why}", certain)
+            if not _listens(target, packet):
+                yield Cause(f"{sends}, but {self._explain_closed_port(target, packet)}", certain)
+
+    def _explain_closed_port(self, target: HostProgram, packet: Packet) -> str:
+        """Says why no socket of a host takes a packet, and what to do."""
+        same = [each for each, port in target.sockets(packet.protocol) if port == packet.port]
+        if same:
+            remedy = BIND_LOOPBACK if self._ports else BIND
+            return f"port {packet.port} is open on {same[0]} only; {remedy}"
+        remedy = LISTEN if self._ports else "make it send to the port on which it listens"
+        return f"nobody listens there: {target.name} has {target.open_ports_text()}; {remedy}"
+
+    def _may_be_starting(self, node: HostProgram, is_awaited: bool) -> bool:
+        """Whether a program that listens only on loopback may open its port for peers later. It has
+        started once all nodes are ready, and a source has taken the command to multicast."""
+        addresses = {address for address, _ in node.sockets()}
+        if self._ports or not addresses or not all(map(_is_loopback, addresses)):
+            return False
+        is_waiting = any(not each.ready or each.has_unread_order for each in self._nodes)
+        return is_waiting or not is_awaited
 
     def _of_sending_to_itself(
         self, sends: str, sender: HostProgram, packet: Packet, certainty: Certainty
