@@ -293,3 +293,10 @@ def test_total_loss_and_slowness_are_results(tmp_path: Path) -> None:
     assert metrics.per_run(tables)["residue"].tolist() == [0.75]
     slow = flood(tmp_path, {PRINT: f"{PRINT}; select.select([], [], [], 3.5)"})
     assert reached_live(slow) == 4
+
+
+def test_a_program_that_echoes_letter_by_letter_gets_a_warning(tmp_path: Path) -> None:
+    echo = 'for letter in id: print(letter, end=""); __import__("time").sleep(0.002)'
+    program = flood(tmp_path, {PRINT: f"exec({echo!r}); print(); {PRINT}"})
+    with pytest.warns(Notice, match="echoes its commands letter by letter"):
+        play(tmp_path, program, repeats=2)

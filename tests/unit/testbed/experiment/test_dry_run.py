@@ -1,0 +1,38 @@
+"""A dry run tells protocols that stop from those that send for ever."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+import pytest
+
+from testbed import experiment
+from testbed.experiment._protocol_traits import runs_until_quiet
+
+BASICS = (Path(__file__).parents[3] / "data/user_files/basics.py").read_text()
+TO_ONE = "[Send(self.rng.choice(self.others), replace(message, hop=message.next_hop))]"
+PROMISE = "\n    stops_by_itself = classmethod(lambda cls, options: True)"
+
+
+@pytest.mark.parametrize(
+    ("forward", "stops"),
+    [
+        ("[Send(node, message) for node in self.others if is_new]", True),
+        (f"{TO_ONE} * (message.hop < 2000)", True),
+        (f"{TO_ONE} * (self.rng.random() < 0.99)", True),
+        (TO_ONE, False),
+        (f"print('sent') or {TO_ONE}", False),
+        (TO_ONE + PROMISE, True),
+        ("1 / 0", True),  # the real run reports it
+    ],
+    ids=["flood", "hop limit", "coin", "walk", "walk that prints", "promise", "error"],
+)
+def test_a_run_waits_only_for_a_protocol_that_stops(
+    forward: str, stops: bool, tmp_path: Path, capfd: pytest.CaptureFixture[str]
+) -> None:
+    source = BASICS.replace("import dataclass", "import dataclass, replace")
+    (tmp_path / "mine.py").write_text(source.replace("return []", f"return {forward}"))
+    settings = [f"protocol={tmp_path / 'mine.py'}", "nodes=8"]
+    (cell,) = experiment.load("latency", settings=settings).cells
+    assert runs_until_quiet(cell) == stops
+    assert capfd.readouterr().out == ""
