@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import os
 import signal
+import sys
 from dataclasses import dataclass, field
 from functools import cache
 from heapq import heappop, heappush
@@ -75,6 +76,7 @@ def _try_in_child(setup: _Setup) -> bool:
             nowhere = os.open(os.devnull, os.O_RDWR)
             for descriptor in (0, 1, 2):
                 os.dup2(nowhere, descriptor)
+            sys.stdout = sys.stderr = os.fdopen(nowhere, "w")  # a notebook has streams of its own
             signal.set_wakeup_fd(-1)
             # The second timer ends a protocol that sleeps.
             for number in (signal.SIGVTALRM, signal.SIGALRM, signal.SIGINT, signal.SIGTERM):
