@@ -99,17 +99,22 @@ def text(kind: int, value: str) -> bytes:
 
 
 def attributes(data: bytes) -> dict[int, bytes]:
-    """Splits attributes that follow one another. Flags in their kind (nested, byte order) are
-    dropped."""
-    by_type: dict[int, bytes] = {}
-    offset = 0
-    while offset + 4 <= len(data):
+    """The attributes of `split_attributes` by their kind."""
+    return dict(split_attributes(data))
+
+
+def split_attributes(data: bytes, offset: int = 0) -> list[tuple[int, bytes]]:
+    """Returns the kind and the payload of each attribute from `offset` on. Flags in the kind
+    (nested, byte order) are dropped."""
+    pairs = []
+    end = len(data)
+    while offset + 4 <= end:
         length, kind = _ATTRIBUTE.unpack_from(data, offset)
         if length < 4:
             break
-        by_type[kind & 0x3FFF] = data[offset + 4 : offset + length]
+        pairs.append((kind & 0x3FFF, data[offset + 4 : offset + length]))
         offset += (length + 3) & ~3
-    return by_type
+    return pairs
 
 
 class NetlinkSocket:

@@ -11,14 +11,13 @@ owner of the queue has sent.
 from __future__ import annotations
 
 import errno
-import os
 import socket
 import struct
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from typing import NamedTuple, TypeAlias
 
-from testbed.emulator.kernel.netlink import attribute, text
+from testbed.emulator.kernel.netlink import attribute, attributes, split_attributes, text
 from testbed.errors import TestbedError
 
 NETFILTER = 12  # NETLINK_NETFILTER
@@ -32,14 +31,45 @@ MARK = 0x7E57ED
 SOURCE = bytes.fromhex("0a7e57ed0000")
 """The source address (hardware) of copies that it sends into the namespace."""
 
-_TABLES, _QUEUE = 10, 3
-_BATCH_BEGIN, _BATCH_END = 0x10, 0x11
-_NEWTABLE, _DELTABLE, _NEWCHAIN, _NEWRULE, _GETRULE = 0, 2, 3, 6, 7
-_REQUEST, _ACK, _EXCLUSIVE, _DUMP, _CREATE, _APPEND = 0x1, 0x4, 0x200, 0x300, 0x400, 0x800
-_PACKET, _VERDICT, _CONFIG = 0, 1, 2
-_BIND, _COPY_PACKET = 1, 2
-_DROP, _ACCEPT = 0, 1
-_ERROR, _DONE = 2, 3
+# The kernel's constants keep the names that they have in its headers.
+# linux/netlink.h
+_NLMSG_ERROR, _NLMSG_DONE = 2, 3
+_NLM_F_REQUEST, _NLM_F_ACK, _NLM_F_DUMP = 0x1, 0x4, 0x300
+_NLM_F_EXCL, _NLM_F_CREATE, _NLM_F_APPEND = 0x200, 0x400, 0x800
+_NLA_F_NESTED = 0x8000
+# linux/netfilter.h, linux/netfilter/nfnetlink.h
+_NF_DROP, _NF_ACCEPT = 0, 1
+_NFNL_SUBSYS_QUEUE, _NFNL_SUBSYS_NFTABLES = 3, 10
+_NFNL_MSG_BATCH_BEGIN, _NFNL_MSG_BATCH_END = 0x10, 0x11
+# linux/netfilter/nf_tables.h, nf_tables_compat.h
+_NFT_MSG_NEWTABLE, _NFT_MSG_DELTABLE, _NFT_MSG_NEWCHAIN = 0, 2, 3
+_NFT_MSG_NEWRULE, _NFT_MSG_GETRULE = 6, 7
+_NFTA_TABLE_NAME = 1
+_NFTA_CHAIN_TABLE, _NFTA_CHAIN_NAME, _NFTA_CHAIN_HOOK = 1, 3, 4
+_NFTA_CHAIN_POLICY, _NFTA_CHAIN_TYPE = 5, 7
+_NFTA_HOOK_HOOKNUM, _NFTA_HOOK_PRIORITY = 1, 2
+_NFTA_RULE_TABLE, _NFTA_RULE_CHAIN, _NFTA_RULE_EXPRESSIONS = 1, 2, 4
+_NFTA_LIST_ELEM = 1
+_NFTA_EXPR_NAME, _NFTA_EXPR_DATA = 1, 2
+_NFT_REG_1 = 1
+_NFTA_META_DREG, _NFTA_META_KEY = 1, 2
+_NFT_META_MARK, _NFT_META_IIFNAME, _NFT_META_OIFNAME = 3, 6, 7
+_NFTA_PAYLOAD_DREG, _NFTA_PAYLOAD_BASE, _NFTA_PAYLOAD_OFFSET, _NFTA_PAYLOAD_LEN = 1, 2, 3, 4
+_NFT_PAYLOAD_LL_HEADER = 0
+_NFTA_CMP_SREG, _NFTA_CMP_OP, _NFTA_CMP_DATA = 1, 2, 3
+_NFT_CMP_EQ, _NFT_CMP_NEQ = 0, 1
+_NFTA_DATA_VALUE = 1
+_NFTA_QUEUE_NUM, _NFTA_QUEUE_TOTAL = 1, 2
+_NFTA_TARGET_NAME, _NFTA_TARGET_REV, _NFTA_TARGET_INFO = 1, 2, 3
+# linux/netfilter/nfnetlink_queue.h
+_NFQNL_MSG_PACKET, _NFQNL_MSG_VERDICT, _NFQNL_MSG_CONFIG = 0, 1, 2
+_NFQA_PACKET_HDR, _NFQA_VERDICT_HDR, _NFQA_MARK, _NFQA_TIMESTAMP = 1, 2, 3, 4
+_NFQA_IFINDEX_INDEV, _NFQA_IFINDEX_OUTDEV, _NFQA_PAYLOAD = 5, 6, 10
+_NFQA_CFG_CMD, _NFQA_CFG_PARAMS, _NFQA_CFG_QUEUE_MAXLEN = 1, 2, 3
+_NFQNL_CFG_CMD_BIND = 1
+_NFQNL_COPY_PACKET = 2
+# linux/if.h, linux/if_ether.h
+_IFNAMSIZ, _ETH_ALEN = 16, 6
 
 _BUFFER_BYTES = 64 << 20
 """Bytes of the buffer of a queue's socket, if the kernel grants them. By default some 250 packets
@@ -48,12 +78,22 @@ packets."""
 _SO_RCVBUFFORCE = 33  # Linux's asm-generic/socket.h; only root of the machine may use it
 _SO_TIMESTAMPNS = 35
 
-_HEADER = struct.Struct("=IHHII")
-_GENERIC = struct.Struct(">BBH")  # family, version, number
-_STAMP = struct.Struct(">QQ")  # nfqnl_msg_packet_timestamp
-_STAMP_HEADER = struct.pack("=HH", 4 + _STAMP.size, 4)
+_HEADER = struct.Struct("=IHHII")  # nlmsghdr: length, kind, flags, sequence, port
+_GENERIC = struct.Struct(">BBH")  # nfgenmsg: family, version, number of the queue or subsystem
+_PACKET_HEADER = struct.Struct(">4sHB")  # nfqnl_msg_packet_hdr: id, protocol, hook
+_STAMP = struct.Struct(">QQ")  # nfqnl_msg_packet_timestamp: seconds, microseconds
+_STAMP_HEADER = attribute(_NFQA_TIMESTAMP, bytes(_STAMP.size))[: -_STAMP.size]
+
+_ATTRIBUTES_AT = _HEADER.size + _GENERIC.size
+_KIND = slice(4, 6)
+_PACKET_KIND = struct.pack("=H", _NFNL_SUBSYS_QUEUE << 8 | _NFQNL_MSG_PACKET)
+_PACKET_ID = slice(_ATTRIBUTES_AT + 4, _ATTRIBUTES_AT + 8)
+"""nfqnl_build_packet_message puts the id into the first attribute, and the packet into the last."""
+
 _CHAINS = {PREROUTING: "come", FORWARD: "cross", POSTROUTING: "go"}
 
+_QUEUE_TABLE = "/proc/thread-self/net/netfilter/nfnetlink_queue"
+_NUMBER, _PORT, _DROPPED_FULL, _DROPPED_UNREAD = 0, 1, 5, 6  # its columns
 
 _only_iptables: list[bool] = []
 """Whether this kernel lacks the queue of nftables. This is found out once for all namespaces."""
@@ -92,50 +132,127 @@ class Packet(NamedTuple):
     if no program on the machine asks for times of receipt (SO_TIMESTAMP)."""
 
 
-def _nested(kind: int, *parts: bytes) -> bytes:
-    return attribute(kind | 0x8000, b"".join(parts))
+def _pack_nested(kind: int, *parts: bytes) -> bytes:
+    return attribute(kind | _NLA_F_NESTED, b"".join(parts))
 
 
-def _wide(kind: int, value: int) -> bytes:
+def _pack_u32(kind: int, value: int) -> bytes:
+    """Netfilter's numbers are big-endian, unlike those of `netlink.number`."""
     return attribute(kind, struct.pack(">I", value))
 
 
-def _message(kind: int, flags: int, sequence: int, family: int, number: int, body: bytes) -> bytes:
+def _pack_message(
+    kind: int, flags: int, sequence: int, family: int, number: int, body: bytes
+) -> bytes:
     body = _GENERIC.pack(family, 0, number) + body
-    return _HEADER.pack(_HEADER.size + len(body), kind, _REQUEST | flags, sequence, 0) + body
+    return _HEADER.pack(_HEADER.size + len(body), kind, _NLM_F_REQUEST | flags, sequence, 0) + body
 
 
-def _expression(name: str, *parts: bytes) -> bytes:
-    return _nested(1, text(1, name), _nested(2, *parts))
+def _pack_table_message(kind: int, flags: int, sequence: int, body: bytes) -> bytes:
+    kind |= _NFNL_SUBSYS_NFTABLES << 8
+    return _pack_message(kind, flags, sequence, socket.AF_INET, 0, body)
 
 
-def _compare(different: bool, value: bytes) -> bytes:
-    return _expression(
-        "cmp", _wide(1, 1), _wide(2, int(different)), _nested(3, attribute(1, value))
+def _pack_queue_message(kind: int, flags: int, sequence: int, queue: int, body: bytes) -> bytes:
+    kind |= _NFNL_SUBSYS_QUEUE << 8
+    return _pack_message(kind, flags, sequence, socket.AF_UNSPEC, queue, body)
+
+
+def _read_errno(data: bytes, offset: int = 0) -> int:
+    """Reads the body of an NLMSG_ERROR, which has 0 in an acknowledgement."""
+    return -int(struct.unpack_from("=i", data, offset)[0])
+
+
+def _pack_expression(name: str, *parts: bytes) -> bytes:
+    data = _pack_nested(_NFTA_EXPR_DATA, *parts)
+    return _pack_nested(_NFTA_LIST_ELEM, text(_NFTA_EXPR_NAME, name), data)
+
+
+def _load_meta(key: int) -> bytes:
+    """An expression that puts a property of the packet into the register."""
+    register = _pack_u32(_NFTA_META_DREG, _NFT_REG_1)
+    return _pack_expression("meta", register, _pack_u32(_NFTA_META_KEY, key))
+
+
+def _load_ethernet_source() -> bytes:
+    return _pack_expression(
+        "payload",
+        _pack_u32(_NFTA_PAYLOAD_DREG, _NFT_REG_1),
+        _pack_u32(_NFTA_PAYLOAD_BASE, _NFT_PAYLOAD_LL_HEADER),
+        _pack_u32(_NFTA_PAYLOAD_OFFSET, _ETH_ALEN),  # after the destination
+        _pack_u32(_NFTA_PAYLOAD_LEN, _ETH_ALEN),
     )
 
 
-def _expressions(rule: Queued, number: int, queues: int, native: bool) -> bytes:
-    """The conditions of a rule: packets on the device go to the queue, except our own copies."""
-    outward = rule.hook != PREROUTING
-    if outward:
-        copies = _expression("meta", _wide(1, 1), _wide(2, 3))  # the mark
-        copies += _compare(True, struct.pack("=I", MARK))
-    else:
-        copies = _expression("payload", _wide(1, 1), _wide(2, 0), _wide(3, 6), _wide(4, 6))
-        copies += _compare(True, SOURCE)
-    device = _expression("meta", _wide(1, 1), _wide(2, 7 if outward else 6))
-    device += _compare(False, rule.device.encode().ljust(16, b"\0"))
+def _compare(operator: int, value: bytes) -> bytes:
+    """An expression that ends the rule unless the register compares so with the value."""
+    return _pack_expression(
+        "cmp",
+        _pack_u32(_NFTA_CMP_SREG, _NFT_REG_1),
+        _pack_u32(_NFTA_CMP_OP, operator),
+        _pack_nested(_NFTA_CMP_DATA, attribute(_NFTA_DATA_VALUE, value)),
+    )
+
+
+def _send_to_queue(number: int, queues: int, native: bool) -> bytes:
+    """The expression `queue` of nftables if `native`, and else the target NFQUEUE of iptables."""
     if native:
-        queue = _expression(
+        return _pack_expression(
             "queue",
-            attribute(1, struct.pack(">H", number)),
-            attribute(2, struct.pack(">H", queues)),
+            attribute(_NFTA_QUEUE_NUM, struct.pack(">H", number)),
+            attribute(_NFTA_QUEUE_TOTAL, struct.pack(">H", queues)),
         )
+    revision, info = 3, struct.pack("=HHHxx", number, queues, 0)  # xt_NFQ_info_v3: no bypass
+    return _pack_expression(
+        "target",
+        text(_NFTA_TARGET_NAME, "NFQUEUE"),
+        _pack_u32(_NFTA_TARGET_REV, revision),
+        attribute(_NFTA_TARGET_INFO, info),
+    )
+
+
+def _pack_chain(hook: int) -> bytes:
+    position = _pack_u32(_NFTA_HOOK_HOOKNUM, hook), _pack_u32(_NFTA_HOOK_PRIORITY, PRIORITY)
+    return (
+        text(_NFTA_CHAIN_TABLE, TABLE)
+        + text(_NFTA_CHAIN_NAME, _CHAINS[hook])
+        + _pack_nested(_NFTA_CHAIN_HOOK, *position)
+        + _pack_u32(_NFTA_CHAIN_POLICY, _NF_ACCEPT)
+        + text(_NFTA_CHAIN_TYPE, "filter")
+    )
+
+
+def _pack_rule(rule: Queued, action: bytes) -> bytes:
+    """A rule that applies the action to the packets on a device, except to our own copies."""
+    if rule.hook == PREROUTING:
+        device = _load_meta(_NFT_META_IIFNAME)
+        is_no_copy = _load_ethernet_source() + _compare(_NFT_CMP_NEQ, SOURCE)
     else:
-        info = struct.pack("=HHHxx", number, queues, 0)  # struct xt_NFQ_info_v3: no bypass
-        queue = _expression("target", text(1, "NFQUEUE"), _wide(2, 3), attribute(3, info))
-    return device + copies + queue
+        device = _load_meta(_NFT_META_OIFNAME)
+        is_no_copy = _load_meta(_NFT_META_MARK) + _compare(_NFT_CMP_NEQ, struct.pack("=I", MARK))
+    is_on_device = device + _compare(_NFT_CMP_EQ, rule.device.encode().ljust(_IFNAMSIZ, b"\0"))
+    return (
+        text(_NFTA_RULE_TABLE, TABLE)
+        + text(_NFTA_RULE_CHAIN, _CHAINS[rule.hook])
+        + _pack_nested(_NFTA_RULE_EXPRESSIONS, is_on_device, is_no_copy, action)
+    )
+
+
+def _parse_rule(body: bytes) -> Queued | None:
+    """The reverse of `_pack_rule`; None for a rule that does not end in a queue."""
+    rule = attributes(body[_GENERIC.size :])
+    hooks = {name: hook for hook, name in _CHAINS.items()}
+    chain = _decode(rule[_NFTA_RULE_CHAIN])
+    expressions = [attributes(data) for _, data in split_attributes(rule[_NFTA_RULE_EXPRESSIONS])]
+    names = [_decode(expression[_NFTA_EXPR_NAME]) for expression in expressions]
+    if names[-1:] not in (["queue"], ["target"]) or chain not in hooks:
+        return None
+    comparison = attributes(expressions[names.index("cmp")][_NFTA_EXPR_DATA])
+    return Queued(hooks[chain], _decode(attributes(comparison[_NFTA_CMP_DATA])[_NFTA_DATA_VALUE]))
+
+
+def _decode(string: bytes) -> str:
+    return string.rstrip(b"\0").decode()
 
 
 class Rules:
@@ -156,52 +273,47 @@ class Rules:
         """
         if not _only_iptables:
             try:
-                self._make(rules, number, queues, native=True)
+                self._create(rules, _send_to_queue(number, queues, native=True))
                 return
             except QueueingError as error:
                 if error.errno != errno.ENOENT:
                     raise
             _only_iptables.append(True)
-        self._make(rules, number, queues, native=False)
+        self._create(rules, _send_to_queue(number, queues, native=False))
 
-    def _make(self, rules: Sequence[Queued], number: int, queues: int, native: bool) -> None:
-        table = text(1, TABLE)
-        steps = [(_NEWTABLE, _CREATE | _EXCLUSIVE, table)]
+    def _create(self, rules: Sequence[Queued], action: bytes) -> None:
+        requests = [(_NFT_MSG_NEWTABLE, _NLM_F_CREATE | _NLM_F_EXCL, text(_NFTA_TABLE_NAME, TABLE))]
         for hook in sorted({rule.hook for rule in rules}):
-            name = _CHAINS[hook]
-            place = _nested(4, _wide(1, hook), _wide(2, PRIORITY))
-            chain = text(1, TABLE) + text(3, name) + place + _wide(5, 1) + text(7, "filter")
-            steps.append((_NEWCHAIN, _CREATE, chain))
+            requests.append((_NFT_MSG_NEWCHAIN, _NLM_F_CREATE, _pack_chain(hook)))
         for rule in rules:
-            body = text(1, TABLE) + text(2, _CHAINS[rule.hook])
-            body += _nested(4, _expressions(rule, number, queues, native))
-            steps.append((_NEWRULE, _CREATE | _APPEND, body))
-        self._change(steps, "make the rules of a queue")
+            body = _pack_rule(rule, action)
+            requests.append((_NFT_MSG_NEWRULE, _NLM_F_CREATE | _NLM_F_APPEND, body))
+        self._send_batch(requests, "make the rules of a queue")
 
     def remove(self) -> None:
         """Removes all rules. Raises QueueingError, also if there are none (ENOENT)."""
-        self._change([(_DELTABLE, 0, text(1, TABLE))], "remove the rules of a queue")
+        request = _NFT_MSG_DELTABLE, 0, text(_NFTA_TABLE_NAME, TABLE)
+        self._send_batch([request], "remove the rules of a queue")
 
-    def _change(self, steps: Sequence[tuple[int, int, bytes]], what: str) -> None:
-        parts = [_message(_BATCH_BEGIN, 0, 0, 0, _TABLES, b"")]
-        for sequence, (kind, flags, body) in enumerate(steps, 1):
-            last = _ACK if sequence == len(steps) else 0
-            parts.append(
-                _message(_TABLES << 8 | kind, flags | last, sequence, socket.AF_INET, 0, body)
-            )
-        parts.append(_message(_BATCH_END, 0, len(steps) + 1, 0, _TABLES, b""))
+    def _send_batch(self, requests: Sequence[tuple[int, int, bytes]], what: str) -> None:
+        """Sends requests (kind, flags, body) as one transaction, and waits for its end."""
+        last = len(requests)
+        parts = [_pack_message(_NFNL_MSG_BATCH_BEGIN, 0, 0, 0, _NFNL_SUBSYS_NFTABLES, b"")]
+        for sequence, (kind, flags, body) in enumerate(requests, 1):
+            ack = _NLM_F_ACK if sequence == last else 0
+            parts.append(_pack_table_message(kind, flags | ack, sequence, body))
+        parts.append(_pack_message(_NFNL_MSG_BATCH_END, 0, last + 1, 0, _NFNL_SUBSYS_NFTABLES, b""))
         self._socket.send(b"".join(parts))
         while True:
             for kind, sequence, body in self._receive():
-                if kind == _ERROR:
-                    code = -struct.unpack_from("=i", body)[0]
-                    if code:
-                        self._discard()
+                if kind == _NLMSG_ERROR:
+                    if code := _read_errno(body):
+                        self._discard_answers()
                         raise QueueingError(what, code)
-                    if sequence == len(steps):
+                    if sequence == last:
                         return
 
-    def _discard(self) -> None:
+    def _discard_answers(self) -> None:
         """Discards the kernel's other answers to a batch that it refused."""
         self._socket.setblocking(False)
         try:
@@ -213,45 +325,26 @@ class Rules:
 
     def listed(self) -> set[Queued]:
         """The present rules that end in a queue."""
-        body = text(1, TABLE)
-        self._socket.send(_message(_TABLES << 8 | _GETRULE, _DUMP, 1, socket.AF_INET, 0, body))
-        queued: set[Queued] = set()
-        hooks = {name: hook for hook, name in _CHAINS.items()}
+        table = text(_NFTA_RULE_TABLE, TABLE)
+        self._socket.send(_pack_table_message(_NFT_MSG_GETRULE, _NLM_F_DUMP, 1, table))
+        rules: set[Queued] = set()
         while True:
-            for kind, _, answer in self._receive():
-                if kind == _DONE:
-                    return queued
-                if kind == _ERROR:
-                    raise QueueingError(
-                        "list the rules of a queue", -struct.unpack_from("=i", answer)[0]
-                    )
-                attributes = dict(_attributes(answer[_GENERIC.size :]))
-                chain = attributes[2].rstrip(b"\0").decode()
-                names, devices = [], []
-                for _, expression in _attributes(attributes[4]):
-                    parts = dict(_attributes(expression))
-                    names.append(parts[1].rstrip(b"\0").decode())
-                    if names[-1] == "cmp":
-                        value = dict(_attributes(dict(_attributes(parts[2]))[3]))[1]
-                        devices.append(value.rstrip(b"\0"))
-                if names[-1:] in (["queue"], ["target"]) and chain in hooks:
-                    queued.add(Queued(hooks[chain], devices[0].decode()))
+            for kind, _, body in self._receive():
+                if kind == _NLMSG_DONE:
+                    return rules
+                if kind == _NLMSG_ERROR:
+                    raise QueueingError("list the rules of a queue", _read_errno(body))
+                if rule := _parse_rule(body):
+                    rules.add(rule)
 
     def _receive(self) -> Iterator[tuple[int, int, bytes]]:
+        """Yields the kind, the sequence number and the body of each message of one datagram."""
         data = self._socket.recv(1 << 17)
         offset = 0
         while offset + _HEADER.size <= len(data):
             length, kind, _, sequence, _ = _HEADER.unpack_from(data, offset)
             yield kind, sequence, data[offset + _HEADER.size : offset + length]
             offset += (length + 3) & ~3
-
-
-def _attributes(data: bytes) -> Iterator[tuple[int, bytes]]:
-    offset = 0
-    while offset + 4 <= len(data):
-        length, kind = struct.unpack_from("=HH", data, offset)
-        yield kind & 0x3FFF, data[offset + 4 : offset + length]
-        offset += (length + 3) & ~3
 
 
 def open_queue(number: int, most: int, copied: int) -> socket.socket:
@@ -264,9 +357,10 @@ def open_queue(number: int, most: int, copied: int) -> socket.socket:
     queue = socket.socket(socket.AF_NETLINK, socket.SOCK_RAW, NETFILTER)
     try:
         enlarge(queue)
-        configure(queue, number, struct.pack(">BxH", _BIND, socket.AF_INET), 1)
-        configure(queue, number, struct.pack(">IB", copied, _COPY_PACKET), 2)
-        configure(queue, number, struct.pack(">I", most), 3)
+        bind = struct.pack(">BxH", _NFQNL_CFG_CMD_BIND, socket.AF_INET)
+        configure(queue, number, bind, _NFQA_CFG_CMD)
+        configure(queue, number, struct.pack(">IB", copied, _NFQNL_COPY_PACKET), _NFQA_CFG_PARAMS)
+        configure(queue, number, struct.pack(">I", most), _NFQA_CFG_QUEUE_MAXLEN)
     except BaseException:
         queue.close()
         raise
@@ -281,39 +375,28 @@ def enlarge(reader: socket.socket) -> None:
 
 
 def configure(queue: socket.socket, number: int, value: bytes, kind: int) -> None:
+    """Sets one attribute NFQA_CFG_* of a queue. Raises QueueingError."""
     body = attribute(kind, value)
-    queue.send(_message(_QUEUE << 8 | _CONFIG, _ACK, 1, socket.AF_UNSPEC, number, body))
+    queue.send(_pack_queue_message(_NFQNL_MSG_CONFIG, _NLM_F_ACK, 1, number, body))
     while True:
         data = queue.recv(65536)
-        if _HEADER.unpack_from(data)[1] == _ERROR:
-            code = -struct.unpack_from("=i", data, _HEADER.size)[0]
-            if code:
+        if _HEADER.unpack_from(data)[1] == _NLMSG_ERROR:
+            if code := _read_errno(data, _HEADER.size):
                 raise QueueingError(f"bind queue {number}", code)
             return
 
 
 def parse(message: bytes) -> Packet | None:
     """The packet in a message of a queue's socket; None if the message has none."""
-    if message[4:6] != b"\0\3":  # kind: message 0 of subsystem 3
+    if message[_KIND] != _PACKET_KIND:
         return None
-    attributes: dict[int, tuple[int, int]] = {}
-    offset, end = 20, len(message)
-    while offset + 4 <= end:
-        length, kind = struct.unpack_from("=HH", message, offset)
-        attributes[kind & 0x3FFF] = offset + 4, offset + length
-        offset += (length + 3) & ~3
-    start = attributes[1][0]
-    hook = message[start + 6]
-    device = attributes.get(6 if hook == POSTROUTING else 5)
-    data = attributes.get(10, (0, 0))
-    seconds, micros = _STAMP.unpack_from(message, attributes[4][0]) if 4 in attributes else (0, 0)
-    return Packet(
-        message[start : start + 4],
-        hook,
-        int.from_bytes(message[device[0] : device[1]], "big") if device else 0,
-        message[data[0] : data[1]],
-        int(seconds * 1_000_000_000 + micros * 1_000),
-    )
+    fields = dict(split_attributes(message, _ATTRIBUTES_AT))
+    id, _, hook = _PACKET_HEADER.unpack_from(fields[_NFQA_PACKET_HDR])
+    device = fields.get(_NFQA_IFINDEX_OUTDEV if hook == POSTROUTING else _NFQA_IFINDEX_INDEV, b"")
+    stamp = fields.get(_NFQA_TIMESTAMP)
+    seconds, micros = _STAMP.unpack(stamp) if stamp else (0, 0)
+    came_ns = seconds * 1_000_000_000 + micros * 1_000
+    return Packet(id, hook, int.from_bytes(device, "big"), fields.get(_NFQA_PAYLOAD, b""), came_ns)
 
 
 def verdict(
@@ -323,11 +406,10 @@ def verdict(
 
     `ticket` identifies it for the caller, if the kernel does not have the packet any more.
     """
-    what = struct.pack(">I", _ACCEPT if accept else _DROP) + id
-    body = attribute(2, what)
+    body = attribute(_NFQA_VERDICT_HDR, struct.pack(">I", _NF_ACCEPT if accept else _NF_DROP) + id)
     if payload is not None:
-        body += attribute(10, payload)
-    return _message(_QUEUE << 8 | _VERDICT, 0, ticket, socket.AF_UNSPEC, number, body)
+        body += attribute(_NFQA_PAYLOAD, payload)
+    return _pack_queue_message(_NFQNL_MSG_VERDICT, 0, ticket, number, body)
 
 
 Held: TypeAlias = tuple["HeaderQueue", bytes, bytes]
@@ -343,7 +425,9 @@ class HeaderQueue:
         queue.setsockopt(socket.SOL_SOCKET, _SO_TIMESTAMPNS, 1)  # makes the kernel stamp packets
         self._socket, self._number = queue, number
         self._accept = verdict(number, bytes(4), True)[:-4]
+        """A verdict without the packet's id, which is its last field."""
         self._stamp_at = 0
+        """Where the latest parsed message had its attribute NFQA_TIMESTAMP."""
 
     def read(self, now_ns: int) -> Iterator[tuple[int, Held]]:
         """The packets that have arrived by `now_ns`, and perhaps one more, each with its time of
@@ -357,8 +441,7 @@ class HeaderQueue:
             if message.startswith(_STAMP_HEADER, self._stamp_at):
                 seconds, micros = _STAMP.unpack_from(message, self._stamp_at + 4)
                 stamp_ns = seconds * 1_000_000_000 + micros * 1_000
-                # nfqnl_build_packet_message puts the id first and the packet last.
-                yield stamp_ns, (self, message[24:28], message[-IP_HEADER_BYTES:])
+                yield stamp_ns, (self, message[_PACKET_ID], message[-IP_HEADER_BYTES:])
             elif packet := parse(message):
                 if packet.came_ns:
                     stamp = _STAMP.pack(*divmod(packet.came_ns // 1_000, 1_000_000))
@@ -370,9 +453,10 @@ class HeaderQueue:
         self._socket.send(self._accept + self._accept.join(ids))
 
     def release_marked(self, id: bytes, mark: int) -> None:
-        body = attribute(2, struct.pack(">I", _ACCEPT) + id) + _wide(3, mark)
-        kind = _QUEUE << 8 | _VERDICT
-        self._socket.send(_message(kind, 0, 0, socket.AF_UNSPEC, self._number, body))
+        """Releases one packet with a mark, which later rules can test."""
+        body = attribute(_NFQA_VERDICT_HDR, struct.pack(">I", _NF_ACCEPT) + id)
+        body += _pack_u32(_NFQA_MARK, mark)
+        self._socket.send(_pack_queue_message(_NFQNL_MSG_VERDICT, 0, 0, self._number, body))
 
 
 def missed(message: bytes) -> int:
@@ -382,24 +466,25 @@ def missed(message: bytes) -> int:
     a queue.
     """
     _, kind, _, ticket, _ = _HEADER.unpack_from(message)
-    late = kind == _ERROR and struct.unpack_from("=i", message, _HEADER.size)[0] == -errno.ENOENT
+    late = kind == _NLMSG_ERROR and _read_errno(message, _HEADER.size) == errno.ENOENT
     return int(ticket) if late else 0
 
 
 def overflows() -> int:
     """Packets that the queues of the thread's namespace have dropped because they were full or
     nobody read them."""
-    try:
-        with open("/proc/thread-self/net/netfilter/nfnetlink_queue", encoding="ascii") as lines:
-            return sum(int(line.split()[5]) + int(line.split()[6]) for line in lines)
-    except FileNotFoundError:
-        return 0
+    return sum(row[_DROPPED_FULL] + row[_DROPPED_UNREAD] for row in _read_queue_table())
 
 
 def owners() -> dict[int, int]:
     """The netlink port of the socket that has bound each queue of the thread's namespace."""
-    path = "/proc/thread-self/net/netfilter/nfnetlink_queue"
-    if not os.path.exists(path):
-        return {}
-    with open(path, encoding="ascii") as lines:
-        return {int(line.split()[0]): int(line.split()[1]) for line in lines}
+    return {row[_NUMBER]: row[_PORT] for row in _read_queue_table()}
+
+
+def _read_queue_table() -> list[list[int]]:
+    """Returns a row for each queue of the thread's namespace."""
+    try:
+        with open(_QUEUE_TABLE, encoding="ascii") as lines:
+            return [[*map(int, line.split())] for line in lines]
+    except FileNotFoundError:  # the kernel's module is not loaded
+        return []
