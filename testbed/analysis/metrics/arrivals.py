@@ -121,7 +121,7 @@ def sent_bytes_per_second(tables: RunTables) -> pd.Series[float]:
     counted = notes.mean(tables, SENT_BYTES) * of_run(tables, "nodes")
     traced = _tcp_counts.link_bytes(tables, _tcp_notes.SENT, _carried_bytes(tables))
     total = counted.where(program_runs.runs(tables), traced.where(recorded(tables)))
-    return (total / membership._host_seconds(tables)["all"]).where(
+    return (total / membership.sum_host_seconds(tables)["all"]).where(
         of_run(tables, "kind") == "stream"
     )
 

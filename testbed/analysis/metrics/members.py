@@ -121,7 +121,7 @@ def false_conviction_rate(tables: RunTables) -> pd.Series[float]:
     One mistake that spreads to five nodes counts five times. Those before the run do not count.
     A paused node does not run, and it is no mistake to take it for dead.
     """
-    hours = membership._host_seconds(tables)["correct"] / 3600
+    hours = membership.sum_host_seconds(tables)["correct"] / 3600
     return membership.false_convictions(tables, from_ns=0) / hours
 
 
@@ -137,7 +137,7 @@ def true_convictions(tables: RunTables) -> pd.Series[float]:
     With `pause_convictions` and `false_convictions`, these are all failure reports. It is missing
     if no run of the cell has such a node.
     """
-    return membership._convictions_during(tables, "true")
+    return membership.count_convictions_during(tables, "true")
 
 
 @metric(
@@ -153,7 +153,7 @@ def pause_convictions(tables: RunTables) -> pd.Series[float]:
 
     Such a report is neither due nor false. It is missing if no run of the cell has a pause.
     """
-    return membership._convictions_during(tables, "pause")
+    return membership.count_convictions_during(tables, "pause")
 
 
 @metric(

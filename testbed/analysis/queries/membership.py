@@ -12,7 +12,7 @@ from __future__ import annotations
 
 import math
 from collections.abc import Iterator, Mapping, Sequence
-from itertools import chain
+from dataclasses import dataclass
 from typing import Any, NamedTuple
 
 import numpy as np
@@ -28,8 +28,8 @@ from testbed.records.tables import RunTables, cached_frame
 LEAVES = {"leave": "restart", "kill": "restart", "pause": "resume", "down": "up", "cut": "join"}
 """The actions of a timeline that take a node away, and the actions that bring it back."""
 PARTS = ("cut", "down")
-"""Those that leave the node running, but out of reach of others."""
-_ENDS = ("kill", "leave")
+"""The actions that leave the node running, but out of reach of others."""
+_ENDING_PROCESS = ("kill", "leave")
 """The actions that end a node's process."""
 _RELEASED_DETECTORS = ("cassandra", "swim")
 """The failure detectors of the versions whose manifests do not list them."""
@@ -46,8 +46,10 @@ class Away(NamedTuple):
     run: int
     node: int
     how: str
+    """The action that took the node away, a key of `LEAVES`."""
     from_ns: float
     until_ns: float
+    """Infinite if the node did not return."""
     apart: frozenset[int] | None = None
     """The nodes that cannot reach it; None for all others."""
 
@@ -64,45 +66,54 @@ def away(tables: RunTables, *, overlapping: bool = False) -> list[Away]:
         for timeline in tables.manifest.get("timelines", ())
         for run in timeline["runs"]
         if run in sizes
-        for absence in _away_in(tables, run, timeline, sizes[run], overlapping)
+        for absence in _find_absences(tables, run, timeline, sizes[run], overlapping)
     ]
 
 
-def _away_in(
+def _list_steps(
+    tables: RunTables, run: int, timeline: Mapping[str, Any]
+) -> list[tuple[float, Mapping[str, Any]]]:
+    """Returns the steps of a timeline that took place in a run, each with its time in ns."""
+    if played := timeline.get("played"):
+        return [(float(step["at_ns"]), step) for step in played]
+    # In virtual time, the planned steps took place until the run ended.
+    end_ns = 1e9 * _get_length_s(tables, run) + 1
+    planned = ((1e9 * _played_faults.time_s(tables, run, step), step) for step in timeline["steps"])
+    return sorted((pair for pair in planned if pair[0] <= end_ns), key=lambda pair: pair[0])
+
+
+def _find_absences(
     tables: RunTables, run: int, timeline: Mapping[str, Any], nodes: int, overlapping: bool
 ) -> Iterator[Away]:
-    steps = [(float(step["at_ns"]), step) for step in timeline.get("played") or ()]
-    if not steps:  # in virtual time, the planned steps took place until the run ended
-        end_ns = 1e9 * _length_s(tables, run) + 1
-        planned = ((1e9 * _played_faults.time_s(tables, run, s), s) for s in timeline["steps"])
-        steps = sorted((pair for pair in planned if pair[0] <= end_ns), key=lambda pair: pair[0])
-    absent: dict[int, dict[Any, Away]] = {}
-    removing = {step.get("fault") for _, step in steps if step["do"] in LEAVES}
+    """Pairs each step that takes a node away with the step that brings it back."""
+    steps = _list_steps(tables, run, timeline)
+    removing_faults = {step.get("fault") for _, step in steps if step["do"] in LEAVES}
+    ongoing: dict[int, dict[Any, Away]] = {}  # by node, and by the fault that caused it
     for at_ns, step in steps:
-        if step["do"] not in (*LEAVES, *LEAVES.values()):
+        action, fault = step["do"], step.get("fault")
+        if action not in (*LEAVES, *LEAVES.values()):
             continue
-        for node, apart in _hit(step, timeline.get("sides", {}), nodes):
-            by_fault, fault = absent.setdefault(node, {}), step.get("fault")
-            if step["do"] in LEAVES and (overlapping or not by_fault):
-                by_fault.setdefault(fault, Away(run, node, step["do"], at_ns, math.inf, apart))
+        ends_any_fault = fault not in removing_faults  # as `heal` does
+        for node, apart in _find_affected_nodes(step, timeline.get("sides", {}), nodes):
+            by_fault = ongoing.setdefault(node, {})
+            if action in LEAVES and (overlapping or not by_fault):
+                by_fault.setdefault(fault, Away(run, node, action, at_ns, math.inf, apart))
             for cause, absence in [*by_fault.items()]:
-                # A fault such as `heal` ends the absences of all faults.
-                if step["do"] == LEAVES[absence.how] and (cause == fault or fault not in removing):
+                if action == LEAVES[absence.how] and (cause == fault or ends_any_fault):
                     yield by_fault.pop(cause)._replace(until_ns=at_ns)
-    yield from (absence for by_fault in absent.values() for absence in by_fault.values())
+    yield from (absence for by_fault in ongoing.values() for absence in by_fault.values())
 
 
-def _hit(
+def _find_affected_nodes(
     step: Mapping[str, Any], sides: Mapping[str, Sequence[Sequence[int]]], nodes: int
 ) -> Iterator[tuple[int, frozenset[int] | None]]:
-    """The nodes that a step takes away or brings back, and who cannot reach each."""
-    parted = sides.get(str(step.get("fault", "")), ())
+    """Yields the nodes that a step takes away or brings back, each with its `Away.apart`."""
     if step["do"] not in ("cut", "join") and step["nodes"]:
         yield from ((node, None) for node in step["nodes"])
         return
     everyone = frozenset(range(nodes))
-    rest = everyone.difference(*parted)
-    for side in (*map(frozenset, parted), rest) if parted else (everyone,):
+    named_sides = sides.get(str(step.get("fault", "")), ())
+    for side in (*map(frozenset, named_sides), everyone.difference(*named_sides)):
         yield from ((node, everyone - side) for node in side)
 
 
@@ -118,24 +129,28 @@ def opinions(tables: RunTables, name: str) -> pd.DataFrame:
 
 def reports_membership(tables: RunTables) -> pd.Series[bool]:
     """For each run, whether its nodes report who is in the group."""
-    return _reporting(tables, FAILED) | _reporting(tables, LEFT) | _reporting(tables, JOINED)
+    return (
+        _find_reporting_runs(tables, FAILED)
+        | _find_reporting_runs(tables, LEFT)
+        | _find_reporting_runs(tables, JOINED)
+    )
 
 
 def has_reporters(tables: RunTables) -> bool:
     """Whether the nodes of any run report who is in the group."""
-    return any(_reporters(tables, name) for name in CAUSES)
+    return any(_find_reporting_protocols(tables, name) for name in CAUSES)
 
 
-def _reporting(tables: RunTables, name: str) -> pd.Series[bool]:
+def _find_reporting_runs(tables: RunTables, name: str) -> pd.Series[bool]:
     """For each run, whether its nodes would write notes of that name. A run without such a note
     then counts 0, and is not missing."""
-    return of_run(tables, "protocol").isin(_reporters(tables, name))
+    return of_run(tables, "protocol").isin(_find_reporting_protocols(tables, name))
 
 
-def _reporters(tables: RunTables, name: str) -> set[str]:
+def _find_reporting_protocols(tables: RunTables, name: str) -> set[str]:
     """The protocols and programs that write notes of that name, by their declaration or by a note
     in any of their runs. A program with patterns only writes the notes that it has patterns for."""
-    writers = _writers(tables)
+    writers = _list_written_notes(tables)
     detectors = {
         *tables.manifest.get("failure_detectors", _RELEASED_DETECTORS),
         *writers["protocol"],
@@ -153,7 +168,7 @@ def _reporters(tables: RunTables, name: str) -> set[str]:
 
 
 @cached_frame
-def _writers(tables: RunTables) -> pd.DataFrame:
+def _list_written_notes(tables: RunTables) -> pd.DataFrame:
     """Columns protocol, note: the kinds of notes about members that each protocol has written."""
     protocols = of_run(tables, "protocol")
     rows = [
@@ -165,19 +180,19 @@ def _writers(tables: RunTables) -> pd.DataFrame:
 
 
 class Detection(NamedTuple):
-    """How a death, goodbye or return got known."""
+    """How many nodes reported one death, goodbye or return, and how soon."""
 
     run: int
     due: int
-    """The nodes that had to report it."""
+    """The number of nodes that had to report the event."""
     said: int
-    """Those that did."""
+    """The number of them that reported it."""
     seconds: float
-    """When the last of them did, after the event; NaN if none did."""
+    """The time from the event to the last of their reports; NaN without a report."""
     waited_s: float = math.nan
     """The time from the event to the end of the run, if further reports could still come then."""
     first_s: float = math.nan
-    """When the first of them reported it; NaN if none did."""
+    """The time from the event to the first report; NaN without a report."""
 
 
 @cached_frame
@@ -185,88 +200,149 @@ def detections(tables: RunTables, name: str) -> pd.DataFrame:
     """A row with the fields of `Detection` for each death, goodbye or return, by the kind of note
     that reports it. Empty if no run has one.
 
-    A node that is away is no witness: it need not report an event unless it did so before it went.
+    A node that is away itself counts only if it reported the event before it went.
     """
-    return _detections(tables, name, CAUSES[name], away(tables))
+    return _tabulate_detections(tables, name, CAUSES[name], away(tables))
 
 
 @cached_frame
-def _pause_detections(tables: RunTables) -> pd.DataFrame:
+def _tabulate_pause_detections(tables: RunTables) -> pd.DataFrame:
     """`detections` for pauses. Runs with slow nodes have none."""
-    slow = [i for i, own in faults.by_cell(tables).items() if any(f.kind == "slow" for f in own)]
-    runs = set(tables.runs["run"][~tables.runs["cell"].isin(slow)])
-    return _detections(tables, FAILED, ["pause"], [a for a in away(tables) if a.run in runs])
+    slow_cells = [
+        cell
+        for cell, cell_faults in faults.by_cell(tables).items()
+        if any(fault.kind == "slow" for fault in cell_faults)
+    ]
+    runs = set(tables.runs["run"][~tables.runs["cell"].isin(slow_cells)])
+    absences = [absence for absence in away(tables) if absence.run in runs]
+    return _tabulate_detections(tables, FAILED, ["pause"], absences)
 
 
-def _detections(
-    tables: RunTables, name: str, causes: Sequence[str], all_away: Sequence[Away]
+def _tabulate_detections(
+    tables: RunTables, name: str, causes: Sequence[str], all_absences: Sequence[Away]
 ) -> pd.DataFrame:
-    reports = opinions(tables, name)
-    convicted = opinions(tables, FAILED)
-    reports_returns = _reporting(tables, JOINED)
-    runs = tables.runs.set_index("run")
+    """Returns a `Detection` for each absence with one of these `causes` that a node had to report
+    by a note of that name."""
     by_run: dict[int, list[Away]] = {}
-    for each in all_away:
-        by_run.setdefault(each.run, []).append(each)
+    for absence in all_absences:
+        by_run.setdefault(absence.run, []).append(absence)
+    runs = tables.runs.set_index("run")
+    reports_returns = _find_reporting_runs(tables, JOINED)
     rows = []
-    for each in chain.from_iterable(by_run.values()):
-        start_ns = each.until_ns if name == JOINED else each.from_ns
-        if each.how not in causes or not math.isfinite(start_ns):
-            continue
-        due = set(range(runs["nodes"][each.run])) - {each.node, *runs["faulty"][each.run]}
-        if each.apart is not None:
-            due &= each.apart
-        if each.how in PARTS and name == JOINED:  # who never missed the node need not welcome it
-            due &= set(_about(convicted, each, each.from_ns, each.until_ns)["host"])
-        others = by_run[each.run]
-        later = (o.from_ns for o in others if o.node == each.node and o.from_ns > each.from_ns)
-        next_ns = min(later, default=math.inf)  # from then on, notes are about the next absence
-        last_ns = each.until_ns if name == FAILED else next_ns
-        first = _about(reports, each, start_ns, last_ns).groupby("host")["time_ns"].min().to_dict()
-        if name == FAILED:
-            convinced = dict.fromkeys(_convinced(tables, each, others), start_ns)
-            # Without reports of returns, only a new conviction shows that the old one had ended.
-            first = first | convinced if reports_returns[each.run] else convinced | first
-        end_ns = next_ns if name == JOINED else each.until_ns
-        due -= {
-            other.node
-            for other in others
-            if other.apart is None
-            and other.until_ns > each.from_ns
-            and other.from_ns < first.get(other.node, end_ns)
-        }
-        if due:
-            times_ns = [first[host] for host in due if host in first]
-            seconds = (max(times_ns, default=math.nan) - start_ns) / 1e9
-            is_open = len(times_ns) < len(due) and end_ns == math.inf
-            waited_s = _length_s(tables, each.run) - start_ns / 1e9 if is_open else math.nan
-            first_s = (min(times_ns, default=math.nan) - start_ns) / 1e9
-            rows.append(Detection(each.run, len(due), len(times_ns), seconds, waited_s, first_s))
+    for run, absences in by_run.items():
+        correct = frozenset(range(runs["nodes"][run])).difference(runs["faulty"][run])
+        history = _RunHistory(tables, absences, correct, bool(reports_returns[run]))
+        for absence in absences:
+            if absence.how in causes and (detection := history.detect(absence, name)):
+                rows.append(detection)
     return pd.DataFrame(rows, columns=Detection._fields)
 
 
-def _about(reports: pd.DataFrame, each: Away, from_ns: float, until_ns: float) -> pd.DataFrame:
-    """The notes about a node that is away, from one time to another."""
-    run, other, time_ns = (reports[column].to_numpy() for column in ("run", "other", "time_ns"))
-    selected = (run == each.run) & (other == each.node)
-    return reports.take(np.flatnonzero(selected & (from_ns <= time_ns) & (time_ns <= until_ns)))
+@dataclass(frozen=True)
+class _RunHistory:
+    """The absences of one run, and the nodes that could report them."""
 
+    tables: RunTables
+    absences: Sequence[Away]
+    correct_nodes: frozenset[int]
+    reports_returns: bool
+    """Whether the run's nodes write the note JOINED."""
 
-def _convinced(tables: RunTables, each: Away, others: Sequence[Away]) -> set[int]:
-    """The nodes that take a node for dead already when it goes away. They have nothing new to
-    report. A node forgets its convictions when it dies."""
-    convicted, welcomed = (
-        _about(opinions(tables, name), each, -math.inf, each.from_ns) for name in (FAILED, JOINED)
-    )
-    ends = [
-        *zip(welcomed["host"], welcomed["time_ns"], strict=True),
-        *((o.node, o.from_ns) for o in others if o.how in _ENDS and o.from_ns <= each.from_ns),
-    ]
-    return {
-        host
-        for host, time_ns in zip(convicted["host"], convicted["time_ns"], strict=True)
-        if not any(node == host and end_ns >= time_ns for node, end_ns in ends)
-    }
+    def detect(self, absence: Away, name: str) -> Detection | None:
+        """Measures how the nodes reported an absence, or its end if `name` is JOINED. None if no
+        node had to."""
+        next_absence_ns = self._find_next_absence_ns(absence)
+        if name == JOINED:
+            event_ns, deadline_ns = absence.until_ns, next_absence_ns
+        else:
+            event_ns, deadline_ns = absence.from_ns, absence.until_ns
+        if not math.isfinite(event_ns):  # the node never returned
+            return None
+        # A goodbye also counts if it is reported after the node has returned.
+        latest_ns = next_absence_ns if name == LEFT else deadline_ns
+        reported_ns = self._find_first_reports(absence, name, event_ns, latest_ns)
+        observers = self._find_observers(absence, name)
+        observers -= self._find_excused_nodes(absence, reported_ns, deadline_ns)
+        if not observers:
+            return None
+        times_ns = [reported_ns[node] for node in observers if node in reported_ns]
+        waited_s = math.nan
+        if len(times_ns) < len(observers) and deadline_ns == math.inf:
+            waited_s = _get_length_s(self.tables, absence.run) - event_ns / 1e9
+        return Detection(
+            absence.run,
+            due=len(observers),
+            said=len(times_ns),
+            seconds=(max(times_ns, default=math.nan) - event_ns) / 1e9,
+            waited_s=waited_s,
+            first_s=(min(times_ns, default=math.nan) - event_ns) / 1e9,
+        )
+
+    def _find_next_absence_ns(self, absence: Away) -> float:
+        """Returns when the same node goes away again. Later notes are about that absence."""
+        starts_ns = (other.from_ns for other in self.absences if other.node == absence.node)
+        return min((at_ns for at_ns in starts_ns if at_ns > absence.from_ns), default=math.inf)
+
+    def _find_observers(self, absence: Away, name: str) -> set[int]:
+        """Returns the correct nodes that could not reach the absent node."""
+        observers = set(self.correct_nodes) - {absence.node}
+        if absence.apart is not None:
+            observers &= absence.apart
+        if absence.how in PARTS and name == JOINED:  # only a conviction needs to be taken back
+            convictions = self._select_reports(FAILED, absence, absence.from_ns, absence.until_ns)
+            observers &= set(convictions["host"])
+        return observers
+
+    def _find_excused_nodes(
+        self, absence: Away, reported_ns: Mapping[Any, float], deadline_ns: float
+    ) -> set[int]:
+        """Returns the nodes that were away themselves before they had reported an absence."""
+        return {
+            other.node
+            for other in self.absences
+            if other.apart is None
+            and other.until_ns > absence.from_ns
+            and other.from_ns < reported_ns.get(other.node, deadline_ns)
+        }
+
+    def _find_first_reports(
+        self, absence: Away, name: str, event_ns: float, until_ns: float
+    ) -> dict[Any, float]:
+        """Returns the time of each node's first report. A node that had convicted the absent node
+        beforehand has nothing new to report, and counts from the event on."""
+        reports = self._select_reports(name, absence, event_ns, until_ns)
+        first_ns: dict[Any, float] = reports.groupby("host")["time_ns"].min().to_dict()
+        if name != FAILED:
+            return first_ns
+        beforehand = dict.fromkeys(self._find_standing_convictions(absence), event_ns)
+        # Without reports of returns, only a new conviction shows that the old one had ended.
+        return first_ns | beforehand if self.reports_returns else beforehand | first_ns
+
+    def _find_standing_convictions(self, absence: Away) -> set[int]:
+        """Returns the nodes that take a node for dead already when it goes away. A conviction ends
+        when its holder reports a return, or dies."""
+        convictions = self._select_reports(FAILED, absence, -math.inf, absence.from_ns)
+        returns = self._select_reports(JOINED, absence, -math.inf, absence.from_ns)
+        ends = [*zip(returns["host"], returns["time_ns"], strict=True)]
+        ends += [
+            (other.node, other.from_ns)
+            for other in self.absences
+            if other.how in _ENDING_PROCESS and other.from_ns <= absence.from_ns
+        ]
+        return {
+            host
+            for host, time_ns in zip(convictions["host"], convictions["time_ns"], strict=True)
+            if not any(node == host and end_ns >= time_ns for node, end_ns in ends)
+        }
+
+    def _select_reports(
+        self, name: str, absence: Away, from_ns: float, until_ns: float
+    ) -> pd.DataFrame:
+        """Returns the notes of that name about the absent node, from one time to another."""
+        reports = opinions(self.tables, name)
+        run, other, time_ns = (reports[column].to_numpy() for column in ("run", "other", "time_ns"))
+        is_about = (run == absence.run) & (other == absence.node)
+        return reports.take(np.flatnonzero(is_about & (from_ns <= time_ns) & (time_ns <= until_ns)))
 
 
 def seconds_until_all_say(tables: RunTables, name: str) -> pd.Series[float]:
@@ -274,7 +350,7 @@ def seconds_until_all_say(tables: RunTables, name: str) -> pd.Series[float]:
     it. This is the mean over the events of a run. It is infinite if a node never reports one, and
     NaN if there are no events or the nodes write no such notes.
     """
-    reporting = _reporting(tables, name)
+    reporting = _find_reporting_runs(tables, name)
     if not reporting.any():
         return reporting.where(reporting).astype(float)
     detected = detections(tables, name)
@@ -287,7 +363,7 @@ def seconds_until_all_say(tables: RunTables, name: str) -> pd.Series[float]:
 def seconds_waited(tables: RunTables, name: str) -> pd.Series[float]:
     """For the runs that ended while reports could still come: `seconds_until_all_say`, if these
     reports had come at the end."""
-    if not _reporting(tables, name).any():
+    if not _find_reporting_runs(tables, name).any():
         return pd.Series(dtype=float)
     events = detections(tables, name).astype({"seconds": float, "waited_s": float})
     final = events["seconds"].where(events["said"] == events["due"], math.inf)
@@ -296,77 +372,82 @@ def seconds_waited(tables: RunTables, name: str) -> pd.Series[float]:
 
 
 def notices(tables: RunTables, *, pauses: bool = False) -> pd.DataFrame:
-    """For each run, how the deaths or `pauses` in it got known: `share` of the nodes that reported
-    one, and `first_s` and `seconds` until the first and the last of them did, as means."""
-    reporting = _reporting(tables, FAILED)
+    """For each run, how its deaths or `pauses` were detected: the `share` of the nodes that
+    reported one, and the mean times to the first report (`first_s`) and to the last (`seconds`)."""
+    reporting = _find_reporting_runs(tables, FAILED)
     detected = pd.DataFrame(columns=Detection._fields)
     if reporting.any():
-        detected = _pause_detections(tables) if pauses else detections(tables, FAILED)
-    each = detected.groupby("run")
-    shares = pd.DataFrame({"share": each["said"].sum() / each["due"].sum()})
-    shares["seconds"] = each["seconds"].mean()
-    shares["first_s"] = each["first_s"].mean()
+        detected = _tabulate_pause_detections(tables) if pauses else detections(tables, FAILED)
+    by_run = detected.groupby("run")
+    shares = pd.DataFrame({"share": by_run["said"].sum() / by_run["due"].sum()})
+    shares["seconds"] = by_run["seconds"].mean()
+    shares["first_s"] = by_run["first_s"].mean()
     return shares.astype(float).reindex(tables.runs["run"]).where(reporting)
 
 
 def false_convictions(tables: RunTables, from_ns: float = -math.inf) -> pd.Series[float]:
     """How often a correct node takes another for dead that it can reach, or that has said goodbye.
     NaN if the nodes report no failures. Reports before `from_ns` are left out."""
-    return _convictions(tables, "false", from_ns)
+    return _count_convictions(tables, "false", from_ns)
 
 
-def _convictions(tables: RunTables, kind: str, from_ns: float = -math.inf) -> pd.Series[float]:
+def _count_convictions(
+    tables: RunTables, kind: str, from_ns: float = -math.inf
+) -> pd.Series[float]:
     """The number of failure reports of one class, by run."""
-    reporting = _reporting(tables, FAILED)
+    reporting = _find_reporting_runs(tables, FAILED)
     if not reporting.any():
         return reporting.where(reporting).astype(float)
-    reports = _classified(tables)
-    count = reports["run"][
-        (reports["kind"] == kind) & (reports["time_ns"] >= from_ns)
-    ].value_counts()
+    reports = _classify_convictions(tables)
+    is_counted = (reports["kind"] == kind) & (reports["time_ns"] >= from_ns)
+    count = reports["run"][is_counted].value_counts()
     return count.reindex(tables.runs["run"], fill_value=0).astype(float).where(reporting)
 
 
-def _convictions_during(tables: RunTables, kind: str) -> pd.Series[float]:
-    """The same for a key of `_CLASSES`, in the cells that have such an absence."""
-    runs = {each.run for each in away(tables, overlapping=True) if each.how in _CLASSES[kind]}
+def count_convictions_during(tables: RunTables, kind: str) -> pd.Series[float]:
+    """The number of "true" or "pause" reports by run; NaN in cells without such an absence."""
+    runs = {
+        absence.run for absence in away(tables, overlapping=True) if absence.how in _CLASSES[kind]
+    }
     cell = of_run(tables, "cell")
-    return _convictions(tables, kind).where(cell.isin(cell[cell.index.isin(runs)]))
+    return _count_convictions(tables, kind).where(cell.isin(cell[cell.index.isin(runs)]))
 
 
 @cached_frame
-def _classified(tables: RunTables) -> pd.DataFrame:
+def _classify_convictions(tables: RunTables) -> pd.DataFrame:
     """The failure reports, with their class in the column `kind`."""
     reports = opinions(tables, FAILED)
     run, host, other, time_ns = (reports[c].to_numpy() for c in ("run", "host", "other", "time_ns"))
     kinds = np.full(len(reports), "false", object)
-    all_away = away(tables, overlapping=True) if len(reports) else []
+    all_absences = away(tables, overlapping=True) if len(reports) else []
     for kind, causes in _CLASSES.items():
-        for each in (each for each in all_away if each.how in causes):
-            about_node = other == each.node
-            if each.apart is not None:
-                about_node &= np.isin(host, [*each.apart])
-            elif each.how == "down":  # without its link, the node itself can reach nobody
-                about_node |= host == each.node
-            during = (run == each.run) & (each.from_ns <= time_ns) & (time_ns <= each.until_ns)
+        for absence in (absence for absence in all_absences if absence.how in causes):
+            about_node = other == absence.node
+            if absence.apart is not None:
+                about_node &= np.isin(host, [*absence.apart])
+            elif absence.how == "down":  # without its link, the node itself can reach nobody
+                about_node |= host == absence.node
+            during = (
+                (run == absence.run) & (absence.from_ns <= time_ns) & (time_ns <= absence.until_ns)
+            )
             kinds[about_node & during] = kind
     return reports.assign(kind=kinds)
 
 
 @cached_frame
-def _host_seconds(tables: RunTables) -> pd.DataFrame:
+def sum_host_seconds(tables: RunTables) -> pd.DataFrame:
     """By run, the time for which nodes were running, summed over `all` and the `correct` nodes."""
     length_s = (of_run(tables, "stop_ns") - of_run(tables, "start_ns")).astype(float) / 1e9
     everyone, correct = ((length_s * of_run(tables, n)).to_dict() for n in ("nodes", "survivors"))
     faulty, ends_s = tables.runs.set_index("run")["faulty"].to_dict(), length_s.to_dict()
-    counted_s: dict[tuple[int, int], float] = {}
-    for each in sorted(away(tables, overlapping=True), key=lambda each: each.from_ns):
-        from_s = max(each.from_ns / 1e9, counted_s.get((each.run, each.node), 0))
-        until_s = min(each.until_ns / 1e9, ends_s[each.run])
-        if each.how not in PARTS and until_s > from_s:
-            counted_s[each.run, each.node] = until_s
-            everyone[each.run] -= until_s - from_s
-            correct[each.run] -= (until_s - from_s) * (each.node not in faulty[each.run])
+    counted_s: dict[tuple[int, int], float] = {}  # up to when; absences of a node may overlap
+    for absence in sorted(away(tables, overlapping=True), key=lambda absence: absence.from_ns):
+        from_s = max(absence.from_ns / 1e9, counted_s.get((absence.run, absence.node), 0))
+        until_s = min(absence.until_ns / 1e9, ends_s[absence.run])
+        if absence.how not in PARTS and until_s > from_s:
+            counted_s[absence.run, absence.node] = until_s
+            everyone[absence.run] -= until_s - from_s
+            correct[absence.run] -= (until_s - from_s) * (absence.node not in faulty[absence.run])
     seconds = pd.DataFrame({"all": everyone, "correct": correct}, length_s.index, dtype=float)
     return seconds.where(seconds > 1e-9)
 
@@ -379,11 +460,11 @@ def reachable(tables: RunTables) -> pd.DataFrame:
     pairs = of_correct(tables, sent.drop(columns="nodes").explode("host").astype("int64"))
     pairs = pairs[pairs["host"] != pairs["origin"]]
     missed = pd.Series(False, index=pairs.index)
-    for each in away(tables, overlapping=True) if len(pairs) else ():
-        at_node = (pairs["run"] == each.run) & (pairs["host"] == each.node)
-        if each.apart is not None:
-            at_node &= pairs["origin"].isin(each.apart)
-        missed |= at_node & pairs["sent_ns"].between(each.from_ns, each.until_ns)
+    for absence in away(tables, overlapping=True) if len(pairs) else ():
+        at_node = (pairs["run"] == absence.run) & (pairs["host"] == absence.node)
+        if absence.apart is not None:
+            at_node &= pairs["origin"].isin(absence.apart)
+        missed |= at_node & pairs["sent_ns"].between(absence.from_ns, absence.until_ns)
     return pairs.loc[~missed, [*streams.NAME, "host"]]
 
 
@@ -398,44 +479,44 @@ class Belief(NamedTuple):
 
 def beliefs(tables: RunTables, run: int) -> list[Belief]:
     """Who takes whom for dead in one run, and when. A node that dies forgets what it believed."""
-    end_s = _length_s(tables, run)
-    changes = []
+    end_s = _get_length_s(tables, run)
+    changes = []  # time, position in the trace, whether it is a conviction, host, other
     for name in (FAILED, LEFT, JOINED):
         reports = opinions(tables, name)
-        of_run = reports.loc[reports["run"] == run, ["time_ns", "host", "other"]]
+        in_run = reports.loc[reports["run"] == run, ["time_ns", "host", "other"]]
         # Notes of one instant count in the order of the trace.
         changes += [
             (float(at), order, name == FAILED, int(host), int(other))
-            for order, at, host, other in of_run.itertuples()
+            for order, at, host, other in in_run.itertuples()
         ]
     nodes = int(tables.runs.set_index("run")["nodes"][run])
-    for each in away(tables):
-        if each.run == run and each.how == "kill":
+    for absence in away(tables):
+        if absence.run == run and absence.how == "kill":
             changes += [
-                (each.from_ns, len(tables.events), False, each.node, other)
+                (absence.from_ns, len(tables.events), False, absence.node, other)
                 for other in range(nodes)
             ]
-    since: dict[tuple[int, int], float] = {}
+    convicted_ns: dict[tuple[int, int], float] = {}
     history = []
     for at_ns, _, dead, host, other in sorted(changes):
         if dead:
-            since.setdefault((host, other), at_ns)
-        elif (host, other) in since:
-            history.append(Belief(host, other, since.pop((host, other)) / 1e9, at_ns / 1e9))
-    return history + [Belief(*pair, at_ns / 1e9, end_s) for pair, at_ns in since.items()]
+            convicted_ns.setdefault((host, other), at_ns)
+        elif (host, other) in convicted_ns:
+            history.append(Belief(host, other, convicted_ns.pop((host, other)) / 1e9, at_ns / 1e9))
+    return history + [Belief(*pair, at_ns / 1e9, end_s) for pair, at_ns in convicted_ns.items()]
 
 
-def _length_s(tables: RunTables, run: int) -> float:
+def _get_length_s(tables: RunTables, run: int) -> float:
     return float(of_run(tables, "stop_ns")[run] - of_run(tables, "start_ns")[run]) / 1e9
 
 
 def absences(tables: RunTables, run: int) -> list[Belief]:
     """Who really could not reach whom in one run, in the same form as `beliefs`."""
-    end_s = _length_s(tables, run)
+    end_s = _get_length_s(tables, run)
     everyone = frozenset(range(int(tables.runs.set_index("run")["nodes"][run])))
     return [
-        Belief(host, each.node, each.from_ns / 1e9, min(each.until_ns / 1e9, end_s))
-        for each in away(tables)
-        if each.run == run
-        for host in (everyone if each.apart is None else each.apart) - {each.node}
+        Belief(host, absence.node, absence.from_ns / 1e9, min(absence.until_ns / 1e9, end_s))
+        for absence in away(tables)
+        if absence.run == run
+        for host in (everyone if absence.apart is None else absence.apart) - {absence.node}
     ]
