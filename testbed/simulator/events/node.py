@@ -7,6 +7,7 @@ from collections.abc import Sequence, Set
 from dataclasses import replace
 from typing import Any
 
+from agents import _hooks
 from agents.api import Action, Actions, Message, MessageId, NodeId, Protocol, SetTimer
 from agents.receipts import Receipts
 from agents.timing import Timing
@@ -87,6 +88,9 @@ class SynchronousWrapper:
     def __getattr__(self, name: str) -> Any:
         return getattr(self.inner, name)
 
+    def is_gossiping(self) -> bool:
+        return _hooks.is_gossiping(self.inner)
+
     def on_arrival(self, message: Message, sender: NodeId, now: float) -> Actions:
         return self.inner.on_arrival(message, sender, self.timing.began)
 
@@ -104,6 +108,9 @@ class ClockOffsetWrapper:
 
     def __getattr__(self, name: str) -> Any:
         return getattr(self.inner, name)
+
+    def is_gossiping(self) -> bool:
+        return _hooks.is_gossiping(self.inner)
 
     def on_start(self, now: float) -> Actions:
         return self._back(self.inner.on_start(now + self.seconds))
