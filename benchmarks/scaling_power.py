@@ -33,7 +33,7 @@ from testbed.analysis import claims
 from testbed.analysis.claims import push_latency, topology_aware, uniform_core_load
 from testbed.analysis.stats import estimates
 from testbed.analysis.stats.alpha_spending import EARLY, spending
-from testbed.analysis.verdicts import verdict
+from testbed.analysis.verdicts import _constant_load, verdict
 from testbed.analysis.verdicts.model_samples import ModelSampler
 from testbed.analysis.verdicts.selection import Arm
 from testbed.experiment import Cell
@@ -178,6 +178,7 @@ def _judge(modelled: list[verdict.Finding], arms: list[Arm], level: float) -> li
         *modelled,
         *push_latency.assess(uniform),
         *uniform_core_load.assess(uniform_load),
+        _constant_load.assess(topology_aware.CLAIM, "load: form", aware_load),
         topology_aware.assess_load(aware_load),
         topology_aware.assess_time(aware),
         topology_aware.assess_slowdown(aware, uniform),

@@ -29,6 +29,7 @@ from __future__ import annotations
 import math
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
+from functools import partial
 from typing import Any
 
 from testbed.analysis.stats import estimates
@@ -37,6 +38,7 @@ from testbed.analysis.stats.estimates import Estimate, Interval
 from testbed.analysis.theory import target_laws
 from testbed.analysis.theory.topology_aware_crossings import topology_aware_crossings
 from testbed.analysis.verdicts import (
+    _constant_load,
     _larger_sizes,
     _one_size,
     _predicted_load,
@@ -65,8 +67,6 @@ SLOWDOWN_FROM = 16
 distinguished."""
 
 _GROWTH = "load: form"
-_FLAT = 0.1
-"""The highest predicted exponent that counts as O(1). log N has 0.25 over 16..256 nodes."""
 
 _SUBNETS = assume.Assumption(
     "there are two subnets or more", lambda cell: len(cell.subnet_sizes) > 1, lambda cell: "one"
@@ -212,7 +212,7 @@ def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Find
     usual = _larger_sizes.without(tables)
     spread, baselines = (_size_series.joined(dissemination(usual, p)) for p in (aware, uniform))
     full = _size_series.joined(saturated(usual, aware))
-    own_load = _constant_load(full) if aware in user_protocols.protocols(usual) else 0.0
+    own_load = _constant_load.highest(full) if aware in user_protocols.protocols(usual) else 0.0
 
     def slowdown(arm: Arm) -> Finding:
         stated = user_protocols.like_push(arm)
@@ -225,7 +225,8 @@ def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Find
         same = next((c for c in counted if c.cells == arm.cells), None)
         return _counted_spreading(arm, same, own_load)
 
-    loads = [*CLAIM.each(full, _assess_growth, _GROWTH), *CLAIM.each(full, assess_load, LOAD)]
+    load_growth = partial(_constant_load.assess, CLAIM, _GROWTH)
+    loads = [*CLAIM.each(full, load_growth, _GROWTH), *CLAIM.each(full, assess_load, LOAD)]
     times = [
         *CLAIM.each(spread, while_spreading, SPREADING),
         *CLAIM.each(_larger_sizes.series(CLAIM, TIME, tables, aware), assess_time, TIME),
@@ -239,70 +240,9 @@ def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Find
     ]
 
 
-def _constant_load(arms: Sequence[Arm]) -> float:
-    """The highest saturated load at any size, if the runs show that it is O(1); otherwise 0."""
-    judged = [_predicted_load.measured_growth(arm) for arm in arms if not arm.blocks(least=1)]
-    constant = [growth for growth in judged if growth.law == CONSTANT]
-    return max((load.value for each in constant for load in each.means.values()), default=0.0)
-
-
 def _around(margin: Interval, predicted: float) -> Interval:
     """A margin about a prediction, in the prediction's unit."""
     return Interval(margin.low * predicted, margin.high * predicted)
-
-
-def _assess_growth(arm: Arm) -> Finding:
-    """Whether the load is O(1), whatever its constant."""
-    expected = _predicted_load.core_by_size(arm, target_laws.NESTED)
-    if blocks := _predicted_load.blocks(arm, expected):
-        return CLAIM.finding(_GROWTH, arm, blocks=blocks)
-    growth = _predicted_load.measured_growth(arm)
-    finding = (
-        _network_that_raises_the_load(arm, growth)
-        or _size_series.without_growth(CLAIM, _GROWTH, arm, rules.LEAST_SPAN)
-        or _test_constant(arm, growth, _predicted_load.exponent(expected))
-    )
-    return replace(finding, shown=_predicted_load.describe(growth))
-
-
-def _test_constant(arm: Arm, growth: Growth, predicted: float) -> Finding:
-    if not growth.has_enough_sizes:
-        idle = min(growth.means, key=lambda n: growth.means[n].value)
-        return CLAIM.finding(_GROWTH, arm, blocks=(f"N={idle}: no packet crossed the core",))
-    rising = f"the load still rises over {growth.larger_sizes().size_range}"
-    return CLAIM.finding(
-        _GROWTH,
-        arm,
-        predicted=predicted,
-        measured=growth.exponent,
-        margin=Interval(-math.inf, round(growth.max_flat_exponent, 3)),
-        unit="exponent of core packets per round in N",
-        doubts=(rising,) if growth.still_rises else (),
-        refutation="the load is not O(1)",
-        notes=(", ".join(f"N={n}: {load.value:.2f}" for n, load in growth.means.items()),),
-        details=rules.by_size(growth.means),
-    )
-
-
-def _network_that_raises_the_load(arm: Arm, growth: Growth) -> Finding | None:
-    """The finding that theory itself predicts a growing load on these networks. A protocol whose
-    load is constant even there is judged as usual."""
-    routes = _predicted_load.predicted_growth(arm, target_laws.NESTED)
-    if growth.law == CONSTANT or len(arm.sizes) < 2:
-        return None
-    if not (routes.exponent.value > _FLAT or (routes.has_enough_sizes and routes.still_rises)):
-        return None
-    here = f"the routes predict a load like N^{routes.exponent.value:.2f}"
-    first, last = arm.cells[0].graph, arm.cells[-1].graph
-    if len(first.subnets) < len(last.subnets):
-        assumed = "the number of subnets is fixed, because only then is the load O(1)"
-        here = f"{len(first.subnets)} to {len(last.subnets)} subnets"
-    elif last.lan == "routed" and any(map(last.subnets_of, last.cores)):
-        assumed = "the core forwards no packets within a subnet"
-        here = "a subnet is attached to the core; set lan=switched"
-    else:
-        assumed = "a fixed share of the packets between subnets gets to the core"
-    return _size_series.outside(CLAIM, _GROWTH, arm, assumed, here)
 
 
 def assess_load(arm: Arm) -> Finding:

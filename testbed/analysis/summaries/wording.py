@@ -165,6 +165,7 @@ def explain(row: Verdict, registered: Part | None, name: str) -> str:
         # `Part.says` is worded for a part that holds, and the reason may be another number.
         return " ".join([f"{name}. {fact(row, '')}", *map(_sentence, row.reasons)])
     text = fact(row, registered.says)
+    text = f"{_sentence(row.shown)} {text}" if row.shown and registered.needs_sizes else text
     if registered.by_size and (means := by_size(row)):
         sizes_text = (
             f"{registered.by_size}: {listed([*means.values()])} for {listed([*means])} hosts"

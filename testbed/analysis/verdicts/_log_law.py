@@ -5,6 +5,8 @@ from __future__ import annotations
 from testbed.analysis.stats import _growth
 from testbed.analysis.stats._growth import DELTA_AIC, SQRT, Growth
 
+MORE_RUNS = "more repeats would tell"
+
 _SURE = 0.0001
 """At this p-value a misfit gets a remedy in place of a second look."""
 
@@ -19,38 +21,46 @@ def describe(growth: Growth, subject: str) -> str:
 
 
 def doubts(growth: Growth, rule_out: str = SQRT) -> list[str]:
-    """The reasons against O(log N), if it must also beat the law `rule_out`. A mean that is
-    constant or falls is O(log N), too."""
+    """The reason against O(log N), if it must also beat the law `rule_out`. A mean that is constant
+    or falls is O(log N), too."""
     if not growth.has_enough_sizes:
         return ["no law can be fitted to a mean of 0"]
-    if growth.law == _growth.LOG and rule_out in growth.not_ruled_out:
-        return [f"these runs do not tell log N from {rule_out}"]
-    if growth.law in (_growth.CONSTANT, _growth.LOG):
+    falls = growth.exponent.interval(_growth.LEVEL).high < 0 and not growth.still_rises
+    if growth.law == _growth.CONSTANT or falls:
         return []
-    largest = max(growth.means)
-    figures = (
-        f"the smaller sizes predict {growth.log_prediction.value:.3g} for {largest:,} hosts, and "
-        f"the runs have {growth.means[largest].value:.3g}"
-    )
-    if growth.log_lead(SQRT) < -DELTA_AIC and growth.exponent.value > 0:
-        return [f"log N does not fit, and sqrt N fits far better: {figures}"]
-    if growth.exceeds_log:
-        return [f"log N does not fit: {figures}"]
+    if growth.exceeds_log or _sqrt_wins(growth):
+        return [_misfit(growth)]
     if not growth.log_fits:
-        return [f"the runs scatter too much to show that log N fits: {figures}"]
-    if growth.exponent.interval(_growth.LEVEL).high < 0:
-        return []
-    return ["these runs do not tell log N from sqrt N"]
+        return [f"the runs scatter too much to show that log N fits; {MORE_RUNS}"]
+    rival = rule_out if growth.law == _growth.LOG else SQRT
+    if growth.law != _growth.LOG or rival in growth.not_ruled_out:
+        return [f"these runs do not tell log N from {rival}; {MORE_RUNS}"]
+    return []
 
 
 def remedy(growth: Growth) -> str:
     """What helps if log N surely does not fit. Otherwise "", because more runs may help."""
-    if not (growth.has_enough_sizes and doubts(growth)):
-        return ""
-    surely_above = growth.exceeds_log and growth.excess.p_above(0) < _SURE
-    if surely_above or (growth.exponent.value > 0 and growth.log_lead(SQRT) < -DELTA_AIC):
+    if growth.has_enough_sizes and doubts(growth) and _surely_misfits(growth):
         return "look for a step of the protocol, or a path, that takes longer in larger groups"
     return ""
+
+
+def _misfit(growth: Growth) -> str:
+    largest = max(growth.means)
+    text = (
+        f"log N does not fit{', and sqrt N fits far better' * _sqrt_wins(growth)}: the smaller "
+        f"sizes predict {growth.log_prediction.value:.3g} for {largest:,} hosts, and the runs have "
+        f"{growth.means[largest].value:.3g}"
+    )
+    return text if _surely_misfits(growth) else f"{text}; larger sizes would tell if that is chance"
+
+
+def _sqrt_wins(growth: Growth) -> bool:
+    return bool(growth.exponent.value > 0 and growth.log_lead(SQRT) < -DELTA_AIC)
+
+
+def _surely_misfits(growth: Growth) -> bool:
+    return _sqrt_wins(growth) or (growth.exceeds_log and growth.excess.p_above(0) < _SURE)
 
 
 def notes(growth: Growth) -> list[str]:

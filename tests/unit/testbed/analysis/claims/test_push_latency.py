@@ -160,7 +160,7 @@ def test_log_n_comes_with_its_sizes_and_the_laws_that_they_cannot_rule_out() -> 
     assert grown.shown.startswith("the time grows like log N over 8 to 256 hosts, which cannot")
     assert "log^2 N" in grown.shown
     doubts = rules.log_growth(arm, rule_out="log^2 N").doubts
-    assert doubts == ("these runs do not tell log N from log^2 N",)
+    assert doubts == ("these runs do not tell log N from log^2 N; more repeats would tell",)
 
 
 def test_a_constant_time_is_within_o_log_n() -> None:

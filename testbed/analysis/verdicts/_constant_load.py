@@ -1,0 +1,82 @@
+"""Whether the load of the core is O(1), under any protocol and whatever its constant."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Sequence
+from dataclasses import replace
+
+from testbed.analysis.stats._growth import CONSTANT, Growth
+from testbed.analysis.stats.estimates import Interval
+from testbed.analysis.theory import target_laws
+from testbed.analysis.verdicts import _predicted_load, _size_series, rules
+from testbed.analysis.verdicts.claim import Claim
+from testbed.analysis.verdicts.selection import Arm
+from testbed.analysis.verdicts.verdict import Finding
+
+_FLAT = 0.1
+"""The highest predicted exponent that counts as O(1). log N has 0.25 over 16..256 nodes."""
+
+
+def assess(claim: Claim, part: str, arm: Arm) -> Finding:
+    """The finding on a series of saturated runs. It states their law even without a verdict."""
+    expected = _predicted_load.core_by_size(arm, target_laws.NESTED)
+    if blocks := _predicted_load.blocks(arm, expected):
+        return claim.finding(part, arm, blocks=blocks)
+    growth = _predicted_load.measured_growth(arm)
+    finding = (
+        _network_that_raises_the_load(claim, part, arm, growth)
+        or _size_series.without_growth(claim, part, arm, rules.LEAST_SPAN)
+        or _test_constant(claim, part, arm, growth, _predicted_load.exponent(expected))
+    )
+    return replace(finding, shown=_predicted_load.describe(growth))
+
+
+def _test_constant(claim: Claim, part: str, arm: Arm, growth: Growth, predicted: float) -> Finding:
+    if not growth.has_enough_sizes:
+        idle = min(growth.means, key=lambda n: growth.means[n].value)
+        return claim.finding(part, arm, blocks=(f"N={idle}: no packet crossed the core",))
+    sizes = growth.larger_sizes().size_range
+    rising = f"the load still rises over {sizes}; larger sizes would tell whether it levels off"
+    return claim.finding(
+        part,
+        arm,
+        predicted=predicted,
+        measured=growth.exponent,
+        margin=Interval(-math.inf, round(growth.max_flat_exponent, 3)),
+        unit="exponent of core packets per round in N",
+        doubts=(rising,) if growth.still_rises else (),
+        refutation="the load is not O(1)",
+        notes=(", ".join(f"N={n}: {load.value:.2f}" for n, load in growth.means.items()),),
+        details=rules.by_size(growth.means),
+    )
+
+
+def _network_that_raises_the_load(
+    claim: Claim, part: str, arm: Arm, growth: Growth
+) -> Finding | None:
+    """The finding that theory itself predicts a growing load on these networks. A protocol whose
+    load is constant even there is judged as usual."""
+    routes = _predicted_load.predicted_growth(arm, target_laws.NESTED)
+    if growth.law == CONSTANT or len(arm.sizes) < 2:
+        return None
+    if not (routes.exponent.value > _FLAT or (routes.has_enough_sizes and routes.still_rises)):
+        return None
+    here = f"the routes predict a load like N^{routes.exponent.value:.2f}"
+    first, last = arm.cells[0].graph, arm.cells[-1].graph
+    if len(first.subnets) < len(last.subnets):
+        assumed = "the number of subnets is fixed, because only then is the load O(1)"
+        here = f"{len(first.subnets)} to {len(last.subnets)} subnets"
+    elif last.lan == "routed" and any(map(last.subnets_of, last.cores)):
+        assumed = "the core forwards no packets within a subnet"
+        here = "a subnet is attached to the core; set lan=switched"
+    else:
+        assumed = "a fixed share of the packets between subnets gets to the core"
+    return _size_series.outside(claim, part, arm, assumed, here)
+
+
+def highest(arms: Sequence[Arm]) -> float:
+    """The highest saturated load at any size, if the runs show that it is O(1); otherwise 0."""
+    judged = [_predicted_load.measured_growth(arm) for arm in arms if not arm.blocks(least=1)]
+    constant = [growth for growth in judged if growth.law == CONSTANT]
+    return max((load.value for each in constant for load in each.means.values()), default=0.0)
