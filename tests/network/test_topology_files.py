@@ -4,13 +4,17 @@ from __future__ import annotations
 
 import json
 import re
+import subprocess
+import sys
 from collections.abc import Callable
 from pathlib import Path
 
 import pytest
 
+import testbed
 from testbed import experiment
 from testbed.analysis.queries import networks
+from testbed.emulator.shell import reading
 from testbed.errors import UsageError
 from topologies import catalog
 from topologies.parts.errors import GraphError
@@ -195,3 +199,90 @@ class Star(Topo):
             self.addLink(self.addHost(host), router)
 """)
     assert catalog.build(name).cores == {"c0"}
+
+
+SIZED = """
+from testbed.emulator import Topo
+
+class Sized(Topo):
+    def build(self, {parameters}):
+        self.addRouter("r")
+        for lan in "s1", "s2":
+            self.addLink(self.addSwitch(lan), "r")
+        for n in range({hosts}):
+            self.addLink(self.addHost(f"h{{n}}"), f"s{{n % 2 + 1}}")
+"""
+
+
+def sizes_of(name: str, *settings: str) -> list[int]:
+    loaded = experiment.load(
+        "latency", protocols=["push"], settings=[f"topology={name}", *settings]
+    )
+    return [cell.graph().nodes for cell in loaded.cells]
+
+
+@pytest.mark.parametrize(
+    ("parameters", "hosts", "setting"),
+    [
+        ("hosts=4", "hosts", "nodes=4,6"),
+        ("hosts", "hosts", "nodes=4,6"),
+        ("nodes=8", "nodes", "nodes=4,6"),
+        ("hosts_per_lan=2", "2 * hosts_per_lan", "nodes=4,6"),
+        ("hosts=8", "hosts", "topology.hosts=4,6"),
+        ("core=8", "core", "topology.core=4,6"),
+        ("many=None", "many or 2", "many=4,6"),
+        ("more=False", "4 + 2 * more", "more=[false,true]"),
+        ("share=1", "int(4 * share)", "share=1,1.5"),
+    ],
+)
+def test_any_parameter_sizes_a_topo(
+    write: Write, parameters: str, hosts: str, setting: str
+) -> None:
+    assert sizes_of(write(SIZED.format(parameters=parameters, hosts=hosts)), setting) == [4, 6]
+
+
+def test_a_size_that_no_value_gives_is_refused(write: Write) -> None:
+    name = write(SIZED.format(parameters="n=2", hosts="2 * n"))
+    with pytest.raises(UsageError, match="nodes = 5: n=2 gives 4 hosts and n=3 gives 6 hosts"):
+        sizes_of(name, "nodes=5")
+
+
+def test_a_script_gets_piped_answers_each_time_that_it_runs(write: Write) -> None:
+    name = write("LANS = int(input('How many? '))\n" + TOPO.replace("(floors)", "(LANS * floors)"))
+    code = (
+        "import testbed.api; from topologies import catalog; "
+        f"print([catalog.build({name!r}, floors=floors).nodes for floors in (1, 2)])"
+    )
+    done = subprocess.run(
+        [sys.executable, "-c", code], input=b"3\n", capture_output=True, check=True
+    )
+    assert done.stdout == b"[6, 12]\n"
+
+
+def test_a_validation_reads_each_size_once(write: Write, monkeypatch: pytest.MonkeyPatch) -> None:
+    name, requests = write(SIZED.format(parameters="hosts=4", hosts="hosts")), []
+    read = reading.read
+    monkeypatch.setattr(reading, "read", lambda request: requests.append(request) or read(request))
+    monkeypatch.chdir(Path(name).parent)
+    testbed.validate(["C1", "C11"], variant="quick", simulate=True, topology=name, nodes=[4, 6])
+    assert [request.values for request in requests] == [(), (("hosts", 6),)]
+
+
+def test_a_host_that_only_bridges_is_a_switch(write: Write) -> None:
+    script = """
+from mininet.net import Mininet
+net = Mininet(controller=None)
+bridge, router = net.addHost("br", ip=None), net.addHost("r", ip=None)
+for lan in 1, 2:
+    bridge.cmd(f"ip link add lan{lan} up type bridge")
+    links = [net.addLink(bridge, router, params2={"ip": f"10.0.{lan}.9/24"})]
+    for n in 1, 2:
+        host = net.addHost(f"h{lan}{n}", ip=f"10.0.{lan}.{n}/24", defaultRoute=f"via 10.0.{lan}.9")
+        links.append(net.addLink(bridge, host))
+    for link in links:
+        bridge.cmd(f"ip link set {link.intf1} master lan{lan}")
+net.start()
+router.cmd("echo 1 > /proc/sys/net/ipv4/ip_forward")
+"""
+    graph = catalog.build(write(script))
+    assert (graph.cores, graph.groups(0)) == ({"r"}, (range(2), range(4)))

@@ -140,6 +140,7 @@ class _Reader:
             addresses.pop(rtnetlink.LOOPBACK, None)
             self._addresses[node] = [each for own in addresses.values() for each in own]
             linked = [intf for intf in node.intfList() if intf.link]
+            bridged = 0
             for intf in linked:
                 try:
                     info = rtnetlink.link(channel, intf.name)
@@ -149,6 +150,7 @@ class _Reader:
                 address = str(next(iter(addresses.pop(info.index, ())), ""))
                 mac = info.mac if node.params.get("mac") else ""
                 self._ends[intf] = End(node.name, PERFECT, address, mac)
+                bridged += bool(info.master)
                 attached = info.master or getattr(intf, "blocked", False) or not self._started
                 if not info.up or (isinstance(node, Switch) and not attached):
                     self._down.add(intf)
@@ -158,6 +160,8 @@ class _Reader:
                 self._left["VLANs, tunnels or other interfaces ({})"].append(node.name)
             if _has_rules(netns):
                 self._left[_FIREWALL].append(node.name)
+            if bridged > 1 and not self._addresses[node]:  # a host that brctl has made a switch
+                return "switch"
             if (node.params.get("cpu") or 0) > 0 or node.params.get("cores") is not None:
                 self._left["limits of the processor ({})"].append(node.name)
             if _routing.has_multipath(channel):
