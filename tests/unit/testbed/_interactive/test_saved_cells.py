@@ -14,6 +14,8 @@ from testbed.experiment.faults import Fault
 from testbed.experiment.settings import RunSettings
 from testbed.records import _listing
 from topologies.formats import manifest_json
+from topologies.graph import Graph
+from topologies.parts._core import with_core
 from topologies.two_subnets import build
 
 
@@ -60,3 +62,41 @@ def test_a_setting_of_the_run_varies_under_its_own_name(name: str, values: list[
     one, other = (Conditions(parameters=c.parameters, run=c.run).settings for c in cells)
     assert [key for key in one if one[key] != other[key]] == [name]
     assert _listing._varied([_listing._settings(asdict(c)) for c in cells]) == {name: values}
+
+
+def of_graph(graph: Graph, **parameters: Any) -> Cell:
+    network = manifest_json.to_text(graph)
+    return replace(cell(0), parameters=parameters, nodes=graph.nodes, network=network)
+
+
+def test_the_core_is_named_and_keeps_its_impairments() -> None:
+    graph = build(4, core="delay_ms=5")
+    given = [of_graph(with_core(graph, (name,)), core="delay_ms=5") for name in ("r0", "r1")]
+    cells, derived = saved_cells.told_apart(given)
+    assert [each.parameters for each in cells] == [{"core": f"r{n},delay_ms=5"} for n in (0, 1)]
+    stored = [saved_cells.of_manifest(asdict(each), derived) for each in cells]
+    assert [*map(saved_cells.identity, stored)] == [*map(saved_cells.identity, given)]
+
+
+@pytest.mark.parametrize(
+    ("settings", "name", "values"),
+    [
+        (
+            [{"links": f"r0-r{n} loss_ratio=0.3"} for n in (1, 2)],
+            "impaired_links",
+            ["r0-r1 loss_ratio=0.3", "r0-r2 loss_ratio=0.3"],
+        ),
+        ([{"lan": "routed"}, {"lan": "switched"}], "lan", ["routed", "switched"]),
+        ([{}, {"core": "duplicate_ratio=0.1"}], "router_link_duplicate_ratio", [0, 0.1]),
+    ],
+)
+def test_what_differs_has_one_name_and_value_at_all_sizes(settings, name, values) -> None:
+    graphs = [build(nodes, **each) for nodes in (4, 8) for each in settings]
+    cells, _ = saved_cells.told_apart([*map(of_graph, graphs)])
+    assert [each.parameters for each in cells] == [{name: value} for value in values] * 2
+
+
+def test_networks_of_another_shape_are_named_by_it() -> None:
+    graphs = [build(8, hosts_per_subnet=sizes) for sizes in ((4, 4), (2, 6))]
+    cells, _ = saved_cells.told_apart([*map(of_graph, graphs)])
+    assert [each.parameters for each in cells] == [{"largest_subnet": n} for n in (4, 6)]
