@@ -20,7 +20,7 @@ import pandas as pd
 from agents import trace
 from agents.runtime import shared_trace
 from agents.trace import Event
-from agents.wire import Reason
+from testbed.records.fidelity._agent_datagrams import select_datagrams
 from testbed.records.fidelity.packet_counts import AgentCounts, Count
 from testbed.records.tables import COLUMNS
 from topologies.graph import Graph
@@ -162,14 +162,11 @@ def terms_of(
     records: npt.NDArray[Any], hosts: npt.NDArray[np.int32], kills: Mapping[int, int]
 ) -> dict[int, AgentCounts]:
     """The same from records and the host of each."""
-    # A message with its size in `parent` has further records for its datagrams.
-    kinds, reasons = np.where(records["parent"] > 0, 0, records["event"]), records["reason"]
-    dropped = (kinds == Event.drop) & (reasons != Reason.send_error)
-    read = np.isin(kinds, [Event.receive, Event.duplicate]) | dropped
+    sends, reads = select_datagrams(records)
     nodes = int(hosts.max(initial=-1)) + 1
-    sent = np.bincount(hosts[kinds == Event.send], minlength=nodes)
-    received = np.bincount(hosts[read], minlength=nodes)
-    exits = kinds == Event.exit
+    sent = np.bincount(hosts[sends], minlength=nodes)
+    received = np.bincount(hosts[reads], minlength=nodes)
+    exits = records["event"] == Event.exit
     # Datagrams that were read after the end of the runs. The trace has only their number.
     late = np.bincount(hosts[exits], weights=records["sequence"][exits], minlength=nodes)
     return {

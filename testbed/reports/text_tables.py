@@ -36,6 +36,7 @@ from testbed.analysis.summaries.differences import Comparison, Group
 from testbed.analysis.summaries.figures import Figure, Row
 from testbed.analysis.verdicts.verdict import Verdict
 from testbed.errors import UsageError
+from testbed.records.fidelity._balance import NOT_CHECKED
 
 ABOUT = "~"
 """Stands before a mean whose interval would be wider than the mean itself."""
@@ -360,7 +361,8 @@ def runs(row: Mapping[str, Any]) -> str:
 
 
 def _health_remarks(health: Mapping[str, Any]) -> list[str]:
-    return [*repeated(health), *_program_warnings([health])]
+    unchecked = (text for text in health.get("unexplained", ()) if text.startswith(NOT_CHECKED))
+    return [*repeated(health), *unchecked, *_program_warnings([health])]
 
 
 def _program_warnings(health: Sequence[Mapping[str, Any]]) -> list[str]:

@@ -124,16 +124,16 @@ def unused(net: Any) -> socket.socket:
     return udp
 
 
-@pytest.mark.parametrize(
-    ("node", "hook", "match", "place"),
-    [
-        ("r1", "prerouting", "iifname br-s1 udp dport 9000 @th,64,8 2", "s1 to r1"),
-        ("r1", "postrouting", "oifname up udp dport 9000 @th,64,8 2", "r1 to r0"),
-        ("r0", "forward", "udp dport 9000 @th,64,8 2", "r0 to r2"),
-        ("r2", "postrouting", "oifname br-s2 udp dport 9000 @th,64,8 2", "r2 to s2"),
-        ("h4", "input", "udp dport 9000 @th,64,8 2", "h4, arriving"),
-    ],
-)
+SABOTAGES = [
+    ("r1", "prerouting", "iifname br-s1 udp dport 9000 @th,64,8 2", "s1 to r1"),
+    ("r1", "postrouting", "oifname up udp dport 9000 @th,64,8 2", "r1 to r0"),
+    ("r0", "forward", "udp dport 9000 @th,64,8 2", "r0 to r2"),
+    ("r2", "postrouting", "oifname br-s2 udp dport 9000 @th,64,8 2", "r2 to s2"),
+    ("h4", "input", "udp dport 9000 @th,64,8 2", "h4, arriving"),
+]
+
+
+@pytest.mark.parametrize(("node", "hook", "match", "place"), SABOTAGES)
 def test_datagrams_that_vanish_are_noticed_where_they_do(
     node: str, hook: str, match: str, place: str
 ) -> None:

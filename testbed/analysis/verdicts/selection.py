@@ -305,8 +305,10 @@ def tables_with_protocol(tables: Sequence[RunTables], protocol: str) -> list[tup
 def arm_rows(frame: pd.DataFrame, tables: RunTables, place: int) -> pd.DataFrame:
     """The rows of one run directory with the columns that an arm needs. `place` is the index of the
     directory."""
-    # Unexplained datagrams concern all runs. Voided runs are counted for each cell.
-    unhealthy = "; ".join(tables.health.get("unexplained", ()))
+    # Unexplained datagrams concern all runs, but a script knows and voids those that lost them.
+    # Voided runs are counted for each cell.
+    unexplained = () if "script" in tables.manifest else tables.health.get("unexplained", ())
+    unhealthy = "; ".join(unexplained)
     parameters, happened = conditions.parameters(tables), faults.by_cell(tables)
     cells = cell_conditions.of(tables)
     return frame.assign(

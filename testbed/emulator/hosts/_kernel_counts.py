@@ -77,9 +77,9 @@ def read(
     routers, hosts = {}, {}
     with namespaces.restore_netns():
         for router in graph.routers:
-            routers[router.name] = _visit(net.get(router.name).netns, "snmp", "netstat")
+            routers[router.name] = read_namespace(net.get(router.name).netns, "snmp", "netstat")
         for host in graph.hosts:
-            hosts[host.name] = _visit(net.get(host.name).netns, "snmp")
+            hosts[host.name] = read_namespace(net.get(host.name).netns, "snmp")
     offered: dict[str, Offered] = {}
     for router in graph.routers:
         offered.update(counters.offered(router.name))
@@ -255,7 +255,8 @@ def _loss(shaped: ShapingCounts | None) -> Loss:
     )
 
 
-def _visit(netns: int, *files: str) -> Namespace:
+def read_namespace(netns: int, *files: str) -> Namespace:
+    """Leaves the thread in that namespace; see `namespaces.restore_netns`."""
     namespaces.setns(netns, namespaces.CLONE_NEWNET)
     with open("/proc/thread-self/net/dev") as devices, open("/proc/thread-self/net/udp") as sockets:
         rows = sockets.readlines()[1:]

@@ -157,7 +157,7 @@ class Cable:
 
     def counts(self, side: int) -> QueueCounts:
         """The counts of what one side has sent since `reset_counts`."""
-        shaped, zero = self._shaped()[side], self._zero[side]
+        shaped, zero = self.count_sides()[side], self._zero[side]
         with namespaces.in_netns(self.netns), open("/proc/thread-self/net/dev") as lines:
             devices = {name.strip(): row for name, _, row in (at.partition(":") for at in lines)}
         sent_bytes, sent = map(int, devices[_ENDS[1 - side]].split()[8:10])
@@ -173,7 +173,7 @@ class Cable:
         self._zero[side] = QueueCounts()
         self._zero[side] = self.counts(side)
 
-    def _shaped(self) -> list[ShapingCounts]:
+    def count_sides(self) -> list[ShapingCounts]:
         """The backend's counts, by side."""
         counted = self._shaping.counted()
         return [counted.get((self.name, end), ShapingCounts(0, 0, 0)) for end in reversed(_ENDS)]
@@ -197,7 +197,7 @@ class Cable:
                 old.change(port.router, port.way, port.impairment)
             old.check()
             return
-        for side, shaped in enumerate(self._shaped()):
+        for side, shaped in enumerate(self.count_sides()):
             self._earlier_drops[side] += shaped.dropped + shaped.full
         self._shaping = Shaper(self, backend, ports, random.getrandbits(32))
         self._shaping.apply()

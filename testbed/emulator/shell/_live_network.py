@@ -158,7 +158,7 @@ class _Reader:
                 return "switch"
             if addresses and node.inNamespace:
                 self._left["VLANs, tunnels or other interfaces ({})"].append(node.name)
-            if _has_rules(netns):
+            if has_rules(netns):
                 self._left[_FIREWALL].append(node.name)
             if bridged > 1 and not self._addresses[node]:  # a host that brctl has made a switch
                 return "switch"
@@ -255,7 +255,7 @@ def _inside(node: Any) -> Iterator[int]:
         yield netns
 
 
-def _has_rules(netns: int) -> bool:
+def has_rules(netns: int) -> bool:
     """Whether nftables or the older iptables have a table in the namespace of this thread."""
     legacy = Path("/proc/thread-self/net/ip_tables_names")
     if os.access(legacy, os.R_OK) and legacy.read_text():

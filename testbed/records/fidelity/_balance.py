@@ -7,6 +7,9 @@ from dataclasses import dataclass, field
 
 from testbed.experiment import void_reasons
 
+NOT_CHECKED = "not checked"
+"""Begins an entry of the health's `unexplained` if no balance could be drawn. It voids nothing."""
+
 DROPPED, REFUSED = "dropped by devices of", "refused by"
 """How the network itself loses packets."""
 REMEDIES = {

@@ -28,6 +28,7 @@ import pandas as pd
 from agents.wire import Reason
 from testbed.experiment import void_reasons
 from testbed.experiment.void_reasons import VoidReason
+from testbed.records.fidelity._balance import NOT_CHECKED
 
 MAX_LATE_SHARE = 0.10
 """As a share of the round. Being late by a tenth of a round shifts a dissemination time of seven
@@ -235,7 +236,7 @@ def summarize(
     if more than 5% of the runs of a cell are voided, or if a datagram is unexplained.
     The note `could_skip` says that the experiment could also skip its idle time.
     """
-    reasons, notes = list(unexplained), dict(notes)
+    reasons, notes = [text for text in unexplained if not text.startswith(NOT_CHECKED)], dict(notes)
     could_skip = notes.pop("could_skip", False)
     for _, cell in runs.groupby("cell"):
         share = cell["voided"].mean()

@@ -1,0 +1,299 @@
+"""Packet conservation for live gossip: each datagram was received, or lost as the links declare.
+
+An experiment compares exact counts of a network that has come to rest. A script may go on
+gossiping, send other traffic, and have switches and queues of any kind. So this balance starts from
+the agents' own records, which other traffic does not change, and takes the links' drops and the
+datagrams under way as upper bounds. It is exact while the network rests and carries nothing else.
+
+Left out, and reported as not checked: programs, IP multicasts and broadcasts, and losses while a
+link is down or gets other impairments.
+"""
+
+from __future__ import annotations
+
+import os
+import time
+from collections import Counter, defaultdict
+from collections.abc import Iterator
+from dataclasses import dataclass, field
+from typing import Any, NamedTuple
+
+from agents._large_messages import MAX_SMALL
+from agents.runtime.udp_driver import LARGE_BUFFER_BYTES
+from testbed._interactive.changes import Change
+from testbed._interactive.layout import natural, peer
+from testbed._interactive.monitor import Monitor
+from testbed._interactive.recorded_faults import in_force
+from testbed._interactive.segments import Segments
+from testbed.emulator.hosts import _kernel_counts
+from testbed.emulator.kernel import _queue_counts, namespaces
+from testbed.emulator.network.links import channel_of
+from testbed.emulator.network.nodes import netns_of
+from testbed.emulator.shaping import Shaper
+from testbed.emulator.shell import _live_network
+from testbed.errors import TestbedError
+from testbed.experiment.orders import Order
+from testbed.records.fidelity import achieved_loss
+from testbed.records.fidelity._balance import Balance
+from topologies.formats.wiring import listed
+
+_READINGS, _PAUSE_S = 10, 0.1
+"""A reading misses a datagram that is just being handed on, such as one that an agent has read but
+not yet recorded. So a difference counts only if so many readings in a row have one."""
+
+_SENT, _COPIED, _FORWARDED_IN = "sent", "copied by links", "forwarded into it"
+_RECEIVED, _FORWARDED_ON = "received", "forwarded on"
+_LOST, _CUT, _NO_AGENT = "lost by links", "cut by faults", "sent to killed agents"
+_UNDER_WAY = "under way"
+_EXCUSES = _LOST, _CUT, _NO_AGENT, _UNDER_WAY
+"""Upper bounds: the kernel's counts include the packets of other programs."""
+
+
+class Check(NamedTuple):
+    """The result for a stretch of time. Both texts are empty if all datagrams are accounted for."""
+
+    since_ns: int
+    until_ns: int
+    complaint: str = ""
+    """Why the runs of that time are void."""
+    not_checked: str = ""
+    """Why the balance could not be drawn."""
+
+
+@dataclass
+class _Reading:
+    """The kernel's counts since the network began."""
+
+    shapers: list[Shaper]
+    terms: Counter[tuple[str, str]] = field(default_factory=Counter)
+    """By segment and term."""
+    under_way: Counter[tuple[str, str]] = field(default_factory=Counter)
+    undelivered: Counter[str] = field(default_factory=Counter)
+    """By host, the packets that its IP layer got but did not pass on, as after a firewall rule."""
+    overflows: int = 0
+    """Datagrams that found a socket full."""
+    all_sent: int = 0
+    """The datagrams of the agents and of all other programs on the hosts."""
+
+
+class PacketBalance:
+    """Call `begin` before runs start, and `check` after them."""
+
+    def __init__(self, net: Any, monitor: Monitor, order: Order) -> None:
+        self._net, self._monitor, self._session = net, monitor, monitor.session
+        self._hosts = self._session.layout.hosts
+        self._segments = Segments(net, self._session.layout, self._session.routers)
+        large = order.payload_bytes > MAX_SMALL
+        self._socket_capacity = _kernel_counts.socket_capacity(LARGE_BUFFER_BYTES * large)
+        self._checks: list[Check] = []
+        self._first: _Reading | None = None
+        self._began_at_rest = False
+
+    def begin(self) -> None:
+        """Keeps earlier losses and changes out of the balance of the runs that start now."""
+        if not self._monitor.running:
+            self._restart(None)
+        elif self._list_changes() or (self._first and self._first.shapers != self._net._shapers()):
+            self.check()
+
+    def check(self) -> None:
+        """Draws the balance. That takes a second if it is wrong.
+
+        While agents send, a few lost datagrams hide among those under way. So the count then goes
+        on, and a later check may find them.
+        """
+        since_ns, last = self._monitor.datagrams.since_ns, None
+        try:
+            complaint, not_checked, last = self._compare()
+        except (TestbedError, OSError) as error:
+            complaint, not_checked = f"the links' losses cannot be counted: {error}", ""
+        changes = self._list_changes()
+        if changes and self._checks:  # runs that passed a check before the change stay valid
+            since_ns = max(since_ns, self._checks[-1].until_ns)
+        self._checks.append(Check(since_ns, time.monotonic_ns(), complaint, not_checked))
+        if complaint or not_checked or changes or not self._monitor.running:
+            self._restart(last)
+
+    def of_run(self, start_ns: int, stop_ns: int) -> Check:
+        """The first complaint, and the first obstacle, of the checks that overlap a run."""
+        own = [
+            each for each in self._checks if each.since_ns < stop_ns and each.until_ns > start_ns
+        ]
+        complaint = next(filter(None, (each.complaint for each in own)), "")
+        not_checked = next(filter(None, (each.not_checked for each in own)), "")
+        return Check(start_ns, stop_ns, complaint, not_checked)
+
+    def _list_changes(self) -> list[Change]:
+        """The user's changes since the count began."""
+        self._monitor.notice_changes()
+        since_ns = self._monitor.datagrams.since_ns
+        return [each for each in [*self._monitor.changes] if each.time_ns > since_ns]
+
+    def _restart(self, reading: _Reading | None) -> None:
+        """Only sends after the reading count from now on, so it has none of their losses."""
+        try:
+            self._first = None if self._session.program else reading or self._read()
+        except (TestbedError, OSError):  # the next check reads again, and reports the error
+            self._first = None
+        idle = not self._monitor.running
+        self._began_at_rest = bool(idle and self._first and not self._first.under_way.total())
+        with self._monitor.lock:
+            self._monitor.datagrams.restart()
+
+    def _compare(self) -> tuple[str, str, _Reading | None]:
+        """The complaint, why there can be none, and the last reading."""
+        monitor = self._monitor
+        if self._session.program:
+            return *self._without_balance("a program does not record its packets"), None
+        for _ in range(_READINGS):
+            # In the order of a datagram's way, so that one which moves on is not missed.
+            monitor.read_traces()
+            sent = monitor.datagrams.sent.tolist()
+            last = self._read()
+            monitor.read_traces()
+            if monitor.datagrams.has_multicasts:
+                why = "nothing counts the copies of IP multicasts and broadcasts"
+                return *self._without_balance(why), last
+            if monitor.failure or self._first is None:
+                return "", "agents or counters had failed", last
+            if not (complaint := self._find_difference(self._first, last, sent)):
+                return self._find_wrong_loss(last), "", last
+            if obstacle := self._find_obstacle(last):
+                return *self._without_balance(obstacle), last
+            time.sleep(_PAUSE_S)
+        return complaint, "", last
+
+    def _without_balance(self, why: str) -> tuple[str, str]:
+        """A complaint about firewall rules, whose drops nobody would notice, and `why`."""
+        if self._net.graph is None:  # the description of such a network names them already
+            return "", why
+        nodes = [*self._net.hosts, *self._net.routers]
+        guarded = listed(node.name for node in nodes if _has_firewall(node))
+        return guarded and f"firewall rules may have dropped packets at {guarded}", why
+
+    def _find_obstacle(self, last: _Reading) -> str:
+        """Why links may have lost datagrams as declared, but without counting them."""
+        assert self._first is not None
+        kinds = self._fault_kinds()
+        if "link_down" in kinds:
+            return "a link was down"
+        if "weather" in kinds or last.shapers != self._first.shapers:
+            return "the links' loss or delay was changed meanwhile"
+        return ""
+
+    def _fault_kinds(self) -> set[str]:
+        """The kinds of the changes that were in force at some time since the count began."""
+        later = self._list_changes()
+        earlier = in_force([each for each in [*self._monitor.changes] if each not in later])
+        return {each.kind for each in (*earlier, *later)}
+
+    def _find_difference(self, first: _Reading, last: _Reading, sent: list[int]) -> str:
+        """The complaint, if the whole network's balance is wrong."""
+        tally, terms = self._monitor.datagrams, (last.terms - first.terms) + last.under_way
+        undelivered = last.undelivered - first.undelivered
+        for host, own, received in zip(self._hosts, sent, tally.received.tolist(), strict=True):
+            terms[self._segments.of_host(host.name), _SENT] += own
+            terms[self._segments.of_host(host.name), _RECEIVED] += received
+        if self._net.graph is None and "partition" in self._fault_kinds():
+            for name, packets in undelivered.items():  # such partitions are rules at the hosts
+                terms[self._segments.of_host(name), _CUT] += packets
+            undelivered.clear()
+        for change in self._list_changes():
+            for node in change.nodes if change.kind == "kill" else ():
+                # When a socket is closed, the kernel drops its queue without counting it.
+                segment = self._segments.of_host(self._hosts[node].name)
+                terms[segment, _NO_AGENT] += self._socket_capacity
+        totals: Counter[str] = Counter()
+        by_segment: defaultdict[str, Counter[str]] = defaultdict(Counter)
+        for (segment, term), packets in terms.items():
+            by_segment[segment][term] = packets
+            totals[term] += packets * (term not in (_FORWARDED_IN, _FORWARDED_ON))
+        foreign = max(0, last.all_sent - first.all_sent - totals[_SENT])
+        own_copies = max(0, totals[_COPIED] - foreign)
+        whole = _make_balance("the network", {**totals, _COPIED: own_copies})
+        if whole.missing <= 0:
+            return self._find_surplus(totals)
+        if whole.missing <= last.overflows - first.overflows:
+            return f"{whole.missing} datagrams found the socket of their agent full"
+        if whole.missing <= undelivered.total():
+            places = f"{listed(sorted(undelivered, key=natural))}, arriving"
+        else:
+            balances = (_make_balance(*each) for each in by_segment.items())
+            worst = sorted(balances, key=lambda each: -each.missing)
+            places = " and ".join(each.place for each in worst[:2] if each.missing > 0)
+        return (
+            f"{places or whole.place}: {whole.missing} datagrams vanished: {whole.worded()}; "
+            "remove what drops them there, such as a firewall rule, or give the links that loss"
+        )
+
+    def _find_surplus(self, totals: Counter[str]) -> str:
+        """The complaint, if agents received more than was sent. That only shows at rest."""
+        surplus = totals[_RECEIVED] - totals[_SENT] - totals[_COPIED]
+        kills = "kill" in self._fault_kinds()  # a killed agent may not have recorded a send
+        copies = any(way.duplicate_ratio for way in self._session.graph.impairments())
+        if surplus <= 0 or kills or copies or self._monitor.running or not self._began_at_rest:
+            return ""
+        return f"{surplus} datagrams came from nowhere; does another program send to the agents?"
+
+    def _find_wrong_loss(self, last: _Reading) -> str:
+        """The complaint, if links have lost another share of their packets than was asked."""
+        by_ratio: dict[float, tuple[int, int]] = {}
+        for shaper in () if self._monitor.running else last.shapers:
+            for ratio, (dropped, offered) in shaper.by_ratio(independent=True).items():
+                before = by_ratio.get(ratio, (0, 0))
+                by_ratio[ratio] = before[0] + dropped, before[1] + offered
+        return next(iter(achieved_loss.complaints(by_ratio)), "")
+
+    def _read(self) -> _Reading:
+        segments, reading = self._segments, _Reading(self._net._shapers())
+        terms, under_way = reading.terms, reading.under_way
+        for sender, receiver, dropped, waiting in self._read_queues():
+            terms[segments.of_link(sender, receiver), _LOST] += dropped
+            under_way[segments.of_link(sender, receiver), _UNDER_WAY] += waiting
+        for sender, receiver, shaped in self._net._count_links():
+            segment = segments.of_link(sender, receiver)
+            lost = shaped.dropped if shaped.dropped_udp is None else shaped.dropped_udp
+            terms[segment, _LOST] += lost + shaped.full_udp + shaped.stranded_udp + shaped.doubtful
+            terms[segment, _COPIED] += shaped.copies_udp
+            under_way[segment, _UNDER_WAY] += shaped.held
+        with self._monitor.lock:
+            cuts = self._session.count_cuts()
+            counts = [c for r in self._session.routers for c in self._session.counters.read(r)]
+        for (sender, receiver), packets in cuts.items():
+            terms[segments.of_link(sender, receiver), _CUT] += packets
+        for count in counts:
+            terms[segments.before(count), _FORWARDED_ON] += count.packets
+            terms[segments.after(count), _FORWARDED_IN] += count.packets
+        for name, own in self._session.read_hosts().items():
+            segment, udp, ip = segments.of_host(name), own.snmp["Udp"], own.snmp["Ip"]
+            terms[segment, _NO_AGENT] += udp["NoPorts"]
+            terms[segment, _LOST] += udp["InCsumErrors"]  # a link has damaged them
+            under_way[segment, _UNDER_WAY] += own.waiting_bytes // _kernel_counts.SMALLEST_BYTES
+            reading.undelivered[name] = ip["InReceives"] - ip["InDelivers"]
+            reading.overflows += udp["RcvbufErrors"]
+            reading.all_sent += udp["OutDatagrams"]
+        return reading
+
+    def _read_queues(self) -> Iterator[tuple[str, str, int, int]]:
+        """The sender, the receiver, and the packets dropped and waiting, of each interface of a
+        `Topo` that has a queue, as for `bw`. The shaper counts those of other networks."""
+        net = self._net
+        for node in (*net.hosts, *net.routers, *net.switches) if net.graph is None else ():
+            with channel_of(node) as channel:
+                queues = _queue_counts.read(channel)
+            for intf in node.intfList() if queues else ():
+                if intf.link and intf.name in queues:
+                    yield node.name, peer(intf).name, *queues[intf.name]
+
+
+def _make_balance(place: str, terms: dict[str, int]) -> Balance:
+    def select(*names: str) -> dict[str, int]:
+        return {name: terms.get(name, 0) for name in names}
+
+    came, went = select(_SENT, _FORWARDED_IN, _COPIED), select(_RECEIVED, _FORWARDED_ON)
+    return Balance(place, came, went, select(*_EXCUSES))
+
+
+def _has_firewall(node: Any) -> bool:
+    with os.fdopen(netns := netns_of(node)), namespaces.in_netns(netns):
+        return _live_network.has_rules(netns)

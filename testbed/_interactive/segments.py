@@ -1,0 +1,77 @@
+"""Divides a live network at its routers, so that a balance can say where datagrams vanished.
+
+A segment is one direction of a link between two routers, or else the hosts, switches and links that
+no router separates. Its name says where it is: "r0 to r2", or "between r2 and h3, h4".
+"""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Collection, Iterable
+from typing import Any
+
+from testbed._interactive.layout import Layout, natural, peer
+from testbed.records.fidelity.packet_counts import Count
+from topologies.formats.wiring import listed
+
+
+class Segments:
+    def __init__(self, net: Any, layout: Layout, routers: Collection[str]) -> None:
+        """`routers` are those that count the agents' datagrams."""
+        graph = layout.graph
+        self._neighbours: dict[tuple[str, str], str] = {}
+        """By router and side, a node on that side."""
+        if layout.sides is None:
+            for name in routers:
+                for other, link in graph.adjacent(name).items():
+                    self._neighbours[name, link.side(name)] = other
+            links = []
+            for subnet in graph.subnets:
+                first, *others = (host.name for host in graph.hosts_of(subnet.name))
+                self._neighbours[subnet.router, subnet.name] = first
+                links += [(first, other) for other in (subnet.router, *others)]
+        else:
+            for name in routers:
+                for intf in filter(lambda each: each.link, net[name].intfList()):
+                    self._neighbours[name, layout.sides[name][intf.name]] = peer(intf).name
+            links = [(link.intf1.node.name, link.intf2.node.name) for link in net.links]
+        self._lans = _name_lans(links, routers, {host.name for host in layout.hosts})
+
+    def of_host(self, host: str) -> str:
+        return self._lans.get(host, host)
+
+    def of_link(self, sender: str, receiver: str) -> str:
+        return self._lans.get(sender) or self._lans.get(receiver) or f"{sender} to {receiver}"
+
+    def before(self, count: Count) -> str:
+        """The segment from which a router got these datagrams."""
+        sender = self._neighbours.get((count.router, count.input), count.input)
+        return self.of_link(sender, count.router)
+
+    def after(self, count: Count) -> str:
+        """The segment into which a router forwarded these datagrams."""
+        receiver = self._neighbours.get((count.router, count.output), count.output)
+        return self.of_link(count.router, receiver)
+
+
+def _name_lans(
+    links: Iterable[tuple[str, str]], routers: Collection[str], hosts: Collection[str]
+) -> dict[str, str]:
+    """The segment of each node that is no router."""
+    adjacent: defaultdict[str, set[str]] = defaultdict(set)
+    for one, other in links:
+        adjacent[one].add(other)
+        adjacent[other].add(one)
+    names: dict[str, str] = {}
+    for start in adjacent.keys() - {*routers}:
+        if start in names:
+            continue
+        inside, reached = [start], {start}
+        for node in inside:  # it grows
+            inside += adjacent[node].difference(reached, routers)
+            reached |= adjacent[node]
+        ends = sorted(reached.difference(inside), key=natural)
+        members = listed(sorted([node for node in inside if node in hosts] or inside, key=natural))
+        name = f"between {listed(ends)} and {members}" if ends else f"among {members}"
+        names |= dict.fromkeys(inside, name)
+    return names

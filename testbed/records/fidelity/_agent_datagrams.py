@@ -1,0 +1,45 @@
+"""Counts the datagrams that agents sent and read, from the records of their traces."""
+
+from __future__ import annotations
+
+import time
+from typing import Any
+
+import numpy as np
+from numpy.typing import NDArray
+
+from agents.runtime._pieces import NO_RUN
+from agents.trace import Event
+from agents.wire import Reason
+
+
+def select_datagrams(records: NDArray[Any]) -> tuple[NDArray[np.bool_], NDArray[np.bool_]]:
+    """Which records stand for a datagram that was sent, and which for one that was read."""
+    # A message with its size in `parent` has further records for its datagrams.
+    kinds = np.where(records["parent"] > 0, 0, records["event"])
+    refused = (kinds == Event.drop) & (records["reason"] != Reason.send_error)
+    return kinds == Event.send, (kinds == Event.receive) | (kinds == Event.duplicate) | refused
+
+
+class DatagramTally:
+    """The datagrams of each node since `restart`, while the agents go on."""
+
+    def __init__(self, nodes: int) -> None:
+        self._nodes = nodes
+        self.restart()
+
+    def restart(self) -> None:
+        self.since_ns = time.monotonic_ns()
+        self.sent = np.zeros(self._nodes, np.int64)
+        self.received = np.zeros(self._nodes, np.int64)
+        self.has_multicasts = False
+        """Whether an agent has sent an IP multicast or a broadcast."""
+
+    def add(self, records: NDArray[Any], hosts: NDArray[np.int32]) -> None:
+        """Earlier sends are left out, because their receipts may have been counted before."""
+        sends, reads = select_datagrams(records)
+        sends &= records["time_ns"] > self.since_ns
+        self.sent += np.bincount(hosts[sends], minlength=self._nodes)
+        self.received += np.bincount(hosts[reads], minlength=self._nodes)
+        to_groups = (records["peer"] < 0) & (records["run"] != NO_RUN)
+        self.has_multicasts |= bool((to_groups & (records["event"] == Event.send)).any())
