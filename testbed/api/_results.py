@@ -431,10 +431,9 @@ def _experiment(folder: Path, notes: Sequence[str] = ()) -> Result:
 
 
 def _verdicts(folder: Path) -> list[Verdict]:
-    from testbed.analysis.verdicts.verdict import Verdict
-    from testbed.records import run_directory
+    from testbed.reports._run_verdicts import read_verdicts
 
-    return [*map(Verdict.of_row, run_directory.verdicts(folder))]
+    return read_verdicts(folder)
 
 
 def _sweep(folder: Path, notes: Sequence[str]) -> Sweep:

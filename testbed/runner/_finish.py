@@ -17,7 +17,7 @@ from testbed.analysis.verdicts import bounds, user_protocols
 from testbed.analysis.verdicts.selection import LEAST_RUNS
 from testbed.experiment import Experiment, _protocol_traits, _sources
 from testbed.experiment.programs import catalog, note_names
-from testbed.records import _selection, atomic_files, provenance, run_directory, unfinished
+from testbed.records import atomic_files, provenance, run_directory, unfinished
 from testbed.records._merging import describe_looks, merge_stored_run
 from testbed.records._repeat_command import repeat_command
 from testbed.records.atomic_files import ResultsError
@@ -25,6 +25,7 @@ from testbed.records.checkpoints import Checkpoints
 from testbed.records.run_directory import KeptElsewhere, RunDirectory
 from testbed.records.tables import RunTables
 from testbed.reports import _clock_lines, plots
+from testbed.reports._run_verdicts import judge_claims
 from testbed.reports.outcome import Outcome
 from testbed.runner import _message_types, _repetition, background, fast_imports
 from testbed.simulator.sandbox import captured_output
@@ -165,15 +166,7 @@ def conclude(
 
 def _concluded(final: Path, engine: str, draws: bool, answer: Answer | None) -> Outcome:
     tables = run_directory.load(final)
-    measured = Outcome(
-        run_dir=final,
-        experiment=tables.manifest["experiment"]["name"],
-        seed=tables.manifest["seed"],
-        health=dict(tables.health),
-        summary=cell_summary.rows(tables),
-        verdicts=[row for row in bounds.judge(tables) if row.runs or row.assumption],
-        engine=engine,
-    )
+    measured = _measure(final, tables, engine)
     if measured.bounds:  # a user who has the answer may press Ctrl-C
         _keep_verdicts(measured)
     if answer:
@@ -193,6 +186,30 @@ def _concluded(final: Path, engine: str, draws: bool, answer: Answer | None) -> 
     return outcome
 
 
+def judge_tables(final: Path, tables: RunTables) -> Outcome:
+    """As `conclude`, but it draws and writes nothing."""
+    return _judged(_measure(final, tables), tables)
+
+
+def store_answer(outcome: Outcome) -> None:
+    """Writes the verdicts and the headline into the run directory."""
+    _keep_verdicts(outcome)
+    run_directory.keep_headline(outcome.run_dir, outcome.headline)
+
+
+def _measure(final: Path, tables: RunTables, engine: str = "") -> Outcome:
+    """The figures, and the verdicts on bounds."""
+    return Outcome(
+        run_dir=final,
+        experiment=tables.manifest["experiment"]["name"],
+        seed=tables.manifest["seed"],
+        health=dict(tables.health),
+        summary=cell_summary.rows(tables),
+        verdicts=[row for row in bounds.judge(tables) if row.runs or row.assumption],
+        engine=engine,
+    )
+
+
 def _keep_verdicts(outcome: Outcome) -> None:
     text = json.dumps({"verdicts": [row.row() for row in outcome.verdicts]}, indent=2)
     atomic_files.write_atomically(outcome.run_dir / "verdicts.json", f"{text}\n")
@@ -203,13 +220,10 @@ def _judged(measured: Outcome, tables: RunTables) -> Outcome:
     final, experiment = measured.run_dir, tables.manifest["experiment"]
     named = experiment.get("claims", [])
     chosen = claims.files(named) if named else []
-    fit, few, script = tables, [], tables.manifest.get("script", {})
+    few, script = [], tables.manifest.get("script", {})
     if chosen and script.get("only_loads"):
-        fit = _selection.of_runs(tables, [*tables.runs["run"][tables.runs["kind"] == "saturated"]])
         few = [f"only loads are judged; times need {LEAST_RUNS} multicasts at each size"]
-    found = [finding for name in chosen for finding in claims.on_experiment(name, fit)]
-    judged = claims.decide_claims([*found, *claims.of_programs([tables])]) + measured.bounds
-    verdicts = [row for row in judged if row.runs or row.assumption]
+    verdicts = [*judge_claims(tables), *measured.bounds]
     unfit = unjudged(experiment["cells"], chosen, {row.claim for row in verdicts})
     return replace(
         measured,

@@ -20,6 +20,7 @@ from testbed.experiment import Cell
 from testbed.experiment.replicates import Replicate
 from testbed.records import collector, loads
 from testbed.records.checkpoints import Checkpoints
+from testbed.records.fidelity import unsent_deliveries
 from testbed.records.fidelity.packet_counts import Count
 from testbed.records.tables import COLUMNS
 from topologies.graph import Graph
@@ -174,6 +175,15 @@ class RunTableBuffer:
                     "core_bytes": size if has_core else math.nan,
                 }
             )
+
+    def void_unsent_deliveries(self, events: pd.DataFrame) -> None:
+        """Voids the runs in which a node delivers a multicast that nobody sent."""
+        unsent = unsent_deliveries.reasons(events)
+        for each in self.replicates:
+            # A killed source may take the record of its multicast with it.
+            killed = any("kill" in fault.record.steps for fault in each.cell.faults)
+            if each.order.run in unsent and not killed:
+                each.reasons.append(unsent[each.order.run])
 
     def shared_tables(self, runs: pd.DataFrame) -> dict[str, pd.DataFrame]:
         """The tables of counts and, if there are new networks, `hosts`. A batch is

@@ -36,6 +36,7 @@ from testbed.records._repeat_command import repeat_command
 from testbed.records.schema_checks import RunError
 from testbed.records.tables import RunTables
 from testbed.reports import _clock_lines, redraw, text_tables
+from testbed.reports._run_verdicts import read_verdicts
 from testbed.reports._validation_screen import outside_assumptions
 from testbed.reports.html import _claim_charts, charts, epidemics
 from testbed.reports.html.charts import Strip
@@ -237,7 +238,7 @@ def of(run_dir: Path) -> tuple[Content, list[RunTables]]:
     if (run_dir / run_directory.SWEEP).is_file():
         return _of_sweep(run_dir)
     tables, notes = _tables(run_dir)
-    verdicts = [Verdict.of_row(row) for row in run_directory.verdicts(run_dir)]
+    verdicts = read_verdicts(run_dir)
     validated = redraw.judged(run_dir) != [run_dir]
     if validated:
         manifest = schema_checks.document(run_dir / run_directory.MANIFEST)

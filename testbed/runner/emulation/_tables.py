@@ -14,7 +14,6 @@ from testbed.experiment import Cell
 from testbed.experiment.programs.note_names import ONLY_DETECTS, UNREPORTED
 from testbed.records import collector
 from testbed.records.checkpoints import Checkpoints
-from testbed.records.fidelity import unsent_deliveries
 from testbed.records.fidelity.expected_lateness import Window
 from testbed.records.fidelity.health import Pressure
 from testbed.runner._run_tables import RunTableBuffer
@@ -76,12 +75,7 @@ class EmulationTables(RunTableBuffer):
         runs = pd.concat([*earlier, pd.DataFrame(rows)])
         events, torn = collector.read_events(trace, runs, self.network.trace_offsets)
         self.network.has_reports |= has_reports(events)
-        unsent = unsent_deliveries.reasons(events)
-        for each in self.replicates:
-            # A killed source may take the record of its multicast with it.
-            killed = any("kill" in fault.record.steps for fault in each.cell.faults)
-            if each.order.run in unsent and not killed:
-                each.reasons.append(unsent[each.order.run])
+        self.void_unsent_deliveries(events)
         self.pending.events.append(events)
         self.pending.torn_records += torn
         return events
