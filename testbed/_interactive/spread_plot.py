@@ -5,19 +5,16 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 from functools import partial
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import numpy as np
 from matplotlib.figure import Figure
 from matplotlib.lines import Line2D
 from matplotlib.ticker import MaxNLocator
 
-from testbed._interactive.spread_series import Points, SpreadSeries
+from testbed._interactive.spread_series import HasSeries, Points, SpreadSeries
 from testbed.reports import figures
 from testbed.reports.plots import _captions, _style
-
-if TYPE_CHECKING:
-    from testbed._interactive.gossip import Gossip
 
 _NAMED = 6
 """With more multicasts, those with the same protocol and conditions look alike."""
@@ -36,7 +33,7 @@ def _select_panels(series: SpreadSeries) -> list[str]:
     return [name for name, curve in zip(_PANELS, curves, strict=True) if curve is not None]
 
 
-def draw(gossips: Sequence[Gossip]) -> Figure:
+def draw(gossips: Sequence[HasSeries]) -> Figure:
     """Takes objects of `testbed.Gossip` that have runs."""
     series = [each for gossip in gossips for each in gossip._describe_series()]
     names = [name for name in _PANELS if any(name in _select_panels(each) for each in series)]

@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
-from typing import Any
+from typing import Any, Protocol
 
 Points = Sequence[tuple[float, float]]
 """Values by the round since the start."""
@@ -28,3 +28,9 @@ class SpreadSeries:
     """Those that live hosts hold; None if the protocol detects no failures."""
     core_packets: Points | None
     """Since the start; None without a core."""
+
+
+class HasSeries(Protocol):
+    """A `testbed.Gossip`, for its plot."""
+
+    def _describe_series(self) -> Iterable[SpreadSeries]: ...
