@@ -303,6 +303,7 @@ def _stated(arm: Arm) -> dict[str, Any]:
             "protocol": arm.protocol,
             **arm.conditions,
             "options": arm.options,
+            **({"parameters": varied} if (varied := _name_parameters(arm)) else {}),
             "sizes": arm.sizes,
         },
         "runs": arm.runs,
@@ -311,6 +312,17 @@ def _stated(arm: Arm) -> dict[str, Any]:
         "from_model": any(cell.engine for cell in arm.cells),
         "length": _length(arm),
     }
+
+
+def _name_parameters(arm: Arm) -> dict[str, Any]:
+    """The parameters that tell the arm from others. A text has its name: `core = r1`."""
+    named = {}
+    for name in arm.varied_parameters:
+        if isinstance(value := arm.parameters[name], str) and not {"=", "#"} & {*value}:
+            value = value.replace(" ", " = ", 1)
+        if value is not None:  # otherwise it grows with the size
+            named[name] = value
+    return named
 
 
 def _length(arm: Arm) -> dict[str, int]:

@@ -73,6 +73,8 @@ class Arm:
     """The faults as data; `conditions` has them as text."""
     cells: tuple[Conditions, ...] = ()
     """The conditions of each size, from the smallest. `conditions` is a view of them."""
+    varied_parameters: tuple[str, ...] = ()
+    """The `parameters` in which another arm of its protocol and topology differs."""
 
     @property
     def sizes(self) -> list[int]:
@@ -396,9 +398,20 @@ def _told_apart(arms: list[Arm]) -> list[Arm]:
     }
     order = [name for cell in firsts for name in cell.settings if name in names]
     return [
-        replace(arm, conditions=arm.conditions | {name: _along_sizes(arm, name) for name in order})
+        replace(
+            arm,
+            conditions=arm.conditions | {name: _along_sizes(arm, name) for name in order},
+            varied_parameters=_find_varied_parameters(arm, arms),
+        )
         for arm in arms
     ]
+
+
+def _find_varied_parameters(arm: Arm, arms: Sequence[Arm]) -> tuple[str, ...]:
+    topology = arm.conditions["topology"]
+    others = [each.parameters for each in arms if each.conditions["topology"] == topology]
+    own = arm.parameters.items()
+    return tuple(name for name, value in own if any(o.get(name) != value for o in others))
 
 
 def _along_sizes(arm: Arm, name: str) -> Any:
