@@ -183,7 +183,10 @@ def test_the_prompt_shows_a_rumor_that_loses_packets_and_says_where() -> None:
     rule = "h4 nft 'add table ip t; add chain ip t c { type filter hook input priority 0; }; "
     rule += f"add rule ip t c {EVERY_THIRD} drop'"
     said = piped(
-        f"{rule}\ngossip push fan_out=3 round_s=0.05\nrumor h1", "two_subnets", "--nodes", "4"
+        f"{rule}\ngossip push fan_out=3 round_s=0.05 retention=rounds\nrumor h1\nrumor stop\nwatch",
+        "two_subnets",
+        "--nodes",
+        "4",
     )
-    assert "reached 4 of 4 hosts" in said.stdout + said.stderr
-    assert "h4, arriving" in said.stdout + said.stderr
+    assert "reached 4 of 4 hosts" in said.stdout
+    assert "h4, arriving" in said.stdout

@@ -255,10 +255,12 @@ def _loss(shaped: ShapingCounts | None) -> Loss:
     )
 
 
-def read_namespace(netns: int, *files: str) -> Namespace:
-    """Leaves the thread in that namespace; see `namespaces.restore_netns`."""
+def read_namespace(netns: int, *files: str, port: int | None = None) -> Namespace:
+    """With a `port`, only its sockets count. The thread stays in that namespace, see
+    `namespaces.restore_netns`."""
     namespaces.setns(netns, namespaces.CLONE_NEWNET)
     with open("/proc/thread-self/net/dev") as devices, open("/proc/thread-self/net/udp") as sockets:
-        rows = sockets.readlines()[1:]
-        waiting = sum(int(row.split()[4].partition(":")[2], 16) for row in rows)
+        rows = [row.split() for row in sockets.readlines()[1:]]
+        own = (row for row in rows if port in (None, int(row[1].partition(":")[2], 16)))
+        waiting = sum(int(row[4].partition(":")[2], 16) for row in own)
         return Namespace(snmp.read(*files), parse_devices(devices.read()), waiting)
