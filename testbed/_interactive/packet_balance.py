@@ -16,6 +16,7 @@ import time
 from collections import Counter, defaultdict
 from collections.abc import Iterator
 from dataclasses import dataclass, field
+from functools import cached_property
 from typing import Any, NamedTuple
 
 from agents._large_messages import MAX_SMALL
@@ -165,11 +166,14 @@ class PacketBalance:
 
     def _without_balance(self, why: str) -> tuple[str, str]:
         """A complaint about firewall rules, whose drops nobody would notice, and `why`."""
-        if self._net.graph is None:  # the description of such a network names them already
-            return "", why
-        nodes = [*self._net.hosts, *self._net.routers]
-        guarded = listed(node.name for node in nodes if _has_firewall(node))
+        guarded = self._nodes_with_firewalls
         return guarded and f"firewall rules may have dropped packets at {guarded}", why
+
+    @cached_property
+    def _nodes_with_firewalls(self) -> str:
+        """Later rules, and those in a `Topo`, void runs already: no experiment describes them."""
+        nodes = [*self._net.hosts, *self._net.routers] if self._net.graph else []
+        return listed(node.name for node in nodes if _has_firewall(node))
 
     def _find_obstacle(self, last: _Reading) -> str:
         """Why links may have lost datagrams as declared, but without counting them."""
@@ -228,9 +232,11 @@ class PacketBalance:
 
     def _find_surplus(self, totals: Counter[str]) -> str:
         """The complaint, if agents received more than was sent. That only shows at rest."""
-        surplus = totals[_RECEIVED] - totals[_SENT] - totals[_COPIED]
+        # A late agent may have sent for the last run just before the count began.
+        surplus = min(totals[_RECEIVED] - totals[_SENT], self._monitor.datagrams.surplus)
         kills = "kill" in self._fault_kinds()  # a killed agent may not have recorded a send
-        copies = any(way.duplicate_ratio for way in self._session.graph.impairments())
+        links = {*self._session.graph.impairments(), *self._net._impairments().values()}
+        copies = totals[_COPIED] or any(way.duplicate_ratio for way in links)
         if surplus <= 0 or kills or copies or self._monitor.running or not self._began_at_rest:
             return ""
         return f"{surplus} datagrams came from nowhere; does another program send to the agents?"

@@ -26,6 +26,8 @@ class DatagramTally:
 
     def __init__(self, nodes: int) -> None:
         self._nodes = nodes
+        self.surplus = 0
+        """The datagrams read less those sent, since the agents started."""
         self.restart()
 
     def restart(self) -> None:
@@ -38,6 +40,7 @@ class DatagramTally:
     def add(self, records: NDArray[Any], hosts: NDArray[np.int32]) -> None:
         """Earlier sends are left out, because their receipts may have been counted before."""
         sends, reads = select_datagrams(records)
+        self.surplus += int(reads.sum()) - int(sends.sum())
         sends &= records["time_ns"] > self.since_ns
         self.sent += np.bincount(hosts[sends], minlength=self._nodes)
         self.received += np.bincount(hosts[reads], minlength=self._nodes)
