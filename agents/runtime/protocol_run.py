@@ -1,7 +1,7 @@
 """One run at one node: a protocol object, its rounds, its timers and its trace.
 
 This half of the UDP driver keeps the promises of `agents.api`. The other half
-(`agents.runtime.udp_driver`) has the sockets and the clock, and is given to a run as an `DriverIO`.
+(`agents.runtime.udp_driver`) has the sockets and the clock, and is given to a run as a `DriverIO`.
 """
 
 from __future__ import annotations

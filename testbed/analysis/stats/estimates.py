@@ -201,7 +201,7 @@ def mean(sample: ArrayLike) -> Estimate:
 
 def extra_runs(runs: int, half: float, wanted: float) -> int:
     """How many more runs narrow an interval from this `half` width to the wanted one, if they
-    scatter as much. Half the width takes four times the runs: further(10, 2, 1) = 30."""
+    scatter as much. Half the width takes four times the runs: extra_runs(10, 2, 1) = 30."""
     return max(math.ceil(runs * (half / wanted) ** 2) - runs, 2)  # one run is too rough a guess
 
 
