@@ -240,7 +240,7 @@ def _judge_programs(
 ) -> list[verdict.Finding]:
     from testbed.analysis.claims import _programs  # which imports claims
 
-    return _programs.findings(tables, program, claim)
+    return [replace(each, own=program) for each in _programs.findings(tables, program, claim)]
 
 
 def on_samples(

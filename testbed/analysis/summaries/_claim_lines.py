@@ -8,10 +8,10 @@ from typing import Any
 
 from testbed import _spelling
 from testbed.analysis.summaries import wording
-from testbed.analysis.verdicts import _size_series, _standing
+from testbed.analysis.verdicts import _more_runs_advice, _size_series, _standing
 from testbed.analysis.verdicts._standing import Standing
 from testbed.analysis.verdicts.claim import ALL
-from testbed.analysis.verdicts.verdict import ALPHA, NOT_RUN, REFUTED, Verdict, describe_needs
+from testbed.analysis.verdicts.verdict import ALPHA, NOT_RUN, REFUTED, Verdict
 
 ONE_SIZE = "one size cannot show growth"
 
@@ -197,7 +197,7 @@ def _more_runs(rows: Sequence[Verdict], *, as_option: bool) -> str:
         for setting, value in row.needs.items():
             needs[setting] = max(value, needs.get(setting, 0))
     if not as_option:
-        return describe_needs(needs)
+        return _more_runs_advice.describe(needs)
     if needs:
         options = (_spelling.either(f"--set {k}={n}", f"{k}={n}") for k, n in needs.items())
         return f"take more runs: {' '.join(options)}"

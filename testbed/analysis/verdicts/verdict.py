@@ -15,6 +15,7 @@ from dataclasses import asdict, dataclass, field, fields
 from typing import Any, TypedDict
 
 from testbed.analysis.stats import estimates
+from testbed.analysis.verdicts import _more_runs_advice
 
 ALPHA = 0.05
 """The error rate of a family, for wrong support and again for wrong refutation."""
@@ -30,13 +31,6 @@ VERIFIED = "verified (model)"
 """The best verdict from simulated evidence: it agrees with the theory from which it was built."""
 MODELLED = ("simulated", "computed")
 """Kinds of evidence that come from a model. Arithmetic does not."""
-
-_MAX_FACTOR = 20
-"""An estimate of more than so many times the runs says little: the value is near a bound."""
-_UNKNOWN_FACTOR = 3
-"""The advice if the runs that would decide cannot be estimated."""
-_RESERVE = 2
-"""The estimated runs decide only every second time, so the advice is for so many times as many."""
 
 CURVE_LEVEL = 0.95
 """Of the intervals in a `Curve`. They are only drawn, so they are not adjusted for the family."""
@@ -349,32 +343,12 @@ def _more_runs(finding: Finding, level: float) -> int:
 
 
 def _needed_length(finding: Finding, more: int, level: float) -> dict[str, int]:
-    """The value of `repeats` or `rounds` that is likely to decide, rounded up to two digits."""
+    """The value of `repeats` or `rounds` that is likely to decide, if more runs can."""
     if finding.blocks or finding.skipped or finding.remedy:
         return {}
-    factor = _RESERVE * (1 + more / finding.runs) if more else _UNKNOWN_FACTOR
-    if more > _MAX_FACTOR * finding.runs:
-        factor = _factor_for_margin(finding, level)
-    if factor <= 1:
-        return {}
-    needs = {}
-    for setting, value in finding.length.items():
-        step = 10 ** max(0, len(str(math.ceil(factor * value))) - 2)
-        needs[setting] = step * math.ceil(factor * value / step)
-    return needs
-
-
-def _factor_for_margin(finding: Finding, level: float) -> float:
-    """How many times the runs make the interval half as wide as the margin. A one-sided margin
-    counts as 10% to each side of its bound. If the interval is narrower already, the true value is
-    at the edge of the margin, and more runs hardly help."""
-    if finding.measured is None or finding.margin is None:
-        return 0.0
-    low, high = finding.measured.interval(level)
-    width = finding.margin.high - finding.margin.low
-    if math.isinf(width):
-        width = 0.2 * min(map(abs, finding.margin))
-    return (2 * (high - low) / width) ** 2 if width else 0.0
+    interval = finding.measured.interval(level) if finding.measured else None
+    factor = _more_runs_advice.choose_factor(finding.runs, more, interval, finding.margin)
+    return _more_runs_advice.scale(finding.length, factor)
 
 
 def _advice(finding: Finding, more: int, needs: Mapping[str, int]) -> str:
@@ -382,14 +356,8 @@ def _advice(finding: Finding, more: int, needs: Mapping[str, int]) -> str:
     if finding.doubts or finding.remedy:
         return ""
     if finding.length:
-        return describe_needs(needs) or "it is at the edge of that margin"
+        return _more_runs_advice.describe(needs) or "it is at the edge of that margin"
     return f"some {more:,} more runs would decide" if more else "more repeats narrow the interval"
-
-
-def describe_needs(needs: Mapping[str, int]) -> str:
-    """`Verdict.needs` in words; "" if there are none."""
-    amounts = " and ".join(f"{value:,} {setting}" for setting, value in needs.items())
-    return amounts and f"about {amounts} at each size would decide"
 
 
 def _word(

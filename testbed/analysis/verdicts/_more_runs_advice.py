@@ -1,0 +1,49 @@
+"""How many runs to ask for if a part is open, as a value of the setting `repeats` or `rounds`."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Mapping
+
+from testbed.analysis.stats.estimates import Interval
+
+MAX_FACTOR = 20
+"""An estimate of more than so many times the runs says little: the value is near a bound."""
+UNKNOWN_FACTOR = 3
+"""The advice if the runs that would decide cannot be estimated."""
+RESERVE = 2
+"""The estimated runs decide only every second time, so the advice is for so many times as many."""
+
+
+def choose_factor(
+    runs: int, more: int, interval: Interval | None, margin: Interval | None
+) -> float:
+    """How many times the `runs` are likely to decide, if `more` is the estimate or 0.
+
+    For a value near a bound, it is the factor that makes the interval half as wide as the margin.
+    A one-sided margin counts as 10% to each side of its bound. If the interval is narrower already,
+    the true value is at the edge of the margin, and the factor is below 1.
+    """
+    if not more or interval is None or margin is None:
+        return UNKNOWN_FACTOR
+    if more <= MAX_FACTOR * runs:
+        return RESERVE * (1 + more / runs)
+    width = margin.high - margin.low
+    if math.isinf(width):
+        width = 0.2 * min(map(abs, margin))
+    return (2 * (interval.high - interval.low) / width) ** 2 if width else 0.0
+
+
+def scale(settings: Mapping[str, int], factor: float) -> dict[str, int]:
+    """The settings times the factor, rounded up to two digits; none if that adds no runs."""
+    scaled = {}
+    for name, value in settings.items() if factor > 1 else ():
+        step = 10 ** max(0, len(str(math.ceil(factor * value))) - 2)
+        scaled[name] = step * math.ceil(factor * value / step)
+    return scaled
+
+
+def describe(settings: Mapping[str, int]) -> str:
+    """The advice in words; "" if there is none."""
+    amounts = " and ".join(f"{value:,} {name}" for name, value in settings.items())
+    return amounts and f"about {amounts} at each size would decide"
