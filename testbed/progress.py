@@ -49,10 +49,6 @@ class Progress:
     def crossed(self, packets: int) -> None:
         """Says how many packets the core router has forwarded since it was started."""
 
-    def _needs_idle_machine(self) -> None:
-        """Says that a cell falls back to real time. A caller that keeps the processors busy raises
-        an exception here."""
-
 
 class BarProgress(Progress):
     """Shows the progress as a bar."""

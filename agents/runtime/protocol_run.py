@@ -207,7 +207,7 @@ class ProtocolRun:
             elapsed_ns = at_ns - spec.at_ns
             self.begun = streams.due_by(elapsed_ns, spec.interval_s, self.mine, spec.warm_up_s)
         self._schedule_tick()
-        self._call(at_ns, None, self._open, at_ns)
+        self._call(at_ns, None, self._open, at_ns, now_ns == spec.at_ns)
         if self.opening:
             self._wake(OPENING, spec.at_ns)
         else:
@@ -312,7 +312,7 @@ class ProtocolRun:
         self.protocol.flip(bit)
         return ()
 
-    def _open(self, at_ns: int) -> Actions:
+    def _open(self, at_ns: int, is_start: bool) -> Actions:
         now = self._seconds(at_ns)
         if self.spec.again:
             stored = self.outlet.stored(self.id).items()
@@ -325,7 +325,7 @@ class ProtocolRun:
             actions += self.protocol.hold(EVERYBODYS, self._payload(0, EVERYBODYS.origin), now)
         elif self.mine and not self.spec.warm_up_s:
             actions += self._multicast(at_ns)
-        if any(isinstance(action, Send | Broadcast) for action in actions):
+        if not is_start and any(isinstance(action, Send | Broadcast) for action in actions):
             self.opening = actions
             return ()
         return actions

@@ -35,13 +35,12 @@ from heapq import heappop, heappush
 from pathlib import Path
 from select import EPOLLIN, epoll, select
 from struct import Struct
-from time import sleep
+from time import monotonic_ns, sleep
 from typing import Any, Protocol
 
 from agents import registry
 from agents.address_table import AddressTable
 from agents.api import MessageId
-from agents.runtime._clock import monotonic_ns
 from agents.runtime._pieces import RETRY_NS, Outgoing
 from agents.runtime._timer import Timer
 from agents.runtime.protocol_run import ProtocolRun, RunSpec, watch

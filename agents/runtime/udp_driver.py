@@ -32,7 +32,7 @@ from collections.abc import Mapping, Sequence
 from heapq import heappop, heappush
 from select import select
 from struct import Struct
-from time import time_ns
+from time import monotonic_ns, time_ns
 from typing import Any
 
 from agents import groups, registry
@@ -40,8 +40,7 @@ from agents._large_messages import MAX_SMALL
 from agents.address_table import AddressTable
 from agents.api import MessageId
 from agents.options import OptionError
-from agents.runtime import _clock, _pieces
-from agents.runtime._clock import monotonic_ns
+from agents.runtime import _pieces
 from agents.runtime.protocol_run import ProtocolRun, RunSpec
 from agents.runtime.stable_storage import StableStorage
 from agents.trace import Event, Trace, read
@@ -138,6 +137,10 @@ class UdpDriver:
         self._usual_buffer = 0
         """The size of the socket's buffer before it grew for large messages; otherwise 0."""
 
+    def _now_ns(self) -> int:
+        """Returns the time of a command. A driver with another clock replaces this."""
+        return monotonic_ns()
+
     # Outlet, for the runs
 
     def send(self, node: int, datagram: bytes) -> int:
@@ -171,7 +174,7 @@ class UdpDriver:
         """The values that an earlier process of this node stored."""
         values = self.kept.of(run)
         if self.kept.torn_bytes:
-            self.trace.note(run, monotonic_ns(), "torn value", self.kept.torn_bytes)
+            self.trace.note(run, self._now_ns(), "torn value", self.kept.torn_bytes)
         return values
 
     def settled(self, run: int) -> set[MessageId]:
@@ -229,7 +232,7 @@ class UdpDriver:
         run.drops = self.drops
         self.runs[spec.run] = run
         self.dialects[spec.run] = run.dialect
-        run.open(monotonic_ns())
+        run.open(self._now_ns())
 
     def _fit_buffer(self, large: bool) -> None:
         """Only runs with large messages get a large buffer, because its size decides how many
@@ -249,7 +252,7 @@ class UdpDriver:
             del self.dialects[id]
             self._incomplete.forget(id)
             if not run.over:
-                run.stop(monotonic_ns())
+                run.stop(self._now_ns())
         self.report({"is": "stopped", "node": self.node, "run": id})
 
     def _patience(self) -> float | None:
@@ -321,8 +324,6 @@ class UdpDriver:
         elif (run := self.runs[packet.run]).over:
             self._drop(Reason.other_run, datagram, now_ns, packet.run, recorded_bytes)
         else:
-            if packet.sent_ns < _clock.jumped_to_ns:
-                self.report({"is": "overtaken", "node": self.node})
             run.take(packet, size, lag_ns, now_ns, large)
         return large or lag_ns > BEHIND_NS
 
@@ -375,14 +376,14 @@ class UdpDriver:
                 run.set_clock(self.ahead_s)
         elif do == "flip":
             for run in self.runs.values():
-                run.flip(command["bit"], monotonic_ns())
+                run.flip(command["bit"], self._now_ns())
         elif do == "drop":
             self.drops = command["on"]
             for run in self.runs.values():
                 run.drops = self.drops
         elif do == "leave":
             for run in self.runs.values():
-                run.leave(monotonic_ns())
+                run.leave(self._now_ns())
         elif do == "exit":
             self.exiting = True
         else:
@@ -414,7 +415,7 @@ class UdpDriver:
         self.trace.write(
             Event.exit,
             0,
-            monotonic_ns(),
+            self._now_ns(),
             value=self.read_count,
             sequence=self.unread_count,
             round=self.overflows,

@@ -1,7 +1,7 @@
 """Which cells can run on hosts with `clock = "skip"`.
 
-Only the agents' clock jumps, see `agents.runtime._skipping_process`. So nothing else may keep time
-during a run: no link, no program and no fault.
+Only the agents' clock jumps, see `testbed.emulator.hosts._skipping_process`. So nothing else may
+keep time during a run, and nothing but the seed may decide what happens to a datagram.
 """
 
 from __future__ import annotations
@@ -13,10 +13,15 @@ from agents._large_messages import MAX_SMALL
 from testbed import _spelling
 from testbed.errors import UsageError
 from testbed.experiment.cells import Cell
-from testbed.experiment.faults import Fault
 from testbed.experiment.programs import catalog
 from topologies.graph import PERFECT
-from topologies.parts import _effects
+from topologies.parts import _effects, _tickets
+
+_STEPS = {
+    *("kill", "restart", "leave", "drop", "forward", "clock", "flip"),
+    *("cut", "join", "lossy", "clear"),
+}
+"""The steps of faults that hosts can do between two events."""
 
 
 def skips(cell: Cell) -> bool:
@@ -28,27 +33,29 @@ def with_clock(cell: Cell, clock: str) -> Cell:
 
 
 def obstacle(cell: Cell) -> str:
-    """The part of a cell that needs real time, such as "a link with delay_ms"; empty if none."""
+    """The part of a cell that needs real time, such as "a link with rate_mbit"; empty if none."""
     run = cell.run
     if catalog.find(cell.protocol_source):
         return f"the program {cell.protocol}"
-    if run.kind == "stream":
-        return "kind = stream"
     if run.agents == "process":
         return "agents = process"
     if run.payload_bytes > MAX_SMALL:
         return f"payload_bytes = {run.payload_bytes} (over {MAX_SMALL:,})"
-    if catalog.load(cell.protocol_source).protocol.GROUPS:
-        return f"the IP multicast of {cell.protocol}"
-    ways = cell.graph().impairments()
-    for name in _effects.FIELDS:
-        if name != "loss_ratio" and any(getattr(w, name) != getattr(PERFECT, name) for w in ways):
+    graph = cell.graph()
+    links = set(graph.impairments())
+    for name in (name for name in _effects.FIELDS if name not in _tickets.SUPPORTED):
+        if any(getattr(link, name) != getattr(PERFECT, name) for link in links):
             return f"a link with {name}"
     for fault in cell.faults:
-        if not _is_dead_throughout(fault):
+        is_by_chance = 0 < (fault.loss_ratio or 0) < 1
+        if is_by_chance or not _STEPS.issuperset(fault.record.steps):
             return f"the fault `{fault}`"
-    if run.kind == "dissemination" and (run.concurrent or 1) > 1:
-        return f"concurrent = {run.concurrent}"
+    if catalog.load(cell.protocol_source).protocol.GROUPS:
+        multicast = f"the IP multicast of {cell.protocol}"
+        if not graph.follows_tree and _effects.any_has(links, "delays"):
+            return f"{multicast} with delays on a network with cycles"
+        if graph.nodes > _tickets.HOST_SEEDS and any(h.receive.loss_ratio for h in graph.hosts):
+            return f"{multicast} with loss at over {_tickets.HOST_SEEDS} hosts"
     return ""
 
 
@@ -60,8 +67,3 @@ def check(cells: Iterable[Cell], *, pcap: bool = False) -> None:
                 f"clock = skip: {why} needs real time; leave that out, or write "
                 f"{_spelling.setting('clock', 'real')}"
             )
-
-
-def _is_dead_throughout(fault: Fault) -> bool:
-    from_start = 0 in (fault.at_s, fault.at_round) and not fault.by_chance
-    return fault.kind == "kill" and from_start and not (fault.for_s or fault.for_rounds)

@@ -9,7 +9,7 @@ from __future__ import annotations
 import json
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field
-from math import inf, log
+from math import ceil, inf, log
 from random import Random
 from typing import Any
 
@@ -122,7 +122,15 @@ def concurrency(cell: Cell, round_s: float) -> int:
         return 1
     a_round = cell.nodes * int(cell.options.get("fan_out", 1))
     busy = 1.0 if cell.run.kind == "saturated" else MEAN_ACTIVITY
-    return max(1, int(cell.run.datagrams_per_s * round_s / (a_round * busy)))
+    fitting = max(1, int(cell.run.datagrams_per_s * round_s / (a_round * busy)))
+    if cell.run.kind == "saturated" and cell.run.clock == "skip":
+        return min(fitting, ceil(cell.run.rounds / _SKIPPED_PERIODS))
+    return fitting
+
+
+_SKIPPED_PERIODS = 30
+"""Periods of a saturated run with `clock = "skip"`. More runs at once save no time there, and each
+of them needs a warm-up."""
 
 
 SPARE = 4 / 3

@@ -226,8 +226,8 @@ class RunSettings:
     clock: str = option(
         "real",
         choices=("real", "skip"),
-        help="of the agents on hosts; skip: it jumps to the next timer whenever no datagram is "
-        "under way, as a simulator's clock always does",
+        help="of the agents on hosts; skip: it jumps from event to event as a simulator's does, "
+        "and the seed decides every loss and delay, on hosts and in the simulator alike",
         words="clock",
         honoured_by=_PROTOCOLS,
     )

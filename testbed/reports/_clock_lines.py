@@ -20,7 +20,7 @@ def of_cells(skipping: Sequence[bool], health: Iterable[Mapping[str, Any]]) -> l
     if not any(skipping):
         return []
     which = "" if all(skipping) else f" in {sum(skipping)} of {len(skipping)} cells"
-    line = f"clock = skip{which}: packets were real, but hosts skipped their idle time"
+    line = f"clock = skip{which}: routes, losses and counts are the kernel's; times are computed"
     return [line, *fallbacks(health)]
 
 
@@ -29,7 +29,8 @@ def of_validation(manifest: Mapping[str, Any]) -> list[str]:
 
 
 def fallbacks(health: Iterable[Mapping[str, Any]]) -> list[str]:
-    """A line for each reason why cells that were to skip ran in real time."""
+    """A line for each reason why cells that were to skip ran in real time. Only earlier
+    versions did that."""
     names: dict[str, list[str]] = {}
     for cell in (cell for each in health for cell in each.get("in_real_time", ())):
         names.setdefault(cell["reason"], []).append(cell["name"])

@@ -1,4 +1,4 @@
-"""Hosts that skip their idle time get the results of real time, or fall back to it."""
+"""Hosts that skip their idle time are never late, and give up on agents that never rest."""
 
 from __future__ import annotations
 
@@ -9,14 +9,12 @@ import pytest
 import testbed
 from testbed import experiment
 from testbed.analysis import metrics
-from testbed.emulator.hosts import _hang_detector, _skipping_fleet
-from testbed.emulator.shaping import nftables
+from testbed.emulator.hosts import _hang_detector
+from testbed.emulator.shaping import _hashed_loss, nftables, shaper
 from testbed.errors import TestbedError as Error
-from testbed.experiment import _skipping
 from testbed.progress import Progress
 from testbed.records import run_directory
 from testbed.records.tables import RunTables
-from testbed.reports import _clock_lines
 from testbed.runner import emulation, simulation
 from testbed.runner.validation.entry import validate
 
@@ -53,7 +51,7 @@ def mutant(folder: Path, line: str) -> Path:
 @pytest.mark.parametrize(
     "settings",
     [
-        pytest.param((), marks=pytest.mark.short),
+        (),
         ("protocol=push_pull", "timing=sync"),
         ("check_ms=20000", "linger_rounds=2"),
     ],
@@ -65,7 +63,7 @@ def test_rounds_of_a_minute_take_the_course_of_the_simulator(tmp_path, settings)
     )
     assert hosts.health["ok"] and hosts.manifest["boots"][0]["skipped_s"] > 5 * 60
     real, ideal = (t.deliveries.set_index(["run", "host"])["time_ns"] for t in (hosts, model))
-    assert len(real) == 5 * 8 and (real - ideal).abs().max(skipna=False) < 0.05 * 60e9
+    assert len(real) == 5 * 8 and real.equals(ideal)
 
 
 def test_a_protocol_that_stops_runs_to_its_end(tmp_path):
@@ -81,7 +79,7 @@ def test_a_run_whose_hosts_all_begin_with_the_multicast_lingers_from_its_start(t
 
 def test_lost_datagrams_and_dead_hosts_do_not_hold_the_clock(tmp_path):
     tables = run(tmp_path, "half_the_nodes_die", "loss_ratio=0.5", "repeats=6")
-    assert tables.health["ok"] and not tables.health["in_real_time"]
+    assert tables.health["ok"]
     assert tables.deliveries.groupby("run").size().tolist() == [4] * 6
     assert "clock = skip" in testbed.load(tmp_path / "half_the_nodes_die" / "latest").notes[0]
 
@@ -89,37 +87,46 @@ def test_lost_datagrams_and_dead_hosts_do_not_hold_the_clock(tmp_path):
 def test_the_kernel_counts_each_period_of_the_agents_clock(tmp_path):
     settings = "fan_out=7", "replacement=false", "rounds=40", "round_s=60", "timing=sync"
     rates = metrics.per_batch(run(tmp_path, "core_load", *settings))["core_packets_per_round"]
-    assert rates.tolist() == pytest.approx([8 * 4] * 40, rel=0.02)
+    assert rates.tolist() == [8 * 4] * 40
 
 
 @pytest.mark.parametrize(("name", "size"), [("latency", "repeats=4"), ("core_load", "rounds=8")])
-def test_an_overtaken_cell_is_repeated_in_real_time(tmp_path, monkeypatch, name, size):
-    monkeypatch.setattr(_skipping, "obstacle", lambda _: "")
+def test_datagrams_that_the_kernel_holds_back_void_their_cell(tmp_path, monkeypatch, name, size):
+    monkeypatch.setattr(_hashed_loss, "apply", shaper.apply)  # so the kernel really delays them
     tables = run(tmp_path, name, "access_delay_ms=5", "round_s=0.5", size)
-    assert tables.health["ok"] and len(tables.runs) == int(size[-1])
-    assert {*tables.events["run"]} - {0} == {*tables.runs["run"]}
-    assert "repeated in real time, because the clock jumped" in _clock_lines.of_runs([tables])[1]
+    assert tables.runs["voided"].all() and tables.health["repeated_cells"] == 3
+    assert "after it was taken for lost" in tables.health["reasons"][0]
 
 
-@pytest.mark.late
-def test_agents_that_answer_forever_get_real_time(tmp_path, monkeypatch):
-    monkeypatch.setattr(_skipping_fleet, "BUSY_S", 0.2)
+@pytest.mark.parametrize(("name", "size"), [("latency", "repeats=3"), ("core_load", "rounds=8")])
+def test_agents_that_answer_forever_meet_a_limit(tmp_path, name, size):
     echo = mutant(tmp_path, "actions.append(Send(sender, message))")
-    tables = run(tmp_path, "latency", f"protocol={echo}", "repeats=1")
-    assert "no idle time" in tables.health["in_real_time"][0]["reason"]
+    tables = run(tmp_path, name, f"protocol={echo}", size)
+    assert tables.runs["voided"].all()
+    assert "the clock stood still for 100,000 events" in tables.health["reasons"][0]
+
+
+def test_a_slow_agent_changes_nothing(tmp_path):
+    slow = f"protocol={mutant(tmp_path, 'time.sleep(0.02)')}"
+    hosts, model = (
+        run(
+            tmp_path, "latency", protocol, "nodes=4", "round_s=0.1", "repeats=2", simulated=is_model
+        )
+        for protocol, is_model in ((slow, False), ("protocol=push", True))
+    )
+    assert hosts.health["ok"] and hosts.deliveries.equals(model.deliveries)
 
 
 @pytest.mark.late
 @pytest.mark.parametrize(
     ("line", "words"),
     [
-        ("time.sleep(0.02)", "ms late"),
         ("time.sleep(1000)", "one call took over 2 s"),
         ("signal.alarm(0); time.sleep(1000)", "did not answer"),
         ("signal.raise_signal(9)", "died (SIGKILL)"),
     ],
 )
-def test_a_slow_hung_or_dead_agent_voids_its_runs(tmp_path, monkeypatch, line, words):
+def test_a_hung_or_dead_agent_voids_its_runs(tmp_path, monkeypatch, line, words):
     if words == "did not answer":
         monkeypatch.setattr(_hang_detector, "SILENT_S", 3.0)
     protocol = f"protocol={mutant(tmp_path, line)}"
@@ -133,19 +140,6 @@ def test_late_runs_in_real_time_are_offered_skipping(tmp_path):
     protocol = f"protocol={mutant(tmp_path, 'time.sleep(0.02)')}"
     tables = run(tmp_path, "latency", protocol, "nodes=4", "round_s=0.1", "repeats=1", "clock=real")
     assert "--set clock=skip" in tables.health["reasons"][0]
-
-
-def test_a_validation_leaves_the_queue_for_a_cell_that_cannot_skip(tmp_path, monkeypatch):
-    monkeypatch.setattr(_skipping, "obstacle", lambda _: "")
-    monkeypatch.setattr("testbed.runner.validation._work_queue.workers", lambda: 2)
-    progress, said = Progress(), []
-    monkeypatch.setattr(progress, "say", said.append)
-    settings = ["nodes=4", "repeats=2", "access_delay_ms=0,5"]
-    validate(["C1"], folder=tmp_path, progress=progress, variant="quick", settings=settings, seed=1)
-    assert said[0] == "latency: a cell could not skip, so the rest will run alone"
-    tables = run_directory.load(tmp_path / "latency" / "latest")
-    assert len(tables.runs) == 4 and tables.health["in_real_time"]
-    assert not [*tmp_path.glob("latency/unfinished*")]
 
 
 def test_a_wrong_loss_is_noticed(tmp_path, monkeypatch):
@@ -172,8 +166,9 @@ def test_a_wrong_choice_of_targets_is_noticed(tmp_path):
 
 
 def test_a_validation_stays_open_if_the_clocks_disagree(tmp_path):
-    """The mutant sends its messages once more, but only in the short rounds of real time."""
-    line = "actions += [Send(sender, message)] * (self.view.round_s < 2 and sender < self.view.me)"
+    """The mutant sends its messages once more, but only in real time."""
+    is_real = "'_skipping' not in __import__('sys').argv[0]"
+    line = f"actions += [Send(sender, message)] * ({is_real} and sender < self.view.me)"
     outcome = validate(
         ["C11"],
         folder=tmp_path,

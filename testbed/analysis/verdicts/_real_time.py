@@ -75,13 +75,14 @@ def _compare(real: RunTables, index: int, tables: Sequence[RunTables]) -> Compar
 
 
 def _originals(cell: Conditions, tables: Sequence[RunTables]) -> Iterator[tuple[RunTables, int]]:
-    """The cells of which this one is a copy, if they really skipped and may be judged."""
+    """The cells of which this one is a copy, if they may be judged. A copy may have a number for
+    the round that is "auto" in its original."""
     for each in tables:
-        fell_back = {entry["cell"] for entry in each.health.get("in_real_time", ())}
         for index, other in cell_conditions.of(each).items():
-            if not other.skips_idle_time or cell_conditions.differences([cell, other], ["clock"]):
-                continue
-            if index not in fell_back and _is_healthy(each, index):
+            differences = cell_conditions.differences([cell, other], ["clock"])
+            if cell.run.round_s == other.run.planned_round_s:
+                differences.pop("round_s", None)
+            if other.skips_idle_time and not differences and _is_healthy(each, index):
                 yield each, index
 
 

@@ -9,6 +9,7 @@ import json
 import select
 import signal
 import time
+from collections import Counter
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from pathlib import Path
 from typing import Any
@@ -18,6 +19,7 @@ from testbed.emulator.hosts import _kernel_counts
 from testbed.emulator.hosts._fleet import Death, Fleet, check_room, last_log_line
 from testbed.emulator.hosts._hang_detector import EXIT, PACE_S, SKIP, HangDetector
 from testbed.emulator.hosts._program_findings import ProgramFindings
+from testbed.emulator.hosts._skipping_process import Skip
 from testbed.errors import TestbedError
 from testbed.experiment import void_reasons
 from testbed.experiment.programs.description import Program
@@ -54,7 +56,7 @@ class AgentControl:
         program: Program | None = None,
         findings: ProgramFindings | None = None,
         nice: int = 0,
-        now_ns: Callable[[], int] = time.monotonic_ns,
+        skips: bool = False,
     ) -> None:
         """`names` and `namespaces` are those of the hosts, by node. It keeps `ready` up to date."""
         self._fleet = fleet
@@ -66,7 +68,7 @@ class AgentControl:
         self._program = program
         self._findings = findings or ProgramFindings()
         self._nice = nice
-        self._now_ns = now_ns
+        self._skips = skips
         self._hangs = HangDetector(self._overflows)
 
         self.ready = ready
@@ -82,6 +84,7 @@ class AgentControl:
         self.running: dict[int, dict[str, Any]] = {}
         """The orders of the runs in progress."""
         self._missed: dict[int, set[int]] = {}  # by node, the runs that began before its agent
+        self._restarts: Counter[tuple[int, int]] = Counter()  # by run and node
         self._ahead_s: dict[int, float] = {}
         self._dropping: set[int] = set()
 
@@ -119,13 +122,15 @@ class AgentControl:
         self._hangs.ask(self._fleet.pids, runs, time.monotonic())
         self.send({"do": "stop", "runs": list(runs)})
 
-    def skip(self, until_ns: int, run: int, awaited: Collection[int]) -> None:
-        self.await_restarts()  # a skip would hold their reports back
+    def skip(self, skip: Skip, meanwhile: Callable[[], None]) -> None:
+        self.await_restarts()  # they must have their orders before the clock moves
         (process,) = self._fleet.pids
         self._hangs.ask([process], [SKIP], time.monotonic())
-        self.send({"do": "skip", "until_ns": until_ns, "run": run, "awaited": [*awaited]})
+        self.send({"do": "skip", "skip": skip._asdict()})
+        self.listen(PACE_S)
         while self._hangs.owes(process, SKIP):
-            self.listen(PACE_S)
+            meanwhile()
+            self.listen(PACE_S if self._hangs.owes(process, SKIP) else 0)
 
     def settlements(self, timeout_s: float) -> list[tuple[int, int]]:
         self.listen(timeout_s)
@@ -235,8 +240,9 @@ class AgentControl:
             elif kind == "settled":
                 self._settled.append((report["run"], report["node"]))
             elif kind in ("busy", "quiet") and report["run"] in self.activity:
-                # During a skip, the agents' clock is further ahead than is known here.
-                self.activity[report["run"]].take(report, max(self._now_ns(), report["at_ns"]))
+                self.activity[report["run"]].take(report, time.monotonic_ns())
+            elif kind == "skipping":
+                self._hangs.heard(report["node"], time.monotonic())
             elif kind == "skipped":
                 self._hangs.answered(report["node"], SKIP, time.monotonic())
             elif kind == "ready":
@@ -312,7 +318,12 @@ class AgentControl:
         if node in self._dropping:
             self.send({"do": "drop", "on": True}, [node])
         if missed := self._missed.pop(node, set()) & self.running.keys():
-            runs = [{**self.running[run], "again": self.kills[node]} for run in sorted(missed)]
+            runs = []
+            for run in sorted(missed):
+                self._restarts[run, node] += 1
+                # The number seeds the agent. A run that skips must not depend on earlier runs.
+                again = self._restarts[run, node] if self._skips else self.kills[node]
+                runs.append({**self.running[run], "again": again})
             self.send({"do": "start", "runs": runs}, [node])
 
 

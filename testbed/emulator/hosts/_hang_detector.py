@@ -72,6 +72,10 @@ class HangDetector:
         self._owed.get(node, set()).discard(run)
         self._heard_s[node] = now_s
 
+    def heard(self, node: int, now_s: float) -> None:
+        """Notes that an agent is still at work."""
+        self._heard_s[node] = now_s
+
     def owes(self, node: int, run: int) -> bool:
         """Whether a living agent has not confirmed the end of a run yet."""
         return run in self._owed.get(node, ())

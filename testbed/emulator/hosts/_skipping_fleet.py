@@ -1,50 +1,65 @@
-"""The runner's side of `agents.runtime._skipping_process`: one process for all agents."""
+"""The runner's side of `_skipping_process`: one process for all agents, with a clock of its own."""
 
 from __future__ import annotations
 
-import time
 from collections.abc import Iterator
 from typing import Any
 
+from testbed.emulator.hosts import _path_delays
 from testbed.emulator.hosts._shared_processes import SharedProcesses, _wait
+from testbed.experiment.void_reasons import FAILED, VoidReason
+from topologies.graph import Graph
 
-BUSY_S, BUSY_A_NODE_S = 2.0, 0.001
-"""Skipping is given up if agents are never idle for so long, as when they answer each other without
-end. A node needs a fifth of its part to begin a run or a round."""
+OVERTAKEN = VoidReason(
+    "the kernel delivered a datagram after it was taken for lost; this machine needs clock = real"
+)
 
 
 class SkippingFleet(SharedProcesses):
-    """A fleet whose clock is ahead of the monotonic one by `skipped_ns`."""
+    """A fleet whose clock starts at 0, and moves only during a skip."""
 
-    module = "agents.runtime._skipping_process"
-    skipped_ns = 0
-    failure = ""
-    """Why the runs since `forget_failure` need real time; empty if they do not."""
-    _busy_since_s: float | None = None
+    module = "testbed.emulator.hosts._skipping_process"
 
-    def forget_failure(self) -> None:
-        self.failure, self._busy_since_s = "", None
+    def __init__(self, *arguments: Any, graph: Graph, **keywords: Any) -> None:
+        _path_delays.save(graph, keywords["trace"])
+        super().__init__(*arguments, **keywords)
+        self.now_ns = 0
+        self.reached = False
+        """Whether the latest skip has reached its goal."""
+        self.last_message_ns = 0
+        """When a node last sent or received a message."""
+        self.failure = ""
+        """Why the clock could not go on, until the caller clears this."""
+
+    def lead_s(self, nodes: int, runs: int) -> float:
+        return 0.0
 
     def reports(self) -> Iterator[dict[str, Any]]:
         for report in super().reports():
-            if report["is"] == "overtaken":
-                self.failure = "the clock jumped while the kernel still held a datagram"
-            elif report["is"] == "skipped":
-                self._note_skip(report["skipped_ns"])
+            kind = report["is"]
+            if kind == "overtaken":
+                self.failure = OVERTAKEN
+            elif kind == "standstill":
+                self.failure = self.failure or _describe_standstill(report["events"])
+            elif kind == "skipping":
+                self.now_ns = report["now_ns"]
+            elif kind == "skipped":
+                self.now_ns, self.reached = report["now_ns"], report["reached"]
+                self.last_message_ns = report["last_message_ns"]
             yield report
-
-    def _note_skip(self, skipped_ns: int) -> None:
-        limit_s = BUSY_S + BUSY_A_NODE_S * self._nodes
-        if skipped_ns > self.skipped_ns:
-            self.skipped_ns, self._busy_since_s = skipped_ns, None
-        elif self._busy_since_s is None:
-            self._busy_since_s = time.monotonic()
-        elif time.monotonic() - self._busy_since_s > limit_s:
-            self.failure = f"the agents had no idle time to skip for {limit_s:.0f} s"
 
     def _begin(self, drivers: int) -> None:
         super()._begin(1)
 
     def _replace(self, place: int) -> None:
         super()._replace(place)
-        self.tell({"do": "inherit", "skipped_ns": self.skipped_ns}, None, _wait)
+        self.tell({"do": "inherit", "now_ns": self.now_ns}, None, _wait)
+
+
+def _describe_standstill(events: int) -> VoidReason:
+    return VoidReason(
+        f"the agents were never idle, so the clock stood still for {events:,} events: every "
+        "message sets off another over links without delay, or a timer in the past sets itself "
+        "again",
+        FAILED,
+    )

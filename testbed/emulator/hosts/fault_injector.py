@@ -113,7 +113,7 @@ class FaultInjector:
             self._excuse(sorted(ready))
         now_ns = self._session.now_ns()
         self._excuse_overflows([node for node, at in self._catching_up.items() if at <= now_ns])
-        self._do(self.playback.take(self.seconds()))
+        self._do(self.playback.take(self.seconds() + 1e-9))  # steps are due at whole nanoseconds
 
     def inject(
         self, do: str, nodes: Sequence[int] = (), sides: Sequence[frozenset[int]] = ()
@@ -197,6 +197,7 @@ class FaultInjector:
                     self._session.impair(self._weathers[step.fault].take(numbers[0]))
                 case _:
                     raise ValueError(f"{__name__} has no case for the step {step.do!r}")
+            self._session.await_commands()
             took_ns = self._session.now_ns() - began_ns
             of_path = step.effect is not None and step.effect.on == "path"
             nodes = step.nodes if of_path else numbers

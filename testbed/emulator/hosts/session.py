@@ -39,9 +39,11 @@ from testbed.emulator.hosts._program_findings import ProgramFindings
 from testbed.emulator.hosts._programs import Programs
 from testbed.emulator.hosts._shared_processes import SharedProcesses
 from testbed.emulator.hosts._skipping_fleet import SkippingFleet
+from testbed.emulator.hosts._skipping_process import Skip
 from testbed.emulator.network import Network, _neighbours
 from testbed.emulator.network.detours import Detours
 from testbed.emulator.network.multicast import Multicast
+from testbed.emulator.shaping import _hashed_loss
 from testbed.experiment.faults.weather import places
 from testbed.experiment.orders import Order, SessionReport
 from testbed.experiment.programs import catalog
@@ -150,7 +152,7 @@ class Session:
             if self.program is not None:
                 make = self._programs
             elif self._clock == "skip":
-                make = SkippingFleet
+                make = partial(SkippingFleet, graph=self.graph)
             elif make is SharedProcesses:
                 make = partial(SharedProcesses, per_core=self._processes_per_core)
             self.fleet: Fleet = make(
@@ -170,7 +172,7 @@ class Session:
                 program=self.program,
                 findings=self._findings,
                 nice=self._nice,
-                now_ns=self.now_ns,
+                skips=self.skipping is not None,
             )
             self._accounting = Accounting(
                 self.net,
@@ -193,7 +195,8 @@ class Session:
 
     def _prepare_network(self, stack: ExitStack) -> None:
         """Builds the network, with its impairments, counters and rules."""
-        shaping.choose(self.graph, later=self._later)  # raises its errors before there is a network
+        if self._clock != "skip":  # this raises its errors before there is a network
+            shaping.choose(self.graph, later=self._later)
         net = self.net = stack.enter_context(Network(self.graph, ipv6=False, shaped=False))
         _neighbours.fill(net)
         if self.program is not None and self._congestion_control:
@@ -202,9 +205,12 @@ class Session:
                 net, self.graph, self._congestion_control, also_local=is_local
             )
         self._namespaces = [host.netns for host in net.hosts]
-        self.shaping = shaping.apply(
-            net, self.graph, seed=self._seed, later=self._later, whole_paths=self._whole_paths
-        )
+        if self._clock == "skip":
+            self.shaping = _hashed_loss.apply(net, self.graph)
+        else:
+            self.shaping = shaping.apply(
+                net, self.graph, seed=self._seed, later=self._later, whole_paths=self._whole_paths
+            )
         stack.callback(self.shaping.close)
         if self.program is None:
             self.counters = routers.install(net, self.graph)
@@ -330,20 +336,30 @@ class Session:
 
     @property
     def skipped_ns(self) -> int:
-        return self.skipping.skipped_ns if self.skipping else 0
+        """The time on the clock "skip"; 0 in real time."""
+        return self.skipping.now_ns if self.skipping else 0
 
     def now_ns(self) -> int:
-        """The time on the agents' clock: the monotonic clock, plus the time that they skipped."""
-        return time.monotonic_ns() + self.skipped_ns
+        """The time on the agents' clock. In real time, that is the monotonic clock."""
+        return self.skipping.now_ns if self.skipping else time.monotonic_ns()
 
     def skip(self, until_ns: int, run: int = 0, awaited: Collection[int] = ()) -> None:
-        """Lets the agents skip idle time up to `until_ns`, or until the `awaited` nodes have the
-        multicast of a `run`. It may return earlier, see `agents.runtime._skipping_process`."""
-        self._control.skip(until_ns, run, awaited)
+        """Moves the clock "skip" to `until_ns`, or until the `awaited` nodes have the multicast of
+        the only `run` in progress. An error of an agent ends it early."""
+        self.skip_to(Skip(until_ns, goal="infected" if awaited else "", awaited=[*awaited]))
+
+    def skip_to(self, skip: Skip, meanwhile: Callable[[], None] = lambda: None) -> None:
+        """Carries out a skip. During a long one, calls `meanwhile` whenever reports arrive."""
+        self._control.skip(skip, meanwhile)
+
+    def await_commands(self) -> None:
+        """With the clock "skip", waits until the agents have carried out all commands so far."""
+        if self.skipping:
+            self.skip_to(Skip(self.now_ns(), before=True))
 
     @property
     def skip_failure(self) -> str:
-        """Why the latest runs that skipped need real time; empty if they do not."""
+        """Why the clock "skip" could not go on; empty if it could."""
         return self.skipping.failure if self.skipping else ""
 
     def worked_s(self) -> float:

@@ -6,6 +6,8 @@ ports, and the copies of a multicast for several hosts are dropped independently
 host are dropped where they enter the bridge; if they were dropped on the host, the sender's call
 would fail. A verdict map finds the rule by the device, so with 512 hosts a packet needs one hash
 lookup, not 512 comparisons.
+
+With `clock = "skip"`, `jhash` of a datagram's ticket takes the place of the random number.
 """
 
 from __future__ import annotations
@@ -14,10 +16,12 @@ from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from typing import Any, NamedTuple
 
+from agents.runtime import _ticket_field
 from testbed.emulator.kernel import bridge_hooks
 from testbed.emulator.kernel.nft import Nft, NftError
 from testbed.emulator.shaping.backend import Backend, Nodes, Port, ShapingCounts
 from testbed.errors import ShapingError
+from topologies.parts import _tickets
 from topologies.parts.elements import Impairment
 
 TABLE = "testbed_loss"
@@ -26,6 +30,9 @@ TABLE_IN = "testbed_loss_in"
 # The largest power of two that numgen accepts. The kernel maps 32 random bits to [0, modulus) by
 # (bits * modulus) >> 32, which is unbiased only if the modulus divides 2^32.
 MODULUS = 2**31
+
+_TICKET = f"@th,{8 * (8 + _ticket_field.OFFSET)},{8 * _ticket_field.FIELD.size}"
+"""Its first bit, counted from the UDP header of 8 bytes, and its length."""
 
 
 SPARED = (
@@ -69,16 +76,17 @@ class Nftables(Backend):
     can = frozenset({"loss_ratio"})
     resolution = 0.5 / MODULUS
     changes = False
+    _hashes_tickets = False
 
     def probe(self, netns: int) -> str | None:
         link = Port("probe", "probe0", "probe", False, Impairment(loss_ratio=0.5))
         host = Port("probe", "lo", "probe", True, Impairment(loss_ratio=0.5))
         try:
-            _replace(netns, "probe", [link, host, replace(host, inward=True)])
+            _replace(netns, "probe", [link, host, replace(host, inward=True)], self._hashes_tickets)
         except (NftError, ShapingError) as error:
             return (
                 f"{error}; it needs the package libnftables1 and the kernel modules nf_tables "
-                "and nft_numgen"
+                f"and {'nft_hash' if self._hashes_tickets else 'nft_numgen'}"
             )
         return None
 
@@ -90,7 +98,7 @@ class Nftables(Backend):
         return f"nftables counts in steps of {1 / MODULUS:.2g}; use 0, 1 or a value between"
 
     def apply(self, nodes: Nodes, node: str, ports: Sequence[Port], seed: int) -> None:
-        _replace(nodes.get(node).netns, node, ports)
+        _replace(nodes.get(node).netns, node, ports, self._hashes_tickets)
 
     def read_back(self, netns: int) -> dict[str, Impairment]:
         return {
@@ -118,9 +126,10 @@ class Nftables(Backend):
             nft.close()
 
 
-def _replace(netns: int, node: str, ports: Sequence[Port]) -> None:
+def _replace(netns: int, node: str, ports: Sequence[Port], hashed: bool = False) -> None:
     text = "".join(
-        table_text(place, [port for port in ports if place.holds(port)]) for place in _places()
+        _table_text(place, [port for port in ports if place.holds(port)], hashed)
+        for place in _places()
     )
     nft = Nft(netns)
     try:
@@ -136,21 +145,51 @@ def threshold(loss_ratio: float) -> int:
     return round(loss_ratio * MODULUS)
 
 
+class _Draw(NamedTuple):
+    """How a port decides on a loss. Ports that decide alike share a chain."""
+
+    threshold: int
+    seed: int
+    """For the hash of the ticket; 0 for a random number."""
+
+    @classmethod
+    def of(cls, port: Port, hashed: bool) -> _Draw:
+        below = threshold(port.impairment.loss_ratio)
+        if not hashed or below >= MODULUS:
+            return cls(below, 0)
+        name = f"{port.router}>{port.to}"
+        if port.bridged:
+            name = _tickets.FROM_HOST if port.inward else _tickets.to_host(_node_of(port))
+        return cls(below, _tickets.loss_seed(name))
+
+    @property
+    def chain(self) -> str:
+        return f"hash_{self.threshold}_{self.seed}" if self.seed else f"loss_{self.threshold}"
+
+
+def _node_of(port: Port) -> int:
+    """Returns the node behind a bridge's port, see `topologies.parts.elements.router_port`."""
+    return int(port.device[1:]) if port.device != "lo" else 0  # "lo" is the probe's
+
+
 def table_text(place: Place, ports: Sequence[Port]) -> str:
     """The commands that replace a table by one with these ports.
 
     Each element of a set counts the packets that match it. So losses are known for each device,
     without a dynamic set that could fill up.
     """
+    return _table_text(place, ports, hashed=False)
+
+
+def _table_text(place: Place, ports: Sequence[Port], hashed: bool) -> str:
     # `table` first, so that `delete` has something to delete on the first call.
     table, key = f"table {place.family} {place.table}", place.key
     start = f"{table}\ndelete {table}\n{table} {{\n"
     if not ports:
         return start + "}\n"
     devices = ", ".join(f'"{port.device}"' for port in ports)
-    jumps = ", ".join(
-        f'"{port.device}" : goto loss_{threshold(port.impairment.loss_ratio)}' for port in ports
-    )
+    draws = {port.device: _Draw.of(port, hashed) for port in ports}
+    jumps = ", ".join(f'"{device}" : goto {draw.chain}' for device, draw in draws.items())
     lines = [
         f"set lost_udp {{ type ifname; counter; elements = {{ {devices} }}; }}",
         f"set lost_other {{ type ifname; counter; elements = {{ {devices} }}; }}",
@@ -164,6 +203,13 @@ def table_text(place: Place, ports: Sequence[Port]) -> str:
         # never drawn.
         condition = "" if x >= MODULUS else f"numgen random mod {MODULUS} < {x} "
         lines += [f"chain loss_{x} {{", f"{condition}goto lost", "}"]
+    for draw in sorted({draw for draw in draws.values() if draw.seed}):
+        lines += [
+            f"chain {draw.chain} {{",
+            f"meta l4proto != udp goto loss_{draw.threshold}",
+            f"jhash {_TICKET} mod {MODULUS} seed {draw.seed} < {draw.threshold} goto lost",
+            "}",
+        ]
     rules = "\n".join([*(() if place.family == "ip" else SPARED), f"{key} vmap @ports"])
     hooked = [port.device for port in ports]
     lines += [
@@ -192,7 +238,8 @@ def parse_ratios(objects: Sequence[dict[str, Any]], place: Place) -> dict[str, f
         return {}
     ratios = {}
     for device, chain, _ in _ports_of(objects):
-        ratio = _ratio_of(rules.get(chain, []))
+        first = 1 if chain.startswith("hash_") else 0  # after the rule for packets without tickets
+        ratio = _ratio_of(rules.get(chain, [])[first:])
         if ratio is not None:
             ratios[_way(device, place)] = ratio
     return ratios
@@ -233,6 +280,8 @@ def _ratio_of(rules: Sequence[Sequence[dict[str, Any]]]) -> float | None:
     if len(rules[0]) == 1:
         return 1.0
     match = rules[0][0].get("match", {})
+    if match.get("op") == "<" and (jhash := match.get("left", {}).get("jhash")):
+        return float(match["right"]) / (int(jhash["mod"]) % 2**32)
     numgen = match.get("left", {}).get("numgen", {})
     if match.get("op") != "<" or numgen.get("mode") != "random" or numgen.get("offset") != 0:
         return None

@@ -14,7 +14,7 @@ from collections.abc import Callable
 
 from testbed.emulator.hosts.fault_injector import FaultInjector
 from testbed.emulator.hosts.session import Session
-from testbed.experiment import Cell, _protocol_traits, _skipping
+from testbed.experiment import Cell, _protocol_traits
 from testbed.experiment.batches import Batch
 from testbed.experiment.horizon import Horizon
 from testbed.experiment.link_state import fixed_concurrency, runs_interfere
@@ -38,7 +38,6 @@ class Dissemination:
         self._session = session
         self._batch = batch
         self._nodes = cell.nodes
-        self._skips = _skipping.skips(cell)
         self._progress = progress
         self._round_ns = round_s * 1e9
         self._horizons = {run: Horizon(cell, round_s) for run in batch.runs}
@@ -63,13 +62,7 @@ class Dissemination:
         ended.
         """
         self.player.begin()
-        if self._skips:
-            while self._waiting or self._active:
-                self._begin(start, 1 - len(self._active))
-                self._skip()
-                self._listen(0)
-                over(self._stop())
-        elif self._batch.timeline.settled:
+        if self._batch.timeline.settled:
             # One new multicast at a time keeps the load even.
             next_start = time.monotonic()
             while self._waiting or self._active:
@@ -85,24 +78,6 @@ class Dissemination:
                 self.player.advance()
                 self._forget()
                 over(self._stop())
-
-    def _skip(self) -> None:
-        """Lets the one active run go on until the next decision about it. If skipping has failed,
-        voids the run and starts no more."""
-        ((run, replicate),) = self._active.items()
-        session, horizon = self._session, self._horizons[run]
-        if run not in self._complete_ns:
-            correct = self.player.state.correct(self._batch.source(replicate))
-            session.skip(replicate.start_ns + horizon.next_ns, run, correct)
-        elif self._ending.waits(replicate, horizon, now_ns := session.now_ns()):
-            longest_ns = replicate.start_ns + horizon.longest_ns
-            session.skip(min(now_ns + int(self._round_ns / 2), longest_ns))
-        else:
-            end_ns = replicate.start_ns + horizon.end_ns
-            session.skip(min(self._complete_ns[run] + self._linger_ns, end_ns))
-        if session.skip_failure:
-            replicate.reasons.append(session.skip_failure)
-            self._waiting.clear()
 
     def _begin(self, start: Callable[[list[Replicate]], None], count: int) -> None:
         started = [self._waiting.popleft() for _ in range(min(count, len(self._waiting)))]

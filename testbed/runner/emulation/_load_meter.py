@@ -57,7 +57,7 @@ class LoadMeter:
                 time_ns, by_run = time.monotonic_ns(), {_ANY_RUN: session.counters.read(router)}
             else:
                 time_ns, by_run = session.run_counters.read(router)
-            snapshot.times_ns[router] = time_ns + session.skipped_ns
+            snapshot.times_ns[router] = session.now_ns() if session.skipping else time_ns
             for run, counts in by_run.items():
                 snapshot.counts.setdefault(run, []).extend(counts)
         return snapshot

@@ -1,7 +1,7 @@
 """Repeats the runs of a cell that are void only because the machine was busy.
 
-`_late_runs` says which runs these are. A cell is also repeated, in real time, if skipping its idle
-time has failed.
+`_late_runs` says which runs these are. A cell that skips is never late. It is repeated, with the
+same seeds, only if the kernel has held a datagram back unnoticed.
 """
 
 from __future__ import annotations
@@ -13,6 +13,7 @@ from math import ceil
 
 import pandas as pd
 
+from testbed.emulator.hosts._skipping_fleet import OVERTAKEN
 from testbed.emulator.hosts.session import Session
 from testbed.experiment import Cell, Experiment, _skipping
 from testbed.experiment.link_state import fixed_concurrency
@@ -20,12 +21,11 @@ from testbed.experiment.replicates import Replicate, concurrency
 from testbed.progress import Progress
 from testbed.records.fidelity import health
 from testbed.records.fidelity.expected_lateness import without_expected_lateness
-from testbed.runner.emulation import _skipping_pace
 from testbed.runner.emulation._late_runs import PART_S, needs_repeat, select_disturbed
 from testbed.runner.emulation._tables import EmulationTables
 from testbed.runner.emulation._workloads import Workloads
 from testbed.runner.emulation.duration import planned_s, playing_s
-from testbed.runner.emulation.load_control import LoadController
+from testbed.runner.emulation.load_control import ATTEMPTS, LoadController
 
 PART_ROUNDS = 5
 """A part of a saturated cell has about so many rounds, if they take longer than `PART_S`."""
@@ -62,9 +62,8 @@ class Retries:
         """Runs a cell. If its runs are void only because of lateness, repeats them at a slower
         pace. A program keeps its own pace, so of its streams only short ones are repeated."""
         if _skipping.skips(cell):
-            if self._skip(cell):
-                return
-            cell = _skipping_pace.for_one_process(_skipping.with_clock(cell, "real"))
+            self._run_skipping(cell)
+            return
         if cell.run.kind == "dissemination" and not cell.faults:
             self._run_dissemination(cell)
             return
@@ -74,42 +73,27 @@ class Retries:
         for part in self._parts(cell):
             self._run_until_on_time(part)
 
-    def _skip(self, cell: Cell) -> bool:
-        """Plays a cell that skips idle time until its runs are on time, at most `ATTEMPTS` times.
-
-        If skipping fails in one run, forgets all runs and returns false. Long runs fail more often
-        than short ones, so the others would be no fair sample.
-        """
+    def _run_skipping(self, cell: Cell) -> None:
+        """Runs a cell with the clock "skip" until no datagram is taken for lost by mistake, at most
+        `ATTEMPTS` times."""
         session = self._session
         assert session.skipping is not None
-        for attempt in count():
+        for attempt in range(ATTEMPTS):
             first = len(self._tables.replicates)
             session.mark_losses()
-            session.skipping.forget_failure()
-            self._workloads.play(_skipping_pace.paced(cell))
-            session.wait_until_idle()  # an overtaken datagram shows when it arrives
-            judged, _ = self._judge(self._tables.replicates[first:])
-            if session.skip_failure:
-                self._fall_back(cell, set(judged["run"]))
-                return False
-            if not needs_repeat(judged, attempt):
+            session.skipping.failure = ""
+            self._workloads.play(cell)
+            session.wait_until_idle()  # such a datagram shows when it arrives
+            replicates = self._tables.replicates[first:]
+            is_overtaken = session.skip_failure == OVERTAKEN
+            for replicate in replicates if is_overtaken else ():
+                replicate.reasons = [OVERTAKEN]
+            judged, _ = self._judge(replicates)
+            if not is_overtaken or attempt + 1 == ATTEMPTS:
                 break
             self._repeat(cell, set(judged["run"]), len(judged))
             session.discard_losses()
         self._progress.judged(len(judged), int(judged["voided"].sum()))
-        return True
-
-    def _fall_back(self, cell: Cell, runs: set[int]) -> None:
-        """Forgets the runs of a cell that could not skip, and records why."""
-        self._progress._needs_idle_machine()
-        name, why = f"{cell.protocol}, {cell.nodes} nodes", self._session.skip_failure
-        self._tables.forget(runs)
-        self._tables.pending.in_real_time.append({"cell": cell.index, "name": name, "reason": why})
-        self._session.discard_losses()
-        if self._session.run_counters:
-            self._session.run_counters.clear()
-        self._progress.note(f"{name}: repeated in real time")
-        self._progress.expect(planned_s(self._experiment, _skipping.with_clock(cell, "real")))
 
     def count_idle(self, cell: Cell, idle_s: float) -> None:
         """Counts a program's idle traffic. All attempts share this count."""

@@ -34,8 +34,6 @@ class PendingResults:
     """How often a cell was repeated because its runs were late."""
     repeated_runs: int = 0
     """The runs that were discarded then."""
-    in_real_time: list[dict[str, object]] = field(default_factory=list)
-    """The cells that were repeated in real time because skipping failed, with the reason."""
     capture_warnings: list[str] = field(default_factory=list)
     """Warnings about captures in which packets are missing."""
     complaints: list[str] = field(default_factory=list)

@@ -34,6 +34,7 @@ from testbed.runner.emulation._dissemination import PATIENCE_S, Dissemination
 from testbed.runner.emulation._ending import Ending
 from testbed.runner.emulation._idle_traffic import IdleTraffic, step_s
 from testbed.runner.emulation._load_meter import LoadMeter, Snapshot
+from testbed.runner.emulation._skipping_run import SkippingRun
 from testbed.runner.emulation._tables import EmulationTables
 from testbed.runner.emulation.duration import planned_s
 from testbed.runner.emulation.load_control import LoadController
@@ -51,9 +52,6 @@ READING_S = 0.0005
 PAUSE_S = 20 * READING_S
 """While hosts are busy, two readings of all routers are so far apart for each link. So they take a
 twentieth of a processor from the agents."""
-
-SPARE_S = 2.0
-"""More time to prepare a run, so that a busy machine starts it on time. The rest is skipped."""
 
 
 class Workloads:
@@ -99,10 +97,44 @@ class Workloads:
         """Runs a cell once, with the workload of its kind."""
         if cell.run.kind == "saturated":
             self._saturate(cell)
+        elif skips(cell):
+            self._skip_runs(cell)
         elif cell.run.kind == "stream":
             self.stream(cell, [*self.batches(cell, self._load_controller.round_of(cell))])
         else:
             self._disseminate(cell)
+
+    def _skip_runs(self, cell: Cell) -> None:
+        """Runs multicasts or streams with the clock "skip", one after the other. Each run has its
+        own steps of faults, as in the simulator, unless all steps come before the start."""
+        round_s, counters = cell.run.planned_round_s, self._session.run_counters
+        assert counters is not None
+        fitting = counters.fitting_runs(len(catalog.load(cell.protocol_source).messages))
+        for batch in self.batches(cell, round_s):
+            is_shared = batch.timeline.settled and not batch.replicates[0].order.warm_up_s
+            size = max(1, fitting) if is_shared else 1
+            for first in range(0, len(batch.replicates), size):
+                self._skip_group(replace(batch, replicates=batch.replicates[first : first + size]))
+
+    def _skip_group(self, batch: Batch) -> None:
+        """Runs a part of a batch that shares its faults and the readings of the routers."""
+        cell, round_s = batch.replicates[0].cell, batch.replicates[0].order.round_s
+        faults = FaultInjector(self._session, cell.faults, batch.timeline, round_s)
+        before = self._meter.read()
+        faults.begin()
+        for replicate in batch.replicates:
+            self._start([replicate])
+            faults.start_ns = replicate.start_ns
+            run = SkippingRun(self._session, batch, replicate, faults, self._progress)
+            if replicate.order.warm_up_s:
+                run.warm_up()
+                before = self._meter.read()
+            run.follow()
+            self._progress.advance(planned_s(self._experiment, cell) / cell.run.repeats)
+        faults.start_ns = batch.replicates[0].start_ns
+        faults.end()
+        self._note_faults(cell, batch, faults)
+        self._meter.add_totals(batch.replicates, before, self._meter.read())
 
     def _disseminate(self, cell: Cell) -> None:
         """Keeps `concurrent` multicasts under way until all repeats are done."""
@@ -133,8 +165,6 @@ class Workloads:
         dissemination = Dissemination(self._session, batch, cell, round_s, self._progress)
         dissemination.play(self._start, lambda count: self._progress.advance(share * count))
         dissemination.player.end()
-        if skips(cell) and self._session.skip_failure:  # the whole cell is repeated
-            return
         at_end = self._count_if_queued(cell)
         self._note_faults(cell, batch, dissemination.player)
         self._judge_links(batch.replicates)
@@ -193,7 +223,7 @@ class Workloads:
     def _saturate(self, cell: Cell) -> None:
         """Lets every node spread `concurrent` multicasts at once, and counts packets at the
         routers."""
-        round_s = self._load_controller.round_of(cell)
+        round_s = cell.run.planned_round_s if skips(cell) else self._load_controller.round_of(cell)
         at_once = min(concurrency(cell, round_s), cell.run.rounds)
         periods = -(-cell.run.rounds // at_once)
         replicates = list(self._orders(cell, at_once, round_s))
@@ -203,13 +233,13 @@ class Workloads:
         self._start(replicates)
         player.start_ns = replicates[0].start_ns
         snapshots = []
-        apart = math.ceil(PAUSE_S * len(self._session.graph.links) / round_s)
+        apart = 1 if skips(cell) else math.ceil(PAUSE_S * len(self._session.graph.links) / round_s)
         counted = at_once if self._session.run_counters else 1
         everywhere = loads.boundaries(periods, max(1, apart), counted)
         at_core = read_periods(cell, everywhere)
-        due = replicates[0].start_ns / 1e9 + cell.run.warmup_rounds * round_s
         for period in range(periods + 1):
-            self._advance(cell, due + period * round_s)
+            since_ns = round((cell.run.warmup_rounds + period) * round_s * 1e9)
+            self._advance(replicates, replicates[0].start_ns + since_ns)
             if period in at_core:
                 snapshots.append(self._meter.read(everywhere=period in everywhere))
             self._show_core()
@@ -226,14 +256,22 @@ class Workloads:
         self._judge_links(replicates)
         self._meter.add_periods(replicates, snapshots, [*map(at_core.index, everywhere)])
 
-    def _advance(self, cell: Cell, until_s: float) -> None:
-        """Lets the agents' clock reach a time, unless skipping fails."""
-        session, until_ns = self._session, int(until_s * 1e9)
-        if not skips(cell):
-            session.wait_until(until_s - session.skipped_ns / 1e9)
+    def _advance(self, replicates: Sequence[Replicate], until_ns: int) -> None:
+        """Lets the agents' clock reach a time. If that clock skips, a failure voids and ends all
+        runs, because it might repeat at the same instant for ever."""
+        session = self._session
+        if session.skipping is None:
+            session.wait_until(until_ns / 1e9)
             return
-        while session.now_ns() < until_ns and not session.skip_failure:
+        while True:
             session.skip(until_ns)
+            failures = session.deaths() or [*filter(None, [session.skip_failure])]
+            if failures and not replicates[0].reasons:
+                session.stop([replicate.order.run for replicate in replicates])
+                for replicate in replicates:
+                    replicate.reasons += failures
+            if session.now_ns() >= until_ns:
+                return
 
     def _show_core(self) -> None:
         if self._progress.wants_core():
@@ -337,8 +375,7 @@ class Workloads:
         )
 
     def _start(self, replicates: Sequence[Replicate]) -> None:
-        spare_s = SPARE_S if skips(replicates[0].cell) else 0.0
-        start_ns = self._session.start([replicate.order for replicate in replicates], spare_s)
+        start_ns = self._session.start([replicate.order for replicate in replicates])
         for replicate in replicates:
             replicate.start_ns = start_ns + replicate.order.first_ns
         self._tables.replicates += replicates

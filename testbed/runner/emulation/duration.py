@@ -55,10 +55,16 @@ def planned_s(experiment: Experiment, cell: Cell) -> float:
 
 
 def _datagrams(cell: Cell) -> float:
-    """Roughly how many datagrams the runs of a cell send, unless they are streams."""
+    """Roughly how many datagrams the runs of a cell send."""
     run, a_round = cell.run, cell.nodes * int(cell.options.get("fan_out", 1))
     if run.kind == "saturated":
         return run.rounds * a_round
+    if run.kind == "stream":
+        seconds = warm_up_s(cell) + run.sending_s()
+        rounds = seconds / run.planned_round_s + EXPECTED_ROUNDS + run.linger_rounds
+        return run.repeats * (
+            rounds * a_round + run.senders(cell.nodes) * run.messages * cell.nodes
+        )
     return run.repeats * (spacing_s(cell) * run.datagrams_per_s + run.linger_rounds * a_round)
 
 

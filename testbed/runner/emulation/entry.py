@@ -17,7 +17,6 @@ from testbed.progress import Progress
 from testbed.records import atomic_files, run_directory, unfinished
 from testbed.reports.outcome import Outcome
 from testbed.runner import _finish
-from testbed.runner.emulation import _skipping_pace
 from testbed.runner.emulation.duration import expected_s
 from testbed.runner.emulation.load_control import LoadController
 from testbed.runner.emulation.networks import Emulation
@@ -46,7 +45,6 @@ def emulate(
     experiment = _without_modelled_tcp(experiment)
     _engines.check_engine(experiment.cells, "hosts")
     _skipping.check(experiment.cells, pcap=pcap)
-    _skipping_pace.warn(experiment.cells)
     for source in dict.fromkeys(cell.protocol_source for cell in experiment.cells):
         if program := programs.find(source):
             check_commands(program)

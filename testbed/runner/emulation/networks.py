@@ -128,7 +128,7 @@ class Emulation(EmulationTables):
             "repeated_runs": pending.repeated_runs,
             "captures": pending.capture_warnings,
             "program_warnings": self._programs.findings.notes(),
-            "in_real_time": pending.in_real_time,
+            "in_real_time": [],  # earlier versions listed the cells that had failed to skip
             "could_skip": bool(runs["voided"].any()) and self._could_skip(),
             **Pressure.now().since(pending.pressure_before),
         }

@@ -17,7 +17,7 @@ import numpy as np
 import numpy.typing as npt
 
 from agents import registry
-from testbed.experiment import Cell, _protocol_traits
+from testbed.experiment import Cell, _protocol_traits, _skipping
 from testbed.experiment.batches import Batch
 from testbed.experiment.horizon import Horizon
 from testbed.experiment.replicates import Replicate
@@ -69,10 +69,14 @@ class Workloads(RunTableBuffer):
         self._at: list[npt.NDArray[np.int32]] = []
         self._counted_s = np.inf
         """For how long after a run of the present cell its packets are counted."""
+        self._clock = "real"
+        """"skip" if hosts could skip the present cell, and its links draw as theirs do."""
 
     def _begin_cell(self, network: Network, cell: Cell) -> None:
         rated = any(direction.rate_mbit for direction in network.graph.impairments())
         self._counted_s = flight_s(cell) if rated else np.inf
+        skips = _skipping.skips(cell) and cell.run.transport == "udp"
+        self._clock = "skip" if skips and not _skipping.obstacle(cell) else "real"
 
     def _run_batch(self, network: Network, batch: PlannedBatch) -> None:
         by_kind = {"saturated": self._saturate, "stream": self._stream}
@@ -82,6 +86,7 @@ class Workloads(RunTableBuffer):
         order = replicate.order
         arguments = order._arguments(_PARAMETERS)
         arguments["sources"] = order.sources if order.messages else []
+        arguments["clock"] = self._clock
         plugin = registry.load(order.protocol)
         return Simulation(network, plugin, record=Recorder(order.run), **arguments)
 

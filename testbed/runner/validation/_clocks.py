@@ -4,19 +4,17 @@ from __future__ import annotations
 
 import math
 from collections.abc import Iterable, Sequence
-from dataclasses import replace
+from dataclasses import asdict, replace
 from itertools import count
 
 from testbed import _spelling
+from testbed.analysis.queries.cell_conditions import from_cell
 from testbed.analysis.verdicts import _real_time
 from testbed.analysis.verdicts.verdict import INCONCLUSIVE, Finding, Verdict
 from testbed.experiment import Cell, Experiment, _skipping
 from testbed.experiment._protocol_traits import runs_until_quiet
 from testbed.records.fidelity import health
 from testbed.records.tables import RunTables
-from testbed.reports import _clock_lines
-from testbed.runner.emulation import _skipping_pace
-from testbed.runner.emulation.load_control import LIGHT
 
 NODES, RUNS, ROUNDS, DATAGRAMS_PER_S = 16, 40, 200, 6000
 """The size and pace of a cell in real time. It takes about a second, and half a processor."""
@@ -30,25 +28,13 @@ def obstacle(experiments: Iterable[Experiment]) -> str:
     """Why a quick validation keeps real time; empty if it skips. Claims compare cells with each
     other, so all cells get the same clock."""
     cells = (cell for each in experiments for cell in each.cells)
-    checks = _skipping.obstacle, _depends_on_pace, _overloads_one_process
+    checks = _skipping.obstacle, _depends_on_pace
     return next(filter(None, (check(cell) for cell in cells for check in checks)), "")
 
 
-def _overloads_one_process(cell: Cell) -> str:
-    """A pace of the user's that needs the processes of all processors, as real time has them."""
-    paced = _skipping_pace.paced(cell).run
-    a_round = cell.nodes * int(cell.options.get("fan_out", 1)) * (paced.concurrent or 1)
-    a_second = round(a_round / paced.planned_round_s)
-    if (cell.run.round_s or cell.run.concurrent) and a_second > LIGHT:
-        return f"a pace of {a_second:,} datagrams a second"
-    return ""
-
-
 def _depends_on_pace(cell: Cell) -> str:
-    """What makes a result depend on the values of "auto", which differ between the clocks."""
+    """What makes a result depend on `concurrent = "auto"`, which differs between the clocks."""
     run = cell.run
-    if part := _skipping_pace.in_seconds(cell):
-        return f"{part} with round_s = auto"
     single = replace(cell, run=replace(run, kind="dissemination"))
     if run.kind == "saturated" and runs_until_quiet(single):
         return f"the load of {cell.protocol}, which stops by itself,"
@@ -60,17 +46,21 @@ def skipping(loaded: Experiment) -> Experiment:
 
 
 def in_real_time(experiments: Sequence[Experiment]) -> Experiment | None:
-    """A small copy of one skipping cell of each protocol and kind; None if no cell skips."""
+    """A small copy of one skipping cell of each protocol and kind; None if there is none. Streams
+    are left out, because they would take minutes."""
     cells = [cell for each in experiments for cell in each.cells if _skipping.skips(cell)]
+    cells = [cell for cell in cells if cell.run.kind != "stream"]
     chosen: dict[tuple[str, str], Cell] = {}
     for cell in sorted(cells, key=_preference):
         chosen.setdefault((cell.protocol, cell.run.kind), cell)
     copies: dict[int, Cell] = {}
     for cell in chosen.values():
         index = next(each for each in count(cell.index) if each not in copies)
+        has_seconds = from_cell(asdict(cell)).counts("round_s")  # then "auto" would change results
         run = replace(
             cell.run,
             clock="real",
+            round_s=cell.run.planned_round_s if has_seconds else cell.run.round_s,
             concurrent=None,
             repeats=min(cell.run.repeats, RUNS),
             rounds=min(cell.run.rounds, ROUNDS),
@@ -149,5 +139,4 @@ def notes(tables: Sequence[RunTables], obstacle: str) -> list[str]:
     return [
         f"Hosts skipped their idle time (clock = skip). {result}:",
         *(f"  {name}: {', '.join(figures)}" for name, figures in by_cell.items()),
-        *_clock_lines.fallbacks(each.health for each in tables),
     ]

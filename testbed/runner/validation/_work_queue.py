@@ -35,10 +35,6 @@ validation with two workers have 1.0 GB in all; the rest is for the kernel and f
 _INDEX = Struct("H")
 
 
-class NeedsIdleMachine(TestbedError):
-    """A task cannot go on beside the others."""
-
-
 def workers() -> int:
     """The number of workers for which this machine has processors and free memory."""
     return max(1, min(machine.processors(), memory_limit.free_bytes() // PROCESS_BYTES - 1))
@@ -147,9 +143,6 @@ class _WorkerProgress(RemoteProgress):
 
     def note(self, text: str) -> None:
         super().note(f"{self._name}: {text}")
-
-    def _needs_idle_machine(self) -> None:
-        raise NeedsIdleMachine(self._name)
 
     def _tell(self, step: str, value: float | str) -> None:
         self._sender.send((step, value))

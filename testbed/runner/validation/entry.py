@@ -44,7 +44,7 @@ from testbed.runner.validation._idle_work import IdleWork
 from testbed.runner.validation._judging import Family, Sampled
 from testbed.runner.validation._plans import Plan, Step
 from testbed.runner.validation._resumption import NAME, ResumeLog
-from testbed.runner.validation._work_queue import NeedsIdleMachine, Task, WorkQueue
+from testbed.runner.validation._work_queue import Task, WorkQueue
 
 LIGHT_PER_CORE = 2
 """Light experiments that run at once for each processor. More would leave it idle as well, but
@@ -272,16 +272,14 @@ class PlanExecutor:
             self._make(step, late.get(step.name))
 
     def _shares(self, step: Step) -> bool:
-        """Whether a step on hosts runs beside other work. A clock that skips has such long rounds
-        that a busy processor makes no agent late, unless the user has fixed the pace."""
+        """Whether a step on hosts runs beside other work. A busy processor cannot change the result
+        of a clock that skips."""
         return (
             self.crew is None
             and self._workers > 1
             and not step.simulated
             and all(
-                _skipping.skips(cell)
-                and not (cell.run.round_s or cell.run.concurrent)
-                and cell.nodes <= _SHARED_NODES
+                _skipping.skips(cell) and cell.nodes <= _SHARED_NODES
                 for cell in step.experiment.cells
             )
         )
@@ -301,13 +299,10 @@ class PlanExecutor:
         self.progress.expect(_judging.sample_s(plan) * len(samples))
         self._queue.begin({name: tasks[name] for name in [*order, *tasks] if name in tasks})
 
-    def _in_worker(self, step: Step, progress: Progress) -> _Finished | None:
+    def _in_worker(self, step: Step, progress: Progress) -> _Finished:
         """The worker notes a finished step itself, because the command may be killed before it
-        asks for that step. Returns None if the rest of the step has to run alone."""
-        try:
-            path = (self._simulate if step.simulated else self._in_lab)(step, progress)
-        except NeedsIdleMachine:
-            return None
+        asks for that step."""
+        path = (self._simulate if step.simulated else self._in_lab)(step, progress)
         late = not step.simulated and _was_late(path)
         if not late:
             self.ledger.add(step.name, path)
@@ -326,10 +321,7 @@ class PlanExecutor:
             for tables in self._read.values():
                 cell_summary.rows(tables)  # for the end, when the other processors would be idle
             finished = self._queue.results([step.name])[step.name]
-            if finished is None:
-                self.progress.say(f"{step.name}: a cell could not skip, so the rest will run alone")
-                self.progress.expect(step.expected_s)
-            elif finished.late:
+            if finished.late:
                 late[step.name] = finished.run_dir
                 self.progress.expect(step.expected_s)
             else:
@@ -487,7 +479,7 @@ class PlanExecutor:
             folder=self.folder,
             progress=self.progress,
             pace=self.pace,
-            resume=self.ledger.resumed or step.name in self._queue,
+            resume=self.ledger.resumed,
         )
         self.ledger.add(step.name, path, late)
 

@@ -48,6 +48,7 @@ class DatagramTransport:
         self, loop: EventLoop, paths: Paths, plugin: Plugin, payload_bytes: int, recorder: Recorder
     ) -> None:
         self.paths = paths
+        self._tickets = paths.tickets
         self.flights: list[Flight] = []
         """A heap of the messages whose time of arrival is known."""
         self.arrived: deque[tuple[NodeId, NodeId, Message]] = deque()
@@ -99,6 +100,8 @@ class DatagramTransport:
             self._validate(node, message)
         me = node.me
         self._write((now_ns, me, SEND, to, 0, message))
+        if self._tickets is not None:
+            self._tickets.issue(me, node.life)
         if to != me:
             if me in self.unplugged:
                 return
@@ -145,6 +148,8 @@ class DatagramTransport:
             self._validate(node, message)
         peer = groups.peer(group) if isinstance(action, Send) else groups.NEIGHBOURS
         self._write((now_ns, me, SEND, peer, 0, message))
+        if self._tickets is not None:
+            self._tickets.issue(me, node.life)
         if me in self.unplugged:
             return
         tree = self.paths.tree(self._home[me], group)
@@ -153,7 +158,10 @@ class DatagramTransport:
             transfer = Transfer(tree, me, message, size, near[me] if near else None)
             self._queues.send(transfer, now_ns, ttl)
             return
-        for to, delay_ns in tree.carry(me, message.TYPE, size, ttl, self.forwards):
+        copies = tree.carry(me, message.TYPE, size, ttl, self.forwards)
+        if self._tickets is not None:
+            copies.sort()  # hosts take simultaneous copies in the order of their nodes
+        for to, delay_ns in copies:
             if near and to not in near[me]:
                 continue
             if self.reaches is not None and not self.reaches(me, to):

@@ -49,7 +49,7 @@ from agents.api import (
 from agents.options import make
 from agents.receipts import Receipts
 from agents.registry import Plugin
-from agents.runtime import error_location, protocol_run
+from agents.runtime import _endless, error_location, protocol_run
 from agents.runtime.protocol_run import EVERYBODYS, ProtocolError
 from agents.seeds import derive
 from agents.timing import Timing
@@ -98,13 +98,14 @@ ONE = {EVERYBODYS}
 _CHECKED = -1
 """The wake-up at which a node has checked a message."""
 
-STANDSTILL = 1000
-"""The most events at one instant for each node (and for 1,000 nodes more). After more, time would
-never pass: a timer sets itself again in the past, or two nodes answer each other without delay."""
+STANDSTILL = _endless.EVENTS_A_NODE
 
-_STORM = 10_000
-"""If a protocol without rounds and timers has so many packets under way, and ten times as many as
-at the last delivery, they multiply without end, as in a flood that forwards duplicates."""
+
+def _unwrap(protocol: object) -> object:
+    """Returns the protocol's own object, whose class has its hooks."""
+    while isinstance(protocol, ClockOffsetWrapper | SynchronousWrapper):
+        protocol = protocol.inner
+    return protocol
 
 
 class StandstillError(TestbedError):
@@ -118,7 +119,8 @@ class Simulation:
     the others `interval_s` apart. With "all", every node holds one multicast from the start.
     `infected` counts the nodes that have delivered a multicast, `failures` lists the errors of
     protocols. `overlay` is the text of an edge list. A received payload waits for `check_ms`.
-    `checked` says whether a delivery needs its payload. `transport` is "udp" or "tcp".
+    `checked` says whether a delivery needs its payload. `transport` is "udp" or "tcp". With the
+    `clock` "skip", links draw as those of hosts do, so the run must be one that hosts can skip.
 
     Faults set `reaches`, `forwards`, `unplugged` and `watch`. `watch` is called at each node's
     first delivery, and may set `missing`, the number of nodes that `until_all` waits for.
@@ -144,6 +146,7 @@ class Simulation:
         check_ms: float = 0.0,
         checked: bool = True,
         transport: str = "udp",
+        clock: str = "real",
     ) -> None:
         self._options = make(plugin.protocol.Options, options)
         plugin.protocol.check(self._options, network.nodes)
@@ -153,7 +156,7 @@ class Simulation:
         self.now_ns = 0
         self.infected = 0
         self.failures: list[str] = []
-        self.paths = Paths(network, seed)
+        self.paths = Paths(network, seed, hashed=clock == "skip")
         shared = self, self.paths, plugin, payload_bytes, self.recorder
         if transport == "udp":
             self._transport = DatagramTransport(*shared)
@@ -286,9 +289,7 @@ class Simulation:
         """Runs until no node will send again and nothing else `waits`, at most up to `until_ns`.
         Returns whether the run is quiet then."""
         flights, steps = self._transport.flights, self._steps
-        only_reacts = self._plugin.protocol.on_round is Protocol.on_round
-        only_reacts &= self._plugin.protocol.on_timer is Protocol.on_timer
-        most = max(_STORM, 10 * (len(flights) + len(steps))) if only_reacts else inf
+        most = _endless.max_in_flight(self._plugin.protocol, len(flights) + len(steps))
         while self._transport.busy or self._has_busy_node() or waits():
             if self.now_ns >= until_ns or len(flights) + len(steps) > most:
                 return False
@@ -300,7 +301,7 @@ class Simulation:
         for _ in self.nodes:
             node = self.nodes[self._busy]
             try:
-                if not node.over and (node.timers or is_gossiping(node.protocol)):
+                if not node.over and (node.timers or is_gossiping(_unwrap(node.protocol))):
                     return True
             except Exception as error:
                 self._fail(node, error)

@@ -13,17 +13,18 @@ along these paths step by step, see `testbed.simulator.events.queues`.
 from __future__ import annotations
 
 from collections.abc import Sequence
-from functools import lru_cache, partial
+from functools import cache, lru_cache, partial
 from itertools import pairwise, permutations
 
 from agents.api import NodeId, View
 from agents.groups import subnets as spans_of
 from agents.seeds import derive
+from testbed.simulator.events._hashed_links import Tickets
 from testbed.simulator.events.hops import AT_ONCE, Crossing, cross_port
 from testbed.simulator.events.multicast_paths import Branch, Counter, Tree, build_tree
 from testbed.simulator.events.traffic import Traffic, Way
 from topologies.graph import Graph, GraphError, Impairment, Link
-from topologies.parts import _effects
+from topologies.parts import _effects, _tickets
 from topologies.parts.link_model import LinkModel
 
 CACHED_WAYS = 1 << 16
@@ -61,6 +62,8 @@ class Network:
         """The way with these stops."""
         self.route = lru_cache(CACHED_WAYS)(self._route)
         self.column = lru_cache(self._column)
+        self.hashed_link = cache(_tickets.HashedLink)
+        """Such links have no state, so all runs share them."""
 
     def _column(self, avoided: frozenset[Link]) -> Sequence[int]:
         """The column of each receiver. Receivers with the same paths share one."""
@@ -137,8 +140,10 @@ class Paths(dict[int, UnicastPath]):
     """The paths of one run, by `sender_group[sender] * columns + column[receiver]`. Each is made
     when it is needed."""
 
-    def __init__(self, network: Network, seed: int) -> None:
+    def __init__(self, network: Network, seed: int, hashed: bool = False) -> None:
+        """`hashed` links draw from the tickets of datagrams, as on hosts with `clock = "skip"`."""
         super().__init__()
+        self.tickets = Tickets(seed) if hashed else None
         self.network = network
         self.perfect_hosts = network.perfect_hosts
         self.queued = network.queued
@@ -194,14 +199,14 @@ class Paths(dict[int, UnicastPath]):
         """The impairment on the way out of a host; None if there is none."""
         if node not in self._senders:
             host = self.network.graph.hosts[node]
-            self._senders[node] = self._make(f"{host.name}>", host.send)
+            self._senders[node] = self._make(f"{host.name}>", host.send, _tickets.FROM_HOST)
         return self._senders[node]
 
     def receiver(self, node: NodeId) -> LinkModel | None:
         """The impairment on the way into a host; None if there is none."""
         if node not in self._receivers:
             host = self.network.graph.hosts[node]
-            self._receivers[node] = self._make(host.name, host.receive)
+            self._receivers[node] = self._make(host.name, host.receive, _tickets.to_host(node))
         return self._receivers[node]
 
     def tree(self, home: int, group: int) -> Tree:
@@ -261,10 +266,12 @@ class Paths(dict[int, UnicastPath]):
             self._ports[name] = self._make(name, link.leaving(router))
         return self._ports[name]
 
-    def _make(self, name: str, impairment: Impairment) -> LinkModel | None:
+    def _make(self, name: str, impairment: Impairment, loss_name: str = "") -> LinkModel | None:
         impairment = self._changed.get(name, impairment)
         if impairment.perfect:
             return None
+        if self.tickets is not None:
+            return self.tickets.link(self.network.hashed_link(name, impairment, loss_name))
         if name not in self._media:
             self._media[name] = LinkModel(impairment, derive(self._seed, "link", name))
         return self._media[name]

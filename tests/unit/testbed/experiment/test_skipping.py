@@ -1,13 +1,15 @@
 """`clock = skip` is refused, by name, for all that needs real time."""
 
+from dataclasses import replace
+
 import pytest
 
 from testbed import experiment
 from testbed.errors import UsageError
 from testbed.experiment import _skipping
+from testbed.experiment.faults import Fault
 from testbed.progress import Progress
 from testbed.runner import emulation
-from testbed.runner.emulation import _skipping_pace
 from testbed.runner.sweep.entry import prepare
 
 
@@ -18,22 +20,29 @@ def loaded(name, *settings):
 @pytest.mark.parametrize(
     ("name", "setting", "words"),
     [
-        ("latency", "core_delay_ms=1", "a link with delay_ms"),
+        ("latency", "access=duplicate_ratio=0.1", "a link with duplicate_ratio"),
         ("latency", "access=rate_mbit=10", "a link with rate_mbit"),
         ("latency", "access=loss_ratio=0.1,burst_packets=3", "a link with burst_packets"),
-        ("latency", "kind=stream", "kind = stream"),
         ("latency", "agents=process", "agents = process"),
         ("latency", "payload_bytes=5000", "payload_bytes = 5000"),
-        ("latency", "concurrent=3", "concurrent = 3"),
-        ("latency", "protocol=srm", "the IP multicast of srm"),
+        ("latency", "protocol=srm nodes=65 loss_ratio=0.1", "srm with loss at over 64 hosts"),
+        ("latency", "protocol=srm topology=ring core_delay_ms=1", "srm with delays on a network"),
         ("latency", "protocol=serf", "program serf"),
-        ("half_the_nodes_die", "faults.0.at_round=2", "the fault `kill"),
-        ("half_the_nodes_die", "faults.0.for_rounds=2", "the fault `kill"),
     ],
 )
 def test_hosts_refuse_it_before_they_start(tmp_path, name, setting, words):
     with pytest.raises(UsageError, match=f"{words}.* --set clock=real"):
-        emulation.emulate(loaded(name, setting), seed=1, folder=tmp_path, progress=Progress())
+        emulation.emulate(
+            loaded(name, *setting.split()), seed=1, folder=tmp_path, progress=Progress()
+        )
+
+
+@pytest.mark.parametrize(
+    "fault", [Fault("pause"), Fault("link_down"), Fault("loss", loss_ratio=0.5)], ids=str
+)
+def test_faults_that_need_real_time_are_named(fault):
+    cell = replace(loaded("latency").cells[0], faults=(fault,))
+    assert _skipping.obstacle(cell) == f"the fault `{fault}`"
 
 
 def test_a_capture_needs_real_time_but_loss_and_dead_hosts_do_not():
@@ -44,21 +53,7 @@ def test_a_capture_needs_real_time_but_loss_and_dead_hosts_do_not():
 
 
 def test_a_sweep_is_refused_before_its_first_trial():
-    with pytest.raises(UsageError, match="delay_ms needs real time"):
-        prepare("latency", over=["core_delay_ms=0,5"], settings=["nodes=8", "clock=skip"], seed=1)
-
-
-@pytest.mark.parametrize(
-    ("setting", "part"),
-    [
-        ("check_ms=100", "check_ms"),
-        ("protocol=plumtree", "timer of plumtree"),
-        ("protocol=clearinghouse", "_s of clearinghouse"),
-    ],
-)
-def test_an_automatic_round_beside_times_in_seconds_gets_a_warning(setting, part, recwarn):
-    _skipping_pace.warn(loaded("latency", setting).cells)
-    _skipping_pace.warn(loaded("latency", "round_s=auto").cells)
-    assert not recwarn
-    _skipping_pace.warn(loaded("latency", setting, "round_s=auto").cells)
-    assert f"{part} may last fewer rounds" in str(recwarn.pop().message)
+    with pytest.raises(UsageError, match="rate_mbit needs real time"):
+        prepare(
+            "latency", over=["nodes=8,16"], settings=["access=rate_mbit=1", "clock=skip"], seed=1
+        )

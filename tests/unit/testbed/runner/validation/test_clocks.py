@@ -25,8 +25,9 @@ from testbed.runner.validation import _clocks, _plans
     [
         ("quick", "loss_ratio=0.1", "skip", ""),
         ("quick", "clock=real", "real", ""),
-        ("quick", "core_delay_ms=0,5", "real", "a link with delay_ms"),
-        ("quick", "check_ms=5", "real", "check_ms with round_s = auto"),
+        ("quick", "core_delay_ms=0,5", "skip", ""),
+        ("quick", "access=rate_mbit=10", "real", "a link with rate_mbit"),
+        ("quick", "check_ms=5", "skip", ""),
         ("quick", "round_s=0.1", "skip", ""),
         ("default", "loss_ratio=0", "real", ""),
         ("default", "clock=skip", "skip", ""),
@@ -39,10 +40,10 @@ def test_only_the_quick_validation_skips_unasked(variant, setting, clock, why):
     assert ("real_time" in first) == (clock == "skip") and second == ["latency, look 2"]
 
 
-@pytest.mark.parametrize("setting", ["round_s=0.05", "concurrent=40"])
-def test_a_pace_that_overloads_one_process_keeps_real_time(setting):
-    plan = _plans.make(["C11"], "quick", ["nodes=128", setting], {})
-    assert (plan.clock, plan.needs_real_time) == ("real", "a pace of 5,120 datagrams a second")
+@pytest.mark.parametrize(("setting", "round_s"), [("loss_ratio=0", None), ("core_delay_ms=5", 0.5)])
+def test_the_check_in_real_time_keeps_the_round_if_its_length_matters(setting, round_s):
+    plan = _plans.make(["C1"], "quick", ["nodes=8", setting], {})
+    assert {cell.run.round_s for cell in plan.steps[-1].experiment.cells} == {round_s}
 
 
 def test_the_clock_of_an_experiment_file_takes_effect(tmp_path, monkeypatch):
@@ -52,15 +53,15 @@ def test_the_clock_of_an_experiment_file_takes_effect(tmp_path, monkeypatch):
     assert _plans.make(["C1"], "quick", ["nodes=8"], {}).clock == "real"
 
 
-def test_a_validation_that_is_told_to_skip_refuses_delays():
-    with pytest.raises(UsageError, match="delay_ms needs real time"):
-        _plans.make(["C1"], "quick", ["nodes=8", "clock=skip", "core_delay_ms=5"], {})
+def test_a_validation_that_is_told_to_skip_refuses_rates():
+    with pytest.raises(UsageError, match="rate_mbit needs real time"):
+        _plans.make(["C1"], "quick", ["nodes=8", "clock=skip", "access=rate_mbit=10"], {})
 
 
 @pytest.fixture(scope="module")
 def runs(tmp_path_factory):
     """Simulated runs in place of hosts: `latency`, `core_load` and their copies."""
-    small = ["protocol=push", "nodes=8", "clock=skip"]
+    small = ["protocol=push", "nodes=8", "clock=skip", "core_delay_ms=1"]
     both = [
         experiment.load("latency", settings=[*small, "repeats=12"]),
         experiment.load("core_load", settings=[*small, "rounds=100"]),
@@ -119,11 +120,10 @@ def test_a_protocol_that_waits_for_no_round_may_be_a_little_late(runs, late_roun
     assert _real_time.compare([skipped, real])[0].disagrees == disagrees
 
 
-def test_real_time_is_not_compared_with_itself(runs):
+def test_a_stored_cell_that_fell_back_to_real_time_is_named(runs):
     cells = [{"cell": 0, "name": "push, 8 nodes", "reason": "the clock jumped"}]
     fell_back = replace(runs[0], health={**runs[0].health, "in_real_time": cells})
-    head, figures, why = _clocks.notes([fell_back, *runs[1:]], "")
-    assert "agrees" not in head and "rounds not compared" in figures and "jumped" in why
+    assert "repeated in real time, because the clock jumped" in _clock_lines.of_runs([fell_back])[1]
 
 
 @pytest.mark.long

@@ -134,11 +134,8 @@ def test_an_experiment_that_ended_out_of_turn_is_kept(
     assert (hosts.log.count("+latency"), hosts.log.count("+core_load")) == (2, 1)
 
 
-@pytest.mark.parametrize("setting", ["clock=real", "round_s=0.1"])
-def test_runs_that_can_be_late_wait_until_the_queue_is_idle(
-    setting: str, tmp_path: Path, hosts: Hosts
-) -> None:
-    plan = _plans.make(["C11"], "quick", (*SMALL, setting), {})
+def test_runs_that_can_be_late_wait_until_the_queue_is_idle(tmp_path: Path, hosts: Hosts) -> None:
+    plan = _plans.make(["C11"], "quick", (*SMALL, "clock=real"), {})
     begun = multiprocessing.Event()
     hosts.before["core_load"] = begun.set
     with _resumption.begin(tmp_path, {}, 1) as ledger:
@@ -159,20 +156,3 @@ def test_an_experiment_that_was_late_in_the_queue_runs_again_alone(
     outcome = judged(tmp_path)
     assert hosts.log[-2:] == ["+latency", "-latency"] and hosts.log.count("+latency") == 2
     assert any("latency was run twice" in note for note in outcome.notes)
-
-
-def test_an_experiment_that_falls_back_to_real_time_continues_alone(
-    tmp_path: Path, hosts: Hosts, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    resumed = []
-
-    def emulate(experiment: Experiment, **more: Any) -> Path:
-        if experiment.name == "latency":
-            more["progress"]._needs_idle_machine()
-            resumed.append(more["resume"])
-        return hosts.emulate(experiment, **more)
-
-    monkeypatch.setattr(emulation, "emulate", emulate)
-    monkeypatch.setattr(emulation, "emulate_in_lab", emulate)
-    judged(tmp_path)
-    assert hosts.log[-3:] == ["-core_load", "+latency", "-latency"] and resumed == [True]
