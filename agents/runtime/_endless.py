@@ -10,6 +10,9 @@ EVENTS_A_NODE = 1000
 """The most events at one instant for each node (and for 1,000 nodes more). After more, time would
 never pass: a timer sets itself again in the past, or two nodes answer each other without delay."""
 
+ANY_GROUP_EVENTS = 100_000
+"""The events at one instant that even the smallest group may have on hosts: some seconds."""
+
 _STORM = 10_000
 """If a protocol without rounds and timers has so many packets under way, and ten times as many as
 at the last delivery, they multiply without end, as in a flood that forwards duplicates."""
@@ -18,6 +21,12 @@ at the last delivery, they multiply without end, as in a flood that forwards dup
 def max_events(nodes: int) -> int:
     """Returns the most events of one run at one instant."""
     return EVENTS_A_NODE * (nodes + 1000)
+
+
+def max_events_on_hosts(nodes: int, runs: int = 1) -> int:
+    """Returns the lower limit for hosts, where an event takes ten times as long. It still lets
+    every node send to all others several times."""
+    return max(ANY_GROUP_EVENTS, runs * min(10 * nodes**2, max_events(nodes)))
 
 
 def max_in_flight(protocol: type[Protocol], at_last_delivery: int) -> float:

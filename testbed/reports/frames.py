@@ -16,6 +16,7 @@ _OF_VERDICT = (
     *("claim", "part", "verdict", "measured", "low", "high", "unit"),
     *("predicted_low", "predicted_high", "margin_low", "margin_high", "level", "p", "p_refute"),
     *("runs", "voided", "evidence", "expected", "check", "own", "statement", "reasons"),
+    "clock",
 )
 
 

@@ -1,4 +1,7 @@
-"""Skipping idle time on the stock kernel, which is made to defer packets."""
+"""Skipping idle time on the stock kernel, which is made to defer packets.
+
+Equal records also show that its `jhash` drops the same datagrams as the simulator's.
+"""
 
 from __future__ import annotations
 
@@ -10,16 +13,20 @@ from pathlib import Path
 import pytest
 
 from testbed import experiment
+from testbed.analysis.queries._same_records import compare_records
 from testbed.emulator import lab
 from testbed.progress import Progress
 from testbed.records import provenance, run_directory
 from testbed.runner.emulation import emulate
+from testbed.runner.simulation import simulate
 from tests.vm import stock_kernel
 
 pytestmark = [pytest.mark.vm, pytest.mark.timeout(3600)]
 
-CLOCKS = ("skip", "real")
-CELL = ("protocol=push", "topology=chain", "subnets=32", "nodes=32", "repeats=1", "round_s=0.5")
+CELL = (
+    *("protocol=push_pull", "topology=chain", "subnets=16", "nodes=16", "repeats=4", "clock=skip"),
+    *("core=loss_ratio=0.02,delay_ms=5", "access=loss_ratio=0.3,delay_ms=2,jitter_ms=1"),
+)
 DEFERRING = """
 echo 1 >/proc/sys/net/core/netdev_budget
 echo 1 >/proc/sys/net/core/dev_weight
@@ -30,10 +37,8 @@ chrt --idle --pid 0 $(echo $thread | cut -d/ -f3)
 ksoftirqd. That thread runs only when the agents leave it the processor."""
 
 
-def run_both() -> int:
-    for clock in CLOCKS:
-        loaded = experiment.load("latency", settings=[*CELL, f"clock={clock}"])
-        emulate(loaded, seed=1, folder=Path(clock), progress=Progress())
+def run_on_hosts() -> int:
+    emulate(experiment.load("latency", settings=CELL), seed=1, folder=Path(), progress=Progress())
     return 0
 
 
@@ -42,18 +47,17 @@ def in_guest() -> int:
     provenance.code_hash = lambda more=(): "not hashed"
     os.environ["GIT_DIR"] = os.devnull
     gc.freeze()
-    return lab.run(run_both)
+    return lab.run(run_on_hosts)
 
 
-def test_the_clock_waits_for_deferred_packets(stock_kernel_here: None) -> None:
-    with tempfile.TemporaryDirectory() as folder:
-        command = ["python", "-c", f"from {__name__} import in_guest; exit(in_guest())"]
-        assert stock_kernel.run(command, Path(folder), DEFERRING) == 0
-        both = [run_directory.load(Path(folder, clock, "latency", "latest")) for clock in CLOCKS]
-        assert all(each.health["ok"] and not each.health["in_real_time"] for each in both)
-        assert both[0].manifest["boots"][0]["skipped_s"] > 0
-        skipped, real = (
-            each.deliveries.merge(each.runs[["run", "seed"]]).set_index(["seed", "host"])["time_ns"]
-            for each in both
-        )
-    assert len(skipped) == 32 and (skipped - real).abs().max(skipna=False) < 0.05 * 0.5e9
+def test_hosts_equal_the_simulator_although_packets_are_deferred(stock_kernel_here: None) -> None:
+    with tempfile.TemporaryDirectory() as name:
+        folder, command = Path(name), f"from {__name__} import in_guest; exit(in_guest())"
+        assert stock_kernel.run(["python", "-c", command], folder, DEFERRING) == 0
+        hosts = run_directory.load(folder / "latency" / "latest")
+        loaded = experiment.load("latency", settings=CELL)
+        twin = simulate(loaded, seed=1, folder=folder / "simulated", progress=Progress())
+        comparison = compare_records(hosts, run_directory.load(twin))
+    print(hosts.manifest["boots"][0]["loss"], comparison)
+    assert hosts.health["ok"] and not hosts.health["repeated_cells"]
+    assert comparison.runs == 4 and not comparison.differences

@@ -12,7 +12,7 @@ from types import ModuleType
 
 import numpy as np
 
-from testbed.analysis.queries import program_runs
+from testbed.analysis.queries import _host_clock, program_runs
 from testbed.analysis.verdicts import _larger_sizes, _one_size, target_check, verdict
 from testbed.analysis.verdicts._standing import Standing, decide_standing
 from testbed.analysis.verdicts.claim import ALL, Claim
@@ -147,6 +147,12 @@ def on_runs(
             protocols = [str(each.conditions["protocol"]) for each in findings if each.runs]
             checked = target_check.assess(claim, own, protocols)
         findings = _with_target_checks(claim, findings, checked, users(own))
+    findings = [  # findings on several arms do not know their clock
+        replace(f, clock=_host_clock.of_runs(own))
+        if f.runs and f.evidence == "emulated" and not f.clock
+        else f
+        for f in findings
+    ]
     if mine := [each for each in findings if each.conditions.get("protocol") in users(own)]:
         # All other checks compare agents and network with a model of the claim's own protocol.
         asked = [each for each in mine if not each.check or each.part == target_check.CHECK]

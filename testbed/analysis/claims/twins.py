@@ -11,7 +11,8 @@ on which it is based. There are two questions for each protocol and statistic:
   means, as a geometric mean over sizes and losses, must lie within a margin (two one-sided tests).
 
 Each protocol also has runs *replayed* with their seeds and losses. That removes nearly all chance,
-so one host that is infected at a wrong time fails the check.
+so one host that is infected at a wrong time fails the check. With `clock = "skip"` no chance is
+left, so the runs of `twins_skip` must equal their simulation *record by record*.
 
 Unlike the simulator, hosts are slightly late. On average a tick comes 0.1 to 2 ms after it is due,
 and a datagram is read with the same delay (2 cores, periods of 250 and 500 ms). The rounds of a
@@ -32,6 +33,7 @@ import numpy as np
 import pandas as pd
 from numpy.typing import NDArray
 
+from testbed.analysis.queries._same_records import TWINS_SKIP, compare_records, is_twins_skip
 from testbed.analysis.stats import estimates
 from testbed.analysis.stats.estimates import Estimate, Interval
 from testbed.analysis.verdicts import rules
@@ -114,6 +116,17 @@ _REPLAY = Part(
 )
 
 
+_RECORDS = "records with clock = skip"
+_SAME_RECORDS = Part(
+    margin=Interval(0.9999, 1.0),
+    reason="share of the runs that equal their simulation in every event, to the nanosecond, and "
+    "in every count of a router or link. With this clock the seed decides everything, "
+    "so one run that differs fails",
+    check=True,
+    experiments=(TWINS_SKIP,),
+)
+
+
 def _part(protocol: str, statistic: str) -> str:
     return f"{protocol}: {statistic}"
 
@@ -140,18 +153,20 @@ CLAIM = Claim(
         )
         for (protocol, name), statistic in _COMPARED.items()
     }
-    | dict.fromkeys(_REPLAY_PARTS.values(), _REPLAY),
+    | dict.fromkeys(_REPLAY_PARTS.values(), _REPLAY)
+    | {_RECORDS: _SAME_RECORDS},
+    rests_on=(*(_part(*each) for each in _COMPARED), *_REPLAY_PARTS.values()),
     refuted_if="this is a check. It fails if the G-test finds a difference at some size and loss "
     "that a lateness of up to 3% does not explain, at 5% over all tests together, or if a run "
-    "differs from its replay with the recorded lateness",
+    "differs from its replay with the recorded lateness, or with clock = skip in any record",
     evidence=("emulated", "simulated"),
     estimator="G-test on up to eight quantile bins for each size and loss, with the largest p "
     "over the allowed lateness; ratio of the means, geometric mean over sizes and losses, delta "
     "method",
     expect=("equal, except that times are 1% longer on hosts",),
     family="twins",
-    experiments=("twins", "twins_queues"),
-    simulated={"twins": 2, "twins_queues": 2},
+    experiments=("twins", "twins_queues", TWINS_SKIP),
+    simulated={"twins": 2, "twins_queues": 2, TWINS_SKIP: 1},
 )
 
 
@@ -182,6 +197,18 @@ def predict(conditions: Mapping[str, Any]) -> dict[str, float]:
 
 
 def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Finding]:
+    skipping = [each for each in tables if is_twins_skip(each)]
+    others = [each for each in tables if not is_twins_skip(each)]
+    findings = _judge_distributions(others, stand_in)
+    if records := _records_finding(skipping):
+        return [*findings, records]
+    # The other parts may decide without it, as on a network whose hosts cannot skip.
+    leave_out = CLAIM.skipped if any(each.runs for each in findings) else CLAIM.not_run
+    because = "`testbed validate twins` compares them, if its hosts can skip"
+    return [*findings, *leave_out(_RECORDS, because=because)]
+
+
+def _judge_distributions(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Finding]:
     pairs = {
         protocol: pairs_of(dissemination(tables, stand_in.get(protocol, protocol)))
         for protocol, _ in _COMPARED
@@ -325,6 +352,33 @@ def _replay_finding(part: str, every_arm: Sequence[Arm]) -> Finding:
     )
     finding = replace(finding, conditions=_pooled_conditions(finding, arms))
     return _unexplained(finding, differing) if differing else finding
+
+
+def _records_finding(tables: Sequence[RunTables]) -> Finding | None:
+    """Compares the runs of `TWINS_SKIP` on hosts with the simulated runs of the same seeds."""
+    simulated = [each for each in tables if each.manifest["evidence"] == SIMULATED]
+    hosts = [each for each in tables if each.manifest["evidence"] != SIMULATED]
+    comparisons = [compare_records(one, other) for one in hosts for other in simulated]
+    runs, records = (sum(getattr(c, name) for c in comparisons) for name in ("runs", "records"))
+    if not runs:
+        return None
+    differences = [each for comparison in comparisons for each in comparison.differences.items()]
+    finding = CLAIM.finding(
+        _RECORDS,
+        conditions={"evidence": "emulated and simulated"},
+        runs=runs,
+        clock="skip",
+        p_support=0.0,
+        blocks=tuple(reason for each in hosts for reason in each.health["reasons"]),
+        notes=(
+            f"{runs - len(differences)} of {runs} runs are equal; they have {records:,} records",
+        ),
+    )
+    if not differences:
+        return finding
+    run, record = differences[0]
+    why = f"{len(differences)} runs differ from their simulation, such as run {run}: {record}"
+    return replace(finding, p_support=1.0, p_refute=0.0, refutation=why)
 
 
 def _unexplained(finding: Finding, runs: Sequence[int]) -> Finding:

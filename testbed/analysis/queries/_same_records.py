@@ -9,6 +9,9 @@ import pandas as pd
 
 from testbed.records.tables import AMOUNTS, COLUMNS, RunTables
 
+TWINS_SKIP = "twins_skip"
+"""The experiment that a validation simulates with the seeds of its runs on hosts."""
+
 _EVENTS = ("send", "receive", "duplicate", "deliver", "lost", "multicast", "tick", "note")
 """What protocols do and see. The drivers' own records, such as that of their exit, differ."""
 
@@ -22,6 +25,10 @@ class RecordComparison:
     """On hosts: events, the counts of routers and links, and the end of each run."""
     differences: dict[int, str]
     """For each run on hosts that differs, one record that only one side has."""
+
+
+def is_twins_skip(tables: RunTables) -> bool:
+    return bool(tables.manifest.get("experiment", {}).get("name") == TWINS_SKIP)
 
 
 def compare_records(hosts: RunTables, simulated: RunTables) -> RecordComparison:

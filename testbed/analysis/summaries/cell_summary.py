@@ -89,6 +89,7 @@ def _rows(tables: RunTables) -> list[dict[str, Any]]:
         if loss := path_loss(cells.get(row["cell"], {})):
             row["path_loss"] = loss
         conditions = cell_conditions.of(tables)[row["cell"]]
+        row["clock"] = conditions.run.clock
         row["given_round_s"] = conditions.run.round_s
         row["has_period"] = bool(conditions.rounds_s)
         row["fault_kinds"] = [*dict.fromkeys(fault.kind for fault in conditions.faults)]
@@ -161,6 +162,7 @@ def _endings(tables: RunTables, healthy: pd.DataFrame, cell: Conditions) -> dict
         # On hosts, a run is stopped some milliseconds after its horizon.
         "stopped_after_rounds": math.floor(stopped.min() + 1e-6) if stopped.notna().any() else None,
         "cost_until": _costs.counted_until(tables, healthy, cell),
+        "ends_at_last_delivery": _costs.planned_end(tables, healthy, cell) == _costs.UNTIL_LAST,
         "runs_cut_short": int(_costs.is_cut_short(healthy).sum()),
         "runs_without_multicast": int((runs["ended"] == outcomes.NO_MULTICAST).sum()),
         "runs_before_fault": int((runs["faults_unplayed"] > 0).sum()),

@@ -251,11 +251,8 @@ def of(rows: Sequence[Row]) -> Figures:
         cost = first(["sent_bytes"]) or cost
     if cost and cost.metric == "sent_bytes":
         cost = _bytes(rows)
-    if (
-        cost
-        and cost.metric == "traffic"
-        and {r.get("cost_until") for r in rows} == {"", UNTIL_LAST}
-    ):
+    ends = {UNTIL_LAST if r.get("ends_at_last_delivery") else r.get("cost_until") for r in rows}
+    if cost and cost.metric == "traffic" and ends == {"", UNTIL_LAST}:
         cost = first([_TO_LAST]) or cost
     return Figures(topic, time, cost)
 

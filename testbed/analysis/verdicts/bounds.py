@@ -16,7 +16,14 @@ import pandas as pd
 
 from testbed.analysis import metrics
 from testbed.analysis.metrics._registry import display
-from testbed.analysis.queries import _costs, cell_conditions, loads, outcomes, program_runs
+from testbed.analysis.queries import (
+    _costs,
+    _host_clock,
+    cell_conditions,
+    loads,
+    outcomes,
+    program_runs,
+)
 from testbed.analysis.stats import estimates
 from testbed.analysis.stats.estimates import Interval, Proportion
 from testbed.analysis.verdicts import _censoring
@@ -123,6 +130,7 @@ def _finding(bound: Bound, arm: Arm, nodes: int, tables: RunTables) -> Finding:
         part=str(bound),
         statement=f"{stated}, in at least {bound.share:.4g} of the runs",
         source="the experiment",
+        clock=_host_clock.of_cells([conditions]),
         expected="supported",
         conditions={
             "protocol": arm.protocol,

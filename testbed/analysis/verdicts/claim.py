@@ -7,6 +7,7 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import Any
 
+from testbed.analysis.queries import _host_clock
 from testbed.analysis.stats.estimates import Estimate, Interval, Proportion, margin_p_values
 from testbed.analysis.verdicts.assumptions import DATAGRAMS, LONG_HORIZON, Assumption
 from testbed.analysis.verdicts.rules import pooled_ratio
@@ -311,6 +312,7 @@ def _stated(arm: Arm) -> dict[str, Any]:
         "evidence": arm.conditions["evidence"],
         "from_model": any(cell.engine for cell in arm.cells),
         "length": _length(arm),
+        "clock": _host_clock.of_cells(arm.cells),
     }
 
 

@@ -106,6 +106,8 @@ class Finding:
     like N over 8 to 128 hosts". It is printed in the claim's line."""
     remedy: str = ""
     """What the user can do if the part is open or not judged, unless more runs are the remedy."""
+    clock: str = ""
+    """Of the runs on hosts: "real" or "skip"; empty for other evidence."""
     length: Mapping[str, int] = field(default_factory=dict)
     """The setting that makes more runs, `repeats` or `rounds`, with the value that these have."""
 
@@ -159,6 +161,8 @@ class Verdict:
     """See `Finding.shown`."""
     remedy: str = ""
     """See `Finding.remedy`."""
+    clock: str = ""
+    """See `Finding.clock`."""
     needs: Mapping[str, int] = field(default_factory=dict)
     """The setting that would decide an open part, such as {"repeats": 80}, if there is one."""
     blocked: bool = False
@@ -311,6 +315,7 @@ def _verdict(
         summary=finding.summary,
         shown=finding.shown,
         remedy=finding.remedy,
+        clock=finding.clock,
         needs=needs,
         blocked=bool(finding.blocks),
         refutation=finding.refutation if word == REFUTED else "",

@@ -72,7 +72,8 @@ def validate(
     --quick takes 1 to 2 minutes, the default some 25, and --full hours. --full also judges
     claims without a number, such as `twins`, which compares runs on hosts with simulated ones.
 
-    With --quick, hosts skip their idle time, unless you give --set clock=real.
+    With --quick, hosts skip their idle time. By default they do so for claims about counts, and
+    measure times in real time. --set clock=real runs everything in real time.
 
     With --simulate, and where hosts cannot be emulated, simulations judge the claims, as far as
     they can.

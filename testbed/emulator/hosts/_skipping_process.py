@@ -55,10 +55,6 @@ NAP_S = 0.00005
 RUNS_A_COLLECTION = 50
 """A garbage collection after each run would take as long as a small run."""
 
-STANDSTILL_EVENTS = 100_000
-"""After every so many events at one instant, which take some seconds, the process gives up if a run
-has had over ten for each pair of nodes, or more than the simulator allows."""
-
 
 class Skip(NamedTuple):
     """An order to move the clock. It ends at `until_ns`, after the instant at which its `goal` is
@@ -320,7 +316,7 @@ class SkippingProcess(SharedProcess):
                     return True
                 now_ns = self.now_ns = int(next_ns)
             self._events += 1
-            if not self._events % STANDSTILL_EVENTS and self._events > self._max_events():
+            if self._events >= _endless.ANY_GROUP_EVENTS and self._events >= self._max_events():
                 self.report({"is": "standstill", "node": None, "events": self._events})
             elif is_wake:
                 due_ns, serial, run, name = heappop(wakes)
@@ -336,8 +332,8 @@ class SkippingProcess(SharedProcess):
         return True
 
     def _max_events(self) -> int:
-        nodes, runs = len(self.sockets), max(len(each.runs) for each in self.members.values())
-        return runs * min(10 * nodes**2, _endless.max_events(nodes))
+        runs = len(next(iter(self.members.values())).runs) if self.members else 1
+        return _endless.max_events_on_hosts(len(self.sockets), runs)
 
     # The kernel
 

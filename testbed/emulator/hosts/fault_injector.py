@@ -197,7 +197,8 @@ class FaultInjector:
                     self._session.impair(self._weathers[step.fault].take(numbers[0]))
                 case _:
                     raise ValueError(f"{__name__} has no case for the step {step.do!r}")
-            self._session.await_commands()
+            if self._session.skipping:  # the next step may change the routers at once
+                self._session.await_commands()
             took_ns = self._session.now_ns() - began_ns
             of_path = step.effect is not None and step.effect.on == "path"
             nodes = step.nodes if of_path else numbers

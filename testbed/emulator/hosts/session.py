@@ -354,8 +354,7 @@ class Session:
 
     def await_commands(self) -> None:
         """With the clock "skip", waits until the agents have carried out all commands so far."""
-        if self.skipping:
-            self.skip_to(Skip(self.now_ns(), before=True))
+        self.skip_to(Skip(self.now_ns(), before=True))
 
     @property
     def skip_failure(self) -> str:

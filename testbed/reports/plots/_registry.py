@@ -11,6 +11,7 @@ from pathlib import Path
 from types import ModuleType
 from typing import TYPE_CHECKING, NamedTuple
 
+from testbed.analysis.queries import _host_clock
 from testbed.errors import UsageError, suggest_names, warn_plugin_failed
 from testbed.experiment.files import spreadsheet
 from testbed.records.tables import RunTables
@@ -136,7 +137,10 @@ def write(
         else:
             numbers = {ending: _numbers.of(figure) for ending, figure in figures.items()}
         numbers |= {key: table(shown) for key, table in getattr(module, "FURTHER", {}).items()}
+        clock = _host_clock.of_runs(shown)
         for ending, table in numbers.items():
+            if clock and "clock" not in table:
+                table = table.assign(clock=clock)
             to_csv = partial(spreadsheet.write, table)
             _style.write_whole(folder / f"{name}{ending}{size}.csv", to_csv)
     return drawn

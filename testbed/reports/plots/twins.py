@@ -18,6 +18,7 @@ from matplotlib.ticker import FuncFormatter, LogLocator, NullFormatter
 from numpy.typing import NDArray
 
 from testbed.analysis.claims.twins import pairs_of
+from testbed.analysis.queries._same_records import is_twins_skip
 from testbed.analysis.verdicts.selection import Arm, dissemination
 from testbed.records.tables import RunTables
 from testbed.reports.plots import _captions, _selection, _style
@@ -33,6 +34,7 @@ SHOWN = {
 
 
 def draw(tables: Sequence[RunTables]) -> Figure | None:
+    tables = [each for each in tables if not is_twins_skip(each)]  # equal runs are no two samples
     every = _selection.protocols(tables)
     arms = {p: [arm for arm in dissemination(tables, p) if len(arm.healthy)] for p in every}
     found = {p: several for p in every if (several := pairs_of(arms[p]))}

@@ -30,6 +30,7 @@ from testbed.records.fidelity.expected_lateness import without_expected_lateness
 from testbed.records.fidelity.health import Pressure
 from testbed.runner import _message_types
 from testbed.runner._run_tables import judged_batches
+from testbed.runner.emulation import _endless_load
 from testbed.runner.emulation._program_sessions import Logs, ProgramSessions
 from testbed.runner.emulation._retries import Retries
 from testbed.runner.emulation._tables import EmulationTables, NetworkResults, PendingResults
@@ -127,7 +128,10 @@ class Emulation(EmulationTables):
             "repeated_cells": pending.repeated_cells,
             "repeated_runs": pending.repeated_runs,
             "captures": pending.capture_warnings,
-            "program_warnings": self._programs.findings.notes(),
+            "program_warnings": [
+                *self._programs.findings.notes(),
+                *_endless_load.find_warnings(self.replicates, events),
+            ],
             "in_real_time": [],  # earlier versions listed the cells that had failed to skip
             "could_skip": bool(runs["voided"].any()) and self._could_skip(),
             **Pressure.now().since(pending.pressure_before),

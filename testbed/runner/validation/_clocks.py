@@ -8,6 +8,8 @@ from dataclasses import asdict, replace
 from itertools import count
 
 from testbed import _spelling
+from testbed.analysis.queries import _host_clock
+from testbed.analysis.queries._same_records import is_twins_skip
 from testbed.analysis.queries.cell_conditions import from_cell
 from testbed.analysis.verdicts import _real_time
 from testbed.analysis.verdicts.verdict import INCONCLUSIVE, Finding, Verdict
@@ -19,14 +21,28 @@ from testbed.records.tables import RunTables
 NODES, RUNS, ROUNDS, DATAGRAMS_PER_S = 16, 40, 200, 6000
 """The size and pace of a cell in real time. It takes about a second, and half a processor."""
 
+COUNTING = (
+    *("atomicity", "infect_and_die", "early_death", "interior_node_dies"),
+    *("core_load", "nested_subnets", "at_scale"),
+    *("nak_implosion", "nak_provoked", "nak_unsuppressed", "nak_storm", "nak_backoff"),
+    *("ack_implosion", "rmtp_status"),
+)
+"""The experiments whose claims count packets or hosts. These counts are the kernel's with either
+clock, so a default validation lets them skip. Times would only be computed."""
+
 
 def is_chosen_by(setting: str) -> bool:
     return setting.partition("=")[0].strip() in ("clock", "run.clock")
 
 
+def may_skip(name: str, variant: str) -> bool:
+    """Whether an experiment skips if the user has not chosen a clock."""
+    return variant == "quick" or (variant == "default" and name in COUNTING)
+
+
 def obstacle(experiments: Iterable[Experiment]) -> str:
-    """Why a quick validation keeps real time; empty if it skips. Claims compare cells with each
-    other, so all cells get the same clock."""
+    """Why some experiments keep real time; empty if they can skip. Claims compare cells with each
+    other, so all of these get the same clock."""
     cells = (cell for each in experiments for cell in each.cells)
     checks = _skipping.obstacle, _depends_on_pace
     return next(filter(None, (check(cell) for cell in cells for check in checks)), "")
@@ -39,6 +55,11 @@ def _depends_on_pace(cell: Cell) -> str:
     if run.kind == "saturated" and runs_until_quiet(single):
         return f"the load of {cell.protocol}, which stops by itself,"
     return ""
+
+
+def is_comparable(loaded: Experiment) -> bool:
+    """Whether hosts and simulator must have the same records in all cells."""
+    return all(_skipping.skips(cell) and not _skipping.obstacle(cell) for cell in loaded.cells)
 
 
 def skipping(loaded: Experiment) -> Experiment:
@@ -121,11 +142,20 @@ def _disagreement(tables: Sequence[RunTables]) -> str:
     return ""
 
 
+def _name_skipping(tables: Sequence[RunTables]) -> list[str]:
+    """The line for a validation that has skipped without a check in real time."""
+    clock = _host_clock.of_runs(each for each in tables if not is_twins_skip(each))
+    if clock == "skip":
+        return ["Hosts skipped their idle time (clock = skip), so times are computed."]
+    line = "Claims about counts skipped idle time (clock = skip). Times are from real time."
+    return [line] if "skip" in clock else []
+
+
 def notes(tables: Sequence[RunTables], obstacle: str) -> list[str]:
     """The lines on the clock, for the screen and the page."""
     if not (comparisons := _real_time.compare(tables)):
         line = f"Hosts did not skip their idle time, because {obstacle} needs real time."
-        return [line] if obstacle else []
+        return [line] if obstacle else _name_skipping(tables)
     result = "Real time agrees"
     if any(each.disagrees for each in comparisons):
         result = "Real time disagrees"
@@ -137,6 +167,6 @@ def notes(tables: Sequence[RunTables], obstacle: str) -> list[str]:
     for each in comparisons:
         by_cell.setdefault(f"{each.protocol}, N = {each.nodes}", []).append(str(each))
     return [
-        f"Hosts skipped their idle time (clock = skip). {result}:",
+        f"Hosts skipped their idle time (clock = skip), so times are computed. {result}:",
         *(f"  {name}: {', '.join(figures)}" for name, figures in by_cell.items()),
     ]

@@ -17,6 +17,7 @@ from typing import Any
 
 from testbed import _spelling, experiment
 from testbed.analysis import claims as claim_registry
+from testbed.analysis.queries._same_records import TWINS_SKIP
 from testbed.analysis.stats.alpha_spending import EARLY, POWER, portion, spending
 from testbed.analysis.summaries._hierarchy_line import hierarchy_lines
 from testbed.analysis.verdicts import _larger_sizes, _real_time, target_check
@@ -107,14 +108,18 @@ class Plan:
     stand_in: Mapping[str, str]
     request: Mapping[str, Any] = field(default_factory=dict)
     needs_real_time: str = ""
-    """What keeps a quick validation from skipping idle time."""
+    """What keeps a validation from skipping idle time."""
     unmodelled: str = ""
     """A setting of the user that changes the conditions. The claims' models have fixed conditions,
     so no samples are drawn then."""
 
     @property
     def clock(self) -> str:
-        return "skip" if any(step.skips for step in self.steps) else "real"
+        """That of the runs on hosts: "real", "skip" or "real and skip". The checks in real time and
+        of the records do not count."""
+        checks = _real_time.EXPERIMENT, TWINS_SKIP
+        hosts = (s for s in self.steps if not s.simulated and s.experiment.name not in checks)
+        return " and ".join(sorted({"skip" if s.skips else "real" for s in hosts})) or "real"
 
     @property
     def divided(self) -> bool:
@@ -231,6 +236,8 @@ def make(
     absent: set[str] = set()
     for name in run:
         loaded = load_with_enough_sizes(name)
+        if name == TWINS_SKIP and not _clocks.is_comparable(loaded):
+            continue
         if not foreign:
             try:
                 loaded = experiment.installed(loaded)
@@ -247,20 +254,27 @@ def make(
         steps = [_without_repeated_cells(step, wanted, run) for step in steps]
     _skipping.check(cell for step in steps for cell in step.experiment.cells)
     obstacle = ""
-    in_a_file = any("clock" in read[name].run for name in run)
-    if variant == "quick" and not (in_a_file or any(map(_clocks.is_chosen_by, settings))):
-        obstacle = _clocks.obstacle(step.experiment for step in steps)
-        if not obstacle:
-            steps = [replace(step, experiment=_clocks.skipping(step.experiment)) for step in steps]
-    if copies := _clocks.in_real_time([step.experiment for step in steps if not step.look]):
-        steps.append(Step(copies))
+    has_chosen = any(map(_clocks.is_chosen_by, settings))
+    free = [name for name in run if _clocks.may_skip(name, variant) and name != TWINS_SKIP]
+    if not (any("clock" in read[name].run for name in free) or has_chosen):
+        obstacle = _clocks.obstacle(s.experiment for s in steps if s.experiment.name in free)
+        steps = [
+            replace(step, experiment=_clocks.skipping(step.experiment))
+            if step.experiment.name in free and not obstacle
+            else step
+            for step in steps
+        ]
+    # A default validation that chooses its own clocks measures all times in real time anyway.
+    if variant == "quick" or has_chosen:
+        checked = [s.experiment for s in steps if not s.look and s.experiment.name != TWINS_SKIP]
+        steps += [Step(copies)] if (copies := _clocks.in_real_time(checked)) else []
     times = {name: k for claim in wanted for name, k in claim.simulated.items()}
     steps += [
         Step(_repeated(step.experiment, times[step.experiment.name]), simulated=True, thin=True)
         for step in steps
         if step.experiment.name in times and not foreign
     ]
-    for name in instead:
+    for name in (name for name in instead if name != TWINS_SKIP):  # it has nothing to equal
         try:
             steps.append(
                 Step(simulation.without_programs(load_with_enough_sizes(name)), simulated=True)

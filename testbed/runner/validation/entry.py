@@ -15,6 +15,7 @@ from typing import Any, NamedTuple
 
 from testbed import _spelling, machine
 from testbed.analysis import claims as claim_registry
+from testbed.analysis.queries._same_records import TWINS_SKIP
 from testbed.analysis.summaries import cell_summary
 from testbed.analysis.verdicts import _larger_sizes, user_protocols
 from testbed.experiment import _skipping, replicates
@@ -118,7 +119,7 @@ def _validate(
     first = _judging.samples(plan, ledger.seed, early)
     rest = _judging.samples(plan, ledger.seed, [name for name in plan.claims if name not in early])
     with work._working() as queue, IdleWork() as ahead:
-        if any(map(work._shares, hosts)):
+        if plan.clock == "skip" and any(map(work._shares, hosts)):
             # Real time comes first, because it would have to wait for the end of the queue.
             ahead.begin({"caches on disk": _early_verdicts.load_libraries, **first})
             work.carry_out([step for step in hosts if not work._shares(step)])
@@ -461,14 +462,14 @@ class PlanExecutor:
             self.ledger.add(name, {**done, **outcomes}[name])
 
     def _simulate(self, step: Step, progress: Progress) -> Path:
-        # Other seeds than those of the runs on hosts.
-        seed = replicates.derive_seed(self._seed(step), "simulated")
+        # Only a comparison of records gets the seeds of the runs on hosts, and needs the events.
+        compares_records, seed = step.experiment.name == TWINS_SKIP, self._seed(step)
         return simulation.simulate(
             step.experiment,
-            seed=seed,
+            seed=seed if compares_records else replicates.derive_seed(seed, "simulated"),
             folder=self.folder,
             progress=progress,
-            thin=step.thin,
+            thin=step.thin and not compares_records,
             resume=self.ledger.resumed,
         )
 

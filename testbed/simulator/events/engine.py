@@ -101,13 +101,6 @@ _CHECKED = -1
 STANDSTILL = _endless.EVENTS_A_NODE
 
 
-def _unwrap(protocol: object) -> object:
-    """Returns the protocol's own object, whose class has its hooks."""
-    while isinstance(protocol, ClockOffsetWrapper | SynchronousWrapper):
-        protocol = protocol.inner
-    return protocol
-
-
 class StandstillError(TestbedError):
     """Virtual time stands still, because the protocol causes events without end at one instant."""
 
@@ -121,6 +114,7 @@ class Simulation:
     protocols. `overlay` is the text of an edge list. A received payload waits for `check_ms`.
     `checked` says whether a delivery needs its payload. `transport` is "udp" or "tcp". With the
     `clock` "skip", links draw as those of hosts do, so the run must be one that hosts can skip.
+    `max_events` replaces the usual limit on the events of one instant.
 
     Faults set `reaches`, `forwards`, `unplugged` and `watch`. `watch` is called at each node's
     first delivery, and may set `missing`, the number of nodes that `until_all` waits for.
@@ -147,6 +141,7 @@ class Simulation:
         checked: bool = True,
         transport: str = "udp",
         clock: str = "real",
+        max_events: int = 0,
     ) -> None:
         self._options = make(plugin.protocol.Options, options)
         plugin.protocol.check(self._options, network.nodes)
@@ -193,7 +188,7 @@ class Simulation:
         self._busy: NodeId = 0
         """The node that last kept the run from being quiet. It probably still does."""
         self._wakes: list[Wake] = []
-        self._limit = STANDSTILL * (network.nodes + 1000)
+        self._limit = max_events or STANDSTILL * (network.nodes + 1000)
         self.nodes = [self._create_node(me, 0) for me in range(network.nodes)]
         self.missing = self.unsettled = network.nodes
 
@@ -301,7 +296,7 @@ class Simulation:
         for _ in self.nodes:
             node = self.nodes[self._busy]
             try:
-                if not node.over and (node.timers or is_gossiping(_unwrap(node.protocol))):
+                if not node.over and (node.timers or is_gossiping(node.protocol)):
                     return True
             except Exception as error:
                 self._fail(node, error)

@@ -141,3 +141,20 @@ def test_hosts_that_do_not_wait_in_their_queues_fail(tmp_path: Path) -> None:
         ratios.append(row.details[0]["ratio"])
     assert (row.part, row.verdict) == ("gossipsub: time", INCONCLUSIVE)
     assert ratios[0] == pytest.approx(1, abs=0.1) and ratios[1] < 0.5
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("table", ["", "events", "links"])
+def test_one_record_that_differs_fails_the_check(tmp_path, table: str) -> None:
+    loaded = experiment.load("twins_skip", settings=["protocol=push", "nodes=8", "repeats=3"])
+    path = simulation.simulate(loaded, seed=1, folder=tmp_path, progress=Progress())
+    twin, hosts = run_directory.load(path), run_directory.load(path)
+    hosts = dataclasses.replace(hosts, manifest={**hosts.manifest, "evidence": "emulated"})
+    if table:
+        changed = getattr(hosts, table).copy()
+        row = changed.index[changed["event"] == "receive"][0] if table == "events" else 0
+        changed.loc[row, "time_ns" if table == "events" else "packets"] += 1
+        hosts = dataclasses.replace(hosts, **{table: changed})
+    (row,) = (row for row in claims.judge(["twins"], [hosts, twin]) if row.runs)
+    assert (row.verdict, row.clock) == (INCONCLUSIVE if table else SUPPORTED, "skip")
+    assert row.notes[0].startswith(f"{2 if table else 3} of 3 runs are equal")

@@ -101,6 +101,15 @@ def test_a_partial_cost_says_so_everywhere(linger: int, words: str, tmp_path: Pa
     assert labels.axis("traffic", _general.cells_of([result.tables]))[0] == f"traffic {words}"
 
 
+def test_messages_sent_while_a_run_is_stopped_count_until_the_runs_ended(tmp_path: Path) -> None:
+    tables = simulate(tmp_path, BOUND, retention="forever").tables
+    events = tables.events
+    late = events[events["event"] == "send"].head(1).assign(time_ns=events["time_ns"].max() + 1)
+    (row,) = cell_summary.rows(replace(tables, events=pd.concat([events, late], ignore_index=True)))
+    assert row["traffic"]["mean"] > row["traffic_to_last"]["mean"]
+    assert row["cost_until"] == "until the runs ended" and row["ends_at_last_delivery"]
+
+
 def test_a_total_is_not_ranked_against_a_partial_cost(tmp_path: Path) -> None:
     result = simulate(tmp_path, protocols=["push", "pull"])
     assert f"messages a host {UNTIL}" in result.headline and "12" not in result.headline

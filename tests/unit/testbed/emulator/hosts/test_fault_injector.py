@@ -40,7 +40,7 @@ class FakeSession(Recorder):
         self.said: list[str] = []
         super().__init__(self.said)
         self.graph = graph
-        self.multicast = None
+        self.multicast = self.skipping = None
         self.reckoning = UnplannedLoss(graph)
         self.ready: set[int] = set()
         self.fleet = Recorder([])

@@ -3,18 +3,19 @@
 from copy import deepcopy
 from dataclasses import replace
 
+import pandas as pd
 import pytest
 
 from testbed import experiment
 from testbed.analysis import claims
 from testbed.analysis.queries import cell_conditions
-from testbed.analysis.summaries import differences
+from testbed.analysis.summaries import cell_summary, differences
 from testbed.analysis.verdicts import _real_time
 from testbed.errors import UsageError
 from testbed.experiment import experiment_file
 from testbed.progress import Progress
 from testbed.records import run_directory
-from testbed.reports import _clock_lines, text_tables
+from testbed.reports import _clock_lines, frames, plots, text_tables
 from testbed.reports.plots import _captions
 from testbed.runner import simulation
 from testbed.runner.validation import _clocks, _plans
@@ -33,7 +34,7 @@ from testbed.runner.validation import _clocks, _plans
         ("default", "clock=skip", "skip", ""),
     ],
 )
-def test_only_the_quick_validation_skips_unasked(variant, setting, clock, why):
+def test_a_validation_of_times_skips_unasked_only_if_it_is_quick(variant, setting, clock, why):
     plan = _plans.make(["C1"], variant, ["nodes=8", setting], {})
     assert (plan.clock, plan.needs_real_time) == (clock, why)
     first, second = ([step.name for step in plan.steps_of(["latency"], look)] for look in (0, 1))
@@ -44,6 +45,45 @@ def test_only_the_quick_validation_skips_unasked(variant, setting, clock, why):
 def test_the_check_in_real_time_keeps_the_round_if_its_length_matters(setting, round_s):
     plan = _plans.make(["C1"], "quick", ["nodes=8", setting], {})
     assert {cell.run.round_s for cell in plan.steps[-1].experiment.cells} == {round_s}
+
+
+def skipping_steps(claims, *settings):
+    plan = _plans.make(claims, "default", settings, {})
+    assert "real_time" not in [step.name for step in plan.steps]
+    return [step.name for step in plan.steps if step.skips], plan
+
+
+def test_a_default_validation_skips_for_counts_and_measures_times_in_real_time():
+    names, plan = skipping_steps(["C1", "C11", "C23"])
+    assert (names, plan.clock) == (["core_load", "at_scale"], "real and skip")
+    assert skipping_steps(["C1", "C11", "C23"], "clock=real")[0] == []
+    names, plan = skipping_steps(["C11"], "access=rate_mbit=10")
+    assert (names, plan.needs_real_time) == ([], "a link with rate_mbit")
+
+
+@pytest.mark.long
+def test_all_experiments_about_counts_can_skip():
+    assert not _clocks.obstacle(map(experiment.load, _clocks.COUNTING))
+
+
+@pytest.mark.parametrize(
+    ("setting", "is_compared"),
+    [("topology=star", True), ("clock=real", False), ("core=rate_mbit=10", False)],
+)
+def test_twins_compares_records_if_hosts_can_skip(setting, is_compared):
+    _, plan = skipping_steps(["twins"], "nodes=16", setting)
+    names = [step.name for step in plan.steps if "twins_skip" in step.name]
+    assert names == ["twins_skip", "twins_skip, simulated"] * is_compared
+
+
+@pytest.mark.long
+def test_verdicts_cells_and_csv_files_name_the_clock(runs, tmp_path):
+    for tables, clock in zip(runs, ("skip", "skip", "real"), strict=True):
+        assert set(frames.cells(cell_summary.rows(tables))["clock"]) == {clock}
+    rows = [row.row() for row in claims.judge(["C3"], runs[:1])]
+    assert {row["clock"] for row in rows if row["runs"]} == {"skip"}
+    plots.draw(runs[1:2], tmp_path, ["core_load"], formats=["png"])
+    assert set(pd.read_csv(tmp_path / "core_load.csv")["clock"]) == {"skip"}
 
 
 def test_the_clock_of_an_experiment_file_takes_effect(tmp_path, monkeypatch):

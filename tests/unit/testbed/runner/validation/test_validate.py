@@ -217,7 +217,7 @@ def test_a_family_that_registers_no_looks_gets_a_second_one(tmp_path: Path, ran:
 
 
 def test_only_small_streams_run_side_by_side() -> None:
-    plan = _plans.make(["C1", "C7", "C13", "C14", "C22"], "default", (), {})
+    plan = _plans.make(["C1", "C7", "C13", "C14", "C22"], "default", ["clock=real"], {})
     assert {step.name for step in plan.steps if step.light} == {"slow_link", "interior_node_dies"}
 
 

@@ -1,0 +1,18 @@
+"""Names the clock with which some runs on hosts were made."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+
+from testbed.analysis.queries import cell_conditions
+from testbed.analysis.queries.cell_conditions import Conditions
+from testbed.records.tables import RunTables
+
+
+def of_cells(cells: Iterable[Conditions]) -> str:
+    """Returns "real", "skip" or "real and skip"; "" if no cell ran on hosts."""
+    return " and ".join(sorted({cell.run.clock for cell in cells if cell.evidence == "emulated"}))
+
+
+def of_runs(tables: Iterable[RunTables]) -> str:
+    return of_cells(cell for each in tables for cell in cell_conditions.of(each).values())
