@@ -18,6 +18,12 @@ CODE = ("agents", "testbed", "topologies")
 STRETCH_S = 1.0
 """The shortest time for which a program's packets were counted."""
 
+VARIANT_COLUMNS = (
+    *("topology", "nodes", "loss_ratio", "timing"),
+    *("fan_out", "replacement", "retention"),
+)
+"""Columns of runs in which variants may differ, besides `options`."""
+
 SAID = {
     "core_packets_per_round": "sent {} packets a round through the core router with {}",
     "delivery_ratio": "delivered {} of the multicasts to {}",

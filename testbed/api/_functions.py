@@ -267,11 +267,11 @@ def compare(
     metrics: str | Iterable[str] = (),
     results: str | Path = "results",
 ) -> Comparison:
-    """Says what differs between two runs, each difference with an interval and a verdict.
+    """Says what differs between two runs, each figure with a ratio, intervals and a verdict.
 
     `first` and `second` are results, or are named as for `load`. With `run`, they are two protocols
-    of that run. Only cells under the same conditions are compared. By default the `metrics` are
-    those of a result's table.
+    of that run, or two values of a setting, such as "fan_out=2". Only cells under the same
+    conditions are compared. By default the `metrics` are those of a result's table.
     """
     machine.refuse_windows()
     from testbed.api._arguments import name_or_path, path, texts, worded, wrong
@@ -284,6 +284,8 @@ def compare(
     def protocol(argument: str, value: Any) -> str:
         if not isinstance(value, str | Path | type):
             raise wrong(argument, value, "with run=, give a protocol's name or class")
+        if isinstance(value, str) and "=" in value:
+            return value
         return value.__name__ if isinstance(value, type) else Path(value).stem
 
     with worded():

@@ -178,10 +178,17 @@ class Result(_Judged):
 
     @property
     def headline(self) -> str:
-        """The answer in a sentence or two."""
+        """The answer in at most three lines."""
         from testbed.analysis.summaries import headline
 
         return headline.of(self.summary, self.verdicts)
+
+    @property
+    def remarks(self) -> list[str]:
+        """Sentences that qualify the headline, and for which it has no room."""
+        from testbed.analysis.summaries import _answer
+
+        return [*_answer.of(self.summary, self.verdicts).remarks]
 
     @property
     def cells(self) -> pd.DataFrame:
@@ -340,7 +347,7 @@ class Sweep(_Stored):
 
     @property
     def headline(self) -> str:
-        """The answer in a sentence or two."""
+        """The answer in at most three lines."""
         from testbed.analysis.summaries import headline
 
         return headline.of([*self._rows()], swept=[*self.points[0]])
@@ -377,8 +384,8 @@ class Comparison:
 
     @property
     def differences(self) -> pd.DataFrame:
-        """A row for each metric and pair of cells: both means, the second less the first, its
-        interval, and a verdict (`higher`, `lower`, `alike` or `open`)."""
+        """A row for each metric and pair of cells: both means, their difference and ratio,
+        the intervals, and a verdict (`higher`, `lower`, `alike` or `open`)."""
         import pandas as pd
 
         return pd.DataFrame(map(asdict, self._found.rows))

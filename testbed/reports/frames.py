@@ -9,6 +9,7 @@ from typing import Any
 
 import pandas as pd
 
+from testbed.analysis.summaries import _settings
 from testbed.analysis.verdicts.verdict import Verdict
 
 _OF_METRIC = {"mean", "sd", "low", "high"}
@@ -29,7 +30,13 @@ def cells(rows: Sequence[Mapping[str, Any]]) -> pd.DataFrame:
             values.setdefault(name, set()).add(repr(value))
     varied = {name for name, distinct in values.items() if len(distinct) > 1}
     options = {name for row in rows for name in row["options"]}
-    return pd.DataFrame([_cell(row, varied, options) for row in rows])
+    cells = [_cell(row, varied, options) for row in rows]
+    settings = _settings.of(rows)
+    for name in _settings.differing(settings):
+        if " " not in name and not any(name in cell for cell in cells):  # such as `check_ms`
+            for cell, own in zip(cells, settings, strict=True):
+                cell[name] = own.get(name)
+    return pd.DataFrame(cells)
 
 
 def _cell(row: Mapping[str, Any], varied: set[str], options: set[str]) -> dict[str, Any]:
@@ -49,7 +56,7 @@ def _cell(row: Mapping[str, Any], varied: set[str], options: set[str]) -> dict[s
             flat[name] = json.dumps(value)
         elif isinstance(value, dict) and value.keys() >= _OF_METRIC:
             flat |= {f"{name}_{part}": _number(each) for part, each in value.items()}
-        else:
+        elif name != "settings":
             flat[name] = value
     return flat
 

@@ -11,7 +11,7 @@ from rich.box import SIMPLE_HEAD
 from rich.table import Table
 
 from testbed.analysis.claims import _registry
-from testbed.analysis.summaries import _claim_lines, _kinds, headline, wording
+from testbed.analysis.summaries import _answer, _claim_lines, _kinds, headline, wording
 from testbed.analysis.verdicts.verdict import BOUND, NOT_RUN, REFUTED, Verdict
 from testbed.reports import _validation_screen, text_tables
 from testbed.reports.terminal import Terminal
@@ -54,6 +54,12 @@ class Outcome:
         return headline.of([] if self.brief else self.summary, self.verdicts)
 
     @property
+    def remarks(self) -> list[str]:
+        """Sentences that qualify the headline, and for which it has no room."""
+        has_table = self.summary and not self.brief
+        return [*_answer.of(self.summary, self.verdicts).remarks] if has_table else []
+
+    @property
     def bounds(self) -> list[Verdict]:
         """The verdicts on the bounds that the experiment expects."""
         return [row for row in self.verdicts if row.claim == BOUND]
@@ -69,6 +75,7 @@ class Outcome:
         return {
             "schema": 1,
             "headline": self.headline,
+            "remarks": self.remarks,
             "run_dir": str(self.run_dir),
             **engine,
             "experiment": self.experiment,
@@ -96,6 +103,8 @@ class Outcome:
                 if kind:
                     console.say(f"\n{kind}:", style="bold")
                 replace(self, summary=[*map(dict, rows)])._show_summary(console)
+            if remarks := self.remarks:
+                console.say(" ".join(remarks))
 
     def _show_rest(self) -> None:
         console = Terminal()

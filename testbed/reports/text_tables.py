@@ -10,7 +10,7 @@ from __future__ import annotations
 import math
 import re
 import textwrap
-from collections.abc import Mapping, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, replace
 from itertools import pairwise
 from typing import Any
@@ -24,11 +24,13 @@ from testbed.analysis import metrics as measures
 from testbed.analysis.metrics._registry import shown_in
 from testbed.analysis.queries import _added_load, _costs
 from testbed.analysis.summaries import (
+    _answer,
     _equal_terms,
+    _measures,
+    _settings,
     cell_summary,
     differences,
     figures,
-    headline,
     wording,
 )
 from testbed.analysis.summaries.cell_summary import in_ms, names, names_in_trials
@@ -96,7 +98,8 @@ def answering(rows: Sequence[Mapping[str, Any]]) -> Sequence[Mapping[str, Any]]:
     """The rows to show: if there are many, those that the headline compares."""
     if len(rows) <= MOST_ROWS:
         return rows
-    return headline._compared(rows) or rows
+    answered = {*map(id, _answer.of(rows).rows)}
+    return [row for row in rows if id(row) in answered] or rows
 
 
 def of_cells(rows: Sequence[Row], among: Sequence[Row] = ()) -> list[Column]:
@@ -107,11 +110,32 @@ def of_cells(rows: Sequence[Row], among: Sequence[Row] = ()) -> list[Column]:
     if any("weather" in row.get("fault_kinds", ()) and row.get("path_loss") for row in rows):
         notes.append("a weather may also lower the loss of links")
     note = "; ".join(notes)
+    name_of = dict(zip(map(id, among), names(among), strict=True))
+    labels = (
+        [name_of[id(row)] for row in rows] if name_of.keys() >= {*map(id, rows)} else names(rows)
+    )
     return [
-        Column("protocol", names(rows), folds=True),
+        Column("protocol", labels, folds=True),
         Column("nodes", [str(row["nodes"]) for row in rows], key=True),
+        *_paired_columns(rows),
         Column("loss", [loss(row) for row in rows], key=True, note=note),
         *measured(rows, among),
+    ]
+
+
+def _paired_columns(rows: Sequence[Row], but: Collection[str] = ()) -> list[Column]:
+    """A column for each setting that changes together with the size."""
+    settings = _settings.of(rows)
+    paired = [name for name in _settings.paired(settings) if name not in but]
+    if not paired:
+        return []
+    note = (
+        f"{' and '.join(paired)} {'is' if len(paired) == 1 else 'are'} paired with nodes, a value "
+        "for each size (`testbed sweep` tries all combinations)"
+    )
+    return [
+        Column(name, [_settings.value_words(own.get(name, "-")) for own in settings], note=note)
+        for name in paired
     ]
 
 
@@ -122,7 +146,7 @@ def compared(one: Group, other: Group, metrics: Sequence[str] = ()) -> Compariso
         row
         for group in (one, other)
         for row in cell_summary.rows(group.tables)
-        if group.protocol in ("", row["protocol"])
+        if group.has(row["cell"])
     ]
     if not metrics:
         shown, loads = (
@@ -155,25 +179,35 @@ def of_differences(found: Comparison) -> list[Column]:
         Column("nodes", [str(row.nodes) for row in rows], key=True),
         Column(first, [each["first"] for each in texts]),
         Column(second, [each["second"] for each in texts]),
-        *(Column(head, [each[head] for each in texts]) for head in _OF_DIFFERENCE),
+        Column("ratio", [each["ratio"] for each in texts]),
+        Column("interval", [each["ratio_interval"] for each in texts]),
+        Column("level", [each["level"] for each in texts]),
         Column("verdict", verdicts, folds=True),
     ]
 
 
-_OF_DIFFERENCE = ("difference", "interval", "level")
-
-
 def difference_texts(row: differences.Difference) -> dict[str, str]:
-    """The numbers of a difference in the unit of its label."""
+    """The numbers of a difference in the unit of its label. Where the first mean is 0, the
+    difference stands for the ratio, with its sign."""
     factor = row.figure.factor
     low, gap, high = (figures.number(factor * x) for x in (row.low, row.difference, row.high))
-    return {
+    texts = {
         "first": figures.number(factor * row.first, 3),
         "second": figures.number(factor * row.second, 3),
-        "difference": f"+{gap}" if row.difference > 0 else gap,
+        "difference": f"+{gap}" if row.difference >= 0 else gap,
         "interval": f"[{low}, {high}]" if row.tested else "",
         "level": f"{figures.part_of(100 * row.level, 100)}%" if row.tested else "",
     }
+    if row.first == row.second == 0:
+        return texts | {"ratio": "", "ratio_interval": ""}
+    if math.isnan(row.ratio):
+        return texts | {"ratio": texts["difference"], "ratio_interval": texts["interval"]}
+    # Each number has enough digits to tell it from 1.
+    ratio, low, high = (
+        figures.numbers([x, 1])[0] if math.isfinite(x) else "inf"
+        for x in (row.ratio, row.ratio_low, row.ratio_high)
+    )
+    return texts | {"ratio": ratio, "ratio_interval": f"[{low}, {high}]" if row.tested else ""}
 
 
 def not_compared(found: Comparison) -> list[str]:
@@ -188,7 +222,11 @@ def not_compared(found: Comparison) -> list[str]:
     alone = [f"{found.alone} cells have no counterpart, and are left out."] if found.alone else []
     never = "not compared where a run ended before that time"
     once = "no interval and no test where routers have one count for all runs of a cell"
+    ratio = "ratio: {1} over {0}".format(*found.labels)
+    if any(math.isnan(row.ratio) and row.difference for row in found.rows):
+        ratio += f"; a number with a sign is a difference, because {found.labels[0]} has 0"
     return [
+        *found.remarks,
         *alone,
         *found._unmeasurable,
         *(f"{side}: hosts skipped their idle time (clock = skip)" for side in found._skipping),
@@ -197,6 +235,7 @@ def not_compared(found: Comparison) -> list[str]:
             f"{row.label}: {once}" for row in found.rows if row.comparable and not row.tested
         ),
         *(f"{', '.join(names)}: {note}" for note, names in labels.items() if note),
+        ratio,
     ]
 
 
@@ -221,6 +260,7 @@ def loss(row: Mapping[str, Any]) -> str:
 def of_trials(rows: Sequence[Row], keys: Sequence[str], among: Sequence[Row] = ()) -> list[Column]:
     """The columns of a sweep: the swept keys, and the mean values. `among` is as in `of_cells`."""
     # A trial may have several cells. The table shows the conditions in which they differ.
+    paired = _paired_columns(rows, but=[key.rpartition(".")[2] for key in keys])
     rows = [
         {**row, "protocol": name} for row, name in zip(rows, names_in_trials(rows), strict=True)
     ]
@@ -230,7 +270,7 @@ def of_trials(rows: Sequence[Row], keys: Sequence[str], among: Sequence[Row] = (
         Column(_key(name), [str(row.get(name, "")) for row in rows], folds=True, key=True)
         for name in heads
     ]
-    return [*key_columns, *measured(rows, among)]
+    return [*key_columns, *paired, *measured(rows, among)]
 
 
 def _key(key: str) -> str:
@@ -274,6 +314,8 @@ def _with_terms(column: Column, figure: Figure, rows: Sequence[Row]) -> Column:
             until = f"{until or _costs.UNTIL_LAST}, or until the end of a protocol that stops"
             until += ", and these two cannot be compared"
         return replace(column, terms=until and f"a load per round is the mean {until}")
+    if figure.metric == _measures.CROSSINGS:
+        return replace(column, terms=f"crossings are the core's load {_costs.UNTIL_LAST}")
     if not (words := _equal_terms.partial_words(figure.metric, rows)):
         return column
     if words == _costs.UNTIL_LAST and any(
@@ -322,6 +364,8 @@ def _shown(rows: Sequence[Row]) -> list[Figure]:
         shown.insert(shown.index(figures._FALSE_RATE), "false_convictions")
     if any(figures.figure("pause_convictions").mean(row).value > 0 for row in rows):
         shown.append("pause_convictions")
+    if _measures.core_load_metric(rows) == _measures.CROSSINGS:  # as in the headline
+        shown = [_measures.CROSSINGS if name == figures.LOAD else name for name in shown]
     return figures.columns(rows, shown)
 
 

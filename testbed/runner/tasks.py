@@ -15,7 +15,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any, Generic, TypeVar
 
 from testbed import _spelling, experiment, machine
-from testbed.errors import Notice, UsageError, suggest_names
+from testbed.errors import Notice, UsageError
 from testbed.experiment import plugin_index
 from testbed.progress import Progress
 from testbed.records import run_directory
@@ -228,8 +228,9 @@ def _workers(
 def compare(
     first: str, second: str, *, run: str | None, metrics: Sequence[str], results: Path
 ) -> Comparison:
-    """Compares two stored runs, or two protocols of `run`."""
+    """Compares two stored runs, or two protocols or two values of a setting in `run`."""
     from testbed.analysis import metrics as measured
+    from testbed.analysis.summaries._groups import choose_group
     from testbed.analysis.summaries.differences import Group
     from testbed.reports import text_tables
 
@@ -238,17 +239,15 @@ def compare(
             paths = [run_directory.find(name, results) for name in (first, second)]
         except UsageError as error:
             option = _spelling.either("--run RUN", "run=...")
-            raise UsageError(f"{error}; for protocols of one run add {option}") from error
+            raise UsageError(
+                f"{error}; for protocols or settings of one run add {option}"
+            ) from error
         one, other = (
             Group(f"{path.parent.name}/{path.name}", run_directory.load(path)) for path in paths
         )
     else:
         tables = run_directory.load(run_directory.find(run, results))
-        known = sorted(set(tables.runs["protocol"]))
-        for name in (first, second):
-            if name not in known:
-                raise UsageError(f"the run has no protocol {name}; {suggest_names(name, known)}")
-        one, other = (Group(name, tables, name) for name in (first, second))
+        one, other = (choose_group(tables, name) for name in (first, second))
     for name in metrics:
         measured.load(name)
     return text_tables.compared(one, other, metrics)

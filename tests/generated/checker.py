@@ -14,7 +14,7 @@ from pathlib import Path
 from testbed.errors import Notice, PluginWarning, UsageError
 from tests.generated import bounds, recount, screen, tables
 from tests.generated.generator import Case
-from tests.generated.headline import Headline
+from tests.generated.headline import Headline, check_length
 from tests.generated.recount import Run
 from tests.generated.screen import Untrue, require
 from tests.generated.simulation import Output, record, simulate
@@ -118,7 +118,10 @@ class _Reader:
 
     def headline(self) -> None:
         names = tables.names(self._screen, self.cells)
-        Headline(self.cells, names, self._goes_on).check(self._sentences[self.bounded :])
+        check_length(self._screen.headline)
+        remarks = [each.removesuffix(".") for each in self.output.remarks]
+        require(all(each in self._screen.below for each in remarks), "a remark is not printed")
+        Headline(self.cells, names, self._goes_on).check(self._sentences[self.bounded :], remarks)
 
     def status(self) -> None:
         due = 0

@@ -219,6 +219,9 @@ def _new(rng: Random) -> Table:
         share = rng.choice([{}, {"share": 0.5}])
         tables["expect"] = {metric: rng.choice(BOUNDS[kind][metric]) | share}
         tables["run"]["repeats"] = 6
+    if isinstance(sizes := tables["grid"]["nodes"], list) and rng.random() < 0.5:
+        key, values = rng.choice([("check_ms", [0, 300, 8]), ("payload_bytes", [64, 1000, 0])])
+        tables["run"][key] = values[: len(sizes)]  # a value for each size
     return tables
 
 

@@ -8,19 +8,28 @@ from __future__ import annotations
 
 import math
 import re
-from collections import Counter, defaultdict
+import textwrap
 from collections.abc import Callable, Sequence
 from functools import partial
-from itertools import permutations
 from statistics import fmean, stdev
 from typing import ClassVar
 
-from scipy.special import stdtr
-
-from tests.generated import tables
+from tests.generated import comparisons, tables
+from tests.generated.comparisons import COSTS, NAME, NAMES, TERMS
+from tests.generated.figures import (
+    FAILURES,
+    check_numbers,
+    check_range,
+    check_unclear,
+    is_below,
+    is_whole,
+    mean_of,
+    numbers_in,
+)
 from tests.generated.recount import CHANCE, LIFTING, Cell, Run
-from tests.generated.screen import NUMBER, Untrue, number, require, shows
+from tests.generated.screen import COLUMNS, NUMBER, Untrue, number, require, shows
 
+LINES = 3
 RANGE = rf"{NUMBER}(?: (?:and|to) {NUMBER})?"
 SHARES = rf"{NUMBER}%(?: (?:and|to) {NUMBER}%)?"
 COMPLETE = r"\(all in \d+ of \d+ runs\)"
@@ -28,17 +37,23 @@ UP = "up(?:(?:,| and) forwarding)?(?: and connected)?"
 SOME = rf"{RANGE} of {NUMBER} hosts(?: on average(?: {COMPLETE})?)?"
 HOSTS = rf"(?:all {NUMBER} hosts|{SOME}(?: \(all that were {UP}\))?)"
 AMOUNT = rf"(?:{HOSTS}|{SHARES} of the replicas(?: that were {UP})?)"
-NAME = r"[a-z_]+(?: \([^)]*\))?"
-LOSS = rf"(?:at {NUMBER}% |without )(?:added )?loss(?: per link)?"
-SETTING = rf"(?:{LOSS}|on lossy links|with {NUMBER} hosts|with (?:\w+ )??(?:\d )?\w+ = [\w.-]+)"
+LOSS_NOUN = "(?:added )?loss(?: per link)?"
+LOSS = rf"(?:at {NUMBER}% |without ){LOSS_NOUN}"
+KEY = r"(?:[\w.-]+ ){0,2}?[\w.]+"
+VALUE = r"[\w.-]+"
+SETTING = rf"(?:{LOSS}|on lossy links|(?:with|and) (?:{NUMBER} hosts|{KEY} = {VALUE}))"
 SETTINGS = rf"(?: {SETTING})*"
-KIND = "(?:protocols|variants(?: of [a-z_]+)?)"
+ALONG = (
+    rf"from (?:{NUMBER} to {NUMBER} hosts|{NUMBER}% to {NUMBER}% {LOSS_NOUN}"
+    rf"|{KEY} = {NUMBER} to {NUMBER})(?: and from {KEY} = {VALUE} to {VALUE})*"
+)
+AMONG = r"among (?:\d+ of )?the \d+ (?:protocols|variants)"
 
 RESULTS = {
     f"reached {HOSTS}": "residue",
     f"delivered each multicast to {HOSTS}": "delivery_ratio",
-    f"delivered {SHARES} of the multicasts to the average receiver"
-    f"(?: that was {UP})?": "delivery_ratio",
+    f"delivered {SHARES} of the multicasts"
+    f"(?: to the average receiver(?: that was {UP})?)?": "delivery_ratio",
     f"left the right data on {AMOUNT}": "outdated",
     "reported each failure to every host that was up": "noticed",
     f"had made {SHARES} of the possible failure reports when the runs ended": "noticed",
@@ -52,75 +67,20 @@ RESULTS = {
     ),
 }
 """What a protocol did, and the metric that says whether it is true."""
-FAILURES = ("residue", "outdated", "misled")
-"""The metrics that are 0 if all went well. For the other shares, that is 1."""
-TIMES = {
-    ("residue", "round"): ("rounds_to_all", 1),
-    ("residue", "ms"): ("seconds_to_all", 1e3),
-    ("delivery_ratio", "round"): ("t_last", 1),
-    ("delivery_ratio", "ms"): ("seconds_to_last", 1e3),
-    ("outdated", "round"): ("rounds_to_agreement", 1),
-    ("noticed", "second"): ("seconds_to_last_notice", 1),
-}
 MEANS = ("delivery_ratio", "noticed")
 """Their times are means over several multicasts or failures, and must be called so."""
-COSTS = {
-    "messages? a host": ("traffic", 1),
-    "kB a host(?: and multicast)?": ("sent_bytes", 1e-3),
-    "packets? a multicast through the core": ("core_packets_per_multicast", 1),
-    "messages? an operation": ("msgs_per_op", 1),
-    "false convictions? a run": ("false_convictions", 1),
-}
 DID = f"(?:{'|'.join(RESULTS)})"
-DURATION = rf"{RANGE} (?:rounds?|ms|seconds?)(?: each)?"
-TIME = rf"in (?:a mean of )?(?:about )?{DURATION}"
-TERMS = rf" (?:{tables.UNTIL}|\([\w, ()=.]+ only {tables.UNTIL}\))"
-COST = rf"{RANGE} (?:{'|'.join(COSTS)})(?: each)?(?:{TERMS})?"
-NAMES = rf"{NAME}(?:(?:, | and ){NAME})*"
+TIME = rf"in (?:a mean of )?(?:about )?{NUMBER} (?:rounds?|ms|seconds?)"
+COST = rf"{NUMBER} (?:{'|'.join(COSTS)})(?:{TERMS})?"
 RUNS = rf"({NUMBER}) of ({NUMBER}) runs?(?: overall| of ({NAMES}))?({SETTINGS})"
-ENDS = rf"({NAME}) and ({NAME}) took ({DURATION}), and ({NAME}) took ({DURATION})"
-SHORT = rf"(?:sent|had made|delivered|left the right data on|gave wrong data to) {NUMBER}%?"
-"""A second result, whose population is that of the first one."""
-
-
-def _figures(text: str) -> list[str]:
-    return re.findall(NUMBER, text)
+CAUSE = (
+    r"(the multicast died out(?: in (\d+) of \d+ runs)?)?(?:, and )?"
+    rf"(?:(the runs?|\d+ of \d+ runs) ended at horizon_rounds(?:, after ({NUMBER}) rounds?)?)?"
+)
 
 
 def _items(text: str) -> list[str]:
     return re.split(", | and ", text)
-
-
-def _check_numbers(texts: Sequence[str], values: Sequence[float], what: str) -> None:
-    """A sentence has at least two significant digits."""
-    pairs = zip(texts, values, strict=True)
-    right = all(shows(text, value, 0.05 * abs(value)) for text, value in pairs)
-    require(right, f"{what} is {[round(value, 4) for value in values]}, not {list(texts)}")
-
-
-def _check_range(text: str, values: Sequence[float], what: str, whole: float = math.nan) -> None:
-    """A part of a `whole` has at least one decimal. It looks like nothing or all only if it is."""
-    ends = _figures(text)
-    texts, extremes = (ends[0], ends[-1]), [min(values), max(values)]
-    if re.search(r"[\d%] and \d", text):
-        require(len(values) == 2, f"two figures for {len(values)} cells")
-        extremes = [*values]
-    if math.isnan(whole):
-        _check_numbers(texts, extremes, what)
-        return
-    for end, value in zip(texts, extremes, strict=True):
-        exact = number(end) in (0, whole)
-        require(shows(end, value, 0 if exact else 0.05), f"{what} is {extremes}, not {text}")
-
-
-def _mean(cell: Cell, metric: str) -> float:
-    values = cell.values(metric)
-    require(values, f"{cell} has no {metric}")
-    return fmean(values)
-
-
-def _is_whole(cell: Cell, metric: str) -> bool:
-    return _mean(cell, metric) == (0 if metric in FAILURES else 1)
 
 
 def _has_lossy_links(cell: Cell) -> bool:
@@ -141,34 +101,6 @@ def _delivered_before(kind: str, run: Run) -> bool:
     return bool(starts_s) and all(run.delivered_s + 1e-9 < each < math.inf for each in starts_s)
 
 
-def _is_clearly_below(mine: Sequence[float], theirs: Sequence[float], alpha: float) -> bool:
-    """Whether chance is no explanation. Runs without scatter have only their order to show it."""
-    if all(max(each) - min(each) < 1e-9 for each in (mine, theirs)):
-        orders = math.comb(len(mine) + len(theirs), len(mine))
-        return mine[0] < theirs[0] * (1 - 1e-4) and 1 / orders <= alpha
-    return _is_below(mine, theirs, -1e-4 * fmean(theirs), alpha)
-
-
-def _check_unclear(samples: Sequence[Sequence[float]]) -> None:
-    require(min(len(samples), *map(len, samples)) > 1, "nothing could be tested")
-    clear = any(_is_clearly_below(*pair, 0.025) for pair in permutations(samples, 2))
-    require(not clear, f"the difference is clear: {samples}")
-
-
-def _is_below(
-    mine: Sequence[float], theirs: Sequence[float], margin: float = 0, alpha: float = 0.05
-) -> bool:
-    """Whether one mean is below another one plus a margin, by Welch's test."""
-    if min(len(mine), len(theirs)) < 2:
-        return False
-    shares = [(stdev(each) ** 2 / len(each), len(each) - 1) for each in (mine, theirs)]
-    gap, variance = fmean(theirs) + margin - fmean(mine), sum(share for share, _ in shares)
-    if variance < 1e-18:
-        return gap > 1e-9
-    df = variance**2 / sum(share**2 / each for share, each in shares)
-    return bool(stdtr(df, gap / math.sqrt(variance)) >= 1 - alpha)
-
-
 class Headline:
     """The reader of one headline. `names` are those of the cells in the table."""
 
@@ -177,35 +109,27 @@ class Headline:
         self.scope = [cell for cell in cells if cell.kind == "saturated" or self._sends(cell)]
         """The cells that have the size and the loss with which the sentence begins."""
         self.sending = self.scope
+        self.span = ""
+        """The words `from 8 to 16 hosts` or `among the 3 protocols` of the sentence."""
         self.about: list[Cell] = []
-        """The cells of the answer, to which the sentences after it refer."""
-        self.rest: list[Cell] = []
-        """The rivals that did not achieve everything. A further sentence must give their result."""
-        self.answered: list[Cell] = []
-        """The cells of all answers. A question about loss has one for each protocol."""
-        self.group: list[Cell] = []
-        """The rivals of the last sentence."""
-        self.series = ""
-        """The name in the last sentence with two results."""
-        self.topic = ""
-        """The metric of their result."""
-        self.samples: dict[str, dict[Cell, list[float]]] = defaultdict(dict)
-        """The values behind each coverage, load, time and cost that was stated."""
+        """The cells whose results were stated."""
+        self.explained: list[Cell] = []
+        """The cells whose missed hosts were given a cause."""
+        self.continued = ""
+        """The last trend's or ranking's conditions, which the next one may leave out."""
         self.played: set[str] = set()
         self.unplayed: set[str] = set()
         """The kinds of faults that sentences have named."""
-        self.said: set[str] = set()
-        self.is_noisy = False
+        self.said: list[str] = []
 
     @staticmethod
     def _sends(cell: Cell) -> bool:
         return any(run.sent for run in cell.runs)
 
-    def check(self, sentences: Sequence[str]) -> None:
-        for sentence in sentences:
-            text = sentence[0].lower() + sentence[1:]
-            if re.search(DID, text) and not self.rest:
-                text = self._begin_answer(text)
+    def check(self, sentences: Sequence[str], remarks: Sequence[str]) -> None:
+        """The `remarks` stand below the table."""
+        for sentence in (*sentences, *remarks):
+            text = self._read_conditions(sentence[0].lower() + sentence[1:])
             forms = ((re.fullmatch(form, text), read) for form, read in self.FORMS.items())
             found, read = next((each for each in forms if each[0]), (None, None))
             if not found or not read:
@@ -214,42 +138,37 @@ class Headline:
                 read(self, *found.groups())
             except Untrue as error:
                 raise Untrue(f"{sentence!r}: {error}") from None
-            self.answered += [cell for cell in self.about if cell not in self.answered]
-            self.said.add(read.__name__)
+            self.said.append(read.__name__)
         self._check_silence()
 
-    def _begin_answer(self, text: str) -> str:
-        """Each answer names its own conditions. Returns the text after them."""
-        self.scope = self.sending
-        self.samples.clear()
-        if held := re.match(rf"({SETTING}{SETTINGS}), ", text):
-            self.scope, text = self._with(self.scope, held[1]), text[held.end() :]
-        if len(sizes := set(re.findall(rf"({NUMBER}) hosts", text))) == 1:
-            # a size that one result names holds for both
-            self.scope = self._with(self.scope, f"{sizes.pop()} hosts")
-        counts = Counter(cell.protocol for cell in self.scope)
-        named = counts.keys() & set(re.findall(r"\w+", re.sub(r"\(.*?\)", "", text)))
-        if len(named) == 1 and len(counts) <= 4 and min(counts.values()) > 1:
-            # the variants of one protocol are compared with each other
-            self.scope = [cell for cell in self.scope if cell.protocol in named]
-        return text
+    def _read_conditions(self, text: str) -> str:
+        """Narrows `scope` to the cells that a sentence begins with. Returns the text after them."""
+        start = rf"(?:((?!and){SETTING}{SETTINGS}), )?(?:({ALONG}|{AMONG}), )?"
+        found = re.match(start, text)
+        assert found
+        rest, conditions = text[found.end() :], found[0]
+        if not conditions and re.fullmatch(comparisons.MAY_CONTINUE, rest):
+            conditions = self.continued
+        found = re.match(start, conditions)
+        assert found
+        self.continued = conditions if found[2] else ""
+        self.scope, self.span = self._with(self.sending, found[1] or ""), found[2] or ""
+        return rest
 
     def _check_silence(self) -> None:
         """What a headline must not leave out."""
         runs = [run for cell in self.cells if cell.kind != "saturated" for run in cell.runs]
-        require(not self.rest, "the headline leaves out rivals that missed hosts")
         if "_none_sent" in self.said:
             return
-        lost = (
-            run.hosts["dead"] | run.hosts["cut_off"] for c in self.answered for run in c.sending
-        )
+        self._check_failures()
+        lost = (run.hosts["dead"] | run.hosts["cut_off"] for c in self.sending for run in c.sending)
         due = {
-            "_hosts_left": any(lost) and self.about[0].kind != "saturated",
+            "_hosts_left": any(lost) and self.cells[0].kind != "saturated",
             "_not_sent": any(not run.sent for run in runs),
             "_erased": any(run.counts_erased for run in runs),
             "_forgotten": any(run.has_forgotten for run in runs),
             "_second_delivery": any(run.ends_with_second_delivery for run in runs),
-            "_unclear": self.is_noisy,
+            "_unclear": self._has_noise(),
             "_after_delivery": not any(
                 c.values("noticed") or c.values("misled") for c in self.cells
             )
@@ -265,19 +184,35 @@ class Headline:
         require(is_evident or not unnamed, f"the headline lacks the faults {unnamed}")
         of_failures = all(cell.values("noticed") for cell in self.cells)  # and not of multicasts
         if "_stopped" not in self.said and not of_failures:
-            tables.check_stopped(0, 0, runs, self.goes_on)
+            others = [run for run in runs if run.cell not in self.explained]
+            tables.check_stopped(0, 0, others, self.goes_on)
+
+    @property
+    def topic(self) -> str:
+        """The share that says how much was achieved: the first one that all cells have."""
+        own = "delivery_ratio" if self.cells[0].kind == "stream" else "residue"
+        shares = ("noticed", "misled", "outdated", own)
+        return next((m for m in shares if all(c.values(m) for c in self.sending)), "")
+
+    def _check_failures(self) -> None:
+        """Missed hosts come first, and no cell that missed some is passed over. Without faults,
+        there is no reason to withhold their figures."""
+        if self.topic not in ("residue", "delivery_ratio") or self.cells[0].kind == "saturated":
+            return
+        failed = [cell for cell in self.sending if not is_whole(cell, self.topic)]
+        if failed and not any(cell.faults for cell in self.cells):
+            require(self.explained and self.said[0] == "_result", "missed hosts are not first")
+            require(len(failed) == 1 or "_short_too" in self.said, "more cells missed hosts")
 
     def _has_noise(self) -> bool:
-        """Whether two stated times, or two shares of one size, differ by no more than chance."""
-        one, other = self.about
-        gap = abs(_mean(one, "hosts_dead") - _mean(other, "hosts_dead"))
-        for noun in ("time", "coverage")[: 1 + (one.nodes == other.nodes and gap < 1)]:
-            pair = [self.samples[noun].get(cell, []) for cell in self.about]
-            if min(map(len, pair)) > 1 and max(map(stdev, pair)) > 1e-6:
-                low, high = sorted(pair, key=fmean)
-                if fmean(low) < 0.99 * fmean(high) and not _is_below(low, high):
-                    return True
-        return False
+        """Whether the shares of the only two cells differ by no more than chance."""
+        if len(self.cells) != 2 or not self.explained or any(cell.faults for cell in self.cells):
+            return False
+        low, high = sorted((cell.values(self.topic) for cell in self.cells), key=fmean)
+        if self.cells[0].nodes != self.cells[1].nodes or min(len(low), len(high)) < 2:
+            return False
+        scatters = max(stdev(low), stdev(high)) > 1e-6
+        return scatters and fmean(low) < 0.99 * fmean(high) and not is_below(low, high, alpha=0.1)
 
     # Which cells
 
@@ -286,11 +221,11 @@ class Headline:
         found = list(cells)
         for setting in re.findall(SETTING, words):
             if " = " in setting:
-                found = [c for c in found if tables.has(c, setting.removeprefix("with "))]
+                found = [c for c in found if tables.has(c, setting.partition(" ")[2])]
             elif setting == "on lossy links":
                 found = [cell for cell in found if _has_lossy_links(cell)]
             elif "loss" in setting:
-                loss = number([*_figures(setting), "0"][0]) / 100
+                loss = number([*numbers_in(setting), "0"][0]) / 100
                 found = [c for c in found if math.isclose(c.stated["loss_ratio"], loss)]
                 if setting.endswith("per link"):
                     found = [cell for cell in found if tables.has(cell, "loss per_link")]
@@ -316,23 +251,21 @@ class Headline:
     def _did(self, text: str, cells: Sequence[Cell]) -> str:
         """Returns the metric that the result is about."""
         metric = next(name for form, name in RESULTS.items() if re.fullmatch(form, text))
-        means = [_mean(cell, metric) for cell in cells]
+        means = [mean_of(cell, metric) for cell in cells]
         require(
             (cells[0].kind == "saturated") == text.startswith("sent"), "a load needs saturation"
         )
-        noun = "load" if text.startswith("sent") else "coverage"
-        self.samples[noun] |= {cell: cell.values(metric) for cell in cells}
-        if noun == "load":
-            _check_range(text, means, metric)
+        if text.startswith("sent"):
+            check_range(text, means, metric)
         elif "%" in text:
             shares = [100 * (1 - each if metric == "outdated" else each) for each in means]
-            _check_range(text, shares, metric, 100)
+            check_range(text, shares, metric, 100)
             left_out = metric in ("outdated", "delivery_ratio") and any(
                 r.row.faulty for c in cells for r in c.sending
             )
             require(left_out == (" that w" in text), "the share is of other hosts")
         else:
-            require(metric == "residue" or all(_is_whole(c, metric) for c in cells), "not at all")
+            require(metric == "residue" or all(is_whole(c, metric) for c in cells), "not at all")
             if hosts := re.search(HOSTS, text):
                 self._hosts(hosts[0], metric, cells)
         return metric
@@ -344,157 +277,112 @@ class Headline:
             return reached + len(run.hosts["missed"]) * (metric == "outdated")
 
         text, _, complete = text.partition(" (")
-        nodes = number(_figures(text)[-1])
+        nodes = number(numbers_in(text)[-1])
         if complete.startswith("all that"):
-            require(all(_is_whole(cell, metric) for cell in cells), "a host that was up was missed")
-            parted = any(_mean(cell, "hosts_cut_off") for cell in cells)
+            require(all(is_whole(cell, metric) for cell in cells), "a host that was up was missed")
+            parted = any(mean_of(cell, "hosts_cut_off") for cell in cells)
             require(parted == ("connected" in complete), "hosts that are cut off are up, too")
         elif complete:
             runs = [count(run) == nodes for cell in cells for run in cell.runs]
             require(complete == f"all in {sum(runs)} of {len(runs)} runs)", f"it was {runs}")
         require(all(cell.nodes == nodes for cell in cells), "the size is another one")
         counts = [[count(run) for run in cell.runs if run.sent] for cell in cells]
-        _check_range(text.partition(" of ")[0], [*map(fmean, counts)], "the hosts", nodes)
+        check_range(text.partition(" of ")[0], [*map(fmean, counts)], "the hosts", nodes)
         varies = any(len(set(each)) > 1 for each in counts)
         require(text.endswith("on average") or not varies, f"it is a mean of {counts}")
 
-    @staticmethod
-    def _measure(text: str, topic: str, cells: Sequence[Cell]) -> list[list[float]]:
-        """The values of each cell in the unit of a time or a cost."""
-        costs = (found for form, found in COSTS.items() if re.search(f"{form}$", text))
-        metric, factor = next(costs, None) or TIMES.get((topic, _unit(text)), ("", 1))
-        require(metric, f"{text!r} is no unit for {topic}")
-        found = [[factor * value for value in cell.values(metric)] for cell in cells]
-        require(all(found), f"a cell has no {metric}")
-        return found
-
-    def _amounts(self, text: str | None, topic: str, cells: Sequence[Cell]) -> list[list[float]]:
-        """Checks a time or a cost: a number for each cell, or their range."""
-        if not text:
-            return []
-        noun = "cost" if re.fullmatch(COST, text) else "time"
-        terms = "".join(re.findall(TERMS, text))
-        text = text.removesuffix(terms)
-        values = self._measure(text.removesuffix(" each"), topic, cells)
-        if "message" in text and " a host" in text and terms == " until the last host had it":
-            is_mixed = any(cell.has_totals for cell in (*cells, *self.about))
-            values = [cell.values("traffic_to_last") for cell in cells] if is_mixed else values
-        elif noun == "cost" and "conviction" not in text:
-            partial = [cell for cell in cells if not cell.has_totals]
-            require(bool(terms) == bool(partial), f"{len(partial)} costs are partial")
-            require(("only" in terms) == (0 < len(partial) < len(cells)), "totals are hidden")
-            for cell in partial:
-                tables.check_until(terms, cell)
-        if "only" not in terms:  # a total and a partial cost may not be ranked
-            self.samples[noun] |= dict(zip(cells, values, strict=True))
-        means = [*map(fmean, values)]
-        if text.startswith("in "):
-            is_mean = topic in MEANS or any(len(cell.runs) > 1 for cell in cells)
+    def _amount(self, text: str, topic: str, cell: Cell) -> list[float]:
+        """Checks a time or a cost, and returns the values of the runs."""
+        kind = "cost" if re.fullmatch(COST, text) else "time"
+        (values,) = comparisons.samples(kind, text, topic, [cell])[0]
+        if kind == "time":
+            is_mean = topic in MEANS or len(cell.runs) > 1
             require(("a mean of" in text) == is_mean, "a mean must be called a mean")
-            require(all(_is_whole(cell, topic) for cell in cells), "a time, but hosts were missed")
-        _check_range(text, means, text)
+        check_numbers(numbers_in(text)[:1], [fmean(values)], text)
         return values
 
-    # The forms of the answer
+    # The forms of the findings
 
-    def _group(
-        self, names: str, count: str, total: str, did: str, time: str, interval: str, cost: str
+    def _result(
+        self, name: str, did: str, time: str, interval: str, cost: str, *cause: str
     ) -> None:
-        """The rivals that achieved everything come first, and all others in a second sentence."""
-        topic = next(name for form, name in RESULTS.items() if re.fullmatch(form, did))
-        among = self.rest
-        if self.rest:
-            self.group, self.rest = self.rest, []
-        else:
-            self.about = self._with(self.scope, did)
-            require(len({self.names[c] for c in self.about}) == len(self.about), "cells are mixed")
-            whole = [c for c in self.about if c.kind != "saturated" and _is_whole(c, topic)]
-            self.group = whole or self.about
-            self.rest = [cell for cell in self.about if cell not in self.group]
+        cell = self._cell(name, did)
+        self.about.append(cell)
+        topic = self._did(did, [cell])
+        if time:
+            times = self._amount(time, topic, cell)
+            if interval:
+                mean, half = fmean(times), tables.half_width(times)
+                ends = [max(0, mean - half), mean + half]
+                check_numbers(numbers_in(interval), ends, "the interval")
+        if cost:
+            self._amount(cost, topic, cell)
+        if cell.kind != "saturated" and not is_whole(cell, topic):
+            self._cause(cell, topic, *cause)
+
+    def _cause(
+        self, cell: Cell, topic: str, died: str, count: str, which: str, rounds: str
+    ) -> None:
+        """A multicast that died out reaches no further host if it gets more time."""
+        self.explained.append(cell)
+        short = [run for run in cell.runs if run.sent and run.hosts["missed"]]
+        stopped = int([*numbers_in(which), len(cell.runs)][0]) if which else 0
+        dead = int(count or len(cell.runs)) if died else 0
+        if topic != "noticed":
+            require(stopped + dead == len(short), f"{len(short)} runs missed hosts")
+            tables.check_stopped(stopped, number(rounds or "0"), cell.runs, self.goes_on)
+
+    def _short_too(self, count: str, values: str, names: str, shares: str) -> None:
+        def share(cell: Cell) -> float:
+            return 100 * abs((self.topic in FAILURES) - mean_of(cell, self.topic))
+
+        failed = [c for c in self.sending if not is_whole(c, self.topic) and c not in self.about]
         if names:
-            named = [self._cell(name, did) for name in re.findall(NAME, names) if name != "and"]
-            require(named == self.group, "the rivals are others")
+            cells = [
+                self._cell(*each)
+                for each in re.findall(rf"({NAME})({SETTINGS})(?:, | and |$)", names)
+            ]
+        elif values:
+            listed = re.search(
+                rf"(?<= ){NUMBER}%?(?:, {NUMBER}%?)*(?= hosts| [a-z ]*loss|$)", values
+            )
+            items = listed[0].split(", ") if listed else [""]
+            phrases = (values.replace(listed[0], each) if listed else values for each in items)
+            cells = [cell for each in phrases for cell in self._with(self.scope, each)]
         else:
-            counts = len(self.group), len(among or self.about)
-            require(counts == (int(count or total), int(total)), f"they are {counts}")
-        self.topic = self._did(did, self.group)
-        times = self._amounts(time, topic, self.group)
-        self._amounts(cost, topic, self.group)
-        if interval:
-            mean, half = fmean(times[0]), tables.half_width(times[0])
-            _check_numbers(_figures(interval), [max(0, mean - half), mean + half], "the interval")
+            cells = failed
+            if any(cell.faults for cell in self.cells) and int(count) < len(cells):
+                return  # faults may have left a cell without figures
+            require(int(count) == len(cells), f"they are {len(cells)}")
+        require(cells and set(cells) <= set(failed), "one of them missed nothing")
+        require(
+            min(map(share, cells)) >= share(self.about[0]) - 1e-9, "the first was not the worst"
+        )
+        check_range(shares, [*map(share, cells)], "the coverage", 100)
 
-    def _two(
-        self,
-        name: str,
-        did: str,
-        time: str,
-        words: str,
-        other: str,
-        did2: str,
-        time2: str,
-        words2: str,
-    ) -> None:
-        """The second result leaves out the words that the first one has."""
-        if not did2:
-            did2 = did
-        elif re.fullmatch(SHORT, did2):
-            did2 = re.sub(SHORT, did2, did)
-        elif not re.fullmatch(DID, did2):
-            did2 = re.sub(AMOUNT, re.sub("^(to|on) ", "", did2), did)
-        self.about = [self._cell(name, did + words), self._cell(other or name, did2 + words2)]
-        require(self.about[0] is not self.about[1], "both results are of one cell")
-        for cell, result, took in zip(self.about, (did, did2), (time, time2), strict=True):
-            self.topic = self._did(result, [cell])
-            self._amounts(took, self.topic, [cell])
-        self.is_noisy |= self._has_noise()
-        self.series = name
+    def _trend(self, text: str) -> None:
+        require(self.span.startswith("from"), "a trend needs an axis")
 
-    def _cost(self, cost: str) -> None:
-        self._amounts(cost, "", self.about)
+        def series(name: str) -> list[list[Cell]]:
+            """A count such as `5 variants` stands for as many series."""
+            cells = self.scope if name[0].isdigit() else self._named(self.scope, name)
+            return comparisons.along(self.span, cells, self._with)
 
-    def _pair(
-        self, neither: str, one: str, how: str, other: str, did: str, time: str, cost: str
-    ) -> None:
-        self.about = [self._cell(one, did), self._cell(other, did)]
-        topic = self._did(did, self.about)
-        first, second = self._amounts(time, topic, self.about)
-        self._amounts(cost, topic, self.about)
-        if how == "was faster than":
-            require(_is_below(first, second), f"{first} is not clearly below {second}")
-        elif neither:
-            _check_unclear([first, second])
-        else:
-            margin = 0.1 * fmean(first) + 1e-6
-            alike = _is_below(first, second, margin) and _is_below(second, first, margin)
-            require(alike, f"{first} and {second} may differ by more than a tenth")
+        comparisons.check_trends(text, series, self.topic, len(self.cells) // 2)
 
-    def _more_runs(self) -> None:
-        require("_pair" in self.said, "nothing is open")
+    def _pair(self, one: str, text: str, did: str, other: str, rest: str) -> None:
+        cells = [self._cell(one, did or ""), self._cell(other, did or "")]
+        if did:
+            self._did(did, cells[:1])
+            self._did(did, cells[1:])
+        tables.check_differences_named(cells, [one, other])
+        comparisons.check_pair(text, rest, cells, self.topic)
 
-    def _winner(self, name: str, best: str, of_these: str) -> None:
-        require(of_these or not self.rest, "it was not compared with all rivals")
-        samples = dict(self.samples["time" if best == "fastest" else "cost"])
-        require(samples, "these figures are not on equal terms")
-        mine = samples.pop(self._cell(name))
-        require(all(_is_below(mine, each) for each in samples.values()), f"no winner: {samples}")
-
-    def _no_winner(self, few_runs: str, *ends: str) -> None:
-        first, *others = sorted(self.samples["time"].values(), key=fmean)
-        alpha = 0.025 / len(self.group)
-        require(not all(_is_clearly_below(first, each, alpha) for each in others), "one has won")
-        if not few_runs:
-            _check_unclear([first, others[0]])
-        require(any(ends) or len(self.group) == 2, "the tie may hide a loser")
-        if any(ends):
-            self._ends(*ends)
-
-    def _ends(self, one: str, other: str, times: str, last: str, longest: str) -> None:
-        means = sorted(map(fmean, self.samples["time"].values()))
-        stated = self._amounts(times, self.topic, [self._cell(one), self._cell(other)])
-        stated += self._amounts(longest, self.topic, [self._cell(last)])
-        pairs = zip(map(fmean, stated), [*means[:2], means[-1]], strict=True)
-        require(all(math.isclose(*pair, abs_tol=1e-6) for pair in pairs), "the order is another")
+    def _ranking(self, text: str) -> None:
+        require(self.span.startswith("among"), "a ranking needs its rivals")
+        count, *total = map(int, numbers_in(self.span))
+        require(len(self.scope) == [*total, count][0], f"there are {len(self.scope)} rivals")
+        comparisons.check_ranking(text, self.scope, count, self._cell, self.topic)
 
     def _what_ran(self, protocols: str, sizes: str) -> None:
         ran = {cell.protocol for cell in self.cells}
@@ -505,8 +393,7 @@ class Headline:
         replicas = (run for cell in self.cells if cell.values("outdated") for run in cell.runs)
         has_reason |= any(run.outdated is None or run.hosts["missed"] for run in replicas)
         require(has_reason, "the headline could give figures")
-        self.about = self.scope
-        _check_range(sizes, [cell.nodes for cell in self.cells], "the size")
+        check_range(sizes, [cell.nodes for cell in self.cells], "the size")
 
     def _none_sent(self) -> None:
         require(not self.scope, "a multicast was sent")
@@ -514,22 +401,22 @@ class Headline:
     # The remarks
 
     def _hosts_left(self, nodes: str, mean: str, parts: str) -> None:
-        cells = [cell for cell in self.answered if cell.nodes == number(nodes)]
-        require(cells, "the answer is about other sizes")
+        cells = [cell for cell in self.sending if cell.nodes == number(nodes)]
+        require(cells, "no cell has that size")
         left = {"dead", "cut_off"}
         for part in _items(re.sub(" from some source| packets", "", parts)):
             found = re.fullmatch(rf"({RANGE}) (?:was|were) (missed|cut off|{tables.DEAD})", part)
             if not found:
                 raise Untrue(f"{part!r} is not understood")
             state = found[2].replace(" ", "_") if found[2] in ("missed", "cut off") else "dead"
-            means = [_mean(cell, f"hosts_{state}") for cell in cells]
-            _check_range(found[1], means, state, cells[0].nodes)
+            means = [mean_of(cell, f"hosts_{state}") for cell in cells]
+            check_range(found[1], means, state, cells[0].nodes)
             varies = any(len(set(cell.values(f"hosts_{state}"))) > 1 for cell in cells)
             require(mean or not varies, "a mean must be called a mean")
             if state == "dead":
                 tables.check_dead(found[2], cells)
             left.discard(state)
-        require(not any(_mean(c, f"hosts_{s}") for c in cells for s in left), f"it lacks {left}")
+        require(not any(mean_of(c, f"hosts_{s}") for c in cells for s in left), f"it lacks {left}")
 
     def _among(self, total: str, name: str, words: str) -> list[Run]:
         cells = self.cells
@@ -571,16 +458,6 @@ class Headline:
         for fault in _items(faults):
             self._count(partial(_delivered_before, fault), *runs)
 
-    def _between(self) -> None:
-        others = [cell for cell in self.scope if cell not in self.about]
-        topics = (*FAILURES, *MEANS)
-        short = (c.values(topic) and not _is_whole(c, topic) for c in others for topic in topics)
-        require(any(short), "no other cell fell short")
-
-    def _threshold(self, short: str, enough: str) -> None:
-        whole = [_is_whole(self._cell(self.series, words), self.topic) for words in (short, enough)]
-        require(whole == [False, True], f"whether they fell short is the opposite of {whole}")
-
     def _within_fault(self, *runs: str) -> None:
         self._count(lambda run: bool(run.hosts["dead"] | run.hosts["cut_off"]), *runs)
 
@@ -606,19 +483,17 @@ class Headline:
     def _backlog(self, amount: str) -> None:
         waiting_kb = [
             fmean(run.handed_bytes - run.carried_bytes for run in cell.runs) / cell.nodes / 1e3
-            for cell in self.answered
+            for cell in self.sending
         ]
         require(any(shows(amount, each) for each in waiting_kb), f"it was {waiting_kb}")
 
-    def _unclear(self, name: str | None, nouns: str) -> None:
-        protocols = {cell.protocol for cell in self.about}
-        require(not name or protocols == {name.split()[0]}, f"it follows {protocols}")
-        for noun in _items(nouns):
-            require(self.samples[noun].keys() >= set(self.about), f"no {noun} was stated")
-            _check_unclear([self.samples[noun][cell] for cell in self.about])
+    def _unclear(self) -> None:
+        sign = -1 if self.topic in FAILURES else 1
+        best = max(self.sending, key=lambda cell: sign * mean_of(cell, self.topic))
+        check_unclear([cell.values(self.topic) for cell in (self.about[0], best)])
 
     def _single_runs(self) -> None:
-        require(all(len(cell.runs) == 1 for cell in self.about), "a cell has more")
+        require(all(len(cell.runs) == 1 for cell in self.cells), "a cell has more")
 
     def _partly_sent(self, *runs: str) -> None:
         self._count(lambda r: 0 < len(r.sent) < r.cell.sources * r.cell.run["messages"], *runs)
@@ -634,7 +509,7 @@ class Headline:
 
     def _false_alarms(self, most: str) -> None:
         counts = filter(None, (cell.values("false_convictions") for cell in self.cells))
-        _check_numbers([most], [max(map(fmean, counts), default=0)], "false_convictions")
+        check_numbers([most], [max(map(fmean, counts), default=0)], "false_convictions")
 
     def _silent(self, *runs: str) -> None:
         self._count(lambda run: not run.cell.is_measured(0), *runs)
@@ -646,24 +521,15 @@ class Headline:
             require(not label or label in cell.busiest(kind), f"it was {cell.busiest(kind)}")
 
     FORMS: ClassVar[dict[str, Callable[..., None]]] = {
-        rf"(?:({NAME}(?: and {NAME})?)|(?:(\d+) of )?the (?:other )?(\d+)(?: {KIND})?) "
-        rf"({DID})(?: ({TIME}))?"
-        rf"(?: \(95% interval ({RANGE})\))?(?:, for ({COST}))?": _group,
-        rf"({NAME}) ({DID})(?: ({TIME}))?({SETTINGS}), "
-        rf"and(?: (?!(?:reached|to|on|sent|delivered|left|gave|had) )({NAME}))??"
-        rf"(?: ({DID}|(?:to |on )?{AMOUNT}|{SHORT}))?"
-        rf"(?: ({TIME}))?({SETTINGS})": _two,
-        rf"(?:that cost|but the bytes differ:) ({COST})": _cost,
-        rf"(neither )?({NAME}) (was faster than|and|nor) ({NAME})"
-        rf"(?: were about equally fast| was clearly faster)?: they ({DID}) ({TIME})"
-        rf"(?:, for ({COST}))?": _pair,
-        rf"about {NUMBER} more runs of each would decide": _more_runs,
-        rf"({NAME}) was the (fastest|cheapest)( of these)?(?: {tables.UNTIL})?": _winner,
-        f"none(?: of these)? was clearly the fastest( in so few runs)?(?:: {ENDS})?": _no_winner,
-        f"(?:for ({NAME}), )?the difference in (.+) may be chance": _unclear,
-        f"(?:for {NAME}, )?each figure is from one run": _single_runs,
-        "some runs between these two fell short": _between,
-        f"runs fell short({SETTINGS}), but not({SETTINGS})": _threshold,
+        rf"({NAME}) ({DID})(?: ({TIME}))?(?: \(95% interval ({RANGE})\))?(?:, for ({COST}))?"
+        rf"(?:: {CAUSE})?": _result,
+        rf"(?:(\d+) more cells?|runs (.+)|(.+)) fell short too \(coverage ({SHARES})\)": _short_too,
+        f"({comparisons.TREND})": _trend,
+        f"({comparisons.RANKING})": _ranking,
+        rf"({NAME}) ((?:({DID}) (?:{NUMBER} times|about) as fast|{comparisons.CLAUSE})) "
+        rf"(?:as|than) ({NAME})((?: \(\d|, ).+|; .+|)": _pair,
+        "the difference in coverage may be chance": _unclear,
+        "each figure is from one run": _single_runs,
         rf"(.+) ran with ({RANGE}) hosts": _what_ran,
         rf"hosts made (?:up to )?({NUMBER}) false convictions? a run": _false_alarms,
         "no multicast was sent": _none_sent,
@@ -696,6 +562,6 @@ class Headline:
     """Each form of a sentence, and the method that checks its groups."""
 
 
-def _unit(duration: str) -> str:
-    unit = duration.split()[-1]
-    return unit if unit == "ms" else unit.removesuffix("s")
+def check_length(headline: str) -> None:
+    lines = textwrap.wrap(headline, COLUMNS, break_long_words=False, break_on_hyphens=False)
+    require(len(lines) <= LINES, f"the headline has {len(lines)} lines")

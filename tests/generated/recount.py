@@ -308,6 +308,16 @@ class Run:
         return sum((each.type in self.cell.data_types) == data for each in found)
 
     @property
+    def core_crossings_per_round(self) -> float | None:
+        """The packets sent to another subnet until the last host had the multicast."""
+        if not (last_s := self.seconds_to(1)) or last_s == math.inf:
+            return None
+        graph = self.cell.graph
+        home = {host: subnet.name for subnet in graph.subnets for host in graph.span(subnet.name)}
+        until = [each for each in self.sends if each.time_ns <= last_s * 1e9 + 1 and each.peer >= 0]
+        return sum(home[each.host] != home[each.peer] for each in until) * self.row.round_s / last_s
+
+    @property
     def traffic_to_last(self) -> float | None:
         if not self.deliveries:
             return None
@@ -534,6 +544,7 @@ OF_RUN: dict[str, Callable[[Run], float | None]] = {
     "seconds_to_p95": lambda run: run.seconds_to(0.95),
     "seconds_to_all": lambda run: run.seconds_to(1),
     "traffic": lambda run: len(run.sends) / run.cell.nodes,
+    "core_crossings_per_round": lambda run: run.core_crossings_per_round,
     "traffic_to_last": lambda run: run.traffic_to_last,
     "sent_bytes": lambda run: ratio(run.carried_bytes, run.cell.nodes * len(run.sent)),
     "duplicate_share": lambda run: run.duplicate_share if run.sent else None,

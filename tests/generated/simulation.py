@@ -26,6 +26,8 @@ from topologies.graph import Graph
 class Output:
     screen: str
     """The standard output. Its tables have `BAR` in place of the space between two columns."""
+    remarks: list[str]
+    """The sentences for which the headline had no room."""
     warnings: list[warnings.WarningMessage]
     status: int
     run_dir: Path
@@ -48,7 +50,7 @@ def simulate(file: Path, seed: int) -> Output:
         outcome = simulation.run(loaded, folder=folder, progress=Progress(), seed=seed, plots=False)
         status = present(outcome, as_json=False)
         graphs = [cell.graph() for cell in loaded.cells]
-    return Output(screen.getvalue(), warned, status, outcome.run_dir, graphs)
+    return Output(screen.getvalue(), outcome.remarks, warned, status, outcome.run_dir, graphs)
 
 
 def record(file: Path, seed: int, settings: Sequence[str]) -> Path:

@@ -6,7 +6,9 @@ import math
 import re
 from collections.abc import Callable, Sequence
 from contextlib import suppress
+from itertools import combinations
 from statistics import fmean, stdev
+from typing import Any
 
 from scipy.special import stdtrit
 
@@ -17,7 +19,7 @@ PLAIN = """rounds_to_half rounds_to_all rounds_to_agreement residue traffic outd
     different_states delivery_ratio delivery_while_up data_per_message control_per_message
     duplicate_share msgs_per_op seconds_to_last_notice seconds_to_return false_convictions
     traffic_to_last core_packets_per_round hosts_reached hosts_missed hosts_dead hosts_cut_off
-    pause_convictions"""
+    pause_convictions core_crossings_per_round"""
 HEADS = {name.replace("_", " "): (name, 1.0) for name in PLAIN.split()} | {
     "false per host-hour": ("false_conviction_rate", 1),
     "rounds to last": ("t_last", 1),
@@ -39,6 +41,9 @@ HEADS = {name.replace("_", " "): (name, 1.0) for name in PLAIN.split()} | {
 COSTS = """traffic sent_bytes duplicate_share data_per_message control_per_message msgs_per_op
     core_packets_per_multicast"""
 UNTIL = r"until (?:the runs ended|(?:\d+ rounds? after )?the last host had it)"
+GRID = ("topology", "nodes", "loss_ratio", "timing")
+EFFORT = ("repeats", "rounds", "concurrent", "datagrams_per_s", "max_horizon_rounds")
+"""These settings say how much is simulated. All others are conditions."""
 EFFECTS = {"dead": "kill", "paused": "pause", "dropping": "drop"}
 DEAD = r"(?:dead|paused|dropping)(?: or (?:paused|dropping))*"
 
@@ -62,10 +67,17 @@ def names(screen: Screen, cells: Sequence[Cell]) -> list[str]:
 
 
 def check_cells(screen: Screen, cells: Sequence[Cell], goes_on: GoesOn) -> None:
-    keys = set()
+    keys, texts = set(), []
     for name, printed, cell in zip(names(screen, cells), screen.rows, cells, strict=True):
         row = with_shared(printed, screen.shared)
         del row["protocol"]
+        paired = [head for head in row if head in cell.run]
+        texts.append(" ".join([name, "nodes loss_ratio", *paired]))
+        for head in paired:
+            require(has(cell, f"{head} = {row.pop(head)}"), f"{cell} has another {head}")
+            require(
+                re.search(rf"{head}\b[\w ]* paired with nodes", screen.below), "no line pairs it"
+            )
         keys.add((name, row["nodes"], row["loss"]))
         for head, text in row.items():
             try:
@@ -78,6 +90,7 @@ def check_cells(screen: Screen, cells: Sequence[Cell], goes_on: GoesOn) -> None:
         unreached = any(run.hosts["dead"] | run.hosts["cut_off"] for run in cell.runs if run.sent)
         require(counts or not unreached, f"the table hides hosts that are dead or cut off: {cell}")
     require(len(keys) == len(cells), "two rows have the same name, size and loss")
+    check_differences_named(cells, texts)
 
 
 def with_shared(printed: dict[str, str], shared: str) -> dict[str, str]:
@@ -95,7 +108,7 @@ def with_shared(printed: dict[str, str], shared: str) -> dict[str, str]:
 
 
 def describes(name: str, cell: Cell) -> bool:
-    """Whether a name such as `push (b = 2, forever)` is true of a cell."""
+    """Whether a name such as `push (fan_out = 2, forever)` is true of a cell."""
     protocol, _, told = name.removesuffix(")").partition(" (")
     return protocol == cell.protocol and all(has(cell, each) for each in told.split(", ") if each)
 
@@ -103,19 +116,66 @@ def describes(name: str, cell: Cell) -> bool:
 def has(cell: Cell, setting: str) -> bool:
     """Whether a cell has a setting: `key = value`, a value that is a text, or words of a fault."""
     key, equals, value = setting.partition(" = ")
+    if setting == "no faults":
+        return not cell.faults
     if equals:
-        value = value.strip('"')
-        keys = {re.split(r"[. ]", key)[-1], {"b": "fan_out", "loss": "loss_ratio"}.get(key)}
-        options = cell.stated["options"]  # a hierarchy has a `fan_out`, too
-        settings = options.items() if key in ("b", *options) else cell.settings
-        return any(
-            name in keys and value.removesuffix(".0") == str(mine).removesuffix(".0")
-            for name, mine in settings
+        texts = (
+            str(each).lower().removesuffix(".0").replace(" ", "") for each in _values(cell, key)
         )
+        return value.strip('"').lower().removesuffix(".0") in texts
     faults = cell.all_runs[0].row.faults.replace(";", "").split()
     remaining = iter(faults)  # the words must come in this order
     in_faults = all(word in remaining for word in setting.replace(";", "").split())
     return in_faults or any(setting in (mine, f"{name} {mine}") for name, mine in cell.settings)
+
+
+def _values(cell: Cell, key: str) -> list[Any]:
+    """The values that a key may mean: `fan_out`, `topology.fan_out`, `kill at_s`, or a field of an
+    impairment such as `access rate_mbit`."""
+    first, *_, last = re.split(r"[. ]", key) * 2
+    last = {"b": "fan_out"}.get(
+        key, "loss_ratio" if key == "loss" else last
+    )  # as verdicts have them
+    first = first if " " in key or "." in key else last
+    options, parameters = cell.stated["options"], cell.stated["parameters"]
+    if first != last and isinstance(parameters.get(first), str):
+        return [*map(float, re.findall(rf"\b{last}=([\d.]+)", parameters[first]))]
+    own = parameters if first == "topology" != last else options if key in options else None
+    return [value for name, value in (own.items() if own else cell.settings) if name in (key, last)]
+
+
+def number_of(cell: Cell, key: str) -> float:
+    """The value of a numeric setting; NaN if the cell lacks it."""
+    kinds = {fault["kind"] for fault in cell.faults}
+    values = _values(cell, key)
+    if (kind := key.split()[0]) in kinds:
+        values = [fault[key.split()[-1]] for fault in cell.faults if fault["kind"] == kind]
+        values = values[int(key.split()[1]) - 1 :] if key.count(" ") > 1 else values
+    return float(next((each for each in values if isinstance(each, int | float)), math.nan))
+
+
+def differences(one: Cell, other: Cell) -> dict[str, tuple[Any, Any]]:
+    """The settings that two cells both have, with different values."""
+    tables = [
+        [cell.stated["options"], cell.stated["parameters"], cell.run] for cell in (one, other)
+    ]
+    pairs = [*zip(*tables, strict=True), *zip(one.faults, other.faults, strict=False)]
+    pairs.append(tuple({key: cell.stated[key] for key in GRID} for cell in (one, other)))
+    return {
+        name: (mine[name], theirs[name])
+        for mine, theirs in pairs
+        for name in mine.keys() & theirs.keys()
+        if mine[name] != theirs[name] and name not in EFFORT
+    }
+
+
+def check_differences_named(cells: Sequence[Cell], texts: Sequence[str]) -> None:
+    """Each setting in which two cells differ is in the text of both: by its name, or as a word."""
+    for (one, mine), (other, theirs) in combinations(zip(cells, texts, strict=True), 2):
+        for name, values in differences(one, other).items():
+            for text, value in zip((mine, theirs), values, strict=True):
+                is_named = name in text or (isinstance(value, str) and value and value in text)
+                require(is_named, f"{text!r} hides that it has {name} = {value!r}")
 
 
 def check_dead(words: str, cells: Sequence[Cell]) -> None:

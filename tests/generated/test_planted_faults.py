@@ -24,6 +24,7 @@ pytestmark = pytest.mark.long
 PUSH = 'grid.nodes = 8\nprotocol.push.retention = "forever"\nrun.repeats = 3\n'
 CUT = PUSH + 'faults = [{ kind = "partition", at_s = 0, sets = [0.5] }]'
 RIVALS = 'grid = { protocol = ["push", "pull", "push_pull"], nodes = 8 }\nrun.repeats = 3'
+PAIRED = PUSH.replace("= 8", "= [4, 8]") + "run.check_ms = [0, 300]"
 LINK_DOWN = """experiment.claims = ["C11"]
 grid = { nodes = [8, 12, 16, 24, 32] }
 protocol.push.retention = "forever"
@@ -45,9 +46,9 @@ class Fault:
 FAULTS = {
     "hosts that are cut off count as reached": Fault(
         CUT,
-        "analysis.summaries.headline._did",
-        "min(counts) == nodes",
-        "whole",
+        "analysis.summaries._results.achievement",
+        "count == nodes",
+        "is_whole",
         "headline: .*reached all 8 hosts",
     ),
     "a stopped run is called never": Fault(
@@ -66,9 +67,9 @@ FAULTS = {
     ),
     "a clear difference is called chance": Fault(
         PUSH.replace("= 3", "= 8") + "grid.loss_ratio = [0, 0.7]",
-        "analysis.summaries.headline._may_be_chance",
-        "not _differ(means)",
-        "True",
+        "analysis.summaries._measures.test",
+        "low.is_below(high, alpha / 2)",
+        "False",
         "headline: .*the difference is clear",
     ),
     "a fault after the last delivery is not named": Fault(
@@ -78,19 +79,47 @@ FAULTS = {
         "False",
         "headline: .*lacks the remark _after_delivery",
     ),
-    "noise is not named": Fault(
-        PUSH + "grid.loss_ratio = [0, 0.01]",
-        "analysis.summaries.headline._chance",
-        "elif unclear",
-        "elif False",
-        "headline: .*lacks the remark _unclear",
+    "chance is told as an effect": Fault(
+        PUSH + "grid.loss_ratio = [0, 0.1]",
+        "analysis.summaries._measures.test",
+        "low.is_below(high, alpha / 2)",
+        "low.value < high.value",
+        "headline: .*chance is told as an effect",
     ),
     "a plain answer is withheld": Fault(
         PUSH,
-        "analysis.summaries.headline._has_plain_answer",
-        "not unfair",
+        "analysis.summaries._results.has_figures",
+        "figures.has_receiver(row)",
         "False",
         "headline: .*could give figures",
+    ),
+    "an option that two protocols set differently is hidden": Fault(
+        RIVALS,
+        "analysis.summaries._settings.names",
+        "{*differing(settings)}",
+        "{*varied_by_protocol(settings)}",
+        "table: .*hides that it has",
+    ),
+    "the table hides a list that is paired with the sizes": Fault(
+        PAIRED,
+        "reports.text_tables._paired_columns",
+        "if not paired",
+        "if True",
+        "table: .*hides that it has check_ms",
+    ),
+    "the headline hides a list that is paired with the sizes": Fault(
+        PAIRED,
+        "analysis.summaries._answer.Writer._trend_conditions",
+        "first.settings.get(name) != last.settings.get(name)",
+        "False",
+        "headline: .*the ends also differ in",
+    ),
+    "a headline is too long": Fault(
+        PAIRED + '\ngrid.protocol = ["push", "pull"]\ngrid.loss_ratio = [0, 0.3]',
+        "analysis.summaries._answer._fits",
+        "if len(text) >",
+        "if True:\n        return True\n    if len(text) >",
+        "headline: the headline has",
     ),
     "a host sends more than its link carries": Fault(
         PUSH + "run.payload_bytes = 30000\nrun.horizon_rounds = 4\n"
@@ -123,7 +152,7 @@ FAULTS = {
     ),
     "a sentence is new": Fault(
         PUSH,
-        "analysis.summaries.headline._sentence",
+        "analysis.summaries._answer._as_sentence",
         "{text[1:]}.",
         "{text[1:]}, which is optimal.",
         "headline: the sentence is not understood",

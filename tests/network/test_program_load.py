@@ -9,10 +9,11 @@ import pytest
 
 import testbed
 from testbed.analysis import metrics
-from testbed.analysis.summaries import cell_summary, headline
+from testbed.analysis.summaries import cell_summary
 from testbed.runner.emulation._dissemination import Dissemination
 from tests.lateness import assert_healthy
 from tests.network.test_programs import play
+from tests.unit.testbed.analysis.summaries.test_headline import with_remarks
 
 pytestmark = [pytest.mark.long, pytest.mark.network, pytest.mark.in_lab]
 
@@ -79,7 +80,7 @@ def test_a_dead_host_stays_dead_until_the_count_ends(tmp_path: Path) -> None:
 
 
 def test_the_count_of_a_program_that_never_stops_is_cut_short(tmp_path: Path) -> None:
-    assert "cut short in 2 of 2 runs" in headline.of([summary(tmp_path, "forever=0.1")])
+    assert "cut short in 2 of 2 runs" in with_remarks([summary(tmp_path, "forever=0.1")])
 
 
 def test_a_live_count_has_the_first_packets_of_the_source(tmp_path: Path) -> None:

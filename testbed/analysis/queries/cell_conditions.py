@@ -118,6 +118,16 @@ class Conditions:
         values |= {name: value for name, value in run.items() if name not in EFFORT}
         return {name: _short(value) for name, value in values.items()}
 
+    @property
+    def effective_settings(self) -> dict[str, Any]:
+        """The `settings` that can change the result of these runs."""
+        return {name: value for name, value in self.settings.items() if self.counts(name)}
+
+    @property
+    def fault_settings(self) -> dict[str, Any]:
+        """The `settings` that are fields of faults."""
+        return {name: self.settings[name] for name, _ in _fault_fields(self.faults)}
+
     def counts(self, setting: str) -> bool:
         """Whether a setting can change the result of these runs."""
         match setting:
@@ -453,9 +463,10 @@ def differences(cells: Sequence[Conditions], but: Collection[str] = ()) -> dict[
     return differing
 
 
-def loss_in_words(cells: Sequence[Conditions]) -> str:
+def loss_in_words(cells: Sequence[Conditions], *, name_faults: bool = True) -> str:
     """The loss of some cells, for a footnote: "nothing is lost", "loss 10%", "loss 0% to 36%
-    between hosts, in bursts", "packets lost by the fault partition"."""
+    between hosts, in bursts", "packets lost by the fault partition". Without `name_faults`, that is
+    "packets lost by faults"."""
     low, high = min(c.path_loss[0] for c in cells), max(c.path_loss[1] for c in cells)
     words = []
     if high:
@@ -463,19 +474,20 @@ def loss_in_words(cells: Sequence[Conditions]) -> str:
         ends = " to ".join(dict.fromkeys(f"{100 * end:.3g}%" for end in (low, high)))
         words.append(f"loss {ends}{' between hosts' if between else ''}")
         words += ["in bursts"] if any(cell.has_bursts for cell in cells) else []
-    if others := _other_losses(cells):
+    if others := _other_losses(cells, name_faults=name_faults):
         words.append(f"{'more ' if high else ''}packets lost by {' and '.join(others)}")
     return ", ".join(words) or "nothing is lost"
 
 
-def _other_losses(cells: Sequence[Conditions]) -> list[str]:
+def _other_losses(cells: Sequence[Conditions], *, name_faults: bool = True) -> list[str]:
     """What may lose packets besides the loss of links."""
     kinds = dict.fromkeys(fault.kind for cell in cells for fault in cell.lossy_faults)
     limited = any(cell.may_overflow for cell in cells)
+    faults = f"the fault{'s' * (len(kinds) > 1)} {' and '.join(kinds)}" if name_faults else "faults"
     return [
         *dict.fromkeys(words for cell in cells for words in cell._further_link_losses),
         *(["any full queue"] if limited else []),
-        *([f"the fault{'s' * (len(kinds) > 1)} {' and '.join(kinds)}"] if kinds else []),
+        *([faults] if kinds else []),
     ]
 
 

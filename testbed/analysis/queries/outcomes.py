@@ -278,8 +278,9 @@ def _died_out(tables: RunTables, rounds: pd.Series[float]) -> pd.Series[bool]:
     had a packet or a timer, or if a fault may still end.
 
     Otherwise the traces must tell: the network is silent for longer than the protocol's timers.
-    Hosts that keep asking may be unlucky for long, so then only a network without loss and faults
-    tells: no payload has moved during the second half of the run.
+    Hosts that keep asking may be unlucky for long. Then no payload must have been sent during the
+    second half of the run, and for `_unanswered_rounds`. If hosts push a rumor in every round for
+    as long as it is hot, a few rounds without a payload are enough.
     """
     cell, known = of_run(tables, "cell"), cell_conditions.of(tables)
     forever = cell.map({i: gossips_forever(c.protocol, c.options) for i, c in known.items()})
@@ -303,9 +304,11 @@ def _died_out(tables: RunTables, rounds: pd.Series[float]) -> pd.Series[bool]:
     # A timer that doubles is never much longer than the time for which hosts have been sending.
     doubled = np.maximum(_FIRST_TIMER_S / round_s, 2 * (rounds - silent))
     timer = np.minimum(cell.map(timers_s) / round_s, doubled)
-    calm = cell.map({i: not (c.loses_packets or c.faults) for i, c in known.items()}).astype(bool)
-    unanswered = idle >= np.maximum(least + timer, np.maximum(_UNANSWERED_ROUNDS, rounds / 2))
-    quiet = (silent >= least + timer) | (calm & unanswered)
+    unlucky = cell.map({index: _unanswered_rounds(each) for index, each in known.items()})
+    unanswered = idle >= np.maximum(least + timer, np.maximum(unlucky, rounds / 2))
+    pushes = cell.map({index: _pushes_while_hot(each) for index, each in known.items()})
+    cold = pushes.astype(bool) & (idle >= least)
+    quiet = (silent >= least + timer) | unanswered | cold
     quiet &= _last(tables, moved).notna() & ~(_backlog.by_run(tables) > 0)
     quiet = (quiet & (pending != "events")) | (pending == "nothing")
     quiet &= ~_played_faults.may_return(tables)
@@ -339,6 +342,28 @@ def _has_expired(tables: RunTables, idle: pd.Series[float]) -> pd.Series[bool]:
     )
     in_tcp = cell.isin([i for i, c in known.items() if c.run.transport == "tcp"]) & (sent > arrived)
     return expired & ~(in_tcp | _played_faults.may_return(tables) | (_backlog.by_run(tables) > 0))
+
+
+def _unanswered_rounds(cell: Conditions) -> float:
+    """After so many rounds without a payload, hosts that keep asking would have found one.
+
+    A digest and a request may have to arrive before a payload is sent, so independent loss
+    lengthens the wait. Faults, bursts, queues and timers that back off can make it any length.
+    """
+    if not (cell.loses_packets or cell.faults):
+        return _UNANSWERED_ROUNDS
+    arriving = 1 - cell.path_loss[1]
+    has_timers = _timer_s(cell, backs_off=True) > 0
+    if cell.faults or cell.other_losses or cell.has_bursts or has_timers or not arriving:
+        return math.inf
+    return _UNANSWERED_ROUNDS / arriving**2
+
+
+def _pushes_while_hot(cell: Conditions) -> bool:
+    """Whether a host that still spreads a rumor sends it in each round without being asked."""
+    is_asked = cell.options.get("direction") == "pull" or cell.options.get("connection_limit")
+    is_held_up = cell.over_tcp or cell.has_queues or any(f.record.turns for f in cell.faults)
+    return cell.protocol == "rumor" and not (is_asked or is_held_up)
 
 
 def _patience_rounds(cell: Conditions) -> int:

@@ -1,150 +1,104 @@
-"""Cuts a grid along each numeric setting that varied, into a series for each protocol.
+"""Chooses the cells that a headline compares: series along a setting, and rivals.
 
-Along one axis, the others are held: the size at its largest value, all others at the middle one.
-Settings that are no numbers, such as the topology, make variants of a protocol.
+An axis is a numeric setting that varied. Settings that are no numbers, such as the topology, make
+variants of a protocol. Along one axis the others are held: the size at its largest value, all
+others at the middle one.
 """
 
 from __future__ import annotations
 
-import re
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass
-from typing import Any
+from typing import Any, TypeVar
 
-from testbed.analysis.summaries import varied
-from testbed.analysis.summaries.figures import Row, has_result
-from testbed.analysis.summaries.varied import Varied
+from testbed.analysis.summaries import _settings
+from testbed.analysis.summaries.figures import Row
 
-MOST_SERIES = 8
-"""An axis is left to the table if a headline would have more series with it."""
-LOSS_AND_SIZE = ("loss_ratio", "nodes")
-"""These axes come last, in this order."""
-_IMPAIRMENT = re.compile(r"(\w+)=(\d+(?:\.\d+)?)(?=[ ,]|$)")
+_T = TypeVar("_T")
 
 
 @dataclass(frozen=True, eq=False)
-class _Cell:
+class Cell:
+    """A row of a summary, with the settings in which it differs from other rows."""
+
     row: Row
-    numbers: Mapping[str, float]
-    variant: str
-    """All other settings, as a key."""
+    settings: _settings.Settings
 
-    def words(self, key: str) -> str:
-        return varied.words(key, {**self.row, **self.numbers})
-
-    def place(self, key: str) -> float:
-        """Its place on an axis. A fault hits a number of hosts, or a share of them."""
-        value = self.numbers[key]
-        is_share = key.endswith((" nodes", ".nodes")) and isinstance(value, float)
-        return value * self.numbers["nodes"] if is_share else value
+    def position(self, axis: str) -> float:
+        """Its position on an axis. A fault hits a number of hosts, or a share of them."""
+        value: float = self.settings[axis]
+        is_share = axis.endswith(" nodes") and isinstance(value, float)
+        return value * self.settings["nodes"] if is_share else value
 
 
-@dataclass(frozen=True)
-class Axes:
-    series: Mapping[str, Sequence[Varied]]
-    """By setting, the most telling one first."""
-    variants: int
-    """How many variants of protocols the grid has. Some may lack an axis."""
+class Grid:
+    """The cells of a result. Rows of a sweep also have the `swept` settings."""
 
-
-def of(rows: Sequence[Row], swept: Sequence[str] = ()) -> Axes:
-    """Rows of a sweep also have the `swept` settings."""
-    swept = [key for key in swept if key.removeprefix("grid.") not in ("protocol", *LOSS_AND_SIZE)]
-    cells = _cells([row for row in rows if has_result(row)], swept)
-    variants: dict[str, list[_Cell]] = {}
-    for cell in cells:
-        variants.setdefault(cell.variant, []).append(cell)
-    pivots = {_pivot(own) for own in variants.values()}
-    ordered = [cell for cell in cells if cell in pivots]
-    naming = [key for key in swept if len({str(cell.row.get(key)) for cell in ordered}) > 1]
-    names = varied.labels([cell.row for cell in ordered], naming)
-    name_of = {
-        cell.variant: name if naming else _with_options(name, _unset(cell.row, ordered))
-        for cell, name in zip(ordered, names, strict=True)
-    }
-    found: dict[str, list[Varied]] = {}
-    for variant, own in variants.items():
-        for key in _axes(own):
-            if series := _series(own, key, name_of[variant], rows):
-                found.setdefault(key, []).append(series)
-    kept: dict[str, list[Varied]] = {}
-    for key in sorted(found, key=lambda key: (key == "nodes", key == "loss_ratio")):
-        if sum(map(len, [*kept.values(), found[key]])) <= MOST_SERIES:
-            kept[key] = found[key]
-    return Axes(kept, len(variants))
-
-
-def _cells(rows: Sequence[Row], swept: Sequence[str]) -> list[_Cell]:
-    settings = [varied._settings(row, ()) for row in rows]
-    if swept:  # cells have a swept setting once more, under another name
-        in_trial: dict[tuple[str, str], set[str]] = {}
-        for row, own in zip(rows, settings, strict=True):
-            trial = repr([row.get(key) for key in ("protocol", *swept)])
-            for key, value in own.items():
-                in_trial.setdefault((trial, key), set()).add(repr(value))
-        listed = dict.fromkeys(key for (_, key), values in in_trial.items() if len(values) > 1)
-        settings = [
-            varied._settings(row, swept) | {key: own[key] for key in listed if key in own}
-            for row, own in zip(rows, settings, strict=True)
+    def __init__(self, rows: Sequence[Row], swept: Sequence[str] = ()) -> None:
+        settings = _settings.of(rows, swept)
+        self.cells = [*map(Cell, rows, settings)]
+        self.varied = _settings.varied_by_protocol(settings)
+        self.paired = _settings.paired(settings)
+        numeric = [
+            name
+            for name in self.varied
+            if name not in self.paired
+            if all(type(own.get(name, 0)) in (int, float) for own in settings)
         ]
-    return [*map(_cell, rows, settings)]
+        self.axes = sorted(numeric, key=lambda name: (name == "nodes", name == "loss_ratio"))
+        """The most telling one first: options, links and faults, then the loss, then the size."""
+
+    def series(self, axis: str, cells: Sequence[Cell]) -> list[list[Cell]]:
+        """For each variant, those of the cells that differ in that axis alone, sorted by it. A
+        random search has none, because it changes all settings at once."""
+        found = []
+        for variant in group(cells, self.variant):
+            if all(axis in cell.settings for cell in variant):
+                line = self._hold(variant, [each for each in self.axes if each != axis])
+                if 1 < len(line) == len({cell.position(axis) for cell in line}):
+                    found.append(sorted(line, key=lambda cell: cell.position(axis)))
+        return found
+
+    def rivals(self, cells: Sequence[Cell]) -> list[Cell]:
+        """The cells at one size and loss, and at the held value of each axis that all variants
+        have. There are none if the variants share no size or loss."""
+        variants = group(self.cells, self.variant)
+        shared = [
+            axis
+            for axis in self.axes
+            if axis in ("nodes", "loss_ratio")
+            or len(self.series(axis, self.cells)) == len(variants)
+        ]
+        held = self._hold(cells, shared)
+        is_level = len({(cell.row["nodes"], cell.row["loss_ratio"]) for cell in held}) == 1
+        return held if is_level else []
+
+    def variant(self, cell: Cell) -> Any:
+        """A key that is equal for the cells of one variant."""
+        along = (*self.axes, *self.paired, "nodes", "loss_ratio")
+        return frozenset(item for item in cell.settings.items() if item[0] not in along)
+
+    def _hold(self, cells: Sequence[Cell], axes: Sequence[str]) -> list[Cell]:
+        """The cells that have the held value of each of the axes: if possible, one that all
+        variants have."""
+        cells = [*cells]
+        for axis in reversed(axes):
+            variants = group((cell for cell in cells if axis in cell.settings), self.variant)
+            if not variants:
+                continue
+            own = [{cell.position(axis) for cell in variant} for variant in variants]
+            common = set.intersection(*own)
+            for variant, positions in zip(variants, own, strict=True):
+                ordered = sorted(common or positions)
+                held = ordered[-1 if axis == "nodes" else len(ordered) // 2]
+                others = {cell for cell in variant if cell.position(axis) != held}
+                cells = [cell for cell in cells if cell not in others]
+        return cells
 
 
-def _cell(row: Row, settings: Mapping[str, Any]) -> _Cell:
-    """The numbers in a text such as `rate_mbit=10` are settings of their own."""
-    numbers, others = {}, {}
-    for key, value in settings.items():
-        if type(value) in (int, float):
-            numbers[key] = value
-            continue
-        for field, number in _IMPAIRMENT.findall(str(value)):
-            numbers[f"{key} {field}"] = int(number) if number.isdigit() else float(number)
-        others[key] = _IMPAIRMENT.sub(r"\1", str(value))
-    return _Cell(row, numbers, repr([sorted(others.items()), sorted(numbers)]))
-
-
-def _count(cells: Iterable[_Cell], *keys: str) -> int:
-    return len({tuple(cell.numbers[key] for key in keys) for cell in cells})
-
-
-def _axes(cells: Sequence[_Cell]) -> list[str]:
-    """The numbers that vary, except those that only follow the size."""
-    sizes = _count(cells, "nodes")
-    others = [key for key in cells[0].numbers if _count(cells, "nodes", key) > sizes]
-    return ["nodes"] * (sizes > 1) + others
-
-
-def _pivot(cells: Sequence[_Cell]) -> _Cell:
-    """The cell that has the held value of every axis."""
-    for key in _axes(cells):
-        places = sorted({cell.place(key) for cell in cells})
-        held = places[-1 if key == "nodes" else len(places) // 2]
-        cells = [cell for cell in cells if cell.place(key) == held]
-    return cells[0]
-
-
-def _series(cells: Sequence[_Cell], key: str, name: str, grid: Sequence[Row]) -> Varied | None:
-    """None unless several cells differ in that axis alone, as they do not in a random search."""
-    pivot, held = _pivot(cells), [each for each in _axes(cells) if each != key]
-    line = [cell for cell in cells if _count([cell, pivot], *held) == 1]
-    if not 1 < len(line) == _count(line, key):
-        return None
-    line.sort(key=lambda cell: cell.place(key))
-    rows = [cell.row for cell in line]
-    following = [each for each in pivot.numbers if each != key and _count(line, each) > 1]
-    values = [" ".join(map(cell.words, [key, *following])) for cell in line]
-    options = [pivot.words(k).removeprefix("with ") for k in held if k not in LOSS_AND_SIZE]
-    name = _with_options(name, options)
-    return Varied(rows, [name] * len(rows), values, key, varied._held_loss(rows, grid))
-
-
-def _with_options(name: str, options: Sequence[str]) -> str:
-    start = f"{name[:-1]}, " if name.endswith(")") else f"{name} ("
-    return f"{start}{', '.join(options)})" if options else name
-
-
-def _unset(row: Row, cells: Sequence[_Cell]) -> list[str]:
-    """The empty parameters that another variant sets. Without them, a name would fit both."""
-    others = [c.row.get("parameters", {}) for c in cells if c.row["protocol"] == row["protocol"]]
-    empty = (key for key, value in row.get("parameters", {}).items() if value == "")
-    return [f'{key} = ""' for key in empty if any(each.get(key) for each in others)]
+def group(items: Iterable[_T], key: Callable[[_T], Any]) -> list[list[_T]]:
+    """The items with equal keys, in the order in which the keys first occur."""
+    groups: dict[Any, list[_T]] = {}
+    for item in items:
+        groups.setdefault(key(item), []).append(item)
+    return [*groups.values()]

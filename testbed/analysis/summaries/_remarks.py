@@ -1,4 +1,7 @@
-"""The sentences that follow the answer of a headline. They count hosts and runs."""
+"""The sentences that qualify the findings of a headline. They count hosts and runs.
+
+Those for which the headline has no room stand below the table.
+"""
 
 from __future__ import annotations
 
@@ -6,7 +9,7 @@ from collections.abc import Iterator, Sequence
 from itertools import compress
 
 from testbed.analysis.queries import _added_load
-from testbed.analysis.summaries import _equal_terms, figures, varied, wording
+from testbed.analysis.summaries import _equal_terms, _measures, figures, varied, wording
 from testbed.analysis.summaries.figures import Figures, Row, healthy
 from testbed.experiment.faults.kinds import KINDS
 
@@ -31,41 +34,41 @@ _ENDINGS = {
 """The sentence for each field of a row that counts runs."""
 
 
-def of(
-    rows: Sequence[Row], answered: Sequence[Row], shown: Figures, swept: Sequence[str]
-) -> list[str]:
-    """Runs are counted in all rows. The rest is about the `answered` rows, or the largest size."""
-    names = varied.labels(rows, swept)
+def of_faults(rows: Sequence[Row], shown: Figures, swept: Sequence[str]) -> list[str]:
+    """The faults, and the hosts that they removed at the largest size."""
     struck = [row for row in rows if figures.has_result(row) and figures.removed(row)]
     nodes = max((row["nodes"] for row in struck), default=0)
     largest = [row for row in rows if figures.has_result(row) and row["nodes"] == nodes]
-    hosts = [*_hosts(answered or largest, shown)]
-    remarks = [
-        *hosts,
-        *_endings(rows, names, shown),
-        *_faults(rows, names, shown, evident=bool(hosts)),
-    ]
+    hosts = [*_hosts(largest, shown)]
+    return [*_faults(rows, varied.labels(rows, swept), shown, evident=bool(hosts)), *hosts]
+
+
+def of_runs(
+    rows: Sequence[Row],
+    answered: Sequence[Row],
+    explained: Sequence[Row],
+    shown: Figures,
+    swept: Sequence[str],
+) -> list[str]:
+    """Runs are counted in all rows, and the rest is about the `answered` ones. The headline has
+    already said why the `explained` rows missed hosts."""
+    names = varied.labels(rows, swept)
+    remarks = [*_stopped(rows, names, explained), *_endings(rows, names, shown)]
     if shown.topic is figures.SINGLE and figures.has_programs(rows):
-        remarks += [*_load_by_size(rows, names), *_program_counts(rows, names)]
-    is_stated = shown.topic is figures.MEMBERS and shown.cost and len(answered) == len(rows) < 3
-    if not (is_stated or figures._has_detection_only(rows)):
+        remarks += _program_counts(rows, names)
+    is_stated = figures._has_detection_only(rows) or (
+        shown.topic is figures.MEMBERS and shown.is_whole(rows[0])
+    )
+    if not (is_stated and len(rows) == len(answered) == 1):
         remarks += _false_convictions(rows)
+    silent = [row["protocol"] for row in rows if row.get("only_detects") and row["messages"]]
+    for name in dict.fromkeys(silent):
+        remarks.append(f"{name} reported no delivery, so it counts only as a failure detector")
     if answered:
         remarks += [*_rounds(answered, shown), *_lateness(answered, shown), *_backlog(answered)]
-    if len(answered) == 1 and (shown.is_whole(answered[0]) or figures.is_saturated(answered)):
-        remarks += _busiest(answered[0])
+    if len(rows) == len(answered) == 1 and (shown.is_whole(rows[0]) or figures.is_saturated(rows)):
+        remarks += _busiest(rows[0])
     return remarks
-
-
-def late_faults(row: Row, shown: Figures) -> dict[tuple[str, str], int]:
-    """The runs of a row, by key of `_LATE` and kind of fault. Failure reports and flipped bits are
-    measured after the last delivery, too."""
-    return {
-        (when, kind): runs
-        for when, counts in row.get("late_faults", {}).items()
-        for kind, runs in counts.items()
-        if when != "after_delivery" or shown.topic not in (figures.MEMBERS, figures.FLIPS)
-    }
 
 
 def _hosts(rows: Sequence[Row], shown: Figures) -> Iterator[str]:
@@ -93,7 +96,7 @@ def _faults(
 ) -> Iterator[str]:
     """Names each fault once. A single fault may be `evident` from the count of hosts."""
     late: dict[tuple[str, str], list[str]] = {}
-    counts = [late_faults(row, shown) for row in rows]
+    counts = [_measures.late_faults(row, shown) for row in rows]
     for when, kind in sorted({key for each in counts for key in each}):
         runs = _runs(rows, names, [each.get((when, kind), 0) for each in counts])
         late.setdefault((_LATE[when], runs), []).append(kind)
@@ -110,15 +113,19 @@ def _named(faults: Sequence[str]) -> str:
     return f"the faults {', '.join(others)} and {last}" if others else f"the fault {last}"
 
 
-def _endings(rows: Sequence[Row], names: Sequence[str], shown: Figures) -> Iterator[str]:
-    """The runs that do not show what was asked."""
-    if any(stopped := [figures.stopped(row, rows) for row in rows]):
+def _stopped(rows: Sequence[Row], names: Sequence[str], explained: Sequence[Row]) -> Iterator[str]:
+    stopped = [figures.stopped(row, rows) for row in rows]
+    if not {*map(id, compress(rows, stopped))} <= {*map(id, explained)}:
         first = min(compress(rows, stopped), key=lambda row: row["stopped_after_rounds"] or 0)
         rounds = figures.figure("rounds_to_all").say(figures.horizon(first))
         start = "stream" if figures.STREAM.metric in first else "multicast"
         missing = f"{rounds} after the {start}, deliveries were still missing"
         key = "duration_s" if first.get("duration_s") else "horizon_rounds"
         yield f"{_runs(rows, names, stopped)} ended at {key}: {missing}"
+
+
+def _endings(rows: Sequence[Row], names: Sequence[str], shown: Figures) -> Iterator[str]:
+    """The runs that do not show what was asked."""
     for field, sentence in _ENDINGS.items():
         if any(counts := [row.get(field, 0) for row in rows]):
             yield sentence.format(runs=_runs(rows, names, counts), dead=_dead(rows))
@@ -160,32 +167,6 @@ def _common(
             cells = [row for row in cells if row[key] == first[key]]
             words += f" {varied.words(key, *cells)}"
     return words, cells
-
-
-def load_is_answer(rows: Sequence[Row], shown: Figures, swept: Sequence[str]) -> bool:
-    """Whether the sentence on the load by size says all that was asked."""
-    is_asked = all(row.get("about_load") and shown.is_whole(row) for row in rows)
-    is_asked &= shown.topic is figures.SINGLE and figures.has_programs(rows)
-    return is_asked and any(_load_by_size(rows, varied.labels(rows, swept)))
-
-
-def _load_by_size(rows: Sequence[Row], names: Sequence[str]) -> Iterator[str]:
-    """The core's load at the smallest and the largest size, if all these costs are totals."""
-    load = figures.figure(_added_load.METRIC)
-    cells = {(name, row["nodes"]): row for name, row in zip(names, rows, strict=True)}
-    sizes = min(row["nodes"] for row in rows), max(row["nodes"] for row in rows)
-    ends = {name: [cells.get((name, size), {}) for size in sizes] for name in names}
-    if sizes[0] == sizes[1] or len(cells) < len(rows) or len(ends) > wording.NAMED:
-        return
-    if all(
-        load.metric in row and not row.get("cost_until") for own in ends.values() for row in own
-    ):
-        parts = [
-            f"{' and '.join(figures.number(load.mean(row).value) for row in own)} for {name}"
-            for name, own in ends.items()
-        ]
-        hosts = f"with {sizes[0]:,} and {sizes[1]:,} hosts"
-        yield f"{hosts}, a multicast's packets through the core were {', and '.join(parts)}"
 
 
 def _program_counts(rows: Sequence[Row], names: Sequence[str]) -> Iterator[str]:

@@ -8,7 +8,6 @@ import math
 from collections import Counter
 from collections.abc import Iterable, Mapping, Sequence
 from copy import deepcopy
-from itertools import groupby
 from typing import Any
 from weakref import WeakKeyDictionary
 
@@ -33,15 +32,13 @@ from testbed.analysis.queries.cell_conditions import Conditions
 from testbed.analysis.queries.networks import path_loss
 from testbed.analysis.queries.spread import of_correct
 from testbed.analysis.stats import estimates
-from testbed.analysis.verdicts.conditions import worded_parameters
-from testbed.analysis.verdicts.selection import distinguishing_conditions
+from testbed.analysis.summaries import _settings
 from testbed.records.tables import CELL, RunTables, cached_frame
 
 LEVEL = 0.95
 _MTU = 1500
 
-
-STOPS = "infect_and_die"
+STOPS = _settings.STOPS
 """The retention with which a host spreads a multicast in one round only."""
 
 
@@ -90,13 +87,14 @@ def _rows(tables: RunTables) -> list[dict[str, Any]]:
             row["path_loss"] = loss
         conditions = cell_conditions.of(tables)[row["cell"]]
         row["clock"] = conditions.run.clock
+        row["settings"] = conditions.effective_settings
         row["given_round_s"] = conditions.run.round_s
         row["has_period"] = bool(conditions.rounds_s)
         row["fault_kinds"] = [*dict.fromkeys(fault.kind for fault in conditions.faults)]
-        row["fault_settings"] = {
-            name: conditions.settings[name]
-            for name, _ in cell_conditions._fault_fields(conditions.faults)
-        }
+        row["fault_settings"] = conditions.fault_settings
+        has_crossings = "core_crossings_per_round" in runs and conditions.loses_only_at_receivers
+        if has_crossings and conditions.has_central_core:
+            row["crossings_are_core_load"] = True
         row["other_losses"] = conditions.other_losses
         for kind, labels in busiest.items():
             if row["cell"] in labels:
@@ -261,50 +259,23 @@ def _plain(value: Any) -> Any:
 
 
 def names(rows: Sequence[Mapping[str, Any]]) -> list[str]:
-    """The protocol of each row, and how the row differs from others of that protocol.
+    """The protocol of each row, with the settings in which the row differs from the others.
 
-    Size and loss are left out, because they have columns of their own.
+    Size, loss and the settings that are paired with the size are left out, because they have
+    columns of their own.
     """
-    labels = []
-    by_protocol: dict[str, list[dict[str, Any]]] = {}
-    for row in rows:
-        by_protocol.setdefault(row["protocol"], []).append(_conditions(row))
-    for row in rows:
-        alike = by_protocol[row["protocol"]]
-        faults = _unlike(row["faults"], [other["faults"] for other in alike])
-        label = distinguishing_conditions({**_conditions(row), "faults": faults}, alike)
-        # Without this, a reader would take hosts that stop early for a protocol that fails.
-        if row.get("retention") == STOPS and STOPS not in label:
-            label = ", ".join(filter(None, [label, STOPS]))
-        labels.append(f"{row['protocol']} ({label})" if label else str(row["protocol"]))
-    return labels
+    settings = _settings.of(rows)
+    return _settings.names(settings, but=_settings.paired(settings))
 
 
 def names_in_trials(rows: Sequence[Mapping[str, Any]]) -> list[str]:
-    """The protocol of each row of a sweep, and how the row differs from others of its trial."""
-    labels: list[str] = []
-    for _, group in groupby(rows, key=lambda row: row.get("trial")):
-        cells = list(group)
-        alike = len({(row["protocol"], row["nodes"], row["loss_ratio"]) for row in cells})
-        several = "trial" in cells[0] and alike < len(cells)
-        labels += names(cells) if several else [str(row["protocol"]) for row in cells]
-    return labels
-
-
-def _unlike(faults: str, others: Sequence[str]) -> str:
-    """The words that others do not have at the same place, each after the word before it.
-
-    `kill 0.5 at_s 3` beside `kill 0.5 at_s 9` becomes `at_s 3`. Beside a text of another length,
-    such as that of another kind of fault, all words are left.
-    """
-    texts = [faults.split(), *(other.split() for other in others)]
-    if len(set(map(len, texts))) > 1:
-        return faults
-    differ = [place for place, words in enumerate(zip(*texts, strict=True)) if len(set(words)) > 1]
-    shown = {each for place in differ for each in (place - 1, place) if each >= 0}
-    return " ".join(texts[0][place] for place in sorted(shown))
-
-
-def _conditions(row: Mapping[str, Any]) -> dict[str, Any]:
-    stated = {name: row[name] for name in CELL if name not in ("protocol", "nodes", "loss_ratio")}
-    return {**stated, "parameters": worded_parameters(row.get("parameters", {}))}
+    """As `names`, for the rows of a sweep. The settings that only change from trial to trial are
+    left out, because they have columns of their own."""
+    settings = _settings.of(rows)
+    trials = [(row.get("trial", place), row["protocol"]) for place, row in enumerate(rows)]
+    swept = [
+        name
+        for name in _settings.varied_by_protocol(settings)
+        if not _settings.varies_within(settings, name, trials)
+    ]
+    return _settings.names(settings, but=[*swept, *_settings.paired(settings)])

@@ -1,9 +1,10 @@
-"""Compares two groups of runs: each metric gets a difference with an interval and a verdict.
+"""Compares two groups of runs: each metric gets a ratio, a difference, intervals and a verdict.
 
 Cells are compared in pairs, one from each group. The two cells of a pair agree in all conditions
 except those that differ between the whole groups. The test is Welch's on the means of runs, and
-Holm's procedure keeps the probability of any false difference below 5%. The interval of each
-difference has the level that the procedure gives it, so a reader can see the verdict in it.
+the probability of any false difference is below 5%. The figures of the headline keep its tests, and
+the others share the rest of the 5% by Holm's procedure. Each interval has the level of its test, so
+a reader can see the verdict in it.
 
 On hosts, a router has one count for all runs that go on together. A difference of such single
 counts is shown, but not tested. Nor is a total against a partial cost, or seconds at rounds that
@@ -13,8 +14,9 @@ differ by our own choice.
 from __future__ import annotations
 
 import math
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
+from itertools import product
 from typing import Any
 
 import numpy as np
@@ -24,16 +26,17 @@ from testbed.analysis.queries import _added_load, _costs, cell_conditions
 from testbed.analysis.stats import estimates
 from testbed.analysis.stats.estimates import Estimate, Interval
 from testbed.analysis.summaries import (
+    _answer,
+    _axes,
     _equal_terms,
+    _measures,
+    _settings,
     cell_summary,
     figures,
-    headline,
-    varied,
     wording,
 )
-from testbed.analysis.summaries.figures import Figure, Mean
-from testbed.analysis.summaries.headline import ALIKE
-from testbed.analysis.verdicts.selection import distinguishing_conditions
+from testbed.analysis.summaries._measures import ALIKE
+from testbed.analysis.summaries.figures import Figure
 from testbed.records.tables import RunTables
 from topologies.parts._core import split_core
 
@@ -49,11 +52,17 @@ Cell = dict[str, Any]
 
 @dataclass(frozen=True)
 class Group:
-    """Runs of one directory: all of them, or those of one protocol."""
+    """Runs of one directory: all of them, those of one protocol, or those of some cells."""
 
     name: str
     tables: RunTables
     protocol: str = ""
+    cells: Collection[int] | None = None
+
+    def has(self, cell: int) -> bool:
+        """Whether the cell with that index belongs to the group."""
+        is_chosen = self.cells is None or cell in self.cells
+        return is_chosen and self.protocol in ("", cell_conditions.of(self.tables)[cell].protocol)
 
 
 @dataclass(frozen=True)
@@ -82,6 +91,12 @@ class Difference:
     """Until when a partial cost was counted, or the rounds behind a time in seconds."""
     comparable: bool = True
     """Whether the two means are on equal terms. If not, they are not tested."""
+    ratio: float = math.nan
+    """`second` over `first`; NaN if `first` is not positive."""
+    ratio_low: float = math.nan
+    ratio_high: float = math.nan
+    """Fieller's interval of the ratio, at `level`. It excludes 1 if the interval of the difference
+    excludes 0. It has no upper end if `first` may be 0."""
 
     @property
     def figure(self) -> Figure:
@@ -120,6 +135,10 @@ class Comparison:
     """Sentences on the loads of programs that are left out."""
     _skipping: tuple[str, ...] = ()
     """The sides whose hosts skipped idle time, unless `changed` has the clock."""
+    is_within_run: bool = False
+    """Whether both groups are of one run directory."""
+    remarks: tuple[str, ...] = ()
+    """Sentences for which the headline has no room."""
 
     @property
     def told(self) -> dict[str, tuple[Any, Any]]:
@@ -129,8 +148,9 @@ class Comparison:
 
     @property
     def labels(self) -> tuple[str, str]:
-        """Short names: those of two protocols, or A and B for two runs."""
-        return self.names if self.names == self.changed.get("protocol") else ("A", "B")
+        """Short names: those of two protocols or values, or A and B for two runs."""
+        is_short = self.names == self.changed.get("protocol") or self.is_within_run
+        return self.names if is_short else ("A", "B")
 
     @property
     def sentence(self) -> str:
@@ -147,8 +167,18 @@ class Comparison:
         return f"{self.names[1]} against {self.names[0]}: {', '.join(clauses)}."
 
 
+@dataclass(frozen=True, eq=False)
+class _Pair:
+    """A cell of each group, with its row of the summary."""
+
+    rows: tuple[figures.Row, figures.Row]
+    conditions: str
+    """What distinguishes this pair from the others, besides the size."""
+
+
 def compare(first: Group, second: Group, wanted: Sequence[str]) -> Comparison:
     """Compares the `wanted` metrics that both groups have. There are no rows if no cells match."""
+    groups = first, second
     one, other = _cells(first, second)
     changed = _changed([*one.values()], [*other.values()])
     if not any(_pairs(one, other, changed)):
@@ -156,59 +186,123 @@ def compare(first: Group, second: Group, wanted: Sequence[str]) -> Comparison:
         for nodes in sorted({cell["nodes"] for cell in one.values()}):
             sides = ([c for c in side.values() if c["nodes"] == nodes] for side in (one, other))
             changed |= _changed(*sides)
-    pairs = list(_pairs(one, other, changed))
-    shared = [{k: v for k, v in one[a].items() if k not in (*changed, "network")} for a, _ in pairs]
-    samples = _samples(first, wanted), _samples(second, wanted)
-    table_rows = []
-    for (a, b), common in zip(pairs, shared, strict=True):
-        label = distinguishing_conditions(
-            {**common, "nodes": ""}, [{**each, "nodes": ""} for each in shared]
+    indices = list(_pairs(one, other, changed))
+    ones, others = ({row["cell"]: row for row in cell_summary.rows(g.tables)} for g in groups)
+    labels = _label_pairs([one[a] for a, _ in indices], but=(*changed, "network", "nodes"))
+    pairs = [_Pair((ones[a], others[b]), s) for (a, b), s in zip(indices, labels, strict=True)]
+    answer, stated = _answer_for(pairs)
+    rows = _test_pairs(groups, pairs, wanted, stated)
+    if len(pairs) > len({id(pair) for pair, _ in stated}) or len(pairs) > 2:
+        answer.append(_answer.Sentence(_answer.REMARK, [_count_differences(rows)], is_remark=True))
+    fitted = _answer.fit(answer)
+    missing = _equal_terms.unmeasurable_loads([row for pair in pairs for row in pair.rows])
+    said = " ".join([fitted.headline, *fitted.remarks]).lower()
+    return Comparison(
+        names=(first.name, second.name),
+        changed=changed,
+        rows=sorted(rows, key=lambda r: (wanted.index(r.metric), r.conditions, r.nodes)),
+        alone=len(one) + len(other) - 2 * len(pairs),
+        never=tuple(name for name in wanted if _never(first, name) or _never(second, name)),
+        headline=fitted.headline,
+        _unmeasurable=tuple(text for text in missing if text.lower() not in said),
+        _skipping=tuple(
+            group.protocol or "AB"[side]
+            for side, group in enumerate(groups)
+            if "clock" not in changed
+            and any(cell_conditions.of(group.tables)[p[side]].skips_idle_time for p in indices)
+        ),
+        is_within_run=first.cells is not None and first.tables is second.tables,
+        remarks=tuple(fitted.remarks),
+    )
+
+
+def _label_pairs(cells: Sequence[Cell], but: Collection[str]) -> list[str]:
+    """For the first cell of each pair, the conditions in which it differs from the others."""
+    differing = [name for name in _settings.differing(cells) if name not in but]
+
+    def describe(name: str, value: Any) -> str:
+        is_bare = name == "protocol" or _settings.is_choice(name, value)
+        return (
+            f"loss {value:g}"
+            if name == "loss_ratio"
+            else _settings.words(name, value, bare=is_bare)
         )
-        for name in wanted:
-            if (a, name) in samples[0] and (b, name) in samples[1]:
-                values = samples[0][a, name], samples[1][b, name]
-                table_rows.append((a, name, int(one[a]["nodes"]), label, *values))
-    ones, others = ({r["cell"]: r for r in cell_summary.rows(g.tables)} for g in (first, second))
-    labels = first.protocol or "A", second.protocol or "B"
-    sides_of = {
-        a: [{**ones[a], "protocol": labels[0]}, {**others[b], "protocol": labels[1]}]
-        for a, b in pairs
-    }
-    terms = {(cell, name): _terms(name, sides_of[cell]) for cell, name, *_ in table_rows}
-    differences = [
-        _difference(a, b, terms[cell, name]["comparable"]) for cell, name, *_, a, b in table_rows
-    ]
-    for side, group in enumerate((first, second)):
-        differences = [
-            _added_load.with_idle_error(each, name, group.tables, sides_of[cell][side]["cell"])
-            for each, (cell, name, *_) in zip(differences, table_rows, strict=True)
+
+    return [", ".join(describe(n, cell[n]) for n in differing if n in cell) for cell in cells]
+
+
+_Stated = Mapping[tuple[_Pair, str], tuple[float, bool]]
+"""For a pair and a metric that the headline has tested: the error rate, and whether they differ."""
+
+
+def _answer_for(pairs: Sequence[_Pair]) -> tuple[list[_answer.Sentence], _Stated]:
+    """The sentences of a run with both groups, on the pairs that its headline would be about: for
+    each variant, the one at the largest size and at the middle of the other settings."""
+    if not pairs:
+        return [], {}
+    sides = [[pair.rows[side] for pair in pairs] for side in (0, 1)]
+    if any(a.get("settings") == b.get("settings") for a, b in zip(*sides, strict=True)):
+        sides = [
+            [{**row, "settings": {**row["settings"], "run": label}} for row in side]
+            for side, label in zip(sides, "AB", strict=True)
         ]
-    tested = [each.p_outside(0, 0) for each in differences if not math.isnan(each.se)]
-    holm, untested = (
-        iter(estimates.holm(tested, len(tested), ALPHA)),
-        estimates.Step(ALPHA, 1, False),
-    )
-    steps = [untested if math.isnan(each.se) else next(holm) for each in differences]
-    by_cell = {
-        (cell, name): replace(_row(name, nodes, label, a, b, *judged), **terms[cell, name])
-        for (cell, name, nodes, label, a, b), judged in zip(
-            table_rows, zip(differences, steps, strict=True), strict=True
-        )
+    if not any(map(figures.has_result, (*sides[0], *sides[1]))):
+        return [_answer.Sentence(_answer.FINDING, ["no multicast was sent"])], {}
+    writer, first_side = _answer.Writer([*sides[0], *sides[1]]), _axes.Grid(sides[0])
+    held = first_side.rivals(first_side.cells) or first_side.cells[-1:]
+    positions = [first_side.cells.index(cell) for cell in held]
+    findings, stated = [], {}
+    for position in positions:
+        cells = [writer.grid.cells[position], writer.grid.cells[len(pairs) + position]]
+        findings += writer.compare(cells, len(held))
+        for measure in writer.fair_measures(cells):
+            rows = [cell.row for cell in cells]
+            differ = measure.test(rows[0], rows[1], len(held)) == _measures.CLEAR
+            metric = measure.tested_figure(rows).metric
+            stated[pairs[position], metric] = measure.alpha / len(held), differ
+    return writer.complete([*writer.failures(), *findings]), stated
+
+
+def _test_pairs(
+    groups: Sequence[Group], pairs: Sequence[_Pair], wanted: Sequence[str], stated: _Stated
+) -> list[Difference]:
+    """A difference for each pair and metric. Those that the headline has `stated` keep its test,
+    and the others share the rest of the error rate."""
+    samples = [_samples(group, wanted) for group in groups]
+    gaps, values, terms = {}, {}, {}
+    for key in product(pairs, wanted):
+        pair, name = key
+        one, other = (own.get((r["cell"], name)) for own, r in zip(samples, pair.rows, strict=True))
+        if one is not None and other is not None:
+            sides = zip(groups, "AB", pair.rows, strict=True)
+            terms[key] = _terms(name, [{**row, "protocol": g.protocol or s} for g, s, row in sides])
+            values[key], gaps[key] = (one, other), _difference(one, other, terms[key]["comparable"])
+            for group, row in zip(groups, pair.rows, strict=True):
+                gaps[key] = _added_load.with_idle_error(gaps[key], name, group.tables, row["cell"])
+    p_values = {key: gap.p_outside(0, 0) for key, gap in gaps.items() if not math.isnan(gap.se)}
+    steps = {
+        key: estimates.Step(alpha, min(1.0, p_values[key] * ALPHA / alpha), differ)
+        for key, (alpha, differ) in stated.items()
+        if key in p_values
     }
-    rows = sorted(by_cell.values(), key=lambda r: (wanted.index(r.metric), r.conditions, r.nodes))
-    alone = len(one) + len(other) - 2 * len(pairs)
-    never = [name for name in wanted if _never(first, name) or _never(second, name)]
-    names = (first.name, second.name)
-    answer = _headline(labels, [ones[a] for a in sorted(sides_of)], sides_of, by_cell)
-    missing = _equal_terms.unmeasurable_loads([row for pair in sides_of.values() for row in pair])
-    unsaid = tuple(text for text in missing if text.lower() not in answer.lower())
-    skipping = tuple(
-        labels[side]
-        for side, group in enumerate((first, second))
-        if "clock" not in changed
-        and any(cell_conditions.of(group.tables)[pair[side]].skips_idle_time for pair in pairs)
-    )
-    return Comparison(names, changed, rows, alone, tuple(never), answer, unsaid, skipping)
+    # As in Holm's procedure, a test that has found a difference passes its share on.
+    rest = ALPHA - sum(step.alpha for step in steps.values() if not step.rejected)
+    further = {key: p for key, p in p_values.items() if key not in steps}
+    holm = estimates.holm([*further.values()], len(further), rest)
+    for key, step in zip(further, holm, strict=True):
+        steps[key] = step._replace(p=min(1.0, step.p * ALPHA / rest))
+    untested = estimates.Step(ALPHA, 1, False)
+    return [
+        replace(_row(*key, *values[key], gap, steps.get(key, untested)), **terms[key])
+        for key, gap in gaps.items()
+    ]
+
+
+def _count_differences(rows: Sequence[Difference]) -> str:
+    clear = sum(row.verdict in (HIGHER, LOWER) for row in rows)
+    untested = sum(not row.tested for row in rows)
+    text = f"{clear} of the {len(rows)} figures below clearly differ{'s' * (clear == 1)}"
+    return text + f", and {untested} {'has' if untested == 1 else 'have'} no test" * bool(untested)
 
 
 def load_metrics(groups: Sequence[Group], rows: Sequence[figures.Row]) -> list[str]:
@@ -239,60 +333,13 @@ def load_metrics(groups: Sequence[Group], rows: Sequence[figures.Row]) -> list[s
     return [*(best(core) or best(router)), *best(link)]
 
 
-def _headline(
-    names: tuple[str, str],
-    ones: Sequence[figures.Row],
-    pairs: Mapping[int, Sequence[figures.Row]],
-    differences: Mapping[tuple[int, str], Difference],
-) -> str:
-    """The sentence of one run with both, on one pair of cells. If the groups compare something
-    themselves, it only counts the differences."""
-    if len(set(cell_summary.names(ones))) != 1:
-        return _counted(names, [*differences.values()], len(pairs), figures.is_saturated(ones))
-    twins = [{**row, "protocol": name} for name in names for row in ones]
-    one = cells.rows[0] if (cells := varied.of(twins)) else twins[0]
-    _, other = pairs[one["cell"]]
-    gaps = {
-        (row.metric, row.nodes): Mean(row.difference, row.low, row.high, min(row.runs))
-        for (cell, _), row in differences.items()
-        if cell == one["cell"] and row.tested
-    }
-    return headline.of([one, other], gaps=gaps)
-
-
-def _counted(
-    names: tuple[str, str], rows: Sequence[Difference], pairs: int, is_saturated: bool
-) -> str:
-    """Counts the clear differences. The widest gap without a test comes first, or the count would
-    seem to deny it."""
-    rows = [row for row in rows if row.comparable]
-    untested = [row for row in rows if not row.tested]
-    clear = sum(row.verdict in (HIGHER, LOWER) for row in rows)
-    count = (
-        f"There is a clear difference between {names[0]} and {names[1]} in {clear} of "
-        f"{len(rows) - len(untested)} {'other ' * bool(untested)}figures, "
-        f"in {pairs} pairs of cells."
-    )
-    if not untested:
-        return count
-    gap = max(untested, key=lambda r: round(abs(r.difference) / (r.first + r.second or 1), 1))
-    one, other = figures.numbers([gap.figure.factor * mean for mean in (gap.first, gap.second)])
-    remedy = "A lower `concurrent` gives several counts. " * is_saturated
-    cell = ", ".join(filter(None, [f"{gap.nodes:,} hosts", gap.conditions]))
-    return (
-        f"{gap.label.capitalize()} ({cell}): {one} for {names[0]}, {other} for {names[1]}. "
-        f"{len(untested)} of {len(rows)} figures, this one too, are single counts without a test. "
-        f"{remedy}{count}"
-    )
-
-
 def _cells(*groups: Group) -> list[dict[int, Cell]]:
     """For each group, the size of each cell and the settings in which any cells differ."""
     sides = [
         {
             index: cell
             for index, cell in cell_conditions.of(group.tables).items()
-            if group.protocol in ("", cell.protocol) and (group.tables.runs["cell"] == index).any()
+            if group.has(index) and (group.tables.runs["cell"] == index).any()
         }
         for group in groups
     ]
@@ -366,8 +413,7 @@ def _never(group: Group, name: str) -> bool:
     """Whether a healthy run of the group has an infinite value."""
     runs = metrics.per_run(group.tables)
     runs = runs[~runs["voided"].astype(bool)]
-    if group.protocol:
-        runs = runs[runs["protocol"] == group.protocol]
+    runs = runs[runs["cell"].isin([*filter(group.has, runs["cell"].unique())])]
     return name in runs and bool(np.isinf(runs[name].to_numpy(float)).any())
 
 
@@ -401,9 +447,8 @@ def _difference(
 
 
 def _row(
+    pair: _Pair,
     name: str,
-    nodes: int,
-    label: str,
     one: estimates.Floats,
     other: estimates.Floats,
     estimate: Estimate,
@@ -416,8 +461,8 @@ def _row(
     return Difference(
         metric=name,
         unit=metrics.load(name).UNIT,
-        nodes=nodes,
-        conditions=label,
+        nodes=int(pair.rows[0]["nodes"]),
+        conditions=pair.conditions,
         first=float(one.mean()),
         second=float(other.mean()),
         runs=(len(one), len(other)),
@@ -428,7 +473,28 @@ def _row(
         verdict=word,
         more_runs=more if word == OPEN else 0,
         level=1 - step.alpha,
+        **_ratio(one, other, half),
     )
+
+
+def _ratio(one: estimates.Floats, other: estimates.Floats, half_width: float) -> dict[str, Any]:
+    """The ratio of two means with Fieller's interval: all r for which `other - r * one` may be 0.
+    `half_width` is that of the interval of their difference, which is the case r = 1."""
+    first, second = float(one.mean()), float(other.mean())
+    if first <= 0 or second < 0:
+        return {}
+    if math.isnan(half_width):
+        return {"ratio": second / first}
+    variances = [float(sample.var(ddof=1)) / len(sample) for sample in (one, other)]
+    share = variances[0] / sum(variances) if sum(variances) else 0.5
+    of_first, of_second = share * half_width**2, (1 - share) * half_width**2
+    a, b, c = first**2 - of_first, first * second, second**2 - of_second
+    root = math.sqrt(max(0.0, b * b - a * c))
+    return {
+        "ratio": second / first,
+        "ratio_low": c / (b + root) if c > 0 else 0.0,
+        "ratio_high": (b + root) / a if a > 0 else math.inf,
+    }
 
 
 def _word(interval: Interval, first: float, differ: bool) -> str:

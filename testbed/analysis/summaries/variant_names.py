@@ -1,36 +1,53 @@
-"""Names the variants of a protocol that one or several experiments compare.
+"""Names the variants of a protocol that one or several experiments compare, for a plot's legend.
 
-A variant is a protocol with one set of options, topology parameters, faults and settings.
-Conditions for which a plot has an axis do not make a variant. The name of a variant says how it
-differs from the others of its protocol: `adaptive` and `fixed` for SRM, `kill at_s = 0.5` for a
-tree.
+A variant is a protocol with one set of `Conditions`. Conditions for which a plot has an axis do not
+make a variant. The name of a variant says how it differs from the others of its protocol:
+`adaptive` and `fixed` for SRM, `kill at_s = 0.5` for a tree.
 """
 
 from __future__ import annotations
 
-import json
-import re
 from collections.abc import Collection, Mapping, Sequence
-from dataclasses import fields
+from dataclasses import dataclass, fields
 from itertools import combinations
 from typing import Any
 
 import pandas as pd
 
-from testbed.analysis.queries import cell_conditions, networks
-from testbed.analysis.queries.cell_conditions import Conditions, differences
-from testbed.analysis.verdicts import conditions
-from testbed.analysis.verdicts.selection import distinguishing_conditions
+from testbed.analysis.queries import cell_conditions
+from testbed.analysis.queries.cell_conditions import Conditions
+from testbed.analysis.summaries import _settings
 from testbed.experiment.settings import RunSettings
 from testbed.records.tables import RunTables
 
-COLUMNS = ("topology", "nodes", "loss_ratio", "timing", "fan_out", "replacement", "retention")
-"""Columns of runs in which variants may differ, besides `options`."""
 VARIANT = ["protocol", "variant"]
-_ALONG_SIZES = ("network", *(each.name for each in fields(RunSettings)))
-"""Settings that may change with the size within one experiment."""
-_Key = tuple[int, int]
-"""The place of a directory, and the index of a cell in it."""
+_NEVER_NAMED = ("evidence", "protocol", "faults")
+"""A plot shows the first two in its own way, and the fields of a fault name its kind."""
+_GRAPHS = ("network", "overlay")
+_MAY_FOLLOW_SIZE = ("network", *(each.name for each in fields(RunSettings)))
+"""Settings that may have another value at each size of one experiment."""
+
+
+@dataclass(frozen=True)
+class _Cell:
+    """A cell of one of the run directories."""
+
+    directory: int
+    index: int
+    conditions: Conditions
+    siblings: Sequence[Conditions]
+    """The cells of its directory with its protocol and topology, itself included."""
+
+    def values_by_size(self, setting: str) -> dict[Any, Any]:
+        """The values that a setting has among the siblings."""
+        if setting == "network":  # its text also changes with the loss and the parameters
+            return {
+                (c.topology, c.nodes, c.loss_ratio, str(c.parameters)): c.settings["network"]
+                for c in self.siblings
+            }
+        if setting == "round_s":  # as it was given, so that hosts and simulator agree on "auto"
+            return {cell.nodes: cell.run.round_s or "auto" for cell in self.siblings}
+        return {cell.nodes: cell.settings[setting] for cell in self.siblings}
 
 
 def named(
@@ -46,95 +63,26 @@ def named(
     `among`. `variant` is empty if there is only one. `beside` names conditions that the plot shows
     in another way, such as sizes.
     """
-    alike: dict[Any, dict[_Key, dict[str, Any]]] = {}
-    for place, (one, frame) in enumerate(zip(tables, frames, strict=True)):
-        parameters = conditions.parameters(one)
-        needed = frame.columns.isin(["cell", "options", among, *COLUMNS])
-        for row in frame.loc[:, needed].drop_duplicates("cell").to_dict("records"):
-            values = {name: _plain(row[name]) for name in COLUMNS}
-            values |= json.loads(row["options"])
-            kept = {name: value for name, value in values.items() if name not in beside}
-            kept["parameters"] = parameters.get(row["cell"])
-            alike.setdefault(row[among], {})[place, row["cell"]] = kept
-    directories = [cell_conditions.of(one) for one in tables]
-    for group in alike.values():
-        for key, further in _without_a_column(directories, group, beside).items():
-            group[key] |= further
-    called = {key: name for group in alike.values() for key, name in _names(group).items()}
-    return [
-        frame.assign(variant=[called[place, cell] for cell in frame["cell"]])
-        for place, frame in enumerate(frames)
-    ]
-
-
-def _names(group: Mapping[_Key, Mapping[str, Any]]) -> dict[_Key, str]:
-    """How long runs were watched, and whether a fault spares the source, mostly follow from other
-    settings. They are named only if the names would be equal without them."""
-
-    def is_minor(name: str) -> bool:
-        return name in cell_conditions.WINDOW or name.endswith(" source")
-
-    major = [{n: value for n, value in each.items() if not is_minor(n)} for each in group.values()]
-    short, full = (
-        [distinguishing_conditions(each, cells) for each in cells]
-        for cells in (major, [*map(dict, group.values())])
-    )
-    return dict(zip(group, short if len({*short}) == len({*full}) else full, strict=True))
-
-
-def _without_a_column(
-    directories: Sequence[Mapping[int, Conditions]], keys: Collection[_Key], beside: Collection[str]
-) -> dict[_Key, dict[str, Any]]:
-    """For each of some cells, its other settings in which the cells differ, worded for a name."""
-    cells = {(at, index): directories[at][index] for at, index in keys if index in directories[at]}
-    shown = {"evidence", "protocol", "faults", *COLUMNS, *beside}  # a fault's fields name it
-    for cell in cells.values():
-        shown |= {*cell.options, *cell.parameters, *networks.UNIMPAIRED} - {*_ALONG_SIZES}
-        shown |= {name for name in cell.settings if name.startswith(("protocol.", "topology."))}
-    owners = {key: (key[0], cell.protocol, cell.topology) for key, cell in cells.items()}
-    series = {
-        (at, protocol, topology): [
-            cell
-            for cell in directories[at].values()
-            if (cell.protocol, cell.topology) == (protocol, topology)
-        ]
-        for at, protocol, topology in {*owners.values()}
+    groups: dict[Any, list[_Cell]] = {}
+    for directory, (one, frame) in enumerate(zip(tables, frames, strict=True)):
+        conditions = cell_conditions.of(one)
+        for index, group in dict(zip(frame["cell"], frame[among], strict=True)).items():
+            own = conditions[index]
+            siblings = [
+                cell
+                for cell in conditions.values()
+                if (cell.protocol, cell.topology) == (own.protocol, own.topology)
+            ]
+            groups.setdefault(group, []).append(_Cell(directory, index, own, siblings))
+    names = {
+        (cell.directory, cell.index): name
+        for cells in groups.values()
+        for cell, name in zip(cells, _name_cells(cells, beside), strict=True)
     }
-    further: dict[_Key, dict[str, Any]] = {key: {} for key in cells}
-    for name, values in differences([*cells.values()], shown).items():
-        if name in _ALONG_SIZES:
-            courses = {owner: _course(name, each) for owner, each in series.items()}
-            if all(_agree(name, *pair) for pair in combinations(courses.values(), 2)):
-                continue
-            values = [_joined(courses[owner].values()) for owner in owners.values()]
-        for key, value in zip(cells, values, strict=True):
-            # Of a long value, the digest is enough.
-            short = re.sub(r"(?s)[^#]*\.\.\. (?=#)", "", value) if isinstance(value, str) else value
-            further[key][name] = conditions._word(name, short)
-    return further
-
-
-def _course(name: str, series: Sequence[Conditions]) -> dict[Any, Any]:
-    """The values of a setting in one experiment, by all that they may follow."""
-    if name == "network":
-        return {
-            (c.topology, c.nodes, c.loss_ratio, str(c.parameters)): c.settings[name] for c in series
-        }
-    if name == "round_s":  # as it was given, so that hosts and simulator agree on "auto"
-        return {cell.nodes: cell.run.round_s or "auto" for cell in series}
-    return {cell.nodes: cell.settings[name] for cell in series}
-
-
-def _agree(name: str, one: Mapping[Any, Any], other: Mapping[Any, Any]) -> bool:
-    """Whether two courses may be parts of one, by the rule for arms."""
-    if common := one.keys() & other.keys():
-        return all(one[key] == other[key] for key in common)
-    return name in ("network", "overlay") or not {*one.values()}.isdisjoint(other.values())
-
-
-def _joined(values: Collection[Any]) -> Any:
-    first, *others = dict.fromkeys(values)
-    return ",".join(map(str, (first, *others))) if others else first
+    return [
+        frame.assign(variant=[names[directory, index] for index in frame["cell"]])
+        for directory, frame in enumerate(frames)
+    ]
 
 
 def of(frame: pd.DataFrame, arm: tuple[str, str]) -> pd.DataFrame:
@@ -142,10 +90,56 @@ def of(frame: pd.DataFrame, arm: tuple[str, str]) -> pd.DataFrame:
     return frame[(frame["protocol"] == arm[0]) & (frame["variant"] == arm[1])]
 
 
-def _plain(value: Any) -> Any:
-    """A value as it was before the columns of several directories were joined."""
-    if isinstance(value, str):
-        return value
-    if pd.isna(value):
-        return None
-    return int(value) if float(value).is_integer() and not isinstance(value, bool) else value
+def _name_cells(cells: Sequence[_Cell], beside: Collection[str]) -> list[str]:
+    """How long runs were watched, and whether a fault spares the source, mostly follow from other
+    settings. They are named only if two names would be equal without them."""
+    differing = _find_differences(cells, beside)
+    major = {
+        setting: values
+        for setting, values in differing.items()
+        if setting not in cell_conditions.WINDOW and not setting.endswith(" source")
+    }
+    short, full = (
+        [_describe(settings, position) for position in range(len(cells))]
+        for settings in (major, differing)
+    )
+    return short if len({*short}) == len({*full}) else full
+
+
+def _describe(differing: Mapping[str, Sequence[Any]], position: int) -> str:
+    return ", ".join(
+        _settings.words(setting, value, bare=_settings.is_choice(setting, value))
+        for setting, values in differing.items()
+        if (value := values[position]) not in (None, "")
+    )
+
+
+def _find_differences(cells: Sequence[_Cell], beside: Collection[str]) -> dict[str, list[Any]]:
+    """The settings that make variants, with the value of each cell."""
+    conditions = [cell.conditions for cell in cells]
+    parameters = {name for each in conditions for name in each.parameters}
+    differing = {}
+    for setting, values in cell_conditions.differences(
+        conditions, (*_NEVER_NAMED, *beside)
+    ).items():
+        if setting in _MAY_FOLLOW_SIZE:
+            by_size = [cell.values_by_size(setting) for cell in cells]
+            if not all(_are_one_list(setting, *pair) for pair in combinations(by_size, 2)):
+                differing[setting] = [_join(each.values()) for each in by_size]
+        elif setting.removeprefix("topology.") not in parameters or len({*values} - {None}) > 1:
+            # If a topology lacks a parameter, the topologies' names differ already.
+            differing[setting] = values
+    return differing
+
+
+def _are_one_list(setting: str, one: Mapping[Any, Any], other: Mapping[Any, Any]) -> bool:
+    """Whether two lists of values by size may be parts of one list, by the rule for arms."""
+    if common := one.keys() & other.keys():
+        return all(one[size] == other[size] for size in common)
+    return setting in _GRAPHS or not {*one.values()}.isdisjoint(other.values())
+
+
+def _join(values: Collection[Any]) -> Any:
+    """The one value of a list, or its different values as a text."""
+    first, *others = dict.fromkeys(values)
+    return ",".join(map(str, (first, *others))) if others else first

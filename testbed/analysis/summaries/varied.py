@@ -1,8 +1,8 @@
-"""Which cells a headline is about: those that differ only in the setting that varied.
+"""The main cells of a run: those that differ only in the setting that varied.
 
 If several settings varied, the protocol and its options come first, then the loss, then the size.
-The others are held: at the largest size, and at the middle loss. `_axes` has a series along each
-of them.
+The others are held: at the largest size, and at the middle loss. Plots and pages begin with
+these cells.
 """
 
 from __future__ import annotations
@@ -11,10 +11,10 @@ from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from typing import Any
 
-from testbed.analysis.summaries.cell_summary import names, names_in_trials
+from testbed.analysis.summaries import _settings
+from testbed.analysis.summaries.cell_summary import names
 from testbed.analysis.summaries.figures import Row, has_result
 from testbed.analysis.summaries.wording import NAMED
-from testbed.records.tables import CELL
 
 _HELD = ("nodes", "loss_ratio")
 
@@ -38,7 +38,6 @@ class Varied:
 def of(rows: Sequence[Row], swept: Sequence[str] = ()) -> Varied | None:
     """None if no cell has a result, or if the cells have no conditions in common. Rows of a sweep
     also have the `swept` settings."""
-    swept = [key for key in swept if key.removeprefix("grid.") not in ("protocol", *_HELD)]
     named = [pair for pair in zip(labels(rows, swept), rows, strict=True) if has_result(pair[1])]
     if not named:
         return None
@@ -50,9 +49,9 @@ def of(rows: Sequence[Row], swept: Sequence[str] = ()) -> Varied | None:
         named = [pair for pair in named if pair[1]["loss_ratio"] == losses[len(losses) // 2]]
     kept = [row for _, row in named]
     differ = [key for key in _HELD if len({row[key] for row in kept}) > 1]
-    loss = _held_loss(kept, rows)
-    settings = [_settings(row, swept) for row in kept]
-    keys = [key for key in settings[0] if any(s.get(key) != settings[0][key] for s in settings)]
+    loss = _settings.shared_loss(kept, rows)
+    settings = _settings.of(kept, swept)
+    keys = [key for key in _settings.differing(settings) if key not in _settings.paired(settings)]
     if len(keys) == 1 and all(type(each.get(keys[0])) in (int, float) for each in settings):
         (key,) = keys
         pairs = sorted(zip(settings, kept, strict=True), key=lambda pair: pair[0][key])
@@ -82,15 +81,9 @@ def by_loss(rows: Sequence[Row], swept: Sequence[str] = ()) -> list[Varied]:
 
 
 def labels(rows: Sequence[Row], swept: Sequence[str] = ()) -> list[str]:
-    """The protocol of each row, with the options and the swept settings that tell it apart."""
-    if not any("trial" in row for row in rows) and not swept:
-        return names(rows)
-    keys = [key for key in swept if key.removeprefix("grid.") not in ("protocol", *_HELD)]
-    settings = [", ".join(f"{key.split('.')[-1]} = {row.get(key)}" for key in keys) for row in rows]
-    return [
-        f"{name} ({each})" if each else name
-        for name, each in zip(names_in_trials(rows), settings, strict=True)
-    ]
+    """The protocol of each row, with the settings, also swept ones, that tell it apart."""
+    settings = _settings.of(rows, swept)
+    return _settings.names(settings, but=_settings.paired(settings))
 
 
 def words(key: str, *rows: Row) -> str:
@@ -99,29 +92,8 @@ def words(key: str, *rows: Row) -> str:
     if key == "nodes":
         return f"with {row[key]:,} hosts"
     if key != "loss_ratio":
-        return f"with {key.split('.')[-1]} = {row[key]}".removesuffix(".0")
-    ends = (end for each in rows for end in each.get("path_loss") or ())
-    # Links and faults may lose packets of their own.
-    own = any(r.get("other_losses") for r in rows) or any(abs(e - row[key]) > 1e-9 for e in ends)
-    noun = "added loss" if own else "loss"
-    if row[key] and all(each.get("parameters", {}).get("loss") == "per_link" for each in rows):
-        noun = "loss per link"
-    if any(each.get("loss_is_initial") for each in rows):
-        noun = f"initial {noun}"
-    return f"at {100 * row[key]:.4g}% {noun}" if row[key] else f"without {noun}"
-
-
-def _held_loss(rows: Sequence[Row], grid: Sequence[Row]) -> str:
-    """`Varied.loss` of some rows of a grid."""
-    if not any(row["loss_ratio"] for row in grid):
-        return "on lossy links" * all(map(_has_lossy_links, rows))
-    return words("loss_ratio", *rows) * (len({row["loss_ratio"] for row in rows}) == 1)
-
-
-def _has_lossy_links(row: Row) -> bool:
-    """A weather may end the loss with which the links began."""
-    is_lossy = any(row.get("path_loss", ())) or "corruption" in row.get("other_losses", ())
-    return is_lossy and "weather" not in row.get("fault_kinds", ())
+        return f"with {_settings.words(key, row[key])}"
+    return _settings.loss_words(rows)
 
 
 def _shared(named: Sequence[tuple[str, Row]], key: str, by: str = "") -> list[Any]:
@@ -130,15 +102,3 @@ def _shared(named: Sequence[tuple[str, Row]], key: str, by: str = "") -> list[An
     for name, row in named:
         groups.setdefault(row[by] if by else name, set()).add(row[key])
     return sorted(set.intersection(*groups.values()))
-
-
-def _settings(row: Row, swept: Sequence[str]) -> dict[str, Any]:
-    if swept:  # a cell has a swept setting once more, under its short name
-        settings = {key: row.get(key) for key in swept}
-        return settings | {key: row[key] for key in ("protocol", *_HELD)}
-    settings = {key: row.get(key) for key in CELL if key != "options"}
-    settings |= row.get("options") or {}
-    if faults := row.get("fault_settings"):
-        settings |= {"faults": row["fault_kinds"], **faults}
-    parameters = row.get("parameters", {})
-    return settings | {f"topology.{key}": value for key, value in parameters.items()}

@@ -1,4 +1,4 @@
-"""`testbed compare`: what differs between two runs, or two protocols of a run."""
+"""`testbed compare`: what differs between two runs, or within one."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ if TYPE_CHECKING:
     "--run",
     metavar="RUN",
     shell_complete=runs,
-    help="Compare the protocols A and B of this run.",
+    help="Compare A and B within this run: two protocols, or two of SETTING=VALUE.",
 )
 @click.option(
     "--metric",
@@ -52,9 +52,10 @@ def compare(
 ) -> int:
     """Says what differs between two runs.
 
-    Each difference has an interval and a verdict.
+    Each figure gets a ratio with its interval, and a verdict.
 
-    A and B are runs, named as for `testbed plot`. With --run, they are two protocols of that run.
+    A and B are runs, named as for `testbed plot`. With --run, they are two protocols of that run,
+    or two values of a setting that it varied: `testbed compare fan_out=1 fan_out=4 --run latency`.
     Only results under the same conditions are compared, such as the same number of nodes.
     """
     from testbed.runner import tasks
@@ -76,6 +77,7 @@ def document(found: Comparison, output: Path | None) -> dict[str, Any]:
     return {
         "schema": 1,
         "headline": found.headline,
+        "remarks": list(found.remarks),
         "first": found.names[0],
         "second": found.names[1],
         "changed": {name: list(values) for name, values in found.changed.items()},
@@ -103,7 +105,7 @@ def show(found: Comparison, output: Path | None) -> None:
     if not named:  # names of runs are too long for a column
         console.say("A: {}\nB: {}".format(*found.names))
     for name, (before, after) in found.told.items():
-        if not (named and name == "protocol"):
+        if not (named and (name == "protocol" or found.names[0].startswith(f"{name} = "))):
             console.say(f"{name}: {words(before)} against {words(after)}")
     console.print(text_tables.table(text_tables.of_differences(found), console.width))
     for line in text_tables.not_compared(found):

@@ -107,20 +107,24 @@ class Fault:
         drawn = self.between_rounds, self.each_round, self.leave_ratio
         return any(value is not None for value in drawn)
 
+    @property
+    def field_texts(self) -> dict[str, str]:
+        """The values of the fields that are set, in the order in which a description has them."""
+        amounts = [name for name in DOMAINS if name not in (*WHEN, *LENGTH)]
+        names = ("sets", "nodes", "within", "router", "link", *WHEN, *LENGTH, *amounts)
+        values = {name: getattr(self, name) for name in names}
+        texts = {name: _short(value) for name, value in values.items() if value is not None}
+        if self.profile is not None:
+            texts["profile"] = f"{len(self.profile)} rows"
+        if self.policy != self._default:
+            texts["source"] = self.policy
+        return texts
+
     def __str__(self) -> str:
         """The fault in a few words, for tables: `kill 0.5 at_round 0`."""
-        words = [self.kind]
-        amounts = [name for name in DOMAINS if name not in (*WHEN, *LENGTH)]
-        for name in ("sets", "nodes", "within", "router", "link", *WHEN, *LENGTH, *amounts):
-            value = getattr(self, name)
-            if value is not None:
-                label = "" if name in ("sets", "nodes", "link") else f"{name} "
-                words.append(f"{label}{_short(value)}")
-        if self.profile is not None:
-            words.append(f"{len(self.profile)} rows")
-        if self.policy != self._default:
-            words.append(f"source {self.policy}")
-        return " ".join(words)
+        unlabelled = ("sets", "nodes", "link", "profile")
+        texts = self.field_texts.items()
+        return " ".join([self.kind, *(t if n in unlabelled else f"{n} {t}" for n, t in texts)])
 
 
 DOMAINS: dict[str, tuple[float, float]] = {

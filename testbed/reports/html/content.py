@@ -19,6 +19,7 @@ from typing import Any, TypeVar
 
 from testbed.analysis.claims import _registry
 from testbed.analysis.summaries import (
+    _answer,
     _claim_lines,
     _kinds,
     cell_summary,
@@ -251,6 +252,7 @@ def of(run_dir: Path) -> tuple[Content, list[RunTables]]:
     turns = zip_longest(*(_played(*each) for each in zip(tables, summaries, strict=True)))
     animations = [played for turn in turns for played in turn if played is not None]
     shown = _with_room(animations)
+    remarks = () if validated else _answer.of(summaries[0], verdicts).remarks
     content = Content(
         name="Claims about epidemic multicast" if validated else run_dir.parent.name,
         made=_made(run_dir.name),
@@ -276,6 +278,7 @@ def of(run_dir: Path) -> tuple[Content, list[RunTables]]:
         seed=manifest.get("seed", 0),
         machine=_machine(manifest),
         notes=[
+            *remarks,
             *notes,
             *describe_looks(manifest),
             *(_clock_note(manifest) if validated else _clock_lines.of_runs(tables)),
@@ -321,7 +324,7 @@ def _of_sweep(folder: Path) -> tuple[Content, list[RunTables]]:
                 description=str(experiment.get("description", "")),
                 simulated=tables[0].evidence == "simulated",
                 table=text_tables.of_trials(rows, keys),
-                shared="",
+                shared=" ".join(_answer.of(rows, swept=keys).remarks).removesuffix("."),
                 all_rows=[],
                 parameters=_parameters(cells),
             )

@@ -9,7 +9,7 @@ import base64
 from collections.abc import Mapping, Sequence
 from typing import Any
 
-from testbed.analysis.summaries import _kinds, wording
+from testbed.analysis.summaries import _answer, _kinds, wording
 from testbed.analysis.summaries.differences import Comparison
 from testbed.analysis.verdicts.verdict import BOUND, NOT_RUN, Verdict
 from testbed.reports import text_tables
@@ -31,6 +31,7 @@ def experiment(
     judged = wording.judgeable(verdicts)
     undecided = wording.undecided_claims(judged)
     decided = [row for row in judged if row.claim == BOUND or row.claim not in undecided]
+    remarks = [*_answer.of(summary, verdicts).remarks, *remarks]
     return _html(headline, [*cells, _verdicts(decided)], remarks, png)
 
 
@@ -57,6 +58,7 @@ def sweep(
     shown = rows[: text_tables.MOST_ROWS]
     columns = text_tables.of_trials(shown, keys, rows)
     below = [text_tables.explained(columns), _more(shown, rows)]
+    remarks = [*_answer.of(rows, swept=keys).remarks, *remarks]
     return _html(headline, [(columns, below)], remarks, png)
 
 

@@ -2,14 +2,14 @@
 
 from __future__ import annotations
 
-import re
-from collections.abc import Collection, Iterable, Mapping, Sequence
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from typing import Any
 
 import numpy as np
 from matplotlib.figure import Figure
 
 from testbed.analysis.queries.cell_conditions import UNRECORDED, Conditions, loss_in_words
+from testbed.analysis.summaries import _settings
 from testbed.analysis.summaries._equal_terms import round_words
 from testbed.analysis.verdicts.selection import Arm
 from testbed.experiment.faults import Fault
@@ -30,71 +30,114 @@ _LEFT_TO_PLOTS = ("round_s", "messages", "clock")
 EVIDENCE = {"emulated": "on hosts", "simulated": "simulated"}
 _MOST_FAULTS = 2
 """Of more faults, only the kinds are named."""
+_FAULT_FIELDS = {
+    **dict.fromkeys(("sets", "nodes", "link", "profile"), "{}"),
+    "at_s": "at {} s",
+    "at_round": "at round {}",
+    "between_rounds": "between rounds {}",
+    "each_round": "each round {}",
+    "for_s": "for {} s",
+    "for_rounds": "for {} round{s}",
+    "period_s": "period {} s",
+}
+"""The words around the value of a fault's field. Other fields stand with their name."""
 _PANELS_SHARE = 0.8
 """Of the height of a canvas. Title, legend and footnote are added to that."""
 
 
 def conditions(
-    drawn: Iterable[Arm | Conditions], but: Collection[str] = (), *, in_seconds: bool = False
+    drawn: Iterable[Arm | Conditions],
+    but: Collection[str] = (),
+    *,
+    in_seconds: bool = False,
+    with_options: bool = True,
 ) -> str:
-    """A sentence with the settings that all share, except those `but`, and with their loss, delay
-    and faults. A plot `in_seconds` also gets the length of a round."""
+    """Sentences with the settings that all cells share, except those `but`, and with their network
+    and faults. A plot `in_seconds` also gets the length of a round. `with_options` adds the options
+    that the protocols set differently."""
     cells = [cell for each in drawn for cell in (each.cells if isinstance(each, Arm) else [each])]
-    words = [_style.either((EVIDENCE[cell.evidence] for cell in cells), "and")]
+    evidence = _style.either((EVIDENCE[cell.evidence] for cell in cells), "and")
+    words = [evidence, *_shared_settings(cells, but), *_transport(cells), *_network(cells)]
+    sentences = [f"Conditions: {', '.join(words)}"]
+    if with_options and (options := [*_unequal_options(cells, but)]):
+        sentences.append(f"The protocols differ in {'; '.join(options)}")
+    if any(cell.faults for cell in cells):
+        sentences.append(f"Faults: {_faults(cells)}")
+    rounds = round_words((cell.protocol, each) for cell in cells for each in cell.rounds_s)
+    if in_seconds and rounds:
+        sentences.append(rounds[0].upper() + rounds[1:])
+    return " ".join(f"{sentence}." for sentence in sentences)
+
+
+def _shared_settings(cells: Sequence[Conditions], but: Collection[str]) -> Iterator[str]:
     for name, text in _STATED.items():
         value, *others = {cell.settings.get(name) for cell in cells}
         if isinstance(value, bool):
             value = "with" if value else "without"
         if value and not others and name not in but:
-            words.append(text.format(value))
+            yield text.format(value)
     for info in cells[0].run._changed():
         value, *others = {getattr(cell.run, info.name) for cell in cells}
         if info.words and not others and info.name not in (*but, *_LEFT_TO_PLOTS):
             amount = f"{value:g}" if isinstance(value, float) else value
-            words.append(f"{info.words} {amount} {info.unit}".strip())
+            yield f"{info.words} {amount} {info.unit}".strip()
     if any(skipping := [cell.skips_idle_time for cell in cells if cell.evidence == "emulated"]):
-        words.append(f"idle time skipped{'' if all(skipping) else ' in some cells'} (clock = skip)")
+        yield f"idle time skipped{'' if all(skipping) else ' in some cells'} (clock = skip)"
+
+
+def _unequal_options(cells: Sequence[Conditions], but: Collection[str]) -> Iterator[str]:
+    """`fan_out: 2 for push, 1 for pull`. The legend has those that one protocol varies."""
+    settings = [{**cell.options, "protocol": cell.protocol} for cell in cells]
+    settings = [{name: _settings.value_words(each[name]) for name in each} for each in settings]
+    left_out = {"protocol", *but, *_settings.varied_by_protocol(settings)}
+    for name in _settings.differing(settings):
+        if name not in left_out:
+            values = {each["protocol"]: each[name] for each in settings if name in each}
+            yield f"{name}: " + ", ".join(f"{v} for {_style.words(p)}" for p, v in values.items())
+
+
+def _transport(cells: Sequence[Conditions]) -> Iterator[str]:
     if all(cell.over_tcp for cell in cells):
-        words.append("over TCP")
+        yield "over TCP"
     controls = {cell.run.congestion_control for cell in cells if cell.is_program}
     if len(controls) == 1 and UNRECORDED not in controls:
-        words.append(f"{controls.pop()} for any TCP")
-    words.append(re.sub("the faults? .*", "faults", loss_in_words(cells)))  # they are named below
-    if delay_ms := max(_effects.fixed_delay_ms(way) for cell in cells for way in cell.impairments):
-        words.append(f"up to {delay_ms:.4g} ms on a link")
+        yield f"{controls.pop()} for any TCP"
+
+
+def _network(cells: Sequence[Conditions]) -> Iterator[str]:
+    """Loss, delay and rates, and the size of a payload if it matters with these."""
+    yield loss_in_words(cells, name_faults=False)
+    impairments = [each for cell in cells for each in cell.impairments]
+    if delay_ms := max(map(_effects.fixed_delay_ms, impairments)):
+        yield f"up to {delay_ms:.4g} ms on a link"
     if any(cell.has_queues for cell in cells):
-        words.append("links with a rate or a queue")
-    if rates := [
-        impairment.rate_mbit
-        for cell in cells
-        for impairment in cell.impairments
-        if impairment.rate_mbit
-    ]:
-        words.append(f"slowest link {min(rates):g} Mbit/s")
+        yield "links with a rate or a queue"
+    if rates := [each.rate_mbit for each in impairments if each.rate_mbit]:
+        yield f"slowest link {min(rates):g} Mbit/s"
     size, *other_sizes = {cell.run.payload_bytes for cell in cells}
     if not other_sizes and (rates or cells[0].packets_a_message > 1):
-        words.append(f"payloads of {size:,} bytes")
-    faults = {"; ".join(map(_fault, cell.faults)) or "none" for cell in cells}
-    if len(faults) > _MOST_FAULTS or any(len(cell.faults) > _MOST_FAULTS for cell in cells):
-        faults = {", ".join(sorted({fault.kind for cell in cells for fault in cell.faults}))}
-    named = "" if faults == {"none"} else f" Faults: {_style.either(faults)}."
-    rounds = round_words((cell.protocol, each) for cell in cells for each in cell.rounds_s)
-    if in_seconds and rounds:
-        named += f" {rounds[0].upper()}{rounds[1:]}."
-    return f"Conditions: {', '.join(words)}.{named}"
+        yield f"payloads of {size:,} bytes"
 
 
-def _fault(fault: Fault) -> str:
+def _faults(cells: Sequence[Conditions]) -> str:
+    """The faults of each cell, or only their kinds if there are many."""
+    described = {"; ".join(map(_describe_fault, cell.faults)) or "none" for cell in cells}
+    if len(described) > _MOST_FAULTS or any(len(cell.faults) > _MOST_FAULTS for cell in cells):
+        return ", ".join(sorted({fault.kind for cell in cells for fault in cell.faults}))
+    return _style.either(described)
+
+
+def _describe_fault(fault: Fault) -> str:
     """`kill (50% of the hosts) at round 2`, where a table has `kill 0.5 at_round 2`."""
-    text = str(fault)
-    if isinstance(hosts := fault.nodes, int | float):
-        count = f"{hosts} host{'s' * (hosts != 1)}"
-        words = count if isinstance(hosts, int) else f"{_style.percent(hosts)} of the hosts"
-        text = re.sub(r" [\d.e-]+", f" ({words})", text, count=1)
-    text = re.sub(r"\b(at|for|period)_(s|rounds) (\S+)", r"\1 \3 \2", text).replace(
-        " 1 rounds", " 1 round"
-    )
-    return re.sub(r"\b(at|between|each)_(?=round)", r"\1 ", text)
+    words = [fault.kind]
+    for field, text in fault.field_texts.items():
+        value = getattr(fault, field)
+        if field == "nodes" and isinstance(value, int):
+            text = f"({value} host{'s' * (value != 1)})"
+        elif field == "nodes" and isinstance(value, float):
+            text = f"({_style.percent(value)} of the hosts)"
+        words.append(_FAULT_FIELDS.get(field, f"{field} {{}}").format(text, s="s" * (value != 1)))
+    return " ".join(words)
 
 
 def claims(arms: Iterable[Arm], by_protocol: Mapping[str, str]) -> str:

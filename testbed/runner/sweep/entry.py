@@ -23,7 +23,7 @@ from typing import TYPE_CHECKING, Any
 import pandas as pd
 
 from testbed import _spelling, experiment
-from testbed.analysis.summaries import cell_summary, headline, network_line
+from testbed.analysis.summaries import _answer, cell_summary, headline, network_line
 from testbed.errors import TestbedError, UsageError
 from testbed.experiment import Cell, _skipping, experiment_file
 from testbed.experiment.files import spreadsheet
@@ -71,11 +71,17 @@ class Sweep:
     networks: list[str] = field(default_factory=list)
     """A line on the network of each topology."""
 
+    @property
+    def remarks(self) -> list[str]:
+        """Sentences that qualify the headline, and for which it has no room."""
+        return [*_answer.of(self.rows, swept=self.keys).remarks] if self.rows else []
+
     def document(self) -> dict[str, Any]:
         """The document that --json prints."""
         return {
             "schema": 1,
             "headline": self.headline,
+            "remarks": self.remarks,
             "sweep_dir": str(self.folder),
             "table": str(self.folder / TABLE),
             "experiment": self.experiment,

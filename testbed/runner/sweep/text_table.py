@@ -19,6 +19,8 @@ def show(sweep: Sweep, keys: list[str]) -> None:
     console.print(text_tables.table(columns, console.width))
     if note := text_tables.explained(columns):
         console.say(note)
+    if remarks := sweep.remarks:
+        console.say(" ".join(remarks))
     if len(sweep.rows) > MOST:
         console.say(f"and {len(sweep.rows) - MOST} rows more")
     for line in sweep.networks:

@@ -196,7 +196,8 @@ def conditions(cells: Sequence[Cell], layout: Layout) -> str:
     """What all cells share, and the settings that vary without a role."""
     roles = (*layout.x, *layout.hue, *layout.shade, *layout.col)
     timed = any(map(_equal_terms.in_seconds, layout.y)) and "round_s" not in roles
-    shared = _captions.conditions((cell.conditions for cell in cells), in_seconds=timed)
+    drawn = (cell.conditions for cell in cells)
+    shared = _captions.conditions(drawn, in_seconds=timed, with_options=False)  # they are `others`
     if count(cells, ["protocol"]) == 1:
         shared = f"Protocol: {_style.words(cells[0].conditions.protocol)}. {shared}"
     rows = [cell.row for cell in cells if figures.has_result(cell.row)]

@@ -6,9 +6,8 @@ import pytest
 
 from agents import registry
 from testbed import experiment
-from testbed.analysis.summaries import headline
 from testbed.experiment import _protocol_traits
-from tests.unit.testbed.analysis.summaries.test_headline import simulated
+from tests.unit.testbed.analysis.summaries.test_headline import simulated, with_remarks
 
 GRID = '[grid]\nnodes = 8\nprotocol = "{}"\n{}\n[run]\nrepeats = 3\nhorizon_rounds = 40\n'
 OUTAGE = '[[faults]]\nkind = "kill"\nat_round = 15\nfor_rounds = 1\nnodes = {}'
@@ -27,7 +26,7 @@ def test_restarted_hosts_have_only_what_they_stored(tmp_path, protocol, victims,
     assert means(row, "hosts_missed", "residue", "reach") == [missed, missed / 8, 1]
     assert means(row, "died_out", "censored") == [missed > 0, 0]
     assert row["rounds_to_half"]["mean"] < 15
-    assert ("had forgotten the multicast at the end of 3 of 3" in headline.of([row])) == bool(
+    assert ("had forgotten the multicast at the end of 3 of 3" in with_remarks([row])) == bool(
         missed
     )
 
@@ -36,9 +35,9 @@ def test_a_run_waits_until_a_restarted_host_has_the_multicast_again(tmp_path) ->
     (row,) = simulated(tmp_path, GRID.format("pull", "") + OUTAGE.format(2))
     reached, rounds = means(row, "hosts_reached", "rounds_to_all")
     assert reached == 8 and 16 < rounds < 20
-    assert "after the last delivery" not in headline.of([row])
-    assert "includes a delivery after a restart in 3 of 3 runs" in headline.of([row])
-    assert "horizon_rounds" not in headline.of([row])
+    assert "after the last delivery" not in with_remarks([row])
+    assert "includes a delivery after a restart in 3 of 3 runs" in with_remarks([row])
+    assert "horizon_rounds" not in with_remarks([row])
 
 
 def test_late_restarts_do_not_delay_the_time_to_half(tmp_path) -> None:
@@ -69,7 +68,7 @@ def test_endless_churn_says_that_the_time_follows_the_horizon(tmp_path) -> None:
         '[[faults]]\nkind = "churn"\nat_round = 0\nnodes = 4\nleave_ratio = 0.02\naway_rounds = 1'
     )
     (row,) = simulated(tmp_path, GRID.format("push_pull", "") + churn)
-    assert "this time and the costs grow with horizon_rounds" in headline.of([row])
+    assert "this time and the costs grow with horizon_rounds" in with_remarks([row])
 
 
 @pytest.mark.parametrize(("length", "died_out"), [("", 1), ("for_rounds = 99", 0)])
@@ -95,7 +94,7 @@ def test_a_stream_names_the_deliveries_that_a_restart_erased(tmp_path, protocol,
     stream = 'kind = "stream"\nmessages = 2\nlinger_rounds = 30\n'
     (row,) = simulated(tmp_path, GRID.format(protocol, "") + stream + OUTAGE.format(2))
     assert row["runs_with_restarted_receiver"] == erased
-    assert ("erased counted deliveries in 3 of 3 runs" in headline.of([row])) == bool(erased)
+    assert ("erased counted deliveries in 3 of 3 runs" in with_remarks([row])) == bool(erased)
 
 
 def test_only_the_databases_store_their_multicasts() -> None:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Callable
 from pathlib import Path
 from typing import Any
@@ -70,7 +71,7 @@ def test_a_pending_report_breaks_only_a_bound_that_has_passed(
     text = f"{KILL}nodes = 1\nat_s = 1\n[expect]\nseconds_to_conviction = {{ most = {most} }}"
     result = simulate(text, protocols="cassandra", kind="stream", messages=4, interval_s=0.5)
     assert [row.verdict for row in result.verdicts] == [verdict]
-    assert "6 of 6 runs ended with failure reports outstanding; see linger_" in result.headline
+    assert result.remarks[0].startswith("6 of 6 runs ended with failure reports outstanding; see")
 
 
 def test_a_bound_under_a_fault_that_never_came_stays_open(simulate: Simulate) -> None:
@@ -111,7 +112,7 @@ def test_a_model_tells_a_stopped_run_from_a_dead_one(simulate: Simulate) -> None
 
 def test_the_horizon_of_a_stream_counts_from_its_last_multicast(simulate: Simulate) -> None:
     result = simulate(kind="stream", messages=6, interval_s=1.0, horizon_rounds=1)
-    assert ": 1 round after the stream" in result.headline
+    assert result.headline.endswith("ended at horizon_rounds, after 1 round.")
 
 
 def test_pull_under_loss_gets_the_time_that_it_needs(simulate: Simulate) -> None:
@@ -133,12 +134,12 @@ def test_the_runs_that_reached_all_hosts_are_counted(simulate: Simulate) -> None
 
 def test_stopped_runs_do_not_hide_the_largest_size(simulate: Simulate) -> None:
     result = simulate(nodes=[3, 128, 256], horizon_rounds=4, retention="forever")
-    assert "all 3 hosts" in result.headline and "of 256 hosts" in result.headline
+    assert "all 3 hosts" in result.headline and "with 256 hosts fell short" in result.headline
 
 
 def test_two_protocols_at_three_losses_get_a_headline_about_loss(simulate: Simulate) -> None:
     text = simulate(protocols=["push_pull", "pull"], loss_ratio=[0, 0.2, 0.4]).headline
-    assert text.count("without loss") == text.count("at 40% loss") == 2
+    assert re.match(r"From 0% to 40% loss, [^.]*push_pull.* pull ", text)
 
 
 def test_the_table_marks_the_loss_of_a_fault(simulate: Simulate) -> None:
@@ -208,7 +209,9 @@ def test_a_bound_is_decided_only_by_what_the_runs_show(
 
 def test_rounds_of_different_lengths_are_not_compared(simulate: Simulate) -> None:
     result = simulate("round_s = { push_pull = 2.0, pull = 0.1 }", protocols=["push_pull", "pull"])
-    assert result.headline.startswith("Pull was faster") and " ms, for " in result.headline
+    assert re.match(
+        r"Pull \(.*round_s = 0.1\) .+ times as fast as push_pull .+ ms", result.headline
+    )
 
 
 def test_the_state_before_an_update_is_not_the_right_data(simulate: Simulate) -> None:

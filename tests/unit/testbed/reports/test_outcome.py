@@ -96,15 +96,18 @@ def test_cells_are_told_apart_and_means_have_their_half_width(
     rows = [summary_row(rounds_to_all=mean), summary_row(fan_out=2, voided=3, traffic=mean)]
     Outcome(Path("results"), "latency", 1, {"ok": True, "reasons": []}, rows).show()
     first, second = [line.split() for line in capsys.readouterr().out.splitlines() if "±" in line]
-    assert first == ["push", "(b", "=", "1)", "20", "5.1±0.2"]
-    assert second == ["push", "(b", "=", "2)", "17", "of", "20", "5.1±0.2"]
+    assert first == ["push", "(fan_out", "=", "1)", "20", "5.1±0.2"]
+    assert second == ["push", "(fan_out", "=", "2)", "17", "of", "20", "5.1±0.2"]
 
 
 def test_cells_with_faults_are_told_apart_by_the_words_that_differ() -> None:
     faults = ("partition [3] at_s 3 for_s 3", "partition [3] at_s 3 for_s 9")
-    rows = [summary_row(faults=fault) for fault in faults]
-    assert text_tables.names(rows) == ["push (for_s 3)", "push (for_s 9)"]
-    rows.append(summary_row(faults="kill 0.5 at_s 1"))
+    rows = [
+        summary_row(faults=fault, fault_settings={"partition at_s": 3, "partition for_s": length})
+        for fault, length in zip(faults, (3, 9), strict=True)
+    ]
+    assert text_tables.names(rows) == ["push (partition for_s = 3)", "push (partition for_s = 9)"]
+    rows.append(summary_row(faults="kill 0.5 at_s 1", fault_settings={"kill at_s": 1}))
     assert text_tables.names(rows) == [f"push ({row['faults']})" for row in rows]
     assert text_tables.names(rows[:1]) == ["push"]
 

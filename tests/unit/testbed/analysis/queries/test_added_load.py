@@ -18,6 +18,7 @@ from testbed.records.tables import RunTables
 from testbed.reports import text_tables
 from testbed.reports.plots import _general, core_traffic
 from tests import synthetic
+from tests.unit.testbed.analysis.summaries.test_headline import with_remarks
 
 LOAD = "added_core_packets"
 
@@ -70,7 +71,7 @@ def test_a_load_that_is_not_measurable_has_a_remedy_and_no_number(idle, tails, c
     tables = counted(idle, tails, **columns)
     assert metrics.per_batch(tables)[LOAD].isna().all()
     rows = cell_summary.rows(tables)
-    assert "not measurable" in headline.of(rows) and remedy in headline.of(rows)
+    assert "not measurable" in with_remarks(rows) and remedy in with_remarks(rows)
     assert ["not measurable"] in [column.cells for column in text_tables.of_cells(rows)]
 
 
@@ -92,8 +93,10 @@ def test_each_network_has_its_own_idle_rate() -> None:
 @pytest.mark.parametrize("is_whole", [True, False])
 def test_only_whole_counts_show_how_the_load_grows(is_whole: bool) -> None:
     tables = counted([0] * 5, [0] * 5, (4, 8, 16, 32, 64), quiet_ns=10**9 if is_whole else -1)
-    text = headline.of(cell_summary.rows(tables))
-    assert ("were 4 and 64 for mine" in text) == is_whole == ("cut short" not in text)
+    text = with_remarks(cell_summary.rows(tables))
+    assert (
+        ("for mine (4 to 64 packets a multicast)" in text) == is_whole == ("cut short" not in text)
+    )
     (growth,) = (each for each in claims.of_programs([tables]) if each.claim == "C11")
     assert growth.measured.value == pytest.approx(1) if is_whole else "cut" in growth.blocks[0]
 
@@ -102,7 +105,7 @@ def test_the_headline_of_core_load_is_about_the_load() -> None:
     tables = counted([0] * 5, [0] * 3, (8, 16))
     tables.manifest.setdefault("experiment", {})["name"] = "core_load"
     assert headline.of(cell_summary.rows(tables)) == (
-        "With 8 and 16 hosts, a multicast's packets through the core were 8 and 16 for mine."
+        "From 8 to 16 hosts, the core's load went from 8 to 16 packets a multicast for mine."
     )
 
 
@@ -129,5 +132,5 @@ def test_core_load_keeps_the_users_settings() -> None:
 def test_period_s_is_advised_only_if_it_is_not_set(period_s) -> None:
     tables = counted([100] * 5, [386] * 3)
     manifest = {**tables.manifest, "programs": {"mine": {"period_s": period_s}}}
-    text = headline.of(cell_summary.rows(replace(tables, manifest=manifest)))
+    text = with_remarks(cell_summary.rows(replace(tables, manifest=manifest)))
     assert "settle_s" in text and ("set period_s" in text) == (period_s is None)

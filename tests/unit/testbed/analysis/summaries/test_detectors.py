@@ -25,7 +25,7 @@ def simulated(folder, *settings: str, name: str = "failure_detection"):
 
 def test_a_detector_is_measured_without_a_multicast(tmp_path) -> None:
     outcome = simulated(tmp_path, "nodes=4,6", "loss_ratio=0,0.5", "duration_s=20")
-    assert outcome.headline.startswith("Without loss and at 50% loss (6 hosts), swim ")
+    assert outcome.headline.startswith("With 6 hosts, from 0% to 50% loss, the time to detect a ")
     assert "multicast" not in outcome.headline
     assert [column.head for column in text_tables.measured(outcome.summary)[1:]] == [
         *("seconds to first notice", "seconds to last notice", "noticed"),
@@ -94,9 +94,10 @@ def test_the_conviction_of_a_paused_host_is_stated_with_its_time(tmp_path) -> No
     outcome = with_outage(tmp_path, 'kind = "pause"\nnodes = 1\nfor_s = [15, 1]')
     reports = notes.named(run_directory.load(outcome.run_dir).events, "failed")
     took_s = reports.groupby("run")["time_ns"].max().mean() / 1e9 - 2
-    short, long, _ = outcome.headline.split(". ")
-    assert "with pause for_s = 1, swim convicted no host during a pause" in short
-    assert f"by all 9 others in a mean of {took_s:.2g} seconds, made no false conviction" in long
+    long, short, *_ = outcome.headline.split(". ")
+    assert "and pause for_s = 1, swim convicted no host during a pause" in short
+    assert f"by all 9 others in a mean of {took_s:.2g} seconds" in long
+    assert not outcome.summary[0]["false_convictions"]["mean"]
 
 
 def test_figures_have_the_order_of_the_setting() -> None:
@@ -106,6 +107,7 @@ def test_figures_have_the_order_of_the_setting() -> None:
         for nodes, rate in ((10, 12), (9, 152))
     ]
     assert headline.of(rows) == (
-        "With 9 hosts and with 10 hosts (without loss), swim detected each failure on all hosts in "
-        "a mean of 4.5 and 5 seconds and made 152 and 12 false convictions per host-hour."
+        "From 9 to 10 hosts, the time to detect a failure grew 1.1-fold for swim "
+        "(4.5 to 5 seconds). The rate of mistakes fell 13-fold for swim "
+        "(152 to 12 false convictions per host-hour)."
     )

@@ -8,6 +8,7 @@ from typing import Any
 
 import numpy as np
 import pytest
+from scipy.stats import binom
 
 import testbed
 from testbed.analysis.summaries import differences
@@ -99,15 +100,17 @@ def test_table_and_headline_have_the_same_units_and_each_interval_its_level(tmp_
     found = text_tables.compared(one, other)
     table = {column.head: column.cells for column in text_tables.of_differences(found)}
     assert "traffic" not in table["metric"] and "ms to all" in table["metric"]
-    place = table["metric"].index("kB sent a host")
-    assert f"{table['A'][place]} and {table['B'][place]} kB a host" in found.headline
+    place = table["metric"].index("ms to all")
+    assert (
+        " against ".join(sorted([table["A"][place], table["B"][place]])) + " ms" in found.headline
+    )
     assert min(row.level for row in found.rows) > 0.95 and "95%" not in found.headline
     assert found.changed == {"idontwant": (False, True)}
 
 
 def simulated(folder: Path, **settings: Any) -> RunTables:
     given = {"nodes": 32, "repeats": 6, "seed": 1, "plots": False, "progress": False}
-    return testbed.simulate("latency", results=folder, **given, **settings).tables
+    return testbed.simulate("latency", results=folder, **given | settings).tables
 
 
 def of_protocols(tables: RunTables) -> differences.Comparison:
@@ -116,7 +119,7 @@ def of_protocols(tables: RunTables) -> differences.Comparison:
 
 @pytest.mark.parametrize(("topology", "router"), [("two_subnets", "core"), ("ring", "busiest")])
 def test_the_loads_of_core_and_busiest_link_are_compared(tmp_path, topology, router) -> None:
-    *_, core, link = of_protocols(simulated(tmp_path, topology=topology)).rows
+    *_, core, link = of_protocols(simulated(tmp_path, topology=topology, repeats=12)).rows
     assert core.label.startswith(router) and link.label == "busiest link per round"
     assert core.verdict == link.verdict == differences.LOWER
 
@@ -140,8 +143,50 @@ def test_one_count_for_all_runs_is_shown_without_a_test(tmp_path: Path) -> None:
     assert "one count for all runs" in text_tables.not_compared(comparison)[0]
 
 
-def test_a_gap_without_a_test_leads_the_headline_and_names_its_cell(tmp_path: Path) -> None:
+def test_figures_without_a_test_are_counted_in_the_headline(tmp_path: Path) -> None:
     tables = simulated(tmp_path, hosts_per_subnet=[[16, 16], [24, 8]])
     together = tables.batches.drop_duplicates("cell").assign(runs=6).reset_index(drop=True)
-    headline = of_protocols(dataclasses.replace(tables, batches=together)).headline
-    assert headline.startswith("Busiest link per round (32 hosts, hosts_per_subnet = [")
+    comparison = of_protocols(dataclasses.replace(tables, batches=together))
+    assert "hosts_per_subnet = [" in comparison.headline
+    assert "2 have no test." in " ".join([comparison.headline, *comparison.remarks])
+
+
+@pytest.mark.parametrize("seed", range(4))
+def test_a_comparison_agrees_with_the_headline_of_its_run(seed: int, tmp_path: Path) -> None:
+    """With these runs, the difference in time is near the border of the test."""
+    given = {"nodes": 32, "repeats": 20, "seed": seed, "plots": False, "progress": False}
+    result = testbed.simulate("latency", results=tmp_path, **given)
+    comparison = testbed.compare("topology_aware", "push", run=result)
+    assert comparison.headline == result.headline
+    verdicts = comparison.differences.set_index("metric")["verdict"]
+    assert (verdicts["rounds_to_all"] == "lower") == ("times as fast" in result.headline)
+    assert verdicts["core_packets_per_round"] == "higher" and "load on the core" in result.headline
+
+
+def test_two_values_of_a_setting_are_compared_within_a_run(tmp_path: Path) -> None:
+    given = {"nodes": 16, "repeats": 12, "seed": 1, "plots": False, "progress": False}
+    result = testbed.simulate(
+        "latency", protocol="push", loss_ratio=[0, 0.3, 0.6], results=tmp_path, **given
+    )
+    comparison = testbed.compare("loss_ratio=0", "loss_ratio=0.60", run=result, metrics=TIME)
+    (row,) = comparison.differences.itertuples()
+    times = result.cells["rounds_to_all_mean"]
+    assert 1 < row.ratio_low < row.ratio < row.ratio_high
+    assert row.ratio == pytest.approx(times[2] / times[0])
+    assert f"grew {row.ratio:.2g}-fold" in result.headline
+    assert f" {row.ratio:.2g} times as fast as push at 60% loss" in comparison.headline
+    with pytest.raises(testbed.UsageError, match=r"no such cell; choose among 0, 0\.3, 0\.6"):
+        testbed.compare("loss_ratio=0", "loss_ratio=0.5", run=result)
+    with pytest.raises(testbed.UsageError, match="did not vary fan_out"):
+        testbed.compare("fan_out=1", "fan_out=2", run=result)
+
+
+def test_the_interval_of_a_ratio_covers_it_and_agrees_with_that_of_the_difference() -> None:
+    rng, trials, covered = np.random.default_rng(1), 1000, 0
+    for _ in range(trials):
+        one, other = rng.normal(4, 1, 8), rng.normal(5, 2, 8)
+        low, high = differences._difference(one, other).interval(0.95)
+        ratio = differences._ratio(one, other, (high - low) / 2)
+        assert (low > 0, high < 0) == (ratio["ratio_low"] > 1, ratio["ratio_high"] < 1)
+        covered += ratio["ratio_low"] <= 5 / 4 <= ratio["ratio_high"]
+    assert binom.ppf(0.001, trials, 0.95) <= covered <= binom.ppf(0.999, trials, 0.95)

@@ -82,7 +82,7 @@ def compared(tables: RunTables, *metrics: str) -> Any:
 def test_push_costs_its_fan_out_times_its_rounds(tmp_path: Path) -> None:
     result = simulate(tmp_path, BOUND, fan_out=[2, 8])
     assert result.headline.startswith("1 of 2 bounds is kept, 1 is broken. ")
-    assert result.headline.endswith("That cost 12 and 48 messages a host.")
+    assert result.headline.endswith("The cost grew 4-fold for push (12 to 48 messages a host).")
     older = replace(
         result.tables, runs=result.tables.runs.drop(columns=["quiet_ns", "until_quiet"])
     )
@@ -112,16 +112,20 @@ def test_messages_sent_while_a_run_is_stopped_count_until_the_runs_ended(tmp_pat
 
 def test_a_total_is_not_ranked_against_a_partial_cost(tmp_path: Path) -> None:
     result = simulate(tmp_path, protocols=["push", "pull"])
-    assert f"messages a host {UNTIL}" in result.headline and "12" not in result.headline
+    assert figures.of(result.summary).cost.metric == "traffic_to_last"
+    assert "12" not in result.headline
     total, partial = table(result.summary)["traffic"]
     assert total == "12" and partial.endswith("*")
-    legend = text_tables.explained(text_tables.of_cells(result.summary))
+    assert "core crossings per round" in table(result.summary)
+    untraced = [row | {"crossings_are_core_load": False} for row in result.summary]
+    legend = text_tables.explained(text_tables.of_cells(untraced))
+    assert "load" not in headline.of(untraced)
     assert f"per round is the mean {UNTIL}, or until the end of a protocol that stops" in legend
     found = compared(result.tables, "traffic", "traffic_to_last")
     assert [row.tested for row in found.rows] == [False, True]
     assert f"(pull only {UNTIL})" in text_tables.not_compared(found)[0]
     stream = simulate(tmp_path, protocols=["push", "pull", "centralized"], kind="stream")
-    assert f"(pull only {UNTIL})" in stream.headline and "cheapest" not in stream.headline
+    assert "cheapest" not in stream.headline and "load" not in stream.headline
     best = figures.of(stream.summary).best(stream.summary)
     assert [row["protocol"] for row in best] == ["pull", "centralized"]
 
@@ -132,7 +136,11 @@ def test_the_csv_files_of_plots_mark_partial_costs(tmp_path: Path) -> None:
     marked = pd.read_csv(folder / "overview.csv").dropna(subset="cost_until")
     assert {*zip(marked["protocol"], marked["cost_until"], strict=True)} == {("pull", UNTIL)}
     series = {*pd.read_csv(folder / "choice.csv")["series"]}
-    assert series == {"push", f"pull, counted {UNTIL}", "centralized"}
+    assert series == {
+        "push (fan_out = 2, replacement = true)",
+        f"pull (fan_out = 1, replacement = false), counted {UNTIL}",
+        "centralized",
+    }
 
 
 @pytest.mark.parametrize("linger", [0, 2])
@@ -173,7 +181,8 @@ def test_rounds_that_we_chose_decide_no_comparison(tmp_path: Path) -> None:
     text = "[run]\nround_s = { push = 0.1, topology_aware = 0.3 }"
     given = simulate(tmp_path, text, protocols=["push", "topology_aware"])
     warning = "ounds differ (0.1 s for push, 0.3 s for topology_aware)"
-    assert "Push was faster" in given.headline and warning in given.headline
+    assert given.headline.startswith("Push (round_s = 0.1) reached all 16 hosts 4.4 times as fast")
+    assert warning in given.headline
     assert compared(given.tables, "seconds_to_all").rows[0].verdict == "higher"
 
     push, other = given.summary
@@ -246,9 +255,9 @@ def test_similar_counts_do_not_hide_unequal_bytes(tmp_path: Path) -> None:
     for row, packets, size in zip(rows, (38, 46), (1400, 4300), strict=True):
         row["core_packets_per_multicast"] |= cell_summary.describe([packets - 20, packets + 20] * 3)
         row["sent_bytes"] |= cell_summary.describe([size - 20, size + 20] * 3)
-    assert "may be chance. But the bytes differ: 1.4 and 4.3 kB a host and" in headline.of(rows)
+    assert ", but cost 33% as much (1.4 against 4.3 kB a host and" in headline.of(rows)
     rows[1]["sent_bytes"] = rows[0]["sent_bytes"]
-    assert "bytes" not in headline.of(rows)
+    assert "kB" not in headline.of(rows)
 
 
 @pytest.mark.short

@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 import re
 import shlex
+import textwrap
 from pathlib import Path
 
 import numpy as np
@@ -16,7 +17,7 @@ from scipy.stats import t as student
 import testbed
 from testbed.analysis.queries import membership, notes
 from testbed.analysis.queries.cell_conditions import Conditions
-from testbed.analysis.summaries import cell_summary, figures, headline
+from testbed.analysis.summaries import _answer, cell_summary, figures, headline
 from testbed.cli import main
 from testbed.experiment.faults import Fault
 from testbed.experiment.faults.weather import Row
@@ -49,19 +50,18 @@ def sends(tables: RunTables, **cell: object) -> int:
 def push_or_pull(tables: RunTables) -> str:
     push, pull = (rounds(tables, protocol=name) for name in ("push", "pull"))
     assert pull < push
-    cost = [sends(tables, protocol=name) / 64 / 20 for name in ("pull", "push")]
-    return (
-        rf"Pull was faster than push: they reached all 64 "
-        rf"hosts in a mean of {pull:.2g} and {push:.2g} "
-        rf"rounds, for {cost[0]:.2g} and {cost[1]:.2g} messages a host until the last host had it\."
+    push_name, pull_name = r"push \(replacement = true\)", r"Pull \(replacement = false\)"
+    faster = (
+        rf"{pull_name} (?:was|reached all 64 hosts) {push / pull:.2g} times as fast as {push_name}"
     )
+    return rf"{faster}, at {pull:.2g} against {push:.2g} rounds, but put .+ as much load .+"
 
 
 def growth(tables: RunTables) -> str:
     few, many = (rounds(tables, nodes=nodes) for nodes in (8, 128))
     return (
-        rf"Push reached all 8 hosts in a mean of {few:.2g} "
-        rf"rounds, and all 128 hosts in a mean of {many:.2g} .+"
+        rf"From 8 to 128 hosts, the time to reach all hosts grew {many / few:.2g}-fold "
+        rf"for push \({few:.2g} to {many:.2g} rounds\)\. The core's load grew .+"
     )
 
 
@@ -73,19 +73,24 @@ def half_dead(tables: RunTables) -> str:
 
 def loss(tables: RunTables) -> str:
     calm, lossy = (rounds(tables, loss_ratio=loss) for loss in (0.0, 0.3))
-    without = rf"Push reached all 64 hosts in a mean of {calm:.2g} rounds without loss"
-    return rf"{without}, and in a mean of {lossy:.2g} rounds at 30% loss\. That cost .+"
+    cost = [sends(tables, loss_ratio=loss) / 64 / 20 for loss in (0.0, 0.3)]
+    return (
+        rf"From 0% to 30% loss, the time to reach all hosts grew {lossy / calm:.2g}-fold for push "
+        rf"\({calm:.2g} to {lossy:.2g} rounds\)\. "
+        rf"The cost grew {cost[1] / cost[0]:.2g}-fold for push "
+        rf"\({cost[0]:.2g} to {cost[1]:.2g} messages a host until the last host had it\)\."
+    )
 
 
 def fan_out(tables: RunTables) -> str:
     reached = tables.deliveries.groupby("run").size()
     hosts = tables.runs.groupby("fan_out")["run"].apply(lambda runs: reached[runs].mean())
-    complete = (reached[tables.runs["run"][tables.runs["fan_out"] == 6]] == 64).sum()
-    few = rf"{hosts[1]:.1f} of 64 hosts on average with fan_out = 1"
-    most = (
-        rf"{hosts[6]:.1f} of 64 hosts on average \(all in {complete} of 20 runs\) with fan_out = 6"
+    return (
+        rf"With fan_out = 1, push \(infect_and_die\) "
+        rf"reached {hosts[1]:.1f} of 64 hosts on average: "
+        r"the multicast died out\. Runs with fan_out = 2, 3, 4, 5, 6 fell short too "
+        rf"\(coverage {hosts[2] / 64:.1%} to {hosts[6] / 64:.1%}\)\."
     )
-    return rf"Push \(infect_and_die\) reached {few}, and {most}\. .+"
 
 
 def choice(tables: RunTables) -> str:
@@ -96,9 +101,9 @@ def choice(tables: RunTables) -> str:
         if arrived[runs["run"]].min() == 1:
             times[rounds(tables, protocol=name, options=options)] = name
     cells = tables.runs["cell"].nunique()
-    whole = f"{len(times)} of the {cells} variants delivered each multicast to all 16 hosts"
-    took = f"in a mean of {min(times):.2g} to {max(times):.2g} rounds"
-    return rf"At 20% loss, {whole} {took}, for .+\. (?i:{times[min(times)]}) was the fastest .+"
+    fastest = rf"{times[min(times)]} was the fastest \({min(times):.2g} rounds\)"
+    among = rf"At 20% loss, among {len(times)} of the {cells} variants"
+    return rf"At 20% loss, .+ delivered \S+% of the multicasts.+\. {among}, {fastest}.*"
 
 
 def core(tables: RunTables) -> str:
@@ -106,8 +111,11 @@ def core(tables: RunTables) -> str:
     batches = tables.batches.assign(protocol=tables.batches["cell"].map(protocols))
     load = batches["core_packets"] / batches["runs"] / batches["rounds"]
     means = load.groupby(batches["protocol"]).mean()
-    push = rf"push sent {means['push']:.2g} packets a round through the core router"
-    return rf"With 64 hosts, {push}, and topology_aware sent {means['topology_aware']:.2g}\."
+    aware, push = means["topology_aware"], means["push"]
+    return (
+        rf"With 64 hosts, topology_aware put {100 * aware / push:.2g}% as much load on the core "
+        rf"as push \({aware:.2g} against {push:.2g} packets a round\)\."
+    )
 
 
 def death(tables: RunTables) -> str:
@@ -121,7 +129,7 @@ def death(tables: RunTables) -> str:
         about_it = mine[mine["value"] == mine["value"].mode()[0]]
         waits.append(about_it.groupby("host")["time_ns"].min().max() - KILLED_NS)
     mean_s = np.mean(waits) / 1e9
-    return rf"With 16 hosts, swim reported each failure to .+ in a mean of {mean_s:.2g} seconds.*"
+    return rf"Swim reported each failure to .+ in a mean of {mean_s:.2g} seconds.*"
 
 
 CHECKS = (push_or_pull, growth, half_dead, loss, fan_out, choice, core, death)
@@ -152,6 +160,12 @@ def row(name: str, runs: int = 5, half: float = 0.0, **means: float | None) -> d
     return {**cell, "protocol": name, "runs": runs, "voided": 0}
 
 
+def with_remarks(rows: list[dict]) -> str:
+    """The headline, and the remarks below the table."""
+    answer = _answer.of(rows)
+    return " ".join([answer.headline, *answer.remarks])
+
+
 def table(rows: list[dict]) -> dict[str, list[str]]:
     return {column.head: list(column.cells) for column in text_tables.of_cells(rows)}
 
@@ -176,20 +190,17 @@ def test_runs_that_do_not_decide_say_how_many_more_would() -> None:
         return headline.of([row(name, runs, half, rounds_to_all=x) for name, x in means.items()])
 
     few = said(10)
-    assert few.startswith("Neither push nor pull was clearly faster: they reached all 8 hosts in ")
-    more = int(re.search(r"About (\d+) more runs of each would decide", few)[1])
+    assert few.startswith("Pull was not clearly faster than push (1.2 against 1.3 rounds); ")
+    more = int(re.search(r"about (\d+) more runs of each would decide", few)[1])
     assert "would decide" in said(10 + more // 2)
-    assert said(11 + more).startswith("Pull was faster than push: ")
+    assert said(11 + more).startswith("Pull reached all 8 hosts 1.1 times as fast as push")
 
 
 @pytest.mark.parametrize(
     ("half", "said"),
     [
-        (
-            0.5,
-            "None was clearly the fastest: a and b took 5.1 and 5.2 rounds, and c took 5.3 rounds.",
-        ),
-        (0.01, "for 5.1 to 5.3 messages a host. A was the fastest. A was the cheapest."),
+        (0.5, "The cost did not clearly differ (5.1 to 5.3 messages a host)."),
+        (0.01, "A was the cheapest (5.1 messages a host), and c cost 1.04 times as much."),
     ],
 )
 def test_chance_does_not_choose_the_cheapest(half: float, said: str) -> None:
@@ -212,7 +223,7 @@ def test_equal_protocols_seldom_have_a_winner(rivals: int, runs: int) -> None:
             }
             for n in range(rivals)
         ]
-        winners += bool(re.search(r"\d was (the|faster)", headline.of(rows)))
+        winners += bool(re.search(r"\d was the|times as (fast|much)|% as much", headline.of(rows)))
     assert winners <= binom.ppf(0.999, trials, 0.05)
 
 
@@ -223,10 +234,9 @@ def test_the_only_setting_that_reaches_everybody_is_not_the_cheapest() -> None:
         for b, residue in ((12, 0), (1, 0.75), (5, 0.125))
     ]
     assert headline.of(rows) == (
-        "Push reached 2 of 8 hosts with fan_out = 1, and all "
-        "8 hosts in a mean of 1 round with fan_out = 12. "
-        "That cost 1 and 12 messages a host. "
-        "Runs fell short with fan_out = 5, but not with fan_out = 12."
+        "With fan_out = 1, push reached 2 of 8 hosts. "
+        "Runs with fan_out = 5 fell short too (coverage 87.5%). "
+        "With fan_out = 12, push reached all 8 hosts in a mean of 1 round, for 12 messages a host."
     )
 
 
@@ -242,16 +252,16 @@ def test_a_network_with_lossy_links_is_never_without_loss() -> None:
         row("push", rounds_to_all=3 + loss) | {"loss_ratio": loss, "path_loss": ends}
         for loss, ends in ((0, [0, 0.1]), (0.3, [0.3, 0.37]))
     ]
-    assert (
-        "in a mean of 3 rounds without added loss, and in a mean of 3.3 rounds at 30% added"
-        in headline.of(rows)
-    )
+    assert headline.of(rows).startswith("From 0% to 30% added loss, ")
+    assert headline.of(rows[:1]).startswith("On lossy links, ")
 
 
 def test_programs_are_compared_by_the_packets_that_a_multicast_adds() -> None:
     fast = row("fast", seconds_to_all=1, added_core_packets=20, core_packets_per_round=20)
     slow = row("slow", seconds_to_all=8, added_core_packets=40, core_packets_per_round=5)
-    assert headline.of([slow, fast]).endswith("20 and 40 packets a multicast through the core.")
+    assert headline.of([slow, fast]).endswith(
+        "and put 50% as much load on the core (20 against 40 packets a multicast)."
+    )
 
 
 def test_cells_without_common_conditions_are_not_ranked() -> None:
@@ -262,12 +272,12 @@ def test_cells_without_common_conditions_are_not_ranked() -> None:
 def test_a_tie_hides_no_loser() -> None:
     times = {"rumor": 20, "srm": 1.0, "tree": 1.1, "pull": 19}
     text = headline.of([row(name, half=0.5, rounds_to_all=x) for name, x in times.items()])
-    assert text.endswith("fastest: srm and tree took 1 and 1.1 rounds, and rumor took 20 rounds.")
+    assert text.endswith("ranged from 1 round for srm to 20 for rumor, without a clear winner.")
 
 
-def test_equal_figures_are_given_once_and_an_acronym_keeps_its_case() -> None:
+def test_equal_rivals_are_about_as_fast_and_an_acronym_keeps_its_case() -> None:
     assert headline.of([row(name, rounds_to_all=2) for name in ("srm", "tree")]) == (
-        "srm and tree were about equally fast: they reached all 8 hosts in a mean of 2 rounds each."
+        "srm reached all 8 hosts about as fast as tree (2 against 2 rounds)."
     )
 
 
@@ -285,49 +295,53 @@ def test_noise_within_one_of_several_series_names_its_protocol() -> None:
         | {"nodes": nodes, "rounds_to_all": cell_summary.describe([mean - 1, mean, mean + 1])}
         for (name, nodes), mean in times.items()
     ]
-    assert "For pull, the difference in time may be chance." in headline.of(rows)
-    assert "The difference in time may be chance." in headline.of(rows[2:])
+    assert "grew 4.5-fold for push, and showed no clear trend for pull; " in headline.of(rows)
+    assert headline.of(rows[2:]).endswith("(3 to 3.1 rounds); 3 runs show only large differences.")
 
 
-def test_a_protocol_does_not_win_by_the_partition_of_its_rival() -> None:
+def test_a_protocol_wins_by_the_partition_of_its_rival_only_if_that_is_named() -> None:
     push, pull = row("push", rounds_to_all=16), row("pull", rounds_to_all=3)
     parted = {"faults": "partition [s1] at_round 0; heal at_round 15"}
-    assert "faster" in headline.of([push | parted, pull | parted])
-    assert "faster" not in headline.of([push | parted, pull])
+    assert "Pull reached all 8 hosts 5.3 times as fast as push " in headline.of(
+        [push | parted, pull | parted]
+    )
+    assert headline.of([push | parted, pull]).startswith(
+        f"Pull (no faults) reached all 8 hosts 5.3 times as fast as push ({parted['faults']})"
+    )
 
 
-def test_single_runs_in_one_of_several_series_name_their_protocol() -> None:
+def test_single_runs_show_no_trend() -> None:
     rows = [
-        row(name, runs) | {"nodes": nodes}
-        for name, runs in (("pull", 3), ("push", 1))
-        for nodes in (8, 64)
+        row(name, runs) | {"nodes": nodes, "rounds_to_all": cell_summary.describe([time] * runs)}
+        for name, runs in (("pull", 9), ("push", 1))
+        for nodes, time in ((8, 2), (64, 4))
     ]
-    assert "For push, each figure is from one run." in headline.of(rows)
+    assert "for pull (2 to 4 rounds), and went from 2 to 4 for push." in headline.of(rows)
+    assert headline.of(rows[2:]).endswith("Each figure is from one run.")
 
 
 def test_rivals_that_met_different_faults_are_not_compared() -> None:
     spared = row("tree", rounds_to_all=1) | {"late_faults": {"after_end": {"loss": 5}}}
     assert headline.of([spared, row("push", residue=0.5)]) == (
-        "Tree and push ran with 8 hosts. "
-        "5 of 5 runs of tree ended before the fault loss took effect."
+        "Push reached 4 of 8 hosts. 5 of 5 runs of tree ended before the fault loss took effect."
     )
 
 
 def test_one_late_fault_takes_only_the_ranking_away() -> None:
     spared = row("tree", rounds_to_all=1) | {"late_faults": {"partly": {"loss": 1}}}
     assert headline.of([spared, row("push", rounds_to_all=3)]) == (
-        "Tree reached all 8 hosts in a mean of 1 round, and "
-        "push reached all 8 hosts in a mean of 3 rounds. "
+        "Tree reached all 8 hosts in a mean of 1 round. "
+        "Push reached all 8 hosts in a mean of 3 rounds. "
         "1 of 5 runs of tree met only some occurrences of the fault loss."
     )
 
 
-def test_two_figures_have_the_order_of_their_names() -> None:
+def test_the_rival_that_missed_the_most_hosts_comes_first() -> None:
     residues = {"tree": 0, "push": 0.25, "pull": 0.5}
     rows = [row(name, 1, residue=x) | {"path_loss": [0, 0.1]} for name, x in residues.items()]
     assert headline.of(rows) == (
-        "On lossy links, tree reached all 8 hosts. Push and pull reached 6 and 4 of 8 hosts. "
-        "Each figure is from one run."
+        "On lossy links, pull reached 4 of 8 hosts. Push fell short too (coverage 75%). "
+        "On lossy links, tree reached all 8 hosts. Each figure is from one run."
     )
 
 
@@ -350,11 +364,11 @@ def test_a_detector_is_not_blamed_for_outages_that_it_may_ignore() -> None:
 def test_only_given_rounds_are_compared_in_seconds() -> None:
     push = row("push", rounds_to_all=2, seconds_to_all=4) | {"round_s": 2, "given_round_s": 2}
     pull = row("pull", rounds_to_all=4, seconds_to_all=2) | {"round_s": 0.5, "given_round_s": None}
-    assert "in a mean of 2 and 4 rounds. Rounds differ (2 s for push, 0.5 s for" in headline.of(
+    assert "(2 against 4 rounds). Rounds differ (2 s for push, 0.5 s for" in headline.of(
         [push, pull]
     )
     given = pull | {"given_round_s": 0.5}
-    assert headline.of([push, given]).startswith("Pull was faster than push")
+    assert headline.of([push, given]).startswith("Pull reached all 8 hosts 2 times as fast as")
 
 
 def test_a_cell_without_a_healthy_run_is_named() -> None:
@@ -393,8 +407,9 @@ def test_all_means_all(tmp_path: Path, fault: str, state: str, count: int) -> No
 
 def test_a_stopped_run_took_more_than_the_horizon(tmp_path: Path) -> None:
     rows = simulated(tmp_path, SMALL.format("loss_ratio = [0, 0.95]", FOR_TEN_ROUNDS))
-    stopped = "3 of 3 runs at 95% loss ended at horizon_rounds: 10 rounds after the multicast"
-    assert stopped in headline.of(rows) and "cost" not in headline.of(rows)
+    first = headline.of(rows).split(". ")[0]
+    assert first.startswith("At 95% loss, push reached ") and "message" not in first
+    assert first.endswith(": the runs ended at horizon_rounds, after 10 rounds")
     assert table(rows)["rounds to all"][1] == ">10"
 
 
@@ -432,3 +447,36 @@ def test_links_are_not_called_lossy_if_a_weather_may_clear_them() -> None:
     lossy = row("push", rounds_to_all=3) | {"path_loss": [0.3, 0.3]}
     assert "lossy links" in headline.of([lossy])
     assert "lossy links" not in headline.of([lossy | {"fault_kinds": ["weather"]}])
+
+
+@pytest.mark.parametrize("horizon", [40, 80])
+@pytest.mark.parametrize("direction", ["push_pull", "pull"])
+def test_a_rumor_that_nobody_spreads_has_died_out_although_hosts_still_call(
+    direction: str, horizon: int, tmp_path: Path
+) -> None:
+    options = (
+        f'horizon_rounds = {horizon}\n[protocol.rumor]\nk_counter = 1\ndirection = "{direction}"'
+    )
+    rows = simulated(tmp_path, SMALL.format('protocol = "rumor"\nloss_ratio = 0.2', options))
+    assert ": the multicast died out" in headline.of(rows) and "horizon" not in headline.of(rows)
+    assert not table(rows)["rounds to all"][0].startswith(">")
+
+
+def test_remarks_that_do_not_fit_into_three_lines_are_kept() -> None:
+    counts = dict.fromkeys(
+        (
+            "runs_with_forgotten",
+            "runs_with_second_delivery",
+            "runs_within_fault",
+            "runs_partly_sent",
+        ),
+        2,
+    )
+    answer = _answer.of([row("push", rounds_to_all=3) | counts])
+    assert len(textwrap.wrap(answer.headline, 80)) == 3 and answer.remarks
+    assert " ".join([answer.headline, *answer.remarks]).count("2 of 5 runs") == len(counts)
+
+
+def test_names_that_leave_no_room_give_way_to_a_count() -> None:
+    rows = [row(letter * 120, rounds_to_all=n) for n, letter in enumerate("ab", 1)]
+    assert headline.of(rows) == "2 cells ran with 8 hosts."

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import dataclasses
-import math
 from typing import Any
 
 import pandas as pd
@@ -21,74 +20,59 @@ KILL = {"kind": "kill", "nodes": "source", "at_s": 0.5, "for_s": None}
 RUN = {"interval_s": 0.1, "messages": 20}
 
 
-def runs(*options: str, protocol: str = "srm", fan_out: float = float("nan")) -> pd.DataFrame:
-    alike: dict[str, Any] = {
-        "topology": "star",
-        "timing": "free",
-        "replacement": None,
-        "retention": None,
-    }
-    alike |= {"protocol": protocol, "fan_out": fan_out, "nodes": 8, "loss_ratio": 0.0}
-    rows = [{**alike, "options": each, "cell": cell} for cell, each in enumerate(options)]
-    return pd.DataFrame(rows)
-
-
 def recorded(*cells: dict[str, Any]) -> RunTables:
     """A directory whose manifest has these cells, alike in all that they do not say."""
-    plain = {"protocol": "srm", "parameters": {}, "faults": [], "run": RUN}
+    plain = {"protocol": "srm", "options": {}, "parameters": {}, "faults": [], "run": RUN}
+    plain |= {"topology": "star", "nodes": 8}
     made = synthetic.latency((8,), 1)
     stated = [{**plain, "index": place, **cell} for place, cell in enumerate(cells)]
     return dataclasses.replace(made, manifest={"experiment": {"name": "own", "cells": stated}})
 
 
+def named(*tables: RunTables, **more: Any) -> list[list[str]]:
+    """The variant of each cell, for each directory."""
+    frames = [
+        pd.DataFrame(each.manifest["experiment"]["cells"]).rename(columns={"index": "cell"})
+        for each in tables
+    ]
+    return [list(each["variant"]) for each in variant_names.named(tables, frames, **more)]
+
+
 def names_of(*cells: dict[str, Any], **more: Any) -> list[str]:
-    """What a variant a cell is called, their columns of runs being alike."""
-    (found,) = variant_names.named([recorded(*cells)], [runs(*["{}"] * len(cells))], **more)
-    return list(found["variant"])
-
-
-def named(*frames: pd.DataFrame) -> list[pd.DataFrame]:
-    return variant_names.named([recorded()] * len(frames), frames)
+    return named(recorded(*cells), **more)[0]
 
 
 def test_a_variant_is_called_by_the_options_in_which_it_differs() -> None:
-    (found,) = named(runs('{"c1": 2.0, "timers": "fixed"}', '{"c1": 2.0, "timers": "adaptive"}'))
-    assert list(found["variant"]) == ["fixed", "adaptive"]
+    cells = ({"options": {"c1": 2.0, "timers": each}} for each in ("fixed", "adaptive"))
+    assert names_of(*cells) == ["fixed", "adaptive"]
 
 
 def test_runs_of_one_variant_have_one_name_though_an_option_is_missing() -> None:
-    push = runs("{}", protocol="push").assign(cell=2)
-    (found,) = named(pd.concat([runs("{}", "{}"), push]))
-    assert list(found["variant"]) == ["", "", ""]
-
-
-def test_one_missing_value_is_as_good_as_another() -> None:
-    found = named(runs("{}").assign(retention=None), runs("{}").assign(retention=math.nan))
-    assert [list(each["variant"]) for each in found] == [[""], [""]]
+    assert names_of({}, {}, {"protocol": "push", "options": {"fan_out": 2}}) == ["", "", ""]
 
 
 def test_variants_of_several_directories_are_told_apart() -> None:
-    found = named(runs("{}", fan_out=2).astype({"fan_out": int}), runs("{}", fan_out=3.0))
-    assert [list(each["variant"]) for each in found] == [["b = 2"], ["b = 3"]]
+    tables = (recorded({"options": {"fan_out": each}}) for each in (2, 3.0))
+    assert named(*tables) == [["fan_out = 2"], ["fan_out = 3"]]
 
 
 def test_faults_are_told_apart_by_the_fields_in_which_they_differ() -> None:
     later, after = {**KILL, "at_s": 1.0}, {**KILL, "nodes": "source+1"}
     assert names_of({"faults": [KILL]}, {"faults": [later]}) == [
         "kill at_s = 0.5",
-        "kill at_s = 1.0",
+        "kill at_s = 1",
     ]
     assert names_of({"faults": [KILL]}, {"faults": [after]}) == [
-        "kill nodes source",
-        "kill nodes source+1",
+        "kill nodes = source",
+        "kill nodes = source+1",
     ]
     assert names_of({"faults": [KILL, KILL]}, {"faults": [KILL, later]}) == [
         "kill 2 at_s = 0.5",
-        "kill 2 at_s = 1.0",
+        "kill 2 at_s = 1",
     ]
     assert names_of({}, {"faults": [KILL]}) == [
         "",
-        "kill at_s = 0.5, kill nodes source",
+        "kill at_s = 0.5, kill nodes = source",
     ]
 
 
@@ -102,30 +86,22 @@ def test_parameters_of_the_topology_are_told_apart_and_texts_stand_with_their_na
 
 
 def test_a_parameter_that_another_topology_lacks_names_no_variant() -> None:
-    star, tree = {"parameters": {"access_delay_ms": 5}}, {"parameters": {"depth": 2}}
-    frame = runs("{}", "{}").assign(topology=["star", "tree"])
-    (found,) = variant_names.named([recorded(star, tree)], [frame])
-    assert list(found["variant"]) == ["star", "tree"]
+    star = {"topology": "star", "parameters": {"subnets": 5}}
+    tree = {"topology": "hierarchy", "parameters": {"depth": 2}}
+    assert names_of(star, tree) == ["star", "hierarchy"]
 
 
 def test_a_setting_of_the_run_makes_a_variant_unless_it_goes_with_the_size() -> None:
     slow, fast = recorded({}), recorded({"run": {**RUN, "interval_s": 0.05}})
-    found = variant_names.named([slow, fast], [runs("{}"), runs("{}")])
-    assert [list(each["variant"]) for each in found] == [
-        ["interval_s = 0.1"],
-        ["interval_s = 0.05"],
-    ]
+    assert named(slow, fast) == [["interval_s = 0.1"], ["interval_s = 0.05"]]
     assert names_of({}, {"run": {**RUN, "messages": 10}}) == ["", ""]
 
 
 def test_what_a_plot_shows_in_another_way_names_no_variant() -> None:
     cells = [{"faults": [KILL]}, {"faults": [{**KILL, "at_s": 1.0}]}]
     assert names_of(*cells, beside=("kill at_s",)) == ["", ""]
-    sizes = runs("{}", "{}").assign(nodes=[8, 16])
-    (found,) = variant_names.named([recorded({}, {})], [sizes])
-    assert list(found["variant"]) == ["nodes = 8", "nodes = 16"]
-    (found,) = variant_names.named([recorded({}, {})], [sizes], beside=("nodes",))
-    assert list(found["variant"]) == ["", ""]
+    assert names_of({}, {"nodes": 16}) == ["nodes = 8", "nodes = 16"]
+    assert names_of({}, {"nodes": 16}, beside=("nodes",)) == ["", ""]
 
 
 def test_a_value_too_long_for_a_name_stands_as_a_digest_of_its_own() -> None:
@@ -178,8 +154,7 @@ def test_two_lists_along_the_sizes_are_two_variants_unless_one_continues_the_oth
             recorded(*({"nodes": n, "run": RUN | {"messages": m}} for n, m in each.items()))
             for each in lists
         ]
-        frames = variant_names.named(tables, [runs("{}", "{}")] * 2, beside=("nodes",))
-        return [set(each["variant"]) for each in frames]
+        return [*map(set, named(*tables, beside=("nodes",)))]
 
-    assert names({8: 20, 16: 10}, {8: 20, 16: 5}) == [{"messages 20,10"}, {"messages 20,5"}]
+    assert names({8: 20, 16: 10}, {8: 20, 16: 5}) == [{"messages = 20,10"}, {"messages = 20,5"}]
     assert names({8: 20, 16: 10}, {16: 10, 32: 5}) == [{""}, {""}]

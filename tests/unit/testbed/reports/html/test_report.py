@@ -132,8 +132,8 @@ def test_text_of_users_stays_text(stored: Path) -> None:
 def test_the_heading_is_the_answer(stored: Path) -> None:
     text = html.write(stored / SIMULATED).read_text()
     assert (
-        "<h1>Push reached all 8 hosts in a mean of 2.1 rounds, "
-        "and all 16 hosts in a mean of 2.8 rounds" in text
+        "<h1>From 8 to 16 hosts, the time to reach all hosts showed no clear trend "
+        "for push (2.1 to 2.8 rounds)" in text
     )
 
 

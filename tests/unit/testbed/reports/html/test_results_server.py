@@ -61,7 +61,7 @@ def test_the_list_has_all_runs_with_their_answers(home: ResultsServer) -> None:
         news["headlines"] |= missing
     assert len(news["headlines"]) == whole
     assert news["headlines"][RUN].startswith(
-        "Push reached all 8 hosts in a mean of 2.1 rounds, and all 16 "
+        "From 8 to 16 hosts, the time to reach all hosts showed no clear trend for push (2.1 to "
     )
     assert news["headlines"][RUN] in get(home, "/")[1]
 
@@ -76,11 +76,12 @@ def test_an_answer_that_an_earlier_version_kept_is_worded_anew(home: ResultsServ
 
 
 def test_a_run_and_a_comparison_open_from_the_list(home: ResultsServer) -> None:
-    assert "<h1>Push reached all 8 hosts" in get(home, f"/run/{RUN}")[1]
+    assert "<h1>From 8 to 16 hosts, the time" in get(home, f"/run/{RUN}")[1]
     status, text = get(home, f"/compare?run={RUN}&run={OTHER}")
     assert status == 200, text
     # Their rounds last 0.5 s and 0.2 s.
-    assert "<h1>B was faster than A: they reached all 8 hosts in a mean of 507 and 1,058 ms" in text
+    assert "<h1>Push (emulated, round_s = 0.2) reached all 8 hosts 2.1 times as fast as " in text
+    assert "push (simulated, round_s = 0.5), at 507 against 1,058 ms" in text
     assert text.count(RUN) == text.count(OTHER) == 1  # in the heads, they would widen the table
 
 

@@ -8,12 +8,13 @@ from typing import Any
 import pytest
 
 from testbed import experiment
-from testbed.analysis.summaries import cell_summary, headline
+from testbed.analysis.summaries import cell_summary, figures, headline
 from testbed.errors import Notice, UsageError
 from testbed.progress import Progress
 from testbed.records import run_directory
 from testbed.reports import text_tables
 from testbed.runner import simulation
+from tests.unit.testbed.analysis.summaries.test_headline import with_remarks
 
 pytestmark = pytest.mark.long
 
@@ -36,11 +37,11 @@ def test_large_messages_are_compared_in_milliseconds_and_bytes(tmp_path: Path) -
     protocols = ["gossipsub", "push", "plumtree"]
     rows = summary(tmp_path, "wide_area", variant="quick", protocols=protocols)
     assert rows[0]["data_bytes"]["mean"] == 131_072 + 98 * (52 + 28)
-    assert " ms, for " in headline.of(rows) and " kB a host (" in headline.of(rows)
+    assert " ms for " in headline.of(rows) and figures.of(rows).cost.metric == "sent_bytes"
     assert {"ms to 95%", "kB sent a host"} <= {each.head for each in text_tables.of_cells(rows)}
-    assert "processor" not in headline.of(rows)
+    assert "processor" not in with_remarks(rows)
     rows[0]["receive_p99_s"] = 0.09  # as on busy hosts
-    assert "waits for a processor: 90 ms a hop" in headline.of(rows)
+    assert "waits for a processor: 90 ms a hop" in with_remarks(rows)
 
 
 @pytest.mark.parametrize(

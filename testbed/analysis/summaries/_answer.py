@@ -1,0 +1,480 @@
+"""Chooses the sentences of a headline, and fits them into three lines.
+
+Missed hosts come first. Then come the effect of each setting that varied, and how the protocols
+compare. Cells that cannot be compared get their plain results. Findings for which there is no room
+are left to the table, and such remarks stand below it.
+"""
+
+from __future__ import annotations
+
+import math
+import re
+import textwrap
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass, replace
+from itertools import combinations, product
+
+from testbed.analysis.stats import estimates
+from testbed.analysis.summaries import (
+    _comparisons,
+    _kinds,
+    _measures,
+    _remarks,
+    _results,
+    _settings,
+    figures,
+    wording,
+)
+from testbed.analysis.summaries._axes import Cell, Grid, group
+from testbed.analysis.summaries._measures import CHANCE, CLEAR, Measure
+from testbed.analysis.summaries.figures import Mean, Row, healthy
+from testbed.analysis.verdicts.verdict import BOUND, Verdict
+
+LINES, COLUMNS = 3, 80
+
+BOUNDS, FAILURE, MORE_FAILURES, FINDING, FAULTS, SECOND_FINDING, REMARK, FURTHER_FINDING = range(8)
+"""The ranks of sentences. Up to `SECOND_FINDING`, they are shortened to make room for each other.
+The later ones get the room that is left."""
+
+_FEW_RUNS = 5
+"""With fewer runs, even a large difference is seldom clear."""
+_MAX_SHORTENED = 6
+"""All combinations of their wordings are tried, and more sentences never fit anyway."""
+
+Gaps = Mapping[tuple[str, int], Mean]
+"""Differences between two rows that a caller has judged, by metric and size."""
+
+
+@dataclass(frozen=True, eq=False)
+class Sentence:
+    rank: int
+    wordings: Sequence[str]
+    """From the longest to the shortest, without the `conditions`."""
+    conditions: str = ""
+    """Such as `at 20% loss`."""
+    rows: Sequence[Row] = ()
+    is_remark: bool = False
+    may_continue: bool = False
+    """Whether its conditions can be left out after a sentence with the same ones."""
+
+
+@dataclass(frozen=True)
+class Answer:
+    headline: str
+    remarks: Sequence[str]
+    """Sentences that belong below the table, because the headline has no room for them."""
+    rows: Sequence[Row]
+    """The rows that the headline's findings are about."""
+
+
+def of(
+    rows: Sequence[Row],
+    verdicts: Sequence[Verdict] = (),
+    swept: Sequence[str] = (),
+    gaps: Gaps | None = None,
+) -> Answer:
+    """The answer of an experiment, or of a sweep over the `swept` settings."""
+    bounds = [row for row in verdicts if row.claim == BOUND]
+    sentences = [Sentence(BOUNDS, [wording.sum_up(bounds).removesuffix(".")])] if bounds else []
+    for kind, own in _kinds.answering(rows).items():
+        if not any(map(healthy, own)):
+            sentences.append(Sentence(FINDING, [_join("no run", kind, "can be judged")]))
+        elif not any(map(figures.has_result, own)):
+            sentences.append(Sentence(FINDING, ["no multicast was sent"]))
+        else:
+            sentences += _write(Writer(own, swept, gaps), kind)
+    return fit(sentences)
+
+
+def _write(writer: Writer, kind: str) -> list[Sentence]:
+    """If a script has saved several kinds of run, each answers only its own question, and a load
+    says of which `kind` it is."""
+    if kind:
+        del writer.measures[1:]
+    findings = [*writer.failures(), *writer.findings()]
+    if kind == _kinds.SATURATED:
+        findings = [replace(each, conditions=_commas(kind, each.conditions)) for each in findings]
+    return writer.complete(findings)
+
+
+class Writer:
+    """Writes the sentences about rows that measure the same kind of thing."""
+
+    def __init__(self, rows: Sequence[Row], swept: Sequence[str] = (), gaps: Gaps | None = None):
+        self.rows, self.swept, self.gaps = rows, swept, gaps or {}
+        self.grid, self.shown = Grid(rows, swept), figures.of(rows)
+        with_result = [cell for cell in self.grid.cells if figures.has_result(cell.row)]
+        self.measures = _measures.of([cell.row for cell in with_result], self.shown)
+        self.cells = [cell for cell in with_result if _results.has_figures(cell.row, self.shown)]
+        self.failed = [cell for cell in self.cells if _results.has_failed(cell.row, self.shown)]
+
+    def complete(self, findings: Sequence[Sentence]) -> list[Sentence]:
+        """The findings with their remarks. If none of them fits, it says what ran."""
+        if not any(_fits(_render({each: each.wordings[-1]})) for each in findings):
+            protocols = [*dict.fromkeys(row["protocol"] for row in self.rows)]
+            sizes = figures.span([row["nodes"] for row in self.rows])
+            subjects = wording.listed(protocols, "protocols"), f"{len(self.rows)} cells"
+            findings = [Sentence(FINDING, [f"{each} ran with {sizes} hosts" for each in subjects])]
+        answered = [*{id(row): row for each in findings for row in each.rows}.values()]
+        explained = [each.rows[0] for each in findings if each.rank == FAILURE]
+        of_faults = _remarks.of_faults(self.rows, self.shown, self.swept)
+        others = _remarks.of_runs(self.rows, answered, explained, self.shown, self.swept)
+        if explained:  # the faults may be why hosts were missed
+            findings = [
+                replace(s, rank=SECOND_FINDING) if s.rank == FINDING else s for s in findings
+            ]
+        is_anecdote = len(answered) > 1 == max(map(healthy, answered), default=0)
+        if is_anecdote and not figures.is_saturated(self.rows):
+            of_faults.append("each figure is from one run")
+        return [
+            *findings,
+            *(Sentence(FAULTS, [text], is_remark=True) for text in of_faults),
+            *(Sentence(REMARK, [text], is_remark=True) for text in others),
+        ]
+
+    # Missed hosts
+
+    def failures(self) -> Iterator[Sentence]:
+        """The cell that missed the most hosts, with the cause; then the other cells that did."""
+        if not self.failed:
+            return
+        worst, *others = sorted(self.failed, key=lambda cell: self.shown.share(cell.row))
+        yield self._result(worst, FAILURE)
+        if others:
+            shares = figures.span([100 * self.shown.share(cell.row) for cell in others], 100, "%")
+            subjects = [*self._list(others), f"{len(others)} more cell{'s' * (len(others) > 1)}"]
+            wordings = [f"{subject} fell short too (coverage {shares})" for subject in subjects]
+            rows = [cell.row for cell in others]
+            yield Sentence(MORE_FAILURES, wordings, rows=rows, is_remark=True)
+        best = max(self.cells, key=lambda cell: self.shown.share(cell.row))
+        if _coverage_may_be_chance(worst.row, best.row, self.shown):
+            rank = FAULTS if len(self.cells) == 2 else REMARK
+            yield Sentence(rank, ["the difference in coverage may be chance"], is_remark=True)
+
+    def _list(self, cells: Sequence[Cell]) -> Iterator[str]:
+        """`runs with fan_out = 2, 3, 4`, or `push and tree`, if that says which cells they are."""
+        axes = self.grid.axes
+        if len(axes) == 1 and len(self._variants()) == 1 and len(cells) <= 2 * wording.NAMED:
+            ordered = sorted(cells, key=lambda cell: cell.position(axes[0]))
+            yield f"runs {_along(axes[0], ordered, ', ')}"
+        elif len(cells) <= wording.NAMED:
+            conditions = (self._conditions([cell]) * bool(axes) for cell in cells)
+            names = (self._names([cell])[0] for cell in cells)
+            yield wording.listed([*map(_join, names, conditions)])
+
+    def _variants(self) -> list[list[Cell]]:
+        return group(self.grid.cells, self.grid.variant)
+
+    # Findings
+
+    def findings(self) -> list[Sentence]:
+        """The trends and the rivals, in the order of reading. The ranks say which matter most."""
+        if not self.measures:
+            return self._plain_results()
+        first = self.measures[0]
+        trends = [each for axis in self.grid.axes for each in self._trends(axis)]
+        rivals = self.grid.rivals(self.cells)
+        contests = [*self._contests(rivals)]
+        if trends and len(self.measures) == 1 and first.kind == _measures.LOAD:
+            # The trends have these loads already.
+            contests = [replace(each, rank=FURTHER_FINDING) for each in contests]
+        # Among many protocols, the question is which one to choose.
+        is_choice = len(self._variants()) > wording.NAMED
+        found = [*contests, *trends] if is_choice else [*trends, *contests]
+        timed = [cell for cell in rivals if first.applies(cell.row)]
+        if not any(each.rank == FINDING for each in found):
+            found = [*self._plain_results(timed), *found]
+        main = [each for each in found if each.rank == FINDING]
+        ranks = dict.fromkeys(main[2:], FURTHER_FINDING) | dict.fromkeys(main[1:2], SECOND_FINDING)
+        return [replace(each, rank=ranks.get(each, each.rank)) for each in found]
+
+    def _plain_results(self, preferred: Sequence[Cell] = ()) -> list[Sentence]:
+        """The results of one or two cells that did not fail, unless faults would distort them."""
+        cells = [cell for cell in self.cells if cell not in self.failed]
+        cells = cells if len(cells) <= 2 else [cell for cell in preferred if cell in cells]
+        pairs = combinations([cell.row for cell in (*cells, *self.failed[:2])], 2)
+        if len(cells) > 2 or any(_measures.faults_distort(*pair, self.shown) for pair in pairs):
+            return []
+        return [self._result(cell, FINDING) for cell in cells]
+
+    def _result(self, cell: Cell, rank: int) -> Sentence:
+        (name,) = self._names([cell])
+        wordings = [f"{name} {text}" for text in _results.describe(cell.row, self.shown, self.rows)]
+        return self._sentence(rank, wordings, [cell])
+
+    def _trends(self, axis: str) -> Iterator[Sentence]:
+        """What an axis did to the first measure, and then to the load or the cost."""
+        first, *others = self.measures
+        if axis != "nodes":  # the load's law is the question of sizes
+            others.sort(key=lambda measure: measure.kind == _measures.LOAD)
+        for measure in (first, *others[: 1 + (first.shown.topic is figures.MEMBERS)]):
+            usable = [cell for cell in self.cells if measure.applies(cell.row)]
+            lines = self.grid.series(axis, usable)
+            lines = [line for line in lines if measure.is_fair([cell.row for cell in line])]
+            for alike in group(lines, lambda line: self._trend_conditions(axis, line)):
+                cells = [cell for line in alike for cell in line]
+                name_of = dict(zip(cells, self._names(cells, but=axis), strict=True))
+                trends = {
+                    name_of[line[0]]: _comparisons.find_trend(
+                        measure,
+                        [cell.row for cell in line],
+                        axis,
+                        [_along(axis, [cell]) for cell in line],
+                        len(lines),
+                    )
+                    for line in alike
+                }
+                verbs = {trend.verb for trend in trends.values()}
+                is_load = measure.kind == _measures.LOAD
+                is_main = measure is first or (is_load and len(verbs) > 1)
+                unclear = [row for each in trends.values() if each.is_unclear for row in each.rows]
+                if measure is not first and all(each.is_unclear for each in trends.values()):
+                    continue
+                held = self._conditions(cells, but=[axis, *self.grid.paired * (axis == "nodes")])
+                yield Sentence(
+                    FINDING if is_main else FURTHER_FINDING,
+                    _add_doubt(_comparisons.describe_trends(measure, trends), unclear),
+                    _commas(held, self._trend_conditions(axis, alike[0])[1]),
+                    [cell.row for cell in cells],
+                    may_continue=True,
+                )
+
+    def _trend_conditions(self, axis: str, line: Sequence[Cell]) -> tuple[str, str]:
+        """The size and loss of a series, and its ends: `from 8 to 16 hosts`."""
+        first, last = line[0], line[-1]
+        ends = "from " + _along(axis, [first, last], " to ").partition(" ")[2]
+        for name in self.grid.paired * (axis == "nodes"):
+            if first.settings.get(name) != last.settings.get(name):
+                values = (_settings.value_words(cell.settings.get(name)) for cell in (first, last))
+                ends += f" and from {name} = {' to '.join(values)}"
+        return repr([first.row[key] for key in ("nodes", "loss_ratio") if key != axis]), ends
+
+    def _contests(self, rivals: Sequence[Cell]) -> Iterator[Sentence]:
+        """If each of a few protocols has two variants, these are compared with each other first."""
+        pairs = group(rivals, lambda cell: cell.row["protocol"])
+        has_pairs = 1 < len(pairs) <= wording.NAMED and all(len(pair) == 2 for pair in pairs)
+        for pair in pairs * has_pairs:
+            yield from self._pair(pair, len(pairs))
+        for position, measure in enumerate(self.measures):
+            cells = [cell for cell in rivals if measure.applies(cell.row)]
+            if len(cells) == 2:
+                yield from self._pair(cells)
+                return
+            if len(cells) > 2 and self._can_rank(measure, cells):
+                yield self._ranking(measure, cells, FURTHER_FINDING if position > 1 else FINDING)
+
+    def compare(self, cells: Sequence[Cell], tests: int) -> list[Sentence]:
+        """Sentences on two cells that a user has chosen. They are one of so many `tests`."""
+        found = [*self._pair(cells, tests)]
+        if tests == 1 and not any(each.rank == FINDING for each in found):
+            return [*self._plain_results(cells), *found]
+        return found
+
+    def fair_measures(self, cells: Sequence[Cell]) -> list[Measure]:
+        """The measures in which these cells can be ranked."""
+        has_figures = all(cell in self.cells for cell in cells)
+        return [each for each in self.measures if has_figures and self._can_rank(each, cells)]
+
+    def _pair(self, cells: Sequence[Cell], tests: int = 1) -> Iterator[Sentence]:
+        """The sentence on two rivals, if they can be compared. It is one of so many `tests`."""
+        one, other = (cell.row for cell in cells)
+        measures = self.fair_measures(cells)
+
+        def test(measure: Measure) -> str:
+            if gap := self.gaps.get((measure.figure.metric, one["nodes"])):
+                return CLEAR if gap.low * gap.high > 0 else CHANCE
+            return measure.test(one, other, tests)
+
+        rivals = dict(zip(self._names(cells, in_full=True), (one, other), strict=True))
+        if not measures or len(rivals) < 2:
+            return
+        first = measures[0]
+        is_main = first is self.measures[0]
+        if not is_main and test(first) != CLEAR:
+            return
+        if wordings := _comparisons.describe_pair(measures, rivals, test):
+            if test(first) == CHANCE:
+                more = _count_more_runs(first, one, other)
+                advice = [f"{wordings[0]}; about {more:,} more runs of each would decide"]
+                wordings = advice * (more > 1) + _add_doubt(wordings, [one, other])
+            yield self._sentence(FINDING if is_main else SECOND_FINDING, wordings, cells)
+
+    def _ranking(self, measure: Measure, cells: Sequence[Cell], rank: int) -> Sentence:
+        rivals = dict(zip(self._names(cells), (cell.row for cell in cells), strict=True))
+        wordings, held = _comparisons.describe_ranking(measure, rivals), self._conditions(cells)
+        protocols = {row["protocol"] for row in self.rows}
+        total = max(len(cells), len(self.grid.rivals(self.grid.cells)))
+        kind = "protocols" if len(protocols) >= total else "variants"
+        among = f"among {f'{len(cells)} of ' * (len(cells) < total)}the {total} {kind}"
+        rows, conditions = [*rivals.values()], _commas(held, among)
+        return Sentence(rank, wordings, conditions, rows, may_continue=True)
+
+    def _can_rank(self, measure: Measure, cells: Sequence[Cell]) -> bool:
+        """Under the same faults, a rival that lost fewer hosts or met fewer faults would win by
+        that."""
+        rows = [cell.row for cell in cells]
+        tasks = {
+            (row.get("faults"), (figures.removed(row), _measures.late_fault_count(row, self.shown)))
+            for row in rows
+        }
+        is_level = len(tasks) == len(dict(tasks)) or self.shown.topic is figures.MEMBERS
+        return is_level and all(map(measure.applies, rows)) and measure.is_fair(rows)
+
+    # Which cells a sentence is about
+
+    def _sentence(self, rank: int, wordings: Sequence[str], cells: Sequence[Cell]) -> Sentence:
+        size = f" {cells[0].row['nodes']:,} hosts"
+        conditions = self._conditions(cells, but=["nodes"] * all(size in text for text in wordings))
+        wordings = [text for text in wordings if not (size in text and size in conditions)]
+        return Sentence(rank, wordings, conditions, [cell.row for cell in cells])
+
+    def _held(self, cells: Sequence[Cell]) -> list[str]:
+        """The axes, and the settings paired with the size, in which these cells agree."""
+        return [
+            name
+            for name in (*self.grid.axes, *self.grid.paired)
+            if len({cell.settings.get(name) for cell in cells}) == 1 and name in cells[0].settings
+        ]
+
+    def _conditions(self, cells: Sequence[Cell], but: Sequence[str] = ()) -> str:
+        """`with 32 hosts and fan_out = 2 at 20% loss`: what other rows of the table lack."""
+        rows, first = [cell.row for cell in cells], cells[0]
+        held = [name for name in self._held(cells) if name not in (*but, "nodes", "loss_ratio")]
+        words = [_settings.words(name, first.settings[name]) for name in held]
+        needs_size = len({row["nodes"] for row in self.rows}) > 1 or not self.shown.time
+        if needs_size and "nodes" not in but and len({row["nodes"] for row in rows}) == 1:
+            words.insert(0, f"{first.row['nodes']:,} hosts")
+        settings = f"with {' and '.join(words)}" if words else ""
+        return _join(settings, _settings.shared_loss(rows, self.rows))
+
+    def _names(self, cells: Sequence[Cell], but: str = "", *, in_full: bool = False) -> list[str]:
+        """Their names in the table, without what the conditions of their sentence say. `in_full`,
+        they also have a size or a loss in which they differ."""
+        left_out = [but, *self._held(cells), *self.grid.paired * (but == "nodes")]
+        everywhere = _settings.names([cell.settings for cell in self.grid.cells], left_out)
+        name_of = dict(zip(self.grid.cells, everywhere, strict=True))
+        names = [name_of[cell] for cell in cells]
+        for axis in ("nodes", "loss_ratio") if in_full else ():
+            if len({cell.row[axis] for cell in cells}) > 1:
+                names = [f"{n} {_along(axis, [c])}" for n, c in zip(names, cells, strict=True)]
+        return names
+
+
+def _along(axis: str, cells: Sequence[Cell], joint: str = "") -> str:
+    """The values of cells on an axis: `with 8 to 64 hosts`, `with fan_out = 1, 2`."""
+    values = [cell.settings[axis] for cell in cells]
+    if axis == "nodes":
+        return f"with {joint.join(f'{value:,}' for value in values)} hosts"
+    if axis != "loss_ratio":
+        return f"with {axis} = {joint.join(map(_settings.value_words, values))}"
+    if len(cells) == 1:
+        return _settings.loss_words([cells[0].row])
+    noun = _settings.loss_noun([cell.row for cell in cells])
+    return f"at {joint.join(f'{100 * value:.4g}%' for value in values)} {noun}"
+
+
+def _add_doubt(wordings: Sequence[str], unclear: Sequence[Row]) -> list[str]:
+    """Says so if the `unclear` rows have too few runs to show much."""
+    runs = max(map(healthy, unclear), default=0)
+    doubt = f"; {runs} runs show only large differences" * (1 < runs < _FEW_RUNS)
+    return [text + doubt for text in wordings]
+
+
+def _count_more_runs(measure: Measure, one: Row, other: Row) -> int:
+    """How many more runs of each would decide whether two rows differ or are alike."""
+    means = [measure.tested_figure([one, other]).mean(row) for row in (one, other)]
+    gap = means[1].less(means[0])
+    low, high = gap.estimate.interval(1 - measure.alpha)
+    margin = _measures.ALIKE * min(mean.value for mean in means)
+    return estimates.extra_runs_to_decide(gap.runs, gap.value, (high - low) / 2, margin)
+
+
+def _coverage_may_be_chance(worst: Row, best: Row, shown: figures.Figures) -> bool:
+    """By Welch's test on the shares, and by Fisher's exact test on the runs that reached all hosts.
+    The first one overlooks a difference if a few runs missed many hosts."""
+    assert shown.topic is not None
+    share = figures.figure(shown.topic.metric)
+    is_level = worst["nodes"] == best["nodes"] and worst.get("faults") == best.get("faults")
+    result = _measures.test(share.mean(worst), share.mean(best), 0.05)
+    if (
+        not is_level
+        or shown.share(worst) == shown.share(best)
+        or result not in (CHANCE, _measures.SAME)
+    ):
+        return False
+    if shown.topic is not figures.SINGLE or "runs_reaching_all" not in best:
+        return True
+    runs, others = healthy(best), healthy(worst)
+    complete = best["runs_reaching_all"] + worst["runs_reaching_all"]
+    ways = sum(
+        math.comb(runs, own) * math.comb(others, complete - own)
+        for own in range(best["runs_reaching_all"], min(runs, complete) + 1)
+    )
+    return ways / math.comb(runs + others, complete) > 0.025
+
+
+def fit(sentences: Sequence[Sentence]) -> Answer:
+    """Chooses the sentences by their ranks, and for each the longest wording that has room."""
+    chosen: dict[Sentence, str] = {}
+
+    def render(wordings: Mapping[Sentence, str]) -> str:
+        return _render({each: wordings[each] for each in sentences if each in wordings})
+
+    def add(sentence: Sentence, wordings: Sequence[str]) -> None:
+        for text in wordings:
+            if _fits(render(chosen | {sentence: text})):
+                chosen[sentence] = text
+                return
+
+    ranked = sorted(sentences, key=lambda sentence: sentence.rank)
+    for sentence in ranked:
+        if sentence.rank <= SECOND_FINDING and len(chosen) < _MAX_SHORTENED:
+            add(sentence, sentence.wordings[-1:])
+    # The squares prefer two sentences that lose a little to one that loses much.
+    choices = product(*(enumerate(sentence.wordings) for sentence in chosen))
+    for choice in sorted(choices, key=lambda each: sum(index**2 for index, _ in each)):
+        longer = {sentence: text for sentence, (_, text) in zip(chosen, choice, strict=True)}
+        if _fits(render(longer)):
+            chosen = longer
+            break
+    for sentence in ranked:
+        if sentence.rank > SECOND_FINDING:
+            add(sentence, sentence.wordings)
+    left_out = [each for each in sentences if each.is_remark and each not in chosen]
+    return Answer(
+        render(chosen),
+        [_render({each: each.wordings[0]}) for each in left_out],
+        [row for each in chosen for row in each.rows],
+    )
+
+
+def _render(wordings: Mapping[Sentence, str]) -> str:
+    texts, before = [], ""
+    for sentence, text in wordings.items():
+        if sentence.conditions and not (sentence.may_continue and sentence.conditions == before):
+            text = f"{sentence.conditions}, {text}"
+        texts.append(_as_sentence(text))
+        before = sentence.conditions
+    return " ".join(texts)
+
+
+def _fits(text: str) -> bool:
+    """It breaks lines as the terminal does."""
+    if len(text) > LINES * (COLUMNS + 1):
+        return False
+    lines = textwrap.wrap(text, COLUMNS, break_long_words=False, break_on_hyphens=False)
+    return len(lines) <= LINES and all(len(line) <= COLUMNS for line in lines)
+
+
+def _join(*words: str) -> str:
+    return " ".join(filter(None, words))
+
+
+def _commas(*phrases: str) -> str:
+    return ", ".join(filter(None, phrases))
+
+
+def _as_sentence(text: str) -> str:
+    """Names that are no words, such as `push_pull` and `srm`, keep their first letter."""
+    is_name = re.match(r"\w*_|[^\Waeiouy]{2,}\b", text)
+    return f"{text}." if is_name else f"{text[0].upper()}{text[1:]}."

@@ -1,0 +1,49 @@
+"""Finds the cells of a run directory that a user names for `compare`: `push`, or `fan_out=2`."""
+
+from __future__ import annotations
+
+from typing import Any
+
+from testbed.analysis.summaries import _settings, cell_summary
+from testbed.analysis.summaries.differences import Group
+from testbed.errors import UsageError, suggest_names
+from testbed.records.tables import RunTables
+
+
+def choose_group(tables: RunTables, name: str) -> Group:
+    """The cells of a protocol, or those with `SETTING=VALUE`. Raises `UsageError` if there are
+    none."""
+    setting, equals, text = (part.strip() for part in name.partition("="))
+    if not equals:
+        known = sorted(set(tables.runs["protocol"]))
+        if name not in known:
+            raise UsageError(f"the run has no protocol {name}; {suggest_names(name, known)}")
+        return Group(name, tables, name)
+    rows = cell_summary.rows(tables)
+    # A text such as `access` is there as a whole, and also as its numbers: `access.delay_ms`.
+    settings = [
+        {key.replace(" ", "."): value for key, value in (row["parameters"] | own).items()}
+        for row, own in zip(rows, _settings.of(rows), strict=True)
+    ]
+    varied = _settings.differing([{key: str(own[key]) for key in own} for own in settings])
+    # `--set` also takes longer keys, such as `protocol.push.fan_out` and `run.check_ms`.
+    key = setting if setting in varied else setting.rpartition(".")[2]
+    if key not in varied:
+        remedy = suggest_names(setting, varied) if varied else "it has only one cell"
+        raise UsageError(f"{name}: the run did not vary {setting}; {remedy}")
+    having = [(row, own[key]) for row, own in zip(rows, settings, strict=True) if key in own]
+    cells = [row["cell"] for row, value in having if _is_value(text, value)]
+    if not cells:
+        values = dict.fromkeys(_settings.value_words(value) for _, value in having)
+        raise UsageError(f"{name}: the run has no such cell; choose among {', '.join(values)}")
+    return Group(f"{key} = {text}", tables, cells=cells)
+
+
+def _is_value(text: str, value: Any) -> bool:
+    """Whether a user's text means a value: `0.20` means 0.2."""
+    if type(value) not in (int, float):
+        return text.replace(" ", "") in (_settings.value_words(value).replace(" ", ""), value)
+    try:
+        return bool(float(text) == value)
+    except ValueError:
+        return False

@@ -1,0 +1,183 @@
+"""The result of one cell in words: how many hosts it reached, in what time, and at what cost."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Iterator, Sequence
+
+from testbed.analysis.summaries import figures, wording
+from testbed.analysis.summaries.figures import Figure, Figures, Row, healthy, part_of
+
+
+def has_figures(row: Row, shown: Figures) -> bool:
+    """Whether the figures of a row can be understood without the table."""
+    if row.get("only_detects") or shown.topic is None:
+        return bool(row.get("only_detects"))
+    if shown.topic is figures.MEMBERS:  # a detector is right to ignore short outages
+        is_due = figures.hosts("dead", row) and row.get("runs_with_reports_due")
+        return shown.is_whole(row) or bool(is_due)
+    if shown.topic.best is None:  # a protocol without load had nothing to send, or no path
+        return shown.share(row) > 0
+    if shown.topic is not figures.SINGLE:
+        if 2 * figures.figure(shown.topic.metric).mean(row).runs <= healthy(row):
+            return False  # the share is of a minority of the runs
+        if shown.is_whole(row) and figures.stopped(row):
+            return False  # replicas have the last update, but lack earlier ones
+    return figures.has_receiver(row)
+
+
+def has_failed(row: Row, shown: Figures) -> bool:
+    """Whether a run missed a host, or a report of a failure."""
+    return bool(shown.topic and shown.topic.best is not None and not shown.is_whole(row))
+
+
+def describe(row: Row, shown: Figures, among: Sequence[Row]) -> list[str]:
+    """The predicate of a sentence, in wordings from the longest to the shortest. The row is one
+    of those `among`."""
+    if row.get("only_detects"):
+        parts = [*_detections(row), *_pauses(row), _mistakes(row), *_bandwidth(row)]
+        return [wording.listed(parts[:count]) for count in range(len(parts), 0, -1)]
+    shown = shown.narrowed([row])
+    if has_failed(row, shown):
+        halves = [
+            (achievement(row, shown, brief=brief), cause_of_misses(row, among, brief=brief))
+            for brief in (False, True)
+        ]
+        return [": ".join(filter(None, each)) for each in halves]
+    brief, full = (achievement(row, shown) + _time(row, shown, interval=i) for i in (False, True))
+    cost = _cost(row, shown)
+    return [*dict.fromkeys([full + cost, brief + cost, brief])]
+
+
+def cause_of_misses(row: Row, among: Sequence[Row], *, brief: bool) -> str:
+    """Why the runs of a row missed hosts; "" if that is not known."""
+    runs, causes = healthy(row), []
+    died_out = figures.figure("died_out").mean(row)
+    if died_out.value > 0:
+        count = round(died_out.value * died_out.runs)
+        causes.append("the multicast died out" + f" in {count:,} of {runs:,} runs" * (count < runs))
+    if count := figures.stopped(row, among):
+        which = f"{count:,} of {runs:,} runs" if count < runs else f"the run{'s' * (runs > 1)}"
+        limit = "duration_s" if row.get("duration_s") else "horizon_rounds"
+        rounds = figures.figure("rounds_to_all").say(figures.horizon(row))
+        causes.append(f"{which} ended at {limit}" + f", after {rounds}" * (not brief))
+    return ", and ".join(causes)
+
+
+def achievement(row: Row, shown: Figures, *, brief: bool = False) -> str:
+    """What a row achieved, and at how many hosts: `reached all 64 hosts`."""
+    topic, nodes = shown.topic, row["nodes"]
+    assert topic is not None
+    is_whole = shown.is_whole(row)
+    if is_whole or topic is figures.SINGLE:
+        lost = ("dead", "cut_off") if is_whole else ("dead", "cut_off", "missed")
+        count = nodes - sum(figures.hosts(state, row) for state in lost)
+        hosts = f"{part_of(count, nodes)} of {nodes:,} hosts"
+        if figures.vary(lost, [row]):
+            hosts += " on average"
+            if not is_whole and (complete := row.get("runs_reaching_all")):
+                hosts += f" (all in {complete:,} of {healthy(row):,} runs)"
+        hosts += f" (all that were {_remaining(row)})" * is_whole
+        return topic.whole.format(f"all {nodes:,} hosts" if count == nodes else hosts)
+    share = shown.share(row)
+    if topic.best is None:
+        return topic.part.format(figures.number(share), s="s" * (figures.number(share) != "1"))
+    text = topic.part.format(percent(1 - share if topic is figures.FLIPS else share))
+    is_stream = figures.STREAM.metric in row  # its shares include hosts that are cut off
+    left_out = figures.hosts("dead", row) if is_stream else figures.removed(row)
+    if brief and topic is figures.STREAM and not left_out:
+        return f"delivered {percent(share)} of the multicasts"
+    if topic in (figures.STREAM, figures.REPLICAS) and left_out:
+        text += f" that {'was' if topic is figures.STREAM else 'were'} "
+        text += _remaining(row, with_cut_off=is_stream)
+    return text
+
+
+def percent(share: float) -> str:
+    return f"{part_of(100 * share, 100)}%"
+
+
+def _remaining(row: Row, *, with_cut_off: bool = False) -> str:
+    """What the hosts were that count. A host that drops packets is up, but does not count."""
+    states = {"dropping": "forwarding"} | ({} if with_cut_off else {"cut_off": "connected"})
+    return wording.listed(["up", *(word for s, word in states.items() if figures.hosts(s, row))])
+
+
+def _time(row: Row, shown: Figures, *, interval: bool) -> str:
+    if not (shown.topic and shown.time and math.isfinite((mean := shown.time.mean(row)).value)):
+        return ""
+    time = _amount(shown.time, row)
+    if mean.low < 0:
+        time = f"about {time}"
+    elif interval and mean.scatters:
+        value, low, high = figures.numbers([mean.value, mean.low, mean.high])
+        time = shown.time.say(value) + f" (95% interval {low} to {high})" * (low != high)
+    return f" {'in a mean of' if healthy(row) > 1 else shown.topic.took} {time}"
+
+
+def _cost(row: Row, shown: Figures) -> str:
+    """Empty if nothing was counted."""
+    if shown.cost is None or not math.isfinite(value := shown.cost.mean(row).value):
+        return ""
+    if not value and shown.topic is not figures.MEMBERS:
+        return ""
+    return f", for {_amount(shown.cost, row)} {shown.cost.counted([row])}".rstrip()
+
+
+def _amount(figure: Figure | str, row: Row) -> str:
+    figure = figures.figure(figure) if isinstance(figure, str) else figure
+    return figure.say(figures.number(figure.mean(row).value))
+
+
+def _mean(metric: str, row: Row) -> float:
+    """NaN if the row lacks the metric."""
+    return figures.figure(metric).mean(row).value
+
+
+# Failure detectors that multicast nothing
+
+
+def _detections(row: Row) -> Iterator[str]:
+    if (noticed := _mean("noticed", row)) == 1:
+        time = _amount("seconds_to_last_notice", row)
+        yield f"detected each failure on all hosts in a mean of {time}"
+    elif noticed < 1:
+        is_silent = not (noticed or _mean("false_convictions", row) > 0)
+        is_silent &= figures.has_programs([row])
+        hint = " (does the pattern `failed` match its logs?)" * is_silent
+        yield f"gave {percent(noticed)} of the failure reports that were due{hint}"
+
+
+def _pauses(row: Row) -> Iterator[str]:
+    convictions, noticed = _mean("pause_convictions", row), _mean("pause_noticed", row)
+    if noticed > 0:
+        if noticed < 1:
+            hosts = f"{percent(noticed)} of the running hosts"
+        elif convictions == row["nodes"] - 1 and not figures.removed(row):
+            hosts = f"all {row['nodes'] - 1:,} others"
+        else:
+            hosts = "all running hosts"
+        time = _amount("seconds_to_pause_notice", row)
+        yield f"had a paused host convicted by {hosts} in a mean of {time}"
+    elif convictions > 0:
+        yield f"made {_amount('pause_convictions', row)}"
+    elif convictions == 0:
+        yield "convicted no host during a pause"
+
+
+def _mistakes(row: Row) -> str:
+    if _mean("false_conviction_rate", row) > 0:
+        return f"made {_amount('false_conviction_rate', row)}"
+    if _mean("false_convictions", row) > 0:
+        return f"began with {_amount('false_convictions', row)}"
+    if "false_convictions" in row:
+        return "made no false conviction"
+    if "delivery_ratio" in row:
+        return f"delivered {percent(_mean('delivery_ratio', row))} of the multicasts"
+    hint = " that name a host (see the pattern `failed`)" * figures.has_programs([row])
+    return f"has no failure reports{hint}"
+
+
+def _bandwidth(row: Row) -> Iterator[str]:
+    if "sent_bytes_per_second" in row:
+        yield f"sent {_amount('sent_bytes_per_second', row)}"

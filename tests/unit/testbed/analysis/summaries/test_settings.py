@@ -1,0 +1,80 @@
+"""Whatever differs between two rows is in the table and in the headline."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+import pytest
+
+from testbed.analysis.queries.cell_conditions import Conditions
+from testbed.analysis.summaries import cell_summary, headline
+from testbed.experiment.faults import Fault
+from testbed.reports import frames, text_tables
+from testbed.reports.plots import _captions
+from tests.unit.testbed.analysis.summaries.test_headline import row, simulated, table
+
+
+def names(*settings: dict, **fields: list) -> list[str]:
+    rows = [row(each.get("protocol", "push")) | {"settings": each} for each in settings]
+    for name, values in fields.items():
+        rows = [each | {name: value} for each, value in zip(rows, values, strict=True)]
+    return cell_summary.names(rows)
+
+
+def test_an_option_that_two_protocols_set_differently_is_named(tmp_path: Path) -> None:
+    grid = 'grid = { protocol = ["push", "pull"], nodes = 8 }\nrun.repeats = 5\n'
+    rows = simulated(
+        tmp_path, grid + 'protocol.push = { retention = "forever", replacement = false }'
+    )
+    assert table(rows)["protocol"] == ["push (fan_out = 2)", "pull (fan_out = 1)"]
+    first = headline.of(rows).lower().split(". ")[0]
+    assert "push (fan_out = 2)" in first and "pull (fan_out = 1)" in first
+
+
+def test_an_option_that_only_one_protocol_has_is_not_named() -> None:
+    assert names({"fan_out": 2}, {"protocol": "srm", "c1": 2}) == ["push", "srm"]
+
+
+def test_the_fan_out_of_a_hierarchy_is_no_option() -> None:
+    push, srm = {"fan_out": 2, "topology.fan_out": 3}, {"protocol": "srm", "fan_out": 3}
+    both = {"parameters": [{"fan_out": 3}] * 2, "fan_out": [2, None]}
+    assert names(push, srm, **both) == ["push", "srm"]
+
+
+@pytest.mark.parametrize(
+    ("key", "values", "words"),
+    [
+        ("core", ["r0", "r1"], ["core = r0", "core = r1"]),
+        ("check_ms", [0.0, 400.0], ["check_ms = 0", "check_ms = 400"]),
+        ("access", ["", "delay_ms=5"], ['access = ""', "access delay_ms=5"]),
+        (
+            "links",
+            [f"h1 delay_ms=5; r0-r1 delay_ms=5,loss_ratio={loss}" for loss in (0.1, 0.3)],
+            ["links r0-r1 loss_ratio = 0.1", "links r0-r1 loss_ratio = 0.3"],
+        ),
+    ],
+)
+def test_a_row_is_named_by_what_differs(key: str, values: list, words: list[str]) -> None:
+    settings = [{key: value} for value in values]
+    assert names(*settings, parameters=settings) == [f"push ({each})" for each in words]
+
+
+def test_a_list_that_is_paired_with_the_sizes_is_shown(tmp_path: Path) -> None:
+    run = "run = { repeats = 3, check_ms = [0, 400] }"
+    rows = simulated(tmp_path, f'grid = {{ protocol = "pull", nodes = [4, 8] }}\n{run}')
+    assert headline.of(rows).startswith("From 4 to 8 hosts and from check_ms = 0 to 400, ")
+    assert table(rows)["check_ms"] == ["0", "400"]
+    assert "check_ms is paired with nodes" in text_tables.explained(text_tables.of_cells(rows))
+    assert list(frames.cells(rows)["check_ms"]) == [0, 400]
+
+
+def test_a_footnote_names_unequal_options_and_describes_faults() -> None:
+    kill = Fault("kill", nodes=0.5, at_round=2.0, for_rounds=1.0)
+    cells = [
+        Conditions(protocol, {"fan_out": fan_out}, faults=(kill,))
+        for protocol, fan_out in (("push", 2), ("pull", 1))
+    ]
+    assert _captions.conditions(cells).endswith(
+        "The protocols differ in fan_out: 2 for uniform push, 1 for pull. "
+        "Faults: kill (50% of the hosts) at round 2 for 1 round."
+    )
