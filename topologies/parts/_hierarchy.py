@@ -106,7 +106,8 @@ class Hierarchy:
         if not core:
             return []
         depth = self._depths(core)
-        graph = self.graph if self._is_cut(core) else self._without_cross_links(depth)
+        falls_apart = len(self._branches(self.graph, core)) > 1
+        graph = self.graph if falls_apart else self._without_cross_links(depth)
         groups, waiting = [], self._branches(graph, core)
         while waiting:
             group = waiting.pop()
@@ -174,15 +175,14 @@ class Hierarchy:
                     yield block
 
     def _with_parallel_routers(self, router: str) -> Routers:
-        """A parallel router joins two of the same routers, and is no nearer to the edge."""
-        layer, waiting = {router}, [router]
-        height = self._depths(self._edge_routers)
-        high = {each for each in self.graph if height[each] >= max(1, height[router])}
-        while waiting:
-            below = {*self.graph[waiting.pop()]} - self._centre
-            parallel = {each for each in high - layer if len(below & {*self.graph[each]}) > 1}
-            layer |= parallel
-            waiting += parallel
+        """A parallel router is no nearer to the edge, and shares two neighbours or more with this
+        one. In a mesh that happens by chance, so they must be half of its neighbours at least."""
+        below, layer = {*self.graph[router]} - self._centre, {router}
+        for other, height in self._heights.items():
+            own = {*self.graph[other]} - self._centre
+            is_high = height >= max(1, self._heights[router])
+            if is_high and len(own & below) >= max(2, len(own) / 2):
+                layer.add(other)
         return frozenset(layer)
 
     def _is_one_layer(self, routers: Routers) -> bool:
@@ -229,12 +229,17 @@ class Hierarchy:
         degree, with_hosts = self.graph.degree, self.graph.subgraph(self.subnets)
         peers = nx.Graph((a, b) for a, b in with_hosts.edges if degree[a] == degree[b])
         peers.add_nodes_from(self.subnets)
-        return frozenset(
+        edge = frozenset(
             router
             for alike in nx.connected_components(peers)
             if all(degree[other] >= degree[each] for each in alike for other in with_hosts[each])
             for router in alike
         )
+        return edge if len(edge) > 1 else frozenset(self.subnets)
+
+    @cached_property
+    def _heights(self) -> dict[str, int]:
+        return self._depths(self._edge_routers)
 
     @cached_property
     def _hops(self) -> dict[str, dict[str, int]]:

@@ -107,6 +107,12 @@ def test_a_mesh_has_no_core_and_its_busiest_router_is_proposed() -> None:
     assert "core=r7 " in core_proposal(graph)  # the kite's node of highest betweenness
 
 
+def test_a_few_shared_neighbours_do_not_make_routers_of_a_mesh_one_core() -> None:
+    hub = "hub-a hub-b hub-c hub-d hub-e hub-f"
+    graph = from_links(f"{hub} x-a x-b x-p x-q x-t c-c1 c1-c2 d-d1 d1-d2 e-e1 e1-e2 f-f1 f1-f2")
+    assert graph.cores == {"hub"}
+
+
 def test_the_pods_of_a_fat_tree_are_groups() -> None:
     assert group_sizes(catalog.build("fat_tree", hosts=32)) == {(4, 8, 32)}
     assert network_load(catalog.build("fat_tree", hosts=32), "nested", 2).core == pytest.approx(8)
