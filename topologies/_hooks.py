@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
 from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
@@ -13,3 +14,17 @@ find_file: Callable[[str], Callable[..., Graph]] | None = None
 
 reading = 0
 """Rises when users' files must be read again. Caches of these files have it in their keys."""
+
+keeps_readings = False
+
+
+@contextmanager
+def reading_files_once() -> Iterator[None]:
+    """Users' topologies are read again, but only once in this block."""
+    global reading, keeps_readings
+    reading += not keeps_readings
+    before, keeps_readings = keeps_readings, True
+    try:
+        yield
+    finally:
+        keeps_readings = before

@@ -71,7 +71,8 @@ def is_networkx(value: object) -> bool:
 def forget_files() -> None:
     """Has users' files read again. A file may import modules or read data, so its own text does not
     tell whether its network has changed."""
-    _hooks.reading += 1
+    if not _hooks.keeps_readings:
+        _hooks.reading += 1
 
 
 def reading(name: str) -> int:

@@ -150,8 +150,9 @@ def validate(
     )
     from testbed.experiment.experiment_file import VARIANTS
     from testbed.runner import tasks
+    from topologies._hooks import reading_files_once
 
-    with worded():
+    with worded(), reading_files_once():
         given = Arguments(results)
         shown = flag("progress", progress)
         if "protocols" in keywords:

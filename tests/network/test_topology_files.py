@@ -264,7 +264,8 @@ def test_a_validation_reads_each_size_once(write: Write, monkeypatch: pytest.Mon
     read = reading.read
     monkeypatch.setattr(reading, "read", lambda request: requests.append(request) or read(request))
     monkeypatch.chdir(Path(name).parent)
-    testbed.validate(["C1", "C11"], variant="quick", simulate=True, topology=name, nodes=[4, 6])
+    small = {"topology": name, "nodes": [4, 6], "repeats": 2, "rounds": 5}
+    testbed.validate(["C1", "C11"], variant="quick", simulate=True, **small)
     assert [request.values for request in requests] == [(), (("hosts", 6),)]
 
 
