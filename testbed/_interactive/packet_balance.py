@@ -115,6 +115,10 @@ class PacketBalance:
         if complaint or not_checked or changes or not self._monitor.running:
             self._restart(last)
 
+    def discard(self) -> None:
+        """Forgets the losses since the count began, because its runs were late and are repeated."""
+        self._restart(None)
+
     def of_run(self, start_ns: int, stop_ns: int) -> Check:
         """The first complaint, and the first obstacle, of the checks that overlap a run."""
         own = [
