@@ -250,7 +250,7 @@ def summarize(
             program = pd.isna(worst.get("timing", ""))  # nobody knows when its rounds begin
             remedy = void_reasons.remedy(worst.get("causes", ""), program=program)
             if could_skip and worst.get("causes") == void_reasons.LATE:
-                remedy += "; long rounds take no time if hosts skip idle time (--set clock=skip)"
+                remedy += "; no run is late if hosts skip idle time (--set clock=skip)"
             reasons.append(
                 f"{first['protocol']}, {first['nodes']} nodes, loss {first['loss_ratio']}: "
                 f"{share:.0%} of {len(cell)} runs voided, e.g. {first_reasons(why)}; "

@@ -217,7 +217,6 @@ class _Finished(NamedTuple):
     """A step that a worker has carried out."""
 
     run_dir: Path
-    late: bool
 
 
 @dataclass(frozen=True)
@@ -253,13 +252,13 @@ class PlanExecutor:
                 yield self._queue
         finally:
             for name, result in self._queue.finished().items():
-                if isinstance(result, _Finished) and not result.late:
+                if isinstance(result, _Finished):
                     self.ledger.whole[name] = result.run_dir
 
     def carry_out(self, steps: Sequence[Step]) -> None:
         if new := [s for s in self.left(steps) if self._shares(s) and s.name not in self._queue]:
             self._queue.begin({step.name: partial(self._in_worker, step) for step in new})
-        late = self._collect(steps)
+        self._collect(steps)
         self.simulate({}, steps)
         left = self.left(steps)
         if self.crew is not None:
@@ -268,7 +267,7 @@ class PlanExecutor:
         if left:
             self._queue.wait_until_idle()  # its work would make hosts late
         light = [step for step in left if step.light]
-        late |= self._side_by_side(light) if light[1:] else {}
+        late = self._side_by_side(light) if light[1:] else {}
         for step in self.left(left):
             self._make(step, late.get(step.name))
 
@@ -304,10 +303,8 @@ class PlanExecutor:
         """The worker notes a finished step itself, because the command may be killed before it
         asks for that step."""
         path = (self._simulate if step.simulated else self._in_lab)(step, progress)
-        late = not step.simulated and _was_late(path)
-        if not late:
-            self.ledger.add(step.name, path)
-        return _Finished(path, late)
+        self.ledger.add(step.name, path)
+        return _Finished(path)
 
     def _sample(self, draw: Callable[[], Sampled], progress: Progress) -> Sampled:
         progress.note("sampling its model")
@@ -315,20 +312,14 @@ class PlanExecutor:
         progress.advance(_judging.sample_s(self.plan))
         return sampled
 
-    def _collect(self, steps: Sequence[Step]) -> dict[str, Path]:
-        """Waits for the steps that are in the queue. Returns the same as `_side_by_side`."""
-        late = {}
+    def _collect(self, steps: Sequence[Step]) -> None:
+        """Waits for the steps that are in the queue."""
         for step in self.left([step for step in steps if step.name in self._queue]):
             for tables in self._read.values():
                 cell_summary.rows(tables)  # for the end, when the other processors would be idle
             finished = self._queue.results([step.name])[step.name]
-            if finished.late:
-                late[step.name] = finished.run_dir
-                self.progress.expect(step.expected_s)
-            else:
-                self.ledger.whole[step.name] = finished.run_dir
-                self.tables([step.name])
-        return late
+            self.ledger.whole[step.name] = finished.run_dir
+            self.tables([step.name])
 
     def _in_lab(self, step: Step, progress: Progress) -> Path:
         return emulation.emulate_in_lab(

@@ -17,7 +17,6 @@ from testbed import machine
 from testbed.analysis.verdicts.verdict import INCONCLUSIVE
 from testbed.experiment import Experiment
 from testbed.progress import Progress
-from testbed.records.fidelity import health
 from testbed.reports.outcome import Outcome
 from testbed.runner import emulation, simulation
 from testbed.runner.validation import _clocks, _plans, _resumption
@@ -145,14 +144,3 @@ def test_runs_that_can_be_late_wait_until_the_queue_is_idle(tmp_path: Path, host
             work.carry_out([step for step in plan.steps if step.name == "core_load"])
             assert queue.results(["met hosts"]) == {"met hosts": False}
     assert begun.is_set()
-
-
-def test_an_experiment_that_was_late_in_the_queue_runs_again_alone(
-    tmp_path: Path, hosts: Hosts, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    monkeypatch.setattr(
-        health, "void_only_for_lateness", lambda _, runs: "dissemination" in {*runs["kind"]}
-    )
-    outcome = judged(tmp_path)
-    assert hosts.log[-2:] == ["+latency", "-latency"] and hosts.log.count("+latency") == 2
-    assert any("latency was run twice" in note for note in outcome.notes)
