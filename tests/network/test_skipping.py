@@ -11,6 +11,7 @@ from testbed import experiment
 from testbed.analysis import metrics
 from testbed.emulator.hosts import _hang_detector
 from testbed.emulator.shaping import _hashed_loss, nftables, shaper
+from testbed.errors import Notice
 from testbed.errors import TestbedError as Error
 from testbed.progress import Progress
 from testbed.records import run_directory
@@ -140,6 +141,14 @@ def test_late_runs_in_real_time_are_offered_skipping(tmp_path):
     protocol = f"protocol={mutant(tmp_path, 'time.sleep(0.02)')}"
     tables = run(tmp_path, "latency", protocol, "nodes=4", "round_s=0.1", "repeats=1", "clock=real")
     assert "--set clock=skip" in tables.health["reasons"][0]
+
+
+def test_a_kernel_that_cannot_hash_still_skips_and_says_so(tmp_path, monkeypatch):
+    monkeypatch.setattr(_hashed_loss, "_BACKEND", _hashed_loss.HashedLoss())
+    monkeypatch.setattr(nftables, "_TICKET", "an expression that is refused")
+    with pytest.warns(Notice, match="lacks the module nft_hash"):
+        tables = run(tmp_path, "latency", "loss_ratio=0.5", "repeats=2")
+    assert tables.health["ok"] and tables.manifest["boots"][0]["random_loss"]
 
 
 def test_a_wrong_loss_is_noticed(tmp_path, monkeypatch):

@@ -204,7 +204,7 @@ def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Find
         return [*findings, records]
     # The other parts may decide without it, as on a network whose hosts cannot skip.
     leave_out = CLAIM.skipped if any(each.runs for each in findings) else CLAIM.not_run
-    because = "`testbed validate twins` compares them, if its hosts can skip"
+    because = "`testbed validate twins` compares them, if hosts can skip and have nft_hash"
     return [*findings, *leave_out(_RECORDS, because=because)]
 
 
@@ -358,6 +358,8 @@ def _records_finding(tables: Sequence[RunTables]) -> Finding | None:
     """Compares the runs of `TWINS_SKIP` on hosts with the simulated runs of the same seeds."""
     simulated = [each for each in tables if each.manifest["evidence"] == SIMULATED]
     hosts = [each for each in tables if each.manifest["evidence"] != SIMULATED]
+    if any(boot.get("random_loss") for each in hosts for boot in each.manifest["boots"]):
+        return None
     comparisons = [compare_records(one, other) for one in hosts for other in simulated]
     runs, records = (sum(getattr(c, name) for c in comparisons) for name in ("runs", "records"))
     if not runs:

@@ -435,11 +435,17 @@ class Session:
                 **self.shaping.facts(),
                 "composed_loss": {f"{a}->{b}": loss for (a, b), loss in losses.items()},
                 "datagrams": sent,
-                **({"skipped_s": self.skipped_ns / 1e9} if self.skipping else {}),
+                **(self._skipping_facts() if self.skipping else {}),
                 "killed_agents": self._control.kills,
             },
             self._control.void_runs(),
         )
+
+    def _skipping_facts(self) -> dict[str, Any]:
+        return {
+            "skipped_s": self.skipped_ns / 1e9,
+            "random_loss": _hashed_loss.is_random(self.graph),
+        }
 
     def _note_infection(self, report: dict[str, Any]) -> None:
         self._infected.append((report["run"], report["node"]))

@@ -5,12 +5,14 @@ It delays nothing. `testbed.emulator.hosts._skipping_process` holds each datagra
 
 from __future__ import annotations
 
+import warnings
 from dataclasses import replace
 
 from testbed.emulator.shaping.backend import Nodes, ports
-from testbed.emulator.shaping.backend_choice import choose_for
+from testbed.emulator.shaping.backend_choice import BACKENDS, choose_for, probed
 from testbed.emulator.shaping.nftables import Nftables
 from testbed.emulator.shaping.shaper import Shaper
+from testbed.errors import Notice
 from topologies.graph import Graph, Impairment
 
 
@@ -22,12 +24,27 @@ _BACKEND = HashedLoss()
 
 
 def apply(net: Nodes, graph: Graph) -> Shaper:
-    """Applies the losses of a graph, and reads them back. Raises `ShapingError`."""
+    """Applies the losses of a graph, and reads them back. A kernel that cannot hash draws them at
+    random, with a warning. Raises `ShapingError`."""
     lossy = [
         replace(port, impairment=Impairment(loss_ratio=port.impairment.loss_ratio))
         for port in ports(graph)
         if port.impairment.loss_ratio
     ]
-    shaper = Shaper(net, choose_for(lossy, [_BACKEND]) if lossy else None, lossy)
+    backend = choose_for(lossy, [_BACKEND, *BACKENDS]) if lossy else None
+    if is_random(graph):
+        warnings.warn(
+            "warning: this kernel lacks the module nft_hash, so it loses datagrams at random, and "
+            "runs with clock = skip do not repeat",
+            Notice,
+            stacklevel=2,
+        )
+    shaper = Shaper(net, backend, lossy)
     shaper.apply()
     return shaper
+
+
+def is_random(graph: Graph) -> bool:
+    """Whether this kernel would lose datagrams of a graph by chance, and not by their tickets."""
+    is_lossy = any(0 < each.loss_ratio < 1 for each in graph.impairments())
+    return is_lossy and probed(_BACKEND) is not None

@@ -86,7 +86,7 @@ class Nftables(Backend):
         except (NftError, ShapingError) as error:
             return (
                 f"{error}; it needs the package libnftables1 and the kernel modules nf_tables "
-                f"and {'nft_hash' if self._hashes_tickets else 'nft_numgen'}"
+                "and nft_numgen"
             )
         return None
 

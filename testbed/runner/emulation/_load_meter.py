@@ -86,11 +86,14 @@ class LoadMeter:
     ) -> None:
         """Adds all packets between two readings. `each_ns` is the time for which each run was
         measured, if that is not its own window."""
+        length_ns = max(
+            1, after.time_ns - before.time_ns
+        )  # a clock that skips may have stood still
         for key, mine in self._batches(runs):
             window_ns = each_ns or sum(each.window_ns for each in mine) // len(mine)
             samples = [
                 (0, self._at_core(before, key)),
-                (after.time_ns - before.time_ns, self._at_core(after, key)),
+                (length_ns, self._at_core(after, key)),
             ]
             self._tables.add_batch(mine, samples, window_ns)
             self._tables.add_load(mine, self._between(before, after, key, mine[0].cell), window_ns)
