@@ -171,7 +171,18 @@ def on_runs(
             f if f.runs or f.assumption else replace(f, blocks=(), skipped=because)
             for f in findings
         ]
-    return findings
+    return _about_replacement(findings, stand_in or {})
+
+
+def _about_replacement(
+    findings: list[verdict.Finding], stand_in: Mapping[str, str]
+) -> list[verdict.Finding]:
+    """If a shipped protocol took the place of the claim's, the findings are about that one. They
+    neither support nor refute the claim itself."""
+    judged = {each.conditions.get("protocol") for each in findings}
+    replaced = (new for old, new in stand_in.items() if new in judged and old not in judged)
+    name = next(replaced, "")
+    return [replace(each, own=name) for each in findings] if name else findings
 
 
 def _with_target_checks(

@@ -62,3 +62,11 @@ def test_all_outputs_have_one_standing(setting, status, standing, said, tmp_path
     assert f"</span> {standing}</span>" in (stored.run_dir / "report.html").read_text()
     case = ElementTree.parse(report).find("testcase[@name='C1']")
     assert (case[0].tag, case[0].text) == ("error" if status else "skipped", claim["line"])
+
+
+@pytest.mark.long
+@pytest.mark.filterwarnings("ignore::testbed.errors.Notice")
+def test_a_shipped_replacement_does_not_speak_for_the_claim(tmp_path) -> None:
+    asked = {"variant": "quick", "simulate": True, "seed": 1, "results": tmp_path}
+    found = testbed.validate("C1", replace={"push": "pull"}, nodes=8, repeats=10, **asked)
+    assert [*found.claims] == ["C1 pull"]
