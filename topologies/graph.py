@@ -9,6 +9,7 @@ nodes below any router, have consecutive numbers. The nested groups of a protoco
 from __future__ import annotations
 
 import inspect
+import math
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, fields, replace
 from functools import partial, wraps
@@ -241,7 +242,8 @@ def _with_hierarchy(
     from topologies.parts import _groups, _hierarchy  # they import networkx, which takes 0.2 s
 
     hierarchy = _hierarchy.of_network(network, subnets_by_router(mesh, hosts_per_subnet))
-    is_table_of_regions = mesh.routing == "direct"
+    has_all_links = len(mesh.edges) == math.comb(len(mesh.routers), 2)
+    is_table_of_regions = mesh.routing == "direct" and has_all_links
     chosen: tuple[str, ...] = ()
     if not (network.cores or is_table_of_regions):
         is_rooted = mesh.root and hierarchy.is_tree_below(mesh.root)

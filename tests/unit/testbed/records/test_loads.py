@@ -90,8 +90,10 @@ def test_the_busiest_router_and_link_are_named_and_bounded(simulate):
 
 
 @pytest.mark.parametrize("kind", ["", SATURATED, 'kind = "stream"\nmessages = 2\n'])
-def test_a_network_without_a_core_has_no_figure_of_the_core(simulate, kind):
-    (row,) = simulate(kind, repeats=None if kind == SATURATED else 2).summary
+def test_a_network_without_a_core_has_no_figure_of_the_core(simulate, kind, tmp_path):
+    (tmp_path / "regions.csv").write_text("rtt_ms,a,b,c\na,2,8,6\nb,8,2,4\nc,6,4,2\n")
+    repeats = None if kind == SATURATED else 2
+    (row,) = simulate(kind, repeats=repeats, topology="./regions.csv").summary
     assert [name for name in row if "core" in name] == []
 
 
