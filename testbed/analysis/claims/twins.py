@@ -370,6 +370,9 @@ def _records_finding(tables: Sequence[RunTables]) -> Finding | None:
         conditions={"evidence": "emulated and simulated"},
         runs=runs,
         clock="skip",
+        predicted=1.0,
+        measured=Estimate(1 - len(differences) / runs, 0.0),
+        unit="share of the runs that equal their simulation",
         p_support=0.0,
         blocks=tuple(reason for each in hosts for reason in each.health["reasons"]),
         notes=(
