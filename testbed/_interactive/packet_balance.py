@@ -89,6 +89,8 @@ class PacketBalance:
         self._checks: list[Check] = []
         self._first: _Reading | None = None
         self._began_at_rest = False
+        self._since_ns = monitor.datagrams.since_ns
+        """The next check speaks for the runs from this time on."""
 
     def begin(self) -> None:
         """Keeps earlier losses and changes out of the balance of the runs that start now."""
@@ -103,7 +105,7 @@ class PacketBalance:
         While agents send, a few lost datagrams hide among those under way. So the count then goes
         on, and a later check may find them.
         """
-        since_ns, last = self._monitor.datagrams.since_ns, None
+        since_ns, last = self._since_ns, None
         try:
             complaint, not_checked, last = self._compare()
         except (TestbedError, OSError) as error:
@@ -116,8 +118,11 @@ class PacketBalance:
             self._restart(last)
 
     def discard(self) -> None:
-        """Forgets the losses since the count began, because its runs were late and are repeated."""
+        """Forgets the losses since the count began, because its runs were late and are repeated.
+        A loss that goes on still voids the earlier runs, in which it may have been hidden."""
+        since_ns = self._since_ns
         self._restart(None)
+        self._since_ns = since_ns
 
     def of_run(self, start_ns: int, stop_ns: int) -> Check:
         """The first complaint, and the first obstacle, of the checks that overlap a run."""
@@ -144,6 +149,7 @@ class PacketBalance:
         self._began_at_rest = bool(idle and self._first and not self._first.under_way.total())
         with self._monitor.lock:
             self._monitor.datagrams.restart()
+        self._since_ns = self._monitor.datagrams.since_ns
 
     def _compare(self) -> tuple[str, str, _Reading | None]:
         """The complaint, why there can be none, and the last reading."""

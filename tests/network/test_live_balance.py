@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 import re
 import threading
 import time
@@ -11,8 +12,9 @@ import pytest
 
 import testbed
 from agents.address_table import PORT
-from testbed._interactive import packet_balance
+from testbed._interactive import pace, packet_balance
 from testbed.emulator import Topo
+from testbed.emulator.shaping import Shaper
 from testbed.errors import Notice
 from tests.network.test_conservation import SABOTAGES, sabotage
 from tests.network.test_shell import piped
@@ -190,3 +192,69 @@ def test_the_prompt_shows_a_rumor_that_loses_packets_and_says_where() -> None:
     )
     assert "reached 4 of 4 hosts" in said.stdout
     assert "h4, arriving" in said.stdout
+
+
+@pytest.mark.long
+@pytest.mark.usefixtures("quick_alarm")
+@pytest.mark.parametrize(
+    ("lost_in", "void"),
+    [("rumor", [True, False]), ("late count", [False, False]), ("repetition", [True, True])],
+)
+def test_a_repeated_count_forgets_only_its_own_losses(start_network, monkeypatch, lost_in, void):
+    gossip = start(start_network("two_subnets", nodes=4))
+    stages = ["rumor", "late count", "repetition"]
+
+    def end_stage(*_: object) -> bool:
+        """Returns whether the count was late."""
+        stage = stages.pop(0)
+        with gossip._monitor.lock:
+            gossip._monitor.datagrams.sent[0] += 1000 * (stage == lost_in)
+        return stage == "late count"
+
+    monkeypatch.setattr(pace, "to_repeat", end_stage)
+    gossip.multicast().wait(30)
+    end_stage()
+    gossip.core_load(2)
+    assert [*save(gossip).runs["reasons"].str.contains("vanished")] == void
+
+
+@pytest.mark.long
+def test_links_that_lose_another_share_than_asked_void_the_runs(start_network, monkeypatch) -> None:
+    counted = Shaper.by_ratio
+    gossip = start(start_network("two_subnets", nodes=4, loss_ratio=0.2))
+    monkeypatch.setattr(Shaper, "by_ratio", lambda self, **how: {0.99: counted(self, **how)[0.2]})
+    gossip.measure_load(5)
+    assert "loss 0.99 asked" in save(gossip).runs["reasons"][0]
+
+
+INVENTOR = '''"""Delivers a second multicast with each one."""
+from agents.api import Deliver, MessageId
+from agents.protocols.push import Push
+
+class Inventor(Push):
+    """Push, with deliveries that nobody sent."""
+
+    def on_message(self, message, sender, now):
+        invented = Deliver(MessageId(message.origin, message.sequence + 77))
+        done = [*super().on_message(message, sender, now)]
+        return done + [invented] * any(isinstance(action, Deliver) for action in done)
+'''
+
+
+@pytest.mark.long
+def test_a_delivery_that_nobody_sent_voids_the_run_of_a_script(start_network) -> None:
+    Path("inventor.py").write_text(INVENTOR)
+    gossip = start_network("two_subnets", nodes=4).start_gossip("./inventor.py", round_s=ROUND_S)
+    gossip.multicast().wait(30)
+    assert "which nobody sent" in save(gossip).runs["reasons"][0]
+
+
+@pytest.mark.long
+def test_a_report_does_not_vouch_for_packets_that_were_not_checked(start_network) -> None:
+    gossip = start_network("two_subnets", nodes=4).start_gossip("pbcast", round_s=ROUND_S)
+    gossip.multicast().wait(30)
+    run_dir = save(gossip).run_dir
+    health = json.loads((run_dir / "health.json").read_text())
+    (run_dir / "health.json").write_text(json.dumps(health | {"ok": True}))  # even if it was late
+    page = testbed.load(run_dir).report().read_text()
+    assert "not checked" in page and "every datagram is accounted for" not in page
