@@ -140,7 +140,7 @@ def remedy(standing: Standing, *, of_validation: bool = True) -> str:
     for row in failed:
         if row.voided and row.blocked:
             return "runs were voided; if they were late, repeat them on an idle machine"
-        if text := _more_sizes(standing, row) or row.remedy:
+        if text := _more_sizes(standing, row, as_option=of_validation) or row.remedy:
             return text
     if any(row.blocked or (row.check and row.p_refute <= ALPHA) for row in standing.rows):
         return ""
@@ -171,13 +171,14 @@ def _with_conditions(standing: Standing, row: Verdict, text: str) -> str:
     return f"{text}{conditions}"
 
 
-def _more_sizes(standing: Standing, row: Verdict) -> str:
+def _more_sizes(standing: Standing, row: Verdict, *, as_option: bool) -> str:
     sizes = row.conditions.get("sizes")
     parts = standing.claim.parts if standing.claim else {}
     if not (row.blocked and sizes and row.part in parts and parts[row.part].needs_sizes):
         return ""
     enough = _size_series.enough_sizes(sizes)
-    return f"add sizes: {spelled_sizes(enough)}" if enough != sorted(sizes) else ""
+    spelled = spelled_sizes(enough) if as_option else f"{', '.join(map(str, enough))} hosts"
+    return f"add sizes: {spelled}" if enough != sorted(sizes) else ""
 
 
 def spelled_sizes(sizes: Sequence[int]) -> str:

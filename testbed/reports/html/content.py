@@ -263,6 +263,7 @@ def of(run_dir: Path) -> tuple[Content, list[RunTables]]:
             if validated or manifest.get("script", {}).get("shows_open")
             else wording.judgeable(verdicts),
             manifest.get("left_out") or (),
+            of_script="script" in manifest,
         ),
         experiments=[
             _runs(each, rows, kind)
@@ -366,7 +367,9 @@ def _tables(run_dir: Path) -> tuple[list[RunTables], list[str]]:
     return loaded, notes
 
 
-def _claims(verdicts: Sequence[Verdict], left_out: Sequence[str] = ()) -> list[Claim]:
+def _claims(
+    verdicts: Sequence[Verdict], left_out: Sequence[str] = (), *, of_script: bool = False
+) -> list[Claim]:
     entries = []
     bounds = [row for row in verdicts if row.claim == BOUND]
     for standing in [
@@ -395,7 +398,7 @@ def _claims(verdicts: Sequence[Verdict], left_out: Sequence[str] = ()) -> list[C
                     *outside_assumptions(rows),
                     *(
                         f"What to do: {remedy}."
-                        for remedy in [_claim_lines.remedy(standing)]
+                        for remedy in [_claim_lines.remedy(standing, of_validation=not of_script)]
                         if remedy and registered
                     ),
                 ],

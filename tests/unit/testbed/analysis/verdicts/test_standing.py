@@ -21,6 +21,7 @@ from testbed.analysis.verdicts.verdict import (
     Verdict,
     decide,
 )
+from testbed.reports.html import content
 
 SIZES = [8, 16, 32, 64, 128]
 MODEL = {"verdict": VERIFIED, "from_model": True, "evidence": "simulated"}
@@ -192,3 +193,15 @@ def test_a_claim_that_is_open_under_one_condition_says_where_it_holds() -> None:
     held, still_open = _claim_lines.details(standing(wording.judgeable(rows)))
     assert held == "it holds: the time grows like log N (loss = 0.0)"
     assert still_open == "wide (loss = 0.5)"
+
+
+@pytest.mark.parametrize(
+    ("more", "remedy"),
+    [
+        ({}, "about 110 rounds at each size would decide"),
+        ({"blocks": ("few sizes",), "conditions": {"sizes": [8, 32]}}, "8, 16, 32, 64, 128 hosts"),
+    ],
+)
+def test_the_report_of_a_script_advises_no_option(more, remedy: str) -> None:
+    (claim,) = content._claims(open_claim(1.05, {"rounds": 20}, **more), of_script=True)
+    assert remedy in claim.facts[-1] and "--set" not in " ".join(claim.facts)
