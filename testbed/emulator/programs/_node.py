@@ -90,8 +90,12 @@ class Group:
 
     def number(self, word: str) -> int | None:
         """Returns the number of the host with this name or address. A port or an incarnation may
-        follow after a colon. With `base_port`, a port names its host, too."""
-        number = self._numbers.get(word.partition(":")[0].lower())
+        follow after a colon. With `base_port`, a port names its host, too. It counts more than the
+        name before it, because all names then stand for one machine."""
+        name, _, suffix = word.partition(":")
+        if self.ports and _PORT.fullmatch(suffix) and int(suffix) in self.ports.listening:
+            return self.ports.owner(int(suffix))
+        number = self._numbers.get(name.lower())
         if number is not None or self.ports is None:
             return number
         owners = (self.ports.owner(int(port)) for port in _PORT.findall(word))
@@ -379,9 +383,11 @@ class HostProgram:
             return f"no line of its output matches the pattern ready ({self._nearest('ready')})"
         closed = ", ".join(map(str, self.closed_ports()))
         key = "base_port and {port}" if self.group.ports else "ports"
-        instead = f", but has {self.open_ports_text()} (see {key})" if self.sockets() else ""
+        opened = {port for _, port in self.sockets()}
+        instead = f", but has {self.open_ports_text()} (see {key})" if opened else ""
         prompt = printable(self._lines.unfinished(RECENT_LETTERS))
-        asks = f" (if {prompt!r} is a prompt, see first_input)" if prompt else ""
+        may_wait = prompt and opened <= {*self._needed_ports()}  # else a port is wrong
+        asks = f" (if {prompt!r} is a prompt, see first_input)" if may_wait else ""
         return f"it has not opened port {closed} (UDP or TCP){instead}{asks}"
 
     @property
@@ -420,9 +426,11 @@ class HostProgram:
     def closed_ports(self) -> list[int]:
         """Returns the program's ports that are not open yet."""
         open_now = {port for _, port in self.sockets()}
+        return [port for port in self._needed_ports() if port not in open_now]
+
+    def _needed_ports(self) -> list[int]:
         shared = self.program.shared_ports(len(self.group.names))
-        needed = dict.fromkeys([self.program.port_of(self.number), *shared])
-        return [port for port in needed if port not in open_now]
+        return [*dict.fromkeys([self.program.port_of(self.number), *shared])]
 
     def member(self, word: str) -> int | None:
         """Returns the number of the host that the program names, or None if there is none."""

@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from testbed.emulator.programs._base_port_advice import propose_lines
-from testbed.emulator.programs._node import Group
+from testbed.emulator.programs._node import Group, HostProgram
 from testbed.emulator.programs._node_ports import NodePorts
 from testbed.experiment.programs.description import Program
 
@@ -29,6 +29,7 @@ def test_each_port_has_at_most_one_owner(base: int, nodes: int) -> None:
     [
         *(("h2", 1), ("101", 1), ("127.0.0.1:101", 1), ("localhost:100", 0), ("node-101", 1)),
         *(("('127.0.0.1',101)", 1), ("127.0.0.101", None), ("localhost", None), ("102", None)),
+        *(("h1:101", 1), ("h1:2", 0), ("h1:60000", 0)),
     ],
 )
 def test_a_program_may_name_a_member_by_its_port(word: str, node: int | None) -> None:
@@ -56,3 +57,13 @@ def test_a_program_may_name_a_member_by_its_port(word: str, node: int | None) ->
 def test_the_proposed_lines_name_ports_by_placeholders(keys, lines: list[str]) -> None:
     proposed = propose_lines(Program(Path("mine.toml"), **keys), 8000)
     assert proposed == ["# in mine.toml", "base_port = 8000", *lines]
+
+
+@pytest.mark.parametrize(("opened", "is_prompt"), [([], True), ([9000], True), ([5000], False)])
+def test_a_program_on_a_wrong_port_is_not_said_to_prompt(tmp_path, opened, is_prompt) -> None:
+    program = Program(Path("mine.toml"), start=("node",), ports=(9000,), base_port=8000)
+    group = Group(["h1", "h2"], ["10.0.0.1", "10.0.0.2"], base_port=8000)
+    node = HostProgram(program, group, 0, tmp_path, tmp_path, 1)
+    node.sockets = lambda protocol="": {("127.0.0.1", port) for port in opened}
+    node._lines.take(b"> ")
+    assert ("is a prompt" in node.missing(1)) == is_prompt
