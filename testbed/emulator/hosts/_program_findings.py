@@ -49,6 +49,8 @@ class ProgramFindings:
             self.is_unmatched = True
         elif kind == "spread":
             self._stall, self.error_at_end, self.is_retry = "", "", False
+        elif kind == "reachable" and self.error_at_end:
+            self._stall = self.error_at_end = ""
         elif kind == "stalled":
             self._stall = f"no multicast has spread with {split_message(text)[0]}"
             self.error_at_end = text if report.get("may_start_late") else ""

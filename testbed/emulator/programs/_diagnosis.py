@@ -129,6 +129,8 @@ class Diagnosis:
     def end_run(self, number: int, now_ns: int) -> None:
         if self._runs.has_spread:
             self._send("spread", "spread")
+        elif self._evidence.receivers:  # a failure detector spreads no multicast
+            self._send("reachable", "reachable")
         run = self._runs.active.get(number)
         if run and now_ns - run.at_ns >= CHECK_NS:
             self._check_run(run, now_ns, is_over=True)

@@ -46,3 +46,11 @@ def test_a_warning_points_at_the_code_of_the_user(in_thread):
         else:
             findings.take(report)
     assert caught[0].filename == __file__
+
+
+def test_a_late_starter_whose_packets_arrive_is_no_error():
+    findings = ProgramFindings()
+    findings.take(STALLED | {"is_certain": False, "may_start_late": True})
+    assert findings.error_at_end
+    findings.take({"kind": "reachable", "text": ""})
+    assert not findings.error_at_end and not findings.notes()
