@@ -10,7 +10,7 @@ from __future__ import annotations
 import json
 import platform
 import warnings
-from collections.abc import Collection, Iterator, Mapping, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from dataclasses import asdict, replace
 from pathlib import Path
 from typing import Any, NoReturn
@@ -20,6 +20,7 @@ from testbed.analysis.queries.cell_conditions import from_cell
 from testbed.analysis.queries.networks import UNIMPAIRED
 from testbed.errors import UsageError
 from testbed.experiment import Cell, Experiment, load
+from testbed.experiment._sources import PLACEHOLDER
 from testbed.experiment.programs import catalog as programs
 from testbed.records import provenance, run_directory, schema_checks, unfinished
 from testbed.records._repeat_command import locate_sources
@@ -62,7 +63,9 @@ class Extension:
         steps = [self._located(step) for step in self._manifest["arguments"]]
         wanted = load(**_combined([*steps, typed]))
         self._check_files(wanted)
-        cells = [*self._stored_cells_again(steps, typed), *self._runnable(wanted)]
+        earlier = _load_again(steps, typed)
+        self._check_protocols(earlier, wanted)
+        cells = [cell for each in (*earlier, wanted) for cell in self._runnable(each)]
         grid = self._arrange(cells, _size_settings(wanted, typed))
         renumberings = self._manifest.get("extends", {}).get("renumberings", 0)
         renumberings += len(grid) > len(self._cells)
@@ -125,21 +128,19 @@ class Extension:
                 anew = f"start a new run without {_spelling.option('extend')}"
                 self._refuse(f"{name} has changed since", f"undo the edit, or {anew}")
 
+    def _check_protocols(self, earlier: Sequence[Experiment], wanted: Experiment) -> None:
+        """Refuses other code under a stored protocol's name, such as ./push.py for push."""
+        stored = {name: code for each in earlier for name, code in _name_code(each).items()}
+        for name, code in _name_code(wanted).items():
+            if stored.get(name, code) != code:
+                self._refuse(f"the code of {name} was {stored[name]} and is {code}")
+
     def _located(self, step: Arguments) -> Arguments:
         lists = {
             key: [locate_sources(word, self._run_dir) for word in step[key]]
             for key in ("protocols", "settings")
         }
         return {**step, **lists, "name": locate_sources(step["name"], self._run_dir)}
-
-    def _stored_cells_again(self, steps: Sequence[Arguments], typed: Arguments) -> Iterator[Cell]:
-        """The stored run's cells, with the typed number of repeats or rounds if it is only one."""
-        lengths = [each for each in typed["settings"] if _sets(each, "repeats", "rounds")]
-        longer = {"settings": [each for each in lengths if each.rpartition("=")[2].isdecimal()]}
-        with warnings.catch_warnings(action="ignore"):  # the stored run has given them
-            for count in range(1, len(steps) + 1):
-                arguments = _combined([*steps[:count], longer | {"repeats": typed["repeats"]}])
-                yield from self._runnable(load(**arguments))
 
     def _runnable(self, experiment: Experiment) -> list[Cell]:
         """The cells without those that the stored run has left out, such as programs in a
@@ -178,6 +179,27 @@ class Extension:
         if name and self._manifest["sources"].get(name, digests[name]) != digests[name]:
             step = len(self._manifest["arguments"])
             added.sources.rename_experiment(f"extension-{step}-{Path(name).name}")
+
+
+def _load_again(steps: Sequence[Arguments], typed: Arguments) -> list[Experiment]:
+    """Loads the experiment of each stored command, with the typed number of repeats or rounds if
+    it is only one."""
+    lengths = [each for each in typed["settings"] if _sets(each, "repeats", "rounds")]
+    longer = {
+        "settings": [each for each in lengths if each.rpartition("=")[2].isdecimal()],
+        "repeats": typed["repeats"],
+    }
+    with warnings.catch_warnings(action="ignore"):  # the stored run has given them
+        return [load(**_combined([*steps[:count], longer])) for count in range(1, len(steps) + 1)]
+
+
+def _name_code(experiment: Experiment) -> dict[str, str]:
+    """Returns the source of each protocol in words that do not depend on where its files lie."""
+    relocate = experiment.sources.relocate
+    return {
+        cell.protocol: relocate(cell.protocol_source).replace(PLACEHOLDER, ".")
+        for cell in experiment.cells
+    }
 
 
 def _size_settings(wanted: Experiment, typed: Arguments) -> set[str]:

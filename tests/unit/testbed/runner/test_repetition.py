@@ -163,6 +163,14 @@ def test_an_edited_file_is_refused_by_name(name, text, key):
         extend(repeats=2, **{key: f"./{name}"})
 
 
+@pytest.mark.parametrize(("stored", "typed"), [("push", "./push.py"), ("./push.py", "push")])
+def test_other_code_under_the_same_name_is_refused(stored, typed):
+    Path("push.py").write_text(PUSH)
+    simulate(repeats=1, protocols=stored)
+    with pytest.raises(UsageError, match=f"the code of push was {stored} and is {typed};"):
+        extend(repeats=2, protocols=typed)
+
+
 @pytest.mark.long
 def test_the_command_of_a_sweep_needs_only_its_folder(folder):
     Path("campus.csv").write_text(NETWORK)
