@@ -64,9 +64,10 @@ def describe_looks(manifest: Mapping[str, Any]) -> list[str]:
 
 
 def _renumbered(table: pd.DataFrame, offsets: Mapping[str, int]) -> pd.DataFrame:
-    shifted = {name: table[name] + offset for name, offset in offsets.items() if name in table}
-    if "first_run" in table:  # an idle batch has no run, and keeps its 0
-        shifted["first_run"] = table["first_run"] + offsets["run"] * (table["first_run"] > 0)
+    shifted = {name: table[name] + offsets[name] for name in ("batch", "boot") if name in table}
+    # An idle batch and a driver's own events belong to no run, and keep their 0.
+    for name in {"run", "first_run"} & {*table}:
+        shifted[name] = table[name].mask(table[name] > 0, table[name] + offsets["run"])
     return table.assign(**shifted)
 
 
