@@ -12,7 +12,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 
 from testbed.analysis.verdicts.verdict import Verdict
-from testbed.errors import warn_plugin_failed
+from testbed.errors import UsageError, warn_plugin_failed
 from testbed.progress import Progress
 from testbed.records import atomic_files
 from testbed.records.tables import RunTables
@@ -68,6 +68,8 @@ def draw_plot(family: Family, tables: RunTables, run_dir: Path, progress: Progre
     try:
         with atomic_files.handing_over(folder):
             drawn = plots.draw([tables], folder, [name], formats=["png"])
+    except UsageError:  # these runs have too few sizes for the plot
+        return
     except Exception as error:  # the other verdicts matter more
         warn_plugin_failed(f"plot {name} is", error, plots.load(name).__file__)
         return
