@@ -4,11 +4,12 @@ them from `testbed.analysis.summaries.figures` and `varied`."""
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 from testbed.analysis.metrics._registry import shown_in
 from testbed.analysis.summaries import figures, varied
 from testbed.analysis.summaries.figures import Mean, Row
+from testbed.analysis.summaries.wording import NAMED
 
 
 @dataclass(frozen=True)
@@ -180,3 +181,28 @@ def compared(rows: Sequence[Row], swept: Sequence[str] = ()) -> Compared | None:
         first=time.mean(cells.rows[0]),
         fewest=cells.rows[0]["nodes"],
     )
+
+
+def by_loss(rows: Sequence[Row], swept: Sequence[str] = ()) -> list[varied.Varied]:
+    """A series over the loss for each protocol, at the largest size; empty unless there are a few
+    protocols, and at least as many losses."""
+    named = [
+        pair
+        for pair in zip(varied.labels(rows, swept), rows, strict=True)
+        if figures.has_result(pair[1])
+    ]
+    variants = [*dict.fromkeys(name for name, _ in named)]
+    if not 1 < len(variants) <= NAMED:
+        return []
+    own_sizes = ({row["nodes"] for name, row in named if name == each} for each in variants)
+    if not (sizes := sorted(set.intersection(*own_sizes))):
+        return []
+    series = []
+    for variant in variants:
+        cells = varied.of(
+            [row for name, row in named if (name, row["nodes"]) == (variant, sizes[-1])]
+        )
+        if cells is None or cells.setting != "loss_ratio" or len(cells.rows) < len(variants):
+            return []
+        series.append(replace(cells, names=[variant] * len(cells.rows)))
+    return series

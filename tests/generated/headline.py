@@ -201,7 +201,10 @@ class Headline:
             return
         failed = [cell for cell in self.sending if not is_whole(cell, self.topic)]
         if failed and not any(cell.faults for cell in self.cells):
-            require(self.explained and self.said[0] == "_result", "missed hosts are not first")
+            require(
+                self.explained and self.said[0] in ("_result", "_some_short"),
+                "missed hosts are not first",
+            )
             require(len(failed) == 1 or "_short_too" in self.said, "more cells missed hosts")
 
     def _has_noise(self) -> bool:
@@ -359,6 +362,10 @@ class Headline:
             min(map(share, cells)) >= share(self.about[0]) - 1e-9, "the first was not the worst"
         )
         check_range(shares, [*map(share, cells)], "the coverage", 100)
+
+    def _some_short(self, count: str, total: str) -> None:
+        failed = sum(not is_whole(cell, self.topic) for cell in self.sending)
+        require(0 < int(count) <= failed and int(total) == len(self.cells), f"{failed} did")
 
     def _trend(self, text: str) -> None:
         require(self.span.startswith("from"), "a trend needs an axis")
@@ -529,6 +536,7 @@ class Headline:
         rf"({NAME}) ((?:({DID}) (?:{NUMBER} times|about) as fast|{comparisons.CLAUSE})) "
         rf"(?:as|than) ({NAME})((?: \(\d|, ).+|; .+|)": _pair,
         "the difference in coverage may be chance": _unclear,
+        r"(\d+) of (\d+) cells fell short": _some_short,
         "each figure is from one run": _single_runs,
         rf"(.+) ran with ({RANGE}) hosts": _what_ran,
         rf"hosts made (?:up to )?({NUMBER}) false convictions? a run": _false_alarms,

@@ -154,12 +154,20 @@ def number_of(cell: Cell, key: str) -> float:
     return float(next((each for each in values if isinstance(each, int | float)), math.nan))
 
 
+def _as_given(fault: dict[str, Any]) -> dict[str, Any]:
+    """A stored weather also has the loss that it adds to the cell's own, which is no setting."""
+    return fault | {"profile": [row | {"added_loss": None} for row in fault.get("profile") or ()]}
+
+
 def differences(one: Cell, other: Cell) -> dict[str, tuple[Any, Any]]:
     """The settings that two cells both have, with different values."""
     tables = [
         [cell.stated["options"], cell.stated["parameters"], cell.run] for cell in (one, other)
     ]
-    pairs = [*zip(*tables, strict=True), *zip(one.faults, other.faults, strict=False)]
+    pairs = [
+        *zip(*tables, strict=True),
+        *zip(*(map(_as_given, cell.faults) for cell in (one, other)), strict=False),
+    ]
     pairs.append(tuple({key: cell.stated[key] for key in GRID} for cell in (one, other)))
     return {
         name: (mine[name], theirs[name])

@@ -116,7 +116,7 @@ FAULTS = {
     ),
     "a headline is too long": Fault(
         PAIRED + '\ngrid.protocol = ["push", "pull"]\ngrid.loss_ratio = [0, 0.3]',
-        "analysis.summaries._answer._fits",
+        "analysis.summaries._fitting._has_room",
         "if len(text) >",
         "if True:\n        return True\n    if len(text) >",
         "headline: the headline has",
@@ -152,7 +152,7 @@ FAULTS = {
     ),
     "a sentence is new": Fault(
         PUSH,
-        "analysis.summaries._answer._as_sentence",
+        "analysis.summaries._fitting._as_sentence",
         "{text[1:]}.",
         "{text[1:]}, which is optimal.",
         "headline: the sentence is not understood",

@@ -1,4 +1,4 @@
-"""Chooses the sentences of a headline, and fits them into three lines.
+"""Chooses the sentences of a headline, and ranks them for `_fitting`.
 
 Missed hosts come first. Then come the effect of each setting that varied, and how the protocols
 compare. Cells that cannot be compared get their plain results. Findings for which there is no room
@@ -8,11 +8,9 @@ are left to the table, and such remarks stand below it.
 from __future__ import annotations
 
 import math
-import re
-import textwrap
 from collections.abc import Iterator, Mapping, Sequence
-from dataclasses import dataclass, replace
-from itertools import combinations, product
+from dataclasses import replace
+from itertools import combinations
 
 from testbed.analysis.stats import estimates
 from testbed.analysis.summaries import (
@@ -25,46 +23,29 @@ from testbed.analysis.summaries import (
     figures,
     wording,
 )
-from testbed.analysis.summaries._axes import Cell, Grid, group
+from testbed.analysis.summaries._axes import Cell, Grid, along, group
+from testbed.analysis.summaries._fitting import (
+    BOUNDS,
+    FAILURE,
+    FAULTS,
+    FINDING,
+    FURTHER_FINDING,
+    MORE_FAILURES,
+    REMARK,
+    SECOND_FINDING,
+    Answer,
+    Sentence,
+    fit,
+)
 from testbed.analysis.summaries._measures import CHANCE, CLEAR, Measure
 from testbed.analysis.summaries.figures import Mean, Row, healthy
 from testbed.analysis.verdicts.verdict import BOUND, Verdict
 
-LINES, COLUMNS = 3, 80
-
-BOUNDS, FAILURE, MORE_FAILURES, FINDING, FAULTS, SECOND_FINDING, REMARK, FURTHER_FINDING = range(8)
-"""The ranks of sentences. Up to `SECOND_FINDING`, they are shortened to make room for each other.
-The later ones get the room that is left."""
-
 _FEW_RUNS = 5
 """With fewer runs, even a large difference is seldom clear."""
-_MAX_SHORTENED = 6
-"""All combinations of their wordings are tried, and more sentences never fit anyway."""
 
 Gaps = Mapping[tuple[str, int], Mean]
 """Differences between two rows that a caller has judged, by metric and size."""
-
-
-@dataclass(frozen=True, eq=False)
-class Sentence:
-    rank: int
-    wordings: Sequence[str]
-    """From the longest to the shortest, without the `conditions`."""
-    conditions: str = ""
-    """Such as `at 20% loss`."""
-    rows: Sequence[Row] = ()
-    is_remark: bool = False
-    may_continue: bool = False
-    """Whether its conditions can be left out after a sentence with the same ones."""
-
-
-@dataclass(frozen=True)
-class Answer:
-    headline: str
-    remarks: Sequence[str]
-    """Sentences that belong below the table, because the headline has no room for them."""
-    rows: Sequence[Row]
-    """The rows that the headline's findings are about."""
 
 
 def of(
@@ -110,7 +91,7 @@ class Writer:
 
     def complete(self, findings: Sequence[Sentence]) -> list[Sentence]:
         """The findings with their remarks. If none of them fits, it says what ran."""
-        if not any(_fits(_render({each: each.wordings[-1]})) for each in findings):
+        if not any(each.can_fit for each in findings):
             protocols = [*dict.fromkeys(row["protocol"] for row in self.rows)]
             sizes = figures.span([row["nodes"] for row in self.rows])
             subjects = wording.listed(protocols, "protocols"), f"{len(self.rows)} cells"
@@ -139,7 +120,8 @@ class Writer:
         if not self.failed:
             return
         worst, *others = sorted(self.failed, key=lambda cell: self.shown.share(cell.row))
-        yield self._result(worst, FAILURE)
+        summary = f"{len(self.failed)} of {len(self.rows)} cells fell short"
+        yield replace(self._result(worst, FAILURE), is_remark=True, summary=summary)
         if others:
             shares = figures.span([100 * self.shown.share(cell.row) for cell in others], 100, "%")
             subjects = [*self._list(others), f"{len(others)} more cell{'s' * (len(others) > 1)}"]
@@ -154,16 +136,13 @@ class Writer:
     def _list(self, cells: Sequence[Cell]) -> Iterator[str]:
         """`runs with fan_out = 2, 3, 4`, or `push and tree`, if that says which cells they are."""
         axes = self.grid.axes
-        if len(axes) == 1 and len(self._variants()) == 1 and len(cells) <= 2 * wording.NAMED:
+        if len(axes) == 1 and self.grid.variant_count == 1 and len(cells) <= 2 * wording.NAMED:
             ordered = sorted(cells, key=lambda cell: cell.position(axes[0]))
-            yield f"runs {_along(axes[0], ordered, ', ')}"
+            yield f"runs {along(axes[0], ordered, ', ')}"
         elif len(cells) <= wording.NAMED:
             conditions = (self._conditions([cell]) * bool(axes) for cell in cells)
-            names = (self._names([cell])[0] for cell in cells)
+            names = (self.grid.names([cell])[0] for cell in cells)
             yield wording.listed([*map(_join, names, conditions)])
-
-    def _variants(self) -> list[list[Cell]]:
-        return group(self.grid.cells, self.grid.variant)
 
     # Findings
 
@@ -179,7 +158,7 @@ class Writer:
             # The trends have these loads already.
             contests = [replace(each, rank=FURTHER_FINDING) for each in contests]
         # Among many protocols, the question is which one to choose.
-        is_choice = len(self._variants()) > wording.NAMED
+        is_choice = self.grid.variant_count > wording.NAMED
         found = [*contests, *trends] if is_choice else [*trends, *contests]
         timed = [cell for cell in rivals if first.applies(cell.row)]
         if not any(each.rank == FINDING for each in found):
@@ -198,7 +177,7 @@ class Writer:
         return [self._result(cell, FINDING) for cell in cells]
 
     def _result(self, cell: Cell, rank: int) -> Sentence:
-        (name,) = self._names([cell])
+        (name,) = self.grid.names([cell])
         wordings = [f"{name} {text}" for text in _results.describe(cell.row, self.shown, self.rows)]
         return self._sentence(rank, wordings, [cell])
 
@@ -213,13 +192,13 @@ class Writer:
             lines = [line for line in lines if measure.is_fair([cell.row for cell in line])]
             for alike in group(lines, lambda line: self._trend_conditions(axis, line)):
                 cells = [cell for line in alike for cell in line]
-                name_of = dict(zip(cells, self._names(cells, but=axis), strict=True))
+                name_of = dict(zip(cells, self.grid.names(cells, but=axis), strict=True))
                 trends = {
                     name_of[line[0]]: _comparisons.find_trend(
                         measure,
                         [cell.row for cell in line],
                         axis,
-                        [_along(axis, [cell]) for cell in line],
+                        [along(axis, [cell]) for cell in line],
                         len(lines),
                     )
                     for line in alike
@@ -242,7 +221,7 @@ class Writer:
     def _trend_conditions(self, axis: str, line: Sequence[Cell]) -> tuple[str, str]:
         """The size and loss of a series, and its ends: `from 8 to 16 hosts`."""
         first, last = line[0], line[-1]
-        ends = "from " + _along(axis, [first, last], " to ").partition(" ")[2]
+        ends = "from " + along(axis, [first, last], " to ").partition(" ")[2]
         for name in self.grid.paired * (axis == "nodes"):
             if first.settings.get(name) != last.settings.get(name):
                 values = (_settings.value_words(cell.settings.get(name)) for cell in (first, last))
@@ -261,7 +240,9 @@ class Writer:
                 yield from self._pair(cells)
                 return
             if len(cells) > 2 and self._can_rank(measure, cells):
-                yield self._ranking(measure, cells, FURTHER_FINDING if position > 1 else FINDING)
+                yield from self._ranking(
+                    measure, cells, FURTHER_FINDING if position > 1 else FINDING
+                )
 
     def compare(self, cells: Sequence[Cell], tests: int) -> list[Sentence]:
         """Sentences on two cells that a user has chosen. They are one of so many `tests`."""
@@ -285,7 +266,7 @@ class Writer:
                 return CLEAR if gap.low * gap.high > 0 else CHANCE
             return measure.test(one, other, tests)
 
-        rivals = dict(zip(self._names(cells, in_full=True), (one, other), strict=True))
+        rivals = dict(zip(self.grid.names(cells, in_full=True), (one, other), strict=True))
         if not measures or len(rivals) < 2:
             return
         first = measures[0]
@@ -299,15 +280,18 @@ class Writer:
                 wordings = advice * (more > 1) + _add_doubt(wordings, [one, other])
             yield self._sentence(FINDING if is_main else SECOND_FINDING, wordings, cells)
 
-    def _ranking(self, measure: Measure, cells: Sequence[Cell], rank: int) -> Sentence:
-        rivals = dict(zip(self._names(cells), (cell.row for cell in cells), strict=True))
-        wordings, held = _comparisons.describe_ranking(measure, rivals), self._conditions(cells)
+    def _ranking(self, measure: Measure, cells: Sequence[Cell], rank: int) -> Iterator[Sentence]:
+        rivals = dict(zip(self.grid.names(cells), (cell.row for cell in cells), strict=True))
+        wordings = _comparisons.describe_ranking(
+            measure, rivals, is_main=measure is self.measures[0]
+        )
         protocols = {row["protocol"] for row in self.rows}
         total = max(len(cells), len(self.grid.rivals(self.grid.cells)))
         kind = "protocols" if len(protocols) >= total else "variants"
         among = f"among {f'{len(cells)} of ' * (len(cells) < total)}the {total} {kind}"
-        rows, conditions = [*rivals.values()], _commas(held, among)
-        return Sentence(rank, wordings, conditions, rows, may_continue=True)
+        rows, conditions = [*rivals.values()], _commas(self._conditions(cells), among)
+        if wordings:
+            yield Sentence(rank, wordings, conditions, rows, may_continue=True)
 
     def _can_rank(self, measure: Measure, cells: Sequence[Cell]) -> bool:
         """Under the same faults, a rival that lost fewer hosts or met fewer faults would win by
@@ -328,49 +312,9 @@ class Writer:
         wordings = [text for text in wordings if not (size in text and size in conditions)]
         return Sentence(rank, wordings, conditions, [cell.row for cell in cells])
 
-    def _held(self, cells: Sequence[Cell]) -> list[str]:
-        """The axes, and the settings paired with the size, in which these cells agree."""
-        return [
-            name
-            for name in (*self.grid.axes, *self.grid.paired)
-            if len({cell.settings.get(name) for cell in cells}) == 1 and name in cells[0].settings
-        ]
-
     def _conditions(self, cells: Sequence[Cell], but: Sequence[str] = ()) -> str:
-        """`with 32 hosts and fan_out = 2 at 20% loss`: what other rows of the table lack."""
-        rows, first = [cell.row for cell in cells], cells[0]
-        held = [name for name in self._held(cells) if name not in (*but, "nodes", "loss_ratio")]
-        words = [_settings.words(name, first.settings[name]) for name in held]
-        needs_size = len({row["nodes"] for row in self.rows}) > 1 or not self.shown.time
-        if needs_size and "nodes" not in but and len({row["nodes"] for row in rows}) == 1:
-            words.insert(0, f"{first.row['nodes']:,} hosts")
-        settings = f"with {' and '.join(words)}" if words else ""
-        return _join(settings, _settings.shared_loss(rows, self.rows))
-
-    def _names(self, cells: Sequence[Cell], but: str = "", *, in_full: bool = False) -> list[str]:
-        """Their names in the table, without what the conditions of their sentence say. `in_full`,
-        they also have a size or a loss in which they differ."""
-        left_out = [but, *self._held(cells), *self.grid.paired * (but == "nodes")]
-        everywhere = _settings.names([cell.settings for cell in self.grid.cells], left_out)
-        name_of = dict(zip(self.grid.cells, everywhere, strict=True))
-        names = [name_of[cell] for cell in cells]
-        for axis in ("nodes", "loss_ratio") if in_full else ():
-            if len({cell.row[axis] for cell in cells}) > 1:
-                names = [f"{n} {_along(axis, [c])}" for n, c in zip(names, cells, strict=True)]
-        return names
-
-
-def _along(axis: str, cells: Sequence[Cell], joint: str = "") -> str:
-    """The values of cells on an axis: `with 8 to 64 hosts`, `with fan_out = 1, 2`."""
-    values = [cell.settings[axis] for cell in cells]
-    if axis == "nodes":
-        return f"with {joint.join(f'{value:,}' for value in values)} hosts"
-    if axis != "loss_ratio":
-        return f"with {axis} = {joint.join(map(_settings.value_words, values))}"
-    if len(cells) == 1:
-        return _settings.loss_words([cells[0].row])
-    noun = _settings.loss_noun([cell.row for cell in cells])
-    return f"at {joint.join(f'{100 * value:.4g}%' for value in values)} {noun}"
+        """A load means nothing without the size, so that is named even if all rows have it."""
+        return self.grid.conditions(cells, but, with_size=not self.shown.time)
 
 
 def _add_doubt(wordings: Sequence[str], unclear: Sequence[Row]) -> list[str]:
@@ -396,11 +340,8 @@ def _coverage_may_be_chance(worst: Row, best: Row, shown: figures.Figures) -> bo
     share = figures.figure(shown.topic.metric)
     is_level = worst["nodes"] == best["nodes"] and worst.get("faults") == best.get("faults")
     result = _measures.test(share.mean(worst), share.mean(best), 0.05)
-    if (
-        not is_level
-        or shown.share(worst) == shown.share(best)
-        or result not in (CHANCE, _measures.SAME)
-    ):
+    is_lower = is_level and shown.share(worst) < shown.share(best)
+    if not is_lower or result in (CLEAR, _measures.UNTESTED):
         return False
     if shown.topic is not figures.SINGLE or "runs_reaching_all" not in best:
         return True
@@ -413,68 +354,9 @@ def _coverage_may_be_chance(worst: Row, best: Row, shown: figures.Figures) -> bo
     return ways / math.comb(runs + others, complete) > 0.025
 
 
-def fit(sentences: Sequence[Sentence]) -> Answer:
-    """Chooses the sentences by their ranks, and for each the longest wording that has room."""
-    chosen: dict[Sentence, str] = {}
-
-    def render(wordings: Mapping[Sentence, str]) -> str:
-        return _render({each: wordings[each] for each in sentences if each in wordings})
-
-    def add(sentence: Sentence, wordings: Sequence[str]) -> None:
-        for text in wordings:
-            if _fits(render(chosen | {sentence: text})):
-                chosen[sentence] = text
-                return
-
-    ranked = sorted(sentences, key=lambda sentence: sentence.rank)
-    for sentence in ranked:
-        if sentence.rank <= SECOND_FINDING and len(chosen) < _MAX_SHORTENED:
-            add(sentence, sentence.wordings[-1:])
-    # The squares prefer two sentences that lose a little to one that loses much.
-    choices = product(*(enumerate(sentence.wordings) for sentence in chosen))
-    for choice in sorted(choices, key=lambda each: sum(index**2 for index, _ in each)):
-        longer = {sentence: text for sentence, (_, text) in zip(chosen, choice, strict=True)}
-        if _fits(render(longer)):
-            chosen = longer
-            break
-    for sentence in ranked:
-        if sentence.rank > SECOND_FINDING:
-            add(sentence, sentence.wordings)
-    left_out = [each for each in sentences if each.is_remark and each not in chosen]
-    return Answer(
-        render(chosen),
-        [_render({each: each.wordings[0]}) for each in left_out],
-        [row for each in chosen for row in each.rows],
-    )
-
-
-def _render(wordings: Mapping[Sentence, str]) -> str:
-    texts, before = [], ""
-    for sentence, text in wordings.items():
-        if sentence.conditions and not (sentence.may_continue and sentence.conditions == before):
-            text = f"{sentence.conditions}, {text}"
-        texts.append(_as_sentence(text))
-        before = sentence.conditions
-    return " ".join(texts)
-
-
-def _fits(text: str) -> bool:
-    """It breaks lines as the terminal does."""
-    if len(text) > LINES * (COLUMNS + 1):
-        return False
-    lines = textwrap.wrap(text, COLUMNS, break_long_words=False, break_on_hyphens=False)
-    return len(lines) <= LINES and all(len(line) <= COLUMNS for line in lines)
-
-
 def _join(*words: str) -> str:
     return " ".join(filter(None, words))
 
 
 def _commas(*phrases: str) -> str:
     return ", ".join(filter(None, phrases))
-
-
-def _as_sentence(text: str) -> str:
-    """Names that are no words, such as `push_pull` and `srm`, keep their first letter."""
-    is_name = re.match(r"\w*_|[^\Waeiouy]{2,}\b", text)
-    return f"{text}." if is_name else f"{text[0].upper()}{text[1:]}."

@@ -195,9 +195,10 @@ def describe_pair(
     return [*dict.fromkeys(wordings)]
 
 
-def describe_ranking(measure: Measure, rivals: Mapping[str, Row]) -> list[str]:
+def describe_ranking(measure: Measure, rivals: Mapping[str, Row], *, is_main: bool) -> list[str]:
     """`tree was the cheapest (1 message a host), and rumor cost 20 times as much`. Without a
-    winner it still names the first and the last, so that a tie hides no loser."""
+    winner it still names the first and the last, so that a tie hides no loser. That none differs is
+    said only of the measure that `is_main`."""
     names = sorted(rivals, key=lambda name: measure.value(rivals[name]))
     best, *others = (rivals[name] for name in names)
     # Any of the rivals could come first by chance, but each only in one direction.
@@ -209,7 +210,7 @@ def describe_ranking(measure: Measure, rivals: Mapping[str, Row]) -> list[str]:
         winner = f"{names[0]} {won.format(place=measure.place)} ({measure.amounts([best])})"
         return [f"{winner}, and {names[-1]} {lost.format(ratio=ratio)}", winner]
     if not {CLEAR, UNTESTED} & set(results):
-        return [f"{measure.noun} did not clearly differ ({ends})"]
+        return [f"{measure.noun} did not clearly differ ({ends})"] * is_main
     tie = ", without a clear winner" * bool({SAME, CHANCE} & set(results))
     lowest, highest = measure.amounts([best]), measure.amounts(others[-1:], unit=False)
     if measure.figure.counted([best]) != measure.figure.counted(others[-1:]):

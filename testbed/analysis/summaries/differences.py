@@ -29,6 +29,7 @@ from testbed.analysis.summaries import (
     _answer,
     _axes,
     _equal_terms,
+    _fitting,
     _measures,
     _settings,
     cell_summary,
@@ -193,8 +194,10 @@ def compare(first: Group, second: Group, wanted: Sequence[str]) -> Comparison:
     answer, stated = _answer_for(pairs)
     rows = _test_pairs(groups, pairs, wanted, stated)
     if len(pairs) > len({id(pair) for pair, _ in stated}) or len(pairs) > 2:
-        answer.append(_answer.Sentence(_answer.REMARK, [_count_differences(rows)], is_remark=True))
-    fitted = _answer.fit(answer)
+        answer.append(
+            _fitting.Sentence(_fitting.REMARK, [_count_differences(rows)], is_remark=True)
+        )
+    fitted = _fitting.fit(answer)
     missing = _equal_terms.unmeasurable_loads([row for pair in pairs for row in pair.rows])
     said = " ".join([fitted.headline, *fitted.remarks]).lower()
     return Comparison(
@@ -235,7 +238,7 @@ _Stated = Mapping[tuple[_Pair, str], tuple[float, bool]]
 """For a pair and a metric that the headline has tested: the error rate, and whether they differ."""
 
 
-def _answer_for(pairs: Sequence[_Pair]) -> tuple[list[_answer.Sentence], _Stated]:
+def _answer_for(pairs: Sequence[_Pair]) -> tuple[list[_fitting.Sentence], _Stated]:
     """The sentences of a run with both groups, on the pairs that its headline would be about: for
     each variant, the one at the largest size and at the middle of the other settings."""
     if not pairs:
@@ -247,7 +250,7 @@ def _answer_for(pairs: Sequence[_Pair]) -> tuple[list[_answer.Sentence], _Stated
             for side, label in zip(sides, "AB", strict=True)
         ]
     if not any(map(figures.has_result, (*sides[0], *sides[1]))):
-        return [_answer.Sentence(_answer.FINDING, ["no multicast was sent"])], {}
+        return [_fitting.Sentence(_fitting.FINDING, ["no multicast was sent"])], {}
     writer, first_side = _answer.Writer([*sides[0], *sides[1]]), _axes.Grid(sides[0])
     held = first_side.rivals(first_side.cells) or first_side.cells[-1:]
     positions = [first_side.cells.index(cell) for cell in held]

@@ -8,13 +8,12 @@ these cells.
 from __future__ import annotations
 
 from collections.abc import Sequence
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 from typing import Any
 
 from testbed.analysis.summaries import _settings
 from testbed.analysis.summaries.cell_summary import names
 from testbed.analysis.summaries.figures import Row, has_result
-from testbed.analysis.summaries.wording import NAMED
 
 _HELD = ("nodes", "loss_ratio")
 
@@ -62,22 +61,6 @@ def of(rows: Sequence[Row], swept: Sequence[str] = ()) -> Varied | None:
         return None
     values = [" ".join(words(key, row) for key in differ) for row in kept]
     return Varied(kept, [name for name, _ in named], values, loss=loss)
-
-
-def by_loss(rows: Sequence[Row], swept: Sequence[str] = ()) -> list[Varied]:
-    """A series over the loss for each protocol, at the largest size; empty unless there are a few
-    protocols, and at least as many losses."""
-    named = [pair for pair in zip(labels(rows, swept), rows, strict=True) if has_result(pair[1])]
-    variants = [*dict.fromkeys(name for name, _ in named)]
-    if not 1 < len(variants) <= NAMED or not (sizes := _shared(named, "nodes")):
-        return []
-    series = []
-    for variant in variants:
-        cells = of([row for name, row in named if (name, row["nodes"]) == (variant, sizes[-1])])
-        if cells is None or cells.setting != "loss_ratio" or len(cells.rows) < len(variants):
-            return []
-        series.append(replace(cells, names=[variant] * len(cells.rows)))
-    return series
 
 
 def labels(rows: Sequence[Row], swept: Sequence[str] = ()) -> list[str]:

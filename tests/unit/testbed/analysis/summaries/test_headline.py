@@ -199,7 +199,7 @@ def test_runs_that_do_not_decide_say_how_many_more_would() -> None:
 @pytest.mark.parametrize(
     ("half", "said"),
     [
-        (0.5, "The cost did not clearly differ (5.1 to 5.3 messages a host)."),
+        (0.5, "the time to reach all hosts did not clearly differ (5.1 to 5.3 rounds)."),
         (0.01, "A was the cheapest (5.1 messages a host), and c cost 1.04 times as much."),
     ],
 )
@@ -475,6 +475,12 @@ def test_remarks_that_do_not_fit_into_three_lines_are_kept() -> None:
     answer = _answer.of([row("push", rounds_to_all=3) | counts])
     assert len(textwrap.wrap(answer.headline, 80)) == 3 and answer.remarks
     assert " ".join([answer.headline, *answer.remarks]).count("2 of 5 runs") == len(counts)
+
+
+def test_missed_hosts_come_first_also_if_a_name_leaves_no_room() -> None:
+    answer = _answer.of([row("a" * 230, residue=0.5), row("push", rounds_to_all=3)])
+    assert answer.headline.startswith("1 of 2 cells fell short. Push reached all 8 hosts")
+    assert answer.remarks[0].endswith("a reached 4 of 8 hosts.")
 
 
 def test_names_that_leave_no_room_give_way_to_a_count() -> None:
