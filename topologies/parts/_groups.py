@@ -2,12 +2,13 @@
 
 Protocols know a group as a range of nodes, and nodes are numbered along the spanning tree. If the
 usual tree splits a group, the network is laid out again on a tree that keeps the groups together.
+A network without cycles keeps its root, because users name a link by the router below it.
 """
 
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from dataclasses import replace
 from typing import TypeVar
 
@@ -28,7 +29,10 @@ def with_groups(
     if not groups:
         return with_subnets_as_groups(network)
     if None in _node_ranges(network, groups):
-        network = lay_out(_spanning_tree(network, groups))
+        if network.has_cycles:
+            network = _with_impairments_of(network, lay_out(_spanning_tree(network, groups)))
+        else:
+            network = lay_out(_with_core_last(network, {*hierarchy.graph}.difference(*groups)))
     ranges = _node_ranges(network, groups)
     if split := [min(group) for group, nodes in zip(groups, ranges, strict=True) if nodes is None]:
         remark = (
@@ -63,6 +67,26 @@ def _node_ranges(network: Tree, groups: Sequence[Routers]) -> list[range | None]
         nodes = range(start, max((span.stop for span in spans), default=0))
         ranges.append(nodes if len(nodes) == sum(map(len, spans)) else None)
     return ranges
+
+
+def _with_core_last(tree: Tree, core: Iterable[str]) -> list[Router]:
+    """The routers, with those on the way from the root to the core after their siblings. Then each
+    group that contains the root begins at the first node."""
+    on_the_way = {*core}
+    for router in sorted(tree.routers, key=lambda router: -router.level):
+        if router.name in on_the_way and router.parent is not None:
+            on_the_way.add(router.parent)
+    return sorted(tree.routers, key=lambda router: (router.level, router.name in on_the_way))
+
+
+def _with_impairments_of(usual: Tree, network: Network) -> Network:
+    """On another spanning tree, a setting such as `core_up` would mean other directions."""
+    links = (
+        replace(link, down=same.leaving(link.upper), up=same.leaving(link.lower))
+        for link in network.links
+        for same in [usual.link(link.upper, link.lower)]
+    )
+    return replace(network, links=tuple(links))
 
 
 def _spanning_tree(network: Tree, groups: Sequence[Routers]) -> list[Router]:

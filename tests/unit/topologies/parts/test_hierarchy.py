@@ -49,7 +49,7 @@ def test_a_file_has_the_core_groups_and_load_of_its_construction(
     check_generated(seed, write, tmp_path)
 
 
-def from_links(links: str, **parameters: Any) -> Graph:
+def from_links(links: str, /, **parameters: Any) -> Graph:
     """Links such as "a-b", or "a-b:50" with a delay. Every router has hosts by default."""
     graph = nx.Graph()
     for ends, _, delay_ms in (link.partition(":") for link in links.split()):
@@ -127,6 +127,36 @@ def test_a_fat_tree_with_hosts_at_all_routers_keeps_its_pods() -> None:
 def test_levels_follow_a_named_core() -> None:
     graph = from_links(TREE, core="d1", hosts=16, weights="*=0,a*=1")
     assert (graph.cores, group_sizes(graph)) == ({"d1"}, {(4, 16), (4, 8, 16)})
+
+
+@pytest.mark.parametrize(("lower", "link"), [("b", "b-c"), ("c", "c-d")])
+def test_a_named_core_does_not_change_the_link_above_a_router(lower: str, link: str) -> None:
+    chain = "a-b b-c c-d d-e e-f f-g c-x"  # d is in the middle
+    graph = from_links(chain, core="b", hosts=8, links=f"{lower} loss_ratio=0.3")
+    assert [each.name for each in graph.links if each.up.loss_ratio] == [link]
+    assert graph.link_above(lower) == graph.link_named(link)
+    assert (max(group_sizes(graph), key=len), graph.left_out) == ((1, 2, 3, 4, 6, 8), ())
+
+
+@pytest.mark.parametrize("seed", range(5))
+def test_each_core_of_a_tree_has_its_branches_as_groups(seed: int) -> None:
+    tree = nx.relabel_nodes(nx.random_labeled_tree(9, seed=seed), "r{}".format)
+    for core in (router for router in tree if tree.degree[router] > 1):
+        graph = of_networkx(tree)(core=core)
+        tops = {graph.groups(node)[-2] for node in range(graph.nodes)}
+        found = {frozenset(graph.router_of(graph.hosts[n]).name for n in top) for top in tops}
+        branches = nx.connected_components(tree.subgraph({*tree} - {core}))
+        assert (found, graph.left_out) == ({frozenset({core}), *map(frozenset, branches)}, ())
+
+
+def test_levels_do_not_turn_the_direction_of_core_up() -> None:
+    def lossy(grouping: str) -> set[tuple[str, str]]:
+        settings = {"weights": "*=0,a*=1", "core_up": "loss_ratio=0.3", "grouping": grouping}
+        graph = from_links(f"{TREE} a1-a4:50 a1-a3:50", **settings)
+        ways = ((a.name, b) for a in graph.routers for b in graph.adjacent(a.name))
+        return {(a, b) for a, b in ways if graph.link(a, b).leaving(a).loss_ratio}
+
+    assert lossy("levels") == lossy("subnets") != set()
 
 
 def test_grouping_by_subnets_has_no_levels() -> None:
