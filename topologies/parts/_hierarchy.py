@@ -64,7 +64,16 @@ def of_network(network: Tree, subnets: Mapping[str, int]) -> Hierarchy:
     )
     targets = frozenset(subnets)
     links = links_on_shortest_paths(costs, tuple((source, targets) for source in subnets))
-    return Hierarchy(links, subnets, {router.name for router in network.routers if router.switch})
+    switches = frozenset(router.name for router in network.routers if router.switch)
+    return _shared_hierarchy(links, tuple(subnets.items()), switches)
+
+
+@lru_cache(maxsize=8)
+def _shared_hierarchy(
+    links: frozenset[Hop], subnets: tuple[tuple[str, int], ...], switches: Routers
+) -> Hierarchy:
+    """One for all sizes of an experiment, because the choice among 2,000 routers takes seconds."""
+    return Hierarchy(links, dict(subnets), switches)
 
 
 @dataclass(frozen=True)
@@ -84,6 +93,10 @@ class Hierarchy:
 
     def choose_core(self) -> Routers:
         """Empty if the network has no sensible core, or only one subnet."""
+        return self._chosen_core
+
+    @cached_property
+    def _chosen_core(self) -> Routers:
         if sum(self.subnets.values()) < 2:
             return frozenset()
         backbone = self._without_lan_switches()
