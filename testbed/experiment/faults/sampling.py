@@ -140,8 +140,9 @@ class FaultSampler:
                 f'link = "{link.name}"'
             )
         if fault.record.of_links and name == self.graph.core.name:
+            role = "core" if name in self.graph.cores else "root of the tree"
             raise UsageError(
-                f"fault {fault}: {name} is the core, which has no link above it; "
+                f"fault {fault}: {name} is the {role}, which has no link above it; "
                 f"{suggest_names('', routers - {name})} below it"
             )
 

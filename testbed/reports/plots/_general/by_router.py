@@ -27,7 +27,7 @@ _OF_CORE = {
 _NOTES = {
     "router": "A router's load includes the packets within its own subnets.",
     "level": "A level has the routers that are so many hops from the core. Its load is that of "
-    "these routers together: a packet counts each time it leaves the level.",
+    "these routers together: a packet counts each time it leaves the level, even within a subnet.",
 }
 
 
