@@ -71,7 +71,7 @@ CLAIM = Claim(
     ),
     parts={
         LOAD: Part(
-            summary="nested subnets: O(1) packets a round for each branch of the core",
+            summary="nested subnets: about b packets a round for each branch of the core",
             says="each branch of the core router carried up to {} b packets a round",
             margin=Interval(0.9, 1.1),
             reason="packets a round at the core over m b, at every size, where m is the number "

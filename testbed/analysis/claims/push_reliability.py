@@ -35,6 +35,7 @@ CLAIM = Claim(
     id="C2",
     title="after c ln n rounds push misses no more than a power of n",
     rests_on=(FORM, CONSTANT),
+    needs_sizes=True,
     statement=(
         "If nodes send a multicast to b random others in each round, about n^(2 - cb) nodes have "
         "not got it after c ln n rounds. That is a power of n, and each further ln n rounds make "

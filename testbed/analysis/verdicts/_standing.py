@@ -107,11 +107,11 @@ def decide_standing(claim: Claim | None, rows: Sequence[Verdict]) -> Standing:
     elif not held:
         has_runs = any(row.assumption or row.runs for row in rows)
         word, status = NOT_JUDGED if has_runs else WAS_NOT_RUN, UNDECIDED
+    elif claim and claim.experiments and all(row.from_model for row in held):
+        word, status = ONLY_IN_MODEL, UNDECIDED
     elif not (missing or one_size):
         on_hosts = any(row.verdict == SUPPORTED for row in held)
         word, status = HOLDS if on_hosts else HOLDS_IN_SIMULATION, OK
-    elif claim and claim.experiments and all(row.from_model for row in held):
-        word, status = ONLY_IN_MODEL, UNDECIDED
     else:
         word, status = JUDGED_IN_PART, UNDECIDED if unmet else OK
     return Standing(claim, rows, word, status, deciding, title_parts, missing, one_size)

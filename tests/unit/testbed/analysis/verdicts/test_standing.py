@@ -67,6 +67,14 @@ CASES = {
         ],
         ("was judged only in a model", 4),
     ),
+    "a model of the title, and no runs at all": (
+        [row("C9", "recurrence", **MODEL)],
+        ("was judged only in a model", 4),
+    ),
+    "one size for a title about a power of n": (
+        [row("C2", "form", **ONE), row("C2", "constant", **ONE)],
+        ("was judged in part", 0),
+    ),
     "a claim that is about a model": (
         [row("C4", "rounds: IPv4", **MODEL)],
         ("holds in simulation", 0),
