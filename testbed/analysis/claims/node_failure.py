@@ -21,7 +21,7 @@ import numpy as np
 from testbed.analysis.claims.packet_loss import LEFT, rounds_until
 from testbed.analysis.stats import estimates
 from testbed.analysis.stats.estimates import Interval
-from testbed.analysis.verdicts import _fault_tolerance, rules, target_check
+from testbed.analysis.verdicts import _fault_tolerance, _size_series, rules, target_check
 from testbed.analysis.verdicts import assumptions as assume
 from testbed.analysis.verdicts.claim import Claim, Part
 from testbed.analysis.verdicts.model_samples import ModelSampler
@@ -158,6 +158,8 @@ def assess(failed: Arm, lossy: Arm | None, clean: Arm | None) -> list[Finding]:
 
 def _halved(failed: Arm, lossy: Arm) -> Finding:
     sizes = [n for n in failed.sizes if n // 2 in lossy.sizes]
+    if not sizes:
+        return _without_half_size(failed)
     ratios = {
         f"N={n}": estimates.ratio(rules.mean_time(failed, n), rules.mean_time(lossy, n // 2))
         for n in sizes
@@ -169,6 +171,16 @@ def _halved(failed: Arm, lossy: Arm) -> Finding:
     ]
     predicted, unit = rules.geometric_mean(expected), "mean T over that of N/2 nodes at 50% loss"
     return CLAIM.compared(HALVED, [failed, lossy], ratios, predicted=predicted, unit=unit)
+
+
+def _without_half_size(failed: Arm) -> Finding:
+    """The finding if no group of half the size ran. A network of a single size has no such group,
+    so its status follows the other parts."""
+    if len(failed.sizes) == 1:
+        why = "one size cannot be compared with a group of half the size"
+        return CLAIM.finding(HALVED, failed, skipped=why, shown=why)
+    assumed, here = "one size is half of another", f"{', '.join(map(str, failed.sizes))} hosts"
+    return _size_series.outside(CLAIM, HALVED, failed, assumed, here)
 
 
 def _reliability(failed: Arm, clean: Arm) -> Finding:

@@ -24,6 +24,7 @@ from testbed.analysis.theory.target_laws import UNIFORM
 from testbed.analysis.verdicts import (
     _fault_tolerance,
     _predicted_time,
+    _size_series,
     infection_curves,
     rules,
     selection,
@@ -47,6 +48,9 @@ RUNS, GROWTH_RUNS = 4000, 200
 LEFT = 1.0
 """Nodes missing on average at which reliability is compared, in groups of `FROM` nodes or more."""
 FROM = 16
+SMALLEST = 8
+"""Without groups of `FROM` nodes, the largest one counts if it has this size. In smaller groups,
+theory's own factor is near the margin or beyond: 2.4 with 4 nodes and b = 1, and 2.6 with 3."""
 PERIODS = _fault_tolerance.PERIODS
 """When the missing nodes of a run are counted."""
 
@@ -241,8 +245,13 @@ def _factor(part: str, unit: str, *pairs: tuple[Arm, Arm]) -> Finding:
         (over, under, nodes)
         for over, under in pairs
         for nodes in sorted({*over.sizes} & {*under.sizes})
-        if part != RELIABILITY or nodes >= FROM
     ]
+    if part == RELIABILITY and cases:
+        largest = max(nodes for *_, nodes in cases)
+        if largest < SMALLEST:
+            assumed = f"there are {SMALLEST} hosts or more, so that one missing host is few"
+            return _size_series.outside(CLAIM, part, pairs[0][0], assumed, f"{largest} hosts")
+        cases = [case for case in cases if case[-1] >= min(FROM, largest)]
     ratios = {
         f"b={over.conditions['fan_out']} N={nodes}": estimates.ratio(
             MEASURES[part](over, nodes), MEASURES[part](under, nodes)

@@ -9,6 +9,7 @@ import numpy as np
 import pytest
 
 from testbed.analysis import claims
+from testbed.analysis.claims._registry import standing
 from testbed.analysis.queries import cell_conditions
 from testbed.analysis.queries.cell_conditions import Conditions
 from testbed.analysis.stats import estimates
@@ -52,6 +53,26 @@ def test_loss_and_dead_hosts_are_judged_on_a_file_with_unequal_losses(tmp_path):
     for row in (rows_of("C5", lossy)["same reliability"], failures["same reliability"]):
         assert row.verdict == VERIFIED and row.conditions["topology"] == "campus"
         assert row.measured == pytest.approx(row.predicted, rel=0.1)
+
+
+@pytest.mark.long
+def test_a_small_network_of_one_size_gets_the_verdicts_that_it_can_show(tmp_path):
+    lossy = simulated(tmp_path, "half_the_packets_die", "nodes=12", "fan_out=2", repeats=300)
+    dead = simulated(tmp_path, "half_the_nodes_die", "nodes=12", repeats=300)
+    loss = rows_of("C5", lossy)["same reliability"]
+    assert not loss.blocked and loss.low < loss.predicted < loss.high
+    failures = rows_of("C6", lossy, dead)
+    assert failures["half the group"].verdict == NOT_RUN
+    judged = standing([failures["reach"], failures["half the group"]])
+    assert (judged.word, judged.status) == ("was judged in part", 0)
+
+
+def test_sizes_that_cannot_be_compared_are_named(tmp_path):
+    lossy = simulated(tmp_path, "half_the_packets_die", "nodes=4,6", "fan_out=2", repeats=5)
+    dead = simulated(tmp_path, "half_the_nodes_die", "nodes=4,6", repeats=5)
+    assert "there are 8 hosts or more" in rows_of("C5", lossy)["same reliability"].assumption
+    (reason,) = rows_of("C6", lossy, dead)["half the group"].reasons
+    assert reason.endswith("one size is half of another (here: 4, 6 hosts)")
 
 
 @pytest.mark.long
