@@ -23,7 +23,7 @@ from testbed.runner import simulation
 from testbed.runner.simulation._costs import check_size
 
 FACTOR, REPEATS = 4, 12
-"""From one size to the next, and the runs of each."""
+"""From one size to the next, and the fewest runs of each."""
 
 QUICK_NODES, MAX_NODES = 1024, 8192
 """No larger group is added to a quick validation, or to any. Push takes 0.1 s a run with 1,024."""
@@ -70,6 +70,7 @@ def extend(
     try:
         with warnings.catch_warnings(action="ignore"):  # those of `usual` were given already
             larger = chosen(load([f"nodes={sizes}", f"repeats={REPEATS}"]))
+            larger = replace(larger, cells=tuple(_with_repeats(c, usual) for c in larger.cells))
             cells = [*(chosen(load([])).cells if on_hosts else ()), *larger.cells]
             _check_can_run(usual, larger, sizes)
     except TestbedError as error:
@@ -83,6 +84,14 @@ def extend(
         claims=(),
         cells=tuple(replace(cell, index=index) for index, cell in enumerate(cells)),
     )
+
+
+def _with_repeats(cell: Cell, usual: Experiment) -> Cell:
+    """Gives a larger group as much work as the largest usual one. The fit of log N depends most on
+    the largest size, so more `repeats` could not decide it if that size kept its few runs."""
+    largest = max((each for each in usual.cells if each.protocol == cell.protocol), key=_size)
+    repeats = max(REPEATS, largest.run.repeats * largest.nodes // cell.nodes)
+    return replace(cell, run=replace(cell.run, repeats=repeats))
 
 
 def _check_can_run(usual: Experiment, larger: Experiment, sizes: Sequence[int]) -> None:

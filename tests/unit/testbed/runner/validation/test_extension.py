@@ -67,6 +67,14 @@ def test_a_quick_validation_adds_a_size_only_for_a_replaced_protocol() -> None:
 
 
 @pytest.mark.long
+@pytest.mark.parametrize(("settings", "repeats"), [([], 12), (["repeats=400"], 100)])
+def test_more_repeats_also_reach_the_larger_sizes(settings: list[str], repeats: int) -> None:
+    plan = _plans.make(["C1"], "quick", settings, {"push": "pull"}, hosts=False)
+    cells = [cell for step in plan.steps if step.extends for cell in step.experiment.cells]
+    assert {(cell.nodes, cell.run.repeats) for cell in cells} == {(1024, repeats)}
+
+
+@pytest.mark.long
 def test_a_flood_is_not_simulated_in_larger_groups(tmp_path: Path) -> None:
     (file := tmp_path / "flood.py").write_text(FLOOD)
     with pytest.warns(Notice, match="no groups of 1,024 hosts or more .* too many messages"):
