@@ -140,7 +140,7 @@ def remedy(standing: Standing, *, of_validation: bool = True) -> str:
     for row in failed:
         if row.voided and row.blocked:
             return "runs were voided; if they were late, repeat them on an idle machine"
-        if text := _more_sizes(standing, row, as_option=of_validation) or row.remedy:
+        if text := row.remedy or _more_sizes(standing, row, as_option=of_validation):
             return text
     if any(row.blocked or (row.check and row.p_refute <= ALPHA) for row in standing.rows):
         return ""

@@ -10,7 +10,7 @@ from typing import Any
 from testbed.analysis.queries import _host_clock
 from testbed.analysis.stats.estimates import Estimate, Interval, Proportion, margin_p_values
 from testbed.analysis.verdicts.assumptions import DATAGRAMS, LONG_HORIZON, Assumption
-from testbed.analysis.verdicts.rules import pooled_ratio
+from testbed.analysis.verdicts.rules import LEAST_SIZES, LEAST_SPAN, pooled_ratio
 from testbed.analysis.verdicts.selection import Arm
 from testbed.analysis.verdicts.verdict import SUPPORTED, Curve, Finding
 
@@ -213,6 +213,8 @@ class Claim:
             )
         if arm is not None:
             frame = _stated(arm) | frame
+            if registered.needs_sizes and frame.get("blocks"):
+                frame["remedy"] = _more_sizes_by_parameters(arm)
             timed = LONG_HORIZON in (*self.requires, *registered.requires)
             if timed and "measured" in frame and (missed := len(arm.unfinished)):
                 left_out = f"{missed} of {len(arm.healthy)} runs missed a node, and have no time"
@@ -314,6 +316,16 @@ def _stated(arm: Arm) -> dict[str, Any]:
         "length": _length(arm),
         "clock": _host_clock.of_cells(arm.cells),
     }
+
+
+def _more_sizes_by_parameters(arm: Arm) -> str:
+    """The remedy for too few sizes if `hosts_per_subnet` sets them, because `nodes` cannot then."""
+    sizes = arm.sizes
+    if not any(cell.parameters.get("hosts_per_subnet") for cell in arm.cells):
+        return ""
+    if len(sizes) >= LEAST_SIZES and max(sizes) >= LEAST_SPAN * min(sizes):
+        return ""
+    return "add sizes: give more values of subnets, or give nodes in place of hosts_per_subnet"
 
 
 def _name_parameters(arm: Arm) -> dict[str, Any]:

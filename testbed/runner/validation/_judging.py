@@ -17,6 +17,7 @@ from testbed.analysis import metrics
 from testbed.analysis.claims import _registry
 from testbed.analysis.summaries import _claim_lines
 from testbed.analysis.verdicts import _standing
+from testbed.analysis.verdicts.claim import Claim
 from testbed.analysis.verdicts.model_samples import FACTOR, ModelSampler
 from testbed.analysis.verdicts.verdict import ALPHA, INCONCLUSIVE, REFUTED, Finding, Verdict
 from testbed.progress import Progress
@@ -155,11 +156,21 @@ def _on_runs(claims: Sequence[str], tables: Sequence[RunTables], plan: Plan) -> 
     findings = [
         finding
         for name in claims
-        for finding in claim_registry.on_runs(
+        for finding in _without_experiments(name, plan)
+        or claim_registry.on_runs(
             name, _clocks.judged(tables), plan.stand_in, left_out=plan.left_out, checks=plan.checks
         )
     ]
     return _clocks.blocked(findings, tables)
+
+
+def _without_experiments(name: str, plan: Plan) -> list[Finding]:
+    """The finding on a claim of which no experiment ran, if an error is the cause."""
+    claim: Claim = claim_registry.load(name).CLAIM
+    errors = [plan.errors[each] for each in claim.experiments if each in plan.errors]
+    if errors and {*claim.experiments} <= {*plan.left_out}:
+        return claim.skipped(because=errors[0])
+    return []
 
 
 def samples(

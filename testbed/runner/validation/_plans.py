@@ -112,6 +112,8 @@ class Plan:
     unmodelled: str = ""
     """A setting of the user that changes the conditions. The claims' models have fixed conditions,
     so no samples are drawn then."""
+    errors: Mapping[str, str] = field(default_factory=dict)
+    """Why some experiments of `left_out` cannot run here, or with the user's settings."""
 
     @property
     def clock(self) -> str:
@@ -233,7 +235,7 @@ def make(
     chosen = [*map(_key, settings)]
     looks = _looks(wanted, variant)
     steps: list[Step] = []
-    absent: set[str] = set()
+    absent: dict[str, str] = {}
     for name in run:
         loaded = load_with_enough_sizes(name)
         if name == TWINS_SKIP and not _clocks.is_comparable(loaded):
@@ -243,7 +245,7 @@ def make(
                 loaded = experiment.installed(loaded)
             except UsageError as error:  # this machine has no program of the experiment
                 warnings.warn(f"{error}; {name} is left out", PluginWarning, stacklevel=2)
-                absent.add(name)
+                absent[name] = str(error)
                 continue
         users = {claim.family for claim in wanted if name in claim.experiments}
         at = looks.get(next(iter(users)), ONCE) if variant == DIVIDED else ONCE
@@ -283,7 +285,7 @@ def make(
             if hosts:
                 raise
             warnings.warn(f"{error}; {name} is left out", PluginWarning, stacklevel=2)
-            absent.add(name)
+            absent[name] = str(error)
     _check_used(stand_ins, steps, wanted)
     # A quick validation takes the time for larger sizes only for a replaced protocol.
     timed = [_larger_sizes.PROTOCOLS.get(claim.id, "") for claim in wanted]
@@ -305,6 +307,7 @@ def make(
         | ({} if hosts else {"simulated": True}),
         needs_real_time=obstacle,
         unmodelled=next((key for key in chosen if key not in _EFFORT), ""),
+        errors=absent,
     )
 
 

@@ -494,11 +494,11 @@ def _notes(plan: Plan, ledger: ResumeLog) -> tuple[str, ...]:
     if more := ledger.whole.keys() - {step.name for step in plan.steps}:
         again = ", ".join(sorted({name.partition(",")[0] for name in more}))
         notes.append(f"Claims were open at first, so more runs followed: {again}")
-    if not plan.left_out:
+    if not (later := {*plan.left_out} - {*plan.errors}):
         return tuple(notes)
     judged = (claim_registry.load(name).CLAIM for name in plan.claims)
     longer = "Without --quick, more" if plan.variant == "quick" else "With --full, more"
-    without = [claim.id for claim in judged if set(claim.experiments) & set(plan.left_out)]
+    without = [claim.id for claim in judged if later & {*claim.experiments}]
     return (
         *notes,
         f"{longer} experiments judge {', '.join(without)}.",

@@ -70,3 +70,24 @@ def test_a_shipped_replacement_does_not_speak_for_the_claim(tmp_path) -> None:
     asked = {"variant": "quick", "simulate": True, "seed": 1, "results": tmp_path}
     found = testbed.validate("C1", replace={"push": "pull"}, nodes=8, repeats=10, **asked)
     assert [*found.claims] == ["C1 pull"]
+
+
+@pytest.mark.long
+@pytest.mark.filterwarnings("ignore")
+@pytest.mark.parametrize("claim", ["C1", "C11"])
+def test_settings_that_cannot_run_are_the_reason_for_no_verdict(claim, tmp_path, capsys) -> None:
+    command = ["validate", claim, "--quick", "--simulate", "--results", str(tmp_path)]
+    settings = ["--set=topology=star", "--set=subnets=4", "--set=hosts_per_subnet=2,4"]
+    assert main([*command, *settings]) == 4
+    screen = " ".join(capsys.readouterr().out.split())
+    assert "2 numbers for 4 subnets" in screen
+    assert "Without --quick" not in screen and "take longer" not in screen
+
+
+@pytest.mark.long
+@pytest.mark.filterwarnings("ignore")
+def test_no_nodes_are_advised_if_the_networks_parameters_set_its_size(tmp_path) -> None:
+    asked = {"variant": "quick", "simulate": True, "seed": 1, "results": tmp_path}
+    star = {"topology": "star", "subnets": [2, 4], "hosts_per_subnet": 2}
+    found = testbed.validate("C1", repeats=10, **star, **asked)
+    assert found.claims["C1"]["remedy"].endswith("give nodes in place of hosts_per_subnet")
