@@ -268,10 +268,10 @@ class Result(_Judged):
         ).show()
 
     def _remarks(self) -> list[str]:
-        from testbed.reports.text_tables import _health_remarks
+        from testbed.reports.text_tables import health_remarks
 
         reasons = (f"not healthy: {reason}" for reason in self.tables.health["reasons"])
-        return _in_python_terms([*reasons, *_health_remarks(self.tables.health), *self.notes])
+        return _in_python_terms([*reasons, *health_remarks(self.tables.health), *self.notes])
 
     def __repr__(self) -> str:
         size = f"{_count(len(self.summary), 'cell')}, {_count(len(self.tables.runs), 'run')}"

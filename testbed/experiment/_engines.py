@@ -14,7 +14,7 @@ from testbed import _spelling
 from testbed.errors import Notice, UsageError
 from testbed.experiment.cells import Cell
 from testbed.experiment.programs import catalog
-from testbed.experiment.settings import _ENGINES, _PROTOCOLS
+from testbed.experiment.settings import ENGINE_DESCRIPTIONS, PROTOCOL_ENGINES
 
 _TOLERATED = {
     "hosts": ("congestion_control",),
@@ -38,7 +38,7 @@ def check_experiment(cells: Sequence[Cell], asked: Collection[str] = ()) -> None
 
     def unhonoured() -> Iterator[tuple[str, str, Cell, OptionInfo]]:
         for cell, program in zip(cells, programs, strict=True):
-            engines = ("programs",) if program else _PROTOCOLS
+            engines = ("programs",) if program else PROTOCOL_ENGINES
             subject = f"program {program.name}" if program else "protocols"
             # A program may use TCP although the user has asked for the default, UDP.
             given = {*asked} & {*_FOR_ONE_SIDE} if program else set()
@@ -54,14 +54,16 @@ def check_experiment(cells: Sequence[Cell], asked: Collection[str] = ()) -> None
 def check_engine(cells: Sequence[Cell], engine: str) -> None:
     """Checks the rest, for protocols on "hosts" or on an engine of `testbed simulate`. Raises
     `UsageError`."""
-    subject = _ENGINES[engine] if engine == "hosts" else _spelling.option("engine", engine)
+    subject = (
+        ENGINE_DESCRIPTIONS[engine] if engine == "hosts" else _spelling.option("engine", engine)
+    )
     kind = "rounds" if engine == "counts" else engine
     _refuse_or_warn(
         (subject, kind, cell, info)
         for cell in cells
         if not catalog.find(cell.protocol_source)
         for info in cell.run._changed()
-        if kind not in info.honoured_by and not {*_PROTOCOLS}.isdisjoint(info.honoured_by)
+        if kind not in info.honoured_by and not {*PROTOCOL_ENGINES}.isdisjoint(info.honoured_by)
     )
 
 
@@ -69,7 +71,7 @@ def _refuse_or_warn(unhonoured: Iterable[tuple[str, str, Cell, OptionInfo]]) -> 
     remarks: dict[tuple[str, str], str] = {}
     for subject, engine, cell, info in unhonoured:
         setting = f"{info.name} = {getattr(cell.run, info.name)}".removesuffix(".0")
-        *others, last = [_ENGINES[each] for each in info.honoured_by] or ["no engine"]
+        *others, last = [ENGINE_DESCRIPTIONS[each] for each in info.honoured_by] or ["no engine"]
         where = f"it is only for {', '.join(others)}{' and ' * bool(others)}{last}"
         if info.name not in _TOLERATED[engine]:
             default = _spelling.setting(info.name, info.default)

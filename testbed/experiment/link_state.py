@@ -19,7 +19,7 @@ from topologies.parts import _effects
 STATES = {name: _effects.FIELDS[name].words for name in _effects.fields(*_effects.STATE)}
 """The fields of `Impairment` that give a link a state, and their names in messages."""
 
-_AMPLE_MBIT = 1000
+AMPLE_MBIT = 1000
 """With "auto", runs share links of this rate or more. A full frame takes 12 µs there, less than an
 agent needs to send it. The fastest shipped experiment, with 20,000 small datagrams a second, uses
 3% of it."""
@@ -39,7 +39,7 @@ def _rates_are_ample(cell: Cell) -> bool:
     run = cell.run
     paced = not (run.concurrent or run.kind == "stream" or catalog.find(cell.protocol_source))
     slowest_mbit = min(each.rate_mbit for each in cell.graph().impairments() if each.rate_mbit)
-    return paced and run.payload_bytes <= MAX_SMALL and slowest_mbit >= _AMPLE_MBIT
+    return paced and run.payload_bytes <= MAX_SMALL and slowest_mbit >= AMPLE_MBIT
 
 
 def runs_interfere(cell: Cell) -> bool:

@@ -35,7 +35,7 @@ from testbed.experiment._sources import collect_sources
 from testbed.experiment.cells import Cell, Experiment, build_graph
 from testbed.experiment.experiment_file import DEFAULT, Document, as_list
 from testbed.experiment.faults import Fault, sampling
-from testbed.experiment.faults.weather import _with_added_loss
+from testbed.experiment.faults.weather import with_added_loss
 from testbed.experiment.files import _overlays, text
 from testbed.experiment.programs import catalog as programs
 from testbed.experiment.programs.description import check_commands
@@ -329,7 +329,7 @@ def _keep_sizes(tables: Document, settings: Sequence[str]) -> None:
 
 def _short_name(topology: str) -> str:
     """`./nets/geant.gml.gz` is geant."""
-    return text._unpacked_name(topology).stem
+    return text.unpacked_name(topology).stem
 
 
 def _use_protocols(tables: Document, protocols: Sequence[str]) -> None:
@@ -501,7 +501,7 @@ def _cell(
     own, sized = catalog.is_file(name), (grid.nodes, grid.loss_ratio)
     added_loss = grid.loss_ratio, filled.get("loss") == "per_link"
     faults = tuple(
-        replace(fault, profile=_with_added_loss(fault.profile, *added_loss))
+        replace(fault, profile=with_added_loss(fault.profile, *added_loss))
         if fault.profile
         else fault
         for fault in faults

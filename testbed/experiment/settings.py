@@ -31,7 +31,7 @@ run on hosts that needs it all takes five minutes."""
 
 KINDS = ("dissemination", "saturated", "stream")
 
-_ENGINES = {
+ENGINE_DESCRIPTIONS = {
     "hosts": "protocols on hosts",
     "programs": "programs",
     "event": "the event simulator",
@@ -40,10 +40,10 @@ _ENGINES = {
 """What may carry a run out. A setting is `honoured_by` those whose results are as it asks: a
 simulator honours any `concurrent`, since its runs are independent. An engine that honours only
 some values, as of `payload_bytes` or a program's `round_s`, checks these itself."""
-_ALL = tuple(_ENGINES)
+_ALL = tuple(ENGINE_DESCRIPTIONS)
 _AGENTS = ("hosts", "event")
 _NETWORKS = ("hosts", "programs", "event")
-_PROTOCOLS = ("hosts", "event", "rounds")
+PROTOCOL_ENGINES = ("hosts", "event", "rounds")
 
 
 @dataclass(frozen=True, slots=True)
@@ -229,7 +229,7 @@ class RunSettings:
         help="of the agents on hosts; skip: it jumps from event to event as a simulator's does, "
         "and the seed decides every loss and delay, on hosts and in the simulator alike",
         words="clock",
-        honoured_by=_PROTOCOLS,
+        honoured_by=PROTOCOL_ENGINES,
     )
 
     def __post_init__(self) -> None:

@@ -5,16 +5,16 @@ from __future__ import annotations
 from collections.abc import Iterable
 
 LATE, FAILED, STOPPED, OTHER = "late", "failed", "stopped", "other"
-_CUT_SHORT, _UNDESCRIBED, _SHARED = "cut_short", "undescribed", "shared"
+CUT_SHORT, UNDESCRIBED, SHARED = "cut_short", "undescribed", "shared"
 """Only runs of live gossip have these three."""
 
 REMEDIES = {
     FAILED: "to mend the protocol; `testbed check` finds the shortest way to its error",
     STOPPED: "to let agents run; faults of the kind `pause` stop them on purpose, and "
     "`python -m agents` runs one for a debugger",
-    _CUT_SHORT: "to wait for each rumor, without a timeout",
-    _UNDESCRIBED: "a network that changes only by the commands for loss, links and faults",
-    _SHARED: "one rumor at a time: wait for each, or stop it, before the next",
+    CUT_SHORT: "to wait for each rumor, without a timeout",
+    UNDESCRIBED: "a network that changes only by the commands for loss, links and faults",
+    SHARED: "one rumor at a time: wait for each, or stop it, before the next",
     LATE: "a longer round (--set run.round_s=...), fewer datagrams_per_s or nodes, or an idle "
     "machine",
 }

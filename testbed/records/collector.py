@@ -57,7 +57,7 @@ def read_traces(folder: Path) -> Piece:
     while it writes tears its last record. If a host has more torn records, look at the disk.
     Records of unknown events are counted as torn.
     """
-    return _together(pieces(folder))
+    return join_pieces(pieces(folder))
 
 
 def pieces(folder: Path, read: dict[Path, int] | None = None, most: int = 0) -> Iterator[Piece]:
@@ -92,8 +92,8 @@ def _journal(path: Path, start: int, most: int) -> tuple[npt.NDArray[Any], npt.N
     return records, whole["node"].astype(np.int32)
 
 
-def _together(pieces: Iterable[Piece]) -> Piece:
-    """Several pieces as one."""
+def join_pieces(pieces: Iterable[Piece]) -> Piece:
+    """Joins several pieces into one."""
     parts, hosts, torn = [np.empty(0, RECORD)], [np.empty(0, np.int32)], 0
     for records, own, more in pieces:
         parts.append(records)
@@ -109,7 +109,7 @@ def end_to_end(parts: Iterable[npt.NDArray[Any]]) -> npt.NDArray[Any]:
 
 def joined(traces: Iterable[tuple[int, bytes]]) -> Piece:
     """Like `read_traces`, for pairs of a host and its trace."""
-    return _together(
+    return join_pieces(
         (records, np.full(len(records), host, dtype=np.int32), torn)
         for host, (records, torn) in ((host, records_of(data)) for host, data in traces)
     )

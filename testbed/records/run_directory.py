@@ -280,7 +280,7 @@ _read: ContextVar[dict[Path, RunTables]] = ContextVar("read")
 
 
 @contextmanager
-def _reading_once() -> Iterator[None]:
+def cache_loaded_tables() -> Iterator[None]:
     """In this context, `load` returns the same object for a directory each time. So its metrics,
     which are cached by that object, are computed once."""
     token = _read.set({})

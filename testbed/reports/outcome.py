@@ -125,7 +125,7 @@ class Outcome:
             console.say(f"not healthy: {reason}", style="yellow")
         if one_screen and len(reasons) > 1:
             console.say(f"not healthy: {len(reasons) - 1} more, in health.json", style="yellow")
-        for remark in () if one_screen else text_tables._health_remarks(self.health):
+        for remark in () if one_screen else text_tables.health_remarks(self.health):
             console.say(remark)
         if self.brief and self.details and (parts := wording.missing(self.verdicts)):
             console.say(f"only some parts were judged: {parts}")

@@ -335,7 +335,7 @@ def _kind_of_table(rows: Sequence[Row]) -> str:
     """The place that a metric names in `shown_in` to get a column for these rows."""
     streams = any("delivery_ratio" in row for row in rows)
     results = [row for row in rows if figures.has_result(row)]
-    if figures._has_detection_only(rows):
+    if figures.has_detection_only(rows):
         return "detectors"
     if streams and any("noticed" in row for row in rows):
         return "members"
@@ -404,12 +404,12 @@ def runs(row: Mapping[str, Any]) -> str:
     return f"{healthy} of {row['runs']}" if row["voided"] else str(healthy)
 
 
-def _health_remarks(health: Mapping[str, Any]) -> list[str]:
+def health_remarks(health: Mapping[str, Any]) -> list[str]:
     unchecked = (text for text in health.get("unexplained", ()) if text.startswith(NOT_CHECKED))
-    return [*repeated(health), *unchecked, *_program_warnings([health])]
+    return [*repeated(health), *unchecked, *program_warnings([health])]
 
 
-def _program_warnings(health: Sequence[Mapping[str, Any]]) -> list[str]:
+def program_warnings(health: Sequence[Mapping[str, Any]]) -> list[str]:
     """Warnings that differ only in their numbers, such as a host's, count as one."""
     texts: dict[tuple[str, str], str] = {}
     for text in (text for each in health for text in each.get("program_warnings", ())):

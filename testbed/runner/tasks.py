@@ -49,7 +49,7 @@ def run(
     pcap: bool,
     plots: bool,
     extend: str | None = None,
-    _answer: Callable[[Outcome], None] | None = None,
+    on_answer: Callable[[Outcome], None] | None = None,
     **asked: Any,
 ) -> Task[Outcome]:
     """An experiment on emulated hosts."""
@@ -70,7 +70,7 @@ def run(
             pcap=pcap,
             resume=resume,
             plots=plots,
-            _answer=_answer,
+            on_answer=on_answer,
         )
 
     return Task(loaded.name, work, needs_lab=True)
@@ -84,7 +84,7 @@ def simulate(
     engine: str,
     plots: bool,
     extend: str | None = None,
-    _answer: Callable[[Outcome], None] | None = None,
+    on_answer: Callable[[Outcome], None] | None = None,
     **asked: Any,
 ) -> Task[Outcome]:
     """An experiment in virtual time."""
@@ -103,7 +103,7 @@ def simulate(
             engine=engine,
             resume=resume,
             plots=plots,
-            _answer=_answer,
+            on_answer=on_answer,
         )
 
     return Task(loaded.name, work, needs_lab=False)

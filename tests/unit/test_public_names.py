@@ -1,7 +1,8 @@
 """Released names stay, and a later name is in the reference or has an underscore.
 
 tests/recorded/names.txt has a line for each released module, with the names at its top level. They
-were all promised. The file is complete: later promises are made by the reference.
+were all promised. Later promises are made by the reference. A later name joins the file only if
+other modules share it, and a public module is its natural place.
 """
 
 import ast

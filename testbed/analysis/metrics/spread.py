@@ -139,7 +139,7 @@ def t_last(tables: RunTables) -> pd.Series[float]:
     [Demers et al. 1987, 1.4]. Unlike `rounds_to_all` it is finite if some nodes are never reached.
     In a stream, this is the mean over the multicasts that reached any node.
     """
-    longest = spread._lasting_delays(tables).groupby("run")["delay"].max()
+    longest = spread.lasting_delays(tables).groupby("run")["delay"].max()
     if streams.has_streams(tables):
         last = streams.delays(tables).groupby(streams.NAME)["delay"].max()
         longest = pd.concat([longest, last.groupby("run").mean()])

@@ -137,7 +137,7 @@ def _delivered_s(tables: RunTables) -> pd.Series[float]:
     first_ns = tables.deliveries.groupby(["run", "origin", "sequence", "host"])["time_ns"].min()
     kind = of_run(tables, "kind")
     runs = first_ns.groupby("run").agg(["size", "max"]).reindex(kind.index)
-    lasting = spread._lasting_deliveries(tables).groupby("run")["time_ns"].agg(["size", "max"])
+    lasting = spread.lasting_deliveries(tables).groupby("run")["time_ns"].agg(["size", "max"])
     runs = runs.where(kind == "stream", lasting.reindex(kind.index), axis=0)
     planned = streams.should_send(tables.runs).set_axis(kind.index).where(kind == "stream", 1)
     complete = (runs["size"] >= planned * of_run(tables, "nodes")) & (kind != "saturated")
@@ -173,7 +173,7 @@ def may_return(tables: RunTables) -> pd.Series[bool]:
 def of_living(tables: RunTables, frame: pd.DataFrame) -> pd.DataFrame:
     """The rows of hosts that may yet pass on what they have: they are not killed or paused for
     good, nor dead and bound to forget. The frame has the columns run and host."""
-    forgets, returns, dead = spread._forgets(tables), may_return(tables), []
+    forgets, returns, dead = spread.forgets_on_restart(tables), may_return(tables), []
     for played in _played(tables):
         state, hosts = played.agents(), set[int]()
         if forgets[played.run] or all(step["do"] != "restart" for step in played.timeline["steps"]):

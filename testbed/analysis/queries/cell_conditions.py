@@ -40,7 +40,7 @@ UNRECORDED = "unrecorded"
 
 _IN_ROUNDS = ("push", "pull", "push_pull", "topology_aware", "rumor")
 """Protocols that act once a round and have no timers, so that a round may have any length."""
-_WITHOUT_NETWORK = ("rounds", "counts")
+ENGINES_WITHOUT_NETWORK = ("rounds", "counts")
 """The engines that have no network. Their groups may be too large to build one."""
 _CHOSEN_CORE = ', "core_is_chosen": true'
 """In the text of a network. It is the same network whether its core was named or chosen."""
@@ -426,7 +426,7 @@ def from_cell(cell: Mapping[str, Any], evidence: str = "emulated", engine: str =
         "run": RunSettings(**{name: cell["run"][name] for name in run}),
         "faults": stored_faults.of_cell(cell),
         "evidence": evidence,
-        "engine": engine if engine in _WITHOUT_NETWORK else "",
+        "engine": engine if engine in ENGINES_WITHOUT_NETWORK else "",
         "impairment_rule": networks.impairment_rule(cell),
     }
     return Conditions(**given)

@@ -92,7 +92,7 @@ def by_run(tables: RunTables) -> pd.DataFrame:
     else:
         outcomes = _counted(tables)
     ways = {
-        FIXED: (of_run(tables, "kind") == "saturated") | streams._only_detect(tables),
+        FIXED: (of_run(tables, "kind") == "saturated") | streams.is_detection_only(tables),
         NO_MULTICAST: outcomes["multicasts"] == 0,
         HORIZON: outcomes["censored"] > 0,
         DIED_OUT: outcomes["died_out"] > 0,
@@ -182,8 +182,8 @@ def _counted(tables: RunTables) -> pd.DataFrame:
     short = (missed > 0) & (multicasts > 0) & (kind != "saturated")
     died_out = _died_out(tables, rounds) & short if short.any() else short
     counts = {
-        "reached": reached.mask(streams._only_detect(tables)),
-        "missed": missed.mask(streams._only_detect(tables)),
+        "reached": reached.mask(streams.is_detection_only(tables)),
+        "missed": missed.mask(streams.is_detection_only(tables)),
         "dead": dead,
         "cut_off": cut_off,
         "paused": faults["paused"],
@@ -312,7 +312,7 @@ def _died_out(tables: RunTables, rounds: pd.Series[float]) -> pd.Series[bool]:
     quiet &= _last(tables, moved).notna() & ~(_backlog.by_run(tables) > 0)
     quiet = (quiet & (pending != "events")) | (pending == "nothing")
     quiet &= ~_played_faults.may_return(tables)
-    holders = _played_faults.of_living(tables, spread._lasting_deliveries(tables))
+    holders = _played_faults.of_living(tables, spread.lasting_deliveries(tables))
     lost = (count_per_run(tables, holders["run"]) == 0) & (spread.ever_reached(tables) > 0)
     lost &= idle >= least
     # Without types of control messages, as in SWIM, only the receiver tells which had a payload.

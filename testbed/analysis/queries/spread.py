@@ -52,19 +52,21 @@ def _first_deliveries(tables: RunTables) -> pd.DataFrame:
 
 
 @cached_frame
-def _lasting_deliveries(tables: RunTables) -> pd.DataFrame:
-    """The same without the deliveries of a single multicast that a restart has undone."""
+def lasting_deliveries(tables: RunTables) -> pd.DataFrame:
+    """The first deliveries, without those of a single multicast that a restart has undone."""
     if not tables.manifest.get("timelines"):
         return _first_deliveries(tables)
     run, host, time_ns, life = events_of(tables, "start", "run", "host", "time_ns", "round")
-    again = (life > 0) & (by_row((_forgets(tables) & no_stream(tables)).astype(float), run) > 0)
+    again = (life > 0) & (
+        by_row((forgets_on_restart(tables) & no_stream(tables)).astype(float), run) > 0
+    )
     restarts = pd.Series(time_ns[again]).groupby(pair(run[again], host[again])).max()
     got = tables.deliveries
     restarted_ns = restarts.reindex(pair(got["run"], got["host"])).to_numpy(float)
     return _earliest(tables, ~(got["time_ns"].to_numpy() < restarted_ns))
 
 
-def _forgets(tables: RunTables) -> pd.Series[bool]:
+def forgets_on_restart(tables: RunTables) -> pd.Series[bool]:
     """By run, whether a restarted node is known to lack its earlier multicasts."""
     memory = tables.manifest.get("memory", {})
     return of_run(tables, "protocol").isin([name for name in memory if memory[name]["forgets"]])
@@ -96,20 +98,20 @@ def delays(tables: RunTables) -> pd.DataFrame:
 
 
 @cached_frame
-def _lasting_delays(tables: RunTables) -> pd.DataFrame:
-    """The same up to the delivery that no restart has undone."""
-    return _in_periods(tables, _lasting_deliveries(tables))
+def lasting_delays(tables: RunTables) -> pd.DataFrame:
+    """As `delays`, but up to the delivery that no restart has undone."""
+    return _in_periods(tables, lasting_deliveries(tables))
 
 
 @cached_frame
-def _has_forgotten(tables: RunTables) -> pd.Series[bool]:
+def has_forgotten(tables: RunTables) -> pd.Series[bool]:
     """By run, whether a correct node once had the multicast, and lacks it at the end."""
     had = count_per_run(tables, of_correct(tables, _first_deliveries(tables))["run"])
     return had > reached(tables)
 
 
 @cached_frame
-def _ends_with_second_delivery(tables: RunTables) -> pd.Series[bool]:
+def ends_with_second_delivery(tables: RunTables) -> pd.Series[bool]:
     """By run, whether the time to all correct nodes is longer than to their first deliveries."""
     first = of_correct(tables, delays(tables)).groupby("run")["delay"].max().astype(float)
     to_all = periods_to(tables, 1.0)
@@ -165,7 +167,7 @@ def _faulty(tables: RunTables) -> pd.DataFrame:
 @cached_frame
 def reached(tables: RunTables) -> pd.Series[float]:
     """The number of correct nodes that have the multicast at the end of each run."""
-    return count_per_run(tables, of_correct(tables, _lasting_deliveries(tables))["run"])
+    return count_per_run(tables, of_correct(tables, lasting_deliveries(tables))["run"])
 
 
 def ever_reached(tables: RunTables) -> pd.Series[float]:
@@ -177,7 +179,7 @@ def ever_reached(tables: RunTables) -> pd.Series[float]:
 def periods_to(tables: RunTables, share: float) -> pd.Series[float]:
     """Periods until `share` (0..1) of the correct nodes are infected, their number rounded up."""
     needed = np.ceil(share * of_run(tables, "survivors").to_numpy(float))
-    arrivals = _lasting_delays(tables) if share == 1 else delays(tables)
+    arrivals = lasting_delays(tables) if share == 1 else delays(tables)
     return _nth(tables, of_correct(tables, arrivals), "delay", needed)
 
 
@@ -208,7 +210,7 @@ def last_infection_ns(tables: RunTables) -> pd.Series[float]:
     """When the last correct node was infected, on the run's clock; infinite if one never was."""
     survivors = of_run(tables, "survivors").to_numpy(float)
     places = np.maximum(reached(tables).to_numpy(), survivors)
-    last = _nth(tables, of_correct(tables, _lasting_deliveries(tables)), "time_ns", places)
+    last = _nth(tables, of_correct(tables, lasting_deliveries(tables)), "time_ns", places)
     return last.where(places > 0)
 
 

@@ -33,7 +33,7 @@ def has_streams(tables: RunTables) -> bool:
 
 
 @cached_frame
-def _only_detect(tables: RunTables) -> pd.Series[bool]:
+def is_detection_only(tables: RunTables) -> pd.Series[bool]:
     """By run, whether it is about failure detection alone: it has no multicasts, or its program
     knows none."""
     planned = of_run(tables, "messages") == 0

@@ -115,7 +115,7 @@ class Measure:
 
 def of(rows: Sequence[Row], shown: Figures) -> list[Measure]:
     """The measures of some rows, with the one first that answers their question."""
-    if figures._has_detection_only(rows):
+    if figures.has_detection_only(rows):
         found = _of_detectors(rows, shown)
     elif shown.topic is None:
         found = []

@@ -56,7 +56,7 @@ def of_runs(
     remarks = [*_stopped(rows, names, explained), *_endings(rows, names, shown)]
     if shown.topic is figures.SINGLE and figures.has_programs(rows):
         remarks += _program_counts(rows, names)
-    is_stated = figures._has_detection_only(rows) or (
+    is_stated = figures.has_detection_only(rows) or (
         shown.topic is figures.MEMBERS and shown.is_whole(rows[0])
     )
     if not (is_stated and len(rows) == len(answered) == 1):

@@ -110,7 +110,7 @@ def _rows(tables: RunTables) -> list[dict[str, Any]]:
         row |= _program_load(tables, row)
         row["about_load"] = _added_load.is_asked(tables)
         row["load_not_measurable"] = _added_load.reason(tables, row["cell"])
-        row["only_detects"] = bool(streams._only_detect(tables)[runs["run"]].any())
+        row["only_detects"] = bool(streams.is_detection_only(tables)[runs["run"]].any())
         rate = row.get("false_conviction_rate")
         if rate and row["only_detects"] and row["false_convictions"]["sd"] == 0:
             # Equal counts give no interval. The runs' lengths alone would feign a narrow one.
@@ -174,9 +174,9 @@ def _endings(tables: RunTables, healthy: pd.DataFrame, cell: Conditions) -> dict
         "runs_with_restarted_receiver": int(
             runs.index.isin(_with_restarted_receiver(tables)).sum()
         ),
-        "runs_with_forgotten": int(spread._has_forgotten(tables)[runs.index].sum()),
+        "runs_with_forgotten": int(spread.has_forgotten(tables)[runs.index].sum()),
         "runs_with_second_delivery": int(
-            spread._ends_with_second_delivery(tables)[runs.index].sum()
+            spread.ends_with_second_delivery(tables)[runs.index].sum()
         ),
         "has_endless_churn": any(f.away_rounds and not (f.for_s or f.for_rounds) for f in harmful),
         "runs_reaching_all": int((runs["reached"] == cell.nodes).sum()),
@@ -204,7 +204,7 @@ def _with_restarted_receiver(tables: RunTables) -> pd.Series[Any]:
         return pd.Series([], dtype=int)
     declared = {*tables.manifest.get("memory", ())} - {*tables.manifest.get("programs", ())}
     in_doubt = ~of_run(tables, "protocol").isin(declared)
-    in_doubt |= spread._forgets(tables) & ~spread.no_stream(tables)
+    in_doubt |= spread.forgets_on_restart(tables) & ~spread.no_stream(tables)
     last = tables.deliveries.groupby(["run", "host", "origin", "sequence"])["time_ns"].max()
     oldest = of_correct(tables, last.groupby(["run", "host"]).min().reset_index())
     pairs = oldest.merge(pd.DataFrame(back, columns=["run", "host", "down_ns"]))

@@ -295,7 +295,7 @@ def columns(rows: Sequence[Row], shown: Sequence[str]) -> list[Figure]:
     # Of a stream, the share that arrived says more than the hosts that have all of it.
     single = not any("delivery_ratio" in row for row in rows)
     counts = [_REACHED, *lost] if lost and (single or lost != [_MISSED]) else []
-    counts = [] if _has_detection_only(rows) else counts
+    counts = [] if has_detection_only(rows) else counts
     return [
         each
         for each in (*counts, *by_metric.values())
@@ -339,7 +339,7 @@ def stopped(row: Row, among: Sequence[Row] = ()) -> int:
     is not meant to get the multicasts of that time. So they count only `among` rows that are about
     something else."""
     of_members = all(MEMBERS.metric in each and STREAM.metric in each for each in (row, *among))
-    of_members |= MEMBERS.metric in row and _has_detection_only(among)
+    of_members |= MEMBERS.metric in row and has_detection_only(among)
     return 0 if of_members else int(row.get("stopped_runs", 0))
 
 
@@ -360,7 +360,7 @@ def has_result(row: Row) -> bool:
     return bool(healthy(row) > row.get("runs_without_multicast", 0))
 
 
-def _has_detection_only(rows: Sequence[Row]) -> bool:
+def has_detection_only(rows: Sequence[Row]) -> bool:
     """Whether some rows are about failure detection alone, so that nothing else can be compared."""
     return any(row.get("only_detects") for row in rows)
 
@@ -373,7 +373,7 @@ def is_saturated(rows: Sequence[Row]) -> bool:
     """Whether all nodes spread one multicast from the start, so that only the load is measured."""
     return (
         bool(rows)
-        and not _has_detection_only(rows)
+        and not has_detection_only(rows)
         and all(row.get("sources") == "all" and "delivery_ratio" not in row for row in rows)
     )
 

@@ -17,7 +17,7 @@ from testbed.analysis.queries._path_ranges import (
     Quantity,
     over_paths,
 )
-from testbed.analysis.queries.cell_conditions import _WITHOUT_NETWORK, from_cell
+from testbed.analysis.queries.cell_conditions import ENGINES_WITHOUT_NETWORK, from_cell
 from testbed.analysis.summaries._hierarchy_line import hierarchy_lines
 from testbed.experiment.cells import build_graph
 from testbed.records.tables import RunTables
@@ -38,7 +38,7 @@ def of_runs(tables: Sequence[RunTables]) -> list[str]:
 def of_cells(cells: Iterable[Mapping[str, Any]], engine: str = "") -> list[str]:
     """A line for each topology of a manifest's cells, with ranges over all its cells. Further
     lines name its core and groups, and what a script's network has lost."""
-    if engine in _WITHOUT_NETWORK:
+    if engine in ENGINES_WITHOUT_NETWORK:
         return ["network: none, because a model of rounds has no routers, delays or rates"]
     cells, by_topology = [*cells], defaultdict(list)
     for cell in cells:

@@ -57,7 +57,7 @@ def run(
         resume=resume,
         pcap=pcap,
         plots=not no_plots,
-        _answer=screen.answer,
+        on_answer=screen.answer,
         **asked,
     )
 

@@ -74,7 +74,7 @@ def simulate(
         resume=resume,
         engine=engine,
         plots=not no_plots,
-        _answer=screen.answer,
+        on_answer=screen.answer,
         **asked,
     )
 

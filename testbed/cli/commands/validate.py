@@ -92,7 +92,7 @@ def validate(
 
     from testbed.records import run_directory
 
-    @run_directory._reading_once()  # for verdicts and page
+    @run_directory.cache_loaded_tables()  # for verdicts and page
     def judge() -> int:
         from testbed import progress
 

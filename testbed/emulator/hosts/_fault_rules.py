@@ -35,7 +35,7 @@ from topologies.parts.elements import router_port
 TABLE = "testbed_faults"
 OUT_OF_RANGE = "ip daddr 224.0.0.0/4 oifname . ip saddr != @near"
 """Multicasts in a field of radio nodes on their way to a host that is too far from the sender."""
-_IPV4 = b"\x08\x00"
+ETHER_TYPE_IPV4 = b"\x08\x00"
 _PRIORITY = 0
 """After the counters (-300), before the loss of the link (300)."""
 
@@ -90,8 +90,8 @@ class FaultRules:
 
     def switch(self, fault: int, on: bool) -> None:
         """Switches the rules of a fault on or off at every router."""
-        self._change(self._family, f"on_{fault}", [_IPV4], on)
-        self._change("ip", f"on_{fault}", [_IPV4], on)
+        self._change(self._family, f"on_{fault}", [ETHER_TYPE_IPV4], on)
+        self._change("ip", f"on_{fault}", [ETHER_TYPE_IPV4], on)
 
     def unplugged(self, addresses: Sequence[IPv4Address], down: bool) -> None:
         """Drops and counts packets for hosts whose link is down. The bridge would drop them without

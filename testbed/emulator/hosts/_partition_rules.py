@@ -10,7 +10,7 @@ from collections.abc import Sequence
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, closing
 
-from testbed.emulator.hosts._fault_rules import _IPV4
+from testbed.emulator.hosts._fault_rules import ETHER_TYPE_IPV4
 from testbed.emulator.kernel.nft import Nft
 from testbed.emulator.kernel.nftset import SetSwitch
 
@@ -48,6 +48,6 @@ class PartitionRules:
 
     def switch(self, fault: int, on: bool) -> None:
         for switch in self._switches:
-            switch.ask("ip", _TABLE, f"on_{fault}", [_IPV4], on)
+            switch.ask("ip", _TABLE, f"on_{fault}", [ETHER_TYPE_IPV4], on)
         for switch in self._switches:
             switch.answer()

@@ -152,10 +152,10 @@ class SharedProcesses:
             for first in range(0, len(assigned), BATCH):
                 batch = assigned[first : first + BATCH]
                 command = {"do": "spawn", "nodes": [node for node, _ in batch], "nice": nice}
-                driver.tell(command, [descriptor for _, descriptor in batch], _wait)
+                driver.tell(command, [descriptor for _, descriptor in batch], sleep_briefly)
 
     def signal(self, nodes: Sequence[int], number: int) -> None:
-        self.tell({"do": "signal", "number": int(number)}, nodes, _wait)
+        self.tell({"do": "signal", "number": int(number)}, nodes, sleep_briefly)
 
     def kill(self, node: int, number: int = SIGKILL) -> None:
         """Kills, pauses or continues one agent."""
@@ -221,5 +221,5 @@ def processors() -> int:
     return machine.processors()
 
 
-def _wait() -> None:
+def sleep_briefly() -> None:
     time.sleep(0.001)

@@ -6,7 +6,7 @@ from collections.abc import Iterator
 from typing import Any
 
 from testbed.emulator.hosts import _path_delays
-from testbed.emulator.hosts._shared_processes import SharedProcesses, _wait
+from testbed.emulator.hosts._shared_processes import SharedProcesses, sleep_briefly
 from testbed.experiment.void_reasons import FAILED, VoidReason
 from topologies.graph import Graph
 
@@ -53,7 +53,7 @@ class SkippingFleet(SharedProcesses):
 
     def _replace(self, place: int) -> None:
         super()._replace(place)
-        self.tell({"do": "inherit", "now_ns": self.now_ns}, None, _wait)
+        self.tell({"do": "inherit", "now_ns": self.now_ns}, None, sleep_briefly)
 
 
 def _describe_standstill(events: int) -> VoidReason:

@@ -88,7 +88,7 @@ def pidfd_open(pid: int) -> int:
     return _checked(_libc.syscall(_SYS_PIDFD_OPEN, pid, 0, 0, 0, 0), "pidfd_open")
 
 
-def _copy_descriptor(pid: int, descriptor: int) -> int:
+def copy_descriptor(pid: int, descriptor: int) -> int:
     """Duplicates a descriptor of another process, see pidfd_getfd(2). It needs Linux 5.6."""
     process = pidfd_open(pid)
     try:

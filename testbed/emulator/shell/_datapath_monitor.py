@@ -167,7 +167,7 @@ def _packet_sockets(pid: int) -> Iterator[socket.socket]:
         try:
             if os.readlink(entry) not in wanted:
                 continue
-            copy = namespaces._copy_descriptor(pid, int(entry.name))
+            copy = namespaces.copy_descriptor(pid, int(entry.name))
         except OSError as error:
             if error.errno in (errno.ENOENT, errno.EBADF):  # closed meanwhile
                 continue

@@ -65,7 +65,7 @@ class Row:
 
 def load(where: str, path: Path) -> tuple[Row, ...]:
     """The rows of a file in the order of time. Raises `UsageError`, which names the row."""
-    kind = text._unpacked_name(path).suffix.lower()
+    kind = text.unpacked_name(path).suffix.lower()
     if kind not in _READERS:
         raise UsageError(f"{where}: profile {path}: give a .csv or a .toml file")
     try:
@@ -142,7 +142,7 @@ def _row(where: str, table: Any) -> Row:
     return Row(time_s, link, tuple(fields.items()))
 
 
-def _with_added_loss(rows: tuple[Row, ...], loss_ratio: float, per_link: bool) -> tuple[Row, ...]:
+def with_added_loss(rows: tuple[Row, ...], loss_ratio: float, per_link: bool) -> tuple[Row, ...]:
     """The profile for a cell with this loss, which goes on whatever loss the rows set."""
     return (replace(rows[0], added_loss=(loss_ratio, loss_ratio * per_link)), *rows[1:])
 

@@ -47,7 +47,7 @@ def find(name: str) -> Callable[..., Graph]:
 @lru_cache(maxsize=16)
 def _read(path: Path, _changed_ns: int, _reading: int) -> Callable[..., Graph]:
     notes: list[str] = []
-    plain = text._unpacked_name(path)
+    plain = text.unpacked_name(path)
     try:
         match plain.suffix.lower():
             case ".csv" | ".tsv":

@@ -47,7 +47,7 @@ def read(path: Path) -> str:
     return decode(data)
 
 
-def _unpacked_name(name: str | Path) -> Path:
+def unpacked_name(name: str | Path) -> Path:
     """`net.gml.gz` is `net.gml`."""
     path = Path(name)
     return path.with_suffix("") if path.suffix.lower() in (".gz", ".xz") else path

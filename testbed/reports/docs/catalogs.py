@@ -11,7 +11,7 @@ from agents import timing
 from agents.options import describe
 from testbed.experiment import expectations, experiment_file, loader, plugin_index
 from testbed.experiment.files import networks
-from testbed.experiment.settings import _ENGINES, Grid, RunSettings
+from testbed.experiment.settings import ENGINE_DESCRIPTIONS, Grid, RunSettings
 from testbed.reports.docs import interfaces
 from testbed.reports.docs.markdown import head, table
 from topologies.graph import Impairment
@@ -175,7 +175,7 @@ def _unhonoured() -> str:
     infos = describe(RunSettings)
     rows = (
         (words, ", ".join(f"`{info.name}`" for info in infos if engine not in info.honoured_by))
-        for engine, words in _ENGINES.items()
+        for engine, words in ENGINE_DESCRIPTIONS.items()
     )
     return table(("Engine", "Settings that it lacks"), rows)
 

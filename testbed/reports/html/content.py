@@ -340,7 +340,7 @@ def _of_sweep(folder: Path) -> tuple[Content, list[RunTables]]:
         machine=_machine(tables[0].manifest),
         notes=[
             *_clock_lines.of_runs(tables),
-            *text_tables._program_warnings([each.health for each in tables]),
+            *text_tables.program_warnings([each.health for each in tables]),
         ],
     )
     return content, tables
@@ -478,7 +478,7 @@ def _runs(tables: RunTables, rows: Sequence[Mapping[str, Any]], kind: str = "") 
     answering = text_tables.answering(rows)
     columns = text_tables.of_cells(answering, rows)
     table, shared = text_tables.common(columns)
-    remarks = [text_tables.explained(columns), *text_tables._health_remarks(tables.health)]
+    remarks = [text_tables.explained(columns), *text_tables.health_remarks(tables.health)]
     return Runs(
         name=", ".join(filter(None, [experiment["name"], kind])),
         description=str(experiment.get("description", "")),

@@ -55,7 +55,7 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
     if tables[0].runs["protocol"].nunique() < FEWEST:
         return None
     rows = cell_summary.rows(tables[0])
-    if figures._has_detection_only(rows):
+    if figures.has_detection_only(rows):
         return None
     cells, stated = varied.of(rows), figures.of(rows)
     if cells is None or stated.time is None or stated.cost is None:

@@ -35,7 +35,7 @@ def draw(tables: Sequence[RunTables]) -> Figure | dict[str, Figure] | None:
     cells = [cell for cell in _general.cells_of(having) if "false_convictions" in cell.row]
     if not cells:
         return None
-    if not figures._has_detection_only([cell.row for cell in cells]):
+    if not figures.has_detection_only([cell.row for cell in cells]):
         return _general.draw(cells, _general.View(y=_selection.measured(cells, _METRICS)))
     y = _selection.measured(cells, _OF_DETECTORS)
 

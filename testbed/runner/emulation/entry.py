@@ -113,10 +113,11 @@ def run(
     pcap: bool = False,
     resume: bool = False,
     plots: bool = True,
-    _answer: _finish.Answer | None = None,
+    on_answer: _finish.Answer | None = None,
 ) -> Outcome:
     """Emulates an experiment, judges the claims that it names, and draws its `plots`. With
-    `resume`, continues the newest run of the same experiment that was interrupted."""
+    `resume`, continues the newest run of the same experiment that was interrupted. `on_answer`
+    gets the figures before the claims are judged."""
     experiment = allow_encoding(_without_modelled_tcp(experiment))
     if resume:
         plan = _finish.plan(experiment, 0, "emulated", pcap=pcap)
@@ -130,4 +131,4 @@ def run(
         experiment, seed=seed, folder=folder, progress=progress, pcap=pcap, resume=resume
     )
     progress.note("judging and drawing plots" if plots else "judging")
-    return _finish.conclude(final, draws=plots, answer=_answer)
+    return _finish.conclude(final, draws=plots, answer=on_answer)

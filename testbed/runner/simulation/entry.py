@@ -114,7 +114,7 @@ def run(
     engine: str = EVENT,
     resume: bool = False,
     plots: bool = True,
-    _answer: _finish.Answer | None = None,
+    on_answer: _finish.Answer | None = None,
 ) -> Outcome:
     """Simulates an experiment, judges the claims that it names, and draws its `plots`.
 
@@ -145,4 +145,4 @@ def run(
             processes=machine.processors(),
         )
     progress.note("judging and drawing plots" if plots else "judging")
-    return _finish.conclude(final, engine, draws=plots, answer=_answer)
+    return _finish.conclude(final, engine, draws=plots, answer=on_answer)

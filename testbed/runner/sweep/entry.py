@@ -204,7 +204,7 @@ def _health_notes(plan: Plan, place: Path) -> list[str]:
     skipping = [_skipping.skips(cell) and plan.evidence == "emulated" for cell in cells]
     runs = run_directory.complete_runs(place) if plan.evidence == "emulated" else ()
     health = [schema_checks.document(run.parent / "health.json") for run in runs]
-    return [*_clock_lines.of_cells(skipping, health), *text_tables._program_warnings(health)]
+    return [*_clock_lines.of_cells(skipping, health), *text_tables.program_warnings(health)]
 
 
 def _new_plot() -> SweepPlot:

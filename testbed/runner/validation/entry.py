@@ -481,7 +481,7 @@ class PlanExecutor:
 
 
 def _was_late(run_dir: Path) -> bool:
-    with run_directory._reading_once():  # a context of its own, so that the tables are freed
+    with run_directory.cache_loaded_tables():  # a context of its own, so that the tables are freed
         tables = run_directory.load(run_dir)
     return health.void_only_for_lateness(tables.health, tables.runs)
 

@@ -204,7 +204,7 @@ def conditions(cells: Sequence[Cell], layout: Layout) -> str:
     for state, word in (("dead", figures.dead(rows)), ("cut_off", "cut off")):
         if any(hosts := [figures.hosts(state, row) for row in rows]):
             ends = dict.fromkeys(figures.number(end, 3) for end in (min(hosts), max(hosts)))
-            aside = "" if figures._has_detection_only(rows) else ", which do not count as missed"
+            aside = "" if figures.has_detection_only(rows) else ", which do not count as missed"
             shared += f" Hosts {word} at the end{aside}: {' to '.join(ends)}."
     others = [
         f"{setting(name)[0]} ({_range(cells, name)})"

@@ -208,7 +208,7 @@ def default_metrics(cells: Sequence[Cell]) -> tuple[list[str], str]:
 
 def _headline_metrics(rows: Sequence[figures.Row]) -> tuple[list[str], str]:
     """Time, reach and load."""
-    if figures._has_detection_only(rows):
+    if figures.has_detection_only(rows):
         missed = any(figures.figure("noticed").mean(row).value < 1 for row in rows)
         wanted = (
             "seconds_to_last_notice",

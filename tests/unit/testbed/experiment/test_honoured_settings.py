@@ -12,7 +12,7 @@ from testbed.analysis.queries.cell_conditions import Conditions
 from testbed.errors import Notice, UsageError
 from testbed.experiment import _engines
 from testbed.experiment.replicates import replicates
-from testbed.experiment.settings import _ENGINES, RunSettings
+from testbed.experiment.settings import ENGINE_DESCRIPTIONS, RunSettings
 from testbed.progress import Progress
 from testbed.reports.plots import _captions
 from testbed.reports.plots._general import labels
@@ -34,7 +34,7 @@ def with_new_setting(plan, *engines):
 
 @pytest.mark.parametrize("info", describe(RunSettings), ids=lambda info: info.name)
 def test_a_setting_names_its_engines(info):
-    assert info.honoured_by and {*info.honoured_by} <= {*_ENGINES}
+    assert info.honoured_by and {*info.honoured_by} <= {*ENGINE_DESCRIPTIONS}
 
 
 @pytest.mark.parametrize("engine", simulation.ENGINES)
