@@ -14,6 +14,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from testbed import _spelling
+from testbed.records.tables import RunTables, cached_frame
 
 if TYPE_CHECKING:
     import pandas as pd
@@ -22,7 +23,6 @@ if TYPE_CHECKING:
 
     from testbed.analysis.summaries import differences
     from testbed.analysis.verdicts.verdict import Verdict
-    from testbed.records.tables import RunTables
 
 _BRIEF = 160
 """The repr of a result has the sentences of its headline that begin within so many characters."""
@@ -38,6 +38,24 @@ def _in_python_terms(lines: Iterable[str]) -> list[str]:
     from testbed.api import _arguments
 
     return [*map(_arguments.in_python_terms, lines)]
+
+
+@cached_frame
+def _runs_with_loads(tables: RunTables) -> pd.DataFrame:
+    """Returns `metrics.per_run` with the core's packets and bytes, and the metrics of batches. They
+    are missing for a run that was counted together with others."""
+    import pandas as pd
+
+    from testbed.analysis import metrics
+    from testbed.analysis.queries import _single_runs
+
+    runs, totals = metrics.per_run(tables), ["core_packets", "core_bytes"]
+    names = [name for name in metrics.names() if metrics.load(name).OF == "batch"]
+    rows = metrics.per_batch(tables).reindex(columns=["first_run", *totals, *names])
+    by_run = rows[_single_runs.counted_alone(tables)].astype(float).groupby("first_run")
+    loads = by_run[totals].sum(min_count=1).join(by_run[names].mean())
+    loads = loads.reindex(runs["run"].astype(float)).set_axis(runs.index)
+    return pd.concat([runs, loads.drop(columns=runs.columns, errors="ignore")], axis=1)
 
 
 class _Stored:
@@ -202,9 +220,7 @@ class Result(_Judged):
     def runs(self) -> pd.DataFrame:
         """A row for each run, including `voided` ones, with a column for each metric, and its
         `core_packets` and `core_bytes`. The runs of a program have no loads of their own."""
-        from testbed.analysis.summaries._run_loads import with_loads
-
-        return with_loads(self.tables)
+        return _runs_with_loads(self.tables)
 
     @property
     def events(self) -> pd.DataFrame:

@@ -18,6 +18,7 @@ import pandas as pd
 
 from testbed.experiment import Cell
 from testbed.experiment.programs import catalog
+from testbed.experiment.settings import gossips_forever
 from testbed.records.fidelity.packet_counts import Count
 from testbed.records.tables import AMOUNTS
 from topologies.graph import Graph
@@ -29,6 +30,9 @@ Amounts = npt.NDArray[np.int64]
 MEASUREMENTS = 10
 """A cell's load is measured once in each run, and at least so many times if there is a choice.
 The scatter gives the interval of the mean."""
+
+_FEW_COUNTERS = 64
+"""So many counters of a run are cheap to read in any group. A router with 8 devices has them."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -117,3 +121,18 @@ def _of_cell(cell: Cell, measurements: Sequence[Measurement]) -> tuple[pd.DataFr
         source=[source for source, _ in directions],
         target=[target for _, target in directions],
     )
+
+
+def core_reading_periods(cell: Cell, everywhere: Sequence[int]) -> Sequence[int]:
+    """Returns the periods of a saturated run after which the core is read. All routers are read
+    after the periods in `everywhere`.
+
+    A run has a counter for each pair of a core router's input and output. If these outnumber the
+    hosts, a reading in each period would cost more than the gossip. Only hosts that may fall silent
+    need it then.
+    """
+    graph = cell.graph()
+    counters = sum((len(graph.adjacent(at)) + len(graph.subnets_of(at))) ** 2 for at in graph.cores)
+    if counters > max(cell.nodes, _FEW_COUNTERS) and gossips_forever(cell.protocol, cell.options):
+        return everywhere
+    return range(everywhere[-1] + 1)

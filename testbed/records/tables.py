@@ -8,8 +8,8 @@ Times are in nanoseconds from the run's start. Missing data is missing, never ze
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping
-from dataclasses import dataclass, field
+from collections.abc import Callable, Collection, Mapping
+from dataclasses import dataclass, field, replace
 from functools import partial, wraps
 from typing import TYPE_CHECKING, Any, ParamSpec, TypeVar
 from weakref import WeakKeyDictionary
@@ -169,3 +169,19 @@ def cached_frame(compute: Callable[P, Rows]) -> Callable[P, Rows]:
         return cache[key].copy(deep=False)
 
     return known
+
+
+def select_runs(tables: RunTables, runs: Collection[int]) -> RunTables:
+    """Returns the tables of only some runs. Each batch must be one run. The manifest and the health
+    stay those of all runs."""
+    kept = {
+        "run": runs,
+        "batch": tables.batches["batch"][tables.batches["first_run"].isin(runs)],
+        "boot": tables.runs["boot"][tables.runs["run"].isin(runs)],
+    }
+    selected = {}
+    for name in COLUMNS:
+        table = getattr(tables, name)
+        key = next(key for key in kept if key in table)
+        selected[name] = table[table[key].isin(kept[key])].reset_index(drop=True)
+    return replace(tables, **selected)

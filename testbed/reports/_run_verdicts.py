@@ -6,8 +6,8 @@ from pathlib import Path
 
 from testbed.analysis import claims
 from testbed.analysis.verdicts.verdict import Verdict
-from testbed.records import _selection, run_directory, schema_checks
-from testbed.records.tables import RunTables
+from testbed.records import run_directory, schema_checks
+from testbed.records.tables import RunTables, select_runs
 
 FILE = "verdicts.json"
 
@@ -16,7 +16,7 @@ def judge_claims(tables: RunTables) -> list[Verdict]:
     """The verdicts that these runs give, or whose assumptions they break."""
     named, fit = tables.manifest["experiment"].get("claims", []), tables
     if named and tables.manifest.get("script", {}).get("only_loads"):
-        fit = _selection.of_runs(tables, [*tables.runs["run"][tables.runs["kind"] == "saturated"]])
+        fit = select_runs(tables, [*tables.runs["run"][tables.runs["kind"] == "saturated"]])
     chosen = claims.files(named) if named else []
     found = [finding for name in chosen for finding in claims.on_experiment(name, fit)]
     judged = claims.decide_claims([*found, *claims.of_programs([tables])])

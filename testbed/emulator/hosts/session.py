@@ -47,8 +47,7 @@ from testbed.emulator.shaping import _hashed_loss
 from testbed.experiment.faults.weather import places
 from testbed.experiment.orders import Order, SessionReport
 from testbed.experiment.programs import catalog
-from testbed.records._core import leaving_core
-from testbed.records.fidelity.packet_counts import Count
+from testbed.records.fidelity.packet_counts import Count, leaving_core
 from testbed.records.fidelity.unplanned_loss import UnplannedLoss
 from topologies.graph import Graph, Impairment
 

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field, fields
 from typing import TYPE_CHECKING, TypeVar
 
@@ -222,3 +222,9 @@ def _loss_since(later: Loss, earlier: Loss) -> Loss:
         later.doubtful - earlier.doubtful,
         later.emptied - earlier.emptied,
     )
+
+
+def leaving_core(graph: Graph, counts: Iterable[Count]) -> list[Count]:
+    """Selects the counts of packets where they leave the core. So a packet that crosses several
+    core routers counts once."""
+    return [c for c in counts if graph.leaves_core(c.router, c.input, c.target(graph))]

@@ -17,8 +17,7 @@ from testbed.emulator.hosts.session import Session
 from testbed.experiment import Cell
 from testbed.experiment.replicates import Replicate
 from testbed.records import loads
-from testbed.records._core import leaving_core
-from testbed.records.fidelity.packet_counts import Count
+from testbed.records.fidelity.packet_counts import Count, leaving_core
 from testbed.runner._run_tables import RunTableBuffer
 
 _ANY_RUN = -1

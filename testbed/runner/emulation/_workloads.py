@@ -27,7 +27,6 @@ from testbed.experiment.programs.catalog import SECOND
 from testbed.experiment.replicates import Replicate, concurrency, replicates
 from testbed.progress import Progress
 from testbed.records import loads
-from testbed.records._core import read_periods
 from testbed.records.fidelity import health
 from testbed.runner._run_tables import flight_s
 from testbed.runner.emulation._dissemination import PATIENCE_S, Dissemination
@@ -236,7 +235,7 @@ class Workloads:
         apart = 1 if skips(cell) else math.ceil(PAUSE_S * len(self._session.graph.links) / round_s)
         counted = at_once if self._session.run_counters else 1
         everywhere = loads.boundaries(periods, max(1, apart), counted)
-        at_core = read_periods(cell, everywhere)
+        at_core = loads.core_reading_periods(cell, everywhere)
         for period in range(periods + 1):
             since_ns = round((cell.run.warmup_rounds + period) * round_s * 1e9)
             self._advance(replicates, replicates[0].start_ns + since_ns)

@@ -23,7 +23,6 @@ from testbed.experiment.horizon import Horizon
 from testbed.experiment.replicates import Replicate
 from testbed.progress import Progress
 from testbed.records import loads
-from testbed.records._core import read_periods
 from testbed.records.checkpoints import Checkpoints
 from testbed.records.fidelity.packet_counts import Count
 from testbed.runner._run_tables import RunTableBuffer, flight_s
@@ -184,7 +183,7 @@ class Workloads(RunTableBuffer):
         runs, round_s = batch.replicates, cell.run.planned_round_s
         periods = -(-cell.run.rounds // len(runs))
         everywhere = loads.boundaries(periods, runs=len(runs))
-        at_core = read_periods(cell, everywhere)
+        at_core = loads.core_reading_periods(cell, everywhere)
         times_ns = [round((cell.run.warmup_rounds + period) * round_s * 1e9) for period in at_core]
         if cell.faults:
             self.timelines.append(batch.facts())
