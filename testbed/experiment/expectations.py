@@ -2,6 +2,7 @@
 
     [expect]
     seconds_to_all = { most = 10 }                       # in at least 95% of the runs
+    seconds_to_reach = { hosts = 0.999, most = 1 }       # 99.9% of the hosts within 1 s
     false_convictions = { most = 0, share = 0.99 }
     busiest_link_packets_per_round = { most = 20 }       # the mean of the runs
 
@@ -11,6 +12,7 @@
 from __future__ import annotations
 
 import math
+import re
 from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Any
@@ -20,8 +22,15 @@ from testbed.experiment import plugin_index
 
 SHARE = 0.95
 EXAMPLE = "{ most = 10 }"
-OF_MEAN = ("busiest_router_packets_per_round", "busiest_link_packets_per_round")
+OF_MEAN = (
+    *("busiest_router_packets_per_round", "busiest_link_packets_per_round"),
+    *("core_packets_per_round", "core_mbit_per_second"),
+)
 """Metrics whose bounds are for the mean of all runs, because routers cannot tell runs apart."""
+_WITH_HOSTS = ("seconds_to_reach", "rounds_to_reach")
+"""Metrics whose bounds name a share of the hosts."""
+_HOSTS_EXAMPLE = "{ hosts = 0.999, most = 1 }"
+_KEYS = ("least", "most", "share", "hosts")
 
 
 @dataclass(frozen=True, slots=True)
@@ -35,6 +44,8 @@ class Bound:
     """The largest value that keeps the bound."""
     share: float = SHARE
     """The share of the runs that must keep the bounds, 0..1; by default 0.95."""
+    hosts: float | None = None
+    """For `seconds_to_reach` and `rounds_to_reach`: the share of the hosts to be reached, 0..1."""
 
     @property
     def of_mean(self) -> bool:
@@ -47,11 +58,12 @@ class Bound:
         return not (math.isnan(value) or value < low or value > high)
 
     def __str__(self) -> str:
+        subject = self.metric + (f" {100 * self.hosts:.10g}%" if self.hosts else "")
         if self.least == self.most:
-            return f"{self.metric} = {self.most:g}"
+            return f"{subject} = {self.most:g}"
         bounds = {"at least": self.least, "at most": self.most}
         limits = [f"{word} {value:g}" for word, value in bounds.items() if value is not None]
-        return f"{self.metric} {' and '.join(limits)}"
+        return f"{subject} {' and '.join(limits)}"
 
 
 def read(source: str, table: Mapping[str, Any]) -> tuple[Bound, ...]:
@@ -65,20 +77,29 @@ def read(source: str, table: Mapping[str, Any]) -> tuple[Bound, ...]:
 
 def _bound(source: str, metric: str, fields: Any, known: set[str]) -> Bound:
     place = f"{source}: [expect] {metric}"
+    with_hosts = f"{_WITH_HOSTS[metric.startswith('rounds')]} = {_HOSTS_EXAMPLE}"
+    if metric not in known and re.fullmatch(r"(seconds|rounds)_to_p?\d.*", metric):
+        raise UsageError(f"{place}: no such metric; for any share of the hosts, write {with_hosts}")
     if metric not in known:
         raise UsageError(f"{place}: no such metric; {suggest_names(metric, known)}")
     if not isinstance(fields, dict) or not fields.keys() & {"least", "most"}:
         raise UsageError(f"{place} = {fields!r}: write {metric} = {EXAMPLE}")
     for key, value in fields.items():
-        if key not in ("least", "most", "share"):
-            raise UsageError(
-                f"{place}: unknown key {key}; {suggest_names(key, ('least', 'most', 'share'))}"
-            )
+        if key not in _KEYS:
+            raise UsageError(f"{place}: unknown key {key}; {suggest_names(key, _KEYS)}")
         if type(value) not in (int, float) or math.isnan(value):
             raise UsageError(f"{place}: {key} = {value!r}: write a number")
     bound = Bound(metric, **{key: float(value) for key, value in fields.items()})
     if bound.least is not None and bound.most is not None and bound.least > bound.most:
         raise UsageError(f"{place}: least is above most; exchange them")
+    if bound.hosts is not None and metric not in _WITH_HOSTS:
+        raise UsageError(f"{place}: this metric takes no share of the hosts; write {with_hosts}")
+    if bound.hosts is None and metric in _WITH_HOSTS:
+        raise UsageError(f"{place}: the share of the hosts is missing; write {with_hosts}")
+    if bound.hosts is not None and not 0 < bound.hosts <= 1:
+        raise UsageError(
+            f"{place}: hosts = {bound.hosts:g}: choose a share above 0 and up to 1, such as 0.999"
+        )
     if bound.of_mean and "share" in fields:
         raise UsageError(f"{place}: this bound is for the mean of all runs; leave share out")
     if not 0 < bound.share < 1:

@@ -25,6 +25,7 @@ from testbed.analysis.metrics._registry import shown_in
 from testbed.analysis.queries import _added_load, _costs
 from testbed.analysis.summaries import (
     _answer,
+    _cheapest,
     _equal_terms,
     _measures,
     _settings,
@@ -52,6 +53,7 @@ _SOME = re.compile(r" in \d+/\d+$")
 _SPREAD = (
     *("rounds_to_half", "rounds_to_all", "seconds_to_half", "seconds_to_all"),
     *("seconds_to_p50", "seconds_to_p95", "seconds_to_p99"),
+    *("seconds_to_reach", "rounds_to_reach"),
 )
 """Times that are infinite only if a multicast died out, or if its run was stopped."""
 _TO_LAST = ("t_last", "seconds_to_last", "median_to_last", "longest_to_last")
@@ -285,7 +287,10 @@ def measured(rows: Sequence[Row], among: Sequence[Row] = ()) -> list[Column]:
     if any(figures.stopped(row, rows) and "delivery_ratio" in row for row in rows):
         # The times of a stream are those of the hosts that it reached, so they look complete.
         columns.append(Column("runs stopped", [str(figures.stopped(row, rows)) for row in rows]))
-    for figure in _shown(among or rows):
+    shown = {figure.metric: figure for figure in _shown(among or rows)}
+    for figure in _cheapest.bound_figures(among or rows):
+        shown.setdefault(figure.metric, figure)
+    for figure in shown.values():
         if any(cells := [_cell(figure, row) for row in rows]):
             partial = figure.metric in _TO_LAST and any(
                 figures.figure("delivery_ratio").mean(row).value < 1 for row in rows
@@ -297,6 +302,8 @@ def measured(rows: Sequence[Row], among: Sequence[Row] = ()) -> list[Column]:
                 note = "times to a notice leave out the reports that are missing"
             if figure.metric in _PER_HOST and any(figures.hosts("dead", row) > 0 for row in rows):
                 note = "costs a host are means over all hosts, also the dead ones"
+            if figure.metric in (_cheapest.MBIT, _cheapest.PEAK_MBIT):
+                note = "Mbit/s are of all directions together; the peak is a run's busiest round"
             if figure.metric.endswith("_lateness"):
                 note = "lateness is about the most that the testbed has added to a stable latency"
             columns.append(_with_terms(Column(figure.head, cells, note=note), figure, rows))
@@ -305,7 +312,7 @@ def measured(rows: Sequence[Row], among: Sequence[Row] = ()) -> list[Column]:
 
 def _with_terms(column: Column, figure: Figure, rows: Sequence[Row]) -> Column:
     """Says how long a round was for a time in seconds, and until when a cost was counted."""
-    if _equal_terms.in_seconds(figure.metric):
+    if _equal_terms.in_seconds(figure.metric) or figure.metric == _cheapest.PEAK_MBIT:
         return replace(column, terms=_equal_terms.rounds_of(rows))
     if figure.metric == figures.LOAD and not figures.is_saturated(rows):
         ends = {row.get("cost_until", "") for row in rows} - {"", _costs.UNTIL_LAST}

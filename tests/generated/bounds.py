@@ -44,6 +44,20 @@ def check(screen: Screen, sentence: str, cells: Sequence[Cell], goes_on: tables.
     return 3 if words["refuted"] else 4 if words["open"] else 0
 
 
+def keepers(screen: Screen, cells: Sequence[Cell]) -> list[Cell]:
+    """The cells whose bounds all hold in the table of verdicts, which `check` recounts."""
+    verdicts = [(_cell_of(row, cells), row["verdict"]) for row in screen.verdicts if HEAD in row]
+    return [cell for cell in cells if {word for c, word in verdicts if c is cell} == {"holds"}]
+
+
+def _cell_of(row: dict[str, str], cells: Sequence[Cell]) -> Cell:
+    told = row[HEAD].removesuffix(")").partition(" (")[2]
+    mine = [c for c in cells if all(tables.has(c, each) for each in told.split(", ") if each)]
+    require(mine, f"{row[HEAD]!r} fits no cell")
+    # A setting that is empty has no words.
+    return min(mine, key=lambda cell: sum(value != "" for _, value in cell.settings))
+
+
 def _check_row(
     row: dict[str, str], cells: Sequence[Cell], goes_on: tables.GoesOn
 ) -> frozenset[str]:
@@ -51,15 +65,10 @@ def _check_row(
     found = re.fullmatch(rf"{BOUND}(?: \((.*)\))?", row[HEAD])
     if not found or found[1] not in OF_RUN:
         raise Untrue(f"the bound is not understood: {row}")
-    metric, exactly, least, most, told = found.groups()
+    metric, exactly, least, most, _ = found.groups()
     low, high = number(exactly or least or "0"), number(exactly or most or "inf")
-    mine = [
-        c for c in cells if all(tables.has(c, each) for each in (told or "").split(", ") if each)
-    ]
-    if len(mine) > 1:  # a setting that is empty has no words
-        mine = [min(mine, key=lambda cell: sum(value != "" for _, value in cell.settings))]
-    require(mine, f"{row[HEAD]!r} fits no cell")
-    values = [(run, value) for run in mine[0].runs if (value := OF_RUN[metric](run)) is not None]
+    runs = _cell_of(row, cells).runs
+    values = [(run, value) for run in runs if (value := OF_RUN[metric](run)) is not None]
     results = [_results(run, metric, value, low, high, goes_on) for run, value in values]
     trials, share = len(results), number(row["predicted"])
     kept, broke = results.count({True}), results.count({False})
@@ -67,11 +76,11 @@ def _check_row(
     final = [
         each for (run, _), each in zip(values, results, strict=True) if not run.hosts["missed"]
     ]
-    breaches, keepers = range(final.count({False}), broke + 1), range(final.count({True}), kept + 1)
+    breaches, keeping = range(final.count({False}), broke + 1), range(final.count({True}), kept + 1)
     complaint = f"{row}: of {trials} runs, {kept} kept it, and {broke} broke it"
     if row["measured"] not in ("", "not run"):
         measured = re.fullmatch(rf"({NUMBER})(?: \[\S+, \S+\])?", row["measured"])
-        counts = [trials - each for each in breaches] if row["verdict"] == "refuted" else keepers
+        counts = [trials - each for each in breaches] if row["verdict"] == "refuted" else keeping
         require(measured and any(shows(measured[1], n / trials, 0.005) for n in counts), complaint)
     if row["verdict"] == "holds":
         require(kept and bdtrc(kept - 1, trials, share) <= ALPHA, complaint)

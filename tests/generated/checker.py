@@ -121,7 +121,9 @@ class _Reader:
         check_length(self._screen.headline)
         remarks = [each.removesuffix(".") for each in self.output.remarks]
         require(all(each in self._screen.below for each in remarks), "a remark is not printed")
-        Headline(self.cells, names, self._goes_on).check(self._sentences[self.bounded :], remarks)
+        reader = Headline(self.cells, names, self._goes_on)
+        reader.keepers = bounds.keepers(self._screen, self.cells)
+        reader.check(self._sentences[self.bounded :], remarks)
 
     def status(self) -> None:
         due = 0

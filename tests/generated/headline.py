@@ -14,7 +14,7 @@ from functools import partial
 from statistics import fmean, stdev
 from typing import ClassVar
 
-from tests.generated import comparisons, tables
+from tests.generated import comparisons, missed_hosts, tables
 from tests.generated.comparisons import COSTS, NAME, NAMES, TERMS
 from tests.generated.figures import (
     FAILURES,
@@ -121,6 +121,8 @@ class Headline:
         self.unplayed: set[str] = set()
         """The kinds of faults that sentences have named."""
         self.said: list[str] = []
+        self.keepers: Sequence[Cell] = ()
+        """The cells that keep the experiment's bounds."""
 
     @staticmethod
     def _sends(cell: Cell) -> bool:
@@ -168,7 +170,7 @@ class Headline:
             "_erased": any(run.counts_erased for run in runs),
             "_forgotten": any(run.has_forgotten for run in runs),
             "_second_delivery": any(run.ends_with_second_delivery for run in runs),
-            "_unclear": self._has_noise(),
+            "_unclear": self._has_noise() and "_missed_pattern" not in self.said,
             "_after_delivery": not any(
                 c.values("noticed") or c.values("misled") for c in self.cells
             )
@@ -499,6 +501,36 @@ class Headline:
         best = max(self.sending, key=lambda cell: sign * mean_of(cell, self.topic))
         check_unclear([cell.values(self.topic) for cell in (self.about[0], best)])
 
+    def _missed_pattern(self, count: str, name: str, began: str, words: str) -> None:
+        cell = self._cell(name) if name else self.cells[0]
+        require(name or len(self.cells) == 1, "the cell is not named")
+        runs = [run for run in cell.runs if run.sent and run.hosts["missed"]]
+        require(len(runs) == int(count or 1), f"{len(runs)} runs missed hosts")
+        missed_hosts.check(words, began, runs)
+
+    def _cheapest(self, same_faults: str, name: str, amount: str = "", doubt: str = "") -> None:
+        cell = self._cell(name)
+        rivals = [
+            other
+            for other in self.scope
+            if other in self.keepers and (not same_faults or other.faults == cell.faults)
+        ]
+        require(cell in rivals, "it does not keep the bounds")
+        require(bool(amount) == (len(rivals) > 1), f"{len(rivals)} cells keep the bounds")
+        if not amount:
+            return
+        if "Mbit/s" in amount or "a round" in amount:
+            metric = "core_mbit_per_second" if "Mbit/s" in amount else "core_packets_per_round"
+            costs = [each.values(metric) for each in rivals]
+        else:
+            costs = comparisons.samples("cost", amount, self.topic, rivals)[0]
+        own = costs[rivals.index(cell)]
+        peak = [mean_of(cell, "core_peak_mbit_per_second")] if "peak" in amount else []
+        check_numbers(numbers_in(amount)[: 1 + len(peak)], [fmean(own), *peak], amount)
+        require(fmean(own) <= min(map(fmean, costs)) + 1e-9, "another one is cheaper")
+        is_clear = all(is_below(own, other, alpha=0.1) for other in costs if other is not own)
+        require(is_clear or "may be as cheap" in doubt, "the difference may be chance")
+
     def _single_runs(self) -> None:
         require(all(len(cell.runs) == 1 for cell in self.cells), "a cell has more")
 
@@ -531,6 +563,11 @@ class Headline:
         rf"({NAME}) ({DID})(?: ({TIME}))?(?: \(95% interval ({RANGE})\))?(?:, for ({COST}))?"
         rf"(?:: {CAUSE})?": _result,
         rf"(?:(\d+) more cells?|runs (.+)|(.+)) fell short too \(coverage ({SHARES})\)": _short_too,
+        rf"(?:each of )?the (?:(\d+) )?failed runs?(?: of ({NAME}))? (?:began in (.+) and )?"
+        r"((?:missed|had) .+)": _missed_pattern,
+        rf"(for equal faults, )?only ({NAME}) (?:keeps|is shown to keep) .+": _cheapest,
+        rf"(for equal faults, )?the cheapest that keeps .+? is ({NAME}), "
+        r"with ([^;]+)(.*)": _cheapest,
         f"({comparisons.TREND})": _trend,
         f"({comparisons.RANKING})": _ranking,
         rf"({NAME}) ((?:({DID}) (?:{NUMBER} times|about) as fast|{comparisons.CLAUSE})) "

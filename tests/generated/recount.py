@@ -318,6 +318,20 @@ class Run:
         return sum(home[each.host] != home[each.peer] for each in until) * self.row.round_s / last_s
 
     @property
+    def core_peak_mbit_per_second(self) -> float | None:
+        """What the hosts sent through the core in the busiest round."""
+        graph, by_round = self.cell.graph, defaultdict[int, int](int)
+        to_group = any(each.peer < 0 for run in self.cell.all_runs for each in run.sends)
+        if to_group or not (self.sends and graph.cores) or self.cell.run.get("transport") == "tcp":
+            return None
+        for each in self.sends:
+            is_routed = graph.hosts[each.host].subnet != graph.hosts[each.peer].subnet
+            if is_routed and graph.cores & {*graph.path(each.host, each.peer)}:
+                headers = IP_AND_UDP_BYTES * math.ceil(each.bytes / DATAGRAM_BYTES)
+                by_round[each.time_ns // round(1e9 * self.row.round_s)] += each.bytes + headers
+        return float(8e-6 * max(by_round.values(), default=0) / self.row.round_s)
+
+    @property
     def traffic_to_last(self) -> float | None:
         if not self.deliveries:
             return None
@@ -545,6 +559,7 @@ OF_RUN: dict[str, Callable[[Run], float | None]] = {
     "seconds_to_all": lambda run: run.seconds_to(1),
     "traffic": lambda run: len(run.sends) / run.cell.nodes,
     "core_crossings_per_round": lambda run: run.core_crossings_per_round,
+    "core_peak_mbit_per_second": lambda run: run.core_peak_mbit_per_second,
     "traffic_to_last": lambda run: run.traffic_to_last,
     "sent_bytes": lambda run: ratio(run.carried_bytes, run.cell.nodes * len(run.sent)),
     "duplicate_share": lambda run: run.duplicate_share if run.sent else None,
@@ -628,6 +643,13 @@ class Cell:
             places = enumerate(self.batches)
             rows = (row for place, row in places if self.is_measured(place % self.periods))
             found = (row.core_packets / max(row.rounds, 1) for row in _at_core(rows))
+        elif metric == "core_mbit_per_second":
+            is_stream, round_s = self.kind == "stream", self.runs[0].row.round_s
+            rows = (row for row in _at_core(self.batches) if is_stream or self.is_measured(0))
+            found = (
+                ratio(8e-6 * row.core_bytes, round_s * max(row.rounds, not is_stream))
+                for row in rows
+            )
         elif metric == "core_packets_per_multicast":
             found = (ratio(row.core_packets, self._sent_in(row)) for row in _at_core(self.batches))
         else:

@@ -16,6 +16,7 @@ import pandas as pd
 from testbed.analysis.metrics import metric
 from testbed.analysis.queries import (
     _added_load,
+    _core_peak,
     _single_runs,
     networks,
     outcomes,
@@ -63,6 +64,44 @@ def core_bytes_per_round(tables: RunTables) -> pd.Series[float]:
     if "core_bytes" not in batches:
         return pd.Series(np.nan, index=batches.index)
     return _per_round(tables, "core_bytes")
+
+
+@metric(
+    unit="Mbit per second",
+    of="batch",
+    words="core load",
+    head="core Mbit/s",
+    shown_as="Mbit/s",
+    axis_unit="Mbit/s",
+)
+def core_mbit_per_second(tables: RunTables) -> pd.Series[float]:
+    """The core's mean load in Mbit/s, in all directions together and with IP headers.
+
+    This is `core_bytes_per_round` over the length of a round, or in a stream
+    `core_bytes_per_second`.
+    """
+    round_s = tables.batches["cell"].map(tables.runs.groupby("cell")["round_s"].mean())
+    bytes_per_second = core_bytes_per_round.compute(tables) / round_s.astype(float)
+    if streams.has_streams(tables):
+        bytes_per_second = bytes_per_second.fillna(core_bytes_per_second.compute(tables))
+    return 8e-6 * bytes_per_second
+
+
+@metric(
+    unit="Mbit per second",
+    traced=True,
+    words="peak core load",
+    head="peak Mbit/s",
+    shown_as="Mbit/s",
+    axis_unit="Mbit/s",
+)
+def core_peak_mbit_per_second(tables: RunTables) -> pd.Series[float]:
+    """What hosts send through the core in a run's busiest round, in all directions together.
+
+    This comes from the senders' traces, so packets that are lost before the core count too.
+    Missing without a core, over TCP, and for protocols that send to groups.
+    """
+    return 8e-6 * _core_peak.peak_bytes(tables) / of_run(tables, "round_s")
 
 
 @metric(

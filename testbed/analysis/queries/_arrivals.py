@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import math
 from collections.abc import Iterator
+from fractions import Fraction
 
 import numpy as np
 import pandas as pd
@@ -61,7 +62,7 @@ def by_run(tables: RunTables) -> Iterator[tuple[int, NDArray[np.float64], int]]:
         yield number, seconds[low:high], int(wanted)
 
 
-def seconds_to(tables: RunTables, percent: int) -> pd.Series[float]:
+def seconds_to(tables: RunTables, percent: int | Fraction) -> pd.Series[float]:
     """The time by which this share of the due arrivals has happened, their number rounded up;
     infinite if fewer happened, and missing if none was due."""
     of_runs = {}

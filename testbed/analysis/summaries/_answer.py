@@ -14,6 +14,7 @@ from itertools import combinations
 
 from testbed.analysis.stats import estimates
 from testbed.analysis.summaries import (
+    _cheapest,
     _comparisons,
     _kinds,
     _measures,
@@ -72,7 +73,7 @@ def _write(writer: Writer, kind: str) -> list[Sentence]:
     says of which `kind` it is."""
     if kind:
         del writer.measures[1:]
-    findings = [*writer.failures(), *writer.findings()]
+    findings = [*writer.failures(), *writer.cheapest(), *writer.findings()]
     if kind == _kinds.SATURATED:
         findings = [replace(each, conditions=_commas(kind, each.conditions)) for each in findings]
     return writer.complete(findings)
@@ -122,6 +123,8 @@ class Writer:
         worst, *others = sorted(self.failed, key=lambda cell: self.shown.share(cell.row))
         summary = f"{len(self.failed)} of {len(self.rows)} cells fell short"
         yield replace(self._result(worst, FAILURE), is_remark=True, summary=summary)
+        with_pattern = [cell for cell in (worst, *others) if "missed_pattern" in cell.row]
+        yield from map(self._missed_pattern, with_pattern[:1])
         if others:
             shares = figures.span([100 * self.shown.share(cell.row) for cell in others], 100, "%")
             subjects = [*self._list(others), f"{len(others)} more cell{'s' * (len(others) > 1)}"]
@@ -129,9 +132,21 @@ class Writer:
             rows = [cell.row for cell in others]
             yield Sentence(MORE_FAILURES, wordings, rows=rows, is_remark=True)
         best = max(self.cells, key=lambda cell: self.shown.share(cell.row))
-        if _coverage_may_be_chance(worst.row, best.row, self.shown):
+        if not with_pattern and _coverage_may_be_chance(worst.row, best.row, self.shown):
             rank = FAULTS if len(self.cells) == 2 else REMARK
             yield Sentence(rank, ["the difference in coverage may be chance"], is_remark=True)
+
+    def _missed_pattern(self, cell: Cell) -> Sentence:
+        """What the hosts have in common that the runs of a cell missed."""
+        count, words = (cell.row["missed_pattern"][key] for key in ("runs", "words"))
+        runs = f"the {count:,} failed runs" if count > 1 else "the failed run"
+        if count == 1:
+            words = words.replace("their misses", "its misses")
+        elif "their misses" not in words:
+            runs = f"each of {runs}"
+        name = f" of {self.grid.names([cell])[0]}" * (len(self.rows) > 1)
+        sentence = self._sentence(MORE_FAILURES, [f"{runs}{name} {words}"], [cell])
+        return replace(sentence, is_remark=True)
 
     def _list(self, cells: Sequence[Cell]) -> Iterator[str]:
         """`runs with fan_out = 2, 3, 4`, or `push and tree`, if that says which cells they are."""
@@ -143,6 +158,27 @@ class Writer:
             conditions = (self._conditions([cell]) * bool(axes) for cell in cells)
             names = (self.grid.names([cell])[0] for cell in cells)
             yield wording.listed([*map(_join, names, conditions)])
+
+    # Bounds
+
+    def cheapest(self) -> Iterator[Sentence]:
+        """The cheapest cell that keeps the bounds. Only cells with the same size, loss and faults
+        are rivals. Of several such groups, it takes the largest size and then the highest loss."""
+        judged = [cell for cell in self.grid.cells if cell.row.get("bounds")]
+        groups = group(judged, lambda c: (c.row["nodes"], c.row["loss_ratio"], c.row.get("faults")))
+        groups.sort(key=lambda cells: (cells[0].row["nodes"], cells[0].row["loss_ratio"]))
+        for cells in reversed(groups):
+            rows = [cell.row for cell in cells]
+            if len(cells) < 2 or not any(map(_cheapest.keeps_bounds, rows)):
+                continue
+            rivals = dict(zip(self.grid.names(cells), rows, strict=True))
+            if wordings := _cheapest.describe(rivals, self.shown):
+                has_other_faults = len({cell.row.get("faults") for cell in judged}) > 1
+                wordings = [_commas("for equal faults" * has_other_faults, w) for w in wordings]
+                sentence = self._sentence(MORE_FAILURES, wordings, cells)
+                kept = [*filter(_cheapest.keeps_bounds, rows)]
+                yield replace(sentence, rows=kept, is_remark=True)
+                return
 
     # Findings
 

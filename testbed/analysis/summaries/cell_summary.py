@@ -19,6 +19,7 @@ from testbed.analysis import metrics
 from testbed.analysis.queries import (
     _added_load,
     _costs,
+    _missed_hosts,
     cell_conditions,
     loads,
     membership,
@@ -33,6 +34,7 @@ from testbed.analysis.queries.networks import path_loss
 from testbed.analysis.queries.spread import of_correct
 from testbed.analysis.stats import estimates
 from testbed.analysis.summaries import _settings
+from testbed.analysis.verdicts import bounds
 from testbed.records.tables import CELL, RunTables, cached_frame
 
 LEVEL = 0.95
@@ -68,6 +70,7 @@ def _rows(tables: RunTables) -> list[dict[str, Any]]:
     cells = {cell["index"]: cell for cell in tables.manifest.get("experiment", {}).get("cells", ())}
     busiest = {kind: loads.busiest(tables, kind)["label"] for kind in loads.KINDS}
     routers = loads.busiest(tables, "router")["name"]
+    verdicts, patterns = _bounds_by_cell(tables), _missed_hosts.describe_by_cell(tables)
     for cell, runs in per_run.groupby("cell"):
         healthy = runs[~runs["voided"].astype(bool)]
         batches = per_batch[(per_batch["cell"] == cell) & ~per_batch["voided"].astype(bool)]
@@ -119,12 +122,25 @@ def _rows(tables: RunTables) -> list[dict[str, Any]]:
         row["loss_is_initial"] = conditions._replaces_loss(is_live=row["live"])
         row["duration_s"] = conditions.run.duration_s
         row |= _endings(tables, healthy, conditions)
+        if row["cell"] in verdicts:
+            row["bounds"] = verdicts[row["cell"]]
+        if row["cell"] in patterns:
+            row["missed_pattern"] = patterns[row["cell"]]
         if in_ms(row) and "receive_p99_s" in tables.runs:
             late_s = tables.runs["receive_p99_s"][tables.runs["run"].isin(healthy["run"])].mean()
             if late_s > 0:
                 row["receive_p99_s"] = float(late_s)
         summaries.append(row)
     return summaries
+
+
+def _bounds_by_cell(tables: RunTables) -> dict[int, list[dict[str, Any]]]:
+    by_cell: dict[int, list[dict[str, Any]]] = {}
+    for bound, cells, verdict in bounds.judge_cells(tables):
+        entry = {"bound": str(bound), "metric": bound.metric, "hosts": bound.hosts}
+        for cell in cells:
+            by_cell.setdefault(cell, []).append(entry | {"verdict": verdict.verdict})
+    return by_cell
 
 
 def _program_load(tables: RunTables, row: Mapping[str, Any]) -> dict[str, Any]:

@@ -9,8 +9,9 @@ rate `ALPHA`. A bound on the load of a router or link is about the mean.
 from __future__ import annotations
 
 import math
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator
 from dataclasses import replace
+from itertools import product
 
 import pandas as pd
 
@@ -48,32 +49,28 @@ def judge(tables: RunTables) -> list[Verdict]:
 
     The experiment's baseline is not judged. If nothing else ran, the bounds stay open.
     """
+    return [verdict for _, _, verdict in judge_cells(tables)]
+
+
+def judge_cells(tables: RunTables) -> Iterator[tuple[Bound, set[int], Verdict]]:
+    """Yields each verdict of `judge` after its bound and the indices of its cells."""
     experiment = tables.manifest.get("experiment", {})
     bounds = [Bound(**fields) for fields in experiment.get("expect", ())]
     if not bounds:
-        return []
+        return
     runs = arm_rows(metrics.per_run(tables), tables, 0)
     baseline = experiment.get("baseline")
     judged = [protocol for protocol in runs["protocol"].unique() if protocol != baseline]
-    cells = [arm for protocol in judged or [baseline] for arm in arms([runs], protocol)]
-    verdicts = [
-        _of_mean(bound, arm, nodes, tables)
-        if bound.of_mean
-        else _finding(bound, arm, nodes, tables)
-        for bound in bounds
-        for arm in cells
-        for nodes in arm.sizes
-    ]
-    verdicts = [
-        replace(each, blocks=(*unchecked([tables], each.conditions["protocol"]), *each.blocks))
-        for each in verdicts
-    ]
-    if not judged:
-        why = f"only {baseline} ran, for comparison; `testbed run` judges your program"
-        verdicts = [
-            replace(finding, measured=None, blocks=(why,), doubts=()) for finding in verdicts
-        ]
-    return [verdict for finding in verdicts for verdict in decide([finding], {})]
+    selected = [arm for protocol in judged or [baseline] for arm in arms([runs], protocol)]
+    for bound, arm in product(bounds, selected):
+        for nodes in arm.sizes:
+            finding = (_of_mean if bound.of_mean else _finding)(bound, arm, nodes, tables)
+            finding = replace(finding, blocks=(*unchecked([tables], arm.protocol), *finding.blocks))
+            if not judged:
+                why = f"only {baseline} ran, for comparison; `testbed run` judges your program"
+                finding = replace(finding, measured=None, blocks=(why,), doubts=())
+            cells = {*map(int, arm.rows["cell"][arm.rows["nodes"] == nodes])}
+            yield bound, cells, decide([finding], {})[0]
 
 
 def _finding(bound: Bound, arm: Arm, nodes: int, tables: RunTables) -> Finding:
@@ -166,18 +163,18 @@ def _deciding_lateness(bound: Bound, rows: pd.DataFrame) -> pd.Series[float]:
 
 
 def _of_mean(bound: Bound, arm: Arm, nodes: int, tables: RunTables) -> Finding:
-    """The mean load of the busiest router or link, with the scatter of its measurements."""
+    """The mean load of the core or the busiest router or link, with the scatter of its
+    measurements."""
     cell = replace(arm, rows=arm.rows[arm.rows["nodes"] == nodes])
-    busiest = loads.busiest(tables, "link" if "link" in bound.metric else "router")
-    busiest = busiest[busiest.index.isin(cell.rows["cell"])]
-    values = [rate for rates in busiest["rates"] for rate in rates.values() if not math.isnan(rate)]
+    values, place, among = _measured_loads(bound.metric, cell, tables)
+    unit = display(bound.metric).axis_unit
     least = -math.inf if bound.least is None else bound.least
     margin = Interval(least, math.inf if bound.most is None else bound.most)
     missing = replace(
         _finding(bound, arm, nodes, tables),
         statement=f"{bound}, on average",
         predicted=least if bound.most is None else bound.most,
-        unit="packets a round",
+        unit=unit,
         margin=margin,
         doubts=(),
     )
@@ -186,7 +183,6 @@ def _of_mean(bound: Bound, arm: Arm, nodes: int, tables: RunTables) -> Finding:
         return replace(missing, blocks=(once,)) if values else missing
     mean = estimates.mean(values)
     # The highest of many means is high by chance, so "above" needs Bonferroni's correction.
-    among = int(busiest["among"].max())
     p_support = max(min(1.0, among * mean.p_above(margin.low)), mean.p_below(margin.high))
     p_refute = min(1.0, 2 * mean.p_below(margin.low), 2 * among * mean.p_above(margin.high))
     if mean.se == 0 and bound.keeps(mean.value):  # also a load that is exactly the bound
@@ -197,8 +193,21 @@ def _of_mean(bound: Bound, arm: Arm, nodes: int, tables: RunTables) -> Finding:
         p_support=p_support,
         p_refute=p_refute,
         blocks=cell.blocks(least=1),
-        refutation=f"{busiest['label'].iloc[0]} carried {mean.value:.4g} packets a round",
+        refutation=f"{place} carried {mean.value:.4g} {unit}",
     )
+
+
+def _measured_loads(metric: str, cell: Arm, tables: RunTables) -> tuple[list[float], str, int]:
+    """The measurements of a load, the name of their place, and the number of places among which it
+    was the busiest."""
+    if metric.startswith("core"):
+        batches = metrics.per_batch(tables)
+        batches = batches[batches["cell"].isin(cell.rows["cell"]) & ~batches["voided"].astype(bool)]
+        return batches[metric].dropna().tolist(), "the core", 1
+    busiest = loads.busiest(tables, "link" if "link" in metric else "router")
+    busiest = busiest[busiest.index.isin(cell.rows["cell"])]
+    values = [rate for rates in busiest["rates"] for rate in rates.values() if not math.isnan(rate)]
+    return values, next(iter(busiest["label"]), ""), max(busiest["among"], default=1)
 
 
 def _span(bound: Bound, values: Iterable[float]) -> str:

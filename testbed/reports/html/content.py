@@ -500,12 +500,16 @@ def _played(tables: RunTables, rows: Sequence[Mapping[str, Any]]) -> list[Played
     answered = about.rows if (about := varied.of(rows)) else []
     asked = {row["loss_ratio"] for row in answered}
     best = {row["cell"] for row in figures.of(rows).best(answered)}
-    animations = []
-    for epidemic in epidemics.of(tables):
+    animations: list[tuple[tuple[float, ...], Played]] = []
+    for epidemic in epidemics.of(tables, with_failed=True):
         name, row = cells[epidemic.cell]
         loss = row["loss_ratio"]
         named = f"{name}, {loss:.0%} loss" if loss else name
-        rank = loss not in asked, epidemic.cell not in best, float(loss)
+        named += ", a run that missed hosts" * bool(epidemic.failed_runs)
+        # One failed run leads, but further ones must not take the room of the typical runs.
+        leads = epidemic.failed_runs > 0 and not any(p.epidemic.failed_runs for _, p in animations)
+        is_extra = epidemic.failed_runs > 0
+        rank = not leads, is_extra, loss not in asked, epidemic.cell not in best, float(loss)
         animations.append((rank, Played(named, experiment, simulated, epidemic)))
     return [played for _, played in sorted(animations, key=lambda each: each[0])]
 

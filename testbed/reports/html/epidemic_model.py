@@ -63,6 +63,8 @@ class Epidemic:
     """Whether the packets are known. Nobody writes down those of programs."""
     large: bool = False
     """Whether some messages took several packets. Each of them counts as one."""
+    failed_runs: int = 0
+    """If it was chosen because it missed hosts: how many of the `runs` did."""
 
     @property
     def nodes(self) -> int:

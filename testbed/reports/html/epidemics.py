@@ -2,8 +2,9 @@
 network.
 
 For each protocol and set of conditions, the page shows the largest size that can be drawn, with the
-run whose time to the last host is the median. Of a stream it shows the first multicast. Times are
-in rounds from the moment at which the source sends.
+run whose time to the last host is the median. If that run hides that others missed hosts, it also
+shows one of those. Of a stream it shows the first multicast. Times are in rounds from the moment at
+which the source sends.
 """
 
 from __future__ import annotations
@@ -17,7 +18,7 @@ import numpy as np
 import pandas as pd
 
 from agents.wire import MAX_DATAGRAM
-from testbed.analysis.queries import networks, program_runs, spread
+from testbed.analysis.queries import networks, outcomes, program_runs, spread
 from testbed.records.fidelity import multicast_reach
 from testbed.records.tables import RunTables
 from testbed.reports.html import _map, network_layout
@@ -30,18 +31,33 @@ MOST_HOSTS = 2048
 """A larger network makes a page slow and its dots too small to be told apart."""
 
 
-def of(tables: RunTables) -> list[Epidemic]:
-    """The epidemics of a run directory; empty if no events were recorded."""
+def of(tables: RunTables, *, with_failed: bool = False) -> list[Epidemic]:
+    """The epidemics of a run directory; empty if no events were recorded. `with_failed` adds runs
+    that missed hosts."""
     runs = tables.healthy()
     runs = runs[(runs["sources"] != "all") & (runs["nodes"] <= MOST_HOSTS)]
     if runs.empty or tables.deliveries.empty or tables.hosts.empty:
         return []
     cells = {cell["index"]: cell for cell in tables.manifest["experiment"]["cells"]}
-    chosen: dict[str, int] = {}
-    for index in sorted(set(runs["cell"]) & set(cells), key=lambda index: cells[index]["nodes"]):
-        chosen[_conditions(cells[index])] = index  # a larger size takes the place of a smaller
-    epidemics = (_epidemic(tables, runs, cells[index]) for index in sorted(chosen.values()))
+    runs = runs.set_index("run").assign(missed=outcomes.by_run(tables)["missed"])
+    typical = {
+        _typical(tables, runs[runs["cell"] == index]): index for index in _largest(runs, cells)
+    }
+    epidemics = [_epidemic(tables, runs, cells[index], run) for run, index in typical.items()]
+    # The first multicast of a stream need not be the one that was missed.
+    failed = runs[(runs["missed"] > 0) & (runs["kind"] != "stream")]
+    for index in _largest(failed, cells) if with_failed else ():
+        missed = failed["missed"][failed["cell"] == index].sort_values(kind="stable")
+        if typical.keys().isdisjoint(missed.index):
+            epidemic = _epidemic(tables, runs, cells[index], int(missed.index[len(missed) // 2]))
+            epidemics.append(epidemic and replace(epidemic, failed_runs=len(missed)))
     return [epidemic for epidemic in epidemics if epidemic is not None]
+
+
+def _largest(runs: pd.DataFrame, cells: Mapping[int, Mapping[str, Any]]) -> list[int]:
+    """For each set of conditions, the index of the largest cell that has one of these runs."""
+    by_size = sorted(set(runs["cell"]) & set(cells), key=lambda index: cells[index]["nodes"])
+    return sorted({_conditions(cells[index]): index for index in by_size}.values())
 
 
 def _conditions(cell: Mapping[str, Any]) -> str:
@@ -50,17 +66,18 @@ def _conditions(cell: Mapping[str, Any]) -> str:
     return repr([cell[name] for name in names])
 
 
-def _epidemic(tables: RunTables, runs: pd.DataFrame, cell: Mapping[str, Any]) -> Epidemic | None:
+def _epidemic(
+    tables: RunTables, runs: pd.DataFrame, cell: Mapping[str, Any], run: int
+) -> Epidemic | None:
     try:
         graph = networks.graph(cell)
     except GraphError:  # a topology that has been renamed or changed since
         return None
     rooted = graph.follows_tree and graph.cores == {graph.core.name}
     places = network_layout.lay_out(graph) if rooted else None
-    cell_runs = runs[runs["cell"] == cell["index"]].set_index("run")
+    cell_runs = runs[runs["cell"] == cell["index"]]
     if int(cell_runs["nodes"].iloc[0]) != graph.nodes:
         return None
-    run = _typical(tables, cell_runs)
     row = cell_runs.loc[run]
     events = tables.events[tables.events["run"] == run]
     deliveries = tables.deliveries[tables.deliveries["run"] == run]

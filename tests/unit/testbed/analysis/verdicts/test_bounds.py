@@ -15,6 +15,7 @@ from testbed.analysis.verdicts import bounds
 from testbed.errors import UsageError
 from testbed.experiment import expectations
 from testbed.experiment.expectations import Bound
+from testbed.reports import text_tables
 from tests import synthetic
 
 
@@ -86,6 +87,26 @@ def test_the_last_line_counts_the_bounds() -> None:
     assert wording.sum_up(rows) == "1 of 2 bounds is kept, 1 is broken."
 
 
+@pytest.mark.long
+def test_the_answer_names_the_cheapest_cell_that_keeps_a_bound_on_most_hosts(tmp_path) -> None:
+    path = tmp_path / "mine.toml"
+    path.write_text(
+        "[grid]\nnodes = 20\n[protocol.push]\nfan_out = [6, 1, 3]\nretention = 'forever'\n"
+        "[run]\nround_s = 0.1\nrepeats = 8\n[expect]\n"
+        "seconds_to_reach = { hosts = 0.95, most = 0.33, share = 0.5 }\n"
+        "core_mbit_per_second = { most = 5 }\n"
+    )
+    result = testbed.simulate(path, seed=1, results=tmp_path, plots=False, progress=False)
+    assert "The cheapest that keeps all bounds is push (fan_out = 3), with" in result.headline
+    heads = [column.head for column in text_tables.of_cells(result.summary)]
+    assert heads[-3:] == ["ms to 95%", "core Mbit/s", "peak Mbit/s"]
+    for row in result.summary:
+        assert row["seconds_to_reach"] == row["seconds_to_p95"] != row["seconds_to_all"]
+        mean, peak = (row[f"core_{name}mbit_per_second"]["mean"] for name in ("", "peak_"))
+        assert mean == pytest.approx(row["core_bytes_per_round"]["mean"] * 8 / 0.1 / 1e6)
+        assert mean < peak < 3 * mean
+
+
 def test_an_experiment_carries_its_bounds(tmp_path) -> None:
     path = tmp_path / "mine.toml"
     path.write_text("[grid]\nnodes = 4\n[expect]\nresidue = { most = 0 }\n")
@@ -96,6 +117,10 @@ def test_an_experiment_carries_its_bounds(tmp_path) -> None:
     ("table", "said"),
     [
         ({"residu": {"most": 0}}, "no such metric; did you mean residue?"),
+        ({"seconds_to_p999": {"most": 1}}, "write seconds_to_reach = { hosts = 0.999, most = 1 }"),
+        ({"rounds_to_all": {"most": 1, "hosts": 0.9}}, "write rounds_to_reach = { hosts"),
+        ({"seconds_to_reach": {"most": 1}}, "the share of the hosts is missing"),
+        ({"seconds_to_reach": {"most": 1, "hosts": 99.9}}, "choose a share above 0 and up to 1"),
         ({"residue": 0}, "write residue = { most = 10 }"),
         ({"residue": {"share": 0.9}}, "write residue = { most = 10 }"),
         ({"residue": {"most": "0"}}, "most = '0': write a number"),

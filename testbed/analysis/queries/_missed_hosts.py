@@ -1,0 +1,200 @@
+"""What the hosts have in common that the runs of a cell missed: a subnet, a group, the side away
+from the source, or one host.
+
+A pattern counts only if chance does not explain it. The null hypothesis is that each run missed a
+uniformly random set of its receivers, of the size that it did miss. That is true of uniform gossip.
+"""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Iterator
+from dataclasses import dataclass
+
+import numpy as np
+from numpy.typing import NDArray
+from scipy.special import gammaln, rel_entr
+
+from testbed.analysis.queries import cell_conditions, outcomes
+from testbed.records.tables import RunTables
+from topologies.graph import Graph, GraphError
+
+Mask = NDArray[np.bool_]
+"""It has a row for each failed run, and a column for each host."""
+
+ALPHA = 0.01
+"""The probability that an experiment with uniform gossip gets a pattern in any of its cells."""
+_KINDS = 5
+"""The kinds of pattern, which share `ALPHA`."""
+_NAMED_HOSTS = 3
+_MOST = 0.75
+"""A group with a smaller share of the missed hosts is not what they have in common."""
+
+
+def describe_by_cell(tables: RunTables) -> dict[int, dict[str, int | str]]:
+    """For each cell with a pattern: the number of its failed `runs`, and `words` that are true of
+    these, such as "began in s2 and missed all of s1"."""
+    if tables.deliveries.empty:
+        return {}
+    runs = tables.healthy()
+    runs = runs.assign(missed=runs["run"].map(outcomes.by_run(tables)["missed"]))
+    runs = runs[(runs["missed"] > 0) & (runs["sources"] != "all")]
+    found: dict[int, dict[str, int | str]] = {}
+    for cell, failed in runs.groupby("cell"):
+        try:
+            graph = cell_conditions.of(tables)[int(str(cell))].graph
+        except GraphError:  # a topology that is not known here
+            continue
+        if graph.nodes != failed["nodes"].iloc[0]:
+            continue
+        misses = _find_misses(
+            tables, graph, dict(zip(failed["run"], failed["faulty"], strict=True))
+        )
+        # A restart can undo a delivery, and then the deliveries do not show who was missed.
+        is_known = (misses.missed.sum(axis=1) == failed["missed"]).all()
+        if is_known and (words := misses.describe(ALPHA / runs["cell"].nunique())):
+            found[int(str(cell))] = {"runs": len(failed), "words": words}
+    return found
+
+
+def _find_misses(tables: RunTables, graph: Graph, faulty: dict[int, list[int]]) -> Misses:
+    """`faulty` has the hosts that each failed run need not reach."""
+    sources, receivers, missed = np.zeros((3, len(faulty), graph.nodes), bool)
+    deliveries = tables.deliveries[tables.deliveries["run"].isin(faulty)]
+    deliveries = deliveries.drop_duplicates(["run", "host", "origin", "sequence"])
+    rows, multicasts = deliveries.groupby("run").indices, outcomes.by_run(tables)["multicasts"]
+    hosts, origins = (deliveries[name].to_numpy(int) for name in ("host", "origin"))
+    for index, (run, left_out) in enumerate(faulty.items()):
+        own = rows.get(run, [])
+        sources[index] = np.isin(np.arange(graph.nodes), origins[own])
+        receivers[index] = ~sources[index] | (sources[index].sum() > 1)
+        receivers[index, [*map(int, left_out)]] = False
+        missed[index] = np.bincount(hosts[own], minlength=graph.nodes) < multicasts[run]
+    return Misses(graph, sources, receivers, missed & receivers)
+
+
+@dataclass(frozen=True)
+class Misses:
+    """The failed runs of one cell."""
+
+    graph: Graph
+    sources: Mask
+    receivers: Mask
+    """The hosts that a run had to reach."""
+    missed: Mask
+
+    def describe(self, alpha: float) -> str:
+        """The most telling pattern whose probability by chance is below `alpha`; "" if none is."""
+        limit = math.log(alpha / _KINDS)
+        return next((words for words, log_p in self._patterns() if log_p < limit), "")
+
+    def _patterns(self) -> Iterator[tuple[str, float]]:
+        """Yields true statements, each with the natural logarithm of its probability by chance.
+        That is multiplied by the number of statements of its kind."""
+        graph = self.graph
+        subnets = [span for each in graph.subnets if (span := graph.span(each.name))]
+        groups = {group for span in subnets for group in graph.groups(span.start)}
+        ordered = sorted(groups - {range(graph.nodes)}, key=lambda group: (len(group), group.start))
+        by_host = self.missed.sum(axis=0)
+        shares = {
+            group: by_host[group.start : group.stop].sum() / by_host.sum() for group in ordered
+        }
+        common_hosts = [*self._common_hosts()]
+        if np.count_nonzero(by_host) == 1:  # then its subnet would be a false trail
+            yield from common_hosts
+        for group in (group for group in ordered if shares[group] == 1):
+            inside = self._mask(group)
+            extent = "all" if self._missed_all(inside) else "only hosts"
+            words = f"{self._origin(ordered, group)}missed {extent} of {self._name(group)}"
+            yield words, self._log_p_only(inside) + math.log(len(ordered))
+        yield from self._sides_of_source(subnets)
+        yield from self._whole_subnets(subnets)
+        yield from common_hosts
+        for group in (group for group in ordered if _MOST <= shares[group] < 1):
+            words = f"had {math.floor(100 * shares[group])}% of their misses in {self._name(group)}"
+            yield words, self._log_p_most(self._mask(group)) + math.log(2 * len(ordered))
+
+    def _common_hosts(self) -> Iterator[tuple[str, float]]:
+        """A few hosts that every failed run missed."""
+        always = np.flatnonzero(self.missed.all(axis=0))
+        if 0 < len(always) <= _NAMED_HOSTS:
+            log_p = np.log(self.missed.sum(axis=1) / self.receivers.sum(axis=1)).sum()
+            names = " and ".join(self.graph.hosts[node].name for node in always)
+            only = "only " * self._missed_only(np.isin(np.arange(self.graph.nodes), always))
+            yield f"missed {only}{names}", log_p + math.log(self.graph.nodes)
+
+    def _sides_of_source(self, subnets: list[range]) -> Iterator[tuple[str, float]]:
+        """The misses were all outside the source's side of the core or its subnet, or inside."""
+        if (self.sources.sum(axis=1) != 1).any() or len(subnets) < 2:
+            return
+        nested = [self.graph.groups(node) for node in self.sources.argmax(axis=1).tolist()]
+        subnet = np.array([self._mask(groups[0]) for groups in nested])
+        largest = np.array([self._mask(groups[max(0, len(groups) - 2)]) for groups in nested])
+        sides = {"outside the source's group": ~largest} if (subnet != largest).any() else {}
+        sides |= {"outside the source's subnet": ~subnet, "in the source's subnet": subnet}
+        for place, side in sides.items():
+            if self._missed_only(side):
+                extent = "all" if self._missed_all(side) else "only"
+                yield (
+                    f"missed {extent} hosts {place}",
+                    self._log_p_only(side) + math.log(len(sides)),
+                )
+
+    def _whole_subnets(self, subnets: list[range]) -> Iterator[tuple[str, float]]:
+        """Each subnet was reached completely, or not at all."""
+        starts = sorted(span.start for span in subnets)
+        missed, due = (
+            np.add.reduceat(mask.astype(int), starts, axis=1)
+            for mask in (self.missed, self.receivers)
+        )
+        if ((missed == 0) | (missed == due)).all():
+            # There are at most 2^subnets such sets of hosts.
+            sets = _log_choose(due.sum(axis=1), missed.sum(axis=1))
+            log_p = np.minimum(0, len(subnets) * math.log(2) - sets).sum()
+            yield "missed whole subnets", log_p + math.log(2)
+
+    def _origin(self, groups: list[range], missed: range) -> str:
+        """`began in s2 and `, if the `missed` group was missed whole, and the other hosts are one
+        group. In a larger network, a few sources share some group by chance."""
+        inside = self._mask(missed)
+        rest = [group for group in groups if (self._mask(group) != inside).all()]
+        return f"began in {self._name(rest[0])} and " if rest and self._missed_all(inside) else ""
+
+    def _mask(self, group: range) -> Mask:
+        mask = np.zeros(self.graph.nodes, bool)
+        mask[group.start : group.stop] = True
+        return mask
+
+    def _name(self, group: range) -> str:
+        """`s1`, or `s1 to s4` for a group of subnets."""
+        ends = (self.graph.hosts[node].subnet for node in (group[0], group[-1]))
+        return " to ".join(dict.fromkeys(ends))
+
+    def _missed_all(self, hosts: Mask) -> bool:
+        """A source has the multicast, so a run has not missed all hosts of the source's group."""
+        is_spared = (self.receivers | self.sources) & ~self.missed
+        return not (is_spared & hosts).any()
+
+    def _missed_only(self, hosts: Mask) -> bool:
+        return not (self.missed & ~hosts).any()
+
+    def _log_p_only(self, hosts: Mask) -> float:
+        """The exact probability that all misses are among these hosts."""
+        count = self.missed.sum(axis=1)
+        among, due = (self.receivers & hosts).sum(axis=1), self.receivers.sum(axis=1)
+        return float((_log_choose(among, count) - _log_choose(due, count)).sum())
+
+    def _log_p_most(self, hosts: Mask) -> float:
+        """The Chernoff bound on the probability that so many misses are among these hosts. It also
+        holds for draws without replacement [Hoeffding 1963]."""
+        count = self.missed.sum(axis=1)
+        by_chance = (self.receivers & hosts).sum(axis=1) / self.receivers.sum(axis=1)
+        expected = np.average(by_chance, weights=count)
+        share = (self.missed & hosts).sum() / count.sum()
+        divergence = rel_entr(share, expected) + rel_entr(1 - share, 1 - expected)
+        return float(-count.sum() * divergence) if share > expected else 0.0
+
+
+def _log_choose(n: NDArray[np.int64], k: NDArray[np.int64]) -> NDArray[np.float64]:
+    logarithms: NDArray[np.float64] = gammaln(n + 1) - gammaln(k + 1) - gammaln(n - k + 1)
+    return logarithms

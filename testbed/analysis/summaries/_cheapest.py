@@ -1,0 +1,97 @@
+"""Which cell keeps the bounds of an experiment at the lowest cost, and the figures of bounds.
+
+Each row of a summary has the verdicts on its `bounds`.
+"""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Mapping, Sequence
+from dataclasses import replace
+
+from testbed.analysis import metrics
+from testbed.analysis.summaries import _equal_terms, _measures, figures
+from testbed.analysis.summaries._measures import CLEAR, COST, LOAD, Measure
+from testbed.analysis.summaries.figures import Figure, Figures, Row
+from testbed.analysis.verdicts.verdict import REFUTED, SUPPORTED, VERIFIED
+
+MBIT, PEAK_MBIT = "core_mbit_per_second", "core_peak_mbit_per_second"
+
+
+def keeps_bounds(row: Row) -> bool:
+    verdicts = {bound["verdict"] for bound in row.get("bounds", ())}
+    return bool(verdicts) and verdicts <= {SUPPORTED, VERIFIED}
+
+
+def _is_open(row: Row) -> bool:
+    return not keeps_bounds(row) and all(bound["verdict"] != REFUTED for bound in row["bounds"])
+
+
+def bound_figures(rows: Sequence[Row]) -> list[Figure]:
+    """The columns that the bounds add to a table: their metrics, and the core's load in Mbit/s if
+    a bound is in seconds or Mbit/s."""
+    hosts = {bound["metric"]: bound["hosts"] for row in rows for bound in row.get("bounds", ())}
+    hosts = {metric: share for metric, share in hosts.items() if metric in metrics.names()}
+    if any(metrics.load(metric).UNIT in ("seconds", "Mbit per second") for metric in hosts):
+        hosts |= dict.fromkeys((MBIT, PEAK_MBIT))
+    found = []
+    for metric, share in hosts.items():
+        figure = figures.figure(metric)
+        head = figure.head.replace("reach", f"{100 * share:.10g}%") if share else figure.head
+        found.append(replace(figure, head=head))
+    return [figure for figure in found if any(figure.metric in row for row in rows)]
+
+
+def describe(rivals: Mapping[str, Row], shown: Figures) -> list[str]:
+    """Names the cheapest of these rows that keeps all bounds, in wordings from the longest to the
+    shortest. There is none if the costs cannot be compared."""
+    keepers = {name: row for name, row in rivals.items() if keeps_bounds(row)}
+    undecided = [row for row in rivals.values() if _is_open(row)]
+    first, *others = next(iter(keepers.values()))["bounds"]
+    short = "all bounds" if others else "the bound"
+    bounds = [short] if others else [first["bound"], short]
+    if len(keepers) == 1:
+        verb = "is shown to keep" if undecided else "keeps"
+        return [f"only {next(iter(keepers))} {verb} {bound}" for bound in bounds]
+    if (cost := _choose_cost([*keepers.values()], shown)) is None:
+        return []
+    name, *dearer = sorted(keepers, key=lambda name: cost.value(keepers[name]))
+    row = keepers[name]
+    amount = cost.amounts([row]) + " through the core" * (cost.kind == LOAD)
+    amounts = [amount]
+    if cost.figure.metric == MBIT and PEAK_MBIT in row:
+        peak = figures.number(figures.figure(PEAK_MBIT).mean(row).value)
+        amounts.insert(0, f"{amount} ({peak} at the peak)")
+    doubt = ""
+    if ties := [other for other in dearer if cost.test(row, keepers[other]) != CLEAR]:
+        doubt = f"; {ties[0] if len(ties) == 1 else f'{len(ties)} others'} may be as cheap"
+    if any(cost.value(other) < cost.value(row) for other in undecided):
+        doubt += "; a cheaper one is still open"
+    wordings = [(bounds[0], amounts[0]), (short, amounts[0]), (short, amounts[-1])]
+    return [
+        f"the cheapest that keeps {bound} is {name}, with {text}{doubt}"
+        for bound, text in dict.fromkeys(wordings)
+    ]
+
+
+def _choose_cost(rows: Sequence[Row], shown: Figures) -> Measure | None:
+    """The total cost, if the protocols stop. Those that never stop are compared by their rate at
+    the core, because push needs about N ln N messages to reach all hosts with any fan-out."""
+    candidates = []
+    if shown.cost and shown.topic is not figures.MEMBERS:
+        candidates.append(Measure(COST, shown.cost, "the cost", shown))
+    elif shown.topic is figures.MEMBERS or any(row.get("only_detects") for row in rows):
+        candidates.append(Measure(COST, figures.figure("sent_bytes_per_second"), "the cost", shown))
+    never_stop = all(_equal_terms.counted_until("traffic", row) for row in rows)
+    is_single = shown.topic is figures.SINGLE and _measures.core_load_metric(rows)
+    if figures.is_saturated(rows) or (is_single and never_stop):
+        rate = replace(figures.figure(figures.LOAD), unit="packet{s} a round")
+        has_mbit = any(figure.metric == MBIT for figure in bound_figures(rows))
+        if has_mbit or len({row.get("given_round_s") for row in rows}) > 1:
+            rate = figures.figure(MBIT)
+        candidates.insert(0, Measure(LOAD, rate, "the core's load", shown))
+    for cost in candidates:
+        is_counted = all(0 < cost.value(row) < math.inf for row in rows)
+        if is_counted and not _equal_terms.mixes_costs(cost.figure.metric, rows):
+            return cost
+    return None
