@@ -9,7 +9,7 @@ from pathlib import Path
 
 from testbed.analysis import claims
 from testbed.errors import UsageError
-from testbed.records import atomic_files, run_directory, schema_checks, unfinished
+from testbed.records import _analysis_cache, atomic_files, run_directory, schema_checks, unfinished
 from testbed.records.atomic_files import ResultsError
 from testbed.records.schema_checks import RunError
 from testbed.records.tables import RunTables
@@ -82,8 +82,15 @@ def tables_of(run_dir: Path) -> list[RunTables]:
     """The tables of a run directory, of all finished trials of a sweep, or of all run directories
     that a validation judged."""
     if _is_sweep(run_dir):
-        return [run_directory.load(path) for _, path in run_directory.trials(run_dir)[1]]
-    return [run_directory.load(path) for path in judged(run_dir)]
+        return [_load(path) for _, path in run_directory.trials(run_dir)[1]]
+    return [*map(_load, judged(run_dir))]
+
+
+def _load(run_dir: Path) -> RunTables:
+    """The tables, with the summary and the predictions that the run has already computed."""
+    tables = run_directory.load(run_dir)
+    _analysis_cache.restore(run_dir, tables)
+    return tables
 
 
 def judged(run_dir: Path) -> list[Path]:

@@ -17,7 +17,7 @@ from testbed.analysis.verdicts import bounds, user_protocols
 from testbed.analysis.verdicts.selection import LEAST_RUNS
 from testbed.experiment import Experiment, _protocol_traits, _sources
 from testbed.experiment.programs import catalog, note_names
-from testbed.records import atomic_files, provenance, run_directory, unfinished
+from testbed.records import _analysis_cache, atomic_files, provenance, run_directory, unfinished
 from testbed.records._merging import describe_looks, merge_stored_run
 from testbed.records._repeat_command import repeat_command
 from testbed.records.atomic_files import ResultsError
@@ -183,6 +183,7 @@ def _concluded(final: Path, engine: str, draws: bool, answer: Answer | None) -> 
             drawn = plots.write(sketched, final / "plots", background.in_background)
         outcome = replace(outcome, plots=drawn)
     run_directory.keep_headline(final, outcome.headline)
+    _analysis_cache.save(final, tables)
     return outcome
 
 

@@ -15,6 +15,7 @@ from testbed.analysis.metrics._definition import Metric, always
 from testbed.analysis.metrics._display import Display
 from testbed.analysis.queries import program_runs
 from testbed.errors import UsageError, suggest_names, warn_plugin_failed
+from testbed.records import _analysis_cache
 from testbed.records.tables import RunTables, cached_frame
 
 _PACKAGE = sys.modules[__package__]
@@ -66,8 +67,17 @@ def per_batch(tables: RunTables) -> pd.DataFrame:
 
 
 def _joined(tables: RunTables, frame: pd.DataFrame, of: str) -> pd.DataFrame:
-    """The frame with a column for each metric. If a metric raises an exception, it has no column,
-    and a warning names it."""
+    """The frame with a column for each metric."""
+    columns = _analysis_cache.result(
+        tables, f"metrics of {of}", lambda: _compute(tables, frame, of)
+    )
+    # In one block: 65 single columns would make each selection of rows slow.
+    return pd.concat([frame, pd.DataFrame(columns, index=frame.index, dtype=float)], axis=1)
+
+
+def _compute(tables: RunTables, frame: pd.DataFrame, of: str) -> dict[str, Any]:
+    """The columns that the frame lacks. If a metric raises an exception, it has no column, and a
+    warning names it."""
     columns: dict[str, Any] = {}
     applies = cache(lambda needs: len(frame) > 0 and needs(tables))
     untold = program_runs.runs(tables) if of == "run" else program_runs.batches(tables)
@@ -87,8 +97,7 @@ def _joined(tables: RunTables, frame: pd.DataFrame, of: str) -> pd.DataFrame:
                 columns[name] = values.to_numpy(float, na_value=np.nan).reshape(len(frame))
             except Exception as error:
                 warn_plugin_failed(f"metric {name} is", error, metric.__file__)
-    # In one block: 65 single columns would make each selection of rows slow.
-    return pd.concat([frame, pd.DataFrame(columns, index=frame.index, dtype=float)], axis=1)
+    return columns
 
 
 def _read(file: str) -> None:

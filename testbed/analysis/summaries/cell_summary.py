@@ -9,7 +9,6 @@ from collections import Counter
 from collections.abc import Iterable, Mapping, Sequence
 from copy import deepcopy
 from typing import Any
-from weakref import WeakKeyDictionary
 
 import numpy as np
 import pandas as pd
@@ -35,6 +34,7 @@ from testbed.analysis.queries.spread import of_correct
 from testbed.analysis.stats import estimates
 from testbed.analysis.summaries import _settings
 from testbed.analysis.verdicts import bounds
+from testbed.records import _analysis_cache
 from testbed.records.tables import CELL, RunTables, cached_frame
 
 LEVEL = 0.95
@@ -51,13 +51,7 @@ def rows(tables: RunTables) -> list[dict[str, Any]]:
     because a node was missed. The mean of the other runs would hide that. `n` counts the runs or
     batches that have a value, and `infinite` those of them.
     """
-    if tables not in _known:
-        _known[tables] = _rows(tables)
-    return deepcopy(_known[tables])
-
-
-_known: WeakKeyDictionary[RunTables, list[dict[str, Any]]] = WeakKeyDictionary()
-"""The screen, the plots and the page all ask for the rows."""
+    return deepcopy(_analysis_cache.result(tables, "summary", lambda: _rows(tables)))
 
 
 def _rows(tables: RunTables) -> list[dict[str, Any]]:

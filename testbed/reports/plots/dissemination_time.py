@@ -22,7 +22,15 @@ from testbed.analysis.verdicts import assumptions as assume
 from testbed.analysis.verdicts import rules, user_protocols
 from testbed.analysis.verdicts.selection import Arm, dissemination
 from testbed.records.tables import RunTables
-from testbed.reports.plots import _captions, _general, _lines, _numbers, _selection, _style
+from testbed.reports.plots import (
+    _captions,
+    _general,
+    _lines,
+    _numbers,
+    _reference_means,
+    _selection,
+    _style,
+)
 
 TITLE = "rounds until the last host has the multicast"
 NEEDS = "it needs disseminations at three sizes, such as the experiment latency"
@@ -139,10 +147,7 @@ def _draw_arm(
 def _draw_reference(axes: Axes, arm: Arm) -> list[Any]:
     """The means that the reference draws."""
     aware = arm.protocol == "topology_aware"
-    mean = [
-        rules.reference_sample(n, arm.conditions, topology_aware=aware).rounds_to_all.mean()
-        for n in arm.sizes
-    ]
+    mean = [_reference_means.rounds_to_all(n, arm.conditions, aware=aware) for n in arm.sizes]
     return axes.plot(arm.sizes, mean, "x:", color=_style.INK, zorder=4)
 
 

@@ -5,8 +5,6 @@ from __future__ import annotations
 import math
 from collections.abc import Callable
 
-import numpy as np
-
 from testbed.analysis.queries.cell_conditions import Conditions
 from testbed.analysis.summaries import figures
 from testbed.analysis.theory._network_load import ExpectedLoad, network_load
@@ -15,10 +13,11 @@ from testbed.analysis.theory.target_laws import UNIFORM
 from testbed.analysis.verdicts import assumptions as assume
 from testbed.analysis.verdicts import rules
 from testbed.analysis.verdicts._predicted_load import predicted_load
+from testbed.records import _analysis_cache
+from testbed.reports.plots import _reference_means
 from testbed.reports.plots._general import by_router
 from testbed.reports.plots._general.cells import Cell
 from testbed.simulator.oracles._crossings import crossings_per_round
-from testbed.simulator.oracles.reference import Sample
 
 Predict = Callable[[Cell, str], float]
 
@@ -50,7 +49,11 @@ def _rounds_to_all(cell: Conditions) -> float:
         return math.nan
     if cell.timing == "sync" and cell.protocol == "push" and cell.nodes <= MOST_NODES["chain"]:
         return rules.expected_time(cell.nodes, cell.settings).value
-    return float(_reference(cell).rounds_to_all.mean()) if _has_reference(cell) else math.nan
+    if not _has_reference(cell):
+        return math.nan
+    aware = cell.protocol == "topology_aware"
+    conditions = {**cell.settings, "subnets": len(cell.subnet_sizes) if aware else 2}
+    return _reference_means.rounds_to_all(cell.nodes, conditions, aware=aware)
 
 
 def _reaches_all(cell: Conditions) -> bool:
@@ -64,12 +67,6 @@ def _has_reference(cell: Conditions) -> bool:
     return cell.protocol == "push" or (
         assume.EQUAL_SUBNETS.holds(cell) and len(cell.subnet_sizes) > 1
     )
-
-
-def _reference(cell: Conditions) -> Sample:
-    aware = cell.protocol == "topology_aware"
-    conditions = {**cell.settings, "subnets": len(cell.subnet_sizes) if aware else 2}
-    return rules.reference_sample(cell.nodes, conditions, topology_aware=aware)
 
 
 def _residue(cell: Conditions) -> float:
@@ -98,16 +95,17 @@ def _load(cell: Cell, metric: str) -> float:
     if own.protocol == "push":
         # Any pair of hosts is as likely as another, however long the run takes. So each router has
         # its saturated load, times the share of the hosts that gossip in an average round.
-        sample = _reference(own)
-        gossiping = np.ceil(sample.sends / fan_out) / np.maximum(sample.rounds_to_all, 1)
+        gossiping = _reference_means.gossiping_hosts(own.nodes, {**own.settings, "subnets": 2})
         whole = _at_place(network_load(own.graph, UNIFORM, fan_out), cell, metric)
-        return whole * float(gossiping.mean()) / own.nodes
+        return whole * gossiping / own.nodes
     at_core = metric == figures.LOAD or cell.routers == own.graph.cores
     plain = own.has_central_core and own.loses_only_at_receivers and own.nodes % subnets == 0
     if not (at_core and plain and assume.WITH_REPLACEMENT.holds(own)):
         return math.nan
-    runs = rules.reference_runs(own.nodes)
-    return crossings_per_round(own.nodes, fan_out, subnets, own.loss_ratio, runs)
+    arguments = own.nodes, fan_out, subnets, own.loss_ratio, rules.reference_runs(own.nodes)
+    return _analysis_cache.prediction(
+        ("crossings", *arguments), lambda: crossings_per_round(*arguments)
+    )
 
 
 def _at_place(load: ExpectedLoad, cell: Cell, metric: str) -> float:

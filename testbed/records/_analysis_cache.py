@@ -1,0 +1,111 @@
+"""Keeps what a run has computed from its tables, so that `testbed plot` need not do it again.
+
+The file is only a cache. It is ignored if it is damaged, or if the tables or any of the testbed's
+code have changed since, and it may be deleted. It is JSON, because run directories are passed on.
+"""
+
+from __future__ import annotations
+
+import json
+import zlib
+from collections.abc import Callable, Iterable
+from contextlib import suppress
+from functools import cache
+from pathlib import Path
+from typing import Any, TypeVar
+from weakref import WeakKeyDictionary
+
+import numpy as np
+
+from testbed.records import atomic_files
+from testbed.records.tables import RunTables
+
+_T = TypeVar("_T")
+
+FILE = ".analysis-cache.json"
+_MAX_RUNS = 20_000
+"""With more runs, reading the metrics as text would take as long as computing them."""
+_TUPLE = "(tuple)"
+"""The key that marks a tuple, which JSON would turn into a list."""
+
+_results: WeakKeyDictionary[RunTables, dict[str, Any]] = WeakKeyDictionary()
+_predictions: dict[str, float] = {}
+
+
+def result(tables: RunTables, name: str, compute: Callable[[], _T]) -> _T:
+    """Computes a result of these tables once. The caller must not change it."""
+    known = _results.setdefault(tables, {})
+    if name not in known:
+        known[name] = compute()
+    value: _T = known[name]
+    return value
+
+
+def prediction(key: tuple[Any, ...], compute: Callable[[], float]) -> float:
+    """Computes a number once that depends on nothing but the key, such as a mean of the
+    reference."""
+    if repr(key) not in _predictions:
+        _predictions[repr(key)] = float(compute())
+    return _predictions[repr(key)]
+
+
+def save(run_dir: Path, tables: RunTables) -> None:
+    """Writes what has been computed so far. A full disk is no error here."""
+    if len(tables.runs) > _MAX_RUNS:
+        return
+    with suppress(OSError, TypeError, atomic_files.ResultsError):
+        content = {"results": _encode(_results.get(tables, {})), "predictions": _predictions}
+        text = json.dumps(content, separators=(",", ":"))
+        atomic_files.write_atomically(run_dir / FILE, f"{_checksum(run_dir, text)}\n{text}")
+
+
+def restore(run_dir: Path, tables: RunTables) -> None:
+    """Reads what `save` wrote, if it is still valid. `tables` are those of the directory."""
+    with suppress(OSError, ValueError):
+        checksum, _, text = (run_dir / FILE).read_text("utf-8").partition("\n")
+        if checksum == _checksum(run_dir, text):
+            content = json.loads(text, object_hook=_decode)
+            _results[tables] = content["results"] | _results.get(tables, {})
+            _predictions.update(content["predictions"])
+
+
+def _encode(value: Any) -> Any:
+    """Arrays become lists. Raises `TypeError` for any other value that JSON would change."""
+    if isinstance(value, np.ndarray):
+        return value.tolist()
+    if isinstance(value, tuple):
+        return {_TUPLE: [*map(_encode, value)]}
+    if isinstance(value, list):
+        return [*map(_encode, value)]
+    if isinstance(value, dict):
+        if not all(isinstance(key, str) for key in value):
+            raise TypeError(f"keys must be text: {[*value]}")
+        return {key: _encode(each) for key, each in value.items()}
+    return value
+
+
+def _decode(fields: dict[str, Any]) -> Any:
+    return tuple(fields[_TUPLE]) if _TUPLE in fields else fields
+
+
+def _checksum(run_dir: Path, text: str) -> str:
+    """Of the code, of the run's records, and of the cache's own text."""
+    records = [run_dir / "manifest.json", run_dir / "health.json", *run_dir.glob("*.parquet")]
+    return f"{_crc_of_code():x} {_crc(records):x} {zlib.crc32(text.encode()):x}"
+
+
+@cache
+def _crc_of_code() -> int:
+    """A user's own metrics are files of the package too."""
+    root = Path(__file__).parents[2]
+    packages = ("agents", "testbed", "topologies")
+    return _crc(path for package in packages for path in (root / package).rglob("*.py"))
+
+
+def _crc(paths: Iterable[Path]) -> int:
+    crc = 0
+    for path in sorted(paths, key=str):
+        with path.open("rb") as file:
+            while block := file.read(1 << 20):
+                crc = zlib.crc32(block, crc)
+    return crc

@@ -1,0 +1,50 @@
+"""A stored summary is used in place of a new one, but only while it is valid."""
+
+from __future__ import annotations
+
+import shutil
+
+import pytest
+
+import testbed
+from testbed.analysis import metrics
+from testbed.analysis.summaries import cell_summary
+from testbed.records import _analysis_cache, run_directory
+from testbed.reports import redraw
+
+pytestmark = pytest.mark.long
+
+
+@pytest.fixture(scope="module")
+def run_dir(tmp_path_factory):
+    folder = tmp_path_factory.mktemp("cache")
+    (folder / "mine.toml").write_text(
+        "[grid]\nnodes = [4, 8]\n[topology.default]\nlink_loss_ratio = 0.2\n[run]\nrepeats = 3\n"
+    )
+    options = {"seed": 1, "results": folder, "plots": False, "progress": False}
+    return testbed.simulate(folder / "mine.toml", **options).run_dir
+
+
+def test_the_stored_results_equal_new_ones(run_dir, monkeypatch) -> None:
+    fresh = run_directory.load(run_dir)
+    rows, per_run = cell_summary.rows(fresh), metrics.per_run(fresh)
+    monkeypatch.delattr(cell_summary, "_rows")
+    monkeypatch.delattr(metrics._registry, "_compute")
+    (tables,) = redraw.tables_of(run_dir)
+    assert cell_summary.rows(tables) == rows
+    assert metrics.per_run(tables)[metrics_of(per_run)].equals(per_run[metrics_of(per_run)])
+
+
+def metrics_of(frame) -> list[str]:
+    return [name for name in metrics.names() if name in frame]
+
+
+@pytest.mark.parametrize("changed", ["code", "health.json", _analysis_cache.FILE])
+def test_a_change_makes_the_cache_invalid(run_dir, changed, tmp_path, monkeypatch) -> None:
+    copy = shutil.copytree(run_dir, tmp_path / "copy")
+    if changed == "code":
+        monkeypatch.setattr(_analysis_cache, "_crc_of_code", lambda: 0)
+    else:
+        (copy / changed).write_text((copy / changed).read_text() + " ")
+    (tables,) = redraw.tables_of(copy)
+    assert _analysis_cache.result(tables, "summary", lambda: "computed") == "computed"
