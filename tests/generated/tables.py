@@ -19,7 +19,7 @@ PLAIN = """rounds_to_half rounds_to_all rounds_to_agreement residue traffic outd
     different_states delivery_ratio delivery_while_up data_per_message control_per_message
     duplicate_share msgs_per_op seconds_to_last_notice seconds_to_return false_convictions
     traffic_to_last core_packets_per_round hosts_reached hosts_missed hosts_dead hosts_cut_off
-    pause_convictions core_crossings_per_round reach"""
+    pause_convictions core_crossings_per_round reach maelstrom_valid"""
 HEADS = {name.replace("_", " "): (name, 1.0) for name in PLAIN.split()} | {
     "false per host-hour": ("false_conviction_rate", 1),
     "rounds to last": ("t_last", 1),

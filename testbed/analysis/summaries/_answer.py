@@ -123,7 +123,7 @@ class Writer:
         worst, *others = sorted(self.failed, key=lambda cell: self.shown.share(cell.row))
         summary = f"{len(self.failed)} of {len(self.rows)} cells fell short"
         yield replace(self._result(worst, FAILURE), is_remark=True, summary=summary)
-        with_pattern = [cell for cell in (worst, *others) if "missed_pattern" in cell.row]
+        with_pattern = [cell for cell in (worst, *others) if cell.row.get("missed_pattern")]
         yield from map(self._missed_pattern, with_pattern[:1])
         if others:
             shares = figures.span([100 * self.shown.share(cell.row) for cell in others], 100, "%")

@@ -116,10 +116,8 @@ def _rows(tables: RunTables) -> list[dict[str, Any]]:
         row["loss_is_initial"] = conditions._replaces_loss(is_live=row["live"])
         row["duration_s"] = conditions.run.duration_s
         row |= _endings(tables, healthy, conditions)
-        if row["cell"] in verdicts:
-            row["bounds"] = verdicts[row["cell"]]
-        if row["cell"] in patterns:
-            row["missed_pattern"] = patterns[row["cell"]]
+        row["bounds"] = verdicts.get(row["cell"], [])
+        row["missed_pattern"] = patterns.get(row["cell"])
         if in_ms(row) and "receive_p99_s" in tables.runs:
             late_s = tables.runs["receive_p99_s"][tables.runs["run"].isin(healthy["run"])].mean()
             if late_s > 0:
