@@ -8,19 +8,16 @@ from __future__ import annotations
 
 import json
 import zlib
-from collections.abc import Callable, Iterable
+from collections.abc import Iterable
 from contextlib import suppress
 from functools import cache
 from pathlib import Path
-from typing import Any, TypeVar
-from weakref import WeakKeyDictionary
+from typing import Any
 
 import numpy as np
 
-from testbed.records import atomic_files
+from testbed.records import _computed, atomic_files
 from testbed.records.tables import RunTables
-
-_T = TypeVar("_T")
 
 FILE = ".analysis-cache.json"
 _MAX_RUNS = 20_000
@@ -28,33 +25,16 @@ _MAX_RUNS = 20_000
 _TUPLE = "(tuple)"
 """The key that marks a tuple, which JSON would turn into a list."""
 
-_results: WeakKeyDictionary[RunTables, dict[str, Any]] = WeakKeyDictionary()
-_predictions: dict[str, float] = {}
-
-
-def result(tables: RunTables, name: str, compute: Callable[[], _T]) -> _T:
-    """Computes a result of these tables once. The caller must not change it."""
-    known = _results.setdefault(tables, {})
-    if name not in known:
-        known[name] = compute()
-    value: _T = known[name]
-    return value
-
-
-def prediction(key: tuple[Any, ...], compute: Callable[[], float]) -> float:
-    """Computes a number once that depends on nothing but the key, such as a mean of the
-    reference."""
-    if repr(key) not in _predictions:
-        _predictions[repr(key)] = float(compute())
-    return _predictions[repr(key)]
-
 
 def save(run_dir: Path, tables: RunTables) -> None:
     """Writes what has been computed so far. A full disk is no error here."""
     if len(tables.runs) > _MAX_RUNS:
         return
     with suppress(OSError, TypeError, atomic_files.ResultsError):
-        content = {"results": _encode(_results.get(tables, {})), "predictions": _predictions}
+        content = {
+            "results": _encode(_computed.results.get(tables, {})),
+            "predictions": _computed.predictions,
+        }
         text = json.dumps(content, separators=(",", ":"))
         atomic_files.write_atomically(run_dir / FILE, f"{_checksum(run_dir, text)}\n{text}")
 
@@ -65,8 +45,8 @@ def restore(run_dir: Path, tables: RunTables) -> None:
         checksum, _, text = (run_dir / FILE).read_text("utf-8").partition("\n")
         if checksum == _checksum(run_dir, text):
             content = json.loads(text, object_hook=_decode)
-            _results[tables] = content["results"] | _results.get(tables, {})
-            _predictions.update(content["predictions"])
+            _computed.results[tables] = content["results"] | _computed.results.get(tables, {})
+            _computed.predictions.update(content["predictions"])
 
 
 def _encode(value: Any) -> Any:

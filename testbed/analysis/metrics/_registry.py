@@ -15,7 +15,7 @@ from testbed.analysis.metrics._definition import Metric, always
 from testbed.analysis.metrics._display import Display
 from testbed.analysis.queries import program_runs
 from testbed.errors import UsageError, suggest_names, warn_plugin_failed
-from testbed.records import _analysis_cache
+from testbed.records import _computed
 from testbed.records.tables import RunTables, cached_frame
 
 _PACKAGE = sys.modules[__package__]
@@ -68,9 +68,7 @@ def per_batch(tables: RunTables) -> pd.DataFrame:
 
 def _joined(tables: RunTables, frame: pd.DataFrame, of: str) -> pd.DataFrame:
     """The frame with a column for each metric."""
-    columns = _analysis_cache.result(
-        tables, f"metrics of {of}", lambda: _compute(tables, frame, of)
-    )
+    columns = _computed.result(tables, f"metrics of {of}", lambda: _compute(tables, frame, of))
     # In one block: 65 single columns would make each selection of rows slow.
     return pd.concat([frame, pd.DataFrame(columns, index=frame.index, dtype=float)], axis=1)
 

@@ -10,7 +10,6 @@ Over TCP, a node's bytes are those of all its segments and ACKs.
 from __future__ import annotations
 
 from fractions import Fraction
-from functools import partial
 
 import pandas as pd
 
@@ -70,42 +69,38 @@ def seconds_to_p99(tables: RunTables) -> pd.Series[float]:
     return _arrivals.seconds_to(tables, 99)
 
 
-def _percent_of_hosts(name: str, tables: RunTables) -> Fraction | None:
+def _percent_of_hosts(name: str, tables: RunTables) -> Fraction:
     """The percentage that the experiment's bound on a metric names. It is exact, because 0.07 * 100
     hosts would be rounded up to 8."""
     bounds = tables.manifest.get("experiment", {}).get("expect", ())
     shares = (bound["hosts"] for bound in bounds if bound["metric"] == name)
-    return next((100 * Fraction(str(share)) for share in shares), None)
-
-
-def _has_bound(name: str, tables: RunTables) -> bool:
-    return _percent_of_hosts(name, tables) is not None and _arrivals.has_sources(tables)
+    return next((100 * Fraction(str(share)) for share in shares), Fraction("99.9"))
 
 
 @metric(
     unit="seconds",
-    needs=partial(_has_bound, "seconds_to_reach"),
-    words="time to reach the bound's share of the hosts",
+    needs=_arrivals.has_sources,
+    words="time to reach most hosts",
     head="ms to reach",
     shown_as="ms",
 )
 def seconds_to_reach(tables: RunTables) -> pd.Series[float]:
     """Time until a share of the correct nodes has a multicast; `hosts` in `[expect]` gives it.
 
-    The number of nodes is rounded up, so 99.9% of 200 are all. Missing without such a bound.
+    The number of nodes is rounded up, so 99.9% of 200 are all. Without a bound it is 99.9%.
     """
-    return _arrivals.seconds_to(tables, _percent_of_hosts("seconds_to_reach", tables) or 0)
+    return _arrivals.seconds_to(tables, _percent_of_hosts("seconds_to_reach", tables))
 
 
 @metric(
     unit="periods",
-    needs=partial(_has_bound, "rounds_to_reach"),
-    words="time to reach the bound's share of the hosts",
+    needs=_arrivals.has_sources,
+    words="time to reach most hosts",
     shown_as="round{s}",
 )
 def rounds_to_reach(tables: RunTables) -> pd.Series[float]:
     """The same as `seconds_to_reach` in periods."""
-    seconds = _arrivals.seconds_to(tables, _percent_of_hosts("rounds_to_reach", tables) or 0)
+    seconds = _arrivals.seconds_to(tables, _percent_of_hosts("rounds_to_reach", tables))
     return program_runs.in_periods(tables, (seconds / of_run(tables, "round_s")).round(6))
 
 

@@ -34,7 +34,7 @@ def peak_bytes(tables: RunTables) -> pd.Series[float]:
         except GraphError:  # a topology that is not known here
             continue
         peaks[np.unique(run[sends])] = 0.0
-        sends = sends[_crosses_core(cell.graph, host[sends], peer[sends])]
+        sends = sends[_crosses_core(cell.graph, host[sends].astype(int), peer[sends].astype(int))]
         round_ns = np.rint(1e9 * by_row(of_run(tables, "round_s"), run[sends]))
         ip_bytes = size[sends] + IP_AND_UDP_BYTES * _arrivals.packets(size[sends])
         by_round = pd.Series(ip_bytes).groupby([run[sends], time_ns[sends] // round_ns]).sum()

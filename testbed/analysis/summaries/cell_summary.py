@@ -34,7 +34,7 @@ from testbed.analysis.queries.spread import of_correct
 from testbed.analysis.stats import estimates
 from testbed.analysis.summaries import _settings
 from testbed.analysis.verdicts import bounds
-from testbed.records import _analysis_cache
+from testbed.records import _computed
 from testbed.records.tables import CELL, RunTables, cached_frame
 
 LEVEL = 0.95
@@ -51,7 +51,7 @@ def rows(tables: RunTables) -> list[dict[str, Any]]:
     because a node was missed. The mean of the other runs would hide that. `n` counts the runs or
     batches that have a value, and `infinite` those of them.
     """
-    return deepcopy(_analysis_cache.result(tables, "summary", lambda: _rows(tables)))
+    return deepcopy(_computed.result(tables, "summary", lambda: _rows(tables)))
 
 
 def _rows(tables: RunTables) -> list[dict[str, Any]]:

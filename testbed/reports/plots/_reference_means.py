@@ -9,7 +9,7 @@ from typing import Any
 import numpy as np
 
 from testbed.analysis.verdicts import rules
-from testbed.records import _analysis_cache
+from testbed.records import _computed
 
 
 def rounds_to_all(nodes: int, conditions: Mapping[str, Any], *, aware: bool) -> float:
@@ -19,7 +19,7 @@ def rounds_to_all(nodes: int, conditions: Mapping[str, Any], *, aware: bool) -> 
         sample = rules.reference_sample(nodes, conditions, topology_aware=aware)
         return float(sample.rounds_to_all.mean())
 
-    return _analysis_cache.prediction(("rounds", aware, nodes, *_key(conditions)), compute)
+    return _computed.prediction(("rounds", aware, nodes, *_key(conditions)), compute)
 
 
 def gossiping_hosts(nodes: int, conditions: Mapping[str, Any]) -> float:
@@ -30,7 +30,7 @@ def gossiping_hosts(nodes: int, conditions: Mapping[str, Any]) -> float:
         turns = np.ceil(sample.sends / conditions["fan_out"])
         return float((turns / np.maximum(sample.rounds_to_all, 1)).mean())
 
-    return _analysis_cache.prediction(("gossiping", nodes, *_key(conditions)), compute)
+    return _computed.prediction(("gossiping", nodes, *_key(conditions)), compute)
 
 
 def _key(conditions: Mapping[str, Any]) -> list[float]:

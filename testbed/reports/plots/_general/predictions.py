@@ -13,7 +13,7 @@ from testbed.analysis.theory.target_laws import UNIFORM
 from testbed.analysis.verdicts import assumptions as assume
 from testbed.analysis.verdicts import rules
 from testbed.analysis.verdicts._predicted_load import predicted_load
-from testbed.records import _analysis_cache
+from testbed.records import _computed
 from testbed.reports.plots import _reference_means
 from testbed.reports.plots._general import by_router
 from testbed.reports.plots._general.cells import Cell
@@ -103,9 +103,7 @@ def _load(cell: Cell, metric: str) -> float:
     if not (at_core and plain and assume.WITH_REPLACEMENT.holds(own)):
         return math.nan
     arguments = own.nodes, fan_out, subnets, own.loss_ratio, rules.reference_runs(own.nodes)
-    return _analysis_cache.prediction(
-        ("crossings", *arguments), lambda: crossings_per_round(*arguments)
-    )
+    return _computed.prediction(("crossings", *arguments), lambda: crossings_per_round(*arguments))
 
 
 def _at_place(load: ExpectedLoad, cell: Cell, metric: str) -> float:

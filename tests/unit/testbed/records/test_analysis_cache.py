@@ -9,7 +9,7 @@ import pytest
 import testbed
 from testbed.analysis import metrics
 from testbed.analysis.summaries import cell_summary
-from testbed.records import _analysis_cache, run_directory
+from testbed.records import _analysis_cache, _computed, run_directory
 from testbed.reports import redraw
 
 pytestmark = pytest.mark.long
@@ -47,4 +47,4 @@ def test_a_change_makes_the_cache_invalid(run_dir, changed, tmp_path, monkeypatc
     else:
         (copy / changed).write_text((copy / changed).read_text() + " ")
     (tables,) = redraw.tables_of(copy)
-    assert _analysis_cache.result(tables, "summary", lambda: "computed") == "computed"
+    assert _computed.result(tables, "summary", lambda: "computed") == "computed"
