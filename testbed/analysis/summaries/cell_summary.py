@@ -128,10 +128,10 @@ def _rows(tables: RunTables) -> list[dict[str, Any]]:
 
 def _bounds_by_cell(tables: RunTables) -> dict[int, list[dict[str, Any]]]:
     by_cell: dict[int, list[dict[str, Any]]] = {}
-    for bound, cells, verdict in bounds.judge_cells(tables):
-        entry = {"bound": str(bound), "metric": bound.metric, "hosts": bound.hosts}
-        for cell in cells:
-            by_cell.setdefault(cell, []).append(entry | {"verdict": verdict.verdict})
+    for verdict in bounds.judge(tables):
+        for each in verdict.details:
+            entry = {"bound": verdict.part, "metric": each["metric"], "hosts": each["hosts"]}
+            by_cell.setdefault(each["cell"], []).append(entry | {"verdict": verdict.verdict})
     return by_cell
 
 

@@ -9,7 +9,7 @@ rate `ALPHA`. A bound on the load of a router or link is about the mean.
 from __future__ import annotations
 
 import math
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable
 from dataclasses import replace
 from itertools import product
 
@@ -47,21 +47,18 @@ _LATENESS = {
 def judge(tables: RunTables) -> list[Verdict]:
     """A verdict for each bound in each cell; none if the experiment expects nothing.
 
-    The experiment's baseline is not judged. If nothing else ran, the bounds stay open.
+    The experiment's baseline is not judged. If nothing else ran, the bounds stay open. The
+    `details` of a verdict have a row for each of its cells.
     """
-    return [verdict for _, _, verdict in judge_cells(tables)]
-
-
-def judge_cells(tables: RunTables) -> Iterator[tuple[Bound, set[int], Verdict]]:
-    """Yields each verdict of `judge` after its bound and the indices of its cells."""
     experiment = tables.manifest.get("experiment", {})
     bounds = [Bound(**fields) for fields in experiment.get("expect", ())]
     if not bounds:
-        return
+        return []
     runs = arm_rows(metrics.per_run(tables), tables, 0)
     baseline = experiment.get("baseline")
     judged = [protocol for protocol in runs["protocol"].unique() if protocol != baseline]
     selected = [arm for protocol in judged or [baseline] for arm in arms([runs], protocol)]
+    verdicts = []
     for bound, arm in product(bounds, selected):
         for nodes in arm.sizes:
             finding = (_of_mean if bound.of_mean else _finding)(bound, arm, nodes, tables)
@@ -69,8 +66,12 @@ def judge_cells(tables: RunTables) -> Iterator[tuple[Bound, set[int], Verdict]]:
             if not judged:
                 why = f"only {baseline} ran, for comparison; `testbed run` judges your program"
                 finding = replace(finding, measured=None, blocks=(why,), doubts=())
-            cells = {*map(int, arm.rows["cell"][arm.rows["nodes"] == nodes])}
-            yield bound, cells, decide([finding], {})[0]
+            details = tuple(
+                {"cell": int(cell), "metric": bound.metric, "hosts": bound.hosts}
+                for cell in arm.rows["cell"][arm.rows["nodes"] == nodes].unique()
+            )
+            verdicts += decide([replace(finding, details=details)], {})
+    return verdicts
 
 
 def _finding(bound: Bound, arm: Arm, nodes: int, tables: RunTables) -> Finding:
