@@ -316,7 +316,8 @@ def standing(rows: Sequence[verdict.Verdict]) -> Standing:
 def tables(verdicts: Sequence[verdict.Verdict]) -> dict[str, list[list[str]]]:
     """The additional tables of claims: a head and rows, by the claim's title."""
     shown = {}
-    for id in dict.fromkeys(row.claim for row in verdicts if row.details):
+    with_details = (row.claim for row in verdicts if row.details and row.claim != verdict.BOUND)
+    for id in dict.fromkeys(with_details):
         module = load(id)
         if hasattr(module, "table"):
             shown[module.CLAIM.title] = module.table([row for row in verdicts if row.claim == id])

@@ -26,7 +26,7 @@ def peak_bytes(tables: RunTables) -> pd.Series[float]:
     peaks = pd.Series(np.nan, of_run(tables, "run").index)
     for index, cell in cell_conditions.of(tables).items():
         sends = np.flatnonzero((cell_of_send == index) & (time_ns >= 0))
-        if not len(sends) or cell.over_tcp or (peer[sends] < 0).any():
+        if not len(sends) or cell.over_tcp or not (peer[sends] >= 0).all():
             continue
         try:
             if not cell.graph.cores or cell.graph.nodes != cell.nodes:
