@@ -15,7 +15,7 @@ from agents.parts.membership_notes import FAILED, JOINED, LEFT
 from testbed.analysis import metrics
 from testbed.analysis.metrics._registry import display
 from testbed.analysis.queries import _costs, cell_conditions, membership, outcomes
-from testbed.experiment.expectations import Bound
+from testbed.experiment._bound import Bound
 from testbed.records.tables import RunTables
 
 _REPORTS = {

@@ -31,7 +31,7 @@ from testbed.analysis.verdicts import _censoring
 from testbed.analysis.verdicts.selection import Arm, arm_rows, arms
 from testbed.analysis.verdicts.user_protocols import unchecked
 from testbed.analysis.verdicts.verdict import ALPHA, BOUND, Finding, Verdict, decide
-from testbed.experiment.expectations import Bound
+from testbed.experiment._bound import Bound
 from testbed.records.tables import RunTables
 
 MOST_RUNS = 100_000

@@ -1,0 +1,46 @@
+"""One bound of `[expect]`. The analysis needs it without `expectations`, which reads files."""
+
+from __future__ import annotations
+
+import math
+from dataclasses import dataclass
+
+SHARE = 0.95
+OF_MEAN = (
+    *("busiest_router_packets_per_round", "busiest_link_packets_per_round"),
+    *("core_packets_per_round", "core_mbit_per_second"),
+)
+"""Metrics whose bounds are for the mean of all runs, because routers cannot tell runs apart."""
+
+
+@dataclass(frozen=True, slots=True)
+class Bound:
+    """The bounds of one metric. None is no bound."""
+
+    metric: str
+    least: float | None = None
+    """The smallest value that keeps the bound."""
+    most: float | None = None
+    """The largest value that keeps the bound."""
+    share: float = SHARE
+    """The share of the runs that must keep the bounds, 0..1; by default 0.95."""
+    hosts: float | None = None
+    """For `seconds_to_reach` and `rounds_to_reach`: the share of the hosts to be reached, 0..1."""
+
+    @property
+    def of_mean(self) -> bool:
+        """Whether it bounds the mean of the runs, and has no `share`."""
+        return self.metric in OF_MEAN
+
+    def keeps(self, value: float) -> bool:
+        """Whether a run with this value keeps the bounds. NaN keeps none."""
+        low, high = (math.nan if each is None else each for each in (self.least, self.most))
+        return not (math.isnan(value) or value < low or value > high)
+
+    def __str__(self) -> str:
+        subject = self.metric + (f" {100 * self.hosts:.10g}%" if self.hosts else "")
+        if self.least == self.most:
+            return f"{subject} = {self.most:g}"
+        bounds = {"at least": self.least, "at most": self.most}
+        limits = [f"{word} {value:g}" for word, value in bounds.items() if value is not None]
+        return f"{subject} {' and '.join(limits)}"
