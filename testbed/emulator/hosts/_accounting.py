@@ -53,7 +53,7 @@ class Accounting:
         net: Network,
         graph: Graph,
         fleet: Fleet,
-        reckoning: UnplannedLoss,
+        unplanned_loss: UnplannedLoss,
         *,
         counters: Counters,
         shaping: Shaper,
@@ -71,7 +71,7 @@ class Accounting:
         self._net = net
         self._graph = graph
         self._fleet = fleet
-        self._reckoning = reckoning
+        self._unplanned_loss = unplanned_loss
         self._counters = counters
         self._shaping = shaping
         self._multicast = multicast
@@ -81,123 +81,127 @@ class Accounting:
         self._running = running
         self._listen = listen
         self._wait_until = wait_until
-        self._restless = self._was_restless = ""
-        self._large = False
-        self._at_rest: tuple[int, int] | None = None
+        self._drain_error = self._drain_error_at_mark = ""
+        self._has_large_messages = False
+        self._counts_at_rest: tuple[int, int] | None = None
         """The counts of datagrams when the network came to rest, unless a run has begun since."""
 
     def note_start(self, large: bool = False) -> None:
-        """Notes that a run begins, so the network is not at rest any more. If it has `large`
+        """Records that a run begins, so the network is not at rest any more. If it has `large`
         messages, agents enlarge their sockets' buffers."""
-        self._at_rest = None
+        self._counts_at_rest = None
         if large:
-            self._large = True
-            self._reckoning.overflow_remedy = LARGER_BUFFERS
+            self._has_large_messages = True
+            self._unplanned_loss.overflow_remedy = LARGER_BUFFERS
 
     def mark_losses(self) -> None:
         """Assigns all losses so far to the runs so far; see `discard_losses`."""
         if self._fleet.rests:
             self.drain()
-            self._reckoning.mark_losses(self.kernel_counts(), self._kills)
+            self._unplanned_loss.mark_losses(self.kernel_counts(), self._kills)
         self._shaping.late_ms()
-        self._was_restless = self._restless
+        self._drain_error_at_mark = self._drain_error
 
     def lossless(self) -> bool:
         """Whether the experiment asked for all losses since the mark. This waits until no datagram
         is under way."""
         self.drain()
-        return not self._reckoning.found(self.kernel_counts(), self._kills)
+        return not self._unplanned_loss.found(self.kernel_counts(), self._kills)
 
     def discard_losses(self) -> None:
         """Forgets the losses since the mark, because the runs since then will not be judged."""
         if not self._fleet.rests:  # programs are never quiet, so there is no moment to count from
             return
         self.drain()
-        self._restless = self._was_restless
-        self._reckoning.discard_losses(self.kernel_counts())
+        self._drain_error = self._drain_error_at_mark
+        self._unplanned_loss.discard_losses(self.kernel_counts())
         self._shaping.discard_losses()
 
     def note_links_up(self) -> None:
-        """Notes that all links are up again. From now on, losses at them are not expected any
+        """Records that all links are up again. From now on, losses at them are not expected any
         more."""
-        if self._reckoning.unplugged and self._fleet.rests:
+        if self._unplanned_loss.unplugged and self._fleet.rests:
             self.drain()
-            self._reckoning.mark_losses(self.kernel_counts(), self._kills)
-            self._reckoning.unplugged.clear()
+            self._unplanned_loss.mark_losses(self.kernel_counts(), self._kills)
+            self._unplanned_loss.unplugged.clear()
 
     def finish(self, trace: Path, end_agents: Callable[[], None]) -> tuple[list[str], int]:
         """Drains the network, calls `end_agents`, and compares the agents' counts in `trace` with
-        the kernel's. Returns the complaints, and the number of datagrams that were sent."""
+        the kernel's. Returns the errors, and the number of datagrams that were sent."""
         if isinstance(self._counters, PortCounters):
-            stood = self._stopped()
+            final_counts = self._read_while_paused()
             end_agents()
-            sent = sum(host.sent for host in stood.hosts.values())
+            sent = sum(host.sent for host in final_counts.hosts.values())
             # Only the first fragment of a datagram has ports. So with fragments, the counts do not
             # match. Nor do they with broadcasts, whose copies nothing counts.
-            copied = _kernel_counts.has_broadcasts(self._net, self._graph)
-            whole = not (copied or self._counters.fragments())
+            has_broadcasts = _kernel_counts.has_broadcasts(self._net, self._graph)
+            is_comparable = not (has_broadcasts or self._counters.fragments())
             imbalances = (
-                conservation.imbalances(self._graph, stood, kills=self._kills) if whole else []
+                conservation.imbalances(self._graph, final_counts, kills=self._kills)
+                if is_comparable
+                else []
             )
         else:
             self.drain()
             end_agents()
-            stood = self.kernel_counts()
+            final_counts = self.kernel_counts()
             agents = agent_counts(trace, self._kills)
             sent = sum(agent.sent for agent in agents.values())
-            imbalances = conservation.imbalances(self._graph, stood, agents)
-        self._reckoning.mark_losses(stood, self._kills)
+            imbalances = conservation.imbalances(self._graph, final_counts, agents)
+        self._unplanned_loss.mark_losses(final_counts, self._kills)
         differences = first_with_count(each for each in imbalances if each.packets > 0)
         differences += first_with_count(each for each in imbalances if each.packets < 0)
         # Each of these causes upsets the balances, whose differences would only mislead.
         causes = first_with_count(self._shaping.complaints()) + first_with_count(
             self._counters.complaints()
         )
-        causes += [self._restless] if self._restless else []
+        causes += [self._drain_error] if self._drain_error else []
         if differences and not causes:
-            likely = self._uncounted_losses()
+            likely = self._explain_uncounted_losses()
             first = imbalances[0]
             counted = f"{first.place}: the counts differ by {abs(first.packets)} datagrams"
-            causes = [f"{counted}, probably because {why}" for why in likely] or differences
+            causes = [f"{counted}, probably because {reason}" for reason in likely] or differences
         wrong_loss = achieved_loss.complaints(self._shaping.by_ratio(independent=True))
-        return causes + self._reckoning.complaints + wrong_loss, sent
+        return causes + self._unplanned_loss.complaints + wrong_loss, sent
 
-    def _uncounted_losses(self) -> list[str]:
-        """The known reasons why this network loses datagrams where nothing counts them."""
+    def _explain_uncounted_losses(self) -> list[str]:
+        """Lists the known reasons why this network loses datagrams where nothing counts them."""
         if "corrupt_ratio" in self._shaping.inexact_fields():
             return [DAMAGED_HEADERS]
         return _neighbours.problems(self._net)[:1]
 
-    def _stopped(self) -> KernelCounts:
-        """Reads the terms while all programs are stopped, because programs send all the time."""
+    def _read_while_paused(self) -> KernelCounts:
+        """Reads the counters while all programs are stopped, because programs send all the time."""
         everyone = range(self._graph.nodes)
         self._fleet.signal(everyone, signal.SIGSTOP)
         self.drain()
-        stood = self.kernel_counts()
+        final_counts = self.kernel_counts()
         self._fleet.signal(everyone, signal.SIGCONT)
-        return stood
+        return final_counts
 
     def kernel_counts(self) -> KernelCounts:
-        """The present counts of the whole network."""
+        """Reads the present counts of the whole network."""
         cut = self._fault_drops()
         looped = None if self._loops is None else self._loops.read()
-        places = self._net, self._graph, self._counters, self._shaping
-        counts = _kernel_counts.read(*places, cut, self._multicast, looped)
-        if self._large:
+        sources = self._net, self._graph, self._counters, self._shaping
+        counts = _kernel_counts.read(*sources, cut, self._multicast, looped)
+        if self._has_large_messages:
             return replace(counts, room=_kernel_counts.socket_capacity(LARGE_BUFFER_BYTES))
         return counts
 
     def drain(self) -> None:
         """Waits until no link holds a packet and the datagram counts of all hosts stand still."""
-        backlog = self._large and not self._running
-        rest = QuiescenceWait(DRAIN_S + self._shaping.longest_s, self._at_rest, backlog=backlog)
+        backlog = self._has_large_messages and not self._running
+        quiescence = QuiescenceWait(
+            DRAIN_S + self._shaping.longest_s, self._counts_at_rest, backlog=backlog
+        )
         self._listen(0)
-        while rest.awaited(
+        while quiescence.should_wait(
             time.monotonic(),
             self._shaping.held(),
             counts := _kernel_counts.datagrams(self._net, self._graph),
         ):
             self._wait_until(time.monotonic() + DRAIN_STEP_S)
-        if self._fleet.rests and not (self._running or rest.complaint):
-            self._at_rest = counts
-        self._restless = self._restless or rest.complaint
+        if self._fleet.rests and not (self._running or quiescence.error):
+            self._counts_at_rest = counts
+        self._drain_error = self._drain_error or quiescence.error

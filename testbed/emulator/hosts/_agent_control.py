@@ -1,4 +1,4 @@
-"""The dialogue of a session with its agents: commands, reports, deaths and restarts.
+"""Sends commands to a session's agents, reads their reports, and restarts agents that die.
 
 Where `Session` has a method of the same name, its docstring applies.
 """
@@ -27,7 +27,7 @@ from testbed.experiment.void_reasons import VoidReason
 from testbed.records.fidelity.unplanned_loss import UnplannedLoss
 
 ORDER_BYTES = 50_000
-"""The most bytes for orders in one message. The socket can hold four times as much."""
+"""The maximum size of the start commands in one message. The socket can hold four times as much."""
 
 READY_S = 60.0
 
@@ -69,7 +69,7 @@ class AgentControl:
         self._findings = findings or ProgramFindings()
         self._nice = nice
         self._skips = skips
-        self._hangs = HangDetector(self._overflows)
+        self._hangs = HangDetector(self._count_overflows)
 
         self.ready = ready
         self.kills: dict[int, int] = {}
@@ -78,14 +78,14 @@ class AgentControl:
         self._failed_to_start: dict[int, str] = {}
         """Nodes whose program has ended before it was ready, with the reason."""
         self._exited: set[int] = set()
-        self._leaving = False
+        self._is_shutting_down = False
 
         # The state that a restarted agent must be sent.
         self.running: dict[int, dict[str, Any]] = {}
-        """The orders of the runs in progress."""
-        self._missed: dict[int, set[int]] = {}  # by node, the runs that began before its agent
+        """The start commands of the runs in progress."""
+        self._missed_runs: dict[int, set[int]] = {}  # by node, the runs that began before its agent
         self._restarts: Counter[tuple[int, int]] = Counter()  # by run and node
-        self._ahead_s: dict[int, float] = {}
+        self._clock_offsets_s: dict[int, float] = {}
         self._dropping: set[int] = set()
 
         # Reports that the session has not fetched yet.
@@ -97,8 +97,8 @@ class AgentControl:
 
     def start_agents(self) -> None:
         """Starts all agents, and waits until they are ready."""
-        self._spawn(everyone := range(len(self._names)))
-        self._await("start", lambda: set(everyone) - self.ready)
+        self._spawn(all_nodes := range(len(self._names)))
+        self._await("start", lambda: set(all_nodes) - self.ready)
 
     def await_ready(self, nodes: Collection[int]) -> None:
         self._await("start again", lambda: set(nodes) - self.ready)
@@ -112,7 +112,7 @@ class AgentControl:
     def start_runs(self, runs: Sequence[dict[str, Any]], at_ns: int) -> None:
         self.running |= {run["run"]: {**run, "at_ns": at_ns} for run in runs}
         self.activity |= {run["run"]: Activity() for run in runs}
-        for part in _parts(runs):
+        for part in _split_into_messages(runs):
             self.send({"do": "start", "at_ns": at_ns, "runs": part})
 
     def stop_runs(self, runs: Sequence[int]) -> None:
@@ -123,7 +123,7 @@ class AgentControl:
         self.send({"do": "stop", "runs": list(runs)})
 
     def skip(self, skip: Skip, meanwhile: Callable[[], None]) -> None:
-        self.await_restarts()  # they must have their orders before the clock moves
+        self.await_restarts()  # they must have their commands before the clock moves
         (process,) = self._fleet.pids
         self._hangs.ask([process], [SKIP], time.monotonic())
         self.send({"do": "skip", "skip": skip._asdict()})
@@ -167,7 +167,7 @@ class AgentControl:
         self._spawn(nodes)
 
     def set_clocks(self, ahead_s: Mapping[int, float]) -> None:
-        self._ahead_s |= ahead_s
+        self._clock_offsets_s |= ahead_s
         for node, seconds in ahead_s.items():
             self.send({"do": "clock", "ahead_s": seconds}, [node])
 
@@ -177,27 +177,27 @@ class AgentControl:
             self.send({"do": "drop", "on": on}, nodes)
 
     def end_agents(self) -> None:
-        """Has all agents exit, and waits until they have."""
-        self._leaving = True
-        everyone = set(range(len(self._names)))
+        """Sends all agents the command to exit, and waits until they have."""
+        self._is_shutting_down = True
+        all_nodes = set(range(len(self._names)))
         self._hangs.ask(self._fleet.pids, [EXIT], time.monotonic())
         self.send({"do": "exit"})
-        self._await("exit", lambda: everyone - self._exited)
+        self._await("exit", lambda: all_nodes - self._exited)
 
     def _spawn(self, nodes: Sequence[int]) -> None:
         for node in nodes:
             self._failed_to_start.pop(node, None)
-        self._missed |= {node: set(self.running) for node in nodes}
+        self._missed_runs |= {node: set(self.running) for node in nodes}
         self._fleet.spawn([(node, self._namespaces[node]) for node in nodes], self._nice)
 
     def _await(self, action: str, missing: Callable[[], set[int]]) -> None:
         """Waits until `missing` returns no more nodes, and receives reports meanwhile."""
         # Twice as long for the end: `HangDetector` ends an agent that does not exit.
-        patience_s = READY_S * (1 + (action == "exit"))
+        timeout_s = READY_S * (1 + (action == "exit"))
         if self._program is not None:  # the driver reports and ends programs that do not get ready
-            patience_s += 3 * (self._program.ready_s + len(self._names))
-        deadline = time.monotonic() + patience_s
-        while left := missing():
+            timeout_s += 3 * (self._program.ready_s + len(self._names))
+        deadline = time.monotonic() + timeout_s
+        while pending := missing():
             self.listen(0.05)
             check_room(self._trace)
             if action == "start" and self._deaths:
@@ -205,13 +205,13 @@ class AgentControl:
                     raise SessionError(self._deaths[0])
                 message = last_log_line(self._trace)
                 raise SessionError(f"{self._deaths[0]} before it was ready; {message}")
-            if action == "start again" and (failed := left & self._failed_to_start.keys()):
+            if action == "start again" and (failed := pending & self._failed_to_start.keys()):
                 raise SessionError(f"after a restart, {self._failed_to_start[min(failed)]}")
             if time.monotonic() > deadline:
-                raise self._overdue(left, action, patience_s)
+                raise self._overdue(pending, action, timeout_s)
 
     def _overdue(self, missing: set[int], action: str, waited_s: float) -> SessionError:
-        """The error about agents that do not answer."""
+        """Makes the error about agents that do not answer."""
         rounds = "" if action == "start" else "lengthen round_s, or "
         return SessionError(
             f"{len(missing)} of {len(self._names)} agents did not {action} within "
@@ -267,14 +267,14 @@ class AgentControl:
                 else:
                     self._errors.append((report["run"], reason))
         for death in self._fleet.deaths():
-            if self._leaving and death.status == 0:
+            if self._is_shutting_down and death.status == 0:
                 self._exited |= {*death.nodes}
             elif not self._exited.issuperset(death.nodes):
                 self._handle_death(death)
 
     def _handle_death(self, death: Death) -> None:
-        """Notes the death of agents. If no fault killed them and more runs will follow, starts them
-        again."""
+        """Records the death of agents. If no fault killed them and more runs will follow, restarts
+        them."""
         process = self._fleet.process_of(death.nodes[0])
         for node in death.nodes:
             self.kills[node] = self.kills.get(node, 0) + 1
@@ -298,26 +298,25 @@ class AgentControl:
         self._deaths.append(VoidReason(death.said or message, cause))
         if death.process:
             self._losses.excused += self._hangs.gone(process, self._deaths[-1])
-        if self._leaving:
+        if self._is_shutting_down:
             self._exited |= {*crashed}
         elif again := sorted(ready.intersection(crashed)):
             self._spawn(again)
         else:
             self._failed_to_start |= dict.fromkeys(crashed, self._deaths[-1])
 
-    def _overflows(self, process: int) -> int:
-        """The number of datagrams so far that found the socket of an agent full, for all agents of
-        a process."""
+    def _count_overflows(self, process: int) -> int:
+        """Counts the datagrams so far that found a socket full, over all agents of a process."""
         nodes = self._fleet.nodes_of(process)
         return sum(_kernel_counts.overflows(self._namespaces[node]) for node in nodes)
 
     def _restore_state(self, node: int) -> None:
         """Sends a restarted agent its host's clock and the runs in progress."""
-        if node in self._ahead_s:
-            self.send({"do": "clock", "ahead_s": self._ahead_s[node]}, [node])
+        if node in self._clock_offsets_s:
+            self.send({"do": "clock", "ahead_s": self._clock_offsets_s[node]}, [node])
         if node in self._dropping:
             self.send({"do": "drop", "on": True}, [node])
-        if missed := self._missed.pop(node, set()) & self.running.keys():
+        if missed := self._missed_runs.pop(node, set()) & self.running.keys():
             runs = []
             for run in sorted(missed):
                 self._restarts[run, node] += 1
@@ -327,15 +326,15 @@ class AgentControl:
             self.send({"do": "start", "runs": runs}, [node])
 
 
-def _parts(runs: Sequence[dict[str, Any]]) -> Iterator[list[dict[str, Any]]]:
-    """Splits runs into parts whose orders fit into one message each."""
+def _split_into_messages(runs: Sequence[dict[str, Any]]) -> Iterator[list[dict[str, Any]]]:
+    """Splits runs into parts whose start commands fit into one message each."""
     part: list[dict[str, Any]] = []
     size = 0
     for run in runs:
-        own = len(json.dumps(run))
-        if part and size + own > ORDER_BYTES:
+        run_bytes = len(json.dumps(run))
+        if part and size + run_bytes > ORDER_BYTES:
             yield part
             part, size = [], 0
         part.append(run)
-        size += own
+        size += run_bytes
     yield part

@@ -1,4 +1,4 @@
-"""What a session needs from its agents.
+"""The interface to the processes that run a session's agents.
 
 Three kinds: `testbed.emulator.hosts._shared_processes` drives the agents of many hosts in one
 process a core, `testbed.emulator.hosts._process_per_host` gives each host a process of its own, and
@@ -79,8 +79,8 @@ class Fleet(Protocol):
         """The deaths since the last call."""
 
     def lead_s(self, nodes: int, runs: int) -> float:
-        """How long before its start a run must be ordered, so that all agents can create their
-        objects in time."""
+        """How long before its start the command for a run must be sent, so that all agents can
+        create their objects in time."""
 
     def close(self) -> None:
         """Ends all agents."""

@@ -11,36 +11,36 @@ from math import inf
 
 
 class QuiescenceWait:
-    """One wait. The caller passes in what it counts in the network. Times are in seconds."""
+    """Waits once for the network to come to rest, by the counts that the caller passes in."""
 
     def __init__(
-        self, patience_s: float, before: tuple[int, ...] | None = None, *, backlog: bool = False
+        self, timeout_s: float, before: tuple[int, ...] | None = None, *, backlog: bool = False
     ) -> None:
-        """`patience_s` is the longest time to wait while links do not release packets. `before` are
+        """`timeout_s` is the longest time to wait while links do not release packets. `before` are
         the counts of an earlier rest. If they have not changed, there is no wait. With a
         `backlog`, stopped agents still send the rest of large messages, so every datagram is
         progress."""
-        self.complaint = ""
+        self.error = ""
         """The reason why the network did not come to rest."""
-        self._patience_s = patience_s
-        self._until_s = self._fewest = inf
+        self._timeout_s = timeout_s
+        self._deadline_s = self._min_held = inf
         self._datagrams = before
         self._backlog = backlog
 
-    def awaited(self, now_s: float, held: int, datagrams: tuple[int, ...]) -> bool:
+    def should_wait(self, now_s: float, held: int, datagrams: tuple[int, ...]) -> bool:
         """Whether to go on waiting. `held` packets were counted before the `datagrams`."""
-        moved, self._datagrams = datagrams != self._datagrams, datagrams
-        if not (held or moved):
+        has_changed, self._datagrams = datagrams != self._datagrams, datagrams
+        if not (held or has_changed):
             return False
-        if held < self._fewest or (moved and self._backlog):
-            self._fewest, self._until_s = held, now_s + self._patience_s
-        if now_s <= self._until_s:
+        if held < self._min_held or (has_changed and self._backlog):
+            self._min_held, self._deadline_s = held, now_s + self._timeout_s
+        if now_s <= self._deadline_s:
             return True
-        self.complaint = (
+        self.error = (
             f"links held {held} packets after the end of a run, and no fewer for "
-            f"{self._patience_s:.0f} s: the rate of a link is too low, or agents continued to send"
+            f"{self._timeout_s:.0f} s: the rate of a link is too low, or agents continued to send"
             if held
-            else f"datagrams were still sent {self._patience_s:.0f} s after the end of a run: the "
+            else f"datagrams were still sent {self._timeout_s:.0f} s after the end of a run: the "
             "agents had no processor time to notice the end"
         )
         return False

@@ -29,14 +29,14 @@ class DriverProcess:
     """One process and the nodes that it drives."""
 
     def __init__(self, command: Sequence[str], log: Path) -> None:
-        self.channel, theirs = socket.socketpair(socket.AF_UNIX, socket.SOCK_SEQPACKET)
+        self.channel, child_end = socket.socketpair(socket.AF_UNIX, socket.SOCK_SEQPACKET)
         self.nodes: set[int] = set()
-        with theirs, log.open("ab") as output:
+        with child_end, log.open("ab") as output:
             self.process = subprocess.Popen(
                 command,
                 # The child gets the socket as descriptor 0: select(2) refuses numbers over 1023,
                 # and we may have more open files.
-                stdin=theirs.fileno(),
+                stdin=child_end.fileno(),
                 stdout=output,
                 stderr=output,
                 # Many kernels divide the processors among sessions before they divide them among
@@ -120,7 +120,7 @@ class SharedProcesses:
         self._begin(min(per_core * processors(), len(hosts)))
 
     def _begin(self, drivers: int) -> None:
-        """Starts so many processes of `self._command`."""
+        """Starts this number of processes with `self._command`."""
         self._numbers = count()
         self._deaths: list[Death] = []
         self._drivers = [self._start_driver() for _ in range(drivers)]
@@ -128,8 +128,8 @@ class SharedProcesses:
     @property
     def pids(self) -> dict[int, int]:
         return {
-            place: driver.process.pid
-            for place, driver in enumerate(self._drivers)
+            index: driver.process.pid
+            for index, driver in enumerate(self._drivers)
             if driver.process.returncode is None
         }
 
@@ -146,8 +146,8 @@ class SharedProcesses:
         return [driver.channel.fileno() for driver in self._drivers]
 
     def spawn(self, nodes: Sequence[tuple[int, int]], nice: int = 0) -> None:
-        for place, driver in enumerate(self._drivers):
-            assigned = [each for each in nodes if self._driver_of(each[0]) == place]
+        for index, driver in enumerate(self._drivers):
+            assigned = [each for each in nodes if self._driver_of(each[0]) == index]
             driver.nodes |= {node for node, _ in assigned}
             for first in range(0, len(assigned), BATCH):
                 batch = assigned[first : first + BATCH]
@@ -173,7 +173,7 @@ class SharedProcesses:
                 driver.tell({**command, "nodes": assigned}, (), full)
 
     def reports(self) -> Iterator[dict[str, Any]]:
-        for place, driver in enumerate(self._drivers):
+        for index, driver in enumerate(self._drivers):
             while reports := driver.reports():
                 for report in reports:
                     if report["is"] in ("died", "exited"):
@@ -187,9 +187,9 @@ class SharedProcesses:
                     elif report["is"] == "error":
                         raise TestbedError(f"agents: {report['text']}")
                     else:  # one report for all nodes of the process
-                        yield {**report, "node": place}
+                        yield {**report, "node": index}
             if reports is None and driver.nodes:
-                self._replace(place)
+                self._replace_driver(index)
 
     def deaths(self) -> list[Death]:
         deaths, self._deaths = self._deaths, []
@@ -208,12 +208,12 @@ class SharedProcesses:
             [*self._command, str(next(self._numbers)), *self._protocols], self._log
         )
 
-    def _replace(self, place: int) -> None:
-        """Notes the death of all nodes of a process that has ended, and starts a new process."""
-        driver = self._drivers[place]
+    def _replace_driver(self, index: int) -> None:
+        """Records the death of all nodes of a process that has ended, and starts a new process."""
+        driver = self._drivers[index]
         driver.close()
         self._deaths.append(Death(sorted(driver.nodes), driver.process.returncode))
-        self._drivers[place] = self._start_driver()
+        self._drivers[index] = self._start_driver()
 
 
 def processors() -> int:

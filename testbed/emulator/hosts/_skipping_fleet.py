@@ -51,8 +51,8 @@ class SkippingFleet(SharedProcesses):
     def _begin(self, drivers: int) -> None:
         super()._begin(1)
 
-    def _replace(self, place: int) -> None:
-        super()._replace(place)
+    def _replace_driver(self, index: int) -> None:
+        super()._replace_driver(index)
         self.tell({"do": "inherit", "now_ns": self.now_ns}, None, sleep_briefly)
 
 

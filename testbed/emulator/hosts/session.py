@@ -88,7 +88,7 @@ class Session:
 
         `agents` is "process" for one process for each host. With "shared", a process drives the
         agents of many hosts, and each core gets `crews_per_core` of them. A program is the only one
-        of its session: it runs from the first order to the last, with these `options` and
+        of its session: it runs from the first run to the last, with these `options` and
         `payload_bytes`. Its hosts' TCP has this `congestion_control`; if empty, the machine's.
         With `pipe`, its output is no terminal. `findings` gets the diagnosis of the program.
 
@@ -124,15 +124,15 @@ class Session:
         self.program = catalog.find(protocols[0]) if len(protocols) == 1 else None
         """The program that runs on the hosts instead of agents, if there is one."""
         self._whole_paths = whole_paths and not self._uses_ip_multicast and self.program is None
-        self._loops: LoopbackCounters | None = None
+        self._loopback_counters: LoopbackCounters | None = None
         self._stack = ExitStack()
         self._infected: list[tuple[int, int]] = []
         self._overlays: dict[str, str] = {"": ""}
-        """The file from which agents read each edge list, which may be too long for an order."""
+        """The file from which agents read each edge list, which may be too long for a command."""
         self._rules: FaultRules | None = None
         self.reckoning = UnplannedLoss(graph)
         self.ready: set[int] = set()
-        """Nodes whose agents are ready for orders."""
+        """Nodes whose agents are ready for commands."""
 
     def __enter__(self) -> Self:
         with ExitStack() as stack:
@@ -147,14 +147,14 @@ class Session:
                 self._addresses,
                 [self.graph.groups(host.node) for host in self.graph.hosts],
             )
-            make = AGENTS[self._agents]
+            make_fleet = AGENTS[self._agents]
             if self.program is not None:
-                make = self._programs
+                make_fleet = self._programs
             elif self._clock == "skip":
-                make = partial(SkippingFleet, graph=self.graph)
-            elif make is SharedProcesses:
-                make = partial(SharedProcesses, per_core=self._processes_per_core)
-            self.fleet: Fleet = make(
+                make_fleet = partial(SkippingFleet, graph=self.graph)
+            elif make_fleet is SharedProcesses:
+                make_fleet = partial(SharedProcesses, per_core=self._processes_per_core)
+            self.fleet: Fleet = make_fleet(
                 hosts, control=Path(folder), trace=self.trace, protocols=self._protocols
             )
             stack.callback(self.fleet.close)
@@ -167,7 +167,7 @@ class Session:
                 self.trace,
                 self.reckoning,
                 ready=self.ready,
-                on_infection=self._note_infection,
+                on_infection=self._record_infection,
                 program=self.program,
                 findings=self._findings,
                 nice=self._nice,
@@ -181,7 +181,7 @@ class Session:
                 counters=self.counters,
                 shaping=self.shaping,
                 multicast=self.multicast,
-                loops=self._loops,
+                loops=self._loopback_counters,
                 fault_drops=lambda: None if self._rules is None else self._rules.cut(),
                 kills=self._control.kills,
                 running=self._control.running,
@@ -217,8 +217,8 @@ class Session:
             stack.callback(self.run_counters.close)
         else:
             self.counters = PortCounters(net, self.graph, self.program.all_ports(self.graph.nodes))
-            self._loops = LoopbackCounters(net, self.graph)
-            stack.callback(self._loops.close)
+            self._loopback_counters = LoopbackCounters(net, self.graph)
+            stack.callback(self._loopback_counters.close)
         stack.callback(self.counters.close)
         self.detours = Detours(net, self.graph)
         stack.callback(self.detours.close)
@@ -317,7 +317,7 @@ class Session:
         self._control.set_dropping(nodes, on)
 
     def leave(self, nodes: Sequence[int]) -> None:
-        """Lets agents say goodbye. `kill` has to end them afterwards."""
+        """Lets agents announce that they leave. `kill` has to end them afterwards."""
         self._control.send({"do": "leave"}, nodes)
 
     def flip(self, nodes: Sequence[int], bit: int) -> None:
@@ -415,21 +415,21 @@ class Session:
         self._accounting.discard_losses()
 
     def mark_links_up(self) -> None:
-        """Notes that all links are up again. From now on, losses at them are not expected any
+        """Records that all links are up again. From now on, losses at them are not expected any
         more."""
         self._accounting.note_links_up()
 
     def printed(self) -> bytes:
-        """What the agents have printed."""
+        """Returns the output of the agents."""
         return (self.trace / "agents.log").read_bytes()
 
     def finish(self) -> SessionReport:
         """Waits until no datagram is under way, ends the agents, and compares their counts with the
         kernel's."""
-        complaints, sent = self._accounting.finish(self.trace, self._control.end_agents)
+        errors, sent = self._accounting.finish(self.trace, self._control.end_agents)
         losses = self.graph.loss_classes()
         return SessionReport(
-            complaints,
+            errors,
             {
                 **self.shaping.facts(),
                 "composed_loss": {f"{a}->{b}": loss for (a, b), loss in losses.items()},
@@ -446,5 +446,5 @@ class Session:
             "random_loss": _hashed_loss.is_random(self.graph),
         }
 
-    def _note_infection(self, report: dict[str, Any]) -> None:
+    def _record_infection(self, report: dict[str, Any]) -> None:
         self._infected.append((report["run"], report["node"]))

@@ -16,8 +16,8 @@ def waited(looks: Iterable[Look]) -> tuple[int, str]:
     """Seconds until a wait of a patience of 5 s ends, with a look a second, and its complaint."""
     rest = QuiescenceWait(5.0)
     for now_s, (held, datagrams) in enumerate(looks):
-        if not rest.awaited(now_s, held, (datagrams,)):
-            return now_s, rest.complaint
+        if not rest.should_wait(now_s, held, (datagrams,)):
+            return now_s, rest.error
     raise AssertionError("the looks ended before the wait")
 
 
@@ -52,13 +52,13 @@ def test_packets_that_come_again_renew_no_patience() -> None:
 
 
 def test_a_network_that_is_as_it_was_at_its_last_rest_is_not_awaited() -> None:
-    assert not QuiescenceWait(5.0, before=(7, 7)).awaited(0.0, 0, (7, 7))
-    assert QuiescenceWait(5.0, before=(7, 7)).awaited(0.0, 0, (8, 7))
-    assert QuiescenceWait(5.0, before=(7, 7)).awaited(0.0, 1, (7, 7))
+    assert not QuiescenceWait(5.0, before=(7, 7)).should_wait(0.0, 0, (7, 7))
+    assert QuiescenceWait(5.0, before=(7, 7)).should_wait(0.0, 0, (8, 7))
+    assert QuiescenceWait(5.0, before=(7, 7)).should_wait(0.0, 1, (7, 7))
 
 
 def test_the_rest_of_a_large_message_is_awaited_as_long_as_it_moves() -> None:
     rest = QuiescenceWait(5, backlog=True)
-    assert all(rest.awaited(now_s, 90, (now_s, now_s)) for now_s in range(20))
-    assert not rest.awaited(25, 90, (19, 19))
-    assert "links held 90 packets" in rest.complaint
+    assert all(rest.should_wait(now_s, 90, (now_s, now_s)) for now_s in range(20))
+    assert not rest.should_wait(25, 90, (19, 19))
+    assert "links held 90 packets" in rest.error
