@@ -41,15 +41,15 @@ def in_lab(work: Callable[[], int], runs: Path | None = None, *, kept: str = "")
     status = lab.run(lambda: catch_user_errors(_plugin_exit.as_error()(work)))
     if status not in KILLED:
         return status
-    words = (
+    text = (
         "killed, perhaps because the machine lacks memory; free some, or choose fewer nodes or runs"
     )
-    kept = kept or (_left_in(runs, since_s) if runs else "")
-    return say("; ".join(filter(None, [words, kept])), status)
+    kept = kept or (_describe_remains(runs, since_s) if runs else "")
+    return say("; ".join(filter(None, [text, kept])), status)
 
 
-def _left_in(runs: Path, since_s: float) -> str:
-    """What a command that was killed has left in the folder of its experiment."""
+def _describe_remains(runs: Path, since_s: float) -> str:
+    """Says what a killed command has left in the folder of its experiment."""
     from testbed.records import unfinished
 
     for path in unfinished.newest_first(runs):
@@ -167,38 +167,38 @@ def catch_user_errors(work: Callable[[], Any]) -> int:
         click.echo(error.format_message(), err=True)  # the message is the help page
         return 2
     except click.ClickException as error:
-        words = f"{error.format_message()}{_as_setting(error)}"
-        return say(_noted(words, error), error.exit_code)
+        text = f"{error.format_message()}{_suggest_setting(error)}"
+        return say(_add_notes(text, error), error.exit_code)
     except (UsageError, OptionError, GraphError) as error:
-        return say(_noted(str(error), error), 2)
+        return say(_add_notes(str(error), error), 2)
     except TestbedError as error:
-        return say(_noted(str(error), error), 1)
+        return say(_add_notes(str(error), error), 1)
     except (click.Abort, KeyboardInterrupt) as error:
         wrapped = error.__cause__ if isinstance(error, click.Abort) else None
-        return say(_noted("interrupted", wrapped or error), INTERRUPTED)
+        return say(_add_notes("interrupted", wrapped or error), INTERRUPTED)
     except BrokenPipeError:  # `testbed list protocols | head`
         os.dup2(os.open(os.devnull, os.O_WRONLY), sys.stdout.fileno())
         return 0
     except (OSError, MemoryError) as error:
         from testbed.records import atomic_files
 
-        if words := atomic_files.shortage(error):
-            return say(_noted(words, error), 1)
+        if text := atomic_files.shortage(error):
+            return say(_add_notes(text, error), 1)
         raise
 
 
-def _noted(words: str, error: BaseException) -> str:
+def _add_notes(text: str, error: BaseException) -> str:
     """Adds the notes of an error, which say what is kept. If an option was pasted with the dash of
     a text, says that, too."""
     notes = [*getattr(error, "__notes__", ())]
-    if dashed := re.search(r"(?<!\w)[\u2010-\u2015\u2212]+(\w[\w-]*)", words):
+    if dashed := re.search(r"(?<!\w)[\u2010-\u2015\u2212]+(\w[\w-]*)", text):
         notes.append(f"{dashed[0]} begins with a typographic dash; type --{dashed[1]}")
-    sentence, gap, block = words.partition(_BEFORE_BLOCK)
+    sentence, gap, block = text.partition(_BEFORE_BLOCK)
     return "; ".join([sentence, *notes]) + gap + block
 
 
-def _as_setting(error: click.ClickException) -> str:
-    """How to write an unknown option that is a setting of experiments."""
+def _suggest_setting(error: click.ClickException) -> str:
+    """Suggests `--set` for an unknown option that is a setting of experiments."""
     if isinstance(error, click.NoSuchOption):
         from testbed.experiment import experiment_file
 
@@ -220,6 +220,6 @@ def say_warning(
 
 def say(message: str, status: int) -> int:
     """Prints a message as one line. An indented block after it is for copying, and stays."""
-    words, gap, block = message.partition(_BEFORE_BLOCK)
-    click.echo(f"testbed: {' '.join(words.split())}{gap}{block}", err=True)
+    text, gap, block = message.partition(_BEFORE_BLOCK)
+    click.echo(f"testbed: {' '.join(text.split())}{gap}{block}", err=True)
     return status

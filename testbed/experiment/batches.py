@@ -30,7 +30,7 @@ class Batch:
         return [replicate.order.run for replicate in self.replicates]
 
     def again(self, runs: Collection[int], numbers: Iterator[int]) -> Batch:
-        """The same for some of its runs, which take new numbers."""
+        """Returns a batch that repeats some of these runs under new numbers."""
         chosen = [each for each in self.replicates if each.order.run in runs]
         orders = [replace(each.order, run=next(numbers)) for each in chosen]
         fresh = [
@@ -68,7 +68,7 @@ class Batch:
 
 
 def of_saturation(cell: Cell, mine: list[Replicate]) -> Batch:
-    """The runs of a saturated cell. Their faults are permanent, and leave nothing to chance."""
+    """Makes the batch of a saturated cell. Its faults are permanent, and not random."""
     return Batch(FaultSampler(cell.faults, cell.graph(), 1.0, 1.0).draw(0), mine)
 
 
@@ -80,16 +80,16 @@ lasts as long as its slowest run. One batch would be enough for the statistics."
 def batches(
     seed: int, numbers: Iterator[int], boot: int, cell: Cell, round_s: float
 ) -> Iterator[Batch]:
-    """All repeats of a cell. Each run takes its number in the run directory from `numbers`."""
+    """Divides the repeats of a cell into batches. Each run takes its number from `numbers`."""
     horizon = cell.run.sending_s() / round_s + cell.run.horizon_rounds
-    drawing = FaultSampler(cell.faults, cell.graph(), round_s, horizon)
+    sampler = FaultSampler(cell.faults, cell.graph(), round_s, horizon)
     size = concurrency(cell, round_s)
-    alike = not any(fault.follows_source for fault in cell.faults)
-    if cell.run.kind != "stream" and alike and drawing.draw(0).settled:
+    is_source_independent = not any(fault.follows_source for fault in cell.faults)
+    if cell.run.kind != "stream" and is_source_independent and sampler.draw(0).settled:
         size = max(size, -(-cell.run.repeats // (SETTLED if cell.faults else 1)))
-    for place, first in enumerate(range(0, cell.run.repeats, size)):
-        own = derive_seed(seed, "faults", cell.index, cell.first_repeat + place)
-        timeline = drawing.draw(own)
+    for index, first in enumerate(range(0, cell.run.repeats, size)):
+        batch_seed = derive_seed(seed, "faults", cell.index, cell.first_repeat + index)
+        timeline = sampler.draw(batch_seed)
         count = min(size, cell.run.repeats - first)
         members = list(
             replicates(
@@ -98,5 +98,5 @@ def batches(
         )
         sources = members[0].order.sources
         if isinstance(sources, list):  # now it is known which node "source" means
-            timeline = drawing.draw(own, sources[0])
+            timeline = sampler.draw(batch_seed, sources[0])
         yield Batch(timeline, members)

@@ -34,7 +34,7 @@ EULER = 0.5772
 
 @dataclass
 class Replicate:
-    """One run: its order and its result."""
+    """One run: the command that starts it (`order`), and its result."""
 
     order: Order
     cell: Cell
@@ -94,7 +94,7 @@ def cell_columns(cell: Cell, subnets: int | None = None) -> dict[str, Any]:
     options other than `COMMON` share one column, as JSON sorted by name, and so do the topology's
     parameters. `subnets` are counted in the cell's network if None.
     """
-    own = {name: value for name, value in cell.options.items() if name not in COMMON}
+    other_options = {name: value for name, value in cell.options.items() if name not in COMMON}
     return {
         "protocol": cell.protocol,
         "topology": cell.topology,
@@ -102,7 +102,7 @@ def cell_columns(cell: Cell, subnets: int | None = None) -> dict[str, Any]:
         "loss_ratio": cell.loss_ratio,
         "timing": cell.timing or None,
         **{name: cell.options.get(name) for name in COMMON},
-        "options": json.dumps(own, sort_keys=True),
+        "options": json.dumps(other_options, sort_keys=True),
         "parameters": json.dumps(dict(cell.parameters), sort_keys=True),
         "subnets": len(cell.graph().subnets) if subnets is None else subnets,
         "kind": cell.run.kind,
@@ -120,12 +120,14 @@ def concurrency(cell: Cell, round_s: float) -> int:
         return fixed
     if cell.run.kind == "stream" or catalog.find(cell.protocol_source) is not None:
         return 1
-    a_round = cell.nodes * int(cell.options.get("fan_out", 1))
-    busy = 1.0 if cell.run.kind == "saturated" else MEAN_ACTIVITY
-    fitting = max(1, int(cell.run.datagrams_per_s * round_s / (a_round * busy)))
+    datagrams_per_round = cell.nodes * int(cell.options.get("fan_out", 1))
+    active_share = 1.0 if cell.run.kind == "saturated" else MEAN_ACTIVITY
+    max_runs = max(
+        1, int(cell.run.datagrams_per_s * round_s / (datagrams_per_round * active_share))
+    )
     if cell.run.kind == "saturated" and cell.run.clock == "skip":
-        return min(fitting, ceil(cell.run.rounds / _SKIPPED_PERIODS))
-    return fitting
+        return min(max_runs, ceil(cell.run.rounds / _SKIPPED_PERIODS))
+    return max_runs
 
 
 _SKIPPED_PERIODS = 30
@@ -180,22 +182,22 @@ def replicates(
 
     `numbers` has the run numbers of the run directory.
     """
-    warming_s, until_quiet = warm_up_s(cell), runs_until_quiet(cell)
+    warm_up_time_s, until_quiet = warm_up_s(cell), runs_until_quiet(cell)
     for repeat in range(first, first + count):
-        own = derive_seed(seed, "run", cell.index, cell.first_repeat + repeat)
-        drawn = Random(derive_seed(own, "source"))
+        run_seed = derive_seed(seed, "run", cell.index, cell.first_repeat + repeat)
+        rng = Random(derive_seed(run_seed, "source"))
         order = Order(
             run=next(numbers),
-            seed=own,
+            seed=run_seed,
             protocol=cell.protocol_source,
             options=dict(cell.options),
             timing=cell.timing,
             round_s=round_s,
-            sources=_sources(cell, drawn, among or range(cell.nodes)),
+            sources=_draw_sources(cell, rng, among or range(cell.nodes)),
             payload_bytes=cell.run.payload_bytes,
             messages=cell.run.messages,
             interval_s=cell.run.interval_s,
-            warm_up_s=warming_s,
+            warm_up_s=warm_up_time_s,
             settle=cell.run.kind == "stream",
             payloads=cell.run.payloads,
             overlay=cell.overlay,
@@ -207,9 +209,9 @@ def replicates(
         yield Replicate(order, cell, boot)
 
 
-def _sources(cell: Cell, drawn: Random, among: Sequence[int]) -> list[int] | str:
-    """The sources of one run; "all" if every node has a multicast from the start."""
+def _draw_sources(cell: Cell, rng: Random, among: Sequence[int]) -> list[int] | str:
+    """Draws the sources of one run; "all" if every node has a multicast from the start."""
     run = cell.run
     if run.kind == "stream" and run.sources != "one":
-        return sorted(drawn.sample(among, min(run.senders(cell.nodes), len(among))))
-    return "all" if run.sources == "all" else [drawn.choice(among)]
+        return sorted(rng.sample(among, min(run.senders(cell.nodes), len(among))))
+    return "all" if run.sources == "all" else [rng.choice(among)]

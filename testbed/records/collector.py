@@ -76,16 +76,18 @@ def pieces(folder: Path, read: dict[Path, int] | None = None, most: int = 0) -> 
         yield records, np.full(len(records), int(path.stem), dtype=np.int32), torn
     for path in sorted(folder.glob(f"*{shared_trace.SUFFIX}")):
         while True:
-            records, hosts = _journal(path, read.get(path, 0), most or PIECE)
+            records, hosts = _read_shared_trace(path, read.get(path, 0), most or PIECE)
             read[path] = read.get(path, 0) + len(records) * JOURNAL.itemsize
             yield records, hosts, 0
             if len(records) < (most or PIECE):
                 break
 
 
-def _journal(path: Path, start: int, most: int) -> tuple[npt.NDArray[Any], npt.NDArray[np.int32]]:
-    """The next records in the shared trace of a process, and the node of each."""
-    whole = np.fromfile(path, JOURNAL, most, offset=start)
+def _read_shared_trace(
+    path: Path, start: int, max_records: int
+) -> tuple[npt.NDArray[Any], npt.NDArray[np.int32]]:
+    """Reads the next records in the shared trace of a process, and the node of each."""
+    whole = np.fromfile(path, JOURNAL, max_records, offset=start)
     whole = whole[: np.count_nonzero(whole["event"])]  # the rest is not written yet
     table = whole.view(np.uint8).reshape(len(whole), JOURNAL.itemsize)
     records = np.ascontiguousarray(table[:, : RECORD.itemsize]).view(RECORD).reshape(-1)
@@ -95,10 +97,10 @@ def _journal(path: Path, start: int, most: int) -> tuple[npt.NDArray[Any], npt.N
 def join_pieces(pieces: Iterable[Piece]) -> Piece:
     """Joins several pieces into one."""
     parts, hosts, torn = [np.empty(0, RECORD)], [np.empty(0, np.int32)], 0
-    for records, own, more in pieces:
+    for records, piece_hosts, piece_torn in pieces:
         parts.append(records)
-        hosts.append(own)
-        torn += more
+        hosts.append(piece_hosts)
+        torn += piece_torn
     return end_to_end(parts), np.concatenate(hosts), torn
 
 
@@ -127,11 +129,11 @@ def read_events(
     """
     start_ns, torn = runs.set_index("run")["start_ns"], 0
     # Piece by piece, because ten million records and their table take 1 GB together.
-    parts = [_columns(np.empty(0, RECORD), np.empty(0, np.int32), start_ns)]
-    for records, hosts, more in pieces(folder, read):
-        parts.append(_columns(records, hosts, start_ns))
-        torn += more
-    return _table(
+    parts = [_make_event_columns(np.empty(0, RECORD), np.empty(0, np.int32), start_ns)]
+    for records, hosts, piece_torn in pieces(folder, read):
+        parts.append(_make_event_columns(records, hosts, start_ns))
+        torn += piece_torn
+    return _make_event_table(
         {name: np.concatenate([p.pop(name) for p in parts]) for name in [*parts[0]]}
     ), torn
 
@@ -147,11 +149,11 @@ def agent_counts(folder: Path, kills: Mapping[int, int]) -> dict[int, AgentCount
     """The number of datagrams that each agent sent and read, by node, from its own trace."""
     sent, received = np.zeros(0, np.int64), np.zeros(0, np.int64)
     for records, hosts, _ in pieces(folder):
-        own = terms_of(records, hosts, {})
-        size = max(len(sent), len(own))
+        counts = terms_of(records, hosts, {})
+        size = max(len(sent), len(counts))
         sent, received = (np.pad(each, (0, size - len(each))) for each in (sent, received))
-        sent[: len(own)] += np.array([terms.sent for terms in own.values()], np.int64)
-        received[: len(own)] += np.array([terms.received for terms in own.values()], np.int64)
+        sent[: len(counts)] += np.array([each.sent for each in counts.values()], np.int64)
+        received[: len(counts)] += np.array([each.received for each in counts.values()], np.int64)
     return {
         node: AgentCounts(int(sent[node]), int(received[node]), kills.get(node, 0))
         for node in range(len(sent))
@@ -161,7 +163,7 @@ def agent_counts(folder: Path, kills: Mapping[int, int]) -> dict[int, AgentCount
 def terms_of(
     records: npt.NDArray[Any], hosts: npt.NDArray[np.int32], kills: Mapping[int, int]
 ) -> dict[int, AgentCounts]:
-    """The same from records and the host of each."""
+    """As `agent_counts`, from records and the host of each."""
     sends, reads = select_datagrams(records)
     nodes = int(hosts.max(initial=-1)) + 1
     sent = np.bincount(hosts[sends], minlength=nodes)
@@ -220,7 +222,7 @@ def frame(
     records: npt.NDArray[Any], hosts: npt.NDArray[np.int32], start_ns: pd.Series[int]
 ) -> pd.DataFrame:
     """The table `events` of some records, their hosts, and when each run started."""
-    return _table(_columns(records, hosts, start_ns))
+    return _make_event_table(_make_event_columns(records, hosts, start_ns))
 
 
 def no_events() -> pd.DataFrame:
@@ -228,21 +230,21 @@ def no_events() -> pd.DataFrame:
     return frame(np.empty(0, RECORD), np.empty(0, np.int32), pd.Series(dtype=np.int64))
 
 
-def _columns(
+def _make_event_columns(
     records: npt.NDArray[Any], hosts: npt.NDArray[np.int32], start_ns: pd.Series[int]
 ) -> dict[str, npt.NDArray[Any]]:
-    place = start_ns.index.get_indexer(pd.Index(records["run"]))
+    index = start_ns.index.get_indexer(pd.Index(records["run"]))
     # Events of the calibration are dropped. Some kinds of events are kept even if they belong to no
     # run.
-    kept = (place >= 0) | np.isin(records["event"], [Event.drop, Event.error, Event.exit])
+    kept = (index >= 0) | np.isin(records["event"], [Event.drop, Event.error, Event.exit])
     if not kept.all():
-        records, hosts, place = records[kept], hosts[kept], place[kept]
-    # The place -1 is the last one. The 0 there is for records that belong to no run.
+        records, hosts, index = records[kept], hosts[kept], index[kept]
+    # The index -1 is the last one. The 0 there is for records that belong to no run.
     runs = np.append(start_ns.index.to_numpy(np.int32), np.int32(0))
     origin_ns = np.append(start_ns.to_numpy(np.int64), 0)
     columns = {
-        "run": runs[place],
-        "time_ns": records["time_ns"] - origin_ns[place],
+        "run": runs[index],
+        "time_ns": records["time_ns"] - origin_ns[index],
         "host": hosts,
         "event": records["event"].astype(np.int8) - np.int8(1),
         **{name: np.ascontiguousarray(records[name]) for name in COLUMNS["events"][4:]},
@@ -256,6 +258,6 @@ def _columns(
     return columns
 
 
-def _table(columns: dict[str, npt.NDArray[Any]]) -> pd.DataFrame:
+def _make_event_table(columns: dict[str, npt.NDArray[Any]]) -> pd.DataFrame:
     events = pd.Categorical.from_codes(columns["event"], categories=pd.Index(EVENTS))
     return pd.DataFrame({**columns, "event": events}, copy=False)

@@ -37,10 +37,10 @@ Answer = Callable[[Outcome], None]
 def plan(
     experiment: Experiment, seed: int, evidence: str, engine: str = "", **asked: bool
 ) -> dict[str, Any]:
-    """What the manifest says before the first run.
+    """Returns the entries of the manifest that are known before the first run.
 
     `evidence` says whether the runs are emulated or simulated, and `engine` by which engine.
-    `asked` are options that change what the run directory has.
+    `asked` are options that change the contents of the run directory.
     """
     catalog.forget_edited()  # the hash is that of the files, so the runs must use them as they are
     sources = {cell.protocol_source for cell in experiment.cells}
@@ -51,8 +51,8 @@ def plan(
         "experiment": experiment.manifest(),
         "seed": seed,
         **message_types(experiment),
-        "programs": _programs(experiment),
-        "failure_detectors": _failure_detectors(experiment),
+        "programs": _describe_programs(experiment),
+        "failure_detectors": _list_failure_detectors(experiment),
         "memory": _protocol_traits.describe_memory(experiment.cells),
         **provenance.describe(file for source in sources for file in catalog.files(source)),
         unfinished.ASKED: [name for name, value in asked.items() if value],
@@ -89,12 +89,12 @@ def write(parts: Checkpoints, folder: Path) -> Path:
 
     def fill(directory: RunDirectory) -> None:
         parts.save(directory.partial)
-        whole, state = manifest, health
+        full_manifest, full_health = manifest, health
         if "extends" in manifest:
-            whole, state = merge_stored_run(directory, manifest, health)
-        command = repeat_command(whole, directory.final) or whole["command"]
-        directory.write_json("health.json", state)
-        directory.write_json(run_directory.MANIFEST, {**whole, "command": command})
+            full_manifest, full_health = merge_stored_run(directory, manifest, health)
+        command = repeat_command(full_manifest, directory.final) or full_manifest["command"]
+        directory.write_json("health.json", full_health)
+        directory.write_json(run_directory.MANIFEST, {**full_manifest, "command": command})
 
     name = unfinished.final_name(parts)
     with run_directory.new_run(
@@ -109,13 +109,13 @@ def write(parts: Checkpoints, folder: Path) -> Path:
     return final
 
 
-def _programs(experiment: Experiment) -> dict[str, Any]:
+def _describe_programs(experiment: Experiment) -> dict[str, Any]:
     """The descriptions of the programs that were nodes, by name."""
     found = map(catalog.find, {cell.protocol_source for cell in experiment.cells})
     return {program.name: asdict(program) for program in found if program is not None}
 
 
-def _failure_detectors(experiment: Experiment) -> list[str]:
+def _list_failure_detectors(experiment: Experiment) -> list[str]:
     """The names of the protocols that declare `REPORTS_FAILURES`."""
     sources = {cell.protocol: cell.protocol_source for cell in experiment.cells}
     return sorted(
@@ -128,15 +128,16 @@ def message_types(experiment: Experiment) -> dict[str, Any]:
     with data, and how the receivers of a type are drawn."""
     sources = sorted({cell.protocol_source for cell in experiment.cells})
     messages = _message_types.classes(experiment)
-    foreign: dict[str, str] = {}
+    program_types: dict[str, str] = {}
     if any(map(catalog.find, sources)):
         from testbed.emulator.counters import (
             program_ports,  # a simulation has no programs, and spares this import
         )
 
-        foreign = program_ports.type_names()
+        program_types = program_ports.type_names()
     return {
-        "message_types": {str(number): message.__name__ for number, message in messages} | foreign,
+        "message_types": {str(number): message.__name__ for number, message in messages}
+        | program_types,
         "data_types": sorted(number for number, message in messages if message.DATA),
         "drawn_types": {
             str(number): message.DRAWN for number, message in messages if message.DRAWN
@@ -156,7 +157,7 @@ def conclude(
     reader = _spelling.either(f"testbed plot {final}", f'testbed.load("{final}")')
     complete = f"the run itself is complete: {reader}"
     try:
-        return _concluded(final, engine, draws, answer)
+        return _judge_and_draw(final, engine, draws, answer)
     except ResultsError as error:
         raise error.keeping(complete) from error
     except (KeyboardInterrupt, MemoryError) as error:
@@ -164,23 +165,23 @@ def conclude(
         raise
 
 
-def _concluded(final: Path, engine: str, draws: bool, answer: Answer | None) -> Outcome:
+def _judge_and_draw(final: Path, engine: str, draws: bool, answer: Answer | None) -> Outcome:
     tables = run_directory.load(final)
     measured = _measure(final, tables, engine)
     if measured.bounds:  # a user who has the answer may press Ctrl-C
-        _keep_verdicts(measured)
+        _write_verdicts(measured)
     if answer:
         answer(measured)
-    sketched: list[plots.PendingPlot] = []
-    with background.in_background(partial(_judged, measured, tables)) as judged:
+    pending_plots: list[plots.PendingPlot] = []
+    with background.in_background(partial(_add_claim_verdicts, measured, tables)) as judged:
         if draws:
             fast_imports.import_matplotlib()
-            sketched += plots.sketches([tables])
+            pending_plots += plots.sketches([tables])
         outcome = judged()
-    _keep_verdicts(outcome)
+    _write_verdicts(outcome)
     if draws:  # after the verdicts, because plots might take the last room on the disk
         with atomic_files.plots_lock(final / "plots"):
-            drawn = plots.write(sketched, final / "plots", background.in_background)
+            drawn = plots.write(pending_plots, final / "plots", background.in_background)
         outcome = replace(outcome, plots=drawn)
     run_directory.keep_headline(final, outcome.headline)
     _analysis_cache.save(final, tables)
@@ -189,17 +190,17 @@ def _concluded(final: Path, engine: str, draws: bool, answer: Answer | None) -> 
 
 def judge_tables(final: Path, tables: RunTables) -> Outcome:
     """As `conclude`, but it draws and writes nothing."""
-    return _judged(_measure(final, tables), tables)
+    return _add_claim_verdicts(_measure(final, tables), tables)
 
 
 def store_answer(outcome: Outcome) -> None:
     """Writes the verdicts and the headline into the run directory."""
-    _keep_verdicts(outcome)
+    _write_verdicts(outcome)
     run_directory.keep_headline(outcome.run_dir, outcome.headline)
 
 
 def _measure(final: Path, tables: RunTables, engine: str = "") -> Outcome:
-    """The figures, and the verdicts on bounds."""
+    """Computes the figures, and judges the bounds."""
     return Outcome(
         run_dir=final,
         experiment=tables.manifest["experiment"]["name"],
@@ -211,21 +212,21 @@ def _measure(final: Path, tables: RunTables, engine: str = "") -> Outcome:
     )
 
 
-def _keep_verdicts(outcome: Outcome) -> None:
+def _write_verdicts(outcome: Outcome) -> None:
     text = json.dumps({"verdicts": [row.row() for row in outcome.verdicts]}, indent=2)
     atomic_files.write_atomically(outcome.run_dir / "verdicts.json", f"{text}\n")
 
 
-def _judged(measured: Outcome, tables: RunTables) -> Outcome:
+def _add_claim_verdicts(measured: Outcome, tables: RunTables) -> Outcome:
     """Adds the verdicts on claims, and the notes."""
     final, experiment = measured.run_dir, tables.manifest["experiment"]
     named = experiment.get("claims", [])
     chosen = claims.files(named) if named else []
-    few, script = [], tables.manifest.get("script", {})
+    too_few_runs, script = [], tables.manifest.get("script", {})
     if chosen and script.get("only_loads"):
-        few = [f"only loads are judged; times need {LEAST_RUNS} multicasts at each size"]
+        too_few_runs = [f"only loads are judged; times need {LEAST_RUNS} multicasts at each size"]
     verdicts = [*judge_claims(tables), *measured.bounds]
-    unfit = unjudged(experiment["cells"], chosen, {row.claim for row in verdicts})
+    unjudged_notes = unjudged(experiment["cells"], chosen, {row.claim for row in verdicts})
     return replace(
         measured,
         verdicts=verdicts,
@@ -234,17 +235,17 @@ def _judged(measured: Outcome, tables: RunTables) -> Outcome:
             *network_line.of_runs([tables]),
             *_clock_lines.of_runs([tables]),
             *describe_looks(tables.manifest),
-            *unfit,
-            *(few if tables.runs["nodes"].nunique() > 1 or script.get("claims") else ()),
+            *unjudged_notes,
+            *(too_few_runs if tables.runs["nodes"].nunique() > 1 or script.get("claims") else ()),
             *user_protocols.compared([tables]),
-            *_printed(final),
-            *_counts(tables),
-            *_events(tables),
-            *_access_loads(tables),
-            *_unknown_hosts(tables),
-            *_failed_requests(tables),
+            *_describe_printed_output(final),
+            *_describe_program_counts(tables),
+            *_describe_program_events(tables),
+            *_describe_access_loads(tables),
+            *_describe_unknown_hosts(tables),
+            *_describe_failed_requests(tables),
             *tables.health.get("captures", ()),
-            *_notes(final.parent),
+            *_describe_stale_latest(final.parent),
         ),
     )
 
@@ -252,22 +253,22 @@ def _judged(measured: Outcome, tables: RunTables) -> Outcome:
 def unjudged(
     cells: Sequence[Mapping[str, Any]], chosen: Sequence[str], judged: Collection[str]
 ) -> Iterator[str]:
-    """What the claims without a verdict assume, if the user brought the network.
+    """Lists the assumptions of the claims without a verdict, if the network is the user's own.
 
     Shipped experiments have networks that fit their claims. A claim about protocols that did not
     run is not named.
     """
     graphs = ((cell["topology"], networks.graph(cell)) for cell in cells if cell.get("network"))
-    brought = dict(graphs)
+    user_graphs = dict(graphs)
     protocols = {cell["protocol"] for cell in cells}
     # A protocol from a file may stand in for that of a claim.
     own = any(cell.get("protocol_source", "").endswith(".py") for cell in cells)
-    for claim in (claims.load(name).CLAIM for name in chosen if brought):
+    for claim in (claims.load(name).CLAIM for name in chosen if user_graphs):
         about = {name for names in claim.protocols.values() for name in names}
         if claim.id not in judged and (own or not about or about & protocols):
             assumed = "".join(f"\n  - {each}" for each in claim.assumptions)
             yield f"{claim.id} is not judged here. It assumes:{assumed}"
-    for name, graph in brought.items():
+    for name, graph in user_graphs.items():
         counts = [len(graph.span(subnet.name)) for subnet in graph.subnets]
         if len(counts) > 8:
             ends = sorted({min(counts), max(counts)})
@@ -279,31 +280,31 @@ def unjudged(
         yield f"{name}: {sizes}"
 
 
-def _access_loads(tables: RunTables) -> Iterator[str]:
-    """For a network of one switch, the busiest links of its hosts, because it has no others."""
+def _describe_access_loads(tables: RunTables) -> Iterator[str]:
+    """Names the busiest links of hosts in a network of one switch, which has no other links."""
     cells = tables.manifest["experiment"]["cells"]
     graphs = (networks.graph(cell) if cell.get("network") else None for cell in cells)
     if not all(graph and not (graph.links or graph.cores) for graph in graphs):
         return
     links = loads.access_links(tables).dropna(subset="packets_per_round")
     if not links.empty:
-        both_ways = links.groupby(["cell", "protocol", "link"])["packets_per_round"].sum()
-        cell, protocol, _ = both_ways.nlargest(1).index[0]
-        busiest = both_ways.loc[cell, protocol].nlargest(8)
+        both_directions = links.groupby(["cell", "protocol", "link"])["packets_per_round"].sum()
+        cell, protocol, _ = both_directions.nlargest(1).index[0]
+        busiest = both_directions.loc[cell, protocol].nlargest(8)
         shown = ", ".join(f"{link} {packets:,.1f}" for link, packets in busiest.items())
         yield f"busiest links with {protocol}, in packets a round: {shown}"
 
 
-def _printed(final: Path) -> Iterator[str]:
-    """Where the user finds what the protocols printed."""
+def _describe_printed_output(final: Path) -> Iterator[str]:
+    """Names the files with the protocols' printed output."""
     for path in sorted((final / "logs").rglob(captured_output.NAME)):
         with path.open("rb") as file:
             lines = sum(1 for _ in file)
         yield f"the protocols printed {lines:,} lines: {path.relative_to(final)} in the results"
 
 
-def _counts(tables: RunTables) -> Iterator[str]:
-    """The totals that programs counted themselves, in a line for each network."""
+def _describe_program_counts(tables: RunTables) -> Iterator[str]:
+    """Lists the totals that programs counted themselves, in a line for each network."""
     for boot in tables.manifest.get("boots", ()):
         if counts := boot.get("counts"):
             named = ", ".join(f"{count:,} {name}" for name, count in counts.items())
@@ -314,8 +315,8 @@ def _counts(tables: RunTables) -> Iterator[str]:
             yield f"network {boot['boot']}, {boot['nodes']} nodes: {named}"
 
 
-def _events(tables: RunTables) -> Iterator[str]:
-    """How often programs reported the events that their descriptions name, and when."""
+def _describe_program_events(tables: RunTables) -> Iterator[str]:
+    """Says how often programs reported the events that their descriptions name, and when."""
     events = program_runs.own_events(tables)
     rows = cell_summary.rows(tables) if len(events) else []
     for who, row in zip(cell_summary.names(rows), rows, strict=True):
@@ -327,8 +328,8 @@ def _events(tables: RunTables) -> Iterator[str]:
             )
 
 
-def _unknown_hosts(tables: RunTables) -> Iterator[str]:
-    """The failure reports that no metric counts, in a line for each program."""
+def _describe_unknown_hosts(tables: RunTables) -> Iterator[str]:
+    """Totals the failure reports that no metric counts, for each program."""
     if not program_runs.programs(tables):
         return
     counts = notes.total(tables, note_names.UNKNOWN_HOST)
@@ -340,8 +341,8 @@ def _unknown_hosts(tables: RunTables) -> Iterator[str]:
             )
 
 
-def _failed_requests(tables: RunTables) -> Iterator[str]:
-    """The requests that Maelstrom nodes did not answer as they should, in a line for each node."""
+def _describe_failed_requests(tables: RunTables) -> Iterator[str]:
+    """Counts the requests that Maelstrom nodes did not answer correctly, for each program."""
     runs = tables.runs[tables.runs["run"].isin(program_runs.of_maelstrom(tables))]
     runs = runs[~runs["voided"].astype(bool)]
     if runs.empty:
@@ -353,13 +354,14 @@ def _failed_requests(tables: RunTables) -> Iterator[str]:
         "reads that failed": notes.total(tables, note_names.FAILED_READS),
         "values that a node listed and then forgot": notes.total(tables, note_names.FORGOTTEN),
     }
-    for name, mine in runs.groupby("protocol")["run"]:
-        totals = {what: each[mine].sum() for what, each in counts.items()}
-        if said := "; ".join(f"{what}: {n:,.0f}" for what, n in totals.items() if n > 0):
-            yield f"{name} got {sent[mine].sum():,.0f} broadcasts; {said}; see the folder `logs`"
+    for name, numbers in runs.groupby("protocol")["run"]:
+        totals = {what: each[numbers].sum() for what, each in counts.items()}
+        if failures := "; ".join(f"{what}: {n:,.0f}" for what, n in totals.items() if n > 0):
+            total = sent[numbers].sum()
+            yield f"{name} got {total:,.0f} broadcasts; {failures}; see the folder `logs`"
 
 
-def _notes(folder: Path) -> Iterator[str]:
+def _describe_stale_latest(folder: Path) -> Iterator[str]:
     latest = folder / run_directory.LATEST
     if latest.is_dir() and not latest.is_symlink():
         yield f"{latest} is a copy of an older run, not a link to the newest; remove or rename it"

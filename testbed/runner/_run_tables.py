@@ -1,4 +1,4 @@
-"""Collects the results of runs until they are added to the parts on the disk.
+"""Collects the results of runs until they are written to a checkpoint on the disk.
 
 Runs on hosts and runs of the event engine fill the same lists.
 """
@@ -30,8 +30,8 @@ class RunTableBuffer:
     """The latest runs of an experiment, their networks, and the counts of their routers."""
 
     def __init__(self, parts: Checkpoints | None = None) -> None:
-        """`parts` has the runs that were finished before, and gets the new ones. None is for parts
-        that end with this object."""
+        """`parts` are the checkpoints of the finished runs, and get the new runs. With None, they
+        last only as long as this object."""
         self.parts = Checkpoints() if parts is None else parts
         self.replicates: list[Replicate] = []
         self.timelines: list[dict[str, Any]] = []
@@ -46,18 +46,18 @@ class RunTableBuffer:
         self._batch = self.parts.last("batch", -1)
 
     def tables(self) -> dict[str, pd.DataFrame]:
-        """The tables of all parts."""
+        """Joins the tables of all checkpoints."""
         return {name: self.parts.table(name) for name in COLUMNS}
 
     def _add_part(
         self, tables: Mapping[str, pd.DataFrame], run: int, cells: Iterable[Cell], **facts: Any
     ) -> None:
-        """Adds a part with these tables, and forgets its runs. `run` is the last number that was
-        given to a run, and `cells` are finished."""
+        """Adds a checkpoint with these tables, and forgets its runs. `run` is the last number that
+        was given to a run, and `cells` are finished."""
         self.parts.add(tables, **facts, **self._take_facts(run, cells))
 
     def _take_facts(self, run: int, cells: Iterable[Cell]) -> dict[str, Any]:
-        """Returns the facts of a part with the latest runs, and forgets these runs."""
+        """Returns the facts of a checkpoint with the latest runs, and forgets these runs."""
         self._batch = self._last_batch()
         facts = {
             "run": run,
@@ -85,7 +85,7 @@ class RunTableBuffer:
         self._loads = [each for each in self._loads if each.batch in counted]
 
     def add_network(self, boot: int, graph: Graph, **facts: Any) -> None:
-        """Adds a network, or further facts about one that the parts have."""
+        """Adds a network, or further facts about one that the checkpoints have."""
         if boot not in self._kept:
             self.hosts.append(collector.host_rows(graph).assign(boot=boot))
             facts = {"graph": graph.name, "nodes": graph.nodes, **facts}
@@ -93,23 +93,23 @@ class RunTableBuffer:
 
     def add_batch(
         self,
-        mine: Sequence[Replicate],
+        replicates: Sequence[Replicate],
         samples: Sequence[tuple[int, Sequence[Count]]],
         busy_ns: int | None = None,
     ) -> None:
         """Adds the runs of one batch.
 
         `samples` are the core's counts at some times, in nanoseconds from the start of the runs.
-        Each stretch between two of them is a row of `batches`. `busy_ns` is how long a run lasted
-        on average, if not the whole stretch.
+        Each interval between two of them is a row of `batches`. `busy_ns` is how long a run lasted
+        on average, if not the whole interval.
         """
-        order = mine[0].order
-        own = {"runs": len(mine), "first_run": order.run, "idle": False}
-        self._add_counts(mine[0].cell, order.round_s, samples, busy_ns, own)
+        order = replicates[0].order
+        run_columns = {"runs": len(replicates), "first_run": order.run, "idle": False}
+        self._add_counts(replicates[0].cell, order.round_s, samples, busy_ns, run_columns)
 
     def add_load(
         self,
-        mine: Sequence[Replicate],
+        replicates: Sequence[Replicate],
         amounts: loads.Amounts,
         length_ns: float | npt.NDArray[np.int64] | None = None,
         part: int = 0,
@@ -119,10 +119,10 @@ class RunTableBuffer:
         `length_ns` is the time for which each run was measured, if not its `window_ns`.
         """
         if length_ns is None:
-            length_ns = sum(each.window_ns for each in mine) / len(mine)
-        rounds = length_ns / 1e9 * len(mine) / mine[0].order.round_s
+            length_ns = sum(each.window_ns for each in replicates) / len(replicates)
+        rounds = length_ns / 1e9 * len(replicates) / replicates[0].order.round_s
         batch = self._last_batch()
-        self._loads.append(loads.Measurement(mine[0].cell, batch, part, rounds, amounts))
+        self._loads.append(loads.Measurement(replicates[0].cell, batch, part, rounds, amounts))
 
     def add_idle(
         self, cell: Cell, round_s: float, samples: Sequence[tuple[int, Sequence[Count]]]
@@ -134,14 +134,14 @@ class RunTableBuffer:
     def _add_program(
         self,
         cell: Cell,
-        mine: Sequence[Replicate],
+        replicates: Sequence[Replicate],
         samples: Sequence[tuple[int, Sequence[Count]]],
         amounts: Sequence[loads.Amounts],
     ) -> None:
         """Adds a batch of a program, with the `amounts` between each two samples. Its runs share
         the time, and its tail begins at the second sample. Without runs, it is an idle batch."""
-        if mine:
-            self.add_batch(mine, samples)
+        if replicates:
+            self.add_batch(replicates, samples)
         else:
             self.add_idle(cell, cell.run.planned_round_s, samples)
         for part, row in enumerate(self.batches[-len(amounts) :]):
@@ -155,7 +155,7 @@ class RunTableBuffer:
         round_s: float,
         samples: Sequence[tuple[int, Sequence[Count]]],
         busy_ns: int | None,
-        own: Mapping[str, Any],
+        run_columns: Mapping[str, Any],
     ) -> None:
         number, has_core = self._last_batch() + 1, bool(cell.graph().cores)
         self.samples += collector.sample_rows(samples, number)
@@ -167,7 +167,7 @@ class RunTableBuffer:
             )
             self.batches.append(
                 {
-                    **own,
+                    **run_columns,
                     "batch": number,
                     "cell": cell.index,
                     "rounds": (until_ns - from_ns if busy_ns is None else busy_ns) / 1e9 / round_s,

@@ -1,4 +1,4 @@
-"""Plays a few rounds with users' protocols before a long run, so that a mistake shows at once."""
+"""Simulates a few rounds of users' protocols before a long run, so that a mistake shows early."""
 
 from __future__ import annotations
 
@@ -22,16 +22,16 @@ _Found = TypeVar("_Found")
 
 def preflight_check(cells: Iterable[Cell]) -> None:
     """Warns if a user's protocol fails. Raises `UsageError` if it never returns from a call."""
-    for cell in _own(cells):
+    for cell in _select_user_cells(cells):
         try:
-            world = _probe(cell, payload_probe.play)
+            sandbox = _probe(cell, payload_probe.play)
         except UsageError:
             raise
         except Exception as error:  # its constructor fails
             failures = [f"{type(error).__name__}: {error}"]
         else:
             kinds = ("error", "deliver") if cell.checked else ("error",)
-            history = world.history if world else []
+            history = sandbox.history if sandbox else []
             failures = [at.text for at in history if at.kind in kinds and at.text]
         if failures and cell.run.messages:  # the probe multicasts
             warnings.warn(
@@ -46,7 +46,9 @@ def allow_encoding(experiment: Experiment) -> Experiment:
     """Lets protocols run that gossip only ids, or encode their payloads without `ENCODES`. Their
     deliveries are not checked, and a warning says so. Raises `UsageError` if a protocol never
     returns from a call, or a setting needs its payloads."""
-    encoding = {cell.protocol for cell in _own(experiment.cells) if _hides_payloads(cell)}
+    encoding = {
+        cell.protocol for cell in _select_user_cells(experiment.cells) if _hides_payloads(cell)
+    }
     for cell in experiment.cells:
         if cell.protocol in encoding and (setting := _setting_for_payloads(cell)):
             raise UsageError(
@@ -77,8 +79,8 @@ def _hides_payloads(cell: Cell) -> bool:
         return False
 
 
-def _own(cells: Iterable[Cell]) -> list[Cell]:
-    """The first cell of each protocol that a user wrote."""
+def _select_user_cells(cells: Iterable[Cell]) -> list[Cell]:
+    """Returns the first cell of each protocol that a user wrote."""
     first = {cell.protocol_source: cell for cell in reversed([*cells])}
     return [cell for path, cell in first.items() if path.endswith(".py") and not catalog.find(path)]
 

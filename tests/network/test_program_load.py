@@ -51,7 +51,7 @@ def test_packets_after_the_last_delivery_count(tmp_path, habits, repeats, packet
 
 
 def test_the_resends_of_a_void_run_do_not_count_for_the_next(tmp_path: Path, monkeypatch) -> None:
-    original = Dissemination.play
+    original = Dissemination.run
 
     def second_is_void(dissemination: Dissemination, start, ended) -> None:
         started: list = []
@@ -59,7 +59,7 @@ def test_the_resends_of_a_void_run_do_not_count_for_the_next(tmp_path: Path, mon
         if started[0].order.run == 2:
             started[0].reasons.append("could not multicast")
 
-    monkeypatch.setattr(Dissemination, "play", second_is_void)
+    monkeypatch.setattr(Dissemination, "run", second_is_void)
     tables = play(tmp_path, describe(tmp_path, RESENDS), text=EXPERIMENT, repeats=3)
     assert [*tables.runs["voided"]] == [False, True, False]
     assert metrics.added_core_packets.compute(tables).dropna().tolist() == pytest.approx([20, 20])

@@ -20,21 +20,21 @@ from testbed.experiment.horizon import Horizon
 from testbed.experiment.link_state import fixed_concurrency, runs_interfere
 from testbed.experiment.replicates import Replicate, spacing_s
 from testbed.progress import Progress
-from testbed.runner.emulation._ending import Ending
+from testbed.runner.emulation._ending import EndDetector
 
-PATIENCE_S = 0.02
+POLL_TIMEOUT_S = 0.02
 """The longest wait for a message from the agents. A longer one would delay the notice of a
 death."""
 
 
 class Dissemination:
-    """One batch in a running session."""
+    """Runs one batch of multicasts in a session."""
 
     def __init__(
         self, session: Session, batch: Batch, cell: Cell, round_s: float, progress: Progress
     ) -> None:
-        self.player = FaultInjector(session, cell.faults, batch.timeline, round_s)
-        self._ending = Ending(session, cell, round_s, self.player)
+        self.fault_injector = FaultInjector(session, cell.faults, batch.timeline, round_s)
+        self._end_detector = EndDetector(session, cell, round_s, self.fault_injector)
         self._session = session
         self._batch = batch
         self._nodes = cell.nodes
@@ -42,65 +42,67 @@ class Dissemination:
         self._round_ns = round_s * 1e9
         self._horizons = {run: Horizon(cell, round_s) for run in batch.runs}
         self._linger_ns = int(cell.run.linger_rounds * round_s * 1e9)
-        self._at_once, self._pause_s = len(batch.replicates), spacing_s(cell)
+        self._concurrency, self._spacing_s = len(batch.replicates), spacing_s(cell)
         if fixed := fixed_concurrency(cell):
-            self._at_once = min(fixed, self._at_once)
-            self._pause_s = round_s / self._at_once
-        self._interfere = runs_interfere(cell)
+            self._concurrency = min(fixed, self._concurrency)
+            self._spacing_s = round_s / self._concurrency
+        self._runs_interfere = runs_interfere(cell)
         self._waiting = deque(batch.replicates)
         self._active: dict[int, Replicate] = {}
-        self._has: dict[int, set[int]] = {}
-        self._had: dict[int, set[int]] = {}
-        """As `_has`, with the nodes that have forgotten the multicast."""
+        self._infected: dict[int, set[int]] = {}
+        """By run, the nodes that have the multicast."""
+        self._ever_infected: dict[int, set[int]] = {}
+        """As `_infected`, with the nodes that have forgotten the multicast."""
         self._forgets = _protocol_traits.forgets(cell)
         self._complete_ns: dict[int, int] = {}
 
-    def play(self, start: Callable[[list[Replicate]], None], over: Callable[[int], None]) -> None:
-        """Runs the batch to its end. Its faults last until the caller ends the `player`.
+    def run(self, start: Callable[[list[Replicate]], None], on_end: Callable[[int], None]) -> None:
+        """Runs the batch to its end. Its faults last until the caller ends the `fault_injector`.
 
-        `start` orders runs and notes their start. `over` gets the number of runs that have just
-        ended.
+        `start` starts runs and records their start time. `on_end` gets the number of runs
+        that have just ended.
         """
-        self.player.begin()
+        self.fault_injector.begin()
         if self._batch.timeline.settled:
             # One new multicast at a time keeps the load even.
             next_start = time.monotonic()
             while self._waiting or self._active:
-                if len(self._active) < self._at_once and time.monotonic() >= next_start:
-                    self._begin(start, 1)
-                    next_start = time.monotonic() + self._pause_s
-                self._listen(self._pause_s)
-                over(self._stop())
+                if len(self._active) < self._concurrency and time.monotonic() >= next_start:
+                    self._start_runs(start, 1)
+                    next_start = time.monotonic() + self._spacing_s
+                self._poll_agents(self._spacing_s)
+                on_end(self._stop_finished_runs())
         else:
-            self._begin(start, len(self._waiting))
+            self._start_runs(start, len(self._waiting))
             while self._active:
-                self._listen(self.player.next_s - self.player.seconds())
-                self.player.advance()
-                self._forget()
-                over(self._stop())
+                self._poll_agents(self.fault_injector.next_s - self.fault_injector.seconds())
+                self.fault_injector.advance()
+                self._forget_restarted_nodes()
+                on_end(self._stop_finished_runs())
 
-    def _begin(self, start: Callable[[list[Replicate]], None], count: int) -> None:
+    def _start_runs(self, start: Callable[[list[Replicate]], None], count: int) -> None:
         started = [self._waiting.popleft() for _ in range(min(count, len(self._waiting)))]
         if started:
-            if self._interfere and not self._active:  # the last run must leave no trace on links
+            # The previous run must leave no state on the links.
+            if self._runs_interfere and not self._active:
                 self._session.wait_until_idle()
                 self._session.shaping.redraw_states()
             start(started)
-            self.player.start_ns = self._batch.replicates[0].start_ns
+            self.fault_injector.start_ns = self._batch.replicates[0].start_ns
         for replicate in started:
             self._active[replicate.order.run] = replicate
-            self._has[replicate.order.run] = set()
-            self._had[replicate.order.run] = set()
+            self._infected[replicate.order.run] = set()
+            self._ever_infected[replicate.order.run] = set()
 
-    def _listen(self, patience_s: float) -> None:
-        for run, node in self._session.infections(max(0.0, min(patience_s, PATIENCE_S))):
+    def _poll_agents(self, timeout_s: float) -> None:
+        for run, node in self._session.infections(max(0.0, min(timeout_s, POLL_TIMEOUT_S))):
             if run in self._active:
-                self._has[run].add(node)
-                self._had[run].add(node)
-                fraction = len(self._had[run]) / self._nodes
-                self.player.playback.reached(fraction, self.player.seconds())
+                self._infected[run].add(node)
+                self._ever_infected[run].add(node)
+                fraction = len(self._ever_infected[run]) / self._nodes
+                self.fault_injector.playback.reached(fraction, self.fault_injector.seconds())
                 rounds = (self._session.now_ns() - self._active[run].start_ns) / self._round_ns
-                self._progress.reached(run, len(self._has[run]), self._nodes, rounds)
+                self._progress.reached(run, len(self._infected[run]), self._nodes, rounds)
         if self._progress.wants_core():
             _, counts = self._session.sample_core()
             self._progress.crossed(sum(count.packets for count in counts))
@@ -108,44 +110,46 @@ class Dissemination:
             for replicate in self._active.values():
                 replicate.reasons.append(death)
 
-    def _forget(self) -> None:
-        for nodes in self._has.values() if self._forgets else ():
-            nodes -= self.player.restarted
-        self.player.restarted.clear()
+    def _forget_restarted_nodes(self) -> None:
+        for nodes in self._infected.values() if self._forgets else ():
+            nodes -= self.fault_injector.restarted
+        self.fault_injector.restarted.clear()
 
-    def _stop(self) -> int:
+    def _stop_finished_runs(self) -> int:
         """Ends the runs that are over; returns their number."""
         now_ns = self._session.now_ns()
         ended = []
         for run, replicate in self._active.items():
-            mine = self.player.state.correct(self._batch.source(replicate))
-            whole = not self.player.playback.returning and mine <= self._has[run]
-            if whole:
+            correct = self.fault_injector.state.correct(self._batch.source(replicate))
+            is_complete = (
+                not self.fault_injector.playback.returning and correct <= self._infected[run]
+            )
+            if is_complete:
                 # Sources report their multicast while they prepare, before the run starts.
                 self._complete_ns.setdefault(run, max(now_ns, replicate.start_ns))
             else:
                 self._complete_ns.pop(run, None)
-            enough = now_ns >= self._complete_ns.get(run, now_ns + 1) + self._linger_ns
+            has_lingered = now_ns >= self._complete_ns.get(run, now_ns + 1) + self._linger_ns
             horizon, since_ns = self._horizons[run], now_ns - replicate.start_ns
-            if whole:
-                late = since_ns > horizon.end_ns
+            if is_complete:
+                is_past_horizon = since_ns > horizon.end_ns
             else:
                 due = since_ns > horizon.next_ns
-                late = due and not horizon.check(
-                    len(self._has[run]),
-                    self.player.state,
-                    self._ending.waits(replicate, horizon, now_ns),
+                is_past_horizon = due and not horizon.check(
+                    len(self._infected[run]),
+                    self.fault_injector.state,
+                    self._end_detector.is_still_active(replicate, horizon, now_ns),
                 )
-            over = (enough or late) and not (
-                whole and self._ending.waits(replicate, horizon, now_ns)
+            is_over = (has_lingered or is_past_horizon) and not (
+                is_complete and self._end_detector.is_still_active(replicate, horizon, now_ns)
             )
-            if over or replicate.reasons:
-                replicate.faulty = frozenset(range(self._nodes)) - mine
-                self._ending.end(replicate, now_ns)
+            if is_over or replicate.reasons:
+                replicate.faulty = frozenset(range(self._nodes)) - correct
+                self._end_detector.record_end(replicate, now_ns)
                 ended.append(run)
         if ended:
             self._session.stop(ended)
             for run in ended:
-                del self._active[run], self._has[run], self._had[run]
+                del self._active[run], self._infected[run], self._ever_infected[run]
                 self._complete_ns.pop(run, None)
         return len(ended)

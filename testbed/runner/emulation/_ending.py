@@ -17,11 +17,13 @@ from testbed.records.fidelity.health import MAX_LATE_SHARE
 from testbed.runner._run_tables import flight_s
 
 
-class Ending:
-    """For the runs of one batch. Times are nanoseconds on the agents' clock."""
+class EndDetector:
+    """Detects the end of each run of a batch. Times are nanoseconds on the agents' clock."""
 
-    def __init__(self, session: Session, cell: Cell, round_s: float, player: FaultInjector) -> None:
-        self._session, self._player = session, player
+    def __init__(
+        self, session: Session, cell: Cell, round_s: float, fault_injector: FaultInjector
+    ) -> None:
+        self._session, self._fault_injector = session, fault_injector
         self._has_queues = has_rates(session.graph)
         delays_change = any(fault.profile or fault.reroute_s is not None for fault in cell.faults)
         delay_s = max(flight_s(cell), session.shaping.longest_s if delays_change else 0)
@@ -30,22 +32,22 @@ class Ending:
         self._held_ns = 0
         """When a link was last seen to hold a packet."""
 
-    def waits(self, replicate: Replicate, horizon: Horizon, now_ns: int) -> bool:
+    def is_still_active(self, replicate: Replicate, horizon: Horizon, now_ns: int) -> bool:
         """Whether a run continues, because its protocol will stop but has not yet."""
         if not replicate.order.until_quiet or now_ns > replicate.start_ns + horizon.longest_ns:
             return False
         return not self._is_quiet(replicate, now_ns)
 
-    def end(self, replicate: Replicate, now_ns: int) -> None:
-        """Notes the end of a run. Call it before the agents are told."""
+    def record_end(self, replicate: Replicate, now_ns: int) -> None:
+        """Records the end of a run. Call it before the agents get the command to stop."""
         replicate.stop_ns = now_ns
         if replicate.order.until_quiet and self._is_quiet(replicate, now_ns):
             last_ns = self._session.activity(replicate.order.run).last_message_ns
             replicate.note_quiet(last_ns)
 
     def _is_quiet(self, replicate: Replicate, now_ns: int) -> bool:
-        activity, state = self._session.activity(replicate.order.run), self._player.state
-        if activity.busy - state.failed or state.holds_messages(self._player.playback):
+        activity, state = self._session.activity(replicate.order.run), self._fault_injector.state
+        if activity.busy - state.failed or state.holds_messages(self._fault_injector.playback):
             return False
         if self._has_queues and self._session.shaping.held():
             self._held_ns = now_ns

@@ -26,7 +26,7 @@ _ANY_RUN = -1
 
 @dataclass(frozen=True)
 class Snapshot:
-    """The counters of some routers."""
+    """The counters of some routers at one time."""
 
     times_ns: dict[str, int] = field(default_factory=dict)
     """When each router was read, on the agents' clock."""
@@ -67,17 +67,21 @@ class LoadMeter:
         return self.read()
 
     def program_packets(self, snapshot: Snapshot) -> list[int]:
-        """The packets so far at the core, and at all routers."""
-        places = self._at_core(snapshot, _ANY_RUN), snapshot.counts[_ANY_RUN]
-        return [sum(count.packets for count in counts) for counts in places]
+        """Counts the packets so far at the core, and at all routers."""
+        core_and_all = self._select_core_counts(snapshot, _ANY_RUN), snapshot.counts[_ANY_RUN]
+        return [sum(count.packets for count in counts) for counts in core_and_all]
 
     def add_program(
         self, cell: Cell, readings: Sequence[Snapshot], runs: Sequence[Replicate] = ()
     ) -> None:
         """Adds a program's packets between each two readings. Without `runs`, it was idle."""
         start_ns = readings[0].time_ns
-        samples = [(at.time_ns - start_ns, self._at_core(at, _ANY_RUN)) for at in readings]
-        amounts = [self._between(old, new, _ANY_RUN, cell) for old, new in pairwise(readings)]
+        samples = [
+            (at.time_ns - start_ns, self._select_core_counts(at, _ANY_RUN)) for at in readings
+        ]
+        amounts = [
+            self._subtract_readings(old, new, _ANY_RUN, cell) for old, new in pairwise(readings)
+        ]
         self._tables._add_program(cell, runs, samples, amounts)
 
     def add_totals(
@@ -88,51 +92,57 @@ class LoadMeter:
         length_ns = max(
             1, after.time_ns - before.time_ns
         )  # a clock that skips may have stood still
-        for key, mine in self._batches(runs):
-            window_ns = each_ns or sum(each.window_ns for each in mine) // len(mine)
+        for key, group in self._group_runs(runs):
+            window_ns = each_ns or sum(each.window_ns for each in group) // len(group)
             samples = [
-                (0, self._at_core(before, key)),
-                (length_ns, self._at_core(after, key)),
+                (0, self._select_core_counts(before, key)),
+                (length_ns, self._select_core_counts(after, key)),
             ]
-            self._tables.add_batch(mine, samples, window_ns)
-            self._tables.add_load(mine, self._between(before, after, key, mine[0].cell), window_ns)
-        self._clear(runs)
+            self._tables.add_batch(group, samples, window_ns)
+            self._tables.add_load(
+                group, self._subtract_readings(before, after, key, group[0].cell), window_ns
+            )
+        self._clear_counters(runs)
 
     def add_periods(
         self, runs: Sequence[Replicate], snapshots: Sequence[Snapshot], everywhere: Sequence[int]
     ) -> None:
         """Adds the core's packets between each two readings of saturated runs.
-        `everywhere` are the places of the readings of all routers."""
+        `everywhere` are the indexes of the readings of all routers."""
         names = [router.name for router in self._session.graph.routers]
-        for key, mine in self._batches(runs):
-            start_ns = mine[0].start_ns
-            samples = [(each.time_ns - start_ns, self._at_core(each, key)) for each in snapshots]
-            self._tables.add_batch(mine, samples)
+        for key, group in self._group_runs(runs):
+            start_ns = group[0].start_ns
+            samples = [
+                (each.time_ns - start_ns, self._select_core_counts(each, key)) for each in snapshots
+            ]
+            self._tables.add_batch(group, samples)
             for first, last in pairwise(everywhere):
                 before, after = snapshots[first], snapshots[last]
                 lengths_ns = np.array([after.times_ns[at] - before.times_ns[at] for at in names])
-                amounts = self._between(before, after, key, mine[0].cell)
-                self._tables.add_load(mine, amounts, lengths_ns, last - 1)
-        self._clear(runs)
+                amounts = self._subtract_readings(before, after, key, group[0].cell)
+                self._tables.add_load(group, amounts, lengths_ns, last - 1)
+        self._clear_counters(runs)
 
-    def _batches(self, runs: Sequence[Replicate]) -> Iterator[tuple[int, Sequence[Replicate]]]:
-        """The runs that are counted together, with their key in a snapshot."""
+    def _group_runs(self, runs: Sequence[Replicate]) -> Iterator[tuple[int, Sequence[Replicate]]]:
+        """Yields the runs that are counted together, with their key in a snapshot."""
         if self._session.run_counters is None:
             yield _ANY_RUN, runs
         else:
             yield from ((each.order.run, [each]) for each in runs)
 
-    def _at_core(self, snapshot: Snapshot, key: int) -> list[Count]:
+    def _select_core_counts(self, snapshot: Snapshot, key: int) -> list[Count]:
         return leaving_core(self._session.graph, snapshot.counts.get(key, ()))
 
-    def _between(self, before: Snapshot, after: Snapshot, key: int, cell: Cell) -> loads.Amounts:
+    def _subtract_readings(
+        self, before: Snapshot, after: Snapshot, key: int, cell: Cell
+    ) -> loads.Amounts:
         graph, data = self._session.graph, loads.data_types(cell)
         old, new = (loads.amounts_of(graph, at.counts.get(key, ()), data) for at in (before, after))
         return new - old
 
-    def _clear(self, runs: Sequence[Replicate]) -> None:
+    def _clear_counters(self, runs: Sequence[Replicate]) -> None:
         """Makes room for the next runs. Voids these runs if a router could not count them."""
         if self._session.run_counters is not None:
-            complaints = self._session.run_counters.clear()
+            errors = self._session.run_counters.clear()
             for each in runs:
-                each.reasons += complaints[:1]
+                each.reasons += errors[:1]

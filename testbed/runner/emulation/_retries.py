@@ -36,7 +36,7 @@ probably be late as well."""
 
 
 class Retries:
-    """Runs cells in one session until their runs are on time, and adjusts the pace."""
+    """Runs cells in one session until their runs are on time, and adjusts the load."""
 
     def __init__(
         self,
@@ -58,9 +58,9 @@ class Retries:
         self._experiment = experiment
         self._boot = boot
 
-    def play(self, cell: Cell) -> None:
-        """Runs a cell. If its runs are void only because of lateness, repeats them at a slower
-        pace. A program keeps its own pace, so of its streams only short ones are repeated."""
+    def run_cell(self, cell: Cell) -> None:
+        """Runs a cell. If its runs are void only because of lateness, repeats them at a lower
+        load. A program sets its own load, so of its streams only short ones are repeated."""
         if _skipping.skips(cell):
             self._run_skipping(cell)
             return
@@ -70,7 +70,7 @@ class Retries:
         if cell.run.kind == "stream" and cell.run.round_s and self._session.program is None:
             self._run_streams(cell, cell.run.round_s)
             return
-        for part in self._parts(cell):
+        for part in self._split_cell(cell):
             self._run_until_on_time(part)
 
     def _run_skipping(self, cell: Cell) -> None:
@@ -82,16 +82,16 @@ class Retries:
             first = len(self._tables.replicates)
             session.mark_losses()
             session.skipping.failure = ""
-            self._workloads.play(cell)
+            self._workloads.run_cell(cell)
             session.wait_until_idle()  # such a datagram shows when it arrives
             replicates = self._tables.replicates[first:]
             is_overtaken = session.skip_failure == OVERTAKEN
             for replicate in replicates if is_overtaken else ():
                 replicate.reasons = [OVERTAKEN]
-            judged, _ = self._judge(replicates)
+            judged, _ = self._void_late_runs(replicates)
             if not is_overtaken or attempt + 1 == ATTEMPTS:
                 break
-            self._repeat(cell, set(judged["run"]), len(judged))
+            self._discard_for_repeat(cell, set(judged["run"]), len(judged))
             session.discard_losses()
         self._progress.judged(len(judged), int(judged["voided"].sum()))
 
@@ -99,50 +99,56 @@ class Retries:
         """Counts a program's idle traffic. All attempts share this count."""
         self._workloads.count_idle(cell, idle_s)
 
-    def _parts(self, cell: Cell) -> Iterator[Cell]:
-        """Divides a saturated cell into short ones. Their length follows from the pace at the time
+    def _split_cell(self, cell: Cell) -> Iterator[Cell]:
+        """Divides a saturated cell into short ones. Their length follows from the load at the time
         when each of them begins. Other cells stay whole."""
         if cell.run.kind != "saturated":
             yield cell
             return
-        left = cell.run.rounds
-        while left > 0:
-            paced = self._load_controller.set(cell)
-            round_s = self._load_controller.round_of(paced)
+        rounds_left = cell.run.rounds
+        while rounds_left > 0:
+            limited_cell = self._load_controller.set(cell)
+            round_s = self._load_controller.round_of(limited_cell)
             rounds_each = max(PART_S / round_s, PART_ROUNDS)
-            parts = ceil(left / min(concurrency(paced, round_s), left) / rounds_each)
-            rounds = ceil(left / parts)
-            if left < cell.run.rounds:
+            parts = ceil(
+                rounds_left / min(concurrency(limited_cell, round_s), rounds_left) / rounds_each
+            )
+            rounds = ceil(rounds_left / parts)
+            if rounds_left < cell.run.rounds:
                 self._progress.expect(cell.run.warmup_rounds * cell.run.planned_round_s)
             yield replace(cell, run=replace(cell.run, rounds=rounds))
-            left -= rounds
+            rounds_left -= rounds
 
     def _run_until_on_time(self, cell: Cell) -> None:
-        """Plays a cell until its runs are on time, at most `ATTEMPTS` times."""
-        long = self._session.program is not None and playing_s(cell) > SHORT_S
+        """Runs a cell until its runs are on time, at most `ATTEMPTS` times."""
+        is_too_long = self._session.program is not None and playing_s(cell) > SHORT_S
         for attempt in count():
             first = len(self._tables.replicates)
             self._session.mark_losses()
-            paced, before_s = self._load_controller.set(cell), self._session.worked_s()
-            self._workloads.play(paced)
-            judged, _ = self._judge(self._tables.replicates[first:])
+            limited_cell, cpu_before_s = self._load_controller.set(cell), self._session.worked_s()
+            self._workloads.run_cell(limited_cell)
+            judged, _ = self._void_late_runs(self._tables.replicates[first:])
             if self._session.program is None:
                 self._load_controller.learn_from(judged)
-                self._load_controller.leave_room(paced, judged, self._session.worked_s() - before_s)
-            if long or not needs_repeat(judged, attempt):
+                self._load_controller.leave_room(
+                    limited_cell, judged, self._session.worked_s() - cpu_before_s
+                )
+            if is_too_long or not needs_repeat(judged, attempt):
                 break
-            self._repeat(cell, set(judged["run"]), len(judged))
+            self._discard_for_repeat(cell, set(judged["run"]), len(judged))
             self._session.discard_losses()
         self._progress.judged(len(judged), int(judged["voided"].sum()))
 
     def _run_streams(self, cell: Cell, round_s: float) -> None:
-        """Plays streams with a fixed round. If too many were late, repeats their batches. The other
-        batches stay, because they would run at the same pace again."""
+        """Runs streams with a fixed round. If too many were late, repeats their batches. The other
+        batches stay, because they would run at the same load again."""
         planned, kept = [*self._workloads.batches(cell, round_s)], pd.DataFrame()
         for attempt in count():
             self._session.mark_losses()
             self._workloads.stream(self._load_controller.set(cell), planned)
-            latest, _ = self._judge([each for batch in planned for each in batch.replicates])
+            latest, _ = self._void_late_runs(
+                [each for batch in planned for each in batch.replicates]
+            )
             judged = pd.concat([kept, latest], ignore_index=True)
             self._load_controller.learn_from(latest)
             if not needs_repeat(judged, attempt):
@@ -151,7 +157,7 @@ class Retries:
                 late = set(latest.loc[latest["voided"], "run"])
                 planned = [batch for batch in planned if not late.isdisjoint(batch.runs)]
             repeated = {run for batch in planned for run in batch.runs}
-            self._repeat(cell, repeated, len(judged))
+            self._discard_for_repeat(cell, repeated, len(judged))
             self._session.discard_losses()
             kept = judged[~judged["run"].isin(repeated)]
             planned = [batch.again(repeated, self._tables.run_numbers) for batch in planned]
@@ -161,58 +167,62 @@ class Retries:
         """Spreads the multicasts of a cell without faults. If too many were late, repeats all that
         were under way while the machine was busy.
 
-        If that were most of them, the whole cell is repeated at a slower pace. A program keeps its
-        own pace, but has fewer multicasts at the same time.
+        If that were most of them, the whole cell is repeated at a lower load. A program sets its
+        own rate, but has fewer multicasts at the same time.
         """
         is_protocol = self._session.program is None
-        paced, batch, kept = cell, None, pd.DataFrame()
+        limited_cell, batch, kept = cell, None, pd.DataFrame()
         for attempt in count():
             if batch is None:
-                paced = self._load_controller.set(cell) if is_protocol else cell
-                (batch,) = self._workloads.batches(paced, self._load_controller.round_of(paced))
+                limited_cell = self._load_controller.set(cell) if is_protocol else cell
+                (batch,) = self._workloads.batches(
+                    limited_cell, self._load_controller.round_of(limited_cell)
+                )
             self._session.mark_losses()
-            round_s, before_s = batch.replicates[0].order.round_s, self._session.worked_s()
-            self._workloads.spread(paced, batch, round_s)
-            latest, events = self._judge(batch.replicates)
+            round_s, cpu_before_s = batch.replicates[0].order.round_s, self._session.worked_s()
+            self._workloads.spread(limited_cell, batch, round_s)
+            latest, events = self._void_late_runs(batch.replicates)
             judged = pd.concat([kept, latest], ignore_index=True)
             if is_protocol:
                 self._load_controller.learn_from(latest)
-                self._load_controller.leave_room(paced, latest, self._session.worked_s() - before_s)
+                self._load_controller.leave_room(
+                    limited_cell, latest, self._session.worked_s() - cpu_before_s
+                )
             if not needs_repeat(judged, attempt, together=not is_protocol):
                 break
-            busy = (
+            disturbed = (
                 select_disturbed(latest, events)
                 if is_protocol
                 else health.disturbed(latest, events)
             )
-            if is_protocol and (len(busy) > len(latest) / 2 or not self._session.lossless()):
-                self._repeat(cell, set(judged["run"]), len(judged))
+            if is_protocol and (len(disturbed) > len(latest) / 2 or not self._session.lossless()):
+                self._discard_for_repeat(cell, set(judged["run"]), len(judged))
                 self._session.discard_losses()
                 batch, kept = None, pd.DataFrame()
-            elif busy:
-                self._repeat(cell, busy, len(judged))
-                batch = batch.again(busy, self._tables.run_numbers)
-                kept = judged[~judged["run"].isin(busy)]
+            elif disturbed:
+                self._discard_for_repeat(cell, disturbed, len(judged))
+                batch = batch.again(disturbed, self._tables.run_numbers)
+                kept = judged[~judged["run"].isin(disturbed)]
                 if is_protocol:
-                    paced = self._load_controller.set(cell)
+                    limited_cell = self._load_controller.set(cell)
                 else:
                     at_once = 1 if fixed_concurrency(cell) else 2
-                    paced = replace(cell, run=replace(cell.run, concurrent=at_once))
+                    limited_cell = replace(cell, run=replace(cell.run, concurrent=at_once))
             else:
                 break
         self._progress.judged(len(judged), int(judged["voided"].sum()))
 
-    def _repeat(self, cell: Cell, runs: set[int], among: int) -> None:
-        """Forgets runs that were late, and says that they are repeated. `among` is the number of
-        the cell's runs."""
+    def _discard_for_repeat(self, cell: Cell, runs: set[int], total_runs: int) -> None:
+        """Discards late runs, and tells the user that they are repeated. `total_runs` is the number
+        of the cell's runs."""
         self._tables.discard(cell, runs)
         self._progress.note(
             f"{cell.protocol}, {cell.nodes} nodes: {len(runs)} runs repeated, because the machine "
             "was busy"
         )
-        self._progress.expect(planned_s(self._experiment, cell) * len(runs) / among)
+        self._progress.expect(planned_s(self._experiment, cell) * len(runs) / total_runs)
 
-    def _judge(self, latest: Sequence[Replicate]) -> tuple[pd.DataFrame, pd.DataFrame]:
+    def _void_late_runs(self, latest: Sequence[Replicate]) -> tuple[pd.DataFrame, pd.DataFrame]:
         """Decides which of the latest runs are void. Also returns their events."""
         events = self._tables.read_events(self._session.trace, self._boot)
         runs = pd.DataFrame([replicate.row() for replicate in latest])

@@ -29,8 +29,8 @@ from testbed.progress import Progress
 from testbed.records import loads
 from testbed.records.fidelity import health
 from testbed.runner._run_tables import flight_s
-from testbed.runner.emulation._dissemination import PATIENCE_S, Dissemination
-from testbed.runner.emulation._ending import Ending
+from testbed.runner.emulation._dissemination import POLL_TIMEOUT_S, Dissemination
+from testbed.runner.emulation._ending import EndDetector
 from testbed.runner.emulation._idle_traffic import IdleTraffic, step_s
 from testbed.runner.emulation._load_meter import LoadMeter, Snapshot
 from testbed.runner.emulation._skipping_run import SkippingRun
@@ -42,15 +42,15 @@ EVE_S = 0.05
 """After a warm-up, the core's counters are read this long before the first multicast."""
 
 PROGRAM_COUNTS = 5
-"""The counts into which the multicasts of a program's cell are divided. More would narrow the
-interval of its load, but each waits some seconds for the traffic to end."""
+"""A program's multicasts in a cell are measured in this many groups. More would narrow the
+interval of its load, but each group waits some seconds for the traffic to end."""
 
 READING_S = 0.0005
-"""A reading of all routers takes at most about so long for each link."""
+"""The longest time to read all routers, for each link of the network."""
 
-PAUSE_S = 20 * READING_S
-"""While hosts are busy, two readings of all routers are so far apart for each link. So they take a
-twentieth of a processor from the agents."""
+READING_INTERVAL_S = 20 * READING_S
+"""The time between two readings of all routers while hosts are busy, for each link of the network.
+So the readings take a twentieth of a processor from the agents."""
 
 
 class Workloads:
@@ -84,45 +84,47 @@ class Workloads:
         assert program is not None
         self._progress.note(f"{cell.protocol}, {cell.nodes} nodes: idle")
         start_ns = time.monotonic_ns() + int(program.settle_s * 1e9)
-        each_s = step_s(idle_s, program.period_s)
-        self._idle = IdleTraffic(meter.read_at, meter.program_packets, each_s, start_ns)
+        interval_s = step_s(idle_s, program.period_s)
+        self._idle = IdleTraffic(meter.read_at, meter.program_packets, interval_s, start_ns)
         meter.add_program(cell, self._idle.readings)
 
     def batches(self, cell: Cell, round_s: float) -> Iterator[Batch]:
-        """The batches of a cell. Their runs get the next free numbers."""
+        """Makes the batches of a cell. Their runs get the next free numbers."""
         return batches(self._seed, self._tables.run_numbers, self._boot, cell, round_s)
 
-    def play(self, cell: Cell) -> None:
+    def run_cell(self, cell: Cell) -> None:
         """Runs a cell once, with the workload of its kind."""
         if cell.run.kind == "saturated":
             self._saturate(cell)
         elif skips(cell):
-            self._skip_runs(cell)
+            self._run_with_skipping_clock(cell)
         elif cell.run.kind == "stream":
             self.stream(cell, [*self.batches(cell, self._load_controller.round_of(cell))])
         else:
             self._disseminate(cell)
 
-    def _skip_runs(self, cell: Cell) -> None:
+    def _run_with_skipping_clock(self, cell: Cell) -> None:
         """Runs multicasts or streams with the clock "skip", one after the other. Each run has its
         own steps of faults, as in the simulator, unless all steps come before the start."""
         round_s, counters = cell.run.planned_round_s, self._session.run_counters
         assert counters is not None
-        fitting = counters.fitting_runs(len(catalog.load(cell.protocol_source).messages))
+        max_runs = counters.fitting_runs(len(catalog.load(cell.protocol_source).messages))
         for batch in self.batches(cell, round_s):
             is_shared = batch.timeline.settled and not batch.replicates[0].order.warm_up_s
-            size = max(1, fitting) if is_shared else 1
+            size = max(1, max_runs) if is_shared else 1
             for first in range(0, len(batch.replicates), size):
-                self._skip_group(replace(batch, replicates=batch.replicates[first : first + size]))
+                self._run_skipping_group(
+                    replace(batch, replicates=batch.replicates[first : first + size])
+                )
 
-    def _skip_group(self, batch: Batch) -> None:
+    def _run_skipping_group(self, batch: Batch) -> None:
         """Runs a part of a batch that shares its faults and the readings of the routers."""
         cell, round_s = batch.replicates[0].cell, batch.replicates[0].order.round_s
         faults = FaultInjector(self._session, cell.faults, batch.timeline, round_s)
         before = self._meter.read()
         faults.begin()
         for replicate in batch.replicates:
-            self._start([replicate])
+            self._start_runs([replicate])
             faults.start_ns = replicate.start_ns
             run = SkippingRun(self._session, batch, replicate, faults, self._progress)
             if replicate.order.warm_up_s:
@@ -132,7 +134,7 @@ class Workloads:
             self._progress.advance(planned_s(self._experiment, cell) / cell.run.repeats)
         faults.start_ns = batch.replicates[0].start_ns
         faults.end()
-        self._note_faults(cell, batch, faults)
+        self._record_faults(cell, batch, faults)
         self._meter.add_totals(batch.replicates, before, self._meter.read())
 
     def _disseminate(self, cell: Cell) -> None:
@@ -142,7 +144,7 @@ class Workloads:
             self.spread(cell, batch, round_s)
 
     def spread(self, cell: Cell, batch: Batch, round_s: float) -> None:
-        """Plays one batch, and counts the packets that the routers forward during that time.
+        """Runs one batch, and counts the packets that the routers forward during that time.
 
         The runs take place in groups if the routers cannot count all of them at once, or cannot
         tell them apart, as with a program.
@@ -156,64 +158,68 @@ class Workloads:
             size = max(counters.fitting_runs(types), concurrency(cell, round_s))
         for first in range(0, len(batch.replicates), size):
             group = replace(batch, replicates=batch.replicates[first : first + size])
-            self._spread(cell, group, round_s)
+            self._spread_group(cell, group, round_s)
 
-    def _spread(self, cell: Cell, batch: Batch, round_s: float) -> None:
-        share = planned_s(self._experiment, cell) / cell.run.repeats
+    def _spread_group(self, cell: Cell, batch: Batch, round_s: float) -> None:
+        run_share_s = planned_s(self._experiment, cell) / cell.run.repeats
         before = self._meter.read()
         dissemination = Dissemination(self._session, batch, cell, round_s, self._progress)
-        dissemination.play(self._start, lambda count: self._progress.advance(share * count))
-        dissemination.player.end()
-        at_end = self._count_if_queued(cell)
-        self._note_faults(cell, batch, dissemination.player)
-        self._judge_links(batch.replicates)
+        dissemination.run(
+            self._start_runs, lambda count: self._progress.advance(run_share_s * count)
+        )
+        dissemination.fault_injector.end()
+        at_end = self._read_if_rate_limited(cell)
+        self._record_faults(cell, batch, dissemination.fault_injector)
+        self._void_if_links_late(batch.replicates)
         self._session.wait_until_idle()
         self._meter.add_totals(batch.replicates, before, at_end or self._meter.read())
 
     def _spread_program(self, cell: Cell, batch: Batch, round_s: float, idle: IdleTraffic) -> None:
-        """Divides a batch into its share of the cell's counts. Faults are slow to undo, so a batch
-        with faults stays whole unless a bound needs several counts."""
+        """Divides a batch into groups that are measured separately. Faults are slow to undo, so a
+        batch with faults stays whole unless a bound needs several measurements."""
         has_bound = any(bound.of_mean for bound in self._experiment.expect)
         counts = loads.MEASUREMENTS if has_bound else 1 if cell.faults else PROGRAM_COUNTS
         runs = len(batch.replicates)
         groups = min(runs, math.ceil(counts * runs / cell.run.repeats))
-        for first, last in pairwise(runs * place // groups for place in range(groups + 1)):
+        for first, last in pairwise(runs * index // groups for index in range(groups + 1)):
             group = replace(batch, replicates=batch.replicates[first:last])
-            self._count_program(cell, group, round_s, idle)
+            self._measure_program_group(cell, group, round_s, idle)
 
-    def _count_program(self, cell: Cell, batch: Batch, round_s: float, idle: IdleTraffic) -> None:
-        """Plays some multicasts, and counts until the traffic is idle. Faults last so long."""
-        share, mine = planned_s(self._experiment, cell) / cell.run.repeats, batch.replicates
+    def _measure_program_group(
+        self, cell: Cell, batch: Batch, round_s: float, idle: IdleTraffic
+    ) -> None:
+        """Runs some multicasts, and counts until the traffic is idle. Faults last until then."""
+        run_share_s, group = planned_s(self._experiment, cell) / cell.run.repeats, batch.replicates
         dissemination = Dissemination(self._session, batch, cell, round_s, self._progress)
         readings = [self._meter.read()]
 
-        def ended(count: int) -> None:
-            self._progress.advance(share * count)
+        def on_end(count: int) -> None:
+            self._progress.advance(run_share_s * count)
             # Rates end here. The wait for a run that has missed a host would thin them out.
-            if count and mine[-1].start_ns and len(readings) == 1:
+            if count and group[-1].start_ns and len(readings) == 1:
                 readings.append(self._meter.read())
 
-        dissemination.play(self._start, ended)
-        played = sum(each.cell.index == cell.index for each in self._tables.replicates)
+        dissemination.run(self._start_runs, on_end)
+        runs_done = sum(each.cell.index == cell.index for each in self._tables.replicates)
         after, is_idle = idle.wait(  # also after void runs, or the next count gets their packets
             readings[0],
             self._meter.read(),
-            mine[-1].start_ns + Horizon(cell, round_s).end_ns,
-            is_last=played >= cell.run.repeats,
+            group[-1].start_ns + Horizon(cell, round_s).end_ns,
+            is_last=runs_done >= cell.run.repeats,
             is_calm=not (cell.faults or any(cell.losses())),
         )
         deaths = self._session.deaths()
-        for each in mine:
+        for each in group:
             each.until_idle, each.quiet_ns = True, each.stop_ns if is_idle else -1
             each.reasons += deaths
-        dissemination.player.end()
-        self._note_faults(cell, batch, dissemination.player)
-        self._judge_links(mine)
-        self._meter.add_program(cell, [*readings, after], mine)
+        dissemination.fault_injector.end()
+        self._record_faults(cell, batch, dissemination.fault_injector)
+        self._void_if_links_late(group)
+        self._meter.add_program(cell, [*readings, after], group)
 
-    def _count_if_queued(self, cell: Cell) -> Snapshot | None:
-        """The counts at the end of some runs, if links have rates. Later counts would include the
-        packets that still wait in queues."""
+    def _read_if_rate_limited(self, cell: Cell) -> Snapshot | None:
+        """Reads the counters at the end of some runs, if links have rates. Later counts would
+        include the packets that still wait in queues."""
         if not has_rates(self._session.graph):
             return None
         self._session.wait_until(time.monotonic() + flight_s(cell))
@@ -223,25 +229,29 @@ class Workloads:
         """Lets every node spread `concurrent` multicasts at once, and counts packets at the
         routers."""
         round_s = cell.run.planned_round_s if skips(cell) else self._load_controller.round_of(cell)
-        at_once = min(concurrency(cell, round_s), cell.run.rounds)
-        periods = -(-cell.run.rounds // at_once)
-        replicates = list(self._orders(cell, at_once, round_s))
+        concurrent_runs = min(concurrency(cell, round_s), cell.run.rounds)
+        periods = -(-cell.run.rounds // concurrent_runs)
+        replicates = list(self._make_replicates(cell, concurrent_runs, round_s))
         batch = of_saturation(cell, replicates)
-        player = FaultInjector(self._session, cell.faults, batch.timeline, round_s)
-        player.begin()
-        self._start(replicates)
-        player.start_ns = replicates[0].start_ns
+        fault_injector = FaultInjector(self._session, cell.faults, batch.timeline, round_s)
+        fault_injector.begin()
+        self._start_runs(replicates)
+        fault_injector.start_ns = replicates[0].start_ns
         snapshots = []
-        apart = 1 if skips(cell) else math.ceil(PAUSE_S * len(self._session.graph.links) / round_s)
-        counted = at_once if self._session.run_counters else 1
-        everywhere = loads.boundaries(periods, max(1, apart), counted)
+        min_periods_apart = (
+            1
+            if skips(cell)
+            else math.ceil(READING_INTERVAL_S * len(self._session.graph.links) / round_s)
+        )
+        counted_runs = concurrent_runs if self._session.run_counters else 1
+        everywhere = loads.boundaries(periods, max(1, min_periods_apart), counted_runs)
         at_core = loads.core_reading_periods(cell, everywhere)
         for period in range(periods + 1):
             since_ns = round((cell.run.warmup_rounds + period) * round_s * 1e9)
-            self._advance(replicates, replicates[0].start_ns + since_ns)
+            self._advance_clock(replicates, replicates[0].start_ns + since_ns)
             if period in at_core:
                 snapshots.append(self._meter.read(everywhere=period in everywhere))
-            self._show_core()
+            self._show_core_load()
             if period:
                 self._progress.advance(planned_s(self._experiment, cell) / periods)
         deaths = self._session.deaths()
@@ -250,12 +260,12 @@ class Workloads:
             replicate.stop_ns = self._session.now_ns()
             replicate.reasons += deaths
         if cell.faults:
-            player.end()
-            self._note_faults(cell, batch, player)
-        self._judge_links(replicates)
+            fault_injector.end()
+            self._record_faults(cell, batch, fault_injector)
+        self._void_if_links_late(replicates)
         self._meter.add_periods(replicates, snapshots, [*map(at_core.index, everywhere)])
 
-    def _advance(self, replicates: Sequence[Replicate], until_ns: int) -> None:
+    def _advance_clock(self, replicates: Sequence[Replicate], until_ns: int) -> None:
         """Lets the agents' clock reach a time. If that clock skips, a failure voids and ends all
         runs, because it might repeat at the same instant for ever."""
         session = self._session
@@ -272,7 +282,7 @@ class Workloads:
             if session.now_ns() >= until_ns:
                 return
 
-    def _show_core(self) -> None:
+    def _show_core_load(self) -> None:
         if self._progress.wants_core():
             _, counts = self._session.sample_core()
             self._progress.crossed(sum(count.packets for count in counts))
@@ -289,53 +299,59 @@ class Workloads:
         """
         round_s = self._load_controller.round_of(cell)
         program = self._session.program
-        renews = program is not None and not cell.run.messages
-        for together in planned:
-            mine = together.replicates
+        restarts_group = program is not None and not cell.run.messages
+        for batch in planned:
+            group = batch.replicates
             # A program's rounds are not in step with the faults, but its multicasts are.
             scale_s = max(round_s, cell.run.interval_s) if program else round_s
-            if program and renews:
+            if program and restarts_group:
                 scale_s = max(round_s, SECOND)
                 self._session.wait_until(time.monotonic() + program.settle_s)
-            player = FaultInjector(self._session, cell.faults, together.timeline, round_s, scale_s)
+            fault_injector = FaultInjector(
+                self._session, cell.faults, batch.timeline, round_s, scale_s
+            )
             self._session.wait_until_idle()
             before = self._meter.read()
-            player.begin()
+            fault_injector.begin()
             self._session.shaping.redraw_states()
-            self._start(mine)
-            player.start_ns = mine[0].start_ns
-            if mine[0].order.warm_up_s:
+            self._start_runs(group)
+            fault_injector.start_ns = group[0].start_ns
+            if group[0].order.warm_up_s:
                 reading_s = READING_S * len(self._session.graph.links)
-                self._session.wait_until(player.start_ns / 1e9 - EVE_S - reading_s)
+                self._session.wait_until(fault_injector.start_ns / 1e9 - EVE_S - reading_s)
                 before = self._meter.read()
-            self._follow(mine, round_s, player)
-            at_end = self._count_if_queued(cell)
+            self._follow_streams(group, round_s, fault_injector)
+            at_end = self._read_if_rate_limited(cell)
             if at_end is None and (program or not cell.run.messages):
                 at_end = self._meter.read()  # the restart of dead hosts is no part of the run
-            player.end(restart_all=renews)
-            self._note_faults(cell, together, player)
+            fault_injector.end(restart_all=restarts_group)
+            self._record_faults(cell, batch, fault_injector)
             self._session.wait_until_idle()
-            self._judge_links(mine)
+            self._void_if_links_late(group)
             after = at_end or self._meter.read()
-            each_ns = after.time_ns - mine[0].start_ns if program else 0
-            self._meter.add_totals(mine, before, after, each_ns)
-            self._progress.advance(planned_s(self._experiment, cell) * len(mine) / cell.run.repeats)
+            each_ns = after.time_ns - group[0].start_ns if program else 0
+            self._meter.add_totals(group, before, after, each_ns)
+            self._progress.advance(
+                planned_s(self._experiment, cell) * len(group) / cell.run.repeats
+            )
 
-    def _follow(self, mine: Sequence[Replicate], round_s: float, player: FaultInjector) -> None:
+    def _follow_streams(
+        self, group: Sequence[Replicate], round_s: float, fault_injector: FaultInjector
+    ) -> None:
         """Carries out the faults of streams, waits until the streams are over, and ends them."""
-        run = mine[0].cell.run
+        run = group[0].cell.run
         linger_ns = int(run.linger_rounds * round_s * 1e9)
-        active = {replicate.order.run: replicate for replicate in mine}
+        active = {replicate.order.run: replicate for replicate in group}
         horizons = {number: Horizon(each.cell, round_s) for number, each in active.items()}
         until_ns = {n: each.start_ns + horizons[n].next_ns for n, each in active.items()}
         complete: set[int] = set()
-        ending = Ending(self._session, mine[0].cell, round_s, player)
+        end_detector = EndDetector(self._session, group[0].cell, round_s, fault_injector)
         while active:
             left_s = (min(until_ns[number] for number in active) - time.monotonic_ns()) / 1e9
-            left_s = min(left_s, player.next_s - player.seconds())
+            left_s = min(left_s, fault_injector.next_s - fault_injector.seconds())
             settled = self._session.settlements(timeout_s=min(max(left_s, 0.001), 0.5))
-            player.advance()
-            self._show_core()
+            fault_injector.advance()
+            self._show_core_load()
             deaths = self._session.deaths()
             now_ns = time.monotonic_ns()
             for number, node in settled:
@@ -345,51 +361,57 @@ class Workloads:
                     settled_now = len(active[number].settled)
                     self._progress.reached(number, settled_now, active[number].cell.nodes, rounds)
             # Streams do not wait for nodes that will not come back.
-            gone = frozenset() if player.playback.returning else player.faulty
+            failed_nodes = (
+                frozenset() if fault_injector.playback.returning else fault_injector.faulty
+            )
             for number, replicate in list(active.items()):
-                horizon, done = horizons[number], len(replicate.settled | gone)
+                horizon, done = horizons[number], len(replicate.settled | failed_nodes)
                 if number in complete:
                     pass
                 elif done == replicate.cell.nodes:
                     complete.add(number)
                     until_ns[number] = min(replicate.start_ns + horizon.end_ns, now_ns + linger_ns)
                 elif now_ns >= until_ns[number] and horizon.check(
-                    done, player.state, ending.waits(replicate, horizon, now_ns)
+                    done,
+                    fault_injector.state,
+                    end_detector.is_still_active(replicate, horizon, now_ns),
                 ):
                     until_ns[number] = replicate.start_ns + horizon.next_ns
                 is_due = number in complete and now_ns >= until_ns[number]
-                if is_due and ending.waits(replicate, horizon, now_ns):
-                    until_ns[number] = now_ns + int(PATIENCE_S * 1e9)
+                if is_due and end_detector.is_still_active(replicate, horizon, now_ns):
+                    until_ns[number] = now_ns + int(POLL_TIMEOUT_S * 1e9)
                 replicate.reasons += deaths
                 if replicate.reasons or now_ns >= until_ns[number]:
-                    ending.end(replicate, now_ns)
+                    end_detector.record_end(replicate, now_ns)
                     self._session.stop([number])
-                    replicate.faulty = player.faulty
+                    replicate.faulty = fault_injector.faulty
                     del active[number]
 
-    def _orders(self, cell: Cell, count: int, round_s: float) -> Iterator[Replicate]:
+    def _make_replicates(self, cell: Cell, count: int, round_s: float) -> Iterator[Replicate]:
         before = sum(each.cell.index == cell.index for each in self._tables.replicates)
         return replicates(
             self._seed, self._tables.run_numbers, self._boot, cell, count, round_s, first=before
         )
 
-    def _start(self, replicates: Sequence[Replicate]) -> None:
+    def _start_runs(self, replicates: Sequence[Replicate]) -> None:
         start_ns = self._session.start([replicate.order for replicate in replicates])
         for replicate in replicates:
             replicate.start_ns = start_ns + replicate.order.first_ns
         self._tables.replicates += replicates
 
-    def _note_faults(self, cell: Cell, batch: Batch, player: FaultInjector) -> None:
+    def _record_faults(self, cell: Cell, batch: Batch, fault_injector: FaultInjector) -> None:
         """Stores the faults that took place, and the lateness that they excuse. If a step was too
         late, voids all runs."""
         if cell.faults:
-            self._tables.pending.fault_windows |= dict.fromkeys(batch.runs, player.windows)
-            self._tables.pending.unplugged |= dict.fromkeys(batch.runs, frozenset(player.unplugged))
-            self._tables.timelines.append({**batch.facts(), "played": player.played})
-            for replicate in batch.replicates if player.late else ():
-                replicate.reasons.append(player.late)
+            self._tables.pending.fault_windows |= dict.fromkeys(batch.runs, fault_injector.windows)
+            self._tables.pending.unplugged |= dict.fromkeys(
+                batch.runs, frozenset(fault_injector.unplugged)
+            )
+            self._tables.timelines.append({**batch.facts(), "played": fault_injector.played})
+            for replicate in batch.replicates if fault_injector.late else ():
+                replicate.reasons.append(fault_injector.late)
 
-    def _judge_links(self, replicates: Sequence[Replicate]) -> None:
+    def _void_if_links_late(self, replicates: Sequence[Replicate]) -> None:
         """Voids runs whose packets left the links too late. Call this before other runs start."""
         late_s = self._session.shaping.late_ms() / 1e3
         if self._session.program is None:

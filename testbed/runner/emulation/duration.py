@@ -22,7 +22,7 @@ def expected_s(cell: Cell) -> float:
 
 
 def start_s(cell: Cell) -> float:
-    """A cell's part of the time in which its network starts and ends. Most networks have two
+    """A cell's share of the time in which its network starts and ends. Most networks have two
     cells."""
     return 0.2 + 0.002 * cell.nodes
 
@@ -31,44 +31,50 @@ def playing_s(cell: Cell) -> float:
     """Roughly how long the runs of a cell take."""
     run, round_s = cell.run, cell.run.planned_round_s
     if run.clock == "skip":
-        return _datagrams(cell) / _SKIPPING_DATAGRAMS_PER_S
-    at_once = concurrency(cell, round_s)
+        return _estimate_datagrams(cell) / _SKIPPING_DATAGRAMS_PER_S
+    concurrent_runs = concurrency(cell, round_s)
     if run.kind == "saturated":
-        return (run.rounds / at_once + run.warmup_rounds) * round_s
+        return (run.rounds / concurrent_runs + run.warmup_rounds) * round_s
     if run.kind == "stream":
         rounds: float = EXPECTED_ROUNDS + run.linger_rounds
         if run.duration_s or not run.messages:
             rounds = run.horizon_rounds
         each_s = warm_up_s(cell) + run.sending_s() + rounds * round_s
-        return -(-run.repeats // at_once) * each_s
-    rounds = min(_rounds_to_all(cell) + run.linger_rounds, run.horizon_rounds)
+        return -(-run.repeats // concurrent_runs) * each_s
+    rounds = min(_estimate_rounds_to_all(cell) + run.linger_rounds, run.horizon_rounds)
     if not (fixed_concurrency(cell) or cell.faults):
         return run.repeats * spacing_s(cell) + rounds * round_s
-    return run.repeats / min(at_once, run.repeats) * rounds * round_s
+    return run.repeats / min(concurrent_runs, run.repeats) * rounds * round_s
 
 
 def planned_s(experiment: Experiment, cell: Cell) -> float:
-    """How long a cell takes at the pace of the experiment. The progress bar expects this pace, and
-    sees itself if the machine is slower."""
-    (most,) = (c.run.datagrams_per_s for c in experiment.cells if c.index == cell.index)
-    return playing_s(replace(cell, run=replace(cell.run, datagrams_per_s=most)))
+    """How long a cell takes at the rate of the experiment. The progress bar expects this rate, and
+    notices by itself if the machine is slower."""
+    (planned_rate,) = (c.run.datagrams_per_s for c in experiment.cells if c.index == cell.index)
+    return playing_s(replace(cell, run=replace(cell.run, datagrams_per_s=planned_rate)))
 
 
-def _datagrams(cell: Cell) -> float:
+def _estimate_datagrams(cell: Cell) -> float:
     """Roughly how many datagrams the runs of a cell send."""
-    run, a_round = cell.run, cell.nodes * int(cell.options.get("fan_out", 1))
+    run, datagrams_per_round = cell.run, cell.nodes * int(cell.options.get("fan_out", 1))
     if run.kind == "saturated":
-        return run.rounds * a_round
+        return run.rounds * datagrams_per_round
     if run.kind == "stream":
         seconds = warm_up_s(cell) + run.sending_s()
         rounds = seconds / run.planned_round_s + EXPECTED_ROUNDS + run.linger_rounds
         return run.repeats * (
-            rounds * a_round + run.senders(cell.nodes) * run.messages * cell.nodes
+            rounds * datagrams_per_round + run.senders(cell.nodes) * run.messages * cell.nodes
         )
-    return run.repeats * (spacing_s(cell) * run.datagrams_per_s + run.linger_rounds * a_round)
+    return run.repeats * (
+        spacing_s(cell) * run.datagrams_per_s + run.linger_rounds * datagrams_per_round
+    )
 
 
-def _rounds_to_all(cell: Cell) -> float:
+def _estimate_rounds_to_all(cell: Cell) -> float:
     """ln N (1/ln(1+bq) + 1/(bq)), as push in rounds takes; at most infinite."""
-    useful = int(cell.options.get("fan_out", 1)) * (1 - cell.loss_ratio)
-    return log(cell.nodes) * (1 / log1p(useful) + 1 / useful) if useful else inf
+    effective_fan_out = int(cell.options.get("fan_out", 1)) * (1 - cell.loss_ratio)
+    return (
+        log(cell.nodes) * (1 / log1p(effective_fan_out) + 1 / effective_fan_out)
+        if effective_fan_out
+        else inf
+    )

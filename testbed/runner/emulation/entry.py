@@ -37,10 +37,10 @@ def emulate(
     """Runs every cell. Returns the complete run directory, which is below `folder`.
 
     `nice` is added to the niceness of the agents; it is for tests that starve them.
-    `pace` is what earlier experiments have learned of this machine. `pcap` adds a capture of what
-    reaches the core router of each network. With `resume`, networks whose runs an interrupted
-    command has finished are not built again. Raises `UsageError` for a program that is not
-    installed.
+    `pace` has the load that this machine could handle in earlier experiments. `pcap` captures the
+    packets that reach the core router of each network. With `resume`, networks whose runs an
+    interrupted command has finished are not built again. Raises `UsageError` for a program that is
+    not installed.
     """
     experiment = _without_modelled_tcp(experiment)
     _engines.check_engine(experiment.cells, "hosts")
@@ -63,32 +63,32 @@ def _without_modelled_tcp(experiment: Experiment) -> Experiment:
     """Leaves protocols over TCP out, with a warning. Raises `UsageError` if nothing is left."""
     over_tcp = (cell for cell in experiment.cells if cell.run.transport == "tcp")
     names = {cell.protocol for cell in over_tcp if not programs.find(cell.protocol_source)}
-    why = (
+    reason = (
         f"protocol {', '.join(sorted(names))}: agents on hosts send only datagrams, so "
         f"transport = tcp needs {_spelling.subcommand('simulate')}"
     )
-    return without(experiment, names, why) if names else experiment
+    return without(experiment, names, reason) if names else experiment
 
 
 def emulate_in_lab(
     experiment: Experiment, *, seed: int, folder: Path, progress: Progress, resume: bool = False
 ) -> Path:
-    """Does the same in a lab of its own, so that it does not disturb other runs on the machine."""
-    reading, writing = os.pipe()
+    """Calls `emulate` in a new lab, so that it does not disturb other runs on the machine."""
+    read_end, write_end = os.pipe()
 
     def main() -> int:
         try:
             path = emulate(experiment, seed=seed, folder=folder, progress=progress, resume=resume)
         except TestbedError as error:
-            os.write(writing, pickle.dumps(error))
+            os.write(write_end, pickle.dumps(error))
             return 1
-        os.write(writing, pickle.dumps(path))
+        os.write(write_end, pickle.dumps(path))
         return 0
 
     status = lab.run(main)
-    os.close(writing)
-    with open(reading, "rb") as said:
-        answer = said.read()
+    os.close(write_end)
+    with open(read_end, "rb") as pipe:
+        answer = pipe.read()
     if status in (129, 130, 143):
         raise KeyboardInterrupt
     if not answer:
@@ -127,8 +127,8 @@ def run(
     preflight_check(experiment.cells)
     link_state.announce(experiment.cells)
     progress.expect(sum(map(expected_s, experiment.cells)))
-    final = emulate(
+    run_dir = emulate(
         experiment, seed=seed, folder=folder, progress=progress, pcap=pcap, resume=resume
     )
     progress.note("judging and drawing plots" if plots else "judging")
-    return _finish.conclude(final, draws=plots, answer=on_answer)
+    return _finish.conclude(run_dir, draws=plots, answer=on_answer)

@@ -1,7 +1,7 @@
 """Decides how much load the machine gets. That depends on the lateness and the processor time of
 earlier runs, never on their results.
 
-If the runs of a cell were late, the cell is repeated at a slower pace. If they were well on time,
+If the runs of a cell were late, the cell is repeated at a lower load. If they were well on time,
 the next cell is faster. Only settings that an experiment leaves to the testbed change: `concurrent
 = "auto"` and `round_s = "auto"`. Agents can be late for two reasons. If there is too much work, the
 testbed sends fewer datagrams a second. If another program takes the processor for a while, it makes
@@ -28,7 +28,7 @@ from testbed.records.fidelity import health
 from testbed.records.fidelity.health import MAX_LATE_SHARE
 
 ATTEMPTS = 4
-"""How often a cell is run at most. The last time it has a third of the first pace; if runs are late
+"""How often a cell is run at most. The last time it has a third of the first load; if runs are late
 even then, there are other reasons."""
 
 START = 10_000
@@ -45,17 +45,19 @@ would be late, because other programs can delay agents by milliseconds."""
 
 ROOMY_S = 0.3
 """After runs that were nearly late, rounds grow up to this length. That costs the next cell a
-second or two. A repetition, and the slower pace after it, would cost ten times as much."""
+second or two. A repetition, and the lower load after it, would cost ten times as much."""
 
 LONGEST_S = 2.0
 """The longest round that lateness leads to. A run of 256 nodes takes some 10 rounds."""
 
 FASTER, SLOWER = 1.5, 0.6
+"""The factors on the load after a cell that was well on time, and after a late one."""
+
 LONGER = 1.25
-"""A round is so much longer than the last lateness would need."""
+"""The safety factor on the shortest round that would tolerate the last lateness."""
 
 BELOW, AGAIN = 0.8, 1.05
-"""After a pace that was too fast, the next cells get at most this share of it, and more after each
+"""After a load that was too high, the next cells get at most this share of it, and more after each
 cell that is on time: 5%, then 10%, and so on."""
 
 _QUIET_CELLS = 3
@@ -63,8 +65,8 @@ _QUIET_CELLS = 3
 repetition, and each part of a saturated cell, counts as a cell."""
 
 CALM = 2
-"""A round is at least so many times as long as all nodes need to send, at the first pace or a
-slower one. An agent may be late by a tenth of it. A process that drives the agents of 500 hosts
+"""A round is at least so many times as long as all nodes need to send, at the first load or a
+lower one. An agent may be late by a tenth of it. A process that drives the agents of 500 hosts
 begins a run at all of them in 30 ms, however few datagrams are sent. Longer rounds cost little,
 since more multicasts spread at once."""
 
@@ -76,7 +78,7 @@ ROOMY_SHARE = MAX_LATE_SHARE / 5
 may triple from one cell to the next."""
 
 FULL = 0.9
-"""The share of all processors that agents may use while they send at the full pace. A smaller
+"""The share of all processors that agents may use while they send at the full rate. A smaller
 share wastes time, because busy agents sleep less often, and need less time for a datagram."""
 
 
@@ -87,14 +89,14 @@ class LoadController:
         self.datagrams_per_s: float = START
         """On a network whose links are the kernel's."""
         self.datagram_cost = 1
-        """A datagram of the present network takes as much work as so many of those."""
+        """The work for a datagram of the present network, relative to such a network."""
         self.most: float = inf
-        """The most datagrams a second. More were too many."""
+        """The upper limit of `datagrams_per_s`. Runs were late at a higher rate."""
         self.round_s: float = SHORTEST_S
         """The shortest round that agents can keep up with at present."""
         self.crews_per_core = 1
         """Processes for each core that the next network gets for its agents."""
-        self._on_time = _QUIET_CELLS
+        self._cells_on_time = _QUIET_CELLS
         """The number of cells since the last late one."""
         self._before_pause: tuple[float, float, float] | None = None
         """`datagrams_per_s`, `most` and `round_s` before a single pause in the last cell."""
@@ -104,27 +106,29 @@ class LoadController:
         """Whether the present cell leaves the length of its rounds to the testbed."""
 
     def set(self, cell: Cell) -> Cell:
-        """The cell, with its load reduced to what the machine can handle."""
+        """Returns the cell with its load reduced to what the machine can handle."""
         if self._kind not in (None, cell.run.kind):
             self.most = inf  # a datagram of a saturated cell takes less work than others
         self._kind = cell.run.kind
         allowed = cell.run.datagrams_per_s * self.datagram_cost
         self.datagrams_per_s = min(self.datagrams_per_s, allowed)
         self._chooses_round = cell.run.round_s is None
-        most = max(1, int(self.datagrams_per_s / self.datagram_cost))
-        return replace(cell, run=replace(cell.run, datagrams_per_s=most))
+        max_datagrams_per_s = max(1, int(self.datagrams_per_s / self.datagram_cost))
+        return replace(cell, run=replace(cell.run, datagrams_per_s=max_datagrams_per_s))
 
     def round_of(self, cell: Cell) -> float:
         """The round of a cell. With `round_s = "auto"`, it is long enough for all nodes to send."""
         if cell.run.round_s is not None:
             return cell.run.round_s
-        a_round = cell.nodes * int(cell.options.get("fan_out", 1))
-        round_s = max(self.round_s, CALM * a_round / min(cell.run.datagrams_per_s, START))
+        datagrams_per_round = cell.nodes * int(cell.options.get("fan_out", 1))
+        round_s = max(
+            self.round_s, CALM * datagrams_per_round / min(cell.run.datagrams_per_s, START)
+        )
         if cell.run.kind != "saturated" or fixed_concurrency(cell):
             return round_s
         # With room for 2.9 multicasts at once, only 2 would run. So the round grows to hold 3.
-        each_s = a_round / cell.run.datagrams_per_s
-        return ceil(round(round_s / each_s, 6)) * each_s + 1e-9  # against rounding down
+        multicast_s = datagrams_per_round / cell.run.datagrams_per_s
+        return ceil(round(round_s / multicast_s, 6)) * multicast_s + 1e-9  # against rounding down
 
     def note_links(self, late_share: float) -> None:
         """Tells the next `learn_from` how late packets left their links, as a share of the round.
@@ -140,50 +144,52 @@ class LoadController:
 
     def leave_room(self, cell: Cell, runs: pd.DataFrame, worked_s: float) -> None:
         """Keeps the next cell from filling the processors. `worked_s` is the time that these runs
-        of a paced cell took on each processor.
+        of a cell from `set` took on each processor.
 
         Lateness gives no warning of that: it stays low until the processors are nearly full.
         """
         if fixed_concurrency(cell) or cell.faults or cell.run.kind == "stream":
-            return  # the pace was not their load
+            return  # `datagrams_per_s` did not set their load
         sending_s = float(runs["stop_ns"].max() - runs["start_ns"].min()) / 1e9
         if cell.run.kind == "dissemination":  # few nodes send at its start and at its end
             sending_s = max(len(runs) * spacing_s(cell), sending_s / 2)
         if worked_s > 0:
-            fitting = cell.run.datagrams_per_s * self.datagram_cost * FULL * sending_s / worked_s
-            self.datagrams_per_s = min(self.datagrams_per_s, max(fitting, LIGHT))
+            sustainable = (
+                cell.run.datagrams_per_s * self.datagram_cost * FULL * sending_s / worked_s
+            )
+            self.datagrams_per_s = min(self.datagrams_per_s, max(sustainable, LIGHT))
 
     def learn(self, late_share: float, round_s: float, timers: float | None = None) -> None:
         """Learns from how late the runs of a cell were, as a share of their round.
 
-        `timers` is the same for their timers alone. An agent looks at its timers before it reads
+        `timers` is the same for their timers alone. An agent checks its timers before it reads
         datagrams. So they are only late if the agent had no processor, and not if it had too much
         work.
         """
         if late_share >= EARLY_SHARE:
             self.crews_per_core = 2
-        before, self._before_pause = self._before_pause, None
+        before_pause, self._before_pause = self._before_pause, None
         if late_share >= MAX_LATE_SHARE:
             self._slow_down(late_share, round_s, timers)
             return
-        self._on_time += 1
-        if before and late_share < MAX_LATE_SHARE / 2:
-            self.datagrams_per_s, self.most, self.round_s = before
+        self._cells_on_time += 1
+        if before_pause and late_share < MAX_LATE_SHARE / 2:
+            self.datagrams_per_s, self.most, self.round_s = before_pause
         elif late_share < EARLY_SHARE:
-            self.most *= 1 + (AGAIN - 1) * self._on_time
+            self.most *= 1 + (AGAIN - 1) * self._cells_on_time
             self.datagrams_per_s = min(FASTER * self.datagrams_per_s, self.most)
             self.round_s = max(SHORTEST_S, self.round_s / FASTER)
         self.round_s = max(self.round_s, min(late_share * round_s / ROOMY_SHARE, ROOMY_S))
 
     def _slow_down(self, late_share: float, round_s: float, timers: float | None) -> None:
         longest_s = LONGEST_S
-        if timers is not None and timers >= MAX_LATE_SHARE and self._on_time >= _QUIET_CELLS:
+        if timers is not None and timers >= MAX_LATE_SHARE and self._cells_on_time >= _QUIET_CELLS:
             self._before_pause = self.datagrams_per_s, self.most, self.round_s
             longest_s = max(self.round_s, ROOMY_S)
-        self._on_time = 0
-        pauses = self.datagrams_per_s <= LIGHT and self._chooses_round and round_s < LONGEST_S
-        if not pauses:
+        self._cells_on_time = 0
+        is_pausing = self.datagrams_per_s <= LIGHT and self._chooses_round and round_s < LONGEST_S
+        if not is_pausing:
             self.most = BELOW * self.datagrams_per_s
             self.datagrams_per_s *= SLOWER
-        pause_s = (late_share if pauses or timers is None else timers) * round_s
+        pause_s = (late_share if is_pausing or timers is None else timers) * round_s
         self.round_s = min(max(self.round_s, LONGER * pause_s / MAX_LATE_SHARE), longest_s)

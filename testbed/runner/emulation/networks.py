@@ -210,7 +210,7 @@ class Emulation(EmulationTables):
                         if previous:
                             self._checkpoint_cell(session, boot, previous)
                         self.progress.note(f"{cell.protocol}, {cell.nodes} nodes")
-                        retries.play(cell)
+                        retries.run_cell(cell)
                 report = session.finish()
             self.read_events(trace, boot)
             if session.program is None and (output := session.printed()):

@@ -45,7 +45,7 @@ def test_packets_that_left_their_links_late_void_the_runs_that_they_were_of_alon
     early, late = runs(first=1, round_s=0.2), runs(first=3, round_s=0.2)
     mine = emulation()
     for each in (early, late):
-        workloads(mine, session)._judge_links(each)
+        workloads(mine, session)._void_if_links_late(each)
     assert mine.pace._links_late_share == 25 / 200
     assert [each.reasons for each in early] == [[], []]
     assert [each.reasons for each in late] == [["packets 25 ms late at p99, limit 20 ms"]] * 2
@@ -57,7 +57,7 @@ def test_a_step_that_came_late_voids_every_run_of_its_batch(late: str) -> None:
     player: Any = SimpleNamespace(windows=[], unplugged={3}, late=late, played=[])
     mine = emulation()
     faulty = cast(Cell, SimpleNamespace(faults=["a kill"]))
-    workloads(mine)._note_faults(faulty, batch, cast(FaultInjector, player))
+    workloads(mine)._record_faults(faulty, batch, cast(FaultInjector, player))
     assert [each.reasons for each in batch.replicates] == [[late] if late else []] * 2
     assert mine.pending.unplugged == {1: {3}, 2: {3}}
 
@@ -103,7 +103,7 @@ class Played:
         )
         retries = mine._make_retries(session, 0)
         retries._workloads.spread = self._spread
-        retries.play(self.cell)
+        retries.run_cell(self.cell)
 
     def seeds(self) -> list[int]:
         return sorted(each.order.seed for each in self.emulation.replicates)
