@@ -51,5 +51,5 @@ def test_a_program_that_is_never_ready_keeps_its_cause(tmp_path: Path) -> None:
 def test_a_program_without_multicasts_is_sent_to_its_experiment(tmp_path: Path) -> None:
     program = flood(tmp_path, {"[sys.stdin, udp]": "[udp]"})
     program.write_text(program.read_text().replace("delivered", "failed").replace("<id>", "<node>"))
-    with pytest.raises(errors.TestbedError, match=r"not read the order .* failure_detection"):
+    with pytest.raises(errors.TestbedError, match=r"not read the command .* failure_detection"):
         play(tmp_path, program, horizon_rounds=1)

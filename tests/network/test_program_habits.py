@@ -192,7 +192,7 @@ def test_a_mistaken_pattern_ends_the_experiment(tmp_path, printing, more, cause)
 
 @pytest.mark.parametrize(
     ("read", "cause"),
-    [("[udp]", "has not read the order"), ("[sys.stdin]", "the program there has read none")],
+    [("[udp]", "has not read the command"), ("[sys.stdin]", "the program there has read none")],
 )
 def test_unread_input_ends_the_experiment(tmp_path: Path, read: str, cause: str) -> None:
     changes = {"[sys.stdin, udp]": read, PRINT: f"source is udp and {PRINT}"}

@@ -35,8 +35,8 @@ __all__ = [
 @dataclass(frozen=True, slots=True)
 class Router:
     """`level` and `parent` (the router above) are its place in the spanning tree, whose root has
-    level 0 and no parent. `link` impairs the link to the parent, both ways. In the fields that
-    `link` does not set, the link is like the others."""
+    level 0 and no parent. `link` impairs the link to the parent, in both directions. In the
+    fields that `link` does not set, the link is like the others."""
 
     name: str
     level: int = 0

@@ -59,13 +59,18 @@ WhereLost = Annotated[
     LossKind,
     Domain(help="end_to_end: loss_ratio once, on the way into the host; per_link: on every link"),
 ]
-LinkLoss = Annotated[float, Domain(0, 1, "", "loss on each link between two routers, each way")]
-DelayOfAccess = Annotated[float, Domain(0, 3.6e6, "ms", "delay between host and router, each way")]
+LinkLoss = Annotated[
+    float, Domain(0, 1, "", "loss on each link between two routers, per direction")
+]
+DelayOfAccess = Annotated[
+    float, Domain(0, 3.6e6, "ms", "delay between host and router, per direction")
+]
 DelayOfCore = Annotated[
-    float, Domain(0, 3.6e6, "ms", "delay of each link between two routers, each way")
+    float, Domain(0, 3.6e6, "ms", "delay of each link between two routers, per direction")
 ]
 OfAccess = Annotated[
-    str, Domain(help="more impairments of hosts' links, both ways: jitter_ms=5,rate_mbit=10")
+    str,
+    Domain(help="more impairments of hosts' links, in both directions: jitter_ms=5,rate_mbit=10"),
 ]
 OfAccessUp = Annotated[
     str, Domain(help="in addition to `access`, from the host to its router only")
@@ -74,22 +79,22 @@ OfCore = Annotated[
     str,
     Domain(
         help="the routers that count as the core: r1,r2; and more impairments of all links between "
-        "routers, both ways: jitter_ms=5,rate_mbit=10"
+        "routers, in both directions: jitter_ms=5,rate_mbit=10"
     ),
 ]
 OfCoreUp = Annotated[str, Domain(help="in addition to `core`, towards the core router only")]
 OfSingleLinks = Annotated[
     str,
     Domain(
-        help="more impairments of single links, both ways, each named by its host, its two routers "
-        "or the lower one: h3 delay_ms=20; r1-r2 loss_ratio=0.2; r3 jitter_ms=5"
+        help="more impairments of single links, in both directions, each named by its host, its "
+        "two routers or the lower one: h3 delay_ms=20; r1-r2 loss_ratio=0.2; r3 jitter_ms=5"
     ),
 ]
 HostClasses = Annotated[
     str,
     Domain(
-        help="more impairments of shares of the hosts, both ways, or with up_ only out of the "
-        "host: 80% rate_mbit=50,up_rate_mbit=25; 20% rate_mbit=1000"
+        help="more impairments of shares of the hosts, in both directions, or with up_ only out "
+        "of the host: 80% rate_mbit=50,up_rate_mbit=25; 20% rate_mbit=1000"
     ),
 ]
 Routing = Annotated[

@@ -32,7 +32,7 @@ BIND_LOOPBACK = "make it bind 127.0.0.1 or 0.0.0.0"
 PEER_PORTS = "give it its peers' ports by {peer_ports}, each_peer or {first_port}"
 ADVERTISE = "make it advertise {address} to its peers"
 UNREAD = (
-    "has not read the order on its standard input; give orders by a command multicast, or write "
+    "has not read the command on its standard input; name a client in the key multicast, or write "
     "interactive = true if it only reads from a terminal"
 )
 ONLY_MEMBERS = "if it only reports members, run a stream such as the experiment failure_detection"
@@ -286,7 +286,7 @@ class Evidence:
                 text = f"its packets arrive at {node.name}, but {no_line}; the nearest line: "
                 return Cause(f"{text}{printable(line)!r}", sure)
         if not self._has_traffic:
-            text = f"no packet has passed between hosts since {source.name} got the order"
+            text = f"no packet has passed between hosts since {source.name} got the command"
             if self._to_itself:
                 return Cause(f"{text}, but {self._to_itself}; {ADVERTISE}", Certainty.LIKELY)
             return Cause(f"{text}; {source.last_words}", Certainty.POSSIBLE)

@@ -59,7 +59,7 @@ _monitor = DatapathMonitor(FOLDER, warn)
 
 def classes(script: Path, arguments: Sequence[str]) -> dict[str, Any]:
     """Starts Open vSwitch if the script needs it, and returns the classes that replace Mininet's.
-    If it is needed and not started, a line says what will not work."""
+    If it is needed and not started, a warning says what will not work."""
     choice, uses = os.environ.get(CHOICE, ""), ", ".join(_openflow_use.find(script, arguments))
     installed = all(map(shutil.which, ("ovs-vswitchd", "ovsdb-server", "ovs-vsctl")))
     if choice not in ("", "0", "1") or (choice == "1" and not installed):
